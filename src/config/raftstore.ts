@@ -83,6 +83,10 @@ export const RAFTSTORE_FIELDS = {
     true,
     "Whether the right-most part of a split keeps the id, else the left-most.",
   ),
+  "raftstore.hibernate-regions": bool(
+    true,
+    "Whether idle Regions stop their ticks and heartbeats.",
+  ),
   "raftstore.peer-stale-state-check-interval": duration(
     "5m",
     "1ms",

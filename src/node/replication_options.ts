@@ -33,6 +33,7 @@ function regionOptions(config: TikvConfig): Partial<ReplicationOptions> {
     regionSplitKeys: config["coprocessor.region-split-keys"],
     regionMaxKeys: config["coprocessor.region-max-keys"],
     batchSplitLimit: config["coprocessor.batch-split-limit"],
+    hibernateRegions: config["raftstore.hibernate-regions"],
     rightDeriveWhenSplit: config["raftstore.right-derive-when-split"],
     peerStaleStateCheckIntervalMs: config["raftstore.peer-stale-state-check-interval"],
     abnormalLeaderMissingDurationMs: config["raftstore.abnormal-leader-missing-duration"],

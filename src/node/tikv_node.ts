@@ -104,7 +104,10 @@ export async function startTikvNode(
       prng: new Prng(randomBytes(8).readBigUInt64LE()),
       snapFiles: openSnapFiles(dataDir),
       transport: (hooks) => raft.start(hooks).transport,
-      checkLeader: { send: (...leaders) => raft.running?.checkLeader.send(...leaders) },
+      checkLeader: {
+        send: (...leaders) => raft.running?.checkLeader.send(...leaders),
+        ask: async (...leaders) => raft.running?.checkLeader.ask(...leaders) ?? [],
+      },
       deadlockTransport: raft.deadlockTransport,
     },
   );

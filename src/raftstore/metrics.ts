@@ -39,6 +39,7 @@ export class RaftstoreMetrics {
 export interface RaftstoreGauges {
   readonly regionCount: number;
   readonly leaderCount: number;
+  readonly hibernatedCount: number;
   readonly capacity: number;
   readonly available: number;
   readonly used: number;
@@ -54,6 +55,11 @@ export function bindRaftstoreMetrics(
     name: "tikv_raftstore_region_count",
     help: "Number of regions and of leaders on this store.",
     labelNames: ["type"],
+  });
+  const hibernated = registry.gauge({
+    name: "tikv_raftstore_hibernated_peer_state",
+    help: "Number of peers on this store that hibernate, and that are awake.",
+    labelNames: ["state"],
   });
   const storeSize = registry.gauge({
     name: "tikv_store_size_bytes",
@@ -78,6 +84,8 @@ export function bindRaftstoreMetrics(
     const now = gauges();
     regionCount.set(now.regionCount, { type: "region" });
     regionCount.set(now.leaderCount, { type: "leader" });
+    hibernated.set(now.hibernatedCount, { state: "hibernated" });
+    hibernated.set(now.regionCount - now.hibernatedCount, { state: "awaken" });
     storeSize.set(now.capacity, { type: "capacity" });
     storeSize.set(now.available, { type: "available" });
     storeSize.set(now.used, { type: "used" });

@@ -32,6 +32,8 @@ export interface ReplicationOptions {
   readonly regionMaxKeys: number;
   readonly batchSplitLimit: number;
   readonly rightDeriveWhenSplit: boolean;
+  /** Whether idle regions stop their ticks and heartbeats. */
+  readonly hibernateRegions: boolean;
   readonly peerStaleStateCheckIntervalMs: number;
   readonly abnormalLeaderMissingDurationMs: number;
   readonly maxLeaderMissingDurationMs: number;
@@ -76,6 +78,7 @@ export const REPLICATION_DEFAULTS: ReplicationOptions = {
   regionMaxKeys: 3_840_000,
   batchSplitLimit: 10,
   rightDeriveWhenSplit: true,
+  hibernateRegions: true,
   peerStaleStateCheckIntervalMs: 300_000,
   abnormalLeaderMissingDurationMs: 600_000,
   maxLeaderMissingDurationMs: 7_200_000,

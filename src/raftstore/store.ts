@@ -23,6 +23,7 @@ import { DiskMonitor, type StatFs } from "./disk.js";
 import { ApplySystem } from "./fsm/apply.js";
 import type { PeerMsg } from "./fsm/messages.js";
 import { newRaftSystem, type RaftSystem } from "./fsm/raft.js";
+import { Sleepers } from "./hibernate/sleepers.js";
 import type { EnginePort } from "./log/engine_port.js";
 import type { StoreIdent } from "./log/local_state.js";
 import { RoundWriter } from "./log/write_task.js";
@@ -121,9 +122,10 @@ export class Store implements RegionRouter {
     const { notify } = this.router;
     this.disk = new DiskMonitor({ dataDir, reserveBytes }, { clock, statFs, logger });
     this.gcSafePoint = new GcSafePoint(port);
-    this.ticker = new Ticker(replication.raftBaseTickIntervalMs, { clock, timers }, () =>
-      this.peers.tick(),
-    );
+    this.ticker = new Ticker(replication.raftBaseTickIntervalMs, { clock, timers }, () => {
+      this.peers.tick();
+      this.ctx.sleepers.tick(this.ctx.transport);
+    });
     this.snapshots = this.newSnapshots();
     this.apply = this.newApplySystem(runner);
     this.reports = this.newReports();
@@ -318,6 +320,7 @@ export class Store implements RegionRouter {
       disk: this.disk,
       meta: this.meta,
       peers: this.peers,
+      sleepers: new Sleepers(this.options.replication, notify),
       router,
       transport: transport({ storeId, clusterId, events: router, snapshots }),
       writer: new RoundWriter({ port, clock, kernels, notify, resume }),

@@ -83,9 +83,19 @@ export class CheckLeaderClient implements CheckLeaderPort {
     this.waiting.set(storeId, regions);
     if (this.busy.has(storeId)) return;
     this.busy.add(storeId);
-    this.drain(storeId)
-      .catch((error: unknown) => this.failed(storeId, error))
-      .finally(() => this.busy.delete(storeId));
+    void this.drain(storeId).finally(() => this.busy.delete(storeId));
+  }
+
+  async ask(storeId: number, regions: readonly LeaderInfo[]): Promise<readonly number[]> {
+    const following: number[] = [];
+    try {
+      for (let from = 0; from < regions.length; from += REGIONS_PER_CALL) {
+        following.push(...(await this.call(storeId, regions.slice(from, from + REGIONS_PER_CALL))));
+      }
+    } catch (error) {
+      this.failed(storeId, error);
+    }
+    return following;
   }
 
   close(): void {
@@ -100,19 +110,17 @@ export class CheckLeaderClient implements CheckLeaderPort {
       const regions = this.waiting.get(storeId);
       if (regions === undefined || this.isClosed) return;
       this.waiting.delete(storeId);
-      for (let from = 0; from < regions.length; from += REGIONS_PER_CALL) {
-        await this.call(storeId, regions.slice(from, from + REGIONS_PER_CALL));
-      }
+      await this.ask(storeId, regions);
     }
   }
 
-  private async call(storeId: number, regions: readonly LeaderInfo[]): Promise<void> {
+  private async call(storeId: number, regions: readonly LeaderInfo[]): Promise<number[]> {
     const resolved = await this.deps.resolver.resolve(storeId);
-    if (this.isClosed || resolved === "removed" || resolved === "failed") return;
+    if (this.isClosed || resolved === "removed" || resolved === "failed") return [];
     const channel = this.channelTo(storeId, resolved.address);
     const method = methodInfo("tikvpb.Tikv", "CheckLeader");
     const reply = await callUnary(channel, method, { regions: regions.map(toProto) }, TIMEOUT_MS);
-    if (reply.ok) return;
+    if (reply.ok) return reply.value.regions.map((id) => idFromPb(id));
     this.deps.resolver.forget(storeId);
     throw new Error(reply.error.message);
   }

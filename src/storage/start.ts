@@ -30,7 +30,7 @@ import {
 import type { Region } from "../region/index.js";
 import type { OpenDeadlockTransport } from "./lock/deadlock.js";
 import type { StorageOptions } from "./options.js";
-import type { CheckLeaderPort } from "./resolved_ts/advance.js";
+import type { CheckLeaderPort } from "./resolved_ts/leaders.js";
 import { RaftStorage } from "./storage.js";
 import type { Storage } from "./types.js";
 

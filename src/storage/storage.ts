@@ -30,8 +30,13 @@ import { regionAdmin } from "./region/admin.js";
 import { RaftKv } from "./region/raft_kv.js";
 import { RegionViews } from "./region/views.js";
 import type { Reply } from "./request.js";
-import { AdvanceTsWorker, type CheckLeaderPort, type LeaderInfo } from "./resolved_ts/advance.js";
-import { safeTsOfRange, takeLeaders } from "./resolved_ts/leaders.js";
+import { AdvanceTsWorker } from "./resolved_ts/advance.js";
+import {
+  type CheckLeaderPort,
+  type LeaderInfo,
+  safeTsOfRange,
+  takeLeaders,
+} from "./resolved_ts/leaders.js";
 import { ResolvedTsMetrics, resolvedTsView } from "./resolved_ts/metrics.js";
 import { ReadProgress } from "./resolved_ts/progress.js";
 import { SlowCommands } from "./slow_commands.js";
@@ -230,9 +235,9 @@ export class RaftStorage implements Storage, BatchPath {
     const { concurrencyManager } = this.txn;
     const peers = (): readonly ReadDelegate[] => router.delegates();
     return new AdvanceTsWorker(intervalMs, {
-      ...{ clock, engine, logger, timers, progress, concurrencyManager, storeId: router.storeId },
+      ...{ clock, engine, logger, timers, progress, concurrencyManager },
       metrics: new ResolvedTsMetrics(this.deps.metrics, { progress, clock, peers }),
-      port: checkLeader ?? { send: () => undefined },
+      port: checkLeader ?? { send: () => undefined, ask: async () => [] },
       peers,
       tso: async () => {
         const reply = await pd.getTimestamps(1);

@@ -11,7 +11,7 @@ import type { Region } from "../region/index.js";
 import type { LockInfo } from "../txn/index.js";
 import type { ReadCheck } from "./region/read_check.js";
 import type { ReadReply, Reply, RequestContext } from "./request.js";
-import type { LeaderInfo } from "./resolved_ts/advance.js";
+import type { LeaderInfo } from "./resolved_ts/leaders.js";
 import type { TxnStorage } from "./txn/types.js";
 
 export { API_VERSION, type ApiVersion } from "../codec/index.js";

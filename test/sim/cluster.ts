@@ -162,6 +162,23 @@ export class SimStore implements FaultStore, StoreView {
     );
   }
 
+  /** Asks another store which of these leaders it follows. */
+  private ask(storeId: number, regions: readonly LeaderInfo[]): Promise<readonly number[]> {
+    const target = this.cluster.byId(storeId);
+    if (target === undefined) return Promise.resolve([]);
+    return new Promise((resolve) => {
+      callOver<readonly number[]>(this.cluster.network, {
+        from: this.host,
+        to: target.host,
+        kind: "confirmLeader",
+        text: regions.map(({ regionId }) => regionId).join(),
+        timeoutUs: this.cluster.deps.options.requestTimeoutUs,
+        work: (answer) => answer(target.process?.applyLeaderInfos(regions) ?? []),
+        done: (following) => resolve(following ?? []),
+      });
+    });
+  }
+
   snapshotEnd(): SnapshotEnd | undefined {
     const { process, host } = this;
     if (process?.events === undefined || process.snapshots === undefined) return undefined;
@@ -200,7 +217,10 @@ export class SimStore implements FaultStore, StoreView {
       engine,
       snapDisk: this.snapDisk,
       pd: this.pdPort,
-      checkLeader: { send: (storeId, regions) => this.tell(storeId, regions) },
+      checkLeader: {
+        send: (storeId, regions) => this.tell(storeId, regions),
+        ask: (storeId, regions) => this.ask(storeId, regions),
+      },
       transport: this.cluster.transport(this),
       prng: streams.stores,
       options,

@@ -72,6 +72,8 @@ export interface SimOptions {
   readonly hasGc: boolean;
   /** With transactions: whether some clients die or stall during their commits. */
   readonly hasFrail: boolean;
+  /** Whether idle regions hibernate; clients and nemesis then leave them lulls. */
+  readonly hibernates: boolean;
 }
 
 /** Kinds of faults that the gate requires in every run. */
@@ -97,6 +99,12 @@ const FRAIL_EVERY = 8n;
 /** One seed in so many merges regions, as often as the weight says. */
 const MERGES_EVERY = 5n;
 const MERGE_WEIGHT = 32;
+/** The seeds below keep their regions busy and awake; so does one in AWAKE_EVERY of the others. */
+export const HIBERNATES_FROM = 100;
+const AWAKE_EVERY = 11n;
+/** A lull begins at intervals. The nemesis returns first, so that its faults hit sleeping regions. */
+const LULL_EVERY_US = 25_000_000;
+const LULL_US = { nemesis: 10_000_000, client: 12_000_000 } as const;
 const STREAM_STEP = 0x9e37_79b9_7f4a_7c15n;
 
 /** Returns random stream `index` of a seed. */
@@ -119,6 +127,16 @@ export function streamsOf(seed: bigint): SimStreams {
  */
 export function exponential(prng: Prng, mean: number): number {
   return Math.floor(-Math.log((prng.nextU32() + 1) / 0x1_0000_0001) * mean);
+}
+
+/** Returns how long the current lull goes on; 0 outside of one. */
+export function lullUs(options: SimOptions, who: keyof typeof LULL_US, nowUs: number): number {
+  return options.hibernates ? Math.max(0, LULL_US[who] - (nowUs % LULL_EVERY_US)) : 0;
+}
+
+/** Returns how long a client waits before its next operation. */
+export function thinkUs(options: SimOptions, prng: Prng, nowUs: number): number {
+  return lullUs(options, "client", nowUs) + exponential(prng, options.thinkMeanUs);
 }
 
 function faultsOf(prng: Prng): Record<FaultKind, number> {
@@ -164,5 +182,6 @@ export function optionsOf(seed: bigint): SimOptions {
     isTxn: false,
     hasGc: false,
     hasFrail: seed % FRAIL_EVERY === FRAIL_EVERY - 1n,
+    hibernates: seed >= HIBERNATES_FROM && seed % AWAKE_EVERY !== 0n,
   };
 }

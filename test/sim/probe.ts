@@ -57,6 +57,10 @@ class PeerProbe implements PeerView {
     this.region = peer.storage.isInitialized ? viewOf(peer.region) : undefined;
   }
 
+  get isHibernating(): boolean {
+    return this.peer.isHibernating;
+  }
+
   get holdsLease(): boolean {
     return this.host.peek(() => this.peer.canReadLocally());
   }

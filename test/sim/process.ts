@@ -53,7 +53,7 @@ export interface StoreProcess {
    */
   serveRpc(method: string, request: Uint8Array, answer: (response: Uint8Array) => void): void;
   /** Takes the read states from leaders on other stores. */
-  applyLeaderInfos(regions: readonly LeaderInfo[]): void;
+  applyLeaderInfos(regions: readonly LeaderInfo[]): readonly number[];
   peers(): readonly PeerView[];
   appliedState(regionId: number): AppliedState | undefined;
   /** Returns one line per peer. */

@@ -21,6 +21,8 @@ export interface SimReport {
   readonly leaderChanges: number;
   readonly snapshots: number;
   readonly regions: number;
+  /** Faults that began while a leader hibernated. */
+  readonly faultsAsleep: number;
   readonly faults: FaultCounts;
 }
 
@@ -66,6 +68,7 @@ export function describeReport(report: SimReport): string {
     `open ${report.open} stale reads ${report.staleReads}`,
     `regions ${report.regions} splits ${report.splits} merges ${report.merges}`,
     `leader changes ${report.leaderChanges} snapshots ${report.snapshots}`,
+    `faults asleep ${report.faultsAsleep}`,
     faults.join(" "),
   ].join(" · ");
 }

@@ -92,8 +92,8 @@ export class SimStoreProcess implements StoreProcess {
     else finish(served);
   }
 
-  applyLeaderInfos(regions: readonly LeaderInfo[]): void {
-    this.storage?.applyLeaderInfos(regions);
+  applyLeaderInfos(regions: readonly LeaderInfo[]): readonly number[] {
+    return this.storage?.applyLeaderInfos(regions) ?? [];
   }
 
   peers(): readonly PeerView[] {

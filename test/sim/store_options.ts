@@ -59,7 +59,10 @@ export function storeOptions({ number, prng, options }: StoreEnv): StoreOptions 
     dataDir: "simulated",
     pdStoreHeartbeatTickIntervalMs: 1_000,
     pdHeartbeatTickIntervalMs: 1_000,
-    replication: replicationOptions(prng, options.tiny),
+    replication: {
+      ...replicationOptions(prng, options.tiny),
+      hibernateRegions: options.hibernates,
+    },
     apiVersion: API_VERSION.V1,
     reserveSpaceBytes: 1_000_000_000,
   };

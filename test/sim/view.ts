@@ -31,6 +31,7 @@ export interface PeerView {
   readonly isLeader: boolean;
   /** Whether the peer would serve a local read under its lease now. */
   readonly holdsLease: boolean;
+  readonly isHibernating: boolean;
   /** Whether an entry of the peer's current term is committed. */
   readonly committedInTerm: boolean;
   readonly committed: number;

@@ -16,7 +16,7 @@ import { SimStoreProcess } from "./store.js";
 import { SimTrace } from "./trace.js";
 import { setTraps } from "./traps.js";
 import { TxnWorkload } from "./txn/workload.js";
-import { type Checker, CheckFailed, type ClusterView } from "./view.js";
+import { allPeers, type Checker, CheckFailed, type ClusterView, type PeerView } from "./view.js";
 import { RawWorkload } from "./workload/raw.js";
 import type { RunUntil, Workload } from "./workload/workload.js";
 
@@ -29,6 +29,10 @@ const RICH_MAX_US = 180_000_000;
 /** Intervals between calls of the checkers' glance() and sweep(). */
 const GLANCE_US = 20_000;
 const SWEEP_US = 500_000;
+
+/** Within this time the followers of a stopped store are awake; no alarm of theirs rings so soon. */
+const WAKE_MAX_US = 1_500_000;
+const STOPPED_US = 6_000_000;
 
 const PRODUCTION: StoreKind = {
   start: (env) => new SimStoreProcess(env),
@@ -66,6 +70,7 @@ export class Vopr {
   private readonly workload: Workload;
   private glancedUs = 0;
   private sweptUs = 0;
+  private faultsAsleep = 0;
 
   constructor(seed: bigint, hooks: SimHooks = {}) {
     const options = hooks.options?.(optionsOf(seed)) ?? optionsOf(seed);
@@ -75,6 +80,9 @@ export class Vopr {
     const kind = hooks.kind ?? PRODUCTION;
     this.cluster = new SimCluster({ loop, trace, options, streams, kind });
     this.nemesis = new Nemesis(this.cluster, loop, streams.nemesis, options, trace);
+    this.nemesis.onFault = () => {
+      if (this.sleepingLeaders().length > 0) this.faultsAsleep++;
+    };
     this.workload = (hooks.workload ?? WORKLOAD)(this.cluster, options, streams);
   }
 
@@ -136,7 +144,38 @@ export class Vopr {
     if (!isIdle) throw new CheckFailed("liveness", "operations do not finish");
     await this.workload.readEverything(this.runUntil);
     await this.rest();
+    if (this.options.hibernates) await this.stopWhileAsleep();
     for (const checker of this.checkers) checker.atRest?.(this.cluster.view());
+  }
+
+  /** Lets all regions hibernate, then stops the store of a leader while no client asks. */
+  private async stopWhileAsleep(): Promise<void> {
+    const { cluster, options } = this;
+    const isAsleep = (): boolean => this.sleepingLeaders().length > 0;
+    const awake = new Set(cluster.view().pdRegions.map(({ regionId }) => regionId));
+    const haveSlept = await this.runUntil(options.livenessMaxUs, () => {
+      for (const { regionId } of this.sleepingLeaders()) awake.delete(regionId);
+      return isAsleep() && !cluster.view().pdRegions.some(({ regionId }) => awake.has(regionId));
+    });
+    if (!haveSlept) throw new CheckFailed("hibernation", `regions ${[...awake]} stay awake`);
+    const { regionId, storeId } = this.sleepingLeaders()[0] as PeerView;
+    cluster.byId(storeId)?.host.pause(STOPPED_US);
+    const sleepsOn = (peer: PeerView): boolean =>
+      peer.regionId === regionId && peer.storeId !== storeId && peer.isHibernating;
+    const hasWoken = await this.runUntil(
+      WAKE_MAX_US,
+      () => !allPeers(cluster.view()).some(sleepsOn),
+    );
+    if (!hasWoken)
+      throw new CheckFailed("hibernation", `region ${regionId} sleeps without a leader`);
+    await this.runUntil(STOPPED_US, () => false);
+    await this.rest();
+  }
+
+  private sleepingLeaders(): PeerView[] {
+    return this.cluster.stores
+      .flatMap((store) => store.process?.peers() ?? [])
+      .filter((peer) => peer.isLeader && peer.isHibernating);
   }
 
   private async rest(): Promise<void> {
@@ -178,6 +217,7 @@ export class Vopr {
       ...cluster.counts(),
       leaderChanges: this.leaders.changes,
       regions: cluster.pd.regions.length,
+      faultsAsleep: this.faultsAsleep,
       faults: this.nemesis.counts,
     };
   }

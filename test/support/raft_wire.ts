@@ -31,6 +31,9 @@ const EXTRA_TYPES = {
   wantRollbackMerge: 1,
   checkStalePeer: 2,
   checkStalePeerResponse: 3,
+  hibernateRequest: 4,
+  hibernateResponse: 5,
+  pulse: 8,
 } as const;
 
 const ROLE_MAX = PEER_ROLE.demotingVoter;
@@ -52,14 +55,14 @@ function peerToWire(peer: PeerInfo): metapb.IPeer {
 function extraToWire({
   checkRegion,
   extra,
-  mergeCommit,
+  extraIndex,
 }: RaftMessage): raft_serverpb.IExtraMessage | undefined {
   if (extra === "none") return undefined;
   const checkPeers = checkRegion?.peers.map(({ id, storeId, role }) => ({ id, storeId, role }));
   return {
     type: EXTRA_TYPES[extra],
     ...(checkPeers === undefined ? {} : { checkPeers }),
-    ...(mergeCommit === undefined ? {} : { index: wire(mergeCommit) }),
+    ...(extraIndex === undefined ? {} : { index: wire(extraIndex) }),
   };
 }
 
@@ -145,10 +148,12 @@ function raftMessageFromWire(message: raft_serverpb.IRaftMessage): RaftMessage |
     const isEmpty = inner === undefined && !isTombstone && mergeTarget === undefined;
     return isEmpty ? undefined : { ...plain, ...target };
   }
-  if (extraMsg.type === EXTRA_TYPES.wantRollbackMerge) {
-    const mergeCommit = num(extraMsg.index);
-    if (mergeCommit < 0) return undefined;
-    return { ...plain, extra: "wantRollbackMerge", ...(mergeTarget ? target : { mergeCommit }) };
+  if (extraMsg.type === EXTRA_TYPES.pulse) return { ...plain, extra: "pulse", ...target };
+  for (const extra of ["wantRollbackMerge", "hibernateRequest", "hibernateResponse"] as const) {
+    if (extraMsg.type !== EXTRA_TYPES[extra]) continue;
+    const extraIndex = num(extraMsg.index);
+    if (extraIndex < 0) return undefined;
+    return { ...plain, extra, ...(mergeTarget ? target : { extraIndex }) };
   }
   if (extraMsg.type === EXTRA_TYPES.checkStalePeer) {
     return { ...plain, extra: "checkStalePeer", ...target };

@@ -49,6 +49,7 @@ export function peer(storeId: number, change: PeerChange = {}): PeerView {
     term: 5,
     isLeader: false,
     holdsLease: false,
+    isHibernating: false,
     committedInTerm: true,
     committed: lastIndex,
     applied: lastIndex,

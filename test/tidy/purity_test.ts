@@ -21,6 +21,7 @@ const PURE = [
   "src/pd/resource_group/",
   "src/raftstore/apply/",
   "src/raftstore/fsm/",
+  "src/raftstore/hibernate/",
   "src/raftstore/log/",
   "src/raftstore/peer/",
   "src/raftstore/region/",

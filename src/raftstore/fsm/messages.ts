@@ -28,6 +28,8 @@ export type PeerMsg =
   | { readonly kind: "order"; readonly order: RegionOrder }
   /** One raft-base-tick-interval has passed. */
   | { readonly kind: "tick" }
+  /** Ends hibernation: its time is up, or the store of a partner sends no pulses. */
+  | { readonly kind: "wake"; readonly why: "alarm" | "silence" }
   /**
    * The writes of the Readies up to `ready` are durable. Ignored if another `incarnation` of the
    * peer made them.
@@ -79,6 +81,7 @@ export interface SplitCheckResult {
 export type StoreMsg =
   /** A message for a region that has no peer here. */
   | { readonly kind: "raftMessage"; readonly message: RaftMessage }
+  | { readonly kind: "pulse"; readonly storeId: number }
   | { readonly kind: "storeUnreachable"; readonly storeId: number };
 
 /** A command that waits for its entry. Invariant: ascending by index. */

@@ -5,6 +5,7 @@
  */
 import { unreachable } from "../../base/index.js";
 import type { Fsm, Priority, Slot } from "../../batch/index.js";
+import { maybeHibernate, wakeFor } from "../hibernate/agree.js";
 import { onCatchUp, onOverlapped } from "../merge/source.js";
 import { onApplied, onSnapshotApplied, registrationOf } from "../peer/applied.js";
 import type { PeerContext } from "../peer/context.js";
@@ -31,12 +32,14 @@ export function handlePeer(slot: Slot<PeerFsm, PeerMsg>, ctx: PeerContext): void
   const { peer } = slot.fsm;
   peer.turnMs = ctx.clock.monotonicMs();
   for (let message = slot.receive(); message !== undefined; message = slot.receive()) {
+    if (peer.isHibernating) wakeFor(peer, ctx, message);
     handleMessage(peer, ctx, message);
   }
   proposeWrites(peer, ctx);
   askReads(peer, ctx);
   handleReady(peer, ctx);
   answerReads(peer);
+  maybeHibernate(peer, ctx);
 }
 
 function handleMessage(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
@@ -49,6 +52,7 @@ function handleMessage(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
       addWrite(peer, ctx, message.command);
       return;
     case "read":
+      peer.hibernation.onUsed();
       peer.turnReads.push(message.command);
       return;
     case "admin":
@@ -62,6 +66,8 @@ function handleMessage(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
       return;
     case "tick":
       onTick(peer, ctx);
+      return;
+    case "wake":
       return;
     case "persisted":
       if (message.incarnation === peer.incarnation && peer.isActive)

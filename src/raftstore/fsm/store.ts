@@ -27,6 +27,9 @@ export function handleStore(slot: Slot<StoreFsm, StoreMsg>, ctx: PeerContext): v
       case "raftMessage":
         onUnknown(message.message, ctx);
         break;
+      case "pulse":
+        ctx.sleepers.onPulse(message.storeId);
+        break;
       case "storeUnreachable":
         ctx.peers.onStoreUnreachable(message.storeId);
         break;

@@ -83,7 +83,7 @@ function wantRollback(peer: Peer, ctx: PeerContext, { commit, target }: MergeSta
   if (self.role === PEER_ROLE.learner || leader === undefined) return;
   if (!peer.isLeader) {
     const extra = EXTRA_MESSAGE.WantRollbackMerge;
-    ctx.transport.send({ ...messageBase(peer, leader), extra, mergeCommit: commit });
+    ctx.transport.send({ ...messageBase(peer, leader), extra, extraIndex: commit });
     return;
   }
   merge.addWish(self.id, commit);

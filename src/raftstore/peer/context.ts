@@ -8,6 +8,7 @@ import type { WriteCommand } from "../commands.js";
 import type { DiskMonitor } from "../disk.js";
 import type { ApplySystem } from "../fsm/apply.js";
 import type { Notify } from "../fsm/messages.js";
+import type { Sleepers } from "../hibernate/sleepers.js";
 import type { EnginePort } from "../log/engine_port.js";
 import type { RoundWriter } from "../log/write_task.js";
 import type { ReplicationOptions } from "../options.js";
@@ -56,6 +57,7 @@ export interface PeerContext {
   readonly disk: Pick<DiskMonitor, "refuses">;
   readonly meta: StoreMeta;
   readonly peers: PeerTable;
+  readonly sleepers: Sleepers;
   /** Routes to other peers of this store. */
   readonly router: Pick<RaftEvents, "onRaftMessage"> & { readonly notify: Notify };
   /** Routes to peers on other stores. */

@@ -6,6 +6,7 @@
 import { unreachable } from "../../base/index.js";
 import { type Message, MessageType, Role, type Snapshot } from "../../raft/index.js";
 import type { PeerInfo, Region, RegionEpoch } from "../../region/index.js";
+import { onHibernateRequest, onHibernateResponse } from "../hibernate/agree.js";
 import { checkTaken } from "../merge/source.js";
 import { isReplaceable } from "../merge/target.js";
 import type { SnapKey } from "../snapshot/types.js";
@@ -143,14 +144,26 @@ function onTaken(peer: Peer, ctx: PeerContext, message: RaftMessage): void {
 }
 
 function onExtra(peer: Peer, ctx: PeerContext, message: RaftMessage): void {
-  if (message.extra === EXTRA_MESSAGE.WantRollbackMerge) {
-    peer.merge.addWish(message.fromPeer.id, message.mergeCommit ?? 0);
-    return;
+  switch (message.extra) {
+    case EXTRA_MESSAGE.HibernateRequest:
+      onHibernateRequest(peer, message);
+      return;
+    case EXTRA_MESSAGE.HibernateResponse:
+      onHibernateResponse(peer, message);
+      return;
+    case EXTRA_MESSAGE.WantRollbackMerge:
+      peer.merge.addWish(message.fromPeer.id, message.extraIndex ?? 0);
+      return;
+    case EXTRA_MESSAGE.CheckStalePeerResponse:
+      if (message.checkRegion !== undefined)
+        peer.stale.onResponse(peer.region, message.checkRegion);
+      return;
+    default:
+      onCheckStalePeer(peer, ctx, message);
   }
-  if (message.extra === EXTRA_MESSAGE.CheckStalePeerResponse) {
-    if (message.checkRegion !== undefined) peer.stale.onResponse(peer.region, message.checkRegion);
-    return;
-  }
+}
+
+function onCheckStalePeer(peer: Peer, ctx: PeerContext, message: RaftMessage): void {
   // A peer without data knows nothing about the region.
   if (!peer.storage.isInitialized) return;
   ctx.transport.send({

@@ -8,6 +8,7 @@ import { assert, type Clock, type Prng, u64FromParts } from "../../base/index.js
 import { type HardState, RAFT_DEFAULTS, RawNode, Role } from "../../raft/index.js";
 import type { PeerInfo, Region } from "../../region/index.js";
 import type { ReadCommand } from "../commands.js";
+import { HibernateState } from "../hibernate/state.js";
 import type { PeerStorage } from "../log/peer_storage.js";
 import { MergeProgress } from "../merge/progress.js";
 import type { ReplicationOptions } from "../options.js";
@@ -63,6 +64,7 @@ export class Peer implements ReadDelegate {
   readonly lease: LeaderLease;
   readonly regionFlow = new FlowCounter();
   readonly storeFlow = new FlowCounter();
+  readonly hibernation = new HibernateState();
   readonly split: SplitController;
   readonly merge: MergeProgress;
   readonly stale: StalePeerCheck;
@@ -100,7 +102,7 @@ export class Peer implements ReadDelegate {
   reportedPending: ReadonlySet<number> = new Set();
   /** The tick in which the leader last sent a message. */
   private leaderTick = 0;
-  /** Ticks since the start. */
+  /** Ticks since the start, without those of hibernation. */
   ticks = 0;
   /** Whether a tick is in the mailbox. */
   tickPending = false;
@@ -113,7 +115,7 @@ export class Peer implements ReadDelegate {
   servedTerm = 0;
   /** When this leader last received a message from each peer, monotonic ms. */
   private readonly heardMs = new Map<number, number>();
-  private ledSinceMs = 0;
+  private listensSinceMs = 0;
   /** Last index of the log when this peer was elected. */
   private ledFromIndex = 0;
   /**
@@ -191,6 +193,10 @@ export class Peer implements ReadDelegate {
     return this.phase === "active";
   }
 
+  get isHibernating(): boolean {
+    return this.hibernation.sleep !== undefined;
+  }
+
   get applied(): number {
     return this.storage.applyState.appliedIndex;
   }
@@ -265,6 +271,7 @@ export class Peer implements ReadDelegate {
   }
 
   onRead(keys: number, bytes: number): void {
+    this.hibernation.onUsed();
     this.regionFlow.read(keys, bytes);
     this.storeFlow.read(keys, bytes);
   }
@@ -281,17 +288,21 @@ export class Peer implements ReadDelegate {
     if (own !== undefined) this._self = own;
   }
 
-  /** Notes the election of this peer; the silence of its followers counts from now. */
   onElected(): void {
-    this.heardMs.clear();
-    this.ledSinceMs = this.turnMs;
+    this.forgetSilence();
     this.ledFromIndex = this.rawNode.lastIndex;
+  }
+
+  /** Counts the silence of the followers from now: nobody expected messages of them so far. */
+  forgetSilence(): void {
+    this.heardMs.clear();
+    this.listensSinceMs = this.turnMs;
   }
 
   /** Returns how long ago this leader last received a message from a peer, ms. */
   silentMs(peerId: number): number {
-    if (peerId === this.peerId) return 0;
-    return this.clock.monotonicMs() - (this.heardMs.get(peerId) ?? this.ledSinceMs);
+    if (peerId === this.peerId || this.isHibernating) return 0;
+    return this.clock.monotonicMs() - (this.heardMs.get(peerId) ?? this.listensSinceMs);
   }
 
   /** Returns the followers of this leader that need a snapshot. */

@@ -26,6 +26,8 @@ export interface ReadDelegate extends PeerView {
    * in no flashback and no merge.
    */
   canReadLocally(): boolean;
+  /** Whether the peer gets no ticks; as a leader it lets its lease end. */
+  readonly isHibernating: boolean;
   /**
    * Whether the engine holds a complete state of the region: false before the first snapshot and
    * while a snapshot replaces the data. Stale reads need this too.

@@ -18,8 +18,9 @@ import { askMembers } from "./send.js";
 /** Called every raft-base-tick-interval. */
 export function onTick(peer: Peer, ctx: PeerContext): void {
   peer.tickPending = false;
-  if (!peer.isActive) return;
+  if (!peer.isActive || peer.isHibernating) return;
   peer.ticks++;
+  peer.hibernation.onTick(peer.rawNode.lastIndex);
   peer.rawNode.tick();
   retryReads(peer);
   const { options } = ctx;

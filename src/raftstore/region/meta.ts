@@ -37,7 +37,7 @@ export function regionMeta(peer: Peer): Record<string, unknown> {
   const { applied, hardState, rawNode, region, storage } = peer;
   const { commitIndex, commitTerm, truncatedIndex, truncatedTerm } = storage.applyState;
   return {
-    group_state: "Ordered",
+    group_state: peer.isHibernating ? "Idle" : "Ordered",
     raft_status: {
       id: peer.peerId,
       hard_state: {

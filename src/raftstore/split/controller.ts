@@ -48,6 +48,11 @@ export class SplitController {
     return this.counted;
   }
 
+  /** Whether no check is due or under way. */
+  get isChecked(): boolean {
+    return !this.checking && this.grown < this.options.regionSplitCheckDiffBytes;
+  }
+
   /** Adds what was applied. Deletes count as growth until the next check. */
   onApplied({ writtenBytes, writtenKeys }: ApplyRes): void {
     this.grown += writtenBytes;

@@ -189,10 +189,10 @@ export class StorePeers implements PeerTable {
     }
   }
 
-  /** Sends a tick to each peer whose last tick is handled; called every raft-base-tick-interval. */
+  /** Sends a tick to each peer that is awake and has handled its last one. */
   tick(): void {
     for (const { peer } of this.fsms.values()) {
-      if (peer.tickPending) continue;
+      if (peer.tickPending || peer.isHibernating) continue;
       peer.tickPending = true;
       this.router.notify(peer.regionId, { kind: "tick" });
     }

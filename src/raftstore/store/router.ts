@@ -13,7 +13,7 @@ import type { Notify, PeerMsg, StoreMsg } from "../fsm/messages.js";
 import type { PeerFsm } from "../fsm/peer.js";
 import type { StoreFsm } from "../fsm/store.js";
 import type { RaftMetrics } from "../peer/metrics.js";
-import type { RaftMessage } from "../wire/message.js";
+import { EXTRA_MESSAGE, type RaftMessage } from "../wire/message.js";
 import type { RaftEvents } from "../wire/transport.js";
 
 export type RaftMailboxes = Router<number, PeerFsm, PeerMsg, StoreFsm, StoreMsg>;
@@ -42,6 +42,10 @@ export class RaftRouter implements RaftEvents {
   };
 
   onRaftMessage(message: RaftMessage): void {
+    if (message.extra === EXTRA_MESSAGE.Pulse) {
+      this.mailboxes.sendControl({ kind: "pulse", storeId: message.fromPeer.storeId });
+      return;
+    }
     const envelope = { kind: "raftMessage", message } as const;
     let result = this.mailboxes.send(message.regionId, envelope);
     // The region has no peer here: the store FSM decides.

@@ -51,12 +51,14 @@ export class StoreReports implements HeartbeatReports {
   gauges(): RaftstoreGauges {
     let regionCount = 0;
     let leaderCount = 0;
+    let hibernatedCount = 0;
     for (const peer of this.sources.peers.all()) {
       if (!peer.storage.isInitialized) continue;
       regionCount++;
       if (peer.isLeader) leaderCount++;
+      if (peer.isHibernating) hibernatedCount++;
     }
-    return { regionCount, leaderCount, ...this.space() };
+    return { regionCount, leaderCount, hibernatedCount, ...this.space() };
   }
 
   /** Returns the data of a store heartbeat; resets the peers' flow counters. */

@@ -133,7 +133,7 @@ export class MessageReader {
     // It says nothing.
     const isEmpty = message === undefined && !isTombstone && mergeTarget === undefined;
     if (isEmpty && content.extra === EXTRA_MESSAGE.None) return "refused";
-    const { extra: kind, mergeCommit, peers } = content;
+    const { extra: kind, extraIndex, peers } = content;
     const checkRegion =
       kind === EXTRA_MESSAGE.CheckStalePeerResponse
         ? checkRegionOf(regionId, epoch, startKey, endKey, peers)
@@ -151,7 +151,7 @@ export class MessageReader {
       checkRegion,
     };
     if (mergeTarget !== undefined) return { ...decoded, mergeTarget };
-    return mergeCommit === undefined ? decoded : { ...decoded, mergeCommit };
+    return extraIndex === undefined ? decoded : { ...decoded, extraIndex };
   }
 
   private number(): number {
@@ -330,13 +330,14 @@ function decodeExtra(bytes: Uint8Array): raft_serverpb.ExtraMessage {
   }
 }
 
-/** The content of an extra message: its kind, the peers of a response, the index of a merge. */
+/** The content of an extra message: its kind, the peers of a response, a log index. */
 interface ExtraContent {
   readonly extra: ExtraMessageKind;
   readonly peers: readonly PeerInfo[];
-  readonly mergeCommit?: number;
+  readonly extraIndex?: number;
 }
 
+const WITH_INDEX = ["wantRollbackMerge", "hibernateRequest", "hibernateResponse"] as const;
 const NO_EXTRA: ExtraContent = { extra: EXTRA_MESSAGE.None, peers: NO_PEERS };
 
 /**
@@ -347,10 +348,11 @@ function contentOf(message: raft_serverpb.ExtraMessage | undefined): ExtraConten
   if (message === undefined) return NO_EXTRA;
   const { type, checkPeers } = message;
   if (type === EXTRA_WIRE.checkStalePeer) return { extra: "checkStalePeer", peers: NO_PEERS };
-  if (type === EXTRA_WIRE.wantRollbackMerge) {
-    const mergeCommit = toSafeNumber(message.index ?? 0);
-    if (mergeCommit === undefined) return undefined;
-    return { extra: "wantRollbackMerge", peers: NO_PEERS, mergeCommit };
+  if (type === EXTRA_WIRE.pulse) return { extra: "pulse", peers: NO_PEERS };
+  const extra = WITH_INDEX.find((kind) => EXTRA_WIRE[kind] === type);
+  if (extra !== undefined) {
+    const extraIndex = toSafeNumber(message.index ?? 0);
+    return extraIndex === undefined ? undefined : { extra, peers: NO_PEERS, extraIndex };
   }
   if (type !== EXTRA_WIRE.checkStalePeerResponse) return undefined;
   const peers: PeerInfo[] = [];

@@ -33,7 +33,7 @@ export function regionOf(message: RaftMessage): RaftMessage {
  * Returns the bytes of the extra message, if any. Rare, so it uses protobufjs, once for the size
  * and once to write.
  */
-function encodeExtra({ checkRegion, extra, mergeCommit }: RaftMessage): Uint8Array {
+function encodeExtra({ checkRegion, extra, extraIndex }: RaftMessage): Uint8Array {
   if (extra === EXTRA_MESSAGE.None) return EMPTY_BYTES;
   const checkPeers = checkRegion?.peers.map(({ id, storeId, role }) => ({
     id,
@@ -41,7 +41,7 @@ function encodeExtra({ checkRegion, extra, mergeCommit }: RaftMessage): Uint8Arr
     role,
   }));
   const peers = checkPeers === undefined ? {} : { checkPeers };
-  const index = mergeCommit === undefined ? {} : { index: fromBigInt(BigInt(mergeCommit)) };
+  const index = extraIndex === undefined ? {} : { index: fromBigInt(BigInt(extraIndex)) };
   const type = EXTRA_WIRE[extra];
   return raft_serverpb.ExtraMessage.encode({ type, ...index, ...peers }).finish();
 }

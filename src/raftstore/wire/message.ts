@@ -15,12 +15,21 @@ export const EXTRA_MESSAGE = {
   CheckStalePeerResponse: "checkStalePeerResponse",
   /** "The merge that we have prepared cannot happen", to the leader of the source. */
   WantRollbackMerge: "wantRollbackMerge",
+  /** "Nothing happens after this index: sleep", from the leader. */
+  HibernateRequest: "hibernateRequest",
+  /** "I sleep at this index", or with index 0: "I am awake". */
+  HibernateResponse: "hibernateResponse",
+  /** "This store lives", to another store; the region of the message does not matter. */
+  Pulse: "pulse",
 } as const;
 /** The raft_serverpb.ExtraMessageType of each supported kind. */
 export const EXTRA_WIRE = {
   wantRollbackMerge: 1,
   checkStalePeer: 2,
   checkStalePeerResponse: 3,
+  hibernateRequest: 4,
+  hibernateResponse: 5,
+  pulse: 8,
 } as const;
 export type ExtraMessageKind = (typeof EXTRA_MESSAGE)[keyof typeof EXTRA_MESSAGE];
 
@@ -45,8 +54,8 @@ export interface RaftMessage {
   readonly checkRegion: Region | undefined;
   /** "Your region was merged into this one", as the target was just before. */
   readonly mergeTarget?: Region;
-  /** WantRollbackMerge: index of the PrepareMerge. */
-  readonly mergeCommit?: number;
+  /** WantRollbackMerge: index of the PrepareMerge. Hibernation: last index of the log. */
+  readonly extraIndex?: number;
 }
 
 /** Returns a message without content; the caller adds that. `epoch` may be the region itself. */

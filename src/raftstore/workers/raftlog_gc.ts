@@ -21,6 +21,9 @@ export type RaftLogGcOptions = Pick<
   | "raftLogReserveMaxTicks"
 >;
 
+/** A compaction is an entry itself, so it gains nothing in a shorter log. */
+export const COMPACTED_ENTRIES_MIN = 3;
+
 /** What the leader knows about its log. All indexes are inclusive. */
 export interface RaftLogView {
   readonly firstIndex: number;
@@ -53,8 +56,9 @@ export function compactIndexOf(view: RaftLogView, options: RaftLogGcOptions): nu
     index = Math.max(firstIndex + Math.floor((lastIndex - firstIndex) / 2), replicated);
   } else {
     const few = replicated - firstIndex < options.raftLogGcThreshold;
+    const isShort = lastIndex - firstIndex < COMPACTED_ENTRIES_MIN;
     const early = view.skippedTicks < options.raftLogReserveMaxTicks;
-    if (replicated < firstIndex || lastIndex - firstIndex < 3 || (few && early)) return undefined;
+    if (replicated < firstIndex || isShort || (few && early)) return undefined;
     index = replicated;
   }
   index = Math.min(index, appliedIndex, persistedIndex) - 1;

@@ -11,7 +11,7 @@
  *
  * The result holds for replicas that have applied as far as the snapshot, whose apply state says
  * how far that is. A later leader asks PD for its max_ts after the lease has ended, so it commits
- * above T.
+ * above T. A leader that hibernates has no lease: a majority confirms it after T (confirm.ts).
  * Source: tikv components/resolved_ts/src/{advance,resolver}.rs, which follow locks by observing
  * applies and ask a quorum instead of relying on the lease.
  */
@@ -19,25 +19,11 @@ import type { Clock, Logger, Timers } from "../../base/index.js";
 import { dataEndKey, dataKey, LOCK_TYPE, parseLock } from "../../codec/index.js";
 import type { Engine, Snapshot } from "../../engine/index.js";
 import { appliedIndexOf, type ReadDelegate } from "../../raftstore/index.js";
-import type { PeerInfo } from "../../region/index.js";
 import type { ConcurrencyManager } from "../../txn/index.js";
+import { confirmLeaders } from "./confirm.js";
+import { type CheckLeaderPort, LeaderInfos } from "./leaders.js";
 import type { ResolvedTsMetrics } from "./metrics.js";
 import type { ReadProgress, ReadState } from "./progress.js";
-
-/** What a leader sends to the stores of its followers. */
-export interface LeaderInfo {
-  readonly regionId: number;
-  readonly peerId: number;
-  readonly term: bigint;
-  readonly confVer: number;
-  readonly version: number;
-  readonly readState: ReadState;
-}
-
-/** Sends to other stores without waiting for an answer: the next round replaces what was lost. */
-export interface CheckLeaderPort {
-  send(storeId: number, regions: readonly LeaderInfo[]): void;
-}
 
 export interface AdvanceDeps {
   readonly engine: Engine;
@@ -48,7 +34,6 @@ export interface AdvanceDeps {
   readonly port: CheckLeaderPort;
   readonly clock: Clock;
   readonly metrics: Pick<ResolvedTsMetrics, "onFail" | "onScan" | "onSent">;
-  readonly storeId: number;
   peers(): readonly ReadDelegate[];
   /** A timestamp of PD's; undefined when PD does not answer. */
   tso(): Promise<bigint | undefined>;
@@ -94,14 +79,16 @@ export class AdvanceTsWorker {
     concurrencyManager.updateMaxTs(ts);
     const here = new Set(peers().map(({ regionId }) => regionId));
     progress.retain((regionId) => here.has(regionId));
-    const infosByStore = new Map<number, LeaderInfo[]>();
+    const infos = new LeaderInfos();
     const leading = peers().filter((peer) => peer.isLeader);
+    const sleeping = leading.filter((peer) => peer.isHibernating);
+    const isConfirmed = sleeping.length === 0 ? () => false : await confirmLeaders(sleeping, port);
     for (let from = 0; from < leading.length && !this.isStopped; from += REGIONS_PER_TURN) {
       if (from > 0) await this.turn();
-      this.advance(leading.slice(from, from + REGIONS_PER_TURN), ts, infosByStore);
+      this.advance(leading.slice(from, from + REGIONS_PER_TURN), ts, isConfirmed, infos);
     }
     if (this.isStopped) return;
-    for (const [storeId, regions] of infosByStore) {
+    for (const [storeId, regions] of infos.byStore) {
       metrics.onSent(regions.length);
       port.send(storeId, regions);
     }
@@ -117,7 +104,8 @@ export class AdvanceTsWorker {
   private advance(
     peers: readonly ReadDelegate[],
     ts: bigint,
-    infosByStore: Map<number, LeaderInfo[]>,
+    isConfirmed: (peer: ReadDelegate) => boolean,
+    infos: LeaderInfos,
   ): void {
     const { clock, concurrencyManager, engine, metrics, progress } = this.deps;
     const startedMs = clock.monotonicMs();
@@ -126,40 +114,18 @@ export class AdvanceTsWorker {
     const snapshot = engine.snapshot();
     try {
       for (const peer of peers) {
-        if (!peer.canReadLocally()) {
+        if (!peer.canReadLocally() && !isConfirmed(peer)) {
           metrics.onFail("lease");
           continue;
         }
         const state = readState(snapshot, peer, limit);
         if (state === undefined) continue;
         progress.advance(peer.regionId, state);
-        this.addInfo(peer, state, infosByStore);
+        infos.add(peer, state);
       }
     } finally {
       snapshot.close();
       metrics.onScan(clock.monotonicMs() - startedMs);
-    }
-  }
-
-  private addInfo(
-    peer: ReadDelegate,
-    readState: ReadState,
-    infosByStore: Map<number, LeaderInfo[]>,
-  ): void {
-    const { id, confVer, version, peers } = peer.region;
-    const info = {
-      regionId: id,
-      peerId: peer.self.id,
-      term: peer.term,
-      confVer,
-      version,
-      readState,
-    };
-    for (const { storeId } of peers as readonly PeerInfo[]) {
-      if (storeId === this.deps.storeId) continue;
-      const infos = infosByStore.get(storeId);
-      if (infos === undefined) infosByStore.set(storeId, [info]);
-      else infos.push(info);
     }
   }
 }

@@ -1,7 +1,39 @@
-/** Resolved timestamps from the leaders on other stores, and what the replicas here may answer. */
-import type { RegionRouter } from "../../raftstore/index.js";
-import type { LeaderInfo } from "./advance.js";
-import type { ReadProgress } from "./progress.js";
+/** Resolved timestamps between stores, and what the replicas here may answer. */
+import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
+import type { ReadProgress, ReadState } from "./progress.js";
+
+/** What a leader sends to the stores of its followers. */
+export interface LeaderInfo {
+  readonly regionId: number;
+  readonly peerId: number;
+  readonly term: bigint;
+  readonly confVer: number;
+  readonly version: number;
+  readonly readState: ReadState;
+}
+
+export interface CheckLeaderPort {
+  /** Does not wait for an answer: the next round replaces what was lost. */
+  send(storeId: number, regions: readonly LeaderInfo[]): void;
+  /** Resolves with the regions whose replica there follows that leader; none without an answer. */
+  ask(storeId: number, regions: readonly LeaderInfo[]): Promise<readonly number[]>;
+}
+
+/** What the leaders here have to say to each other store. */
+export class LeaderInfos {
+  readonly byStore = new Map<number, LeaderInfo[]>();
+
+  add({ region, self, term }: ReadDelegate, readState: ReadState): void {
+    const { id: regionId, confVer, version, peers } = region;
+    const info = { regionId, peerId: self.id, term, confVer, version, readState };
+    for (const { storeId } of peers) {
+      if (storeId === self.storeId) continue;
+      const infos = this.byStore.get(storeId);
+      if (infos === undefined) this.byStore.set(storeId, [info]);
+      else infos.push(info);
+    }
+  }
+}
 
 /**
  * Takes the read states of regions that have a replica here. Returns the ids of those whose leader,

@@ -1,6 +1,7 @@
 /** All bugs that can be planted. */
 import { APPLY_BUGS } from "./apply.js";
 import type { Bug } from "./bug.js";
+import { HIBERNATE_BUGS } from "./hibernate.js";
 import { MERGE_BUGS } from "./merge.js";
 import { RAFT_BUGS } from "./raft.js";
 import { RAFTSTORE_BUGS } from "./raftstore.js";
@@ -11,5 +12,6 @@ export const BUGS: readonly Bug[] = [
   ...APPLY_BUGS,
   ...RAFTSTORE_BUGS,
   ...MERGE_BUGS,
+  ...HIBERNATE_BUGS,
   ...TXN_BUGS,
 ];

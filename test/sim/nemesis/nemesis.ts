@@ -1,7 +1,7 @@
 /** Plans faults with the weights of the seed, counts them, and heals everything at the end. */
 import type { Prng } from "../../../src/base/index.js";
 import type { SimEvent, SimLoop } from "../loop.js";
-import { exponential, FAULT_KINDS, type FaultKind, type SimOptions } from "../options.js";
+import { exponential, FAULT_KINDS, type FaultKind, lullUs, type SimOptions } from "../options.js";
 import type { SimTrace } from "../trace.js";
 import { FAULTS } from "./faults.js";
 import type { FaultTarget } from "./target.js";
@@ -22,6 +22,8 @@ export class Nemesis {
   readonly counts: FaultCounts;
   private readonly active = new Set<Active>();
   private next: SimEvent | undefined;
+  /** Called after a fault has begun. */
+  onFault = (): void => {};
   private readonly kinds: readonly FaultKind[];
 
   constructor(
@@ -74,7 +76,9 @@ export class Nemesis {
   }
 
   private plan(): void {
-    this.next = this.loop.after(1 + exponential(this.prng, this.options.faultMeanUs), () => {
+    const { loop, options, prng } = this;
+    const waitUs = lullUs(options, "nemesis", loop.nowUs) + exponential(prng, options.faultMeanUs);
+    this.next = loop.after(1 + waitUs, () => {
       this.begin(this.prng.pick(this.kinds));
       this.plan();
     });
@@ -91,6 +95,7 @@ export class Nemesis {
     const begun = FAULTS[kind](this.target, prng, lengthUs);
     if (begun === undefined) return false;
     this.counts[kind]++;
+    this.onFault();
     this.trace.line(loop.nowUs, "nem", begun.text);
     const event = loop.after(lengthUs, () => {
       this.active.delete(active);

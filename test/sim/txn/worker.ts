@@ -6,7 +6,6 @@
 import type { Prng } from "../../../src/base/index.js";
 import { checkLinearizability } from "../checkers/index.js";
 import { DONE, History, type Record } from "../history.js";
-import { exponential } from "../options.js";
 import type { Frailty, SimTxn, TxnAccess, TxnChoice } from "./access.js";
 import { type AppendHow, type AppendStep, FrailSteps, pause } from "./frail_steps.js";
 import { TxnHistory, type TxnOperation, type TxnRecord } from "./history.js";
@@ -29,8 +28,8 @@ export interface TxnWorkerDeps {
   readonly host: TxnHost;
   readonly access: TxnAccess;
   readonly prng: Prng;
-  /** Mean time between two transactions. */
-  readonly thinkMeanUs: number;
+  /** Returns the time until the next transaction. */
+  readonly thinkUs: () => number;
   readonly shared: TxnShared;
 }
 
@@ -88,9 +87,9 @@ export class TxnWorker {
   }
 
   start(): void {
-    const { host, prng, thinkMeanUs } = this.deps;
+    const { host, thinkUs } = this.deps;
     if (this.isStopping) return;
-    host.afterUs(exponential(prng, thinkMeanUs), () => {
+    host.afterUs(thinkUs(), () => {
       if (!this.isStopping) void this.once(() => this.anything()).then(() => this.start());
     });
   }

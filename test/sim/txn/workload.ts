@@ -1,7 +1,7 @@
 /** Runs transactions of all workloads on simulated machines, with production's TxnClient. */
 import type { SimCluster } from "../cluster.js";
 import type { SimHost } from "../host.js";
-import type { SimOptions, SimStreams } from "../options.js";
+import { type SimOptions, type SimStreams, thinkUs } from "../options.js";
 import { CheckFailed } from "../view.js";
 import type { RunUntil, Workload, WorkloadCounts } from "../workload/workload.js";
 import { newAccess } from "./client.js";
@@ -28,8 +28,8 @@ export class TxnWorkload implements Workload {
     this.workers = cluster.clientHosts.map((host, number) => {
       const direct = newAccess(cluster, host, prng, options);
       const access = options.hasGc ? snapshots.of(direct) : direct;
-      const { thinkMeanUs } = options;
-      return new TxnWorker({ number, host, access, prng, thinkMeanUs, shared });
+      const think = (): number => thinkUs(options, prng, host.localUs);
+      return new TxnWorker({ number, host, access, prng, thinkUs: think, shared });
     });
   }
 

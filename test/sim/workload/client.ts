@@ -7,7 +7,7 @@ import { compareBytes, type Prng } from "../../../src/base/index.js";
 import { PEER_ROLE, type Region, type RegionError } from "../../../src/region/index.js";
 import { DONE, type History, type Operation, type Record, type Value } from "../history.js";
 import type { SimHost } from "../host.js";
-import { exponential, type SimOptions } from "../options.js";
+import { exponential, type SimOptions, thinkUs } from "../options.js";
 import { type KvAccess, type KvReply, keyAt, type Route } from "./kv.js";
 
 const ATTEMPTS_MAX = 30;
@@ -69,7 +69,7 @@ export class Client {
   private think(): void {
     const { host, prng, options } = this.deps;
     if (this.isStopping) return;
-    host.afterUs(exponential(prng, options.thinkMeanUs), () => {
+    host.afterUs(thinkUs(options, prng, host.localUs), () => {
       if (!this.isStopping) this.begin();
     });
   }

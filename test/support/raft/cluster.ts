@@ -253,6 +253,8 @@ export class RaftCluster {
       ...REPLICATION_DEFAULTS,
       raftLogGcTickIntervalMs: 0,
       splitRegionCheckTickIntervalMs: 0,
+      // Tests find a leader by its lease, which ends in hibernation.
+      hibernateRegions: false,
       ...given.options,
     };
     const count = given.stores ?? 3;

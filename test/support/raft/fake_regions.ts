@@ -25,6 +25,7 @@ export class FakePeer implements ReadDelegate {
   leader: PeerInfo | undefined;
   term = 6n;
   hasLease = true;
+  isHibernating = false;
   dataReady = true;
   applied = 10;
 

@@ -58,6 +58,15 @@ const message: fc.Arbitrary<Message> = fc.record({
 
 const epoch = fc.record({ confVer: number, version: number });
 
+const EXTRAS: Readonly<Record<string, RaftMessage["extra"]>> = {
+  stale: "checkStalePeer",
+  response: "checkStalePeerResponse",
+  rollback: "wantRollbackMerge",
+  sleep: "hibernateRequest",
+  asleep: "hibernateResponse",
+  pulse: "pulse",
+};
+
 /** Messages of every kind: raft, tombstones, extra messages with and without a region. */
 export const raftMessageArbitrary: fc.Arbitrary<RaftMessage> = fc
   .record({
@@ -67,7 +76,7 @@ export const raftMessageArbitrary: fc.Arbitrary<RaftMessage> = fc
     epoch,
     message,
     kind: fc.constantFrom(
-      ...["raft", "raft", "raft", "tombstone", "stale", "response", "merged", "rollback"],
+      ...["raft", "raft", "raft", "tombstone", "merged", ...Object.keys(EXTRAS)],
     ),
     startKey: bytes,
     endKey: bytes,
@@ -86,17 +95,10 @@ export const raftMessageArbitrary: fc.Arbitrary<RaftMessage> = fc
       ...rest,
       message: kind === "raft" ? inner : undefined,
       isTombstone: kind === "tombstone",
-      extra:
-        kind === "stale"
-          ? "checkStalePeer"
-          : kind === "response"
-            ? "checkStalePeerResponse"
-            : kind === "rollback"
-              ? "wantRollbackMerge"
-              : "none",
+      extra: EXTRAS[kind] ?? "none",
       checkRegion: kind === "response" ? checkRegion : undefined,
       ...(kind === "merged" ? { mergeTarget: checkRegion } : {}),
-      ...(kind === "rollback" ? { mergeCommit: inner.index } : {}),
+      ...(["rollback", "sleep", "asleep"].includes(kind) ? { extraIndex: inner.index } : {}),
     };
   });
 

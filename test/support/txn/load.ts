@@ -8,6 +8,7 @@ import { Prng } from "../../../src/base/index.js";
 import { CommitUndeterminedError, type Transaction, TxnClient } from "../../../src/client/index.js";
 import { keyFromRaw } from "../../../src/codec/index.js";
 import { Cluster } from "../../../src/testing/index.js";
+import { exponential } from "../../sim/options.js";
 import type { TxnAccess } from "../../sim/txn/access.js";
 import { OneTxn } from "../../sim/txn/client.js";
 import { type TxnHost, TxnShared, TxnWorker } from "../../sim/txn/worker.js";
@@ -108,7 +109,14 @@ async function openWorkers(
   for (let number = 0; number < CLIENTS; number++) {
     const access = await openAccess(cluster, prng);
     opened.push(access);
-    const deps = { number, host: HOST, access, prng, thinkMeanUs: THINK_MEAN_US, shared };
+    const deps = {
+      number,
+      host: HOST,
+      access,
+      prng,
+      thinkUs: () => exponential(prng, THINK_MEAN_US),
+      shared,
+    };
     workers.push(new TxnWorker(deps));
   }
   const [first] = workers as [TxnWorker];

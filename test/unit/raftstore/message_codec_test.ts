@@ -206,7 +206,8 @@ test("messages that cannot be held are refused one by one", () => {
       message: { ...wire.message, entries: [{ index: fromBigInt((1n << 64n) - 1n) }] },
     },
     "unknown entry type": { ...wire, message: { ...wire.message, entries: [{ entryType: 3 }] } },
-    hibernation: { ...without("message"), extraMsg: { type: 4 } },
+    buckets: { ...without("message"), extraMsg: { type: 14 } },
+    "hibernation at 2^53": { ...without("message"), extraMsg: { type: 4, index: huge } },
     "a response without peers": { ...without("message"), extraMsg: { type: 3 } },
   };
   for (const [name, message] of Object.entries(bad)) {

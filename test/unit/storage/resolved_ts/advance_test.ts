@@ -17,7 +17,8 @@ import {
   encodeRaftApplyState,
   initialApplyState,
 } from "../../../../src/raftstore/log/local_state.js";
-import { AdvanceTsWorker, type LeaderInfo } from "../../../../src/storage/resolved_ts/advance.js";
+import { AdvanceTsWorker } from "../../../../src/storage/resolved_ts/advance.js";
+import type { LeaderInfo } from "../../../../src/storage/resolved_ts/leaders.js";
 import { ResolvedTsMetrics } from "../../../../src/storage/resolved_ts/metrics.js";
 import { ReadProgress } from "../../../../src/storage/resolved_ts/progress.js";
 import { ConcurrencyManager } from "../../../../src/txn/index.js";
@@ -37,6 +38,7 @@ interface Parts {
   readonly worker: AdvanceTsWorker;
   ts: bigint | undefined;
   onTso: () => void;
+  onAsked: (infos: readonly LeaderInfo[]) => number[];
 }
 
 async function parts(): Promise<Parts> {
@@ -59,6 +61,7 @@ async function parts(): Promise<Parts> {
     ...{ engine, left, right, manager, progress, told },
     ts: 1000n,
     onTso: () => undefined,
+    onAsked: () => [],
   };
   const clock = new FakeClock();
   const peers = (): readonly ReadDelegate[] => regions.delegates();
@@ -67,8 +70,10 @@ async function parts(): Promise<Parts> {
     concurrencyManager: manager,
     clock,
     metrics: new ResolvedTsMetrics(NULL_METRICS, { progress, clock, peers }),
-    storeId: regions.storeId,
-    port: { send: (storeId, infos) => told.push([storeId, infos]) },
+    port: {
+      send: (storeId, infos) => told.push([storeId, infos]),
+      ask: async (_, infos) => made.onAsked(infos),
+    },
     peers,
     tso: async () => {
       made.onTso();
@@ -138,6 +143,30 @@ test("a store that does not lead, or whose lease ended meanwhile, promises nothi
   assert.is(progress.safeTs({ regionId: 2, applied: 20 }), 0n);
   assert.is(progress.safeTs({ regionId: 3, applied: 30 }), 0n);
   assert.equal(made.told, []);
+});
+
+test("a leader that hibernates promises only when a majority confirms it", async () => {
+  const made = await parts();
+  const { worker, left, right, progress } = made;
+  for (const peer of [left, right]) Object.assign(peer, { hasLease: false, isHibernating: true });
+  const safe = () => [2, 3].map((regionId) => progress.safeTs({ regionId, applied: 30 }));
+  made.onAsked = (infos) => {
+    assert.equal(
+      infos.map(({ readState }) => readState.safeTs),
+      [0n, 0n],
+      "questions promise nothing",
+    );
+    return [2];
+  };
+  await worker.runOnce();
+  assert.equal(safe(), [1000n, 0n]);
+  made.ts = 2000n;
+  made.onAsked = () => {
+    left.term++;
+    return [2, 3];
+  };
+  await worker.runOnce();
+  assert.equal(safe(), [1000n, 2000n], "an answer about another term does not count");
 });
 
 test("without PD nothing is promised", async () => {

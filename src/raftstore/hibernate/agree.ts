@@ -1,0 +1,133 @@
+/**
+ * How the peers of an idle region agree to hibernate, and what wakes them. The leader asks; a follower
+ * that has applied the same log answers and sleeps; the leader sleeps once all have answered.
+ *
+ * Safety does not depend on any of this: to Raft, a peer without ticks is one with a slow clock. It
+ * refuses votes for longer, and a leader's lease ends by the clock.
+ * Source: tikv raftstore/store/hibernate_state.rs, fsm/peer.rs on_raft_base_tick.
+ */
+import { Role } from "../../raft/index.js";
+import type { PeerMsg } from "../fsm/messages.js";
+import type { ReplicationOptions } from "../options.js";
+import type { PeerContext } from "../peer/context.js";
+import type { Peer } from "../peer/peer.js";
+import { messageBase } from "../peer/send.js";
+import { EXTRA_MESSAGE, type ExtraMessageKind, type RaftMessage } from "../wire/message.js";
+import { COMPACTED_ENTRIES_MIN } from "../workers/raftlog_gc.js";
+import { partnersOf, silenceTicks } from "./sleepers.js";
+
+/** In place of a log index: the follower does not sleep. */
+const AWAKE = 0;
+
+/** Returns how long a leader is idle before it asks. */
+function idleTicksMin(options: ReplicationOptions): number {
+  return 2 * options.raftElectionTimeoutTicks;
+}
+
+/**
+ * Returns how long a peer sleeps. Pulses say that a store lives, not that a peer there does: so the
+ * leader asks again at intervals, and a follower that is not asked wakes.
+ */
+function sleepTicks({ isLeader, regionId }: Peer, options: ReplicationOptions): number {
+  const period = Math.ceil(options.peerStaleStateCheckIntervalMs / options.raftBaseTickIntervalMs);
+  const ticks = Math.max(period, options.raftElectionTimeoutTicks);
+  return isLeader ? ticks + (regionId % ticks) : 3 * ticks;
+}
+
+/** Whether nothing of this peer waits for a tick. */
+function isAtRest(peer: Peer): boolean {
+  return (
+    peer.dataReady &&
+    peer.applied === peer.rawNode.lastIndex &&
+    peer.storage.appliedTerm === peer.rawNode.term &&
+    !peer.rawNode.hasReady() &&
+    peer.unpersisted.length + peer.reads.length + peer.turnReads.length === 0 &&
+    peer.writes.isEmpty &&
+    peer.removal === undefined &&
+    peer.merge.takenBy === undefined &&
+    !peer.isHandingOver &&
+    peer.region.isInFlashback !== true
+  );
+}
+
+/** Whether this peer leads a region in which nothing is left to do. */
+function leadsAtRest(peer: Peer, options: ReplicationOptions): boolean {
+  if (peer.rawNode.role !== Role.Leader || !isAtRest(peer)) return false;
+  const { config, firstIndex, lastIndex, leadTransferee, progress, readsWaiting } =
+    peer.rawNode.status();
+  const silenceMs = silenceTicks(options) * options.raftBaseTickIntervalMs;
+  return (
+    config.votersOutgoing.length + leadTransferee + readsWaiting === 0 &&
+    progress.every(({ id, match }) => match === lastIndex && peer.silentMs(id) < silenceMs) &&
+    (options.raftLogGcTickIntervalMs === 0 || lastIndex - firstIndex < COMPACTED_ENTRIES_MIN) &&
+    (options.splitRegionCheckTickIntervalMs === 0 || peer.split.isChecked)
+  );
+}
+
+function tellPartners(peer: Peer, ctx: PeerContext, extra: ExtraMessageKind, index: number): void {
+  for (const partner of partnersOf(peer)) {
+    ctx.transport.send({ ...messageBase(peer, partner), extra, extraIndex: index });
+  }
+}
+
+/**
+ * Takes the next step towards sleep. Called last in a peer's turn, so that no heartbeat or answer of
+ * the turn follows the request and wakes its receiver.
+ */
+export function maybeHibernate(peer: Peer, ctx: PeerContext): void {
+  const { options } = ctx;
+  if (!options.hibernateRegions) return;
+  const { hibernation: state } = peer;
+  if (state.askedIndex !== undefined) answerLeader(peer, ctx, state.askedIndex);
+  if (!peer.isLeader || peer.isHibernating) return;
+  if (state.idleTicks >= idleTicksMin(options) && leadsAtRest(peer, options)) {
+    // Without all answers, it asks again after an election timeout.
+    state.idleTicks = options.raftElectionTimeoutTicks;
+    state.undecided = new Set(partnersOf(peer).map(({ id }) => id));
+    tellPartners(peer, ctx, EXTRA_MESSAGE.HibernateRequest, peer.applied);
+  }
+  if (state.undecided?.size !== 0) return;
+  state.undecided = undefined;
+  if (leadsAtRest(peer, options)) ctx.sleepers.add(peer, sleepTicks(peer, options));
+}
+
+function answerLeader(peer: Peer, ctx: PeerContext, index: number): void {
+  const { options } = ctx;
+  peer.hibernation.askedIndex = undefined;
+  // A store that has restarted must send no pulse until its silence has woken its former partners.
+  const isIdle = peer.hibernation.idleTicks > silenceTicks(options);
+  const follows = !peer.isLeader && peer.leader !== undefined;
+  if (!isIdle || !follows || index !== peer.applied || !isAtRest(peer)) return;
+  tellPartners(peer, ctx, EXTRA_MESSAGE.HibernateResponse, index);
+  ctx.sleepers.add(peer, sleepTicks(peer, options));
+}
+
+export function onHibernateRequest(peer: Peer, { extraIndex, fromPeer }: RaftMessage): void {
+  if (fromPeer.id !== peer.rawNode.leader) return;
+  peer.noteLeader();
+  peer.hibernation.askedIndex = extraIndex;
+}
+
+export function onHibernateResponse(peer: Peer, { extraIndex, fromPeer }: RaftMessage): void {
+  if (extraIndex === peer.applied) peer.hibernation.undecided?.delete(fromPeer.id);
+  else peer.hibernation.undecided = undefined;
+}
+
+/** Wakes a hibernating peer before it handles a message, unless the message gives it nothing to do. */
+export function wakeFor(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
+  if (message.kind === "tick" || message.kind === "unreachable") return;
+  const missedTicks = ctx.sleepers.remove(peer);
+  const why = message.kind === "wake" ? message.why : undefined;
+  if (peer.isLeader) {
+    peer.forgetSilence();
+    peer.hibernation.idleTicks = why === "alarm" ? idleTicksMin(ctx.options) : 0;
+    return;
+  }
+  if (message.kind === "raftMessage" && message.message.fromPeer.id === peer.leader?.id) return;
+  tellPartners(peer, ctx, EXTRA_MESSAGE.HibernateResponse, AWAKE);
+  if (why !== "silence") return;
+  // These ticks have passed since the leader's last message, so the election is not early for its
+  // lease, and no later than in a region that was awake.
+  const ticks = Math.min(missedTicks, ctx.options.raftElectionTimeoutTicks);
+  for (let i = 0; i < ticks; i++) peer.rawNode.tick();
+}

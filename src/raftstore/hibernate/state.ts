@@ -1,0 +1,31 @@
+/** Whether a peer hibernates, and how long it has been idle. Pure. */
+
+/** A time without ticks. Both ends are counted in ticks of the store. */
+export interface Sleep {
+  readonly fromTick: number;
+  /** The peer wakes by itself then. */
+  readonly untilTick: number;
+}
+
+export class HibernateState {
+  /** Ticks without a read or a new log entry. */
+  idleTicks = 0;
+  /** Defined while the peer hibernates. */
+  sleep: Sleep | undefined;
+  /** The followers that have not answered this leader's request; undefined without a request. */
+  undecided: Set<number> | undefined;
+  /** The log index of a request that this follower got in this turn. */
+  askedIndex: number | undefined;
+  private lastIndex = 0;
+
+  onTick(lastIndex: number): void {
+    if (lastIndex === this.lastIndex) this.idleTicks++;
+    else this.onUsed();
+    this.lastIndex = lastIndex;
+  }
+
+  onUsed(): void {
+    this.idleTicks = 0;
+    this.undecided = undefined;
+  }
+}
