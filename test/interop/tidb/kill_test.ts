@@ -44,7 +44,9 @@ const LIMIT_MS = 180_000;
     }
     await load.finish();
     await checkTables(await tidb.connect("root", "", "shop"));
-    console.log(`${load.committed} transactions committed, ${load.failed} failed`);
+    console.log(
+      `${load.committed} transactions committed, ${load.failed} failed, ${load.hungUp} undetermined`,
+    );
     assert.equal(cluster.deaths, []);
   } finally {
     await Tidb.killAll();

@@ -48,6 +48,8 @@ export class OrderLoad {
   committed = 0;
   /** Transactions that ended with an error, and may have happened or not. */
   failed = 0;
+  /** Those of them whose connection TiDB closed. */
+  hungUp = 0;
   private readonly paid: string[] = [];
   private isOver = false;
   private running: Promise<void>[] = [];
@@ -88,6 +90,8 @@ export class OrderLoad {
     const found = new Set(rows.map(([id]) => id));
     const lost = this.paid.filter((id) => !found.has(id));
     assert.equal(lost, [], "payments that were acknowledged");
+    const isExplained = this.hungUp <= this.tidb.undetermined();
+    assert.ok(isExplained, `TiDB hangs up only on commits of unknown outcome: ${this.tidb.log()}`);
   }
 
   private async work(number: number): Promise<void> {
@@ -100,8 +104,10 @@ export class OrderLoad {
         else await this.pay(client, prng, `${number}-${i}`);
         this.committed++;
       } catch (error) {
-        // TiDB gave up on a store; anything else than its own error is a fault of this test.
-        if ((error as { errno?: number }).errno === undefined) throw error;
+        // TiDB gave up on a store. It says so, or hangs up if that store may have committed.
+        const { code, errno } = error as { code?: string; errno?: number };
+        if (code === "PROTOCOL_CONNECTION_LOST") this.hungUp++;
+        else if (errno === undefined) throw error;
         this.failed++;
         client.close();
         client = await this.tidb.connect("root", "", "shop");

@@ -100,6 +100,14 @@ export class Tidb {
     return readFileSync(this.logFile, "utf8").slice(-LOG_SHOWN_BYTES);
   }
 
+  /** Returns how often it has closed a connection because the outcome of a commit is unknown. */
+  undetermined(): number {
+    return (
+      readFileSync(this.logFile, "utf8").split("result undetermined, close this connection")
+        .length - 1
+    );
+  }
+
   async connect(user = "root", password = "", database?: string): Promise<SqlClient> {
     const client = await SqlClient.connect({ socket: this.socket, user, password, database });
     this.clients.push(client);
