@@ -96,6 +96,18 @@ export const ERROR_CODES = {
     cause: "A process that this one started ended before it served requests.",
     remedy: "Read its last line, which the message ends with, and the lines above.",
   },
+  "RUTILE:Pd:Etcd": {
+    cause: "The etcd that holds PD's data does not answer, or refuses.",
+    remedy: "Check --etcd-endpoints, the certificates, and `etcdctl endpoint health`.",
+  },
+  "RUTILE:Pd:NameTaken": {
+    cause: "Another running PD of this cluster has the same name.",
+    remedy: "Give each PD its own --name.",
+  },
+  "RUTILE:Pd:Move": {
+    cause: "PD's data cannot move to etcd, or has moved there already.",
+    remedy: "Move a stopped PD to an unused etcd.prefix, then start it with --etcd-endpoints.",
+  },
   "KV:Pd:ClusterBootstraped": {
     cause: "PD already has a bootstrapped cluster.",
     remedy: "Nothing to do: the store joins the cluster.",

@@ -74,9 +74,15 @@ const STORE_FLAGS: readonly KeyFlag[] = [
   { flags: "--labels <k=v,...>", key: "server.labels", help: "location labels, zone=z1,host=h1" },
 ];
 
+const ETCD_FLAG: KeyFlag = {
+  flags: "--etcd-endpoints <urls>",
+  key: "etcd.endpoints",
+  help: "keep PD's data in this etcd, so that several PDs can stand in for each other",
+};
+
 /** The key flags of each command. */
 export const KEY_FLAGS = {
-  up: [...KEY_MODE_FLAGS, ...LOG_FLAGS],
+  up: [ETCD_FLAG, ...KEY_MODE_FLAGS, ...LOG_FLAGS],
   start: [
     {
       flags: "--pd-addr <host:port>",
@@ -124,6 +130,7 @@ export const KEY_FLAGS = {
       key: "advertise-client-urls",
       help: "what clients connect to (default: --client-urls)",
     },
+    ETCD_FLAG,
     ...LOG_FLAGS,
   ],
 } as const satisfies Record<string, readonly KeyFlag[]>;

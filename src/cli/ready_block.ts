@@ -27,7 +27,7 @@ export function readyBlock(info: ReadyInfo, seconds: number): string {
   if (info.pd !== null) rows.push(["PD", info.pd], ["page", urlOf(info, info.pd, "/")]);
   if (info.store !== null) rows.push(["store", info.store]);
   if (info.status !== null) rows.push(["status", urlOf(info, info.status, "/status")]);
-  rows.push(["data", info.data_dir === "" ? IN_MEMORY : info.data_dir]);
+  if (info.engine !== "etcd") rows.push(["data", info.data_dir === "" ? IN_MEMORY : info.data_dir]);
   if (info.engine !== null) rows.push(["engine", info.engine]);
   if (info.warning !== undefined) rows.push(["WARNING", info.warning]);
   if (info.pd !== null && info.store !== null) {
@@ -45,7 +45,7 @@ export function upBlock(info: UpInfo, seconds: number): string {
   });
   const pd = info.pd as string;
   const rows: (readonly [string, string])[] = [
-    ["PD", pd],
+    ["PD", info.pds?.map((member) => member.pd).join(",") ?? pd],
     ["page", urlOf(info, pd, "/")],
     ...stores,
   ];

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { type Command, InvalidArgumentError } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import type { FlagValue } from "../config/index.js";
 import type { UpOptions, UpOutput } from "../node/index.js";
 import { addFlags, type GeneralFlags, UP_DIR_DEFAULT } from "./flags.js";
@@ -11,6 +11,7 @@ import { upBlock } from "./ready_block.js";
 
 interface UpFlags extends GeneralFlags {
   readonly stores: number;
+  readonly pds: number;
   readonly basePort?: number;
   readonly labels: readonly string[];
   readonly testApi?: number;
@@ -18,6 +19,7 @@ interface UpFlags extends GeneralFlags {
 }
 
 const CERTIFICATES = { hosts: ["localhost", "127.0.0.1"], clients: ["client"], days: 825 };
+const PDS_MAX = 7;
 const STORES_MAX = 20;
 const PORT_MAX = 65_535;
 const PD_PORT = 2379;
@@ -30,6 +32,7 @@ Examples:
   rutile up --memory --base-port 0        a temporary cluster on free ports
   rutile up --base-port 9000              PD on 9000, stores from 9001 on, status from 9021 on
   rutile up --tls                         the same, all connections encrypted
+  rutile up --pds 3                       three PDs; a further process stands in for their etcd
   rutile up --labels zone=z1 --labels zone=z2 --labels zone=z3
   rutile ctl stores                       in another terminal: what PD knows
 
@@ -48,6 +51,12 @@ export function registerUp(program: Command): void {
     .command("up")
     .description("run a cluster on this machine: PD and stores, each a process")
     .option("--stores <count>", "how many stores", wholeNumber(1, STORES_MAX), 3)
+    .addOption(
+      new Option("--pds <count>", "how many PDs; one of them leads")
+        .argParser(wholeNumber(1, PDS_MAX))
+        .default(1)
+        .conflicts("testApi"),
+    )
     .option("--base-port <port>", "first port; 0 = any free ones", wholeNumber(0, PORT_MAX - 50))
     .option(
       "--labels <k=v,...>",
@@ -87,6 +96,7 @@ async function up(command: Command): Promise<void> {
   const inMemory = flags.memory === true || config.values["engine.binding"] === "memory";
   const options: UpOptions = {
     stores: flags.stores,
+    pds: flags.pds,
     dataDir: inMemory ? "" : (flags.dataDir ?? UP_DIR_DEFAULT),
     ports: portsFrom(flags.basePort),
     labels: flags.labels,

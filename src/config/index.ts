@@ -18,9 +18,11 @@ export {
   type Fields,
   formatAddress,
   type Host,
+  isHttps,
   parseAddress,
   type TomlValue,
   type Values,
+  withoutScheme,
 } from "./schema.js";
 export { blockCacheBytes, checkTikv, TIKV_FIELDS, type TikvConfig } from "./tikv.js";
 export { checkTls, type TlsPaths, tlsPaths } from "./tls.js";

@@ -8,6 +8,7 @@ import {
   filePath,
   float,
   int,
+  isHttps,
   names,
   text,
   type Values,
@@ -25,6 +26,7 @@ export const PD_FIELDS = {
     "urls",
   ),
   "advertise-client-urls": addresses([], "What clients connect to; empty = client-urls.", "urls"),
+  lease: int(3, 1, 3600, "Seconds without a sign of the leading PD after which another one leads."),
   "tso-save-interval": duration("5s", "100ms", "1h", "Width of the saved timestamp window."),
   "tso-update-physical-interval": duration("50ms", "1ms", "10s", "Step of the physical clock."),
   "schedule.max-store-down-time": duration("30m", "1s", "365d", "Silence before a store is Down."),
@@ -97,6 +99,17 @@ export const PD_FIELDS = {
     "",
     "A location label whose value no two replicas of a region share, even if a replica is missing then.",
   ),
+  "etcd.endpoints": addresses(
+    [],
+    "An etcd that holds the data of several PDs; empty = one PD with its data in data-dir.",
+    "list",
+  ),
+  "etcd.prefix": text("/rutile", "Beginning of this cluster's keys in that etcd."),
+  "etcd.ca-path": filePath(
+    "Authority of an https:// etcd (PEM). With all three paths empty, those of security count.",
+  ),
+  "etcd.cert-path": filePath("Certificate that PD shows to etcd (PEM)."),
+  "etcd.key-path": filePath("Private key of etcd.cert-path (PEM)."),
   "gc.enable": bool(
     true,
     "Whether PD leads GC of transactional data, until a client moves a safe point.",
@@ -143,6 +156,13 @@ export function checkPd(checked: Validated<typeof PD_FIELDS>): Problem[] {
   if (values["client-urls"].length > 1) {
     const text = `client-urls: given ${values["client-urls"].length} URLs, expected one`;
     problems.push({ where: where("client-urls"), text });
+  }
+  const etcd = values["etcd.endpoints"];
+  const wantsTls = etcd.some(isHttps) || values["etcd.ca-path"] + values["etcd.cert-path"] !== "";
+  const plain = etcd.find((endpoint) => !isHttps(endpoint));
+  if (wantsTls && plain !== undefined) {
+    const text = `etcd.endpoints: given "${plain}", but TLS is asked for; write https://${plain}`;
+    problems.push({ where: where("etcd.endpoints"), text });
   }
   return problems;
 }

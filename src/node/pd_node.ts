@@ -7,12 +7,14 @@ import {
   type PdDeps,
   type PdOptions,
   type ScheduleConfig,
+  startElectedPd,
   startPd,
 } from "../pd/index.js";
 import { pdConfigJson } from "./effective_config.js";
 import { startGcLeader } from "./gc_leader_node.js";
 import { bindEngineMetrics } from "./metrics/engines.js";
 import { clusterPage } from "./page.js";
+import { etcdOptions } from "./pd_etcd.js";
 import type { Environment } from "./process/environment.js";
 import { advertised, listenOn } from "./process/ports.js";
 import { checkDataDir } from "./process/startup_checks.js";
@@ -77,8 +79,9 @@ export async function startPdNode(
   env: Environment,
 ): Promise<PdNode> {
   const { clock, metrics, shutdown, fatal } = env;
-  if (dataDir !== "") checkDataDir(dataDir);
   const logger = env.logger.child({ component: "pd" });
+  const etcd = etcdOptions(config, logger);
+  if (dataDir !== "" && etcd === undefined) checkDataDir(dataDir);
   const tls = openTls(config, logger);
   let engine: Engine | undefined;
   let endpoint = "";
@@ -100,7 +103,12 @@ export async function startPdNode(
   };
   const address = parseAddress(config["client-urls"][0] as string) as Host;
   const wanted = { flag, address, retry: env.options.portRetry };
-  const pd = await listenOn(wanted, (at) => startPd(pdOptions(config, dataDir, address, at), deps));
+  const pd = await listenOn(wanted, (at) => {
+    const options = pdOptions(config, dataDir, address, at);
+    return etcd === undefined
+      ? startPd(options, deps)
+      : startElectedPd(options, etcd, deps, env.signal);
+  });
   endpoint = pd.address;
   shutdown.add("pd", () => pd.stop());
   // Not earlier: with --port-retry, earlier attempts opened engines that are closed again.

@@ -56,6 +56,10 @@ export class RegionHeartbeats {
 
   constructor(caller: Caller) {
     this.caller = caller;
+    // A frozen PD leaves its streams open; its successor knows no leaders of regions until they report.
+    caller.members.onLeader = ({ address }) => {
+      if (this.leader !== undefined && this.leader.address !== address) this._onReportsLost();
+    };
   }
 
   /** Sets the callback for PD's orders. */

@@ -28,6 +28,8 @@ interface Discovered {
 const GET_MEMBERS = methodInfo("pdpb.PD", "GetMembers");
 
 export class Members {
+  /** Called with each leader that discovery finds. */
+  onLeader = (_leader: Leader): void => {};
   private readonly options: PdClientOptions;
   private readonly channels = new Map<string, Client>();
   private readonly seeds: readonly string[];
@@ -151,6 +153,7 @@ export class Members {
     if (!same) {
       this.options.log.info("PD leader", { address: found.leader.address });
     }
+    this.onLeader(this.known.leader);
     const keep = new Set([...this.addresses, ...this.seeds, found.leader.address]);
     for (const [address, channel] of this.channels) {
       if (keep.has(address)) continue;

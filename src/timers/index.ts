@@ -1,1 +1,1 @@
-export { startInterval, startTimer, TIMER_MAX_MS, type Timer } from "./timer.js";
+export { sleep, startInterval, startTimer, TIMER_MAX_MS, type Timer } from "./timer.js";

@@ -70,3 +70,8 @@ export function startTimer(callback: () => void, delayMs: number): Timer {
 export function startInterval(callback: () => void, periodMs: number): Timer {
   return new PartedTimer(callback, periodMs, periodMs);
 }
+
+/** Resolves after `delayMs`. */
+export function sleep(delayMs: number): Promise<void> {
+  return new Promise((resolve) => void startTimer(resolve, delayMs));
+}

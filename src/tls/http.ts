@@ -1,5 +1,5 @@
 /** HTTP requests to members of a cluster, with its certificates where it has them; fetch takes none. */
-import { request as requestPlain } from "node:http";
+import { type ClientRequest, type RequestOptions, request as requestPlain } from "node:http";
 import { request as requestSecure } from "node:https";
 import { type ClientTls, identityOptions } from "./connect.js";
 import { explainClientError } from "./explain.js";
@@ -20,6 +20,21 @@ export interface HttpRequest {
   readonly bytesMax?: number;
 }
 
+/** Begins a request to host:port on a connection of its own; the caller writes the body. */
+export function openHttp(
+  address: string,
+  path: string,
+  given: RequestOptions,
+  tls: ClientTls | undefined,
+): ClientRequest {
+  const options = { ...given, agent: false };
+  if (tls === undefined) return requestPlain(`http://${address}${path}`, options);
+  return requestSecure(`https://${address}${path}`, {
+    ...options,
+    ...identityOptions(address, tls),
+  });
+}
+
 /** Asks host:port for `path`. `tls` decides whether by https. Rejects with a text that says why. */
 export function askHttp(
   address: string,
@@ -32,13 +47,8 @@ export function askHttp(
     ...(text !== undefined && { "content-type": "application/json" }),
     ...(tls?.token !== undefined && { authorization: `Bearer ${tls.token}` }),
   };
-  const options = { method, headers, agent: false, ...(signal && { signal }) };
-  const url = `${tls === undefined ? "http" : "https"}://${address}${path}`;
   return new Promise((resolve, reject) => {
-    const request =
-      tls === undefined
-        ? requestPlain(url, options)
-        : requestSecure(url, { ...options, ...identityOptions(address, tls) });
+    const request = openHttp(address, path, { method, headers, ...(signal && { signal }) }, tls);
     request.on("error", (error) => {
       if (tls !== undefined) error.message = explainClientError(error, address, false);
       reject(error);

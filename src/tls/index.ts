@@ -7,6 +7,6 @@ export {
   socketAddress,
 } from "./connect.js";
 export { explainServerError } from "./explain.js";
-export { askHttp, type HttpAnswer } from "./http.js";
+export { askHttp, type HttpAnswer, openHttp } from "./http.js";
 export { type Issued, type IssueOptions, issueAuthority, issueCertificate } from "./issue.js";
 export { commonNames, type PemTexts, readPemTexts, type TlsFiles, type TlsNames } from "./pem.js";

@@ -7,5 +7,6 @@ for (const checks of ["txn", "raw"] as const) {
 buildExpressions();
 buildGo("current", "pd");
 buildGo("current", "etcd");
+buildGo("current", "failover");
 buildRust();
 buildTidb();

@@ -26,10 +26,10 @@ function build(folder: string, command: string, args: readonly string[]): void {
 export type GoClient = "current" | "tidb-8.5";
 
 /**
- * What a program of test/interop/go checks: raw keys, transactions, what SQL nodes ask of PD, or etcd's
- * own client.
+ * What a program of test/interop/go checks: raw keys, transactions, what SQL nodes ask of PD, a new
+ * leader of PD, or etcd's own client.
  */
-export type GoChecks = "etcd" | "pd" | "raw" | "txn";
+export type GoChecks = "etcd" | "failover" | "pd" | "raw" | "txn";
 
 /** Builds checks unless they are up to date; returns the path. */
 export function buildGo(client: GoClient, checks: GoChecks): string {

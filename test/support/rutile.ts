@@ -122,15 +122,14 @@ process.on("exit", () => {
   for (const child of running) child.kill("SIGKILL");
 });
 
-/** Flags that let any number of `rutile start` run beside each other. */
-export const ANY_PORTS: readonly string[] = [
-  "--pd-addr",
-  "127.0.0.1:0",
+/** Flags that let any number of `rutile store`, and of `rutile start`, run beside each other. */
+export const ANY_STORE_PORTS: readonly string[] = [
   "--addr",
   "127.0.0.1:0",
   "--status-addr",
   "127.0.0.1:0",
 ];
+export const ANY_PORTS: readonly string[] = ["--pd-addr", "127.0.0.1:0", ...ANY_STORE_PORTS];
 
 /** Runs a command that ends by itself. */
 export async function runRutile(

@@ -57,6 +57,7 @@ const SAME_LAYER = new Set([
   "raftstore>batch",
   "storage>raftstore",
   "pd/server>pd/storage",
+  "pd/server>pd_client",
   "pd>pd/server",
   "pd>pd/storage",
   "server>pd_client",

@@ -1,4 +1,4 @@
-/** `rutile ctl` members, stores, regions, region, tso: questions to PD. */
+/** `rutile ctl` stores, regions, region, tso: questions to PD. */
 import { type Command, InvalidArgumentError } from "commander";
 import { EMPTY_BYTES, errorMessage, LOGICAL_BITS } from "../../base/index.js";
 import type { LocatedRegion, PdClient } from "../../pd_client/index.js";
@@ -60,20 +60,6 @@ interface StoreAnswer {
 
 /** Adds the commands to `ctl`. */
 export function addClusterCommands(ctl: Command, context: CtlContext): void {
-  ctl
-    .command("members")
-    .description("placement drivers, with their client URLs")
-    .action(() =>
-      context.withPd(async (pd) => {
-        const members = mustPd(await pd.getMembers());
-        return members.map(({ clientUrls, id, isLeader, name }) => ({
-          name,
-          id,
-          leader: isLeader,
-          client_urls: clientUrls,
-        }));
-      }),
-    );
   ctl
     .command("stores")
     .description("stores, with address and state")

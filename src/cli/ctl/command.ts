@@ -11,6 +11,7 @@ import { addClusterCommands } from "./cluster.js";
 import { API_VERSIONS, CtlContext } from "./context.js";
 import { addDrainCommands } from "./drain.js";
 import { addGcCommands } from "./gc.js";
+import { addMemberCommands } from "./member.js";
 import { addOperatorCommands } from "./operator.js";
 import { type CtlIo, PROCESS_IO } from "./output.js";
 import { addRaftCommand } from "./raft.js";
@@ -69,6 +70,7 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
   addDataCommands(ctl, context);
   addBackupCommands(ctl, context);
   addTxnCommands(ctl, context);
+  addMemberCommands(ctl, context);
   addClusterCommands(ctl, context);
   addStoreCommands(ctl, context);
   addDrainCommands(ctl, context);

@@ -2,10 +2,10 @@
  * PD and stores on this machine, each a child process. Not here: choosing ports and directories
  * (the caller does), and reacting to the death of a process (the caller gets an event).
  */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { extname, join, resolve } from "node:path";
-import { assert } from "../../base/index.js";
+import { assert, TikvError } from "../../base/index.js";
 import { type Loaded, PD_FIELDS, printGiven, TIKV_FIELDS, tlsPaths } from "../../config/index.js";
 import { LOOPBACK } from "../../net/index.js";
 import type { ReadyInfo } from "../process/ready_file.js";
@@ -20,6 +20,7 @@ const PD_STOP_MS = 10_000;
 
 /** The port of each listener; 0 = any free port. */
 export interface LocalPorts {
+  /** Of the first PD; the others take free ones, which clients learn from it. */
   readonly pd: number;
   store(index: number): number;
   status(index: number): number;
@@ -33,6 +34,8 @@ export interface LocalClusterOptions {
   readonly config: Loaded<"start">;
   /** Number of stores at the start. */
   readonly stores: number;
+  /** Number of PDs; default 1. */
+  readonly pds?: number;
   /** Directory that gets a subdirectory for each member; empty = in memory. */
   readonly dataDir: string;
   readonly ports: LocalPorts;
@@ -49,6 +52,15 @@ export interface LocalClusterHooks {
   /** Returns the address that store `index`, or PD, advertises instead of its own. */
   advertise?(member: number | "pd"): string;
 }
+
+export interface LocalPd {
+  readonly child: ChildServer;
+  /** host:port. */
+  readonly address: string;
+}
+
+/** The name of the member that stands in for etcd: a PD without stores, for its etcd API. */
+export const ETCD_NAME = "etcd";
 
 /** One store: its settings and its process. */
 export interface LocalStore {
@@ -87,7 +99,9 @@ export class LocalCluster {
   private runDir: string | undefined;
   private readonly _stores: LocalStore[] = [];
   private readonly children = new Set<ChildServer>();
-  private _pd: { readonly child: ChildServer; readonly ready: ReadyInfo } | undefined;
+  private readonly _pds: LocalPd[] = [];
+  /** Holds the data of several PDs, unless the configuration names an etcd. */
+  private etcd: LocalPd | undefined;
 
   constructor(options: LocalClusterOptions, hooks: LocalClusterHooks) {
     this.options = options;
@@ -124,16 +138,19 @@ export class LocalCluster {
     return new Map([...this.children].map(({ name, pid }) => [pid, name]));
   }
 
-  /** host:port of PD. */
+  get pds(): readonly LocalPd[] {
+    return this._pds;
+  }
+
+  /** host:port of the first PD. */
   get pdAddress(): string {
-    const address = this._pd?.ready.pd;
-    assert(typeof address === "string", "PD was started");
-    return address;
+    assert(this._pds[0] !== undefined, "PD was started");
+    return this._pds[0].address;
   }
 
   get pd(): ChildServer {
-    assert(this._pd !== undefined, "PD was started");
-    return this._pd.child;
+    assert(this._pds[0] !== undefined, "PD was started");
+    return this._pds[0].child;
   }
 
   /**
@@ -141,22 +158,23 @@ export class LocalCluster {
    * names.
    */
   async start(): Promise<void> {
-    await this.startPd();
+    const { pds = 1 } = this.options;
+    if (this.needsEtcd()) this.etcd = await this.spawnPd(ETCD_NAME, `${LOOPBACK}:0`, []);
+    for (let i = 0; i < pds; i++) await this.startPd(i);
     for (let i = 0; i < this.options.stores; i++) await this.addStore();
   }
 
   /** Starts PD, at its earlier address if it ran before. Errs with RUTILE:Start:Child. */
-  async startPd(): Promise<void> {
-    const before = this._pd?.ready.pd;
-    const address = before ?? `${LOOPBACK}:${this.options.ports.pd}`;
+  async startPd(index = 0): Promise<void> {
+    const { config, pds = 1, ports } = this.options;
+    const address = this._pds[index]?.address ?? `${LOOPBACK}:${index === 0 ? ports.pd : 0}`;
     const advertise = this.hooks.advertise?.("pd");
-    const child = this.spawn("pd", [
-      "pd",
-      ...this.shared("pd"),
-      ...["--client-urls", `http://${address}`],
+    const scheme = tlsPaths(config.values) === undefined ? "http" : "https";
+    const name = pds === 1 && this.etcd === undefined ? "pd" : `pd-${index + 1}`;
+    this._pds[index] = await this.spawnPd(name, address, [
       ...(advertise === undefined ? [] : ["--advertise-client-urls", `http://${advertise}`]),
+      ...(this.etcd === undefined ? [] : ["--etcd-endpoints", `${scheme}://${this.etcd.address}`]),
     ]);
-    this._pd = { child, ready: await child.ready() };
   }
 
   /** Starts one more store. Errs with RUTILE:Start:Child. */
@@ -179,11 +197,32 @@ export class LocalCluster {
    */
   async stop(): Promise<boolean> {
     const graceMs = this.options.config.values["server.graceful-shutdown-timeout"];
-    const others = [...this.children].filter((child) => child !== this._pd?.child);
+    const pds = [...this._pds, ...(this.etcd === undefined ? [] : [this.etcd])].map(
+      ({ child }) => child,
+    );
+    const others = [...this.children].filter((child) => !pds.includes(child));
     const ends = await Promise.all(others.map((child) => stopped(child, graceMs + STOP_MARGIN_MS)));
-    if (this._pd !== undefined) ends.push(await stopped(this._pd.child, PD_STOP_MS));
+    for (const pd of pds) ends.push(await stopped(pd, PD_STOP_MS));
     if (this.runDir !== undefined) rmSync(this.runDir, { recursive: true, force: true });
     return ends.every(({ code, signal }) => code === 0 && signal === null);
+  }
+
+  /** Whether PD's data is with a member of its own. A directory stays as it was created. */
+  private needsEtcd(): boolean {
+    const { config, dataDir, pds = 1 } = this.options;
+    if (config.values["etcd.endpoints"].length > 0) return false;
+    const has = (name: string): boolean => dataDir !== "" && existsSync(join(dataDir, name));
+    if (pds > 1 && has("pd")) {
+      const text = `${dataDir} holds a cluster with one PD: leave out --pds, or choose another --data-dir`;
+      throw new TikvError("RUTILE:Pd:Move", text);
+    }
+    return pds > 1 || has(ETCD_NAME);
+  }
+
+  private async spawnPd(name: string, address: string, more: readonly string[]): Promise<LocalPd> {
+    const own = ["--name", name, "--client-urls", `http://${address}`];
+    const child = this.spawn(name, ["pd", ...this.shared(name), ...own, ...more]);
+    return { child, address: (await child.ready()).pd as string };
   }
 
   private async startStore(index: number, labels: string): Promise<LocalStore> {
@@ -193,7 +232,10 @@ export class LocalCluster {
     const child = this.spawn(name, [
       "store",
       ...this.shared(name),
-      ...["--pd-endpoints", this.hooks.advertise?.("pd") ?? this.pdAddress],
+      ...[
+        "--pd-endpoints",
+        this.hooks.advertise?.("pd") ?? this._pds.map(({ address }) => address).join(","),
+      ],
       ...["--addr", `${LOOPBACK}:${ports.store(index)}`],
       ...["--status-addr", `${LOOPBACK}:${ports.status(index)}`],
       ...(advertise === undefined ? [] : ["--advertise-addr", advertise]),
@@ -222,7 +264,7 @@ export class LocalCluster {
 
   private shared(name: string): string[] {
     const { config, dataDir, portRetry } = this.options;
-    const role = name === "pd" ? "pd" : "store";
+    const role = name.startsWith("store") ? "store" : "pd";
     const args = ["--config", join(this.ensureRunDir(), configFile(role))];
     if (dataDir === "") args.push("--memory");
     else args.push("--data-dir", join(dataDir, name));

@@ -8,7 +8,7 @@ import { type Environment, openEnvironment, type RunOptions } from "../process/e
 import { clearReadyFile, type ReadyInfo, writeReadyFile } from "../process/ready_file.js";
 import { openTls } from "../tls.js";
 import { type ChildExit, type ChildServer, exitText } from "./child.js";
-import { LocalCluster, type LocalClusterOptions } from "./local_cluster.js";
+import { ETCD_NAME, LocalCluster, type LocalClusterOptions } from "./local_cluster.js";
 
 export type UpOptions = Omit<LocalClusterOptions, "config" | "portRetry">;
 
@@ -17,6 +17,8 @@ export type UpOptions = Omit<LocalClusterOptions, "config" | "portRetry">;
  */
 export interface UpInfo extends ReadyInfo {
   readonly stores: readonly UpStore[];
+  /** Only with several PDs. */
+  readonly pds?: readonly { readonly name: string; readonly pid: number; readonly pd: string }[];
   /** host:port of the control server; null without --test-api. */
   readonly test_api: string | null;
 }
@@ -131,7 +133,9 @@ class Deaths {
     }
     const last = child.lastLines.map((line) => `\n  ${line}`).join("");
     this.output.onNotice(`${child.name} (pid ${child.pid}) ended with ${exitText(exit)}${last}`);
-    if (child.name === "pd") void this.end("PD has ended, so the cluster was stopped");
+    const hasPd = cluster.pds.some((pd) => pd.child.exit === undefined);
+    if (!hasPd || child.name === ETCD_NAME)
+      void this.end("PD has ended, so the cluster was stopped");
     else if (cluster.stores.every((store) => store.child.exit !== undefined)) {
       void this.end("no store is left, so the cluster was stopped");
     }
@@ -176,8 +180,10 @@ async function registered(
 
 function upInfo(cluster: LocalCluster, dataDir: string): UpInfo {
   const first = cluster.stores[0] as LocalCluster["stores"][number];
+  const pds = cluster.pds.map(({ address, child: { name, pid } }) => ({ name, pid, pd: address }));
   return {
     ...first.ready,
+    ...(pds.length > 1 && { pds }),
     pd: cluster.pdAddress,
     data_dir: dataDir === "" ? "" : resolve(dataDir),
     test_api: null,

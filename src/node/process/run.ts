@@ -89,7 +89,7 @@ export async function runPd(config: Loaded<"pd">, run: RunOptions): Promise<void
       store: null,
       status: null,
       listen: null,
-      data_dir: inMemory ? "" : resolve(dataDir),
+      data_dir: inMemory || values["etcd.endpoints"].length > 0 ? "" : resolve(dataDir),
       engine: pd.engine,
       ...shownTls(values),
     };

@@ -3,7 +3,7 @@
  * stop: no new connections, idle HTTP closed, gRPC drained, the rest cut.
  */
 import type { RequestListener } from "node:http";
-import { Server, type UntypedServiceImplementation } from "@grpc/grpc-js";
+import { Server, type ServerInterceptor, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import { type AccessRules, accessInterceptor, guardedListener } from "../../access/index.js";
 import {
   admitUrlAuthority,
@@ -24,6 +24,7 @@ export interface ClientPort {
 export interface ClientPortServices {
   readonly grpc: readonly (readonly [ServiceName, UntypedServiceImplementation])[];
   readonly http: RequestListener;
+  readonly interceptors?: readonly ServerInterceptor[];
 }
 
 /** Listens on host:port and serves. Rejects with RUTILE:Net:AddressInUse or RUTILE:Net:Listen. */
@@ -39,7 +40,10 @@ export async function openClientPort(
     "grpc.max_send_message_length": -1,
     "grpc.max_concurrent_streams": limits.concurrentStreams,
     "grpc.enable_channelz": 0,
-    interceptors: access === undefined ? [] : [accessInterceptor(access)],
+    interceptors: [
+      ...(access === undefined ? [] : [accessInterceptor(access)]),
+      ...(services.interceptors ?? []),
+    ],
   });
   for (const [name, implementation] of services.grpc) {
     server.addService(serviceDefinition(name), implementation);

@@ -1,11 +1,51 @@
-/** This PD as a cluster member: the only one, and therefore the leader. */
+/** The PDs of a cluster, and this one among them. */
 import { utf8 } from "../../base/index.js";
+import type { PdOptions } from "./options.js";
 
 export interface Member {
   readonly name: string;
   readonly id: bigint;
   readonly clientUrls: readonly string[];
   readonly peerUrls: readonly string[];
+}
+
+export interface Membership {
+  /** 0n while the cluster has none. */
+  readonly clusterId: bigint;
+  readonly urls: OwnUrls;
+  self(): Member;
+  all(): readonly Member[];
+  leader(): Member | undefined;
+  isHealthy(member: Member): Promise<boolean>;
+  /** Lets another member lead. */
+  resign(next: string): Promise<void>;
+  /** Forgets another member. */
+  remove(name: string): Promise<void>;
+}
+
+/** Where this PD is reached. */
+export class OwnUrls {
+  /** Set once the port is bound. */
+  port = 0;
+
+  constructor(
+    private readonly options: Pick<PdOptions, "advertiseClientUrls" | "host">,
+    private readonly hasTls: boolean,
+  ) {}
+
+  get address(): string {
+    const { host } = this.options;
+    return `${host.includes(":") && !host.startsWith("[") ? `[${host}]` : host}:${this.port}`;
+  }
+
+  get listening(): string {
+    return `${this.hasTls ? "https" : "http"}://${this.address}`;
+  }
+
+  get clients(): readonly string[] {
+    const given = this.options.advertiseClientUrls;
+    return given.length > 0 ? given : [this.listening];
+  }
 }
 
 const FNV_OFFSET = 0xcbf2_9ce4_8422_2325n;
@@ -21,4 +61,34 @@ export function memberId(clusterId: bigint, name: string): bigint {
     hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * FNV_PRIME);
   }
   return hash === 0n ? 1n : hash;
+}
+
+export function memberOf(clusterId: bigint, name: string, clientUrls: readonly string[]): Member {
+  return { name, id: memberId(clusterId, name), clientUrls, peerUrls: clientUrls };
+}
+
+/** Returns the membership of a PD that is the only one, and therefore the leader. */
+export function soleMember(
+  clusterId: bigint,
+  urls: OwnUrls,
+  { advertisePeerUrls: peers, name }: PdOptions,
+): Membership {
+  const id = memberId(clusterId, name);
+  const self = (): Member => ({
+    name,
+    id,
+    clientUrls: urls.clients,
+    peerUrls: peers.length > 0 ? peers : urls.clients,
+  });
+  const noOther = (): Promise<void> => Promise.reject(new Error("there is no other member"));
+  return {
+    clusterId,
+    urls,
+    self,
+    all: () => [self()],
+    leader: self,
+    isHealthy: async () => true,
+    resign: noOther,
+    remove: noOther,
+  };
 }

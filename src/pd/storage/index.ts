@@ -1,7 +1,7 @@
 export * from "./endpoint/cluster.js";
 export * from "./endpoint/config.js";
 export * from "./endpoint/gc.js";
-export { keyPath } from "./endpoint/key_path.js";
+export { CLUSTER_ID_PATH, keyPath, MOVED_PATH } from "./endpoint/key_path.js";
 export * from "./endpoint/keyspace.js";
 export * from "./endpoint/record.js";
 export * from "./endpoint/tso.js";

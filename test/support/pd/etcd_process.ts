@@ -1,5 +1,6 @@
 /** A real etcd on a free port of loopback, in a temporary directory, to compare answers with. */
 import { spawn } from "node:child_process";
+import { dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { tmpDirInMemory } from "../tmp.js";
 import { PdTestClient } from "./embedded.js";
@@ -14,13 +15,16 @@ const ANY_PORT = "http://127.0.0.1:0";
 const SERVES = /serving client traffic.*"address":"([^"]+)"/;
 
 /** Starts an etcd, on a new directory or a given one, and waits until it serves. */
-export async function spawnEtcd(dataDir = `${tmpDirInMemory("etcd")}/data`): Promise<EtcdProcess> {
+export async function spawnEtcd(
+  dataDir = `${tmpDirInMemory("etcd")}/data`,
+  peers: readonly string[] = ["--listen-peer-urls", ANY_PORT],
+): Promise<EtcdProcess> {
   const args = [
     ...["--data-dir", dataDir, "--enable-grpc-gateway=false"],
     ...["--listen-client-urls", ANY_PORT, "--advertise-client-urls", ANY_PORT],
-    ...["--listen-peer-urls", ANY_PORT, "--logger", "zap", "--log-outputs", "stderr"],
+    ...[...peers, "--logger", "zap", "--log-outputs", "stderr"],
   ];
-  const child = spawn("etcd", args, { stdio: ["ignore", "ignore", "pipe"] });
+  const child = spawn("etcd", args, { cwd: dirname(dataDir), stdio: ["ignore", "ignore", "pipe"] });
   const ended = new Promise<void>((resolve) => child.once("close", () => resolve()));
   const end = (): void => void child.kill("SIGKILL");
   process.once("exit", end);
@@ -42,4 +46,24 @@ export async function spawnEtcd(dataDir = `${tmpDirInMemory("etcd")}/data`): Pro
     process.off("exit", end);
   };
   return { address, client, stop };
+}
+
+/** Starts the members of one etcd. They reach each other by socket files, which need no free ports. */
+export function spawnEtcdCluster(count: number): Promise<EtcdProcess[]> {
+  const folder = tmpDirInMemory("etcd");
+  const urls = Array.from({ length: count }, (_, i) => `unix://127.0.0.1:${i + 1}`);
+  const cluster = ["--initial-cluster", urls.map((url, i) => `m${i}=${url}`).join()];
+  return Promise.all(
+    urls.map((url, i) => {
+      const own = [
+        "--name",
+        `m${i}`,
+        "--listen-peer-urls",
+        url,
+        "--initial-advertise-peer-urls",
+        url,
+      ];
+      return spawnEtcd(`${folder}/m${i}`, [...own, ...cluster]);
+    }),
+  );
 }

@@ -1,9 +1,9 @@
-/** etcdserverpb.Cluster and Maintenance: one member, which looks after itself. */
+/** etcdserverpb.Cluster and Maintenance: the members are the PDs, which look after themselves. */
 import { createHash } from "node:crypto";
 import { etcdserverpb, fromBigInt, fromSignedBigInt, toBigInt } from "../../../pb/index.js";
 import { ALL_KEYS, type EtcdStore, pairOf } from "../../storage/index.js";
 import type { Handlers } from "../grpc/unary.js";
-import type { Member } from "../member.js";
+import type { Membership } from "../member.js";
 import { checkRevision } from "./kv.js";
 import { REFUSAL } from "./refusals.js";
 
@@ -11,23 +11,22 @@ import { REFUSAL } from "./refusals.js";
 const ETCD_VERSION = "3.4.31";
 
 export interface EtcdDeps {
-  readonly member: () => Member;
+  readonly membership: Membership;
   readonly store: EtcdStore;
   readonly header: () => etcdserverpb.IResponseHeader;
 }
 
 /** Returns the methods of etcdserverpb.Cluster. */
-export function etcdCluster({ header, member }: EtcdDeps): Handlers<"etcdserverpb.Cluster"> {
+export function etcdCluster({ header, membership }: EtcdDeps): Handlers<"etcdserverpb.Cluster"> {
   return {
     MemberList: () => {
-      const { id, name, peerUrls, clientUrls } = member();
-      const self = {
+      const members = membership.all().map(({ id, name, peerUrls, clientUrls }) => ({
         ID: fromBigInt(id),
         name,
         peerURLs: [...peerUrls],
         clientURLs: [...clientUrls],
-      };
-      return { header: header(), members: [self] };
+      }));
+      return { header: header(), members };
     },
   };
 }
@@ -42,7 +41,7 @@ function hashOf(store: EtcdStore, revision: bigint): number {
 /** Returns the unary methods of etcdserverpb.Maintenance. */
 export function etcdMaintenance({
   header,
-  member,
+  membership,
   store,
 }: EtcdDeps): Handlers<"etcdserverpb.Maintenance"> {
   return {
@@ -52,7 +51,7 @@ export function etcdMaintenance({
       return {
         header: header(),
         version: ETCD_VERSION,
-        leader: fromBigInt(member().id),
+        leader: fromBigInt(membership.self().id),
         raftTerm: 1,
         raftIndex: index,
         raftAppliedIndex: index,

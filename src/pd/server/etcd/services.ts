@@ -5,7 +5,7 @@ import type { EtcdStore } from "../../storage/index.js";
 import type { GcManager } from "../gc_manager.js";
 import { metaStorageHandlers, metaStorageWatch } from "../grpc/meta_storage.js";
 import type { Handlers } from "../grpc/unary.js";
-import type { Member } from "../member.js";
+import type { Membership } from "../member.js";
 import type { Saves } from "../saves.js";
 import { EtcdChanges } from "./changes.js";
 import { durable } from "./durable.js";
@@ -20,7 +20,7 @@ import { Turns } from "./turns.js";
 
 export interface EtcdServicesDeps {
   readonly clusterId: bigint;
-  readonly member: () => Member;
+  readonly membership: Membership;
   readonly store: EtcdStore;
   readonly lessor: Lessor;
   readonly saves: Saves;
@@ -31,7 +31,7 @@ export type NamedService = readonly [ServiceName, UntypedServiceImplementation];
 
 /** Returns the services of etcd and MetaStorage; `unary` serves the unary methods of one. */
 export function etcdServices(
-  { clusterId, gc, lessor, member, saves, store }: EtcdServicesDeps,
+  { clusterId, gc, lessor, membership, saves, store }: EtcdServicesDeps,
   unary: <S extends ServiceName>(
     name: S,
     handlers: Handlers<S>,
@@ -40,13 +40,13 @@ export function etcdServices(
   const changes = new EtcdChanges(store, saves);
   const headerAt = (revision: bigint) => ({
     clusterId: fromBigInt(clusterId),
-    memberId: fromBigInt(member().id),
+    memberId: fromBigInt(membership.self().id),
     revision: fromSignedBigInt(revision),
     raftTerm: 1,
   });
   // An answer to a request may show what is not on disk yet, and waits for it.
   const header = () => headerAt(store.revision);
-  const deps = { gc, header, lessor, member, saves, store };
+  const deps = { gc, header, lessor, membership, saves, store };
   const streams = etcdStreams({ ...deps, changes, header: () => headerAt(changes.revision) });
   const turns = new Turns({ changes, lessor, saves, store });
   const kv = etcdKvHandlers(deps);

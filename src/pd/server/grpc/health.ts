@@ -1,8 +1,12 @@
 /** grpc.health.v1.Health: PD serves as long as it answers. */
-import { type ServerWritableStream, status } from "@grpc/grpc-js";
-import { grpc } from "../../../pb/index.js";
+import {
+  type ServerWritableStream,
+  status,
+  type UntypedServiceImplementation,
+} from "@grpc/grpc-js";
+import { grpc, type ServiceName } from "../../../pb/index.js";
 import { statusError } from "./header.js";
-import type { Handlers } from "./unary.js";
+import { type Handlers, type UnaryDeps, unaryService } from "./unary.js";
 
 const SERVICES = new Set(["", "pdpb.PD", "keyspacepb.Keyspace", "etcdserverpb.Cluster"]);
 const { NOT_SERVING, SERVICE_UNKNOWN, SERVING } = grpc.health.v1.HealthCheckResponse.ServingStatus;
@@ -15,8 +19,12 @@ type WatchCall = ServerWritableStream<
 export class PdHealth {
   private readonly watchers = new Set<WatchCall>();
 
-  /** Returns the unary methods of grpc.health.v1.Health. */
-  handlers(): Handlers<"grpc.health.v1.Health"> {
+  service(deps: UnaryDeps): readonly [ServiceName, UntypedServiceImplementation] {
+    const name = "grpc.health.v1.Health";
+    return [name, { ...unaryService(name, this.handlers(), deps), Watch: this.watch.bind(this) }];
+  }
+
+  private handlers(): Handlers<"grpc.health.v1.Health"> {
     return {
       Check: ({ service }) => {
         if (!SERVICES.has(service)) throw statusError(status.NOT_FOUND, "unknown service");
@@ -26,7 +34,7 @@ export class PdHealth {
   }
 
   /** Sends the status, and that it ends when PD stops. */
-  watch(call: WatchCall): void {
+  private watch(call: WatchCall): void {
     call.write({ status: SERVICES.has(call.request.service) ? SERVING : SERVICE_UNKNOWN });
     this.watchers.add(call);
     call.on("cancelled", () => this.watchers.delete(call));

@@ -22,7 +22,7 @@ import type { RaftCluster } from "../cluster.js";
 import type { GcManager } from "../gc_manager.js";
 import type { IdService } from "../id.js";
 import type { KeyspaceManager } from "../keyspace_manager.js";
-import type { Member } from "../member.js";
+import type { Member, Membership } from "../member.js";
 import { PD_VERSION } from "../options.js";
 import type { Saves } from "../saves.js";
 import { gcHandlers } from "./gc.js";
@@ -40,8 +40,7 @@ export interface PdServiceDeps extends TimestampDeps {
   readonly keyspaces: KeyspaceManager;
   readonly store: EtcdStore;
   readonly saves: Saves;
-  /** Known once the port is bound. */
-  readonly member: () => Member;
+  readonly membership: Membership;
 }
 
 /** Returns a member as pdpb carries it. */
@@ -66,7 +65,8 @@ export function timestampToPb(timestamp: Timestamp): pdpb.ITimestamp {
 /** Returns the unary methods of pdpb.PD. */
 export function pdHandlers(deps: PdServiceDeps): Handlers<"pdpb.PD"> {
   return {
-    ...memberHandlers(deps),
+    ...discoveryHandlers(deps.membership),
+    ...allocHandlers(deps),
     ...bootstrapHandlers(deps),
     ...storeHandlers(deps.cluster),
     ...regionHandlers(deps.cluster),
@@ -77,14 +77,32 @@ export function pdHandlers(deps: PdServiceDeps): Handlers<"pdpb.PD"> {
   };
 }
 
-function memberHandlers({ cluster, tso, ids, member }: PdServiceDeps): Handlers<"pdpb.PD"> {
-  const header = okHeader(cluster.id);
+/** Returns the methods by which clients find the leader; every member answers them. */
+export function discoveryHandlers(membership: Membership): Handlers<"pdpb.PD"> {
+  const header = (): pdpb.IResponseHeader => {
+    if (membership.clusterId === 0n) throw statusError(status.UNAVAILABLE, "server not started");
+    return okHeader(membership.clusterId);
+  };
   return {
     GetMembers: () => {
-      const self = memberToPb(member());
-      return { header, members: [self], leader: self, etcdLeader: self };
+      const known = membership.leader();
+      // A failure makes every client ask the next member.
+      if (known === undefined) throw statusError(status.UNAVAILABLE, "no leader");
+      const leader = memberToPb(known);
+      return {
+        header: header(),
+        members: membership.all().map(memberToPb),
+        leader,
+        etcdLeader: leader,
+      };
     },
-    GetClusterInfo: () => ({ header, serviceModes: [pdpb.ServiceMode.PD_SVC_MODE] }),
+    GetClusterInfo: () => ({ header: header(), serviceModes: [pdpb.ServiceMode.PD_SVC_MODE] }),
+  };
+}
+
+function allocHandlers({ cluster, tso, ids }: PdServiceDeps): Handlers<"pdpb.PD"> {
+  const header = okHeader(cluster.id);
+  return {
     GetMinTS: checked(cluster, async () => {
       const answer = await new Promise<TsoAnswer>((resolve) => tso.request(1, resolve));
       return answer.kind === "ok"

@@ -11,6 +11,7 @@ import { HOTSPOT_ROUTES } from "./hotspot.js";
 import { type Json, jsonText } from "./json.js";
 import { KEYSPACE_ROUTES } from "./keyspaces.js";
 import { LABEL_ROUTES } from "./labels.js";
+import { MEMBER_ROUTES } from "./members.js";
 import { OPERATOR_ROUTES } from "./operators.js";
 import { PLACEMENT_ROUTES } from "./placement.js";
 import { READ_ROUTES } from "./read.js";
@@ -29,6 +30,7 @@ const METHODS = ["GET", "POST", "PUT", "PATCH", "DELETE"];
 
 const V1: Routes = {
   ...READ_ROUTES,
+  ...MEMBER_ROUTES,
   ...REGION_ROUTES,
   ...REGION_LIST_ROUTES,
   ...STORE_ROUTES,
@@ -139,14 +141,28 @@ function send(response: ServerResponse, status: number, type: string, body: stri
   response.end(body);
 }
 
+export function sendJson(response: ServerResponse, status: number, body: Json): void {
+  send(response, status, "application/json; charset=UTF-8", `${jsonText(body)}\n`);
+}
+
+export async function sendMetrics(
+  response: ServerResponse,
+  text: () => Promise<string>,
+): Promise<void> {
+  send(response, 200, "text/plain; version=0.0.4; charset=utf-8", await text());
+}
+
+/** Answers a request that a script of another web site makes; returns whether it was one. */
+export function refusesOtherSite(request: IncomingMessage, response: ServerResponse): boolean {
+  if (!isFromOtherSite(request.headers)) return false;
+  sendJson(response, 403, "PD does not answer the pages of other web sites");
+  return true;
+}
+
 async function handle(deps: HttpDeps, request: IncomingMessage, response: ServerResponse) {
-  const json = (status: number, body: Json): void =>
-    send(response, status, "application/json; charset=UTF-8", `${jsonText(body)}\n`);
+  const json = (status: number, body: Json): void => sendJson(response, status, body);
   const [path = "/", rawQuery = ""] = (request.url ?? "/").split("?", 2);
-  if (isFromOtherSite(request.headers)) {
-    json(403, "PD does not answer the pages of other web sites");
-    return;
-  }
+  if (refusesOtherSite(request, response)) return;
   if (deps.page !== undefined && !path.startsWith("/pd/") && path !== "/metrics") {
     deps.page(request, response);
     return;
@@ -156,7 +172,7 @@ async function handle(deps: HttpDeps, request: IncomingMessage, response: Server
   const max = typeof route === "object" ? JSON_MAX_BYTES : BODY_MAX_BYTES;
   const text = await readBody(request, max);
   if (path === "/metrics" && deps.metricsText !== undefined) {
-    send(response, 200, "text/plain; version=0.0.4; charset=utf-8", await deps.metricsText());
+    await sendMetrics(response, deps.metricsText);
   } else if (found === undefined) json(404, `404 page not found: ${path}`);
   else if (route === undefined) json(405, `method ${request.method} is not allowed for ${path}`);
   else {

@@ -1,4 +1,4 @@
-/** PD's HTTP API: members, cluster, stores and regions as they are. */
+/** PD's HTTP API: cluster, stores and regions as they are. */
 import type { PeerInfo } from "../../../region/index.js";
 import {
   isRemoved,
@@ -9,7 +9,7 @@ import {
   type StoreInfo,
 } from "../../core/index.js";
 import { PD_VERSION } from "../options.js";
-import { memberJson, regionJson, storeJson } from "./answers.js";
+import { regionJson, storeJson } from "./answers.js";
 import type { Json } from "./json.js";
 import { allRegions } from "./regions.js";
 import {
@@ -34,17 +34,7 @@ function showRegions(regions: readonly RegionInfo[]): Json {
   return { count: regions.length, regions: regions.map(regionJson) };
 }
 
-const MEMBERS: Routes = {
-  "GET members": ({ cluster, member }) => {
-    const self = memberJson(member());
-    const header = { cluster_id: cluster.id };
-    return ok({ header, members: [self], leader: self, etcd_leader: self });
-  },
-  "GET leader": ({ member }) => ok(memberJson(member())),
-  "GET health": ({ member }) => {
-    const { name, id, clientUrls } = member();
-    return ok([{ name, member_id: id, client_urls: [...clientUrls], health: true }]);
-  },
+const CLUSTER: Routes = {
   "GET ping": () => ok(""),
   "GET config/cluster-version": () => ok(PD_VERSION),
   "GET version": () => ok({ version: PD_VERSION }),
@@ -155,4 +145,4 @@ const REGIONS: Routes = bootstrapped({
   },
 });
 
-export const READ_ROUTES: Routes = { ...MEMBERS, ...RESOLVED_TS, ...STORES, ...REGIONS };
+export const READ_ROUTES: Routes = { ...CLUSTER, ...RESOLVED_TS, ...STORES, ...REGIONS };

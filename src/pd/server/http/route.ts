@@ -8,7 +8,7 @@ import { parseId, type Refusal, type StoreInfo } from "../../core/index.js";
 import type { RaftCluster } from "../cluster.js";
 import type { GcManager } from "../gc_manager.js";
 import type { KeyspaceManager } from "../keyspace_manager.js";
-import type { Member } from "../member.js";
+import type { Membership } from "../member.js";
 import type { LabelManager } from "../rules/label_manager.js";
 import type { PlacementManager } from "../rules/placement_manager.js";
 import type { SchedulerManager } from "../scheduling/scheduler_manager.js";
@@ -25,7 +25,7 @@ export interface HttpDeps {
   readonly schedulers: SchedulerManager;
   readonly storeSettings: StoreSettings;
   readonly resolvedTs: MinResolvedTs;
-  readonly member: () => Member;
+  readonly membership: Membership;
   readonly nowMs: () => number;
   /** The clock that measures the ages of operators. */
   readonly monotonicMs: () => number;

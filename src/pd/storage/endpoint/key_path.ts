@@ -6,6 +6,8 @@
 const ID_DIGITS = 20;
 
 export const CLUSTER_ID_PATH = "/pd/cluster_id";
+/** In a directory whose data has moved to etcd: where to. */
+export const MOVED_PATH = "/rutile/moved_to";
 
 function id20(id: number): string {
   return id.toString().padStart(ID_DIGITS, "0");

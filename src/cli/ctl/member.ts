@@ -1,0 +1,56 @@
+/** `rutile ctl members` and `member`: the PDs of a cluster and their leader, under pd-ctl's names. */
+import type { Command } from "commander";
+import type { PdClient } from "../../pd_client/index.js";
+import { type CtlContext, mustPd } from "./context.js";
+import { askPd, type Method, sendToPd } from "./http.js";
+import type { Row } from "./output.js";
+
+async function memberRows(pd: PdClient): Promise<Row[]> {
+  return mustPd(await pd.getMembers()).map(({ clientUrls, id, isLeader, name }) => ({
+    name,
+    id,
+    leader: isLeader,
+    client_urls: clientUrls,
+  }));
+}
+
+async function healthRows(pd: PdClient): Promise<Row[]> {
+  const members = (await askPd(pd, "GET", "health")) as { name: string; health: boolean }[];
+  return members.map(({ health, name }) => ({ name, health }));
+}
+
+/** Adds the commands to `ctl`. */
+export function addMemberCommands(ctl: Command, context: CtlContext): void {
+  const send = (method: Method, path: string): Promise<void> =>
+    sendToPd(context, method, async () => ({ path }));
+  ctl
+    .command("members")
+    .description("placement drivers, with their client URLs")
+    .action(() => context.withPd(memberRows));
+  const member = ctl
+    .command("member")
+    .description("health and leader of several placement drivers");
+  member
+    .command("health")
+    .description("which members answer the leader")
+    .action(() => context.withPd(healthRows));
+  member
+    .command("delete")
+    .description("forgets a member that has stopped for good")
+    .argument("<name>", "its name")
+    .action((name: string) => send("DELETE", `members/name/${encodeURIComponent(name)}`));
+  const leader = member.command("leader").description("shows or changes the member that leads");
+  leader
+    .command("show")
+    .description("the member that leads")
+    .action(() => context.withPd(async (pd) => (await memberRows(pd)).filter((row) => row.leader)));
+  leader
+    .command("resign")
+    .description("lets any other member lead")
+    .action(() => send("POST", "leader/resign"));
+  leader
+    .command("transfer")
+    .description("lets this member lead")
+    .argument("<name>", "its name")
+    .action((name: string) => send("POST", `leader/transfer/${encodeURIComponent(name)}`));
+}

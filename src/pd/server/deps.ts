@@ -1,0 +1,51 @@
+/** What a PD needs from its process, and what the process gets. */
+import type { RequestListener } from "node:http";
+import type { AccessRules } from "../../access/index.js";
+import type { Clock, Logger, MetricsRegistry } from "../../base/index.js";
+import type { Engine, EngineOptions } from "../../engine/index.js";
+import type { ServerTls } from "../../net/index.js";
+import type { ClientTls } from "../../tls/index.js";
+import type { PdGc } from "./gc_control.js";
+import type { StoreProbe } from "./grpc/store_probe.js";
+import type { PdView } from "./view.js";
+
+export interface PdDeps {
+  /** engine/index.ts openEngine; tests bring their own. */
+  readonly openEngine: (options: EngineOptions) => Promise<Engine>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: MetricsRegistry;
+  /** Text of /metrics; without it that path is 404. */
+  readonly metricsText?: () => Promise<string>;
+  /** Settings of the whole process that /config shows beside PD's own, as nested tables. */
+  readonly settings?: () => object;
+  /**
+   * Returns the listener of the paths that are not PD's API: a page for people. Without it they are
+   * 404.
+   */
+  readonly page?: (view: PdView) => RequestListener;
+  /** Called once, with the error of a failed write: PD must stop. */
+  readonly onFatal: (error: Error) => void;
+  /** Returns 32 random bits, for the id of a new cluster and for the seed of scheduling. */
+  readonly randomU32: () => number;
+  /** Asks the old address of a store that moves; the default asks over gRPC. */
+  readonly probe?: StoreProbe;
+  /** For the client port, and for connections to stores; without it they are not encrypted. */
+  readonly tls?: { readonly server: ServerTls; readonly client: ClientTls } | undefined;
+  /** Without them, every client may do everything. */
+  readonly access?: AccessRules | undefined;
+}
+
+export interface Pd {
+  /** host:port with the port that was bound. */
+  readonly address: string;
+  /** URLs for clients, with scheme. */
+  readonly clientUrls: readonly string[];
+  readonly clusterId: bigint;
+  /** The engine binding that was opened, for display. */
+  readonly engine: string;
+  /** Safe points for PD's own GC leader. */
+  readonly gc: PdGc;
+  /** Finishes running calls for at most `limits.shutdownGraceMs`, then closes the data. */
+  stop(): Promise<void>;
+}

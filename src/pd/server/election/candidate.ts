@@ -1,0 +1,169 @@
+/** This PD among several: it watches the seat, takes it when it is free, and leads until it is lost. */
+import { errorMessage, TikvError } from "../../../base/index.js";
+import { methodInfo } from "../../../pb/index.js";
+import { callUnary, openChannel } from "../../../pd_client/index.js";
+import { sleep } from "../../../timers/index.js";
+import type { PdDeps } from "../deps.js";
+import { type Member, type Membership, memberOf, type OwnUrls } from "../member.js";
+import type { PdOptions } from "../options.js";
+import type { Term } from "../term.js";
+import type { EtcdLink } from "./etcd_link.js";
+import { addressOfMember, Forwarder } from "./forward.js";
+import { Office } from "./office.js";
+import { Roster } from "./roster.js";
+import { Seat } from "./seat.js";
+
+const POLL_MS = 150;
+/** Shortest time between two log lines about etcd. */
+const LOG_MS = 5000;
+const HEALTH = methodInfo("grpc.health.v1.Health", "Check");
+const HEALTH_TIMEOUT_MS = 2000;
+
+export class Candidate implements Membership {
+  readonly forwarder: Forwarder;
+  /** Defined while this PD holds the seat. */
+  office: Office | undefined;
+  private readonly roster: Roster;
+  private leading: Promise<void> = Promise.resolve();
+  private watching: Promise<void> = Promise.resolve();
+  private isStopped = false;
+  private loggedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    readonly urls: OwnUrls,
+    private readonly link: EtcdLink,
+    private readonly options: PdOptions,
+    private readonly deps: PdDeps,
+  ) {
+    this.roster = new Roster(link, deps.clock);
+    this.forwarder = new Forwarder(deps.tls?.client);
+    const role = deps.metrics.gauge({
+      name: "service_member_role",
+      help: "1 while this PD leads, else 0.",
+      labelNames: ["service"],
+    });
+    deps.metrics.onCollect(() => {
+      role.set(this.term === undefined ? 0 : 1, { service: "PD" });
+      this.office?.collect();
+    });
+  }
+
+  /** The leader's services; undefined unless this PD may serve them at this moment. */
+  get term(): Term | undefined {
+    return this.office?.seat.isValid === true ? this.office.term : undefined;
+  }
+
+  get clusterId(): bigint {
+    return this.roster.clusterId;
+  }
+
+  self(): Member {
+    return memberOf(this.clusterId, this.options.name, this.urls.clients);
+  }
+
+  all(): readonly Member[] {
+    return this.roster.members;
+  }
+
+  leader(): Member | undefined {
+    return this.term === undefined ? this.otherLeader() : this.self();
+  }
+
+  async isHealthy(member: Member): Promise<boolean> {
+    const channel = openChannel(addressOfMember(member), this.deps.tls?.client);
+    const reply = await callUnary(channel, HEALTH, { service: "pdpb.PD" }, HEALTH_TIMEOUT_MS);
+    channel.close();
+    return reply.ok;
+  }
+
+  async resign(next: string): Promise<void> {
+    await this.office?.seat.leave(next);
+  }
+
+  remove(name: string): Promise<void> {
+    return this.roster.set(name, undefined);
+  }
+
+  /** Resolves once this PD is listed and the cluster has a leader. Waits for etcd, and says so. */
+  async start(signal: AbortSignal): Promise<void> {
+    while (!(await this.attempt(() => this.join()))) {
+      await sleep(POLL_MS);
+      signal.throwIfAborted();
+    }
+    this.watching = this.watch().catch(this.deps.onFatal);
+    while (this.clusterId === 0n || this.leader() === undefined) {
+      await sleep(POLL_MS);
+      signal.throwIfAborted();
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    await this.watching;
+    this.office?.seat.lose("it stops");
+    await this.leading;
+    this.forwarder.follow(undefined);
+  }
+
+  private otherLeader(): Member | undefined {
+    const { leader } = this.roster;
+    return leader?.name === this.options.name ? undefined : leader;
+  }
+
+  private async join(): Promise<void> {
+    const { name } = this.options;
+    await this.roster.refresh();
+    const known = this.all().find((member) => member.name === name);
+    const isElsewhere =
+      known !== undefined && addressOfMember(known) !== addressOfMember(this.self());
+    if (isElsewhere && (await this.isHealthy(known))) {
+      const text = `a PD named "${name}" runs at ${addressOfMember(known)}; give this one another --name`;
+      throw new TikvError("RUTILE:Pd:NameTaken", text);
+    }
+    await this.roster.set(name, this.urls.clients);
+  }
+
+  private async watch(): Promise<void> {
+    while (!this.isStopped) {
+      await this.attempt(() => this.poll());
+      this.forwarder.follow(this.otherLeader());
+      await sleep(POLL_MS);
+    }
+  }
+
+  private async poll(): Promise<void> {
+    const { link, options, roster } = this;
+    await roster.refresh();
+    // It was deleted while nobody could reach it; clients find only a leader that is listed.
+    if (!this.all().some(({ name }) => name === options.name)) await this.join();
+    if (this.office !== undefined || !roster.isFreeFor(options.name)) return;
+    const seat = new Seat(link, options.name, this.deps.clock);
+    if (await seat.take(roster.seat)) this.leading = this.lead(seat).catch(this.deps.onFatal);
+  }
+
+  private async lead(seat: Seat): Promise<void> {
+    const { deps, options } = this;
+    const office = new Office(seat);
+    this.office = office;
+    await this.attempt(async () => {
+      const reason = await office.run(options, deps, this);
+      deps.logger[this.isStopped ? "info" : "warn"]("pd no longer leads", { reason });
+    });
+    this.office = undefined;
+  }
+
+  /** Returns false if etcd failed; other failures are not cured by waiting, and are thrown. */
+  private async attempt(work: () => Promise<void>): Promise<boolean> {
+    try {
+      await work();
+      return true;
+    } catch (error) {
+      if (!(error instanceof TikvError) || error.code !== "RUTILE:Pd:Etcd") throw error;
+      const nowMs = this.deps.clock.monotonicMs();
+      if (nowMs - this.loggedMs < LOG_MS) return false;
+      this.loggedMs = nowMs;
+      this.deps.logger.warn("pd waits for etcd", { err: errorMessage(error) });
+      return false;
+    }
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * The client port of one PD among several. Every member says who the members are. All else is the
+ * leader's: a follower refuses PD's own services, whose clients look for the leader, and passes on the rest.
+ */
+import type { RequestListener } from "node:http";
+import { type ServerInterceptor, status, type UntypedServiceImplementation } from "@grpc/grpc-js";
+import { forwardCall } from "../../../net/index.js";
+import { methodsOf, type ServiceName } from "../../../pb/index.js";
+import type { PdDeps } from "../deps.js";
+import type { ClientPortServices } from "../front.js";
+import type { PdHealth } from "../grpc/health.js";
+import { discoveryHandlers } from "../grpc/service.js";
+import { unaryService } from "../grpc/unary.js";
+import { refusesOtherSite, sendJson, sendMetrics } from "../http/api.js";
+import { pdMetrics } from "../metrics.js";
+import type { Candidate } from "./candidate.js";
+import { type AnyCall, type Reply, refuse } from "./forward.js";
+
+const REFUSED: readonly ServiceName[] = [
+  "pdpb.PD",
+  "keyspacepb.Keyspace",
+  "resource_manager.ResourceManager",
+];
+const PASSED_ON: readonly ServiceName[] = [
+  "etcdserverpb.KV",
+  "etcdserverpb.Lease",
+  "etcdserverpb.Cluster",
+  "etcdserverpb.Maintenance",
+  "etcdserverpb.Watch",
+  "v3lockpb.Lock",
+  "v3electionpb.Election",
+  "meta_storagepb.MetaStorage",
+];
+/** Clients match the text. */
+const NOT_LEADER = { code: status.UNAVAILABLE, details: "not leader" };
+
+type Handle = (call: AnyCall, reply: Reply) => void;
+
+/**
+ * Lets an answer leave only under the lease, checked after the answer was made: so no timestamp follows
+ * one of the next leader. Calls end with the office in which they began.
+ */
+function leaseGuard(candidate: Candidate): ServerInterceptor {
+  return ({ path }, call) => {
+    const { office } = candidate;
+    if (/^\/grpc\.health\.|\/(GetMembers|GetClusterInfo)$/.test(path)) return call as never;
+    const end = (): void => call.sendStatus(NOT_LEADER);
+    const guarded = forwardCall(call, (listener) => {
+      office?.calls.add(end);
+      call.start({
+        onReceiveMetadata: (metadata) => listener.onReceiveMetadata(metadata),
+        onReceiveMessage: (message) => listener.onReceiveMessage(message),
+        onReceiveHalfClose: () => listener.onReceiveHalfClose(),
+        onCancel: () => {
+          office?.calls.delete(end);
+          listener.onCancel();
+        },
+      });
+    });
+    guarded.sendMessage = (message, callback) => {
+      if (office !== candidate.office || office?.seat.isValid === false) end();
+      else call.sendMessage(message, callback);
+    };
+    return guarded as never;
+  };
+}
+
+function dispatched(service: ServiceName, candidate: Candidate): UntypedServiceImplementation {
+  const methods = Object.entries(methodsOf(service)).map(([name, method]): [string, Handle] => [
+    name,
+    (call, reply) => {
+      const own = candidate.term?.grpc.find(([served]) => served === service)?.[1];
+      const handle = own?.[name] as Handle | undefined;
+      if (handle !== undefined) handle(call, reply);
+      else if (own !== undefined)
+        refuse(call, reply, {
+          code: status.UNIMPLEMENTED,
+          details: `The server does not implement the method ${name}`,
+        });
+      else if (REFUSED.includes(service)) refuse(call, reply, NOT_LEADER);
+      else candidate.forwarder.grpc(method, call, reply);
+    },
+  ]);
+  return Object.fromEntries(methods);
+}
+
+function httpListener(candidate: Candidate, { metricsText }: PdDeps): RequestListener {
+  return (request, response) => {
+    if (refusesOtherSite(request, response)) return;
+    const { term } = candidate;
+    const [path] = (request.url ?? "").split("?", 1);
+    if (term !== undefined) term.http(request, response);
+    else if (path === "/pd/api/v1/ping") sendJson(response, 200, "");
+    else if (path === "/metrics" && metricsText !== undefined) {
+      sendMetrics(response, metricsText).catch(() => response.destroy());
+    } else candidate.forwarder.http(request, response);
+  };
+}
+
+export function electedServices(
+  candidate: Candidate,
+  health: PdHealth,
+  deps: PdDeps,
+): ClientPortServices {
+  const unaryDeps = { ...deps, metrics: pdMetrics(deps.metrics) };
+  const discovery = unaryService("pdpb.PD", discoveryHandlers(candidate), unaryDeps);
+  const grpc = [...REFUSED, ...PASSED_ON].map(
+    (name) =>
+      [name, { ...dispatched(name, candidate), ...(name === "pdpb.PD" && discovery) }] as const,
+  );
+  return {
+    grpc: [...grpc, health.service(unaryDeps)],
+    http: httpListener(candidate, deps),
+    interceptors: [leaseGuard(candidate)],
+  };
+}

@@ -1,0 +1,171 @@
+/**
+ * PD's data in etcd, for the holder of the seat: read once into memory, written in order. etcd limits
+ * the operations and bytes of a transaction, PD does not. So a large record is kept in pieces, and a
+ * large save goes to a journal first, from which the next leader can finish it.
+ */
+import { createHash } from "node:crypto";
+import { EMPTY_BYTES, errorMessage, MIB, utf8, utf8Decode } from "../../../base/index.js";
+import { etcdserverpb, mvccpb } from "../../../pb/index.js";
+import { decodeValue, type Kv, type KvChange } from "../../storage/index.js";
+import type { EtcdOp } from "./etcd_link.js";
+import type { Seat } from "./seat.js";
+
+/** PERSISTED: records under their paths; pieces of large ones under a hash; an unfinished save. */
+export const DATA_FOLDER = "/data";
+const LARGE_FOLDER = "/large";
+const JOURNAL_FOLDER = "/journal";
+/** Written last: a journal without it does not count. */
+const JOURNAL_END = `${JOURNAL_FOLDER}/end`;
+
+/** Below etcd's defaults of 128 operations and 1.5 MiB. */
+const TXN_OPS_MAX = 120;
+const TXN_BYTES_MAX = MIB;
+const PIECE_BYTES = 256 * 1024;
+/** With more saves waiting, etcd does not keep up and the leader steps down. */
+const WAITING_MAX = 1_000_000;
+
+/** Values by their path in etcd; undefined removes one. */
+type Entries = Map<string, Uint8Array | undefined>;
+
+/** Saves that are written together. */
+interface Group {
+  readonly entries: Entries;
+  bytes: number;
+  saves: number;
+}
+
+function piecesOf(folder: string, bytes: Uint8Array): [string, Uint8Array][] {
+  return Array.from({ length: Math.ceil(bytes.length / PIECE_BYTES) }, (_, i) => [
+    `${folder}/${String(i).padStart(6, "0")}`,
+    bytes.subarray(i * PIECE_BYTES, (i + 1) * PIECE_BYTES),
+  ]);
+}
+
+/** Returns how etcd holds a record. */
+function entriesOf(key: string, value: Uint8Array | undefined): [string, Uint8Array][] {
+  if (value === undefined) return [];
+  if (key.length + value.length <= PIECE_BYTES) return [[DATA_FOLDER + key, value]];
+  const hash = createHash("sha256").update(key).digest("hex");
+  const record = mvccpb.KeyValue.encode({ key: utf8(key), value }).finish();
+  return piecesOf(`${LARGE_FOLDER}/${hash}`, record);
+}
+
+/** Cuts operations into transactions that etcd accepts. */
+function transactionsOf(ops: readonly EtcdOp[]): EtcdOp[][] {
+  const all: EtcdOp[][] = [];
+  let bytes = 0;
+  for (const op of ops) {
+    const { key } = op.requestPut ?? op.requestDeleteRange ?? {};
+    const size = (key?.length ?? 0) + (op.requestPut?.value?.length ?? 0);
+    const last = all.at(-1);
+    const fits = last !== undefined && last.length < TXN_OPS_MAX && bytes + size <= TXN_BYTES_MAX;
+    if (fits) last.push(op);
+    else all.push([op]);
+    bytes = fits ? bytes + size : size;
+  }
+  return all;
+}
+
+export class EtcdKv implements Kv {
+  private readonly records = new Map<string, Uint8Array>();
+  /** The newest group, until its write begins. */
+  private open: Group | undefined;
+  /** Settles when the newest group is written. After a failure nothing is written any more. */
+  private written: Promise<void> = Promise.resolve();
+  private waiting = 0;
+
+  private constructor(private readonly seat: Seat) {}
+
+  /** Finishes what an earlier leader has left, and reads everything. */
+  static async open(seat: Seat): Promise<EtcdKv> {
+    const kv = new EtcdKv(seat);
+    await kv.replayJournal();
+    await kv.read();
+    return kv;
+  }
+
+  load(key: string): Uint8Array | undefined {
+    return this.records.get(key);
+  }
+
+  loadPrefix(prefix: string, visit: (key: string, value: Uint8Array) => void): void {
+    const keys = [...this.records.keys()].filter((key) => key.startsWith(prefix));
+    for (const key of keys.sort()) visit(key, this.records.get(key) as Uint8Array);
+  }
+
+  save(changes: readonly KvChange[]): Promise<void> {
+    if (++this.waiting > WAITING_MAX) this.seat.lose("etcd does not keep up with the writes");
+    const group = this.groupWithRoom();
+    group.saves++;
+    for (const { key, value } of changes) {
+      for (const [path] of entriesOf(key, this.records.get(key)))
+        group.entries.set(path, undefined);
+      // A copy, because a view would keep its whole buffer alive.
+      if (value === undefined) this.records.delete(key);
+      else this.records.set(key, new Uint8Array(value));
+      for (const [path, bytes] of entriesOf(key, this.records.get(key))) {
+        group.entries.set(path, bytes);
+        group.bytes += path.length + bytes.length;
+      }
+    }
+    return this.written;
+  }
+
+  /** A group closes half full, so that the save that closes it seldom needs the journal. */
+  private groupWithRoom(): Group {
+    const { open } = this;
+    if (open && 2 * open.entries.size < TXN_OPS_MAX && 2 * open.bytes < TXN_BYTES_MAX) return open;
+    const group: Group = { entries: new Map(), bytes: 0, saves: 0 };
+    this.open = group;
+    this.written = this.written.then(() => {
+      if (this.open === group) this.open = undefined;
+      this.waiting -= group.saves;
+      return this.commit(group.entries);
+    });
+    this.written.catch((error: unknown) => this.seat.lose(errorMessage(error)));
+    return group;
+  }
+
+  private async commit(entries: Entries): Promise<void> {
+    const { link } = this.seat;
+    const ops = [...entries].map(([path, value]) => link.set(path, value));
+    if (transactionsOf(ops).length <= 1) return this.writeAll(ops);
+    const journal = etcdserverpb.TxnRequest.encode({ success: ops }).finish();
+    const pieces = piecesOf(JOURNAL_FOLDER, journal).map(([path, piece]) => link.set(path, piece));
+    await this.writeAll([...pieces, link.set(JOURNAL_END, EMPTY_BYTES)]);
+    await this.writeAll([...ops, link.clear(JOURNAL_FOLDER)]);
+  }
+
+  private async writeAll(ops: readonly EtcdOp[]): Promise<void> {
+    for (const part of transactionsOf(ops)) await this.seat.write(part);
+  }
+
+  private async replayJournal(): Promise<void> {
+    const { link } = this.seat;
+    const pieces = await link.readFolder(JOURNAL_FOLDER);
+    if (pieces.size === 0) return;
+    const journal = pieces.has(JOURNAL_END) ? Buffer.concat([...pieces.values()]) : EMPTY_BYTES;
+    const { success } = decodeValue(JOURNAL_FOLDER, journal, (bytes) =>
+      etcdserverpb.TxnRequest.decode(bytes),
+    );
+    await this.writeAll([...success, link.clear(JOURNAL_FOLDER)]);
+  }
+
+  private async read(): Promise<void> {
+    const { link } = this.seat;
+    for (const [path, value] of await link.readFolder(DATA_FOLDER)) {
+      this.records.set(path.slice(DATA_FOLDER.length), value);
+    }
+    const large = new Map<string, Uint8Array[]>();
+    for (const [path, piece] of await link.readFolder(LARGE_FOLDER)) {
+      const folder = path.slice(0, path.lastIndexOf("/"));
+      large.set(folder, [...(large.get(folder) ?? []), piece]);
+    }
+    for (const [folder, pieces] of large) {
+      const { key, value } = decodeValue(folder, Buffer.concat(pieces), (bytes) =>
+        mvccpb.KeyValue.decode(bytes),
+      );
+      this.records.set(utf8Decode(key), value);
+    }
+  }
+}

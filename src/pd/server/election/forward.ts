@@ -1,0 +1,117 @@
+/**
+ * Passes requests on to the leader, for clients that ask any member: those of the etcd API and of HTTP.
+ * A request is passed on once only, so members that disagree about the leader make no loop.
+ */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { finished, pipeline, Readable, Writable } from "node:stream";
+import {
+  type Client,
+  Metadata,
+  type ServerDuplexStream,
+  type ServerUnaryCall,
+  type StatusObject,
+  type sendUnaryData,
+  status,
+} from "@grpc/grpc-js";
+import { deserializer, type MethodInfo, serializer } from "../../../pb/index.js";
+import { addressOf, openChannel } from "../../../pd_client/index.js";
+import { type ClientTls, openHttp } from "../../../tls/index.js";
+import { sendJson } from "../http/api.js";
+import type { Member } from "../member.js";
+
+/** A call of any kind; only one with a single answer has a callback for it. */
+export type AnyCall = ServerUnaryCall<object, object> | ServerDuplexStream<object, object>;
+export type Reply = sendUnaryData<object> | undefined;
+
+const FORWARDED = "pd-redirector";
+/** etcd's clients try again after this. */
+const NO_LEADER = { code: status.UNAVAILABLE, details: "etcdserver: leader changed" };
+const NO_LEADER_HTTP = "[PD:apiutil:ErrRedirect]no leader: try again in a few seconds";
+
+export function addressOfMember({ clientUrls: [url = ""] }: Member): string {
+  return addressOf(url) ?? url;
+}
+
+export function refuse(call: AnyCall, reply: Reply, end: Partial<StatusObject>): void {
+  if (reply === undefined) call.emit("error", end);
+  else reply(end);
+}
+
+export class Forwarder {
+  private leader: { readonly address: string; readonly channel: Client } | undefined;
+  /** Each ends a request that waits for the leader. */
+  private readonly running = new Set<() => void>();
+
+  constructor(private readonly tls: ClientTls | undefined) {}
+
+  /** Sets the leader. Requests to the one before end: a frozen process would hold them forever. */
+  follow(leader: Member | undefined): void {
+    const address = leader && addressOfMember(leader);
+    if (address === this.leader?.address) return;
+    for (const end of this.running) end();
+    this.leader?.channel.close();
+    this.leader =
+      address === undefined ? undefined : { address, channel: openChannel(address, this.tls) };
+  }
+
+  /** On the wire, every kind of call is a stream both ways. */
+  grpc(method: MethodInfo<object, object, object, object>, call: AnyCall, reply: Reply): void {
+    if (this.leader === undefined || call.metadata.get(FORWARDED).length > 0) {
+      refuse(call, reply, NO_LEADER);
+      return;
+    }
+    const metadata = new Metadata();
+    metadata.set(FORWARDED, "1");
+    const { path, request, response } = method;
+    const onward = this.leader.channel.makeBidiStreamRequest(
+      path,
+      serializer(request),
+      deserializer(response),
+      metadata,
+    );
+    const cancel = (): void => onward.cancel();
+    this.running.add(cancel);
+    call.once("cancelled", cancel);
+    onward.on("error", () => {});
+    onward.on("status", ({ code, details }: StatusObject) => {
+      this.running.delete(cancel);
+      if (code !== status.OK)
+        refuse(call, reply, code === status.CANCELLED ? NO_LEADER : { code, details });
+      else if (call instanceof Writable)
+        finished(onward as Readable, { writable: false }, () => call.end());
+    });
+    if (call instanceof Readable) call.pipe(onward as Writable);
+    else onward.end(call.request);
+    if (call instanceof Writable) onward.pipe(call as Writable, { end: false });
+    else onward.once("data", (answer: object) => reply?.(null, answer));
+  }
+
+  /** Browsers are sent to the leader's page; requests of the API are passed on. */
+  http(request: IncomingMessage, response: ServerResponse): void {
+    const { leader, tls } = this;
+    const { method = "GET", url = "/" } = request;
+    const fail = (): void => {
+      if (response.headersSent) response.destroy();
+      else sendJson(response, 503, NO_LEADER_HTTP);
+    };
+    if (leader === undefined || FORWARDED in request.headers) fail();
+    else if (!url.startsWith("/pd/")) {
+      const location = `${tls === undefined ? "http" : "https"}://${leader.address}/`;
+      response.writeHead(307, { location }).end();
+    } else {
+      const headers = { [FORWARDED]: "1", "transfer-encoding": "chunked" };
+      const onward = openHttp(leader.address, url, { method, headers }, tls);
+      const cancel = (): void => void onward.destroy();
+      // The answer to a resignation leaves when the leader is one no longer.
+      if (!url.startsWith("/pd/api/v1/leader/")) this.running.add(cancel);
+      response.once("close", () => {
+        this.running.delete(cancel);
+        cancel();
+      });
+      onward.on("error", fail).on("response", (answer) => {
+        pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers), () => {});
+      });
+      request.pipe(onward);
+    }
+  }
+}

@@ -1,0 +1,67 @@
+/** Moves the data of a PD from its directory into etcd. */
+import { type Clock, TikvError, utf8, utf8Decode } from "../../../base/index.js";
+import { sleep } from "../../../timers/index.js";
+import { type Kv, type KvChange, loadClusterId, MOVED_PATH } from "../../storage/index.js";
+import { EtcdKv } from "./etcd_kv.js";
+import { EtcdLink, type EtcdOptions } from "./etcd_link.js";
+import { Roster } from "./roster.js";
+import { Seat } from "./seat.js";
+
+/** The name under which the seat is held meanwhile. */
+const MOVER = `move ${process.pid}`;
+
+function refusal(text: string): TikvError {
+  return new TikvError("RUTILE:Pd:Move", text);
+}
+
+async function takeSeat(
+  link: EtcdLink,
+  roster: Roster,
+  clock: Clock,
+  place: string,
+): Promise<Seat> {
+  // A move that was cut off still holds the seat.
+  while (!roster.isFreeFor(MOVER)) await sleep(link.options.leaseMs / 10);
+  const seat = new Seat(link, MOVER, clock);
+  if (await seat.take(roster.seat)) return seat;
+  throw refusal(`a PD runs on ${place}: stop it, or choose another etcd.prefix`);
+}
+
+/**
+ * Copies all records at once, and returns their number. The directory is marked first, so that it never
+ * hands out timestamps and ids beside its copy. A move that was cut off may be repeated.
+ */
+export async function moveToEtcd(source: Kv, etcd: EtcdOptions, clock: Clock): Promise<number> {
+  const place = `${etcd.endpoints.join(",")}${etcd.prefix}`;
+  const clusterId = loadClusterId(source);
+  if (clusterId === undefined)
+    throw refusal("the directory holds no data of a PD: check --data-dir");
+  const mark = source.load(MOVED_PATH);
+  if (mark !== undefined && utf8Decode(mark) !== place) {
+    throw refusal(`the directory is outdated: its data has moved to etcd at ${utf8Decode(mark)}`);
+  }
+  const taken = (by: bigint): TikvError =>
+    refusal(`${place} holds cluster ${by}: choose another etcd.prefix`);
+  const link = new EtcdLink(etcd);
+  let seat: Seat | undefined;
+  try {
+    const roster = new Roster(link, clock);
+    await roster.refresh();
+    if (roster.clusterId !== 0n && roster.clusterId !== clusterId) throw taken(roster.clusterId);
+    seat = await takeSeat(link, roster, clock, place);
+    const target = await EtcdKv.open(seat);
+    const known = loadClusterId(target);
+    if (known === clusterId && mark !== undefined) return 0;
+    if (known !== undefined) throw taken(known);
+    const records: KvChange[] = [];
+    source.loadPrefix("/", (key, value) => {
+      if (key !== MOVED_PATH) records.push({ key, value });
+    });
+    await source.save([{ key: MOVED_PATH, value: utf8(place) }]);
+    await target.save(records);
+    return records.length;
+  } finally {
+    await seat?.leave();
+    link.close();
+  }
+}

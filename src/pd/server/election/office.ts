@@ -1,0 +1,56 @@
+/** One time in which this PD leads: its seat, its services, and the calls that end with it. */
+import { errorMessage, type MetricsRegistry } from "../../../base/index.js";
+import type { PdDeps } from "../deps.js";
+import type { Membership } from "../member.js";
+import type { PdOptions } from "../options.js";
+import { ownClusterId, startTerm, type Term } from "../term.js";
+import { EtcdKv } from "./etcd_kv.js";
+import type { Seat } from "./seat.js";
+
+export class Office {
+  /** Defined once the data is loaded. */
+  term: Term | undefined;
+  /** Each ends a running call. */
+  readonly calls = new Set<() => void>();
+  private readonly collectors: (() => void)[] = [];
+  private isOver = false;
+
+  constructor(readonly seat: Seat) {}
+
+  /** Serves until the seat is lost, and returns why. Rejects if the data cannot be loaded. */
+  async run(options: PdOptions, deps: PdDeps, membership: Membership): Promise<string> {
+    const { seat } = this;
+    try {
+      const kv = await EtcdKv.open(seat);
+      const metrics = this.ownMetrics(deps.metrics);
+      const own = { ...deps, metrics, onFatal: (error: Error) => seat.lose(errorMessage(error)) };
+      this.term = await startTerm(kv, await ownClusterId(kv, deps), membership, options, own);
+      deps.logger.info("pd leads", { name: options.name });
+      return await seat.lost;
+    } finally {
+      this.isOver = true;
+      for (const end of this.calls) end();
+      await seat.leave();
+      await this.term?.stop();
+      this.collect();
+    }
+  }
+
+  /** Copies the state of this term into the metrics. */
+  collect(): void {
+    for (const collect of this.collectors) collect();
+  }
+
+  /** The registry must not keep a past term alive, nor show its gauges beside the next leader's. */
+  private ownMetrics(registry: MetricsRegistry): MetricsRegistry {
+    return {
+      counter: (options) => registry.counter(options),
+      histogram: (options) => registry.histogram(options),
+      gauge: (options) => {
+        const gauge = registry.gauge(options);
+        return { set: (value, labels) => gauge.set(this.isOver ? 0 : value, labels) };
+      },
+      onCollect: (collect) => void this.collectors.push(collect),
+    };
+  }
+}

@@ -1,0 +1,76 @@
+/** What a PD knows from etcd about all PDs of its cluster: who they are and who holds the seat. */
+import { type Clock, getU64Be, utf8, utf8Decode } from "../../../base/index.js";
+import { type mvccpb, toBigInt } from "../../../pb/index.js";
+import { CLUSTER_ID_PATH, decodeValue } from "../../storage/index.js";
+import { type Member, memberOf } from "../member.js";
+import { DATA_FOLDER } from "./etcd_kv.js";
+import type { EtcdLink } from "./etcd_link.js";
+import { SEAT_PATH, type SeatRecord } from "./seat.js";
+
+/** PERSISTED: the client URLs of each member under its name, joined by commas. */
+const MEMBER_FOLDER = "/member";
+
+export class Roster {
+  /** 0n until the first leader has chosen it. */
+  clusterId = 0n;
+  members: readonly Member[] = [];
+  /** The seat as it was read last. */
+  seat: mvccpb.KeyValue | undefined;
+  private record: SeatRecord | undefined;
+  /** When this PD first saw the seat as it is, monotonic ms. */
+  private changedMs = 0;
+
+  constructor(
+    private readonly link: EtcdLink,
+    private readonly clock: Clock,
+  ) {}
+
+  /** The holder of the seat. One that is late is not named: clients would wait for it in vain. */
+  get leader(): Member | undefined {
+    const { record } = this;
+    if (record?.state !== "held" || this.unchangedMs > record.leaseMs / 2) return undefined;
+    return this.members.find(({ name }) => name === record.name);
+  }
+
+  /** Whether member `name` may take the seat as it was read last. */
+  isFreeFor(name: string): boolean {
+    const { record, unchangedMs } = this;
+    if (record === undefined) return true;
+    if (record.state === "held") return unchangedMs >= record.leaseMs;
+    const isWanted = record.next === undefined ? name !== record.name : name === record.next;
+    return isWanted || unchangedMs >= this.link.options.leaseMs;
+  }
+
+  async refresh(): Promise<void> {
+    const { link } = this;
+    const idPath = DATA_FOLDER + CLUSTER_ID_PATH;
+    const success = [link.get(SEAT_PATH), link.get(idPath), link.list(MEMBER_FOLDER)];
+    const { responses } = await link.txn({ success }, link.options.leaseMs / 3);
+    const [seats, ids, members = []] = responses.map(({ responseRange }) => responseRange?.kvs);
+    const [seat, id] = [seats?.[0], ids?.[0]];
+    if (toBigInt(seat?.modRevision ?? 0) !== toBigInt(this.seat?.modRevision ?? 0)) {
+      this.changedMs = this.clock.monotonicMs();
+    }
+    this.record =
+      seat &&
+      decodeValue<SeatRecord>(SEAT_PATH, seat.value, (bytes) => JSON.parse(utf8Decode(bytes)));
+    this.seat = seat;
+    if (id !== undefined)
+      this.clusterId = decodeValue(idPath, id.value, (bytes) => getU64Be(bytes, 0));
+    this.members = members.map((pair) => {
+      const name = link.pathOf(pair).slice(MEMBER_FOLDER.length + 1);
+      return memberOf(this.clusterId, name, utf8Decode(pair.value).split(","));
+    });
+  }
+
+  /** Lists a member, or without URLs forgets it. */
+  async set(name: string, clientUrls: readonly string[] | undefined): Promise<void> {
+    const { link } = this;
+    const change = link.set(`${MEMBER_FOLDER}/${name}`, clientUrls && utf8(clientUrls.join(",")));
+    await link.txn({ success: [change] }, link.options.leaseMs);
+  }
+
+  private get unchangedMs(): number {
+    return this.clock.monotonicMs() - this.changedMs;
+  }
+}

@@ -1,0 +1,146 @@
+/**
+ * The seat of the leader: a key in etcd that its holder rewrites several times a lease. Another PD
+ * takes it once it has seen the key unchanged for a whole lease. The holder counts its lease from before
+ * it sent the write, the others from after they saw it, each on its own monotonic clock: so no two PDs
+ * serve at once. etcd's leases are not used, because etcd may end one before its holder expects it.
+ */
+import { randomUUID } from "node:crypto";
+import { type Clock, equalBytes, errorMessage, TikvError, utf8 } from "../../../base/index.js";
+import type { mvccpb } from "../../../pb/index.js";
+import { sleep, startTimer, type Timer } from "../../../timers/index.js";
+import type { EtcdLink, EtcdOp } from "./etcd_link.js";
+
+/** PERSISTED, as JSON: the value of the seat. */
+export type SeatRecord =
+  | { readonly state: "held"; readonly name: string; readonly leaseMs: number; readonly id: string }
+  /** `name` has resigned in favour of `next`, or of anybody else. */
+  | { readonly state: "left"; readonly name: string; readonly next: string | undefined };
+
+export const SEAT_PATH = "/seat";
+/** Names the newest write. Each write expects the one before it, so a late copy has no effect. */
+const FENCE_PATH = "/fence";
+const RENEWALS_PER_LEASE = 6;
+/** The holder leaves this share of its lease unused, for clocks that run at different rates. */
+const DRIFT = 0.1;
+const RETRY_MS = 50;
+
+export class Seat {
+  /** Resolves with the reason once this PD must stop leading. */
+  readonly lost: Promise<string>;
+  private onLost = (_reason: string): void => {};
+  private isLost = false;
+  private validUntilMs = Number.NEGATIVE_INFINITY;
+  private renewal: Timer | undefined;
+  private leaving: Promise<void> | undefined;
+  private writes = 0;
+  private readonly id = randomUUID();
+  private readonly record: Uint8Array;
+  private readonly leaseMs: number;
+
+  constructor(
+    readonly link: EtcdLink,
+    private readonly name: string,
+    private readonly clock: Clock,
+  ) {
+    this.leaseMs = link.options.leaseMs;
+    this.record = encode({ state: "held", name, leaseMs: this.leaseMs, id: this.id });
+    this.lost = new Promise((resolve) => {
+      this.onLost = resolve;
+    });
+  }
+
+  /** Whether no other PD can lead at this moment. */
+  get isValid(): boolean {
+    return !this.isLost && this.clock.monotonicMs() < this.validUntilMs;
+  }
+
+  /** Takes the seat if it is still as `seen`, and keeps it from then on. */
+  async take(seen: mvccpb.KeyValue | undefined): Promise<boolean> {
+    const { link } = this;
+    const sentMs = this.clock.monotonicMs();
+    const compare = [link.isUnchanged(SEAT_PATH, seen)];
+    const success = [link.set(SEAT_PATH, this.record), link.set(FENCE_PATH, this.fence())];
+    if (!(await link.txn({ compare, success }, this.leaseMs)).succeeded) return false;
+    this.extend(sentMs);
+    return true;
+  }
+
+  /**
+   * Carries out operations exactly once; one call at a time. Rejects when the seat is lost; they may
+   * have happened then, but not after the next leader has taken the seat.
+   */
+  async write(ops: readonly EtcdOp[]): Promise<void> {
+    const { clock, leaseMs, link } = this;
+    const compare = [link.holds(FENCE_PATH, this.fence())];
+    this.writes++;
+    const success = [...ops, link.set(FENCE_PATH, this.fence())];
+    const request = { compare, success, failure: [link.get(FENCE_PATH)] };
+    const endMs = clock.monotonicMs() + 3 * leaseMs;
+    while (!this.isLost) {
+      try {
+        const { responses, succeeded } = await link.txn(request, leaseMs / 2);
+        const fence = responses[0]?.responseRange?.kvs[0]?.value;
+        if (succeeded || (fence !== undefined && equalBytes(fence, this.fence()))) return;
+        this.lose("another pd has taken over");
+      } catch (error) {
+        if (clock.monotonicMs() > endMs) this.lose(errorMessage(error));
+        await sleep(RETRY_MS);
+      }
+    }
+    throw new TikvError("RUTILE:Pd:Etcd", `not leader: ${await this.lost}`);
+  }
+
+  lose(reason: string): void {
+    this.isLost = true;
+    this.renewal?.stop();
+    this.onLost(reason);
+  }
+
+  /** Frees the seat, so that nobody waits for the lease to end. Without etcd they have to. */
+  leave(next?: string): Promise<void> {
+    this.leaving ??= this.vacate(next);
+    return this.leaving;
+  }
+
+  private async vacate(next: string | undefined): Promise<void> {
+    const { link, name } = this;
+    this.lose("it has resigned");
+    const compare = [link.holds(SEAT_PATH, this.record)];
+    const success = [link.set(SEAT_PATH, encode({ state: "left", name, next }))];
+    await link.txn({ compare, success }, this.leaseMs / 3).catch(() => undefined);
+  }
+
+  /** A lease that has run out may be renewed: if the key is still this one's, nobody led meanwhile. */
+  private async renew(): Promise<void> {
+    const { clock, leaseMs, link, record } = this;
+    const request = {
+      compare: [link.holds(SEAT_PATH, record)],
+      success: [link.set(SEAT_PATH, record)],
+    };
+    const sentMs = clock.monotonicMs();
+    try {
+      if ((await link.txn(request, leaseMs / 3)).succeeded) this.extend(sentMs);
+      else this.lose("another pd has taken over");
+    } catch (error) {
+      if (sentMs > this.validUntilMs) this.lose(errorMessage(error));
+      this.renewAfter(RETRY_MS);
+    }
+  }
+
+  private renewAfter(delayMs: number): void {
+    if (!this.isLost) this.renewal = startTimer(() => void this.renew(), delayMs);
+  }
+
+  private extend(sentMs: number): void {
+    this.validUntilMs = sentMs + this.leaseMs * (1 - DRIFT);
+    this.renewAfter(this.leaseMs / RENEWALS_PER_LEASE);
+  }
+
+  private fence(): Uint8Array {
+    return utf8(`${this.id} ${this.writes}`);
+  }
+}
+
+function encode(record: SeatRecord): Uint8Array {
+  return utf8(JSON.stringify(record));
+}

@@ -1,0 +1,69 @@
+/** Starts and stops one of several PDs that keep their data in etcd. */
+import { err } from "../../../base/index.js";
+import type { Pd, PdDeps } from "../deps.js";
+import { openClientPort } from "../front.js";
+import type { PdGc } from "../gc_control.js";
+import { PdHealth } from "../grpc/health.js";
+import { OwnUrls } from "../member.js";
+import type { PdOptions } from "../options.js";
+import { Candidate } from "./candidate.js";
+import { electedServices } from "./dispatch.js";
+import { EtcdLink, type EtcdOptions } from "./etcd_link.js";
+
+/** To its GC leader, a follower looks like a cluster whose GC somebody else leads. */
+function leadersGc(candidate: Candidate): PdGc {
+  return {
+    get isLedOutside() {
+      return candidate.term?.gc.isLedOutside ?? true;
+    },
+    get isBootstrapped() {
+      return candidate.term?.gc.isBootstrapped ?? false;
+    },
+    now: async () => {
+      const { office, term } = candidate;
+      return Promise.race([term?.gc.now(), office?.seat.lost.then(() => undefined)]);
+    },
+    state: async () => candidate.term?.gc.state() ?? { gcSafePoint: 0n, barriers: [] },
+    publish: async (target) => candidate.term?.gc.publish(target) ?? err("not leader"),
+  };
+}
+
+/**
+ * Resolves once the cluster has a leader. Rejects with RUTILE:Net:* for the port, RUTILE:Pd:NameTaken, or
+ * the reason of `signal`; nothing stays open then.
+ */
+export async function startElectedPd(
+  options: PdOptions,
+  etcd: EtcdOptions,
+  deps: PdDeps,
+  signal: AbortSignal,
+): Promise<Pd> {
+  const link = new EtcdLink(etcd);
+  const urls = new OwnUrls(options, deps.tls !== undefined);
+  const candidate = new Candidate(urls, link, options, deps);
+  const health = new PdHealth();
+  let stopPort = async (): Promise<void> => {};
+  const stop = async (): Promise<void> => {
+    health.drain();
+    await candidate.stop();
+    await stopPort();
+    link.close();
+  };
+  try {
+    const services = electedServices(candidate, health, deps);
+    const port = await openClientPort(options, options.limits, services, {
+      ...deps,
+      tls: deps.tls?.server,
+    });
+    stopPort = port.stop;
+    urls.port = port.port;
+    await candidate.start(signal);
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+  const { address, clients: clientUrls } = urls;
+  const { clusterId } = candidate;
+  deps.logger.info("pd serves", { address, cluster_id: clusterId });
+  return { address, clientUrls, clusterId, engine: "etcd", gc: leadersGc(candidate), stop };
+}

@@ -1,0 +1,190 @@
+/**
+ * Everything that the leading PD serves, loaded from its data. A PD alone has one term, as long as its
+ * process; one of several has a new one each time that it is elected. Not here: the port.
+ */
+import type { RequestListener } from "node:http";
+import { Prng } from "../../base/index.js";
+import type { ServiceName } from "../../pb/index.js";
+import { EtcdStore, type Kv, loadClusterId, saveClusterId } from "../storage/index.js";
+import { RaftCluster } from "./cluster.js";
+import type { PdDeps } from "./deps.js";
+import { Lessor } from "./etcd/lessor.js";
+import { etcdServices } from "./etcd/services.js";
+import type { ClientPortServices } from "./front.js";
+import { type PdGc, pdGc } from "./gc_control.js";
+import { GcManager } from "./gc_manager.js";
+import { HeartbeatStreams } from "./grpc/hb_streams.js";
+import { pdHandlers } from "./grpc/service.js";
+import { sharedServices } from "./grpc/shared_services.js";
+import { storeProbe } from "./grpc/store_probe.js";
+import { pdStreams } from "./grpc/streams.js";
+import { type Handlers, unaryService } from "./grpc/unary.js";
+import { durationText } from "./http/answers.js";
+import { httpApi } from "./http/api.js";
+import type { Json } from "./http/json.js";
+import { allRegions } from "./http/regions.js";
+import { IdService } from "./id.js";
+import type { Member, Membership } from "./member.js";
+import { bindStateMetrics, type PdMetrics, pdMetrics } from "./metrics.js";
+import { PD_VERSION, type PdOptions } from "./options.js";
+import { Saves } from "./saves.js";
+import { configSection } from "./scheduling/config.js";
+import { loadSharedState, type SharedState } from "./shared_state.js";
+import { TsoService } from "./tso.js";
+import { pdView } from "./view.js";
+
+export interface Term extends ClientPortServices {
+  readonly gc: PdGc;
+  /** Ends scheduling and the expiry of leases; requests are still answered. */
+  rest(): void;
+  stop(): Promise<void>;
+}
+
+/** Milliseconds between ticks of the cluster, which knows itself what is due. */
+const TICK_MS = 50;
+
+/** Returns the id of the cluster; a new id has the time in its high half, as in PD. */
+export async function ownClusterId(kv: Kv, deps: PdDeps): Promise<bigint> {
+  const known = loadClusterId(kv);
+  if (known !== undefined) return known;
+  const seconds = BigInt(Math.floor(deps.clock.nowMs() / 1000));
+  const id = BigInt.asUintN(64, (seconds << 32n) | BigInt(deps.randomU32() >>> 0));
+  await saveClusterId(kv, id);
+  deps.logger.info("init cluster id", { cluster_id: id });
+  return id;
+}
+
+/** Returns the configuration in effect, under PD's names. */
+function configJson({ cluster, deps, membership, options, member }: Parts): Json {
+  const { clientUrls } = member();
+  return {
+    ...(deps.settings?.() as { readonly [key: string]: Json } | undefined),
+    name: options.name,
+    "data-dir": options.dataDir,
+    "client-urls": membership.urls.listening,
+    "advertise-client-urls": clientUrls.join(","),
+    "tso-save-interval": durationText(options.tsoSaveIntervalMs),
+    "tso-update-physical-interval": durationText(options.tsoUpdateIntervalMs),
+    schedule: configSection(cluster.config, "schedule"),
+    replication: configSection(cluster.config, "replication"),
+    "cluster-version": PD_VERSION,
+  };
+}
+
+/** What the services of one PD share. */
+interface Parts extends SharedState {
+  readonly cluster: RaftCluster;
+  readonly tso: TsoService;
+  readonly ids: IdService;
+  readonly gc: GcManager;
+  readonly store: EtcdStore;
+  readonly lessor: Lessor;
+  readonly saves: Saves;
+  readonly heartbeats: HeartbeatStreams;
+  readonly metrics: PdMetrics;
+  readonly member: () => Member;
+  readonly membership: Membership;
+  readonly options: PdOptions;
+  readonly deps: PdDeps;
+}
+
+function grpcServices(parts: Parts): ClientPortServices["grpc"] {
+  const { cluster, metrics, options, deps } = parts;
+  const { clock, logger } = deps;
+  const pendingMax = options.limits.streamPendingMax;
+  const times = { nowMs: () => clock.nowMs(), monotonicMs: () => clock.monotonicMs() };
+  const streams = pdStreams({ ...parts, ...times, logger, pendingMax });
+  const unary = <S extends ServiceName>(name: S, handlers: Handlers<S>) =>
+    [name, unaryService(name, handlers, { clock, logger, metrics })] as const;
+  const [pdName, pdUnary] = unary("pdpb.PD", pdHandlers(parts));
+  return [
+    [pdName, { ...pdUnary, ...streams }],
+    ...sharedServices({ ...parts, pendingMax }, unary),
+    ...etcdServices({ ...parts, clusterId: cluster.id }, unary),
+  ];
+}
+
+function httpListener(parts: Parts): RequestListener {
+  const { deps } = parts;
+  const config = (): Json => configJson(parts);
+  const nowMs = (): number => deps.clock.nowMs();
+  return httpApi({
+    ...parts,
+    nowMs,
+    startedSeconds: Math.floor(nowMs() / 1000),
+    monotonicMs: () => deps.clock.monotonicMs(),
+    config,
+    metricsText: deps.metricsText,
+    page: deps.page?.(pdView({ ...parts, config, clock: deps.clock })),
+    logger: deps.logger,
+  });
+}
+
+/** Resolves when the first windows of ids and timestamps are saved. */
+export async function startTerm(
+  kv: Kv,
+  clusterId: bigint,
+  membership: Membership,
+  options: PdOptions,
+  deps: PdDeps,
+): Promise<Term> {
+  const { clock, logger, onFatal } = deps;
+  const { limits } = options;
+  const ids = new IdService(kv, clusterId);
+  const metrics = pdMetrics(deps.metrics);
+  const heartbeats = new HeartbeatStreams(clusterId, (event) => {
+    metrics.orders.inc(1, { type: "push", status: event });
+  });
+  const seed = (BigInt(deps.randomU32()) << 32n) | BigInt(deps.randomU32());
+  const cluster = new RaftCluster(
+    clusterId,
+    { schedule: options.schedule, probeTimeoutMs: limits.probeTimeoutMs },
+    {
+      kv,
+      clock,
+      logger,
+      onFatal,
+      ids,
+      probe: deps.probe ?? storeProbe(deps.tls?.client),
+      prng: new Prng(seed),
+      sendOrder: (order) => heartbeats.send(order),
+    },
+  );
+  const tso = new TsoService(
+    {
+      pendingMax: limits.tsoPendingMax,
+      saveIntervalMs: options.tsoSaveIntervalMs,
+      updateIntervalMs: options.tsoUpdateIntervalMs,
+    },
+    { kv, clusterId, clock, logger, onFatal },
+  );
+  const saves = new Saves(kv, onFatal);
+  const store = new EtcdStore(kv);
+  const lessor = new Lessor({ kv, store, saves, clock, randomU32: deps.randomU32 });
+  const gc = new GcManager(clusterId, { kv, etcd: store, saves, clock, logger });
+  const shared = loadSharedState(cluster, { kv, saves, clock, etcd: store });
+  const own = { cluster, tso, ids, gc, store, lessor, saves, heartbeats, metrics, ...shared };
+  const parts: Parts = { ...own, member: () => membership.self(), membership, options, deps };
+  bindStateMetrics(deps.metrics, {
+    cluster,
+    gc,
+    tso,
+    monotonicMs: () => clock.monotonicMs(),
+  });
+  const services = { grpc: grpcServices(parts), http: httpListener(parts) };
+  await ids.reserve();
+  await tso.start();
+  const ticks = setInterval(() => {
+    cluster.tick();
+    lessor.tick();
+    if (!cluster.bootstrapped) return;
+    shared.resources.tick();
+    shared.flowHistory.tick(clock.nowMs(), () => allRegions(cluster));
+  }, TICK_MS);
+  const rest = (): void => clearInterval(ticks);
+  const stop = (): Promise<void> => {
+    rest();
+    return tso.stop();
+  };
+  return { ...services, gc: pdGc(cluster, tso, gc), rest, stop };
+}
