@@ -12,4 +12,4 @@ export { runPlayground } from "./playground.js";
 export { type Environment, memberEnvironment, type RunOptions } from "./process/environment.js";
 export type { ReadyInfo } from "./process/ready_file.js";
 export { runPd, runStore } from "./process/run.js";
-export { startTikvNode, type TikvNodeOptions } from "./tikv_node.js";
+export { ENGINE_DIR, startTikvNode, type TikvNodeOptions } from "./tikv_node.js";

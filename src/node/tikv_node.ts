@@ -69,7 +69,7 @@ export interface TikvNode {
 }
 
 /** The subdirectory of the data directory that is RocksDB's, as in TiKV. */
-const ENGINE_DIR = "db";
+export const ENGINE_DIR = "db";
 /** Share of the grace period for running requests; the rest is for storage and the engine. */
 const DRAIN_SHARE = 0.75;
 

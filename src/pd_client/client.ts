@@ -164,6 +164,12 @@ export class PdClient {
     if (reply.value === undefined) {
       return err({ kind: "refused", message: `PD knows no store ${id}` });
     }
+    if (reply.value.address === "" && !reply.value.removed) {
+      return err({
+        kind: "unavailable",
+        message: `store ${id} has not registered with this PD yet`,
+      });
+    }
     return ok({ address: reply.value.address, removed: reply.value.removed });
   }
 

@@ -2,7 +2,7 @@ export type * from "./commands.js";
 export { type DiskUsage, realStatFs, type StatFs } from "./disk.js";
 export type * from "./fsm/messages.js";
 export { type EnginePort, enginePort } from "./log/engine_port.js";
-export { appliedIndexOf } from "./log/local_state.js";
+export { appliedIndexOf, readRegionLocalState, readStoreIdent } from "./log/local_state.js";
 export {
   RAFTSTORE_DEFAULTS,
   type RaftstoreOptions,
@@ -21,6 +21,7 @@ export {
   type ServedBy,
 } from "./region/request_check.js";
 export { MemorySnapDisk, MemorySnapFiles, type SnapFiles } from "./snapshot/files.js";
+export { xxh64 } from "./snapshot/hash.js";
 export { RegionSnapshots, type SnapshotDeps, type SnapshotOptions } from "./snapshot/manager.js";
 export { bindSnapshotMetrics } from "./snapshot/metrics.js";
 export { NodeSnapFiles } from "./snapshot/node_files.js";
@@ -28,6 +29,7 @@ export { gapsBetween, type KeySpan } from "./snapshot/range_jobs.js";
 export type * from "./snapshot/types.js";
 export { type BootstrapStep, type OpenDeps, openStore } from "./start.js";
 export { GcSafePoint } from "./store/gc_safe_point.js";
+export { loadRegions } from "./store/loader.js";
 export { Store, type StoreDeps, type StoreOptions, type TransportHooks } from "./store.js";
 export {
   type DecodedFrame,

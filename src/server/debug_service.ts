@@ -1,15 +1,90 @@
 /**
- * debugpb.Debug: the methods behind tikv-ctl's `raft region` and `store`. All others are
+ * debugpb.Debug: the methods by which an operator reads a store. Those that change it are
  * UNIMPLEMENTED. Not hot. Source: tikv src/server/service/debug.rs.
  */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import {
-  type ServerUnaryCall,
-  type sendUnaryData,
+  type handleUnaryCall,
+  type ServerWritableStream,
   status,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { type debugpb, fromBigInt, raft_serverpb, toBigInt, toSafeNumber } from "../pb/index.js";
-import type { Storage } from "../storage/index.js";
+import { compareBytes, errorMessage, toHex } from "../base/index.js";
+import {
+  type BoundedRange,
+  DATA_MAX_KEY,
+  DATA_MIN_KEY,
+  dataRange,
+  isDataKey,
+  raftLogKey,
+} from "../codec/index.js";
+import { CF_NAMES } from "../engine/index.js";
+import { pacedWrite } from "../net/index.js";
+import {
+  debugpb,
+  eraftpb,
+  fromBigInt,
+  raft_serverpb,
+  toBigInt,
+  toSafeNumber,
+  type Wire64,
+} from "../pb/index.js";
+import { DATA_CFS, type Properties, type Storage, type StoreDebug } from "../storage/index.js";
+import { type GrpcStatus, internal } from "./grpc_status.js";
+import { mvccInfoToProto } from "./txn/mvcc_info.js";
+
+class Refusal extends Error implements GrpcStatus {
+  constructor(
+    readonly code: status,
+    readonly details: string,
+  ) {
+    super(details);
+  }
+}
+
+/** The operator who asks is told the cause, such as a damaged record. */
+function statusOf(error: unknown): GrpcStatus {
+  return error instanceof Refusal ? error : internal(errorMessage(error));
+}
+
+/** `abort` fires when the client goes away. */
+function unary<Q, R>(
+  answer: (request: Q, abort: AbortController) => R | Promise<R>,
+): handleUnaryCall<Q, R> {
+  return async (call, respond) => {
+    const abort = new AbortController();
+    call.once("cancelled", () => abort.abort());
+    try {
+      respond(null, await answer(call.request, abort));
+    } catch (error) {
+      respond(statusOf(error));
+    }
+  };
+}
+
+function found<T>(value: T | undefined, what: string): T {
+  if (value === undefined) throw new Refusal(status.NOT_FOUND, `Not Found "${what}"`);
+  return value;
+}
+
+function cfOf<C extends string>(name: string, known: readonly C[]): C {
+  const cf = known.find((other) => other === name);
+  if (cf !== undefined) return cf;
+  throw new Refusal(
+    status.INVALID_ARGUMENT,
+    `invalid cf ${JSON.stringify(name.slice(0, 40))}: expected ${known.join(", ")}`,
+  );
+}
+
+function ordered(range: BoundedRange): BoundedRange {
+  if (compareBytes(range.start, range.end) <= 0) return range;
+  throw new Refusal(status.INVALID_ARGUMENT, "the start of the range is after its end");
+}
+
+/** Returns 0, which no region has, for an id that does not fit. */
+function regionIdOf(id: Wire64): number {
+  return toSafeNumber(id) ?? 0;
+}
 
 function regionInfo(storage: Storage, id: number): debugpb.IRegionInfoResponse | undefined {
   if (id === 0) return undefined;
@@ -35,32 +110,113 @@ function regionInfo(storage: Storage, id: number): debugpb.IRegionInfoResponse |
   };
 }
 
-type Unary<Q, R> = (call: ServerUnaryCall<Q, R>, respond: sendUnaryData<R>) => void;
+type MvccStream = ServerWritableStream<debugpb.ScanMvccRequest, debugpb.IScanMvccResponse>;
+
+/** Each page has a snapshot of its own, so a client that does not read holds none. */
+async function scanMvcc(debug: StoreDebug, stream: MvccStream): Promise<void> {
+  const { fromKey, limit, toKey } = stream.request;
+  const end = toKey.length === 0 ? DATA_MAX_KEY : toKey;
+  let start: Uint8Array | undefined = fromKey.length === 0 ? DATA_MIN_KEY : fromKey;
+  if (!isDataKey(start)) throw new Refusal(status.INVALID_ARGUMENT, 'from_key must begin with "z"');
+  let left = toSafeNumber(limit) || Number.POSITIVE_INFINITY;
+  while (start !== undefined && !stream.cancelled) {
+    const { next, rows } = debug.mvccPage(ordered({ start, end }));
+    for (const { info, key } of rows) {
+      await pacedWrite(stream, { key, info: mvccInfoToProto(info) });
+      if (--left === 0 || stream.cancelled) return;
+    }
+    start = next;
+    await nextTurn();
+  }
+}
+
+function propertyHandlers(debug: StoreDebug): UntypedServiceImplementation {
+  const admit = (): void => {
+    if (debug.isBusy)
+      throw new Refusal(
+        status.RESOURCE_EXHAUSTED,
+        "too many ranges are being read: ask again later",
+      );
+  };
+  const ofRegion = async (id: Wire64, abort: AbortController): Promise<Properties> => {
+    admit();
+    return found(
+      await debug.regionProperties(regionIdOf(id), abort),
+      `data of region ${toBigInt(id)}`,
+    );
+  };
+  return {
+    RegionSize: unary(
+      async (
+        { cfs, regionId }: debugpb.RegionSizeRequest,
+        abort,
+      ): Promise<debugpb.IRegionSizeResponse> => {
+        const asked = cfs.map((name) => cfOf(name, DATA_CFS));
+        const properties = await ofRegion(regionId, abort);
+        return { entries: asked.map((cf) => ({ cf, size: Number(properties[`${cf}cf.size`]) })) };
+      },
+    ),
+    GetRegionProperties: unary(
+      async (
+        { regionId }: debugpb.GetRegionPropertiesRequest,
+        abort,
+      ): Promise<debugpb.IGetRegionPropertiesResponse> => {
+        const properties = await ofRegion(regionId, abort);
+        return {
+          props: Object.entries(properties).map(([name, value]) => ({ name, value: `${value}` })),
+        };
+      },
+    ),
+    GetRangeProperties: unary(
+      async (
+        { endKey, startKey }: debugpb.GetRangePropertiesRequest,
+        abort,
+      ): Promise<debugpb.IGetRangePropertiesResponse> => {
+        admit();
+        const all = await debug.rangeProperties(ordered(dataRange(startKey, endKey)), abort);
+        return {
+          properties: Object.entries(all).map(([key, value]) => ({ key, value: `${value}` })),
+        };
+      },
+    ),
+  };
+}
 
 /** Returns grpc-js handlers by method name. */
 export function debugHandlers(storage: Storage): UntypedServiceImplementation {
-  const RegionInfo: Unary<debugpb.RegionInfoRequest, debugpb.IRegionInfoResponse> = (
-    { request },
-    respond,
-  ) => {
-    const id = toSafeNumber(request.regionId);
-    const info = id === undefined ? undefined : regionInfo(storage, id);
-    const details = `Not Found "info for region ${toBigInt(request.regionId)}"`;
-    if (info !== undefined) respond(null, info);
-    else respond({ code: status.NOT_FOUND, details });
+  const { debug } = storage;
+  return {
+    ...propertyHandlers(debug),
+    Get: unary(({ cf, db, key }: debugpb.GetRequest): debugpb.IGetResponse => {
+      const value = debug.get(db === debugpb.DB.RAFT ? "raft" : cfOf(cf, CF_NAMES), key);
+      return { value: found(value, `value for key ${toHex(key.subarray(0, 256))}`) };
+    }),
+    RaftLog: unary(({ logIndex, regionId }: debugpb.RaftLogRequest): debugpb.IRaftLogResponse => {
+      const index = toBigInt(logIndex);
+      const bytes = debug.get("raft", raftLogKey(regionIdOf(regionId), index));
+      const what = `raft log for region ${toBigInt(regionId)} at index ${index}`;
+      return { entry: eraftpb.Entry.decode(found(bytes, what)) };
+    }),
+    RegionInfo: unary(({ regionId }: debugpb.RegionInfoRequest) =>
+      found(regionInfo(storage, regionIdOf(regionId)), `info for region ${toBigInt(regionId)}`),
+    ),
+    ScanMvcc: (stream: MvccStream): void => {
+      scanMvcc(debug, stream).then(
+        () => stream.end(),
+        (error: unknown) => stream.emit("error", statusOf(error)),
+      );
+    },
+    GetStoreInfo: unary(
+      (): debugpb.IGetStoreInfoResponse => ({
+        storeId: storage.storeId,
+        apiVersion: storage.batch.apiVersion,
+      }),
+    ),
+    GetClusterInfo: unary(
+      (): debugpb.IGetClusterInfoResponse => ({ clusterId: fromBigInt(storage.clusterId) }),
+    ),
+    GetAllRegionsInStore: unary(
+      (): debugpb.IGetAllRegionsInStoreResponse => ({ regions: debug.regionIds() }),
+    ),
   };
-  const GetStoreInfo: Unary<unknown, debugpb.IGetStoreInfoResponse> = (_, respond) => {
-    const { storeId, batch } = storage;
-    respond(null, { storeId, apiVersion: batch.apiVersion });
-  };
-  const GetClusterInfo: Unary<unknown, debugpb.IGetClusterInfoResponse> = (_, respond) => {
-    respond(null, { clusterId: fromBigInt(storage.clusterId) });
-  };
-  const GetAllRegionsInStore: Unary<unknown, debugpb.IGetAllRegionsInStoreResponse> = (
-    _,
-    respond,
-  ) => {
-    respond(null, { regions: storage.debug.regionIds() });
-  };
-  return { RegionInfo, GetStoreInfo, GetClusterInfo, GetAllRegionsInStore };
 }

@@ -9,6 +9,7 @@ import { CF_PREFIX, representationCount } from "../engine/index.js";
 import type { Kernels } from "../kernel/index.js";
 import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
 import { rawFormat } from "../raw/index.js";
+import { StoreDebug } from "./debug/store.js";
 import { closingFailure, keyFailure } from "./errors.js";
 import { FlowGate } from "./flow/gate.js";
 import { bindFlowMetrics, FlowMetrics } from "./flow/metrics.js";
@@ -40,7 +41,6 @@ import {
 import { ResolvedTsMetrics, resolvedTsView } from "./resolved_ts/metrics.js";
 import { ReadProgress } from "./resolved_ts/progress.js";
 import { SlowCommands } from "./slow_commands.js";
-import { storeDebug } from "./store_debug.js";
 import { LatchQueue } from "./txn/latches.js";
 import { TxnSnapshot } from "./txn/snapshot.js";
 import { txnStatus } from "./txn/status.js";
@@ -52,7 +52,6 @@ import type {
   RegionAdmin,
   RegionView,
   Storage,
-  StoreDebug,
 } from "./types.js";
 
 export interface StorageDeps {
@@ -210,7 +209,7 @@ export class RaftStorage implements Storage, BatchPath {
       safeTsOfRange: (start, end) => safeTsOfRange(start, end, this.progress, router),
     });
     this.regions = regionAdmin(router, format, (ts) => this.txn.maxTs.refusal(ts));
-    this.debug = storeDebug(engine, router);
+    this.debug = new StoreDebug(engine, router);
     this.ttlChecker = new TtlChecker(options.ttlCheckPollIntervalMs, {
       format,
       kv: this.kv,
@@ -360,6 +359,7 @@ export class RaftStorage implements Storage, BatchPath {
     this.close();
     await this.ttlChecker.stop();
     await this.gcWorker?.stop();
+    await this.debug.stop();
     await this.pool.stop();
     while (this.running > 0) await new Promise<void>((resolve) => setImmediate(resolve));
   }

@@ -9,6 +9,7 @@ import type { ArenaGet, ArenaGetResult } from "../engine/index.js";
 import type { ReadDelegate, RequestHeader } from "../raftstore/index.js";
 import type { Region } from "../region/index.js";
 import type { LockInfo } from "../txn/index.js";
+import type { StoreDebug } from "./debug/store.js";
 import type { ReadCheck } from "./region/read_check.js";
 import type { ReadReply, Reply, RequestContext } from "./request.js";
 import type { LeaderInfo } from "./resolved_ts/leaders.js";
@@ -162,21 +163,6 @@ export interface RegionAdmin {
    * read, that lock is the answer instead.
    */
   readIndex(ctx: RequestContext, check?: ReadCheck): Promise<Reply<ReadIndexResult>>;
-}
-
-/** The records of a region on disk, as bytes of raft_serverpb messages. */
-export interface RegionRecords {
-  readonly raftState: Uint8Array | undefined;
-  readonly applyState: Uint8Array | undefined;
-  readonly regionState: Uint8Array | undefined;
-}
-
-/** For debugging. */
-export interface StoreDebug {
-  /** Regions with a peer here, ascending. */
-  regionIds(): number[];
-  /** undefined when this store has nothing of the region, not even a tombstone. */
-  regionRecords(id: number): RegionRecords | undefined;
 }
 
 export interface Storage {

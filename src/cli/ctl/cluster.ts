@@ -23,7 +23,7 @@ function regionRow(region: LocatedRegion): Row {
   };
 }
 
-async function allRegions(pd: PdClient, limit: number): Promise<LocatedRegion[]> {
+export async function allRegions(pd: PdClient, limit: number): Promise<LocatedRegion[]> {
   const regions: LocatedRegion[] = [];
   for (let start = EMPTY_BYTES; regions.length < limit; ) {
     const most = Math.min(REGIONS_PAGE, limit - regions.length);

@@ -6,6 +6,7 @@
 import { type Command, Option } from "commander";
 import { addBackupCommands, addDataCommands } from "../data/index.js";
 import { CTL_DESCRIPTION } from "../flags.js";
+import { addRecoverCommand } from "../recover/command.js";
 import { endpointsOf, secondsOf } from "./arguments.js";
 import { addClusterCommands } from "./cluster.js";
 import { API_VERSIONS, CtlContext } from "./context.js";
@@ -16,6 +17,7 @@ import { addOperatorCommands } from "./operator.js";
 import { type CtlIo, PROCESS_IO } from "./output.js";
 import { addRaftCommand } from "./raft.js";
 import { addRawCommands } from "./raw.js";
+import { addReplicaCommands } from "./replicas.js";
 import { addSchedulerCommands } from "./scheduler.js";
 import { addConfigCommands, addStoreCommands } from "./store.js";
 import { addTxnCommands } from "./txn.js";
@@ -79,4 +81,6 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
   addConfigCommands(ctl, context);
   addGcCommands(ctl, context);
   addRaftCommand(ctl, context);
+  addReplicaCommands(ctl, context);
+  addRecoverCommand(ctl, context);
 }

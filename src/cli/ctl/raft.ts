@@ -1,17 +1,14 @@
 /** `rutile ctl raft`: what each store that has a peer of a Region keeps about its log. */
 import type { Command } from "commander";
+import { errorMessage } from "../../base/index.js";
 import { eraftpb, methodInfo, raft_serverpb, toBigInt } from "../../pb/index.js";
-import {
-  callUnary,
-  type LocatedRegion,
-  openChannel,
-  type PdClient,
-} from "../../pd_client/index.js";
-import { idOf } from "./arguments.js";
-import { type CtlContext, CtlError, mustPd } from "./context.js";
-import type { Row } from "./output.js";
+import { countFrom, idOf } from "./arguments.js";
+import type { CtlContext } from "./context.js";
+import { type DebugClient, mustLocate, withDebug } from "./debug_client.js";
+import { bytesText, type Row } from "./output.js";
 
 const REGION_INFO = methodInfo("debugpb.Debug", "RegionInfo");
+const RAFT_LOG = methodInfo("debugpb.Debug", "RaftLog");
 
 /** Adds `raft` to `ctl`. */
 export function addRaftCommand(ctl: Command, context: CtlContext): void {
@@ -19,44 +16,45 @@ export function addRaftCommand(ctl: Command, context: CtlContext): void {
     .command("raft")
     .description("the log of a Region on each of its stores: term, commit, applied")
     .argument("<region>", "region id", idOf)
-    .action((id: number) =>
-      context.withPd(async (pd) => {
-        const region = mustPd(await pd.locateRegionById(id));
-        if (region === undefined) throw new CtlError("PD knows no such region");
-        return Promise.all(
-          region.peers.map((_, at) => peerRow(pd, region, at, context.options.timeout * 1000)),
-        );
+    .option("--index <index>", "show this entry of the log instead", countFrom(1))
+    .action((regionId: number, { index }: { index?: number }) =>
+      withDebug(context, async (debug, pd) => {
+        const { leader, peers } = await mustLocate(pd, regionId);
+        const rows = peers.map(async ({ id, storeId }) => ({
+          store: storeId,
+          peer: id,
+          leader: leader?.id === id,
+          ...(await peerRow(debug, storeId, regionId, index)),
+        }));
+        return Promise.all(rows);
       }),
     );
 }
 
 async function peerRow(
-  pd: PdClient,
-  region: LocatedRegion,
-  at: number,
-  timeoutMs: number,
+  debug: DebugClient,
+  storeId: number,
+  regionId: number,
+  logIndex: number | undefined,
 ): Promise<Row> {
-  const peer = region.peers[at] as LocatedRegion["peers"][number];
-  const store = await pd.getStore(peer.storeId);
-  const place = {
-    store: peer.storeId,
-    peer: peer.id,
-    leader: region.leader?.id === peer.id,
-  };
-  const address = store.ok ? store.value?.address : undefined;
-  if (address === undefined) return { ...place, ...problem("PD knows no such store") };
-  const channel = openChannel(address, pd.tls);
   try {
-    const request = { regionId: region.id };
-    const reply = await callUnary(channel, REGION_INFO, request, timeoutMs);
-    if (!reply.ok) return { ...place, ...problem(reply.error.message) };
-    return { ...place, ...logRow(reply.value), problem: undefined };
-  } finally {
-    channel.close();
+    const row =
+      logIndex === undefined
+        ? logRow(await debug.ask(storeId, REGION_INFO, { regionId }))
+        : entryRow((await debug.ask(storeId, RAFT_LOG, { regionId, logIndex })).entry ?? undefined);
+    return { ...row, problem: undefined };
+  } catch (error) {
+    return { ...(logIndex === undefined ? logRow({}) : entryRow()), problem: errorMessage(error) };
   }
 }
 
-const problem = (text: string): Row => ({ ...logRow({}), problem: text });
+function entryRow(entry?: eraftpb.Entry): Row {
+  return {
+    term: entry && toBigInt(entry.term),
+    type: entry && eraftpb.EntryType[entry.entryType],
+    data: entry && bytesText(entry.data, true),
+  };
+}
 
 interface Info {
   readonly raftLocalState?: raft_serverpb.IRaftLocalState | null;

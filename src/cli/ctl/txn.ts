@@ -115,7 +115,7 @@ function lockRow(lock: LockView, now: bigint, show: Show): Row {
   };
 }
 
-function mvccRows(info: kvrpcpb.IMvccInfo, show: Show): Row[] {
+export function mvccRows(info: kvrpcpb.IMvccInfo, show: Show): Row[] {
   const { lock, values = [], writes = [] } = kvrpcpb.MvccInfo.create(info);
   const long = new Map(
     values.map((item) => {

@@ -139,6 +139,9 @@ export function storeAfterHeartbeat(
 ): StoreInfo | Refusal {
   if (known === undefined) return { kind: "unknown", message: `store ${id} not found` };
   if (isRemoved(known.meta)) return { kind: "tombstone", message: "store is tombstone" };
+  // The record was rebuilt from the store's data; the refusal makes the store register.
+  if (known.meta.address === "")
+    return { kind: "unknown", message: `store ${id} must register again` };
   if (stats.startTime !== 0 && stats.startTime < known.instanceStartTime) {
     const message =
       `duplicated store id: two processes send heartbeats as store ${id}, started at ` +

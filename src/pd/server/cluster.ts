@@ -329,7 +329,7 @@ export class RaftCluster {
           : undefined);
       if (wrong !== undefined) return this.refused(store, wrong);
       const known = this.basic.getStore(store.id);
-      const moves = known !== undefined && known.meta.address !== store.address;
+      const moves = known !== undefined && ![store.address, ""].includes(known.meta.address);
       if (!moves) return this.register(store, known);
       const clone = await this.askOldAddress(store, known);
       if (clone !== undefined) return this.refused(store, clone);

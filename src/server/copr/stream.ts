@@ -4,6 +4,7 @@
  */
 import type { ServerWritableStream } from "@grpc/grpc-js";
 import { compareBytes, concatBytes } from "../../base/index.js";
+import { pacedWrite } from "../../net/index.js";
 import { coprocessor, toNumber } from "../../pb/index.js";
 import { decodePlan, tipb } from "../../pb/tipb/index.js";
 import type { KeyRange } from "../../storage/index.js";
@@ -52,20 +53,6 @@ function planOf({ data, tp }: coprocessor.Request): tipb.DAGRequest | undefined 
   }
 }
 
-/** Writes a piece; resolves when the client can take more, or is gone. */
-async function write(stream: Stream, piece: Uint8Array): Promise<void> {
-  if (stream.write(piece) || stream.cancelled) return;
-  await new Promise<void>((resolve) => {
-    const done = (): void => {
-      stream.off("drain", done);
-      stream.off("cancelled", done);
-      resolve();
-    };
-    stream.on("drain", done);
-    stream.on("cancelled", done);
-  });
-}
-
 /** Answers a request by pages, until nothing is left or an error ends it. */
 export async function streamPages(
   stream: Stream,
@@ -74,7 +61,7 @@ export async function streamPages(
 ): Promise<void> {
   const plan = planOf(request);
   if (plan === undefined) {
-    await write(stream, coprocessor.Response.encode(await ask(request)).finish());
+    await pacedWrite(stream, coprocessor.Response.encode(await ask(request)).finish());
     return;
   }
   const [scan] = plan.executors;
@@ -88,7 +75,7 @@ export async function streamPages(
     const read = answer.range as KeyRange | null | undefined;
     // The last page has read all that was left.
     const whole = ranges.length > 0 && { start: ranges[0]?.start, end: ranges.at(-1)?.end };
-    await write(stream, pieceOf(answer, read ?? (whole || undefined)));
+    await pacedWrite(stream, pieceOf(answer, read ?? (whole || undefined)));
     if (read == null) return;
     ranges = restOf(rangesOf(ranges), read, isDesc);
     if (ranges.length === 0) return;

@@ -4,6 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import {
   fromBigInt,
+  type MethodName,
   methodDefinition,
   methodInfo,
   toBigInt,
@@ -11,7 +12,7 @@ import {
 } from "../../../src/pb/index.js";
 import { type Served, startServed, unary } from "../../support/store/tikv_server.js";
 
-type Method = "RegionInfo" | "GetStoreInfo" | "GetClusterInfo" | "GetAllRegionsInStore";
+type Method = MethodName<"debugpb.Debug">;
 type Fields = Record<string, unknown>;
 
 function ask(served: Served, method: Method, request: object): Promise<Fields> {
@@ -99,6 +100,36 @@ test("the figures of a region's log fit together, also while it is written to", 
   for (let i = 0; i < 20; i++) await look();
   await Promise.all(writes);
   assert.is(await look(), 0n, "at rest all that is committed is applied");
+  await served.stop();
+});
+
+test("single values and sizes; what is absent or makes no sense is refused", async () => {
+  const served = await startServed();
+  const { context, fixture } = served;
+  const { regionId } = fixture.ctx;
+  const bytes = (text: string) => Buffer.from(text);
+  await unary(served.connect(), "RawPut", { context, key: bytes("k"), value: bytes("four") });
+  const { value } = await ask(served, "Get", { db: 1, cf: "default", key: bytes("zk") });
+  assert.is(Buffer.from(value as Uint8Array).toString(), "four");
+  const { entries } = await ask(served, "RegionSize", { regionId, cfs: ["default", "write"] });
+  assert.equal(
+    (entries as { size: never }[]).map(({ size }) => toNumber(size)),
+    [6, 0],
+  );
+  const huge = fromBigInt((1n << 64n) - 1n);
+  const wrong: [Method, object, status][] = [
+    ["Get", { cf: "default", key: bytes("zl") }, status.NOT_FOUND],
+    ["Get", { cf: "other" }, status.INVALID_ARGUMENT],
+    ["RaftLog", { regionId: huge, logIndex: huge }, status.NOT_FOUND],
+    ["RegionSize", { regionId, cfs: ["raft"] }, status.INVALID_ARGUMENT],
+    ["GetRegionProperties", { regionId: huge }, status.NOT_FOUND],
+    ["GetRangeProperties", { startKey: bytes("b"), endKey: bytes("a") }, status.INVALID_ARGUMENT],
+    ["ScanMvcc", { fromKey: bytes("a") }, status.INVALID_ARGUMENT],
+    ["ScanMvcc", { fromKey: bytes("zb"), toKey: bytes("za") }, status.INVALID_ARGUMENT],
+  ];
+  for (const [method, request, code] of wrong) {
+    assert.is(await ask(served, method, request).catch((error) => error.code), code, method);
+  }
   await served.stop();
 });
 

@@ -1,5 +1,6 @@
 /** `rutile ctl` backup, restore: a whole cluster into a directory, and from there. */
 import type { Command } from "commander";
+import { tsPhysical } from "../../../codec/index.js";
 import type { CtlContext } from "../../ctl/context.js";
 import { Progress } from "../progress.js";
 import { backUp, type Session } from "./backup.js";
@@ -58,8 +59,12 @@ export function addBackupCommands(ctl: Command, context: CtlContext): void {
       if (pdDataDir !== undefined) {
         return context.guard(async () => {
           const manifest = await verifiedBackup(folder);
-          const { prepareNewPd } = await import("./new_pd.js");
-          await prepareNewPd(pdDataDir, manifest);
+          const { prepareNewPd } = await import("../../recover/new_pd.js");
+          await prepareNewPd(pdDataDir, {
+            clusterId: BigInt(manifest.clusterId),
+            lastId: Number(manifest.nextId),
+            untilMs: Number(tsPhysical(BigInt(manifest.timestamp))) + 1,
+          });
           context.printOne(`cluster ${manifest.clusterId}`, { cluster_id: manifest.clusterId });
         });
       }

@@ -1,0 +1,140 @@
+/** `rutile ctl` region-properties, consistency-check, mvcc-scan: the data of single replicas. */
+import type { Command } from "commander";
+import { EMPTY_BYTES, errorMessage } from "../../base/index.js";
+import { dataRange, keyFromRaw, keyToRaw, originKey } from "../../codec/index.js";
+import { methodInfo } from "../../pb/index.js";
+import type { LocatedRegion } from "../../pd_client/index.js";
+import { sleep } from "../../timers/index.js";
+import { bytesOf, countFrom, idOf } from "./arguments.js";
+import { allRegions } from "./cluster.js";
+import { type CtlContext, CtlError } from "./context.js";
+import { type DebugClient, mustLocate, NO_TIMEOUT, withDebug } from "./debug_client.js";
+import { bytesText, type Row } from "./output.js";
+import { mvccRows } from "./txn.js";
+
+const PROPERTIES = methodInfo("debugpb.Debug", "GetRegionProperties");
+const SCAN_MVCC = methodInfo("debugpb.Debug", "ScanMvcc");
+const RETRY_MS = 200;
+
+const CHECK_HELP = `
+Each replica reads its data and sums it up. Sums compare at the same applied index and GC safe point
+only, so a Region that is written without a pause stays "undecided". Exit code 0: all are equal.
+Replace a replica that differs from the others: rutile ctl operator add remove-peer REGION STORE.`;
+
+interface Replica {
+  readonly storeId: number;
+  readonly properties: ReadonlyMap<string, string>;
+}
+
+function replicasOf(
+  debug: DebugClient,
+  { id: regionId, peers }: LocatedRegion,
+): Promise<Replica[]> {
+  const ask = async (storeId: number): Promise<[string, string][]> => {
+    try {
+      const { props } = await debug.ask(storeId, PROPERTIES, { regionId }, NO_TIMEOUT);
+      return props.map(({ name, value }) => [name, value]);
+    } catch (error) {
+      return [["problem", errorMessage(error)]];
+    }
+  };
+  return Promise.all(
+    peers.map(async ({ storeId }) => ({ storeId, properties: new Map(await ask(storeId)) })),
+  );
+}
+
+function propertyRows(replicas: readonly Replica[]): Row[] {
+  const names = new Set(replicas.flatMap(({ properties }) => [...properties.keys()]));
+  return [...names].map((name) => {
+    const values = replicas.map(({ properties, storeId }) => [
+      `store_${storeId}`,
+      properties.get(name),
+    ]);
+    return { name, ...Object.fromEntries(values) };
+  });
+}
+
+function verdictOf(replicas: readonly Replica[]): { result: string; detail: string | undefined } {
+  const all = (name: string): (string | undefined)[] =>
+    replicas.map(({ properties }) => properties.get(name));
+  const agree = (name: string): boolean => new Set(all(name)).size === 1;
+  const shown = (name: string): string =>
+    `${name}: ${replicas.map(({ properties, storeId }) => `${properties.get(name)} on store ${storeId}`).join(", ")}`;
+  const problem = all("problem").find((text) => text !== undefined);
+  if (problem !== undefined) return { result: "undecided", detail: problem };
+  if (agree("checksum")) return { result: "equal", detail: undefined };
+  const apart = ["region.applied_index", "gc.safe_point"].find((name) => !agree(name));
+  return {
+    result: apart === undefined ? "DIFFERENT" : "undecided",
+    detail: shown(apart ?? "checksum"),
+  };
+}
+
+async function checkRow(debug: DebugClient, region: LocatedRegion, tries: number): Promise<Row> {
+  for (let left = tries - 1; ; left--) {
+    const verdict = verdictOf(await replicasOf(debug, region));
+    // A difference is asked again too: a range that is destroyed vanishes store by store.
+    if (verdict.result === "equal" || left === 0)
+      return { region: region.id, replicas: region.peers.length, ...verdict };
+    await sleep(RETRY_MS);
+  }
+}
+
+/** Adds the commands to `ctl`. */
+export function addReplicaCommands(ctl: Command, context: CtlContext): void {
+  const show = (bytes: Uint8Array): string => bytesText(bytes, context.options.hex === true);
+  ctl
+    .command("region-properties")
+    .description("rows, versions and bytes of a Region on each of its stores")
+    .argument("<region>", "region id", idOf)
+    .action((id: number) =>
+      withDebug(context, async (debug, pd) =>
+        propertyRows(await replicasOf(debug, await mustLocate(pd, id))),
+      ),
+    );
+  ctl
+    .command("consistency-check")
+    .description("compares the data of a Region's replicas")
+    .argument("[region]", "region id; none: all, one after the other", idOf)
+    .option("--tries <count>", "most readings of a Region", countFrom(1), 5)
+    .addHelpText("after", CHECK_HELP)
+    .action((id: number | undefined, { tries }: { tries: number }) =>
+      withDebug(context, async (debug, pd) => {
+        const regions =
+          id === undefined
+            ? await allRegions(pd, Number.POSITIVE_INFINITY)
+            : [await mustLocate(pd, id)];
+        const rows: Row[] = [];
+        for (const region of regions) rows.push(await checkRow(debug, region, tries));
+        const open = rows.filter(({ result }) => result !== "equal").length;
+        if (open > 0)
+          context.fail(new CtlError(`${open} of ${rows.length} regions differ or are undecided`));
+        return rows;
+      }),
+    );
+  ctl
+    .command("mvcc-scan")
+    .description("locks and versions of transactional keys, as one store holds them")
+    .argument("<store>", "store id", idOf)
+    .argument("[start]", "first key, with its keyspace's prefix in API V2", bytesOf)
+    .argument("[end]", "end, exclusive; none: to the end", bytesOf)
+    .option("--limit <count>", "most keys", countFrom(1), 100)
+    .action(
+      (storeId: number, start = EMPTY_BYTES, end = EMPTY_BYTES, { limit }: { limit: number }) =>
+        withDebug(context, async (debug) => {
+          const range = dataRange(keyFromRaw(start), end.length === 0 ? end : keyFromRaw(end));
+          const found = await debug.collect(storeId, SCAN_MVCC, {
+            fromKey: range.start,
+            toKey: range.end,
+            limit: limit + 1,
+          });
+          if (found.length > limit) context.stoppedAt(limit);
+          return found.slice(0, limit).flatMap(({ info, key }) =>
+            mvccRows(info ?? {}, show).map((row) => ({
+              key: show(keyToRaw(originKey(key))),
+              ...row,
+            })),
+          );
+        }),
+    );
+}

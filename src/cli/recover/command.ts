@@ -1,0 +1,45 @@
+/** `rutile ctl pd recover`: a new directory for a PD whose data is lost, from what the stores know. */
+import type { Command } from "commander";
+import { idOf } from "../ctl/arguments.js";
+import type { CtlContext } from "../ctl/context.js";
+import { withDebug } from "../ctl/debug_client.js";
+
+const HELP = `
+No PD of the cluster may run. Stores are only read. Then start PD on the new directory.
+
+Example:
+  rutile ctl pd recover --data-dir /var/lib/rutile/pd 10.0.0.2:20160 10.0.0.3:20160 --lost 5`;
+
+const NOT_RECOVERED =
+  "not recovered: changes of the configuration, schedulers, placement rules, labels, " +
+  "keyspaces, GC barriers, keys of the etcd API";
+
+/** Adds `pd recover` to `ctl`. */
+export function addRecoverCommand(ctl: Command, context: CtlContext): void {
+  ctl
+    .command("pd")
+    .description("rebuilds a placement driver whose data is lost")
+    .command("recover")
+    .description("writes PD's data anew, from the stores")
+    .argument("<store...>", "each store: host:port if it runs, else its data directory")
+    .requiredOption("--data-dir <dir>", "the new directory of PD")
+    .option(
+      "--lost <id>",
+      "a store that is gone for good; repeat the flag",
+      (text, before: number[]) => [...before, idOf(text)],
+      [],
+    )
+    .addHelpText("after", HELP)
+    .action((stores: string[], { dataDir, lost }: { dataDir: string; lost: number[] }) =>
+      withDebug(context, async (debug) => {
+        const [{ factsOf }, { rebuildPd }] = await Promise.all([
+          import("./facts.js"),
+          import("./rebuild.js"),
+        ]);
+        const facts = await Promise.all(stores.map((store) => factsOf(store, debug)));
+        const row = await rebuildPd(dataDir, facts, lost, Date.now());
+        context.note(NOT_RECOVERED);
+        return [row];
+      }),
+    );
+}

@@ -1,0 +1,79 @@
+/** What one store knows of its cluster: asked while it runs, else read from its directory. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { MIB } from "../../base/index.js";
+import { DATA_MAX_KEY, DATA_MIN_KEY } from "../../codec/index.js";
+import { openEngine } from "../../engine/index.js";
+import { ENGINE_DIR } from "../../node/index.js";
+import { methodInfo, toBigInt } from "../../pb/index.js";
+import { addressOf } from "../../pd_client/index.js";
+import { loadRegions, readStoreIdent } from "../../raftstore/index.js";
+import { idFromPb, type Region, regionFromPb } from "../../region/index.js";
+import { type Properties, propertiesOf } from "../../storage/index.js";
+import { CtlError } from "../ctl/context.js";
+import { type DebugClient, NO_TIMEOUT } from "../ctl/debug_client.js";
+
+export interface StoreFacts {
+  readonly clusterId: bigint;
+  readonly storeId: number;
+  readonly regions: readonly Region[];
+  /** Of all its data. */
+  readonly properties: Properties;
+}
+
+const SERVICE = "debugpb.Debug";
+
+async function asked(address: string, debug: DebugClient): Promise<StoreFacts> {
+  const { clusterId } = await debug.ask(address, methodInfo(SERVICE, "GetClusterInfo"), {});
+  const { storeId } = await debug.ask(address, methodInfo(SERVICE, "GetStoreInfo"), {});
+  const { regions: ids } = await debug.ask(
+    address,
+    methodInfo(SERVICE, "GetAllRegionsInStore"),
+    {},
+  );
+  const regions: Region[] = [];
+  for (const regionId of ids) {
+    const { regionLocalState: state } = await debug.ask(
+      address,
+      methodInfo(SERVICE, "RegionInfo"),
+      { regionId },
+    );
+    if (state?.region) regions.push(regionFromPb(state.region));
+  }
+  const whole = await debug.ask(address, methodInfo(SERVICE, "GetRangeProperties"), {}, NO_TIMEOUT);
+  const properties = Object.fromEntries(whole.properties.map(({ key, value }) => [key, value]));
+  return { clusterId: toBigInt(clusterId), storeId: idFromPb(storeId), regions, properties };
+}
+
+async function read(directory: string): Promise<StoreFacts> {
+  const path = join(directory, ENGINE_DIR);
+  const noStore = new CtlError(
+    `${directory} is neither host:port nor the data directory of a store`,
+  );
+  // Opening would create a database.
+  if (!existsSync(join(path, "CURRENT"))) throw noStore;
+  const engine = await openEngine({
+    path,
+    binding: "auto",
+    blockCacheBytes: 8 * MIB,
+    writeBufferBytes: 8 * MIB,
+    onFatal: () => {},
+  });
+  const snapshot = engine.snapshot();
+  try {
+    const ident = readStoreIdent(snapshot);
+    if (ident === undefined) throw noStore;
+    const { applying, normal } = loadRegions(engine);
+    const all = { start: DATA_MIN_KEY, end: DATA_MAX_KEY };
+    const properties = await propertiesOf(snapshot, all, new AbortController().signal);
+    return { ...ident, regions: [...normal, ...applying], properties };
+  } finally {
+    snapshot.close();
+    await engine.close();
+  }
+}
+
+export function factsOf(store: string, debug: DebugClient): Promise<StoreFacts> {
+  const address = addressOf(store);
+  return address === undefined ? read(store) : asked(address, debug);
+}

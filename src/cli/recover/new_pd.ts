@@ -1,0 +1,43 @@
+/**
+ * Gives PD, before its first start, the id of an earlier cluster, and ids and timestamps above all that
+ * it had given out: whoever remembers the old cluster finds no two things under one name.
+ */
+import { mkdir } from "node:fs/promises";
+import { openEngine } from "../../engine/index.js";
+import { withPdDirectory } from "../../pd/index.js";
+import {
+  type Kv,
+  type KvChange,
+  loadClusterId,
+  saveAllocId,
+  saveClusterId,
+  saveTimestamp,
+} from "../../pd/storage/index.js";
+import { CtlError } from "../ctl/context.js";
+
+/** An earlier cluster, and up to where it may have given out ids and timestamps. */
+export interface Predecessor {
+  readonly clusterId: bigint;
+  readonly lastId: number;
+  readonly untilMs: number;
+}
+
+/** Throws CtlError if PD has already run in this directory. */
+export async function prepareNewPd(
+  dataDir: string,
+  { clusterId, lastId, untilMs }: Predecessor,
+  moreRecords?: (kv: Kv) => readonly KvChange[],
+): Promise<void> {
+  await mkdir(dataDir, { recursive: true });
+  await withPdDirectory({ dataDir, binding: "auto" }, openEngine, async (kv) => {
+    const known = loadClusterId(kv);
+    if (known !== undefined) {
+      throw new CtlError(`${dataDir} belongs to the cluster ${known}; name an empty directory`);
+    }
+    await saveAllocId(kv, clusterId, lastId);
+    await saveTimestamp(kv, clusterId, untilMs);
+    if (moreRecords !== undefined) await kv.save(moreRecords(kv));
+    // Last: a directory with it is taken as complete.
+    await saveClusterId(kv, clusterId);
+  });
+}

@@ -1,0 +1,119 @@
+/** Puts together what the stores know, and writes it as the directory of a PD. */
+
+import { NANOS_PER_MS } from "../../base/index.js";
+import { tsPhysical } from "../../codec/index.js";
+import { metapb } from "../../pb/index.js";
+import {
+  BasicCluster,
+  NODE_STATE,
+  regionFromMeta,
+  STORE_STATE,
+  type StoreMeta,
+  storeFromPb,
+} from "../../pd/core/index.js";
+import { PD_DEFAULTS } from "../../pd/index.js";
+import {
+  clusterChange,
+  gcStateChanges,
+  loadGcState,
+  regionChange,
+  storeChange,
+} from "../../pd/storage/index.js";
+import { gapsBetween } from "../../raftstore/index.js";
+import type { Region } from "../../region/index.js";
+import { CtlError } from "../ctl/context.js";
+import { bytesText, type Row } from "../ctl/output.js";
+import type { StoreFacts } from "./facts.js";
+import { prepareNewPd } from "./new_pd.js";
+
+/** The lost PD has given out ids and timestamps that no store has kept. */
+const IDS_AHEAD = 100_000_000;
+const AHEAD_MS = 30_000;
+
+/** Returns the regions without those that a newer one has replaced. */
+function newestRegions(stores: readonly StoreFacts[]): Region[] {
+  const cluster = new BasicCluster();
+  const all = stores.flatMap(({ regions }) => regions);
+  for (const region of all) cluster.putRegion(regionFromMeta(region));
+  return [...new Set(all.map(({ id }) => id))].flatMap((id) => cluster.getRegion(id)?.meta ?? []);
+}
+
+/** A store that is left out might know newer regions, ids and timestamps than all others. */
+function checkStores(
+  stores: readonly StoreFacts[],
+  regions: readonly Region[],
+  lost: readonly number[],
+): void {
+  if (new Set(stores.map(({ clusterId }) => clusterId)).size > 1) {
+    const each = stores.map(({ clusterId, storeId }) => `store ${storeId} to ${clusterId}`);
+    throw new CtlError(`the stores belong to different clusters: ${each.join(", ")}`);
+  }
+  const named = [...stores.map(({ storeId }) => storeId), ...lost];
+  const twice = named.find((id, at) => named.indexOf(id) !== at);
+  if (twice !== undefined) throw new CtlError(`store ${twice} is named twice`);
+  const holders = new Set(regions.flatMap(({ peers }) => peers.map(({ storeId }) => storeId)));
+  const missing = [...holders].filter((id) => !named.includes(id));
+  if (missing.length > 0) {
+    throw new CtlError(
+      `store ${missing.join(", ")} holds replicas too: name it, or declare it with --lost`,
+    );
+  }
+  const [gap] = gapsBetween(regions);
+  if (gap !== undefined && lost.length === 0) {
+    throw new CtlError(
+      `no store holds the key "${bytesText(gap.startKey)}": name all, or declare them with --lost`,
+    );
+  }
+}
+
+/** A record without an address: PD asks such a store to register again. */
+function storeRecord(id: number, isLost: boolean, nowMs: number): StoreMeta {
+  const blank = storeFromPb(new metapb.Store({ id }));
+  if (isLost)
+    return {
+      ...blank,
+      state: STORE_STATE.offline,
+      nodeState: NODE_STATE.removing,
+      physicallyDestroyed: true,
+    };
+  return { ...blank, nodeState: NODE_STATE.serving, lastHeartbeat: BigInt(nowMs) * NANOS_PER_MS };
+}
+
+/** Returns what was written. Throws CtlError, before it writes, if the stores do not fit together. */
+export async function rebuildPd(
+  dataDir: string,
+  stores: readonly StoreFacts[],
+  lost: readonly number[],
+  nowMs: number,
+): Promise<Row> {
+  const regions = newestRegions(stores);
+  checkStores(stores, regions, lost);
+  const { clusterId } = stores[0] as StoreFacts;
+  const highest = (name: string): bigint =>
+    stores.map(({ properties }) => BigInt(properties[name] ?? 0)).reduce((a, b) => (a > b ? a : b));
+  const safePoint = highest("gc.safe_point");
+  const storeIds = [...stores.map(({ storeId }) => storeId), ...lost];
+  const ids = [
+    ...storeIds,
+    ...regions.flatMap(({ id, peers }) => [id, ...peers.map((peer) => peer.id)]),
+  ];
+  const lastId = ids.reduce((a, b) => Math.max(a, b)) + IDS_AHEAD;
+  const usedMs = [highest("mvcc.max_ts"), safePoint].map((ts) => Number(tsPhysical(ts)));
+  const untilMs = Math.max(nowMs, ...usedMs) + AHEAD_MS;
+  await prepareNewPd(dataDir, { clusterId, lastId, untilMs }, (kv) => {
+    const gc = loadGcState(kv, clusterId);
+    return [
+      clusterChange({ id: clusterId, maxPeerCount: PD_DEFAULTS.schedule.maxReplicas }),
+      ...gcStateChanges(clusterId, gc, { ...gc, gcSafePoint: safePoint, txnSafePoint: safePoint }),
+      ...storeIds.map((id) => storeChange(clusterId, storeRecord(id, lost.includes(id), nowMs))),
+      ...regions.map((region) => regionChange(clusterId, region)),
+    ];
+  });
+  return {
+    cluster_id: `${clusterId}`,
+    stores: stores.length,
+    regions: regions.length,
+    ids_from: lastId + 1,
+    timestamps_from: new Date(untilMs).toISOString(),
+  };
+}
