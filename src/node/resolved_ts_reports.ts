@@ -9,12 +9,19 @@ import { startInterval } from "../timers/index.js";
 
 /** TiKV's server.report-min-resolved-ts-interval. */
 const REPORT_MS = 1000;
+/** Finding the minimum visits every region, so a store with more repeats its last one in between. */
+const REGIONS_PER_REPORT = 1000;
 
 /** Starts the reports; returns how to stop them. */
 export function startResolvedTsReports(store: RunningStore, pd: PdClient): () => void {
   let isUnderWay = false;
+  let ts = 0n;
+  let repeats = 0;
   const timer = startInterval(() => {
-    const ts = store.storage.txn.safeTs(EMPTY_BYTES, EMPTY_BYTES);
+    if (repeats-- === 0) {
+      ts = store.storage.txn.safeTs(EMPTY_BYTES, EMPTY_BYTES);
+      repeats = Math.floor(store.regions().length / REGIONS_PER_REPORT);
+    }
     if (isUnderWay || ts === 0n) return;
     isUnderWay = true;
     // Without an answer PD keeps the last value, which stays true.

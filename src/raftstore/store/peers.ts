@@ -66,7 +66,7 @@ export class StorePeers implements PeerTable {
   /** Called when a peer was created or destroyed, or changed what requests see of it. */
   onViewChanged(peer: Peer): void {
     this._sorted = undefined;
-    if (this.awaited.size > 0) this.checkServing();
+    if (peer.hasServed && this.awaited.delete(peer.regionId)) this.checkServing();
     this.storage.onViewChanged(peer);
   }
 
@@ -174,7 +174,7 @@ export class StorePeers implements PeerTable {
     this.fsms.delete(regionId);
     this.router.mailboxes.close(regionId);
     this._sorted = undefined;
-    if (this.awaited.size > 0) this.checkServing();
+    if (this.awaited.delete(regionId)) this.checkServing();
   }
 
   /** Reports an unreachable store to the leaders that have a peer there. */
@@ -199,10 +199,6 @@ export class StorePeers implements PeerTable {
   }
 
   private checkServing(): void {
-    for (const regionId of this.awaited) {
-      const peer = this.fsms.get(regionId)?.peer;
-      if (peer === undefined || peer.hasServed) this.awaited.delete(regionId);
-    }
     if (this.awaited.size > 0) return;
     this.onServing?.();
     this.onServing = undefined;
