@@ -28,7 +28,7 @@ function keyOf(index: number, suffix = ""): Uint8Array {
   return utf8(`r${String(index).padStart(6, "0")}${suffix}`);
 }
 
-class Cluster {
+export class Cluster {
   constructor(
     readonly pd: PdClient,
     private readonly store: ReturnType<typeof openChannel>,

@@ -7,6 +7,8 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { type EngineBinding, librocksdbPresent } from "../../src/engine/index.js";
 import { fromBigInt, type kvrpcpb } from "../../src/pb/index.js";
+import { ANY_PORTS, Rutile } from "../../test/support/rutile.js";
+import { tmpDir } from "../../test/support/tmp.js";
 import { VALUE_BYTES } from "./data.js";
 import type { LoadJob, LoadResult, StoreJob } from "./job.js";
 
@@ -141,9 +143,16 @@ const STORE_DEFAULTS = {
 };
 
 /** With RUTILE_BENCH_PROFILE=DIR each store process writes a CPU profile into DIR. */
-function profilerFlags(): string[] {
+export function profilerFlags(): string[] {
   const directory = process.env.RUTILE_BENCH_PROFILE ?? "";
   return directory === "" ? [] : ["--cpu-prof", "--cpu-prof-dir", directory];
+}
+
+/** Starts `rutile start` on the server's core, with its data on disk. */
+export function startNode(flags: readonly string[] = []): Rutile {
+  const args = ["start", ...ANY_PORTS, "--data-dir", join(tmpDir("bench"), "data"), ...flags];
+  const under = hasTaskset ? ["taskset", "-c", SERVER_CORE] : [];
+  return new Rutile(args, { under, nodeFlags: profilerFlags() });
 }
 
 export interface StoreProcess {

@@ -1,5 +1,5 @@
 /** Builds all check programs, ahead of the tests that run them: `node build/js/test/interop/build.js`. */
-import { buildExpressions, buildGo, buildRust, buildTidb } from "../support/interop.js";
+import { buildExpressions, buildGo, buildRust, buildTidb, buildYcsb } from "../support/interop.js";
 
 for (const checks of ["txn", "raw"] as const) {
   for (const client of ["current", "tidb-8.5"] as const) buildGo(client, checks);
@@ -10,3 +10,4 @@ buildGo("current", "etcd");
 buildGo("current", "failover");
 buildRust();
 buildTidb();
+buildYcsb();

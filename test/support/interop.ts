@@ -1,7 +1,7 @@
 /** Runs a check program of test/interop, which prints "PASS name" or "FAIL name: reason" lines. */
 import { spawn, spawnSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
@@ -13,7 +13,7 @@ export const BINARIES = join(ROOT, "build/interop");
  */
 function build(folder: string, command: string, args: readonly string[]): void {
   mkdirSync(BINARIES, { recursive: true });
-  const done = spawnSync("flock", [join(BINARIES, `.${folder}`), command, ...args], {
+  const done = spawnSync("flock", [join(BINARIES, `.${basename(folder)}`), command, ...args], {
     cwd: join(ROOT, "test/interop", folder),
     encoding: "utf8",
     env: { ...process.env, GOFLAGS: "-buildvcs=false" },
@@ -45,6 +45,13 @@ export function buildExpressions(): string {
   // An old dependency reads private names of Go's runtime.
   const old = ["-modfile=expressions.mod", "-ldflags=-checklinkname=0"];
   build("go", "go", ["build", ...old, "-o", program, "./expressions"]);
+  return program;
+}
+
+/** Builds the load generator of bench/client; returns the path. */
+export function buildYcsb(): string {
+  const program = join(BINARIES, "ycsb");
+  build("../../bench/client/ycsb", "go", ["build", "-o", program, "."]);
   return program;
 }
 

@@ -33,6 +33,7 @@ export interface SpawnOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** A program that runs the command line behind it, such as a shell that sets limits. */
   readonly under?: readonly string[];
+  readonly nodeFlags?: readonly string[];
   /** The command line of another installation than this build. */
   readonly main?: string;
 }
@@ -55,6 +56,7 @@ export class Rutile {
     const [program, ...line] = [
       ...(options.under ?? []),
       process.execPath,
+      ...(options.nodeFlags ?? []),
       options.main ?? MAIN,
       ...all,
     ];
