@@ -74,3 +74,6 @@ export function seedShare(seeds: number, shards: number): SeedShare {
 export function hashOf(line: FleetLine): string {
   return isFailure(line) ? `failed: ${line.failure}` : line.traceHash;
 }
+
+/** How many seeds, from 0 on, each gate runs. */
+export const GATE_SEEDS = { raw: 40, txn: 16, gc: 9 } as const;

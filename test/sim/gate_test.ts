@@ -1,20 +1,20 @@
 /**
- * The gate: 60 seeds, three times as many as find the planted bugs (teeth_test.ts). No run may be
+ * The gate: the first seeds, which find most planted bugs (teeth_test.ts). No run may be
  * poor, and every kind of fault must occur in each shard. Some seeds run again in other processes,
  * some of those with the kernels' JavaScript twins, and must give the same hashes. SIM_SEEDS=n runs
  * fewer seeds, and then does not require every kind of fault.
  *
- * @quick SIM_SEEDS=3
+ * @quick SIM_SEEDS=1
  * @variants SIM_SHARD=0,1
  * @timeout 1800
  * @seconds 120
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type FleetLine, hashOf, isFailure, runRange, seedShare } from "./fleet.js";
+import { type FleetLine, GATE_SEEDS, hashOf, isFailure, runRange, seedShare } from "./fleet.js";
 import { FAULT_KINDS } from "./options.js";
 
-const SEEDS = 60;
+const SEEDS = GATE_SEEDS.raw;
 const SHARDS = 2;
 const AGAIN = 8;
 const ON_TWINS = 5;

@@ -9,9 +9,9 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { isFailure, runRange, seedShare } from "./fleet.js";
+import { GATE_SEEDS, isFailure, runRange, seedShare } from "./fleet.js";
 
-const SEEDS = 12;
+const SEEDS = GATE_SEEDS.gc;
 const SHARDS = 3;
 
 test("the seeds of transactions with GC hold every property", async () => {

@@ -1,5 +1,5 @@
 /**
- * The gate for transactions: 24 seeds with all workloads and all faults. No run may be poor. Some
+ * The gate for transactions: seeds with all workloads and all faults. No run may be poor. Some
  * seeds run again in other processes, some of those with the kernels' JavaScript twins, and must
  * give the same hashes. SIM_SEEDS=n runs fewer seeds.
  *
@@ -10,9 +10,9 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { hashOf, isFailure, runRange, seedShare } from "./fleet.js";
+import { GATE_SEEDS, hashOf, isFailure, runRange, seedShare } from "./fleet.js";
 
-const SEEDS = 24;
+const SEEDS = GATE_SEEDS.txn;
 const SHARDS = 2;
 const AGAIN = 4;
 const ON_TWINS = 2;

@@ -1,6 +1,7 @@
 /**
  * `rutile ctl` backup and restore: everything is deleted, PD included, and comes back in a new cluster.
  * @timeout 300
+ * @full
  */
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -2,6 +2,7 @@
  * `rutile ctl` for transactions against a node: versions of a key, locks and their end, the line of
  * each store's /txn.
  * @timeout 120
+ * @full
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

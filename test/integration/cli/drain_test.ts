@@ -4,6 +4,7 @@
  * @timeout 300
  * @seconds 60
  * @waits
+ * @full
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";

@@ -4,6 +4,7 @@
  *
  * @variants REQUEST_BATCH=on,off
  * @timeout 180
+ * @full
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,4 +1,7 @@
-/** Access rules in a running node: raw and transactional clients, PD, HTTP, and a token. */
+/**
+ * Access rules in a running node: raw and transactional clients, PD, HTTP, and a token.
+ * @full
+ */
 import { createHash } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,4 +1,7 @@
-/** Whole clusters with TLS: clients, ctl, stores among each other, and what a plain one is told. */
+/**
+ * Whole clusters with TLS: clients, ctl, stores among each other, and what a plain one is told.
+ * @full
+ */
 import { existsSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,6 +1,7 @@
 /**
  * The page in a browser, over a live cluster: every view, the keyboard, both color schemes, a phone, text
  * that would like to be more than text, a store that dies, and 10,000 regions. @timeout 180 @seconds 35
+ * @full
  */
 import { execFileSync } from "node:child_process";
 import { type Browser, chromium, type Page } from "playwright-core";

@@ -1,4 +1,7 @@
-/** Merges over the wire: the checker by itself, its configuration, and what keeps regions apart. */
+/**
+ * Merges over the wire: the checker by itself, its configuration, and what keeps regions apart.
+ * @full
+ */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex } from "../../../src/base/index.js";

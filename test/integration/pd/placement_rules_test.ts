@@ -1,4 +1,7 @@
-/** Placement rules and region labels through PD's HTTP API, as SQL nodes send them, and across restarts. */
+/**
+ * Placement rules and region labels through PD's HTTP API, as SQL nodes send them, and across restarts.
+ * @full
+ */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../support/pd/embedded.js";

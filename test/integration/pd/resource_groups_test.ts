@@ -1,4 +1,7 @@
-/** Resource groups, as TiDB lists, makes and uses them; timestamps and settings that SQL nodes share. */
+/**
+ * Resource groups, as TiDB lists, makes and uses them; timestamps and settings that SQL nodes share.
+ * @full
+ */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";

@@ -2,6 +2,7 @@
  * Hostile bytes on PD's client port: garbage, TLS, floods of HTTP/2 frames, bad gRPC framing. Each
  * is closed or answered with a code, and another client is served all the time.
  * @timeout 60
+ * @full
  */
 import { connect } from "node:net";
 import { test } from "uvu";

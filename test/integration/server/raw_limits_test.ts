@@ -3,6 +3,7 @@
  * TiKV's, and other clients are served while they run.
  * @variants REQUEST_BATCH=on,off
  * @timeout 60
+ * @full
  */
 import type { Client } from "@grpc/grpc-js";
 import { test } from "uvu";

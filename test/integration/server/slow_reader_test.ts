@@ -3,6 +3,7 @@
  * one that reads slowly is not.
  * @variants REQUEST_BATCH=on,off
  * @timeout 90
+ * @full
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,6 +1,7 @@
 /**
  * The raw model on the engines that write to disk, reopened half way, and scans over several slices.
  * @variants ENGINE=rocksdb,librocksdb
+ * @full
  */
 import * as fc from "fast-check";
 import { test } from "uvu";

@@ -1,4 +1,7 @@
-/** A test cluster with TLS: replication, snapshots, and faults, which its proxies apply inside TLS. */
+/**
+ * A test cluster with TLS: replication, snapshots, and faults, which its proxies apply inside TLS.
+ * @full
+ */
 import { existsSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
