@@ -6,7 +6,7 @@ export {
 } from "./certificate_folder.js";
 export * from "./local/index.js";
 export type { RootLogger } from "./log/logger.js";
-export { movePdToEtcd } from "./pd_etcd.js";
+export { movePdToEtcd } from "./pd_move.js";
 export { startPdNode } from "./pd_node.js";
 export { runPlayground } from "./playground.js";
 export { type Environment, memberEnvironment, type RunOptions } from "./process/environment.js";

@@ -1,11 +1,7 @@
-/** PD with its data in etcd: the options from the configuration, and the move of a directory there. */
-import { existsSync } from "node:fs";
-import { type Logger, NULL_LOGGER, TikvError } from "../base/index.js";
+import type { Logger } from "../base/index.js";
 import { isHttps, type PdConfig, tlsPaths, withoutScheme } from "../config/index.js";
-import { openEngine } from "../engine/index.js";
-import { type EtcdOptions, moveToEtcd, withPdDirectory } from "../pd/index.js";
+import type { EtcdOptions } from "../pd/index.js";
 import { Certificates, type ClientTls } from "../tls/index.js";
-import { REAL_CLOCK } from "./process/real_clock.js";
 
 const KEYS = { ca: "etcd.ca-path", cert: "etcd.cert-path", key: "etcd.key-path" } as const;
 
@@ -27,16 +23,4 @@ export function etcdOptions(config: PdConfig, logger: Logger): EtcdOptions | und
     leaseMs: config.lease * 1000,
     tls: endpoints.some(isHttps) ? etcdTls(config, logger) : undefined,
   };
-}
-
-/** Moves the data of a stopped PD into etcd; returns the number of records that were copied. */
-export async function movePdToEtcd(config: PdConfig): Promise<number> {
-  const etcd = etcdOptions(config, NULL_LOGGER);
-  const dataDir = config["data-dir"];
-  if (etcd === undefined)
-    throw new TikvError("RUTILE:Pd:Move", "--move-to-etcd needs --etcd-endpoints");
-  if (!existsSync(dataDir))
-    throw new TikvError("RUTILE:Pd:Move", `there is no directory ${dataDir}: check --data-dir`);
-  const directory = { dataDir, binding: config["engine.binding"] };
-  return withPdDirectory(directory, openEngine, (kv) => moveToEtcd(kv, etcd, REAL_CLOCK));
 }

@@ -1,0 +1,20 @@
+/** `rutile pd --move-to-etcd`. */
+import { existsSync } from "node:fs";
+import { NULL_LOGGER, TikvError } from "../base/index.js";
+import type { PdConfig } from "../config/index.js";
+import { openEngine } from "../engine/index.js";
+import { moveToEtcd, withPdDirectory } from "../pd/index.js";
+import { etcdOptions } from "./pd_etcd.js";
+import { REAL_CLOCK } from "./process/real_clock.js";
+
+/** Moves the data of a stopped PD into etcd; returns the number of records that were copied. */
+export async function movePdToEtcd(config: PdConfig): Promise<number> {
+  const etcd = etcdOptions(config, NULL_LOGGER);
+  const dataDir = config["data-dir"];
+  if (etcd === undefined)
+    throw new TikvError("RUTILE:Pd:Move", "--move-to-etcd needs --etcd-endpoints");
+  if (!existsSync(dataDir))
+    throw new TikvError("RUTILE:Pd:Move", `there is no directory ${dataDir}: check --data-dir`);
+  const directory = { dataDir, binding: config["engine.binding"] };
+  return withPdDirectory(directory, openEngine, (kv) => moveToEtcd(kv, etcd, REAL_CLOCK));
+}
