@@ -96,7 +96,6 @@ async function up(command: Command): Promise<void> {
   const inMemory = flags.memory === true || config.values["engine.binding"] === "memory";
   const options: UpOptions = {
     stores: flags.stores,
-    pds: flags.pds,
     dataDir: inMemory ? "" : (flags.dataDir ?? UP_DIR_DEFAULT),
     ports: portsFrom(flags.basePort),
     labels: flags.labels,
@@ -114,7 +113,7 @@ async function up(command: Command): Promise<void> {
     onReady: (info, seconds) => console.log(upBlock(info, seconds)),
   };
   const run = runOptions(command);
-  if (flags.testApi === undefined) await runUp(config, options, run, output);
+  if (flags.testApi === undefined) await runUp(config, { ...options, pds: flags.pds }, run, output);
   else {
     const { runTestUp } = await import("../testing/index.js");
     await runTestUp(config, { ...options, port: flags.testApi }, run, output);
