@@ -12,6 +12,9 @@ export interface SqlAccount {
   readonly database: string | undefined;
 }
 
+/** A login reads from the stores, so it waits while one of them is away. */
+const CONNECT_MS = 300_000;
+
 export class SqlClient {
   private constructor(private readonly connection: Connection) {}
 
@@ -20,6 +23,7 @@ export class SqlClient {
       ...account,
       ...(database !== undefined && { database }),
       socketPath: socket,
+      connectTimeout: CONNECT_MS,
       rowsAsArray: true,
       typeCast: (field) => field.buffer()?.toString("latin1") ?? null,
     });

@@ -4,6 +4,7 @@
  */
 import * as assert from "uvu/assert";
 import { Prng } from "../../../src/base/index.js";
+import { within } from "../within.js";
 import type { SqlClient, SqlRow } from "./client.js";
 import type { Tidb } from "./server.js";
 
@@ -12,6 +13,8 @@ const DISTRICTS = 3;
 const ITEMS = 30;
 const LINES_MAX = 5;
 const CLIENTS = 4;
+/** A login fails too when TiDB gives up on a store. */
+const LOGIN_MS = 180_000;
 
 const SCHEMA = [
   "create table warehouse (w int primary key, ytd decimal(12, 2))",
@@ -110,7 +113,8 @@ export class OrderLoad {
         else if (errno === undefined) throw error;
         this.failed++;
         client.close();
-        client = await this.tidb.connect("root", "", "shop");
+        const login = () => this.tidb.connect("root", "", "shop").catch(() => undefined);
+        client = await within(LOGIN_MS, "a new connection", login);
       }
     }
   }
