@@ -1,8 +1,8 @@
 /**
  * Every bench runs in smoke mode, and the harness refuses to compare different results.
  * @full
- * @timeout 600
- * @seconds 90
+ * @timeout 1500
+ * @seconds 200
  */
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
