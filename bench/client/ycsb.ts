@@ -1,3 +1,8 @@
+/**
+ * YCSB's workloads by go-ycsb, an ordinary client with ordinary concurrency: raw, by transactions, and on
+ * etcd. `rutile start` or etcd has one core, the client the other. YCSB_THREADS=64, YCSB_WORKLOADS=a,c and
+ * YCSB_SERIES=raw choose a part.
+ */
 import { buildYcsb } from "../../test/support/interop.js";
 import { hasProgram } from "../../test/support/requires.js";
 import type { BenchContext, Report } from "../harness.js";

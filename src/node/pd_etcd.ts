@@ -1,3 +1,4 @@
+/** How PD reaches the etcd that holds its data, by the configuration. */
 import type { Logger } from "../base/index.js";
 import { isHttps, type PdConfig, tlsPaths, withoutScheme } from "../config/index.js";
 import type { EtcdOptions } from "../pd/index.js";

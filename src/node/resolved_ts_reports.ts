@@ -9,7 +9,7 @@ import { startInterval } from "../timers/index.js";
 
 /** TiKV's server.report-min-resolved-ts-interval. */
 const REPORT_MS = 1000;
-/** Finding the minimum visits every region, so a store with more repeats its last one in between. */
+/** Finding the minimum visits every region: for each so many regions, one report repeats the last value. */
 const REGIONS_PER_REPORT = 1000;
 
 /** Starts the reports; returns how to stop them. */

@@ -32,6 +32,7 @@ import {
   readStoreIdent,
   type StoreIdent,
 } from "./log/local_state.js";
+import { DATA_CFS } from "./snapshot/format.js";
 import { gcSafePointRecord } from "./store/gc_safe_point.js";
 
 const SYNC = { sync: true } as const;
@@ -146,7 +147,7 @@ function firstDataKey(
   snapshot: Snapshot,
   ranges: readonly (readonly [string, string])[],
 ): Uint8Array | undefined {
-  for (const cf of ["default", "lock", "write"] as const) {
+  for (const cf of DATA_CFS) {
     for (const [start, end] of ranges) {
       const lower = Buffer.from(`z${start}`);
       const upper = Buffer.from(end === "" ? "{" : `z${end}`);

@@ -21,6 +21,7 @@ export {
   type ServedBy,
 } from "./region/request_check.js";
 export { MemorySnapDisk, MemorySnapFiles, type SnapFiles } from "./snapshot/files.js";
+export { DATA_CFS } from "./snapshot/format.js";
 export { xxh64 } from "./snapshot/hash.js";
 export { RegionSnapshots, type SnapshotDeps, type SnapshotOptions } from "./snapshot/manager.js";
 export { bindSnapshotMetrics } from "./snapshot/metrics.js";
@@ -28,7 +29,7 @@ export { NodeSnapFiles } from "./snapshot/node_files.js";
 export { gapsBetween, type KeySpan } from "./snapshot/range_jobs.js";
 export type * from "./snapshot/types.js";
 export { type BootstrapStep, type OpenDeps, openStore } from "./start.js";
-export { GcSafePoint } from "./store/gc_safe_point.js";
+export { GcSafePoint, readGcSafePoint } from "./store/gc_safe_point.js";
 export { loadRegions } from "./store/loader.js";
 export { Store, type StoreDeps, type StoreOptions, type TransportHooks } from "./store.js";
 export {

@@ -29,7 +29,8 @@ import {
   toSafeNumber,
   type Wire64,
 } from "../pb/index.js";
-import { DATA_CFS, type Properties, type Storage, type StoreDebug } from "../storage/index.js";
+import { DATA_CFS } from "../raftstore/index.js";
+import type { Properties, Storage, StoreDebug } from "../storage/index.js";
 import { type GrpcStatus, internal } from "./grpc_status.js";
 import { mvccInfoToProto } from "./txn/mvcc_info.js";
 

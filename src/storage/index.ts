@@ -1,4 +1,4 @@
-export { DATA_CFS, type Properties, propertiesOf } from "./debug/properties.js";
+export { type Properties, propertiesOf } from "./debug/properties.js";
 export type { RegionRecords, StoreDebug } from "./debug/store.js";
 export type { DeadlockHooks, OpenDeadlockTransport } from "./lock/deadlock.js";
 export { apiVersionOf, STORAGE_DEFAULTS, type StorageOptions } from "./options.js";

@@ -7,7 +7,7 @@ import { dataKey, keyFromRaw } from "../codec/index.js";
 import type { ArenaGet, ArenaGetResult, Engine } from "../engine/index.js";
 import { CF_PREFIX, representationCount } from "../engine/index.js";
 import type { Kernels } from "../kernel/index.js";
-import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
+import { DATA_CFS, type PdPort, type ReadDelegate, type RegionRouter } from "../raftstore/index.js";
 import { rawFormat } from "../raw/index.js";
 import { StoreDebug } from "./debug/store.js";
 import { closingFailure, keyFailure } from "./errors.js";
@@ -322,7 +322,7 @@ export class RaftStorage implements Storage, BatchPath {
     if (Buffer.compare(start, end) >= 0) return ok(undefined);
     const { engine } = this.deps;
     const batch = engine.newWriteBatch();
-    for (const cf of ["default", "lock", "write"] as const) batch.deleteRange(cf, start, end);
+    for (const cf of DATA_CFS) batch.deleteRange(cf, start, end);
     await engine.write(batch, SYNC);
     return ok(undefined);
   }

@@ -9,7 +9,7 @@ import type { TxnAdmin } from "../../client/internal.js";
 import type { PdClient, PdReply } from "../../pd_client/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import { EXIT } from "../exit.js";
-import { type CtlIo, json, type Row, table } from "./output.js";
+import { bytesText, type CtlIo, json, type Row, table } from "./output.js";
 
 export interface CtlOptions {
   readonly pdEndpoints: readonly string[];
@@ -145,6 +145,9 @@ export class CtlContext {
     const patience = { timeoutMs: PATIENCE_MS, retryBudgetMs: PATIENCE_MS };
     return { ...(await this.rawOptions()), ...patience, requestTimeoutMs: timeout * 1000 };
   }
+
+  /** Returns a key or value as text, or as hex with --hex. A property, so that it can be passed on. */
+  readonly show = (bytes: Uint8Array): string => bytesText(bytes, this.options.hex === true);
 
   /** Prints rows as a table, or as JSON. */
   print(rows: readonly Row[]): void {

@@ -4,7 +4,7 @@
  */
 import type { Command } from "commander";
 import type { PdClient } from "../../pd_client/index.js";
-import { startTimer } from "../../timers/index.js";
+import { sleep } from "../../timers/index.js";
 import { countFrom, idOf } from "./arguments.js";
 import { type CtlContext, CtlError } from "./context.js";
 import { askPd, sendToPd } from "./http.js";
@@ -118,7 +118,7 @@ async function drain(context: CtlContext, pd: PdClient, id: number, waitMs: numb
     }
     if (obstacle !== shown) context.note(`store ${id}: ${obstacle}`);
     shown = obstacle;
-    await new Promise<void>((resolve) => startTimer(resolve, POLL_MS));
+    await sleep(POLL_MS);
   }
 }
 

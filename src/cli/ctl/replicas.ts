@@ -9,7 +9,7 @@ import { bytesOf, countFrom, idOf } from "./arguments.js";
 import { allRegions } from "./cluster.js";
 import { type CtlContext, CtlError } from "./context.js";
 import { type DebugClient, mustLocate, NO_TIMEOUT, withDebug } from "./debug_client.js";
-import { bytesText, type Row } from "./output.js";
+import type { Row } from "./output.js";
 import { mvccRows } from "./txn.js";
 
 const PROPERTIES = methodInfo("debugpb.Debug", "GetRegionProperties");
@@ -82,7 +82,7 @@ async function checkRow(debug: DebugClient, region: LocatedRegion, tries: number
 
 /** Adds the commands to `ctl`. */
 export function addReplicaCommands(ctl: Command, context: CtlContext): void {
-  const show = (bytes: Uint8Array): string => bytesText(bytes, context.options.hex === true);
+  const { show } = context;
   ctl
     .command("region-properties")
     .description("rows, versions and bytes of a Region on each of its stores")

@@ -6,7 +6,7 @@ import { kvrpcpb, toBigInt } from "../../pb/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import { bytesOf, countFrom, keyOf, timestampOf } from "./arguments.js";
 import { type CtlContext, mustPd, timeOf } from "./context.js";
-import { bytesText, type Row } from "./output.js";
+import type { Row } from "./output.js";
 
 const MVCC_HELP = `
 Prints the lock of a key, then its versions, the newest first. A version is visible to
@@ -29,7 +29,7 @@ transactions is printed. Safe at any time: clients do the same when they meet su
 
 /** Adds the commands to `ctl`. */
 export function addTxnCommands(ctl: Command, context: CtlContext): void {
-  const show = (bytes: Uint8Array): string => bytesText(bytes, context.options.hex === true);
+  const { show } = context;
   ctl
     .command("mvcc")
     .description("all versions of a transactional key, and its lock")

@@ -1,6 +1,6 @@
 /** Questions to PD that wait a while for it: long work should not fail because PD is busy. */
 import type { PdReply } from "../../pd_client/index.js";
-import { startTimer } from "../../timers/index.js";
+import { sleep } from "../../timers/index.js";
 import { mustPd } from "../ctl/context.js";
 
 const PATIENCE_MS = 15_000;
@@ -12,6 +12,6 @@ export async function patiently<T>(ask: () => Promise<PdReply<T>>): Promise<T> {
     const reply = await ask();
     const mayCome = !reply.ok && reply.error.kind === "unavailable" && Date.now() < endMs;
     if (!mayCome) return mustPd(reply);
-    await new Promise<void>((resolve) => void startTimer(resolve, PAUSE_MS));
+    await sleep(PAUSE_MS);
   }
 }

@@ -207,7 +207,7 @@ export class LocalCluster {
     return ends.every(({ code, signal }) => code === 0 && signal === null);
   }
 
-  /** Whether PD's data is with a member of its own. A directory stays as it was created. */
+  /** Whether a process must stand in for etcd: for several PDs, or a directory that was made with one. */
   private needsEtcd(): boolean {
     const { config, dataDir, pds = 1 } = this.options;
     if (config.values["etcd.endpoints"].length > 0) return false;

@@ -1,3 +1,7 @@
+/**
+ * Starts and stops an embedded PD. Order of start: engine, cluster id, cluster, first timestamp
+ * window, port; so nothing is answered before the answer can be right. Stop is the reverse.
+ */
 import { TikvError, utf8Decode } from "../../base/index.js";
 import type { Engine, EngineOptions } from "../../engine/index.js";
 import { engineKv, type Kv, MOVED_PATH } from "../storage/index.js";

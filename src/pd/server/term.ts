@@ -24,7 +24,7 @@ import { httpApi } from "./http/api.js";
 import type { Json } from "./http/json.js";
 import { allRegions } from "./http/regions.js";
 import { IdService } from "./id.js";
-import type { Member, Membership } from "./member.js";
+import type { Membership } from "./member.js";
 import { bindStateMetrics, type PdMetrics, pdMetrics } from "./metrics.js";
 import { PD_VERSION, type PdOptions } from "./options.js";
 import { Saves } from "./saves.js";
@@ -55,8 +55,8 @@ export async function ownClusterId(kv: Kv, deps: PdDeps): Promise<bigint> {
 }
 
 /** Returns the configuration in effect, under PD's names. */
-function configJson({ cluster, deps, membership, options, member }: Parts): Json {
-  const { clientUrls } = member();
+function configJson({ cluster, deps, membership, options }: Parts): Json {
+  const { clientUrls } = membership.self();
   return {
     ...(deps.settings?.() as { readonly [key: string]: Json } | undefined),
     name: options.name,
@@ -82,7 +82,6 @@ interface Parts extends SharedState {
   readonly saves: Saves;
   readonly heartbeats: HeartbeatStreams;
   readonly metrics: PdMetrics;
-  readonly member: () => Member;
   readonly membership: Membership;
   readonly options: PdOptions;
   readonly deps: PdDeps;
@@ -115,7 +114,9 @@ function httpListener(parts: Parts): RequestListener {
     monotonicMs: () => deps.clock.monotonicMs(),
     config,
     metricsText: deps.metricsText,
-    page: deps.page?.(pdView({ ...parts, config, clock: deps.clock })),
+    page: deps.page?.(
+      pdView({ ...parts, member: () => parts.membership.self(), config, clock: deps.clock }),
+    ),
     logger: deps.logger,
   });
 }
@@ -164,7 +165,7 @@ export async function startTerm(
   const gc = new GcManager(clusterId, { kv, etcd: store, saves, clock, logger });
   const shared = loadSharedState(cluster, { kv, saves, clock, etcd: store });
   const own = { cluster, tso, ids, gc, store, lessor, saves, heartbeats, metrics, ...shared };
-  const parts: Parts = { ...own, member: () => membership.self(), membership, options, deps };
+  const parts: Parts = { ...own, membership, options, deps };
   bindStateMetrics(deps.metrics, {
     cluster,
     gc,

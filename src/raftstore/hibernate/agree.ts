@@ -57,7 +57,9 @@ function leadsAtRest(peer: Peer, options: ReplicationOptions): boolean {
     peer.rawNode.status();
   const silenceMs = silenceTicks(options) * options.raftBaseTickIntervalMs;
   return (
-    config.votersOutgoing.length + leadTransferee + readsWaiting === 0 &&
+    config.votersOutgoing.length === 0 &&
+    leadTransferee === 0 &&
+    readsWaiting === 0 &&
     progress.every(({ id, match }) => match === lastIndex && peer.silentMs(id) < silenceMs) &&
     (options.raftLogGcTickIntervalMs === 0 || lastIndex - firstIndex < COMPACTED_ENTRIES_MIN) &&
     (options.splitRegionCheckTickIntervalMs === 0 || peer.split.isChecked)

@@ -1,6 +1,6 @@
 /**
  * The hibernating peers of a store, and the other stores that they rely on. In place of the heartbeats
- * of all their regions, two stores exchange one pulse a tick. When the pulses of a store stay out, the
+ * of all their regions, two stores exchange one pulse a tick. When the pulses of a store stop, the
  * peers that rely on it wake. Not here: when a region hibernates (agree.ts).
  */
 import { assert } from "../../base/index.js";

@@ -14,6 +14,7 @@
  *   writes. If a delete survived, so did the record.
  */
 import { decodeU64, encodeU64, GC_SAFE_POINT_KEY } from "../../codec/index.js";
+import type { Snapshot } from "../../engine/index.js";
 import type { EnginePort } from "../log/engine_port.js";
 
 export class GcSafePoint {
@@ -21,9 +22,9 @@ export class GcSafePoint {
   private recorded: boolean;
 
   constructor(private readonly port: EnginePort) {
-    const record = port.engine.get("raft", GC_SAFE_POINT_KEY);
+    const record = readGcSafePoint(port.engine);
     this.recorded = record !== undefined;
-    this.current = record === undefined ? 0n : decodeU64(record);
+    this.current = record ?? 0n;
   }
 
   /** The timestamp; 0n if nothing was ever collected. */
@@ -51,6 +52,12 @@ export class GcSafePoint {
     batch.put("raft", GC_SAFE_POINT_KEY, gcSafePointRecord(ts));
     this.port.write(batch.bytes(), false, () => {});
   }
+}
+
+/** Returns the safe point on disk; undefined if none is recorded. */
+export function readGcSafePoint(reader: Pick<Snapshot, "get">): bigint | undefined {
+  const record = reader.get("raft", GC_SAFE_POINT_KEY);
+  return record === undefined ? undefined : decodeU64(record);
 }
 
 /** Returns the record of a safe point; a new store starts with 0n. */

@@ -9,8 +9,6 @@ import { EMPTY_BYTES, MIB, TikvError } from "../../base/index.js";
 import {
   API_VERSION,
   type BoundedRange,
-  decodeU64,
-  GC_SAFE_POINT_KEY,
   isVersionOf,
   keyAppendTs,
   keyTruncateTs,
@@ -20,13 +18,12 @@ import {
   WRITE_TYPE,
 } from "../../codec/index.js";
 import type { Snapshot } from "../../engine/index.js";
-import { readStoreIdent, xxh64 } from "../../raftstore/index.js";
+import { DATA_CFS, readGcSafePoint, readStoreIdent, xxh64 } from "../../raftstore/index.js";
 
 export type Properties = Readonly<Record<string, number | bigint | string>>;
 
 const SLICE_ENTRIES = 512;
 
-export const DATA_CFS = ["default", "lock", "write"] as const;
 type DataCf = (typeof DATA_CFS)[number];
 
 function hashOf(cf: DataCf, key: Uint8Array, value: Uint8Array): bigint {
@@ -58,8 +55,7 @@ class Census {
   private readonly hasRawVersions: boolean;
 
   constructor(private readonly snapshot: Snapshot) {
-    const record = snapshot.get("raft", GC_SAFE_POINT_KEY);
-    this.safePoint = record === undefined ? 0n : decodeU64(record);
+    this.safePoint = readGcSafePoint(snapshot) ?? 0n;
     this.hasRawVersions = readStoreIdent(snapshot)?.apiVersion === API_VERSION.V2;
   }
 

@@ -20,7 +20,12 @@ import {
   type PointList,
   type PointSink,
 } from "../../mvcc/index.js";
-import type { PdPort, ReadDelegate, RegionRouter } from "../../raftstore/index.js";
+import {
+  DATA_CFS,
+  type PdPort,
+  type ReadDelegate,
+  type RegionRouter,
+} from "../../raftstore/index.js";
 import {
   ConcurrencyManager,
   commandOf,
@@ -306,7 +311,7 @@ export class RaftTxnStorage implements TxnStorage {
     const batch = kv.newBatch();
     if (!notifyOnly) {
       const [start, end] = [dataKey(startKey), dataEndKey(endKey)];
-      for (const cf of ["default", "lock", "write"] as const) batch.deleteRange(cf, start, end);
+      for (const cf of DATA_CFS) batch.deleteRange(cf, start, end);
     }
     if (batch.count === 0 && !notifyOnly) return ok(undefined);
     return kv.write(peer.value, ctx, batch, { frees: true });

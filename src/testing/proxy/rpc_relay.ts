@@ -19,7 +19,7 @@ import {
 } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { FrameSplitter, frameOf, LOOPBACK, messageOf } from "../../net/index.js";
-import { startTimer } from "../../timers/index.js";
+import { sleep } from "../../timers/index.js";
 import { type ClientTls, connectSession } from "../../tls/index.js";
 import type { Network, Party } from "../network.js";
 import { contextOf, errorResponse, regionError } from "../region_errors.js";
@@ -163,7 +163,7 @@ class StreamRelay {
     }
     if (fault?.kind === "regionError") return this.#fail(fault.error);
     if (fault?.kind === "delay") {
-      await new Promise<void>((resolve) => startTimer(resolve, fault.ms));
+      await sleep(fault.ms);
     }
     if (!this.#stream.destroyed) this.#stream.pipe(this.#connect());
   }

@@ -134,7 +134,7 @@ export class Candidate implements Membership {
   private async poll(): Promise<void> {
     const { link, options, roster } = this;
     await roster.refresh();
-    // It was deleted while nobody could reach it; clients find only a leader that is listed.
+    // This PD may have been deleted while nobody could reach it. Clients find only listed members.
     if (!this.all().some(({ name }) => name === options.name)) await this.join();
     if (this.office !== undefined || !roster.isFreeFor(options.name)) return;
     const seat = new Seat(link, options.name, this.deps.clock);

@@ -1,6 +1,6 @@
 /** Transactions on the etcd that several PDs share, below the prefix of their cluster. */
 import type { Client } from "@grpc/grpc-js";
-import { EMPTY_BYTES, TikvError, utf8, utf8Decode } from "../../../base/index.js";
+import { EMPTY_BYTES, nextKey, TikvError, utf8, utf8Decode } from "../../../base/index.js";
 import { etcdserverpb, methodInfo, type mvccpb } from "../../../pb/index.js";
 import { callUnary, openChannel } from "../../../pd_client/index.js";
 import type { ClientTls } from "../../../tls/index.js";
@@ -54,7 +54,7 @@ export class EtcdLink {
       const page = responses[0]?.responseRange;
       for (const pair of page?.kvs ?? []) found.set(this.pathOf(pair), pair.value);
       if (page?.more !== true) return found;
-      range.key = Buffer.concat([page.kvs.at(-1)?.key ?? EMPTY_BYTES, Uint8Array.of(0)]);
+      range.key = nextKey(page.kvs.at(-1)?.key ?? EMPTY_BYTES);
     }
   }
 

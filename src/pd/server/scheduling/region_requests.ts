@@ -2,7 +2,7 @@
  * Splits and scatters regions for clients: starts operators and waits until heartbeats show the
  * splits.
  */
-import { startTimer } from "../../../timers/index.js";
+import { sleep } from "../../../timers/index.js";
 import type { RaftCluster } from "../cluster.js";
 
 /**
@@ -35,7 +35,7 @@ export async function splitRegions(
   let waitMs = WAIT_FIRST_MS;
   for (let tried = 0; splitter.found(keys).length < keys.length && tried < tries; tried++) {
     splitter.split(keys);
-    await new Promise<void>((resolve) => startTimer(resolve, waitMs));
+    await sleep(waitMs);
     waitMs = Math.min(WAIT_MAX_MS, waitMs * 2);
   }
   const found = splitter.found(keys);
