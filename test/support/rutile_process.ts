@@ -30,6 +30,9 @@ export interface StartOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
+/** `args` for PD and three stores. */
+export const THREE_STORES = ["up", "--stores", "3", "--base-port", "0"];
+
 /** Starts a node and resolves once it serves requests; rejects with its output when it exits. */
 export async function startRutile(options: StartOptions = {}): Promise<RutileProcess> {
   const folder = tmpDir("node");
