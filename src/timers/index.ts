@@ -1,1 +1,8 @@
-export { sleep, startInterval, startTimer, TIMER_MAX_MS, type Timer } from "./timer.js";
+export {
+  runningTimers,
+  sleep,
+  startInterval,
+  startTimer,
+  TIMER_MAX_MS,
+  type Timer,
+} from "./timer.js";

@@ -18,6 +18,13 @@ export interface Timer {
   unref(): void;
 }
 
+let runningCount = 0;
+
+/** Returns how many timers of this module run. Node counts only those that keep the process alive. */
+export function runningTimers(): number {
+  return runningCount;
+}
+
 class PartedTimer implements Timer {
   private readonly callback: () => void;
   /** Between two calls; undefined for a single one. */
@@ -26,16 +33,20 @@ class PartedTimer implements Timer {
   /** Milliseconds left after the running part. */
   private leftMs = 0;
   private isUnref = false;
+  private isRunning = true;
 
   constructor(callback: () => void, delayMs: number, periodMs: number | undefined) {
     assert(!Number.isNaN(delayMs), "a timer has a delay");
     this.callback = callback;
     this.periodMs = periodMs;
     this.node = this.begin(delayMs);
+    runningCount++;
   }
 
   stop(): void {
     clearTimeout(this.node);
+    if (this.isRunning) runningCount--;
+    this.isRunning = false;
   }
 
   unref(): void {
@@ -56,7 +67,8 @@ class PartedTimer implements Timer {
       this.node = this.begin(this.leftMs);
       return;
     }
-    if (this.periodMs !== undefined) this.node = this.begin(this.periodMs);
+    if (this.periodMs === undefined) this.stop();
+    else this.node = this.begin(this.periodMs);
     this.callback();
   };
 }

@@ -19,6 +19,8 @@ export interface LoadOptions {
   readonly seed?: bigint;
   /** Distinguishes the keys of several loads on one cluster. */
   readonly name?: string;
+  /** Wait of a client between two operations; default none. */
+  readonly thinkMs?: number;
 }
 
 /** After a failure a client waits before its next operation, so that it does not spin. */
@@ -50,6 +52,8 @@ export class ClusterLoad {
   private readonly name: string;
   private readonly _acknowledged: string[] = [];
   private readonly loops: Promise<void>[] = [];
+  private readonly opened: RawClient[] = [];
+  private readonly thinkMs: number;
   private isStopped = false;
   private prober: RawClient | undefined;
   private values = 0;
@@ -62,6 +66,7 @@ export class ClusterLoad {
     const letter = (i: number): string => String.fromCharCode(97 + 4 * i);
     this._keys = Array.from({ length: keys }, (_, i) => `${letter(i)}-key${name}`);
     this.name = name;
+    this.thinkMs = options.thinkMs ?? 0;
     this.prng = new Prng(seed);
   }
 
@@ -133,8 +138,8 @@ export class ClusterLoad {
   /** Asserts that nothing acknowledged is lost and that keys are linearizable. */
   async check(): Promise<void> {
     assert.ok(this._acknowledged.length > 0, "own keys were written");
-    await this.readLast();
-    const client = await this.cluster.client();
+    const client = await this.client({});
+    await this.readLast(client);
     const missing: string[] = [];
     for (let i = 0; i < this._acknowledged.length; i += 256) {
       const keys = this._acknowledged.slice(i, i + 256);
@@ -145,9 +150,13 @@ export class ClusterLoad {
     checkLinearizability(this.history.byKey());
   }
 
+  /** Closes the connections of a load that has stopped. */
+  close(): void {
+    for (const client of this.opened) client.close();
+  }
+
   /** Reads every key once more at the end; otherwise a lost write could stay unnoticed. */
-  private async readLast(): Promise<void> {
-    const client = await this.cluster.client();
+  private async readLast(client: RawClient): Promise<void> {
     for (const key of this._keys) {
       const record = this.history.call(-1, key, { kind: "get" }, micros());
       const seen = textOf(await client.get(key));
@@ -156,11 +165,15 @@ export class ClusterLoad {
   }
 
   /** No operation is repeated, but PD is asked until it answers: it may be cut off, or busy. */
-  private client(retries: { retryBudgetMs?: number } = { retryBudgetMs: 0 }): Promise<RawClient> {
+  private async client(
+    retries: { retryBudgetMs?: number } = { retryBudgetMs: 0 },
+  ): Promise<RawClient> {
     const options = { timeoutMs: CONNECT_MS, ...retries, atomic: true };
-    return within(CONNECT_MS, "a client's first answer of PD", () =>
+    const client = await within(CONNECT_MS, "a client's first answer of PD", () =>
       this.cluster.client(options).catch(() => undefined),
     );
+    this.opened.push(client);
+    return client;
   }
 
   private async contend(client: RawClient, index: number): Promise<void> {
@@ -172,6 +185,7 @@ export class ClusterLoad {
         const outcome = await run(client, key, record.operation);
         this.history.complete(record, outcome, micros());
         seen.set(key, outcome.seen);
+        if (this.thinkMs > 0) await pause(this.thinkMs);
       } catch {
         await pause(PAUSE_MS);
       }
@@ -193,6 +207,7 @@ export class ClusterLoad {
       try {
         await client.put(key, `own ${i}`, SHORT);
         this._acknowledged.push(key);
+        if (this.thinkMs > 0) await pause(this.thinkMs);
       } catch {
         await pause(PAUSE_MS);
       }

@@ -11,6 +11,7 @@ import type {
   MetricOptions,
   MetricsRegistry,
 } from "../../base/index.js";
+import { runningTimers } from "../../timers/index.js";
 import { CountedHistogram } from "./histogram.js";
 
 /** Milliseconds between samples of the event-loop delay; finer ones cost idle CPU. */
@@ -62,11 +63,13 @@ export class PromMetrics implements MetricsRegistry {
       name: "nodejs_eventloop_utilization_ratio",
       help: "Share of the time since the last scrape in which the event loop was busy.",
     });
+    const timers = this.gauge({ name: "rutile_timers", help: "Timers that run." });
     let last = performance.eventLoopUtilization();
     this.onCollect(() => {
       const now = performance.eventLoopUtilization();
       utilization.set(performance.eventLoopUtilization(now, last).utilization);
       last = now;
+      timers.set(runningTimers());
     });
   }
 

@@ -2,6 +2,7 @@
  * Orders and payments as in TPC-C: clients run transactions over several tables, and the sums of the
  * tables have to agree whatever fails on the way.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { Prng } from "../../../src/base/index.js";
 import { within } from "../within.js";
@@ -62,6 +63,8 @@ export class OrderLoad {
   constructor(
     private readonly tidb: Tidb,
     private readonly seed: number,
+    /** Wait of a client between two transactions. */
+    private readonly thinkMs = 0,
   ) {}
 
   async start(): Promise<void> {
@@ -106,6 +109,7 @@ export class OrderLoad {
         if (prng.ratio(1, 2)) await this.order(client, prng);
         else await this.pay(client, prng, `${number}-${i}`);
         this.committed++;
+        if (this.thinkMs > 0) await sleep(this.thinkMs);
       } catch (error) {
         // TiDB gave up on a store. It says so, or hangs up if that store may have committed.
         const { code, errno } = error as { code?: string; errno?: number };

@@ -1,4 +1,5 @@
 /** Faults of a cluster under transactions: each breaks something, waits for progress, heals it. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Prng } from "../../../src/base/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
 import { TXN_KEYS } from "../../sim/txn/keys.js";
@@ -9,8 +10,22 @@ import { within } from "../within.js";
 const LIMIT_MS = 60_000;
 /** Transactions that have to commit after each step. */
 const PROGRESS = 25;
+const LOST_SHARE = 0.1;
+const DELAY_MS = 30;
+const PD_CUT_MS = 2000;
 
-export type FaultKind = "kill" | "pause" | "cut" | "transfer" | "split" | "PD kill" | "jump";
+export type FaultKind =
+  | "kill"
+  | "pause"
+  | "cut"
+  | "transfer"
+  | "split"
+  | "PD kill"
+  | "jump"
+  | "loss"
+  | "delay"
+  | "merge"
+  | "PD cut";
 
 export interface TxnFaultsDeps {
   readonly cluster: Cluster;
@@ -18,6 +33,8 @@ export interface TxnFaultsDeps {
   readonly prng: Prng;
   /** None: the wall clock does not jump. */
   readonly wall: WallClock | undefined;
+  /** Members that are not killed, so that their memory can be watched: PD, and stores by index. */
+  readonly spared?: readonly ("pd" | number)[];
 }
 
 export class TxnFaults {
@@ -44,9 +61,24 @@ export class TxnFaults {
     await this.transfer();
     await this.pauseLeader();
     await this.split();
-    await this.restartPd(jumps[1]);
+    if (!this.deps.spared?.includes("pd")) await this.restartPd(jumps[1]);
     await this.cutLeader();
     await this.progress();
+  }
+
+  /** The faults that only long runs have time for, each once. */
+  async furtherRound(): Promise<void> {
+    const { cluster } = this.deps;
+    cluster.dropRaft(LOST_SHARE);
+    await this.healLinks("loss");
+    cluster.delayLink(DELAY_MS, { from: await this.leader() });
+    await this.healLinks("delay");
+    cluster.cut({ from: "pd" });
+    await sleep(PD_CUT_MS);
+    cluster.heal();
+    await this.progress();
+    this.note("PD cut");
+    await this.merge();
   }
 
   /**
@@ -93,11 +125,12 @@ export class TxnFaults {
   }
 
   private async killLeader(): Promise<void> {
-    const { cluster } = this.deps;
-    const leader = await this.leader();
-    await cluster.kill(leader);
+    const { cluster, spared } = this.deps;
+    let store = await this.leader();
+    while (spared?.includes(store)) store = (store + 1) % cluster.stores.length;
+    await cluster.kill(store);
     await this.progress();
-    await cluster.restart(leader);
+    await cluster.restart(store);
     await cluster.ready();
     this.note("kill");
   }
@@ -118,10 +151,37 @@ export class TxnFaults {
     for (const { index } of cluster.stores) {
       if (index !== leader) cluster.cut({ from: leader, to: index });
     }
+    await this.healLinks("cut");
+  }
+
+  private async healLinks(kind: FaultKind): Promise<void> {
+    const { cluster } = this.deps;
     await this.progress();
     cluster.heal();
     await cluster.ready();
-    this.note("cut");
+    this.note(kind);
+  }
+
+  /** Merges a region that begins at a key of the workload into the one before it. */
+  private async merge(): Promise<void> {
+    const { cluster, prng } = this.deps;
+    const regions = await cluster.regions();
+    const source = prng.pick(
+      regions.filter(({ startKey }) => TXN_KEYS.some((key) => Buffer.compare(key, startKey) === 0)),
+    );
+    const body = JSON.stringify({
+      name: "merge-region",
+      source_region_id: Number(source.id),
+      target_region_id: Number(regions[regions.indexOf(source) - 1]?.id),
+    });
+    await within(LIMIT_MS, `region ${source.id} is merged`, async () => {
+      // PD refuses while either region has an operator, this one too.
+      const url = `http://${cluster.pdEndpoints[0]}/pd/api/v1/operators`;
+      await (await fetch(url, { method: "POST", body })).arrayBuffer();
+      await this.progress();
+      return (await cluster.regions()).every(({ id }) => id !== source.id);
+    });
+    this.note("merge");
   }
 
   private async transfer(): Promise<void> {

@@ -98,39 +98,55 @@ export interface TxnLoadReport {
   readonly faults: TxnFaults;
 }
 
-/** Puts the first balances, and returns the clients, which do nothing yet. */
-async function openWorkers(
-  cluster: Cluster,
-  prng: Prng,
-  shared: TxnShared,
-  opened: Access[],
-): Promise<[TxnWorker, ...TxnWorker[]]> {
-  const workers: TxnWorker[] = [];
-  for (let number = 0; number < CLIENTS; number++) {
-    const access = await openAccess(cluster, prng);
-    opened.push(access);
-    const deps = {
-      number,
-      host: HOST,
-      access,
-      prng,
-      thinkUs: () => exponential(prng, THINK_MEAN_US),
-      shared,
-    };
-    workers.push(new TxnWorker(deps));
-  }
-  const [first] = workers as [TxnWorker];
-  await within(LIMIT_MS, "the first balances", () => first.once(() => first.open()));
-  return workers as [TxnWorker, ...TxnWorker[]];
-}
+/** The clients of all workloads. Their keys must be empty at the start. */
+export class TxnLoad {
+  readonly shared = new TxnShared();
+  private readonly opened: Access[] = [];
+  private readonly workers: TxnWorker[] = [];
 
-/** Reads everything once more and checks all that clients saw. Throws CheckFailed. */
-async function checkAll(first: TxnWorker, shared: TxnShared): Promise<void> {
-  const finals = await within(LIMIT_MS, "all lists", () => first.once(() => first.listRead()));
-  for (const read of ["bankRead", "counterRead", "registerGet"] as const) {
-    await within(LIMIT_MS, read, () => first.once(() => first[read]()));
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly prng: Prng,
+    private readonly thinkMeanUs = THINK_MEAN_US,
+  ) {}
+
+  /** Why the last read of the first client failed, for messages. */
+  get lastFailure(): unknown {
+    return this.opened[0]?.lastFailure;
   }
-  shared.check(finals);
+
+  /** Puts the first balances and starts the clients. */
+  async start(): Promise<void> {
+    const { cluster, prng, shared, workers } = this;
+    const thinkUs = (): number => exponential(prng, this.thinkMeanUs);
+    for (let number = 0; number < CLIENTS; number++) {
+      const access = await openAccess(cluster, prng);
+      this.opened.push(access);
+      workers.push(new TxnWorker({ number, host: HOST, access, prng, thinkUs, shared }));
+    }
+    const first = workers[0] as TxnWorker;
+    await within(LIMIT_MS, "the first balances", () => first.once(() => first.open()));
+    for (const worker of workers) worker.start();
+  }
+
+  /** Stops the clients, reads everything once more and checks all that they saw. Throws CheckFailed. */
+  async finish(): Promise<void> {
+    const { workers } = this;
+    for (const worker of workers) worker.stop();
+    await within(LIMIT_MS, "the last transactions", () => workers.every(({ isIdle }) => isIdle));
+    await this.cluster.ready();
+    const first = workers[0] as TxnWorker;
+    const finals = await within(LIMIT_MS, "all lists", () => first.once(() => first.listRead()));
+    for (const read of ["bankRead", "counterRead", "registerGet"] as const) {
+      await within(LIMIT_MS, read, () => first.once(() => first[read]()));
+    }
+    this.shared.check(finals);
+  }
+
+  close(): void {
+    for (const worker of this.workers) worker.stop();
+    for (const access of this.opened) access.close();
+  }
 }
 
 /**
@@ -146,32 +162,27 @@ export async function underTransactions(
     config: { ...QUICK, "engine.binding": engine },
     onLog: (member, line) => log.push(`[${member}] ${line}`),
   });
-  const shared = new TxnShared();
-  const prng = new Prng(seed);
-  const opened: Access[] = [];
+  const load = new TxnLoad(cluster, new Prng(seed));
+  const { shared } = load;
   try {
     await cluster.start();
     await cluster.ready();
     for (const key of ["fork0", "list1"]) await cluster.splitAt(keyFromRaw(Buffer.from(key)));
-    const workers = await openWorkers(cluster, prng, shared, opened);
+    await load.start();
     const faults = new TxnFaults({ cluster, shared, prng: new Prng(seed + 1n), wall });
     const startedMs = performance.now();
-    for (const worker of workers) worker.start();
     await work(faults);
     await faults.settle();
-    for (const worker of workers) worker.stop();
     const seconds = (performance.now() - startedMs) / 1000;
-    await within(LIMIT_MS, "the last transactions", () => workers.every(({ isIdle }) => isIdle));
-    await cluster.ready();
-    await checkAll(workers[0], shared);
+    await load.finish();
     assert.equal(cluster.deaths, []);
     return { committed: shared.acknowledged, open: shared.open, seconds, faults };
   } catch (error) {
-    const last = `first client's last read failed with ${opened[0]?.lastFailure}`;
+    const last = `first client's last read failed with ${load.lastFailure}`;
     const lines = [`seed ${seed}: ${(error as Error).stack}`, last, ...log.slice(-40)];
     throw new Error(lines.join("\n"));
   } finally {
-    for (const access of opened) access.close();
+    load.close();
     await cluster.stop();
   }
 }

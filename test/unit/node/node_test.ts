@@ -162,6 +162,7 @@ test("metrics: same name is one metric, collectors run before a scrape", async (
   for (const name of [
     "process_cpu_seconds_total",
     "nodejs_eventloop_utilization_ratio",
+    "rutile_timers",
     "nodejs_gc_duration_seconds",
   ]) {
     assert.ok(text.includes(name), name);

@@ -1,0 +1,26 @@
+/** The lane of the simulator: new seeds, with the workloads in turn. */
+import { constants } from "node:os";
+import { type FleetLine, isFailure, runRange } from "../sim/fleet.js";
+import { failedLine, type Ledger } from "./ledger.js";
+
+const WORKLOADS = ["raw", "txn", "gc", "lose"] as const;
+
+/** Runs one seed at least. */
+export async function soakSimulator(ledger: Ledger, stopMs: number): Promise<void> {
+  const lane = "simulator";
+  do {
+    const seed = ledger.nextSeed(lane);
+    const workload = WORKLOADS[seed % WORKLOADS.length] as string;
+    const args = workload === "raw" ? [] : [`--${workload}`];
+    // Simulated time can wait; the timeouts of real processes cannot.
+    const priority = constants.priority.PRIORITY_LOW;
+    const [line] = (await runRange(seed, seed + 1, { args, priority })) as [FleetLine];
+    if (isFailure(line)) {
+      const replay = ["npm run sim -- --seed", seed, ...args].join(" ");
+      ledger.add(failedLine(lane, seed, `${replay}: ${line.failure}`));
+    } else {
+      const { acknowledged, faults, simulatedSeconds: seconds } = line;
+      ledger.add({ lane, seed, seconds, acknowledged: { [workload]: acknowledged }, faults });
+    }
+  } while (performance.now() < stopMs);
+}
