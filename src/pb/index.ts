@@ -16,6 +16,7 @@ export {
   raft_serverpb,
   replication_modepb,
   resource_manager,
+  rutilepb,
   tikvpb,
   v3electionpb,
   v3lockpb,

@@ -21,6 +21,7 @@ import {
 } from "./heartbeat.js";
 import { Members } from "./members.js";
 import { PD_CLIENT_DEFAULTS, type PdClientOptions } from "./options.js";
+import { RecoveryCalls } from "./recovery.js";
 import * as region from "./region.js";
 import { askBatchSplit, reportBatchSplit } from "./split.js";
 import { TsoClient } from "./tso.js";
@@ -53,6 +54,7 @@ export class PdClient {
   private readonly members: Members;
   private readonly caller: Caller;
   private readonly tso: TsoClient;
+  readonly recovery: RecoveryCalls;
   private readonly heartbeats: RegionHeartbeats;
 
   /** How it connects, for others that talk to the same cluster. */
@@ -65,6 +67,7 @@ export class PdClient {
     this.members = new Members(options);
     this.caller = new Caller(this.members, options);
     this.tso = new TsoClient(this.members, options);
+    this.recovery = new RecoveryCalls(this.caller);
     this.heartbeats = new RegionHeartbeats(this.caller);
   }
 
@@ -204,7 +207,7 @@ export class PdClient {
 
   /** Sends a store's heartbeat. */
   storeHeartbeat(stats: StoreStats): Promise<PdReply<void>> {
-    return storeHeartbeat(this.caller, stats);
+    return storeHeartbeat(this.caller, stats, () => this.recovery.join());
   }
 
   /** Reports up to which timestamp all replicas of a store answer stale reads. */

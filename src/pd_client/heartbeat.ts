@@ -27,9 +27,14 @@ const REGION_HEARTBEAT = methodInfo("pdpb.PD", "RegionHeartbeat");
 export type OnRegionOrder = (order: RegionOrder) => void;
 
 /** Sends a store's heartbeat. */
-export async function storeHeartbeat(caller: Caller, stats: StoreStats): Promise<PdReply<void>> {
+export async function storeHeartbeat(
+  caller: Caller,
+  stats: StoreStats,
+  onRecovery: () => void,
+): Promise<PdReply<void>> {
   const message = storeStatsMessage(stats);
   const reply = await caller.call(STORE_HEARTBEAT, (header) => ({ header, stats: message }));
+  if (reply.ok && reply.value.requireDetailedReport) onRecovery();
   return reply.ok ? ok(undefined) : reply;
 }
 

@@ -1,3 +1,4 @@
+export { gapsBetween, type KeySpan } from "../region/index.js";
 export type * from "./commands.js";
 export { type DiskUsage, realStatFs, type StatFs } from "./disk.js";
 export type * from "./fsm/messages.js";
@@ -26,7 +27,6 @@ export { xxh64 } from "./snapshot/hash.js";
 export { RegionSnapshots, type SnapshotDeps, type SnapshotOptions } from "./snapshot/manager.js";
 export { bindSnapshotMetrics } from "./snapshot/metrics.js";
 export { NodeSnapFiles } from "./snapshot/node_files.js";
-export { gapsBetween, type KeySpan } from "./snapshot/range_jobs.js";
 export type * from "./snapshot/types.js";
 export { type BootstrapStep, type OpenDeps, openStore } from "./start.js";
 export { GcSafePoint, readGcSafePoint } from "./store/gc_safe_point.js";

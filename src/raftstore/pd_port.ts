@@ -3,7 +3,7 @@
  * must handle are returned; a rejected promise is a bug in the port.
  */
 import type { Result } from "../base/index.js";
-import type { PeerInfo, Region } from "../region/index.js";
+import type { PeerInfo, RecoveryPlan, RecoveryReport, Region } from "../region/index.js";
 
 /**
  * - unavailable: PD does not answer, has no leader or has not started; the store retries.
@@ -140,6 +140,15 @@ export interface SchedulePort {
    * may never have received them. Absent where that cannot happen.
    */
   onReportsLost?(again: () => void): void;
+  /** Absent: this PD has no unsafe recovery. */
+  readonly recovery?: RecoveryPort;
+}
+
+export interface RecoveryPort {
+  /** Sets a callback for each answer to a store heartbeat that says that a recovery runs. */
+  onRunning(join: () => void): void;
+  /** Returns the store's plan; undefined when the recovery is over. */
+  report(report: RecoveryReport): Promise<PdReply<RecoveryPlan | undefined>>;
 }
 
 export interface PdPort {

@@ -34,6 +34,7 @@ import type { PeerContext, StorageHooks } from "./peer/context.js";
 import { bindRaftMetrics, RaftMetrics } from "./peer/metrics.js";
 import type { Peer } from "./peer/peer.js";
 import type { ReadDelegate, RegionRouter } from "./peer/read_delegate.js";
+import { RecoveryWorker } from "./recovery/worker.js";
 import { pdError } from "./retry.js";
 import type { SnapFiles } from "./snapshot/files.js";
 import { RegionSnapshots } from "./snapshot/manager.js";
@@ -165,6 +166,15 @@ export class Store implements RegionRouter {
   startHeartbeats(): void {
     this.pdTasks.start();
     this.heartbeats.start();
+    const { pd, timers } = this.deps;
+    if (pd.recovery === undefined) return;
+    const worker = new RecoveryWorker({
+      pd: pd.recovery,
+      timers,
+      ctx: this.ctx,
+      peers: this.peers,
+    });
+    pd.recovery.onRunning(() => worker.join());
   }
 
   /** Stops reporting to PD, then shuts the peers down. */

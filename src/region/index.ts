@@ -1,3 +1,5 @@
 export * from "./errors.js";
 export * from "./proto.js";
+export * from "./recovery.js";
 export * from "./region.js";
+export * from "./spans.js";

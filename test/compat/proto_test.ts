@@ -10,6 +10,8 @@ import * as assert from "uvu/assert";
 import { methodsOf, serviceNames } from "../../src/pb/index.js";
 
 const ROOT = process.cwd();
+/** Nobody else speaks it. */
+const OWN_PACKAGE = "rutilepb";
 const SETS = ["kvproto", "tipb", "etcd"] as const;
 
 function table(name: string): string[][] {
@@ -22,7 +24,7 @@ function table(name: string): string[][] {
 
 function protoFiles(folder: string): string[] {
   return readdirSync(join(ROOT, "proto", folder))
-    .filter((name) => name.endsWith(".proto"))
+    .filter((name) => name.endsWith(".proto") && name !== `${OWN_PACKAGE}.proto`)
     .map((name) => join(folder, name));
 }
 
@@ -200,7 +202,7 @@ const UNUSED = new Set(
 
 test("the generated service table has every method with its codecs", () => {
   let methods = 0;
-  for (const service of serviceNames()) {
+  for (const service of serviceNames().filter((name) => !name.startsWith(OWN_PACKAGE))) {
     for (const [name, info] of Object.entries(methodsOf(service))) {
       assert.is(info.path, `/${service}/${name}`);
       assert.type(info.request.decode, "function", info.path);

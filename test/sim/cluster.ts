@@ -110,6 +110,7 @@ export class SimStore implements FaultStore, StoreView {
   readonly snapDisk = new MemorySnapDisk();
   readonly number: number;
   incarnation = 0;
+  isLost = false;
   process: StoreProcess | undefined;
   pdPort: SimPdPort | undefined;
   private seen: readonly PeerView[] = [];
@@ -196,7 +197,7 @@ export class SimStore implements FaultStore, StoreView {
   }
 
   restart(): void {
-    if (this.process !== undefined) return;
+    if (this.process !== undefined || this.isLost) return;
     const incarnation = ++this.incarnation;
     this.host.start();
     this.cluster.deps.trace.line(this.cluster.deps.loop.nowUs, this.host.name, "up");
@@ -237,7 +238,7 @@ export class SimCluster implements FaultTarget, KvAccess {
   readonly network: SimNetwork;
   readonly pd: SimPd;
   readonly pdHost: SimHost;
-  readonly stores: readonly SimStore[];
+  readonly stores: SimStore[];
   readonly clientHosts: readonly SimHost[];
   snapshotCutsPerMille = 0;
   /** Number of snapshots that arrived completely. */
@@ -274,6 +275,15 @@ export class SimCluster implements FaultTarget, KvAccess {
     for (const host of this.clientHosts) host.start();
     this.pd.start();
     for (const store of this.stores) store.restart();
+  }
+
+  /** Ends a machine for good and puts a new one in its place; returns the id of the lost store. */
+  replace(store: SimStore): number {
+    const storeId = this.lastIds.get(store);
+    store.crash();
+    store.isLost = true;
+    this.stores[this.stores.indexOf(store)] = new SimStore(this, store.number + this.stores.length);
+    return storeId;
   }
 
   get splitPlaces(): number {

@@ -1,5 +1,6 @@
 /** Runs seeds in child processes and collects their reports, which are JSON lines. */
 import { spawn } from "node:child_process";
+import { setPriority } from "node:os";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { SimReport } from "./report.js";
@@ -21,7 +22,11 @@ export function isFailure(
 export function runRange(
   from: number,
   to: number,
-  options: { readonly args?: readonly string[]; readonly env?: NodeJS.ProcessEnv } = {},
+  options: {
+    readonly args?: readonly string[];
+    readonly env?: NodeJS.ProcessEnv;
+    readonly priority?: number;
+  } = {},
 ): Promise<FleetLine[]> {
   if (from === to) return Promise.resolve([]);
   const args = [MAIN, "--seeds", `${from}..${to}`, "--json"];
@@ -30,6 +35,8 @@ export function runRange(
       env: { ...process.env, ...options.env },
       stdio: ["ignore", "pipe", "inherit"],
     });
+    if (options.priority !== undefined && child.pid !== undefined)
+      setPriority(child.pid, options.priority);
     const lines: FleetLine[] = [];
     createInterface({ input: child.stdout }).on("line", (line) => {
       lines.push(JSON.parse(line) as FleetLine);
@@ -76,4 +83,4 @@ export function hashOf(line: FleetLine): string {
 }
 
 /** How many seeds, from 0 on, each gate runs. */
-export const GATE_SEEDS = { raw: 40, txn: 16, gc: 9 } as const;
+export const GATE_SEEDS = { raw: 40, txn: 16, gc: 9, lose: 12 } as const;

@@ -9,12 +9,14 @@
  *     --first                           stops at the first failure
  *     --txn                             runs transactions instead of raw operations
  *     --gc                              runs transactions, with GC a few seconds behind
+ *     --lose                            loses stores for good, and recovers
  *     --bug NAME                        plants a bug; every seed is expected to pass without it
  */
-import { execFileSync } from "node:child_process";
 import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { headCommit } from "../support/commit.js";
 import { plant } from "./bugs/plant.js";
+import { withDisaster } from "./disaster.js";
 import type { SimOptions } from "./options.js";
 import { describeReport, poorness, SimFailure, type SimReport } from "./report.js";
 
@@ -28,17 +30,10 @@ const { values } = parseArgs({
     first: { type: "boolean", default: false },
     txn: { type: "boolean", default: false },
     gc: { type: "boolean", default: false },
+    lose: { type: "boolean", default: false },
     bug: { type: "string" },
   },
 });
-
-function commit(): string {
-  try {
-    return execFileSync("git", ["rev-parse", "--short", "HEAD"], { encoding: "utf8" }).trim();
-  } catch {
-    return "unknown";
-  }
-}
 
 function seeds(): bigint[] {
   if (values.seed !== undefined) return [BigInt(values.seed)];
@@ -52,7 +47,7 @@ function jsonOf(value: unknown): string {
 
 function record(line: Readonly<Record<string, unknown>>): void {
   if (values.ledger === undefined) return;
-  appendFileSync(values.ledger, `${jsonOf({ commit: commit(), ...line })}\n`);
+  appendFileSync(values.ledger, `${jsonOf({ commit: headCommit(), ...line })}\n`);
 }
 
 function printFailure(failure: SimFailure): void {
@@ -63,7 +58,7 @@ function printFailure(failure: SimFailure): void {
   }
   for (const line of lines) console.log(line);
   console.log(failure.cause instanceof Error ? failure.cause.stack : message);
-  console.log(`SEED=${seed} COMMIT=${commit()} npm run sim -- --seed ${seed}`);
+  console.log(`SEED=${seed} COMMIT=${headCommit()} npm run sim -- --seed ${seed}`);
 }
 
 type Run = (seed: bigint) => Promise<SimReport>;
@@ -81,7 +76,8 @@ async function runOnce(seed: bigint, run: Run): Promise<SimReport> {
 async function runSeed(seed: bigint, run: Run): Promise<boolean> {
   try {
     const report = await runOnce(seed, run);
-    const poor = poorness(report);
+    // A disaster ends the faults early.
+    const poor = values.lose ? [] : poorness(report);
     record({ ...report, poor });
     if (values.json) console.log(jsonOf({ ...report, poor }));
     else console.log(describeReport(report));
@@ -99,9 +95,12 @@ async function main(): Promise<void> {
   if (values.bug !== undefined) plant(values.bug);
   // Production code must be loaded after the bug is planted.
   const { Vopr } = await import("./vopr.js");
-  const { gc, txn } = values;
-  const options = (made: SimOptions): SimOptions =>
-    txn || gc ? { ...made, isTxn: true, hasGc: gc } : made;
+  const { gc, lose, txn } = values;
+  const options = (made: SimOptions): SimOptions => ({
+    ...(lose ? withDisaster(made) : made),
+    isTxn: txn || gc,
+    hasGc: gc,
+  });
   const run: Run = (seed) => new Vopr(seed, { options }).run();
   let failed = 0;
   for (const seed of seeds()) {

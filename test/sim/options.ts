@@ -74,6 +74,8 @@ export interface SimOptions {
   readonly hasFrail: boolean;
   /** Whether idle regions hibernate; clients and nemesis then leave them lulls. */
   readonly hibernates: boolean;
+  /** Stores are lost for good at the end of the safety phase; see disaster.ts. */
+  readonly disaster?: "lossless" | "lossy";
 }
 
 /** Kinds of faults that the gate requires in every run. */

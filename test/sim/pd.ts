@@ -28,6 +28,7 @@ import {
 } from "../../src/pd/schedule/index.js";
 import { RaftCluster } from "../../src/pd/server/cluster.js";
 import { IdService } from "../../src/pd/server/id.js";
+import type { UnsafeRecovery } from "../../src/pd/server/recovery.js";
 import { engineKv } from "../../src/pd/storage/index.js";
 import type {
   PdReply,
@@ -196,6 +197,10 @@ export class SimPd {
       region = endKey.length === 0 ? undefined : basic.tree.search(endKey);
     }
     return found;
+  }
+
+  get recovery(): UnsafeRecovery | undefined {
+    return this.running?.recovery;
   }
 
   get storeIds(): readonly number[] {

@@ -13,6 +13,7 @@ import type {
   StoreInfo,
   StoreStats,
 } from "../../src/raftstore/index.js";
+import type { RecoveryPort } from "../../src/raftstore/pd_port.js";
 import type { Region } from "../../src/region/index.js";
 import type { SimHost } from "./host.js";
 import type { SimNetwork } from "./network.js";
@@ -23,6 +24,16 @@ const PD_TIMEOUT_US = 500_000;
 
 export class SimPdPort implements PdPort, SchedulePort {
   private take: (order: RegionOrder) => void = () => undefined;
+  private join = (): void => {};
+  readonly recovery: RecoveryPort = {
+    onRunning: (join) => {
+      this.join = join;
+    },
+    report: (report) =>
+      this.call("recovery", `${report.step}`, async () =>
+        ok(await this.pd.recovery?.onReport(report)),
+      ),
+  };
   private readonly network: SimNetwork;
   private readonly pd: SimPd;
   private readonly host: SimHost;
@@ -64,6 +75,7 @@ export class SimPdPort implements PdPort, SchedulePort {
   }
 
   storeHeartbeat(stats: StoreStats): Promise<PdReply<void>> {
+    if (this.pd.recovery?.isRunning) this.join();
     return this.call("storeHeartbeat", `${stats.storeId}`, () => this.pd.storeHeartbeat(stats));
   }
 

@@ -25,7 +25,7 @@ async function runOne(seed: number, args: readonly string[]): Promise<FleetLine>
 
 test("at least 12 bugs of regions and 11 of transactions have a seed that finds them", () => {
   const hits = BUGS.filter(({ name }) => found[name] !== undefined);
-  const ofTxns = hits.filter(({ workload }) => workload !== undefined);
+  const ofTxns = hits.filter(({ workload }) => workload === "txn" || workload === "gc");
   assert.ok(hits.length - ofTxns.length >= BUGS_MIN, `${hits.length - ofTxns.length}`);
   assert.ok(ofTxns.length >= TXN_BUGS_MIN, `${ofTxns.length}`);
 });

@@ -3,10 +3,11 @@
  * in which everything must come to rest. Checkers run after every event. Named after TigerBeetle's
  * simulator.
  */
-import { assert } from "../../src/base/index.js";
+import { assert, type Prng } from "../../src/base/index.js";
 import { MessageCodec } from "../../src/raftstore/wire/codec.js";
 import { newCheckers, OneLeader, stuckReasons, zombieReasons } from "./checkers/index.js";
 import { SimCluster, type StoreKind } from "./cluster.js";
+import { loseStores, recover } from "./disaster.js";
 import { sharedKernels } from "./kernels.js";
 import { SimLoop } from "./loop.js";
 import { Nemesis } from "./nemesis/nemesis.js";
@@ -63,11 +64,12 @@ export class Vopr {
   private readonly loop = new SimLoop();
   private readonly trace = new SimTrace();
   private readonly leaders = new OneLeader();
-  private readonly checkers: readonly Checker[] = [this.leaders, ...newCheckers()];
+  private checkers: readonly Checker[] = [this.leaders, ...newCheckers()];
   private readonly options: SimOptions;
   private readonly cluster: SimCluster;
   private readonly nemesis: Nemesis;
   private readonly workload: Workload;
+  private readonly prng: Prng;
   private glancedUs = 0;
   private sweptUs = 0;
   private faultsAsleep = 0;
@@ -76,6 +78,7 @@ export class Vopr {
     const options = hooks.options?.(optionsOf(seed)) ?? optionsOf(seed);
     this.options = options;
     const streams = streamsOf(seed);
+    this.prng = streams.nemesis;
     const { loop, trace } = this;
     const kind = hooks.kind ?? PRODUCTION;
     this.cluster = new SimCluster({ loop, trace, options, streams, kind });
@@ -94,7 +97,7 @@ export class Vopr {
       await this.boot();
       await this.safety();
       await this.liveness();
-      this.workload.check();
+      if (this.options.disaster !== "lossy") this.workload.check();
     } catch (error) {
       const checker = error instanceof CheckFailed ? error.checker : "";
       const lines = [...this.trace.lines(), ...this.cluster.describe()];
@@ -126,6 +129,7 @@ export class Vopr {
     this.workload.start();
     this.nemesis.start();
     await this.runUntil(this.options.safetyUs, () => false);
+    if (this.options.disaster !== undefined) return this.disaster();
     // Many faults may leave too few operations for a verdict: then the phase is extended.
     const isRich = (): boolean => poorness(this.report(0)).length === 0;
     let enough = await this.runUntil(RICH_MAX_US / 2, isRich);
@@ -133,6 +137,17 @@ export class Vopr {
       this.nemesis.insist();
       enough = await this.runUntil(RICH_MAX_US / 2 / INSIST_TIMES, isRich);
     }
+  }
+
+  private async disaster(): Promise<void> {
+    const { cluster, prng } = this;
+    const failedIds = loseStores(cluster, prng);
+    this.trace.line(this.loop.nowUs, "sim", `stores ${failedIds} are lost`);
+    this.nemesis.heal();
+    this.workload.stop();
+    // Survivors may commit other entries than the lost stores did.
+    if (this.options.disaster === "lossy") this.checkers = [this.leaders, ...newCheckers()];
+    await recover(cluster, failedIds, prng, this.runUntil);
   }
 
   private async liveness(): Promise<void> {

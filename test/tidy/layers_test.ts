@@ -22,6 +22,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   "pd/core": 3,
   "pd/schedule": 3,
   "pd/tso": 3,
+  "pd/recovery": 3,
   "pd/id": 3,
   "pd/gc": 3,
   "pd/placement": 3,

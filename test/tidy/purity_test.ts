@@ -15,6 +15,7 @@ const PURE = [
   "src/pd/core/",
   "src/pd/schedule/",
   "src/pd/tso/",
+  "src/pd/recovery/",
   "src/pd/id/",
   "src/pd/placement/",
   "src/pd/keyspace/",

@@ -21,6 +21,7 @@ import { addReplicaCommands } from "./replicas.js";
 import { addSchedulerCommands } from "./scheduler.js";
 import { addConfigCommands, addStoreCommands } from "./store.js";
 import { addTxnCommands } from "./txn.js";
+import { addUnsafeCommands } from "./unsafe.js";
 
 const HELP = `
 Keys and values are text, or hex after 0x. Each command has its own --help.
@@ -83,4 +84,5 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
   addRaftCommand(ctl, context);
   addReplicaCommands(ctl, context);
   addRecoverCommand(ctl, context);
+  addUnsafeCommands(ctl, context);
 }

@@ -34,6 +34,7 @@ export class Coordinator {
   private readonly patrol: Patrol;
   private readonly context: ScheduleContext;
   private readonly createdMs: number;
+  private isRecovering = false;
   private prepared = false;
   private nextPushMs = 0;
 
@@ -68,6 +69,17 @@ export class Coordinator {
     if (changed) this.patrol.suspect(region.meta.id);
   }
 
+  get isHalted(): boolean {
+    return this.isRecovering || this.cluster.config.haltScheduling;
+  }
+
+  /** Halts for an unsafe recovery, whatever the configuration says, and cancels all operators. */
+  halt(isRecovering: boolean): void {
+    this.isRecovering = isRecovering;
+    for (const { regionId } of this.operators.all())
+      this.operators.cancel(regionId, "unsafe recovery");
+  }
+
   /** Does what is due. */
   tick(): void {
     const nowMs = this.cluster.nowMs();
@@ -75,7 +87,7 @@ export class Coordinator {
       this.nextPushMs = nowMs + PUSH_INTERVAL_MS;
       this.operators.push();
     }
-    if (this.cluster.config.haltScheduling || !this.isPrepared(nowMs)) return;
+    if (this.isHalted || !this.isPrepared(nowMs)) return;
     this.patrol.tick(nowMs);
     this.schedulers.tick(nowMs);
   }

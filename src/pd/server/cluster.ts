@@ -62,6 +62,7 @@ import {
 } from "../storage/index.js";
 import type { StoreProbe } from "./grpc/store_probe.js";
 import type { IdService } from "./id.js";
+import { UnsafeRecovery } from "./recovery.js";
 import type { ConfigChanges } from "./scheduling/config.js";
 import { ConfigManager } from "./scheduling/config_manager.js";
 import { Scheduling } from "./scheduling/scheduling.js";
@@ -108,6 +109,7 @@ export type BootstrapOutcome =
 export class RaftCluster {
   readonly id: bigint;
   readonly basic = new BasicCluster();
+  readonly recovery: UnsafeRecovery;
   private readonly options: ClusterOptions;
   private readonly deps: ClusterDeps;
   private meta: ClusterMeta | undefined;
@@ -146,6 +148,12 @@ export class RaftCluster {
       prng,
       sendOrder,
       takeId: () => ids.take(),
+    });
+    this.recovery = new UnsafeRecovery({
+      ...deps,
+      basic: this.basic,
+      halt: (isHalted) => this.coordinator.halt(isHalted),
+      bury: (storeId) => this.bury(this.basic.getStore(storeId) as StoreInfo),
     });
     for (const store of this.basic.getStores()) {
       if (isRemoving(store.meta) && !isRemoved(store.meta)) this.limits.lift(store.meta.id);
@@ -255,6 +263,7 @@ export class RaftCluster {
     }
     if (!this.bootstrapped) return;
     this.coordinator.tick();
+    this.recovery.tick();
     const nowMs = this.deps.clock.monotonicMs();
     if (nowMs < this.nextStoreCheckMs) return;
     this.nextStoreCheckMs = nowMs + CHECK_STORES_MS;
@@ -307,7 +316,7 @@ export class RaftCluster {
 
   /** Returns ids for `count` regions to split off `region`, or why they are refused. */
   async askSplit(region: Region, count: number): Promise<Result<SplitIds[], string>> {
-    if (this.config.haltScheduling) return err("region split is not allowed: scheduling is halted");
+    if (this.coordinator.isHalted) return err("region split is not allowed: scheduling is halted");
     if (!this.config.enableTikvSplitRegion) return err("tikv split region disabled");
     const wrong = checkAskSplit(this.basic, region, count);
     if (wrong !== undefined) return err(wrong);
@@ -401,11 +410,15 @@ export class RaftCluster {
       if (!isRemoving(store.meta) || isRemoved(store.meta)) continue;
       const influence = this.coordinator.operators.influence().of(id);
       if (this.basic.storeLoad(id).regionCount > 0 || influence.regionCount > 0) continue;
-      this.deps.logger.warn("store is gone for good", { store_id: id });
-      this.limits.forget(id);
       // `save` reports a failed write to onFatal; nothing waits for this one.
-      this.putChangedStore(buriedStore(store)).catch(() => {});
+      this.bury(store).catch(() => {});
     }
+  }
+
+  private bury(store: StoreInfo): Promise<undefined> {
+    this.deps.logger.warn("store is gone for good", { store_id: store.meta.id });
+    this.limits.forget(store.meta.id);
+    return this.putChangedStore(buriedStore(store));
   }
 
   private async register(store: StoreMeta, known: StoreInfo | undefined): Promise<undefined> {

@@ -14,6 +14,7 @@ import type { ClientPortServices } from "./front.js";
 import { type PdGc, pdGc } from "./gc_control.js";
 import { GcManager } from "./gc_manager.js";
 import { HeartbeatStreams } from "./grpc/hb_streams.js";
+import { recoveryHandlers } from "./grpc/recovery.js";
 import { pdHandlers } from "./grpc/service.js";
 import { sharedServices } from "./grpc/shared_services.js";
 import { storeProbe } from "./grpc/store_probe.js";
@@ -98,6 +99,7 @@ function grpcServices(parts: Parts): ClientPortServices["grpc"] {
   const [pdName, pdUnary] = unary("pdpb.PD", pdHandlers(parts));
   return [
     [pdName, { ...pdUnary, ...streams }],
+    unary("rutilepb.Recovery", recoveryHandlers(cluster)),
     ...sharedServices({ ...parts, pendingMax }, unary),
     ...etcdServices({ ...parts, clusterId: cluster.id }, unary),
   ];

@@ -5,7 +5,7 @@
  * Source: tikv raftstore/store/fsm/apply.rs exec_batch_split.
  */
 import { assert, compareBytes, err, keyInRange, ok, type Result } from "../../base/index.js";
-import { applyStateKey, regionStateKey } from "../../codec/index.js";
+import { regionStateKey } from "../../codec/index.js";
 import {
   keyNotInRegion,
   type PeerInfo,
@@ -14,12 +14,7 @@ import {
 } from "../../region/index.js";
 import type { SplitPart } from "../commands.js";
 import type { LoggedAdmin } from "../log/cmd_codec.js";
-import {
-  encodeRaftApplyState,
-  encodeRegionLocalState,
-  initialApplyState,
-  PEER_STATE,
-} from "../log/local_state.js";
+import { encodeRegionLocalState, PEER_STATE, putInitialStates } from "../log/local_state.js";
 import { type ExecInput, type ExecOutcome, refused } from "./exec.js";
 
 type Split = Extract<LoggedAdmin, { readonly kind: "split" }>;
@@ -37,8 +32,7 @@ export function execSplit(input: ExecInput<Split>): ExecOutcome {
       notCreated.push(one.id);
       continue;
     }
-    putRegionState(input, one);
-    states.put("raft", applyStateKey(one.id), encodeRaftApplyState(initialApplyState()));
+    putInitialStates(states, one);
   }
   putRegionState(input, derived);
   return ok({

@@ -26,6 +26,7 @@ export type PeerMsg =
   | { readonly kind: "splitRegion"; readonly request: SplitRequest }
   /** An order from PD: conf change, leader transfer or split. */
   | { readonly kind: "order"; readonly order: RegionOrder }
+  | { readonly kind: "recovery"; readonly order: RecoveryOrder }
   /** One raft-base-tick-interval has passed. */
   | { readonly kind: "tick" }
   /** Ends hibernation: its time is up, or the store of a partner sends no pulses. */
@@ -60,6 +61,12 @@ export type PeerMsg =
   | { readonly kind: "superseded" }
   /** A region that a snapshot of this one replaces has left this store. */
   | { readonly kind: "sourceGone"; readonly sourceId: number };
+
+/** A peer's part of a RecoveryPlan. */
+export type RecoveryOrder =
+  | { readonly kind: "freeze" }
+  | { readonly kind: "commit" }
+  | { readonly kind: "replace"; readonly heirs: readonly Region[] };
 
 /** A region that another store has told of. */
 export type Overlapping = Pick<Region, "id" | "version">;

@@ -17,6 +17,7 @@ import { addWrite, proposeAdmin, proposeWrites } from "../peer/propose.js";
 import { answerReads, askReads } from "../peer/reads.js";
 import { onOrder, onSplitChecked, onSplitRequest } from "../peer/split.js";
 import { onTick } from "../peer/tick.js";
+import { onRecoveryOrder } from "../recovery/orders.js";
 import type { PeerMsg } from "./messages.js";
 
 /** One peer behind its mailbox. */
@@ -63,6 +64,9 @@ function handleMessage(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
       return;
     case "order":
       onOrder(peer, ctx, message.order);
+      return;
+    case "recovery":
+      onRecoveryOrder(peer, ctx, message.order);
       return;
     case "tick":
       onTick(peer, ctx);

@@ -14,7 +14,7 @@ import {
   regionStateKey,
   STORE_IDENT_KEY,
 } from "../../codec/index.js";
-import type { Engine, Snapshot } from "../../engine/index.js";
+import type { Engine, Snapshot, WriteBatch } from "../../engine/index.js";
 import {
   fieldSize,
   fromBigInt,
@@ -272,4 +272,11 @@ export function readRegionLocalState(
 ): RegionLocalState | undefined {
   const bytes = reader.get("raft", regionStateKey(regionId));
   return bytes === undefined ? undefined : decodeRegionLocalState(bytes);
+}
+
+/** Appends the states from which the peer of a new region starts. */
+export function putInitialStates(batch: Pick<WriteBatch, "put">, region: Region): void {
+  const state = encodeRegionLocalState({ state: PEER_STATE.Normal, region });
+  batch.put("raft", regionStateKey(region.id), state);
+  batch.put("raft", applyStateKey(region.id), encodeRaftApplyState(initialApplyState()));
 }

@@ -42,6 +42,7 @@ export interface PeerTable {
   onViewChanged(peer: Peer): void;
   onStoreUnreachable(storeId: number): void;
   createSplitPeer(ctx: PeerContext, region: Region, campaign: boolean): void;
+  createRecovered(ctx: PeerContext, region: Region): void;
   createByMessage(ctx: PeerContext, message: RaftMessage): void;
   close(peer: Peer): void;
 }

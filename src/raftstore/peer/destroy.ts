@@ -13,9 +13,14 @@ import {
   snapshotRaftStateKey,
 } from "../../codec/index.js";
 import type { WriteBatch } from "../../engine/index.js";
+import type { KeySpan } from "../../region/index.js";
 import { type Region, regionNotFound } from "../../region/index.js";
-import { encodeRegionLocalState, PEER_STATE, takenOverBy } from "../log/local_state.js";
-import type { KeySpan } from "../snapshot/range_jobs.js";
+import {
+  encodeRegionLocalState,
+  PEER_STATE,
+  putInitialStates,
+  takenOverBy,
+} from "../log/local_state.js";
 import type { RaftMessage } from "../wire/message.js";
 import { answerAll } from "./answer.js";
 import type { PeerContext } from "./context.js";
@@ -60,7 +65,7 @@ export function stopServing(peer: Peer, ctx: PeerContext): void {
 
 /** Continues after the delegate has stopped, when nothing writes the region's data any more. */
 export function onApplyDestroyed(peer: Peer, ctx: PeerContext): void {
-  const { merge, region, regionId, removal } = peer;
+  const { heirs = [], merge, region, regionId, removal } = peer;
   const { meta, peers, port, router } = ctx;
   if (merge.isEnding) {
     // The data goes to the merge's target, which also writes the tombstone: "merged" follows.
@@ -76,6 +81,7 @@ export function onApplyDestroyed(peer: Peer, ctx: PeerContext): void {
   if (target !== undefined) meta.noteTaken(target);
   batch.put("raft", regionStateKey(region.id), encodeRegionLocalState(taken));
   deleteLog(batch, region.id);
+  for (const heir of heirs) putInitialStates(batch, heir);
   meta.cleaning.add(regionId);
   ctx.logGc.forget(regionId);
   port.write(batch.bytes(), true, () => {
@@ -88,7 +94,8 @@ export function onApplyDestroyed(peer: Peer, ctx: PeerContext): void {
     meta.removeSpans(regionId);
     meta.creates.releaseMessage(regionId, peer.peerId);
     peers.close(peer);
-    // A snapshot that replaces this region owns its keys already.
+    for (const heir of heirs) peers.createRecovered(ctx, heir);
+    // An heir, or a snapshot that replaces this region, owns its keys already.
     const spans = peer.storage.isInitialized ? meta.unowned(region) : [];
     notifyReplacement(ctx, regionId);
     deleteData(ctx, region.id, spans, () => {
@@ -144,16 +151,16 @@ function deleteData(
   spans: readonly KeySpan[],
   done: () => void,
 ): void {
-  const [span, ...rest] = spans;
-  if (span !== undefined) {
-    ctx.snapshots.destroyRange(span.startKey, span.endKey, () => {
-      deleteData(ctx, regionId, rest, done);
-    });
-    return;
-  }
-  const batch = ctx.port.engine.newWriteBatch();
-  batch.delete("raft", applyStateKey(regionId));
-  ctx.port.write(batch.bytes(), false, done);
+  let left = spans.length + 1;
+  const onDeleted = (): void => {
+    if (--left > 0) return;
+    const batch = ctx.port.engine.newWriteBatch();
+    batch.delete("raft", applyStateKey(regionId));
+    ctx.port.write(batch.bytes(), false, done);
+  };
+  // All are asked for now, while nobody owns them: a snapshot that comes later waits for them.
+  for (const { endKey, startKey } of spans) ctx.snapshots.destroyRange(startKey, endKey, onDeleted);
+  onDeleted();
 }
 
 /**

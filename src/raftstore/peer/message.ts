@@ -68,7 +68,7 @@ export function judgeMessage(
 
 /** Handles a message from another peer. */
 export function onRaftMessage(peer: Peer, ctx: PeerContext, message: RaftMessage): void {
-  if (!peer.isActive) {
+  if (!peer.isActive || peer.isFrozen) {
     drop(ctx, "region_tombstone_peer");
     return;
   }

@@ -6,13 +6,12 @@
  */
 import { assert, type Clock, type Prng, u64FromParts } from "../../base/index.js";
 import { type HardState, RAFT_DEFAULTS, RawNode, Role } from "../../raft/index.js";
-import type { PeerInfo, Region } from "../../region/index.js";
+import type { KeySpan, PeerInfo, Region } from "../../region/index.js";
 import type { ReadCommand } from "../commands.js";
 import { HibernateState } from "../hibernate/state.js";
 import type { PeerStorage } from "../log/peer_storage.js";
 import { MergeProgress } from "../merge/progress.js";
 import type { ReplicationOptions } from "../options.js";
-import type { KeySpan } from "../snapshot/range_jobs.js";
 import type { SnapKey } from "../snapshot/types.js";
 import { SplitController } from "../split/controller.js";
 import { FlowCounter } from "../store/flow.js";
@@ -81,6 +80,12 @@ export class Peer implements ReadDelegate {
   /** Index of the newest committed split; until it is applied, the lease must not be used. */
   splitIndex = 0;
   phase: PeerPhase = "active";
+  /** Set by unsafe recovery: the peer takes no ticks, commands or messages of other peers. */
+  isFrozen = false;
+  /** Orders of an unsafe recovery in the mailbox. */
+  recoveryOrders = 0;
+  /** New regions that keep this peer's data when it is destroyed. */
+  heirs: readonly Region[] | undefined;
   incoming: IncomingSnapshot | undefined;
   /** A snapshot message that waits until the delegate has caught up. */
   heldSnapshot: RaftMessage | undefined;
@@ -349,7 +354,7 @@ export class Peer implements ReadDelegate {
   /** Updates the role, term and leader that requests see; returns whether any of them changed. */
   publish(): boolean {
     const { term, role, leader } = this.rawNode;
-    const isLeader = role === Role.Leader && this.isActive;
+    const isLeader = role === Role.Leader && this.isActive && !this.isFrozen;
     const known = leader === 0 || (leader === this.peerId && !isLeader) ? 0 : leader;
     const changed =
       Number(this._term) !== term ||

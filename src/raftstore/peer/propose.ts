@@ -57,7 +57,7 @@ export function checkCommand(
 ): RegionError | undefined {
   // A store that is stopping must not start commands whose outcome nobody would learn.
   if (ctx.peers.isStopped) return CLOSING;
-  if (!peer.isActive) return regionNotFound(peer.regionId);
+  if (!peer.isActive || peer.isFrozen) return regionNotFound(peer.regionId);
   const problem = checkPeer(header, ctx.storeId, peer, by);
   if (problem !== undefined) return problem;
   if (!peer.dataReady) return refusal("peer is handling snapshot");

@@ -18,7 +18,7 @@ import { askMembers } from "./send.js";
 /** Called every raft-base-tick-interval. */
 export function onTick(peer: Peer, ctx: PeerContext): void {
   peer.tickPending = false;
-  if (!peer.isActive || peer.isHibernating) return;
+  if (!peer.isActive || peer.isHibernating || peer.isFrozen) return;
   peer.ticks++;
   peer.hibernation.onTick(peer.rawNode.lastIndex);
   peer.rawNode.tick();

@@ -9,12 +9,12 @@
 import type { Timers } from "../../base/index.js";
 import { dataKey, regionStateKey, snapshotRaftStateKey } from "../../codec/index.js";
 import type { WriteBatch } from "../../engine/index.js";
+import { type KeySpan, mergeSpans } from "../../region/index.js";
 import type { EnginePort } from "../log/engine_port.js";
 import { encodeRegionLocalState, PEER_STATE } from "../log/local_state.js";
 import { deleteSpan } from "./delete_range.js";
 import type { SnapFileReader } from "./files.js";
 import { CHUNK_MAX_BYTES } from "./format.js";
-import { type KeySpan, mergeSpans } from "./range_jobs.js";
 import { chunkLength, StreamReader } from "./stream_reader.js";
 import type { ApplySnapshotTask } from "./types.js";
 

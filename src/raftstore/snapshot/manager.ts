@@ -4,7 +4,7 @@
  * Source: tikv src/server/snap.rs, raftstore/store/snap.rs, store/worker/region.rs.
  */
 import { assert, type Clock, type Logger, TikvError, type Timers } from "../../base/index.js";
-import type { Region } from "../../region/index.js";
+import type { KeySpan, Region } from "../../region/index.js";
 import type { EnginePort } from "../log/engine_port.js";
 import type { ReplicationOptions } from "../options.js";
 import type { GcSafePoint } from "../store/gc_safe_point.js";
@@ -13,7 +13,7 @@ import { applySnapshot, spansOf } from "./apply.js";
 import { deleteSpan } from "./delete_range.js";
 import { parseSnapFileName, type SnapFiles, snapFileName } from "./files.js";
 import { SnapshotMetrics } from "./metrics.js";
-import { type KeySpan, RangeJobs } from "./range_jobs.js";
+import { RangeJobs } from "./range_jobs.js";
 import { SnapshotReceiver } from "./receive.js";
 import { OutgoingSnapshots } from "./send.js";
 import { decodeSnapshotData } from "./snapshot_data.js";

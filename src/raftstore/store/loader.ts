@@ -11,9 +11,9 @@ import {
 import type { Engine } from "../../engine/index.js";
 import { EntryType } from "../../raft/index.js";
 import type { Region } from "../../region/index.js";
+import { spansOverlap } from "../../region/index.js";
 import { decodeRegionLocalState, type MergeState, PEER_STATE } from "../log/local_state.js";
 import type { PeerStorage } from "../log/peer_storage.js";
-import { spansOverlap } from "../snapshot/range_jobs.js";
 
 export interface LoadedRegions {
   readonly normal: readonly Region[];

@@ -5,8 +5,8 @@
  * raftstore/store/fsm/store.rs StoreMeta.
  */
 import type { Region } from "../../region/index.js";
+import { gapsBetween, type KeySpan, spansOverlap, spansWithin } from "../../region/index.js";
 import type { CatchUp } from "../fsm/messages.js";
-import { gapsBetween, type KeySpan, spansOverlap, spansShared } from "../snapshot/range_jobs.js";
 import type { RaftMessage } from "../wire/message.js";
 import { PendingCreates } from "./pending_create.js";
 
@@ -42,6 +42,11 @@ export class StoreMeta {
     this.spans.set(regionId, spans);
   }
 
+  /** Returns the regions that own keys. */
+  owners(): readonly number[] {
+    return [...this.spans.keys()];
+  }
+
   /** Frees the keys of a region. */
   removeSpans(regionId: number): void {
     this.spans.delete(regionId);
@@ -74,7 +79,7 @@ export class StoreMeta {
   /** Returns the parts of the span that no region owns. */
   unowned(span: KeySpan): readonly KeySpan[] {
     const owned = [...this.spans.values()].flat().filter((one) => spansOverlap(one, span));
-    return gapsBetween(owned).flatMap((gap) => spansShared(gap, span));
+    return spansWithin(gapsBetween(owned), span);
   }
 
   /** Keeps a vote request for a region that a split may be about to create. */

@@ -7,6 +7,7 @@
 import { assert } from "../../base/index.js";
 import { regionStateKey } from "../../codec/index.js";
 import type { PeerInfo, Region } from "../../region/index.js";
+import { gapsBetween, spansWithin } from "../../region/index.js";
 import { PeerFsm } from "../fsm/peer.js";
 import { encodeRegionLocalState, PEER_STATE } from "../log/local_state.js";
 import { PeerStorage } from "../log/peer_storage.js";
@@ -14,7 +15,6 @@ import type { PeerContext, PeerTable, StorageHooks } from "../peer/context.js";
 import { uninitializedRegion } from "../peer/create.js";
 import { finishDestroy } from "../peer/destroy.js";
 import { Peer } from "../peer/peer.js";
-import { gapsBetween, spansShared } from "../snapshot/range_jobs.js";
 import type { SnapshotTask } from "../snapshot/types.js";
 import type { RaftMessage } from "../wire/message.js";
 import { isOnlyVoter, loadRegions } from "./loader.js";
@@ -156,6 +156,15 @@ export class StorePeers implements PeerTable {
     if (vote !== undefined) this.router.notify(regionId, { kind: "raftMessage", message: vote });
   }
 
+  /** Creates the only peer of a region that an unsafe recovery has written. */
+  createRecovered(ctx: PeerContext, region: Region): void {
+    ctx.meta.setSpans(region.id, [region]);
+    if (this.stopped) return;
+    ctx.logger.warn("region is created by unsafe recovery", { region_id: region.id });
+    this.register(ctx, newStorage(ctx, region, false), region, false);
+    this.router.notify(region.id, { kind: "start", campaign: true });
+  }
+
   /**
    * Creates an uninitialised peer, whose region the message has claimed, and passes it the message.
    */
@@ -239,6 +248,6 @@ function writeTombstone({ port }: PeerContext, region: Region): void {
 function resumeDestroy(ctx: PeerContext, region: Region, alive: readonly Region[]): void {
   const regionId = region.id;
   ctx.meta.cleaning.add(regionId);
-  const spans = gapsBetween(alive).flatMap((gap) => spansShared(gap, region));
+  const spans = spansWithin(gapsBetween(alive), region);
   finishDestroy(ctx, region.id, spans, () => ctx.meta.cleaning.delete(regionId));
 }

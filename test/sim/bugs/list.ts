@@ -5,6 +5,7 @@ import { HIBERNATE_BUGS } from "./hibernate.js";
 import { MERGE_BUGS } from "./merge.js";
 import { RAFT_BUGS } from "./raft.js";
 import { RAFTSTORE_BUGS } from "./raftstore.js";
+import { RECOVERY_BUGS } from "./recovery.js";
 import { TXN_BUGS } from "./txn.js";
 
 export const BUGS: readonly Bug[] = [
@@ -13,5 +14,6 @@ export const BUGS: readonly Bug[] = [
   ...RAFTSTORE_BUGS,
   ...MERGE_BUGS,
   ...HIBERNATE_BUGS,
+  ...RECOVERY_BUGS,
   ...TXN_BUGS,
 ];

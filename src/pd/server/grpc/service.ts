@@ -187,7 +187,8 @@ function storeHandlers(cluster: RaftCluster): Handlers<"pdpb.PD"> {
       const refusal = await cluster.storeHeartbeat(id, statsFromPb(stats));
       if (refusal !== undefined) return { header: refusalHeader(cluster.id, refusal) };
       const state = cluster.basic.getStore(id)?.meta.nodeState ?? 0;
-      return { header, clusterVersion: PD_VERSION, state };
+      const requireDetailedReport = cluster.recovery.isRunning;
+      return { header, clusterVersion: PD_VERSION, state, requireDetailedReport };
     }),
   };
 }

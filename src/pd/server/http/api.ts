@@ -15,6 +15,7 @@ import { MEMBER_ROUTES } from "./members.js";
 import { OPERATOR_ROUTES } from "./operators.js";
 import { PLACEMENT_ROUTES } from "./placement.js";
 import { READ_ROUTES } from "./read.js";
+import { RECOVERY_ROUTES } from "./recovery.js";
 import { REGION_LIST_ROUTES } from "./region_lists.js";
 import { REGION_ROUTES } from "./regions.js";
 import type { Answer, HttpDeps, Route, Routes } from "./route.js";
@@ -39,6 +40,7 @@ const V1: Routes = {
   ...CONFIG_ROUTES,
   ...SCHEDULER_ROUTES,
   ...GC_ROUTES,
+  ...RECOVERY_ROUTES,
   ...PLACEMENT_ROUTES,
   ...LABEL_ROUTES,
   ...HOTSPOT_ROUTES,

@@ -2,14 +2,14 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../../src/base/index.js";
+import { RangeJobs } from "../../../../src/raftstore/snapshot/range_jobs.js";
+import { Throttle } from "../../../../src/raftstore/snapshot/throttle.js";
 import {
   gapsBetween,
   type KeySpan,
   mergeSpans,
-  RangeJobs,
   spansOverlap,
-} from "../../../../src/raftstore/snapshot/range_jobs.js";
-import { Throttle } from "../../../../src/raftstore/snapshot/throttle.js";
+} from "../../../../src/region/index.js";
 import { SimLoop } from "../../../sim/loop.js";
 import { testPrng } from "../../../support/seeds.js";
 

@@ -1,0 +1,74 @@
+/** `rutile ctl unsafe`: recovery of Regions whose majority is lost for good, under pd-ctl's names. */
+import type { Command } from "commander";
+import type { PdClient } from "../../pd_client/index.js";
+import { sleep } from "../../timers/index.js";
+import { countFrom, idOf } from "./arguments.js";
+import { type CtlContext, CtlError } from "./context.js";
+import { askPd } from "./http.js";
+import type { Row } from "./output.js";
+
+const PATH = "admin/unsafe/remove-failed-stores";
+const POLL_MS = 200;
+
+const HELP = `
+Without --yes it only says what would be lost. With it, the stores can never join again, acknowledged
+writes that only they had are lost, and a transaction may be left half applied.
+If a store can still be started, start it instead.`;
+
+interface Stage {
+  readonly info: string;
+  /** Absent if this PD knows of no recovery. */
+  readonly details?: readonly string[];
+}
+
+interface Flags {
+  readonly autoDetect?: true;
+  readonly yes?: true;
+  readonly wait: number;
+}
+
+function journalOf(pd: PdClient): Promise<readonly Stage[]> {
+  return askPd(pd, "GET", `${PATH}/show`) as Promise<readonly Stage[]>;
+}
+
+function rowsOf(journal: readonly Stage[]): Row[] {
+  return journal.flatMap(({ details = [], info }) =>
+    (details.length > 0 ? details : [undefined]).map((detail) => ({ stage: info, detail })),
+  );
+}
+
+async function recover(context: CtlContext, pd: PdClient, body: object): Promise<Row[]> {
+  await askPd(pd, "POST", PATH, body);
+  context.note("Asking the other stores for their replicas; this can take a minute.");
+  for (;;) {
+    const journal = await journalOf(pd);
+    const { details, info } = journal.at(-1) as Stage;
+    if (details === undefined) throw new CtlError("PD has restarted; run the command again");
+    const hasFailed = info.startsWith("Unsafe recovery failed");
+    if (hasFailed) context.fail(new CtlError(info));
+    if (hasFailed || info.startsWith("Unsafe recovery Finished")) return rowsOf(journal);
+    await sleep(POLL_MS);
+  }
+}
+
+/** Adds the commands to `ctl`. */
+export function addUnsafeCommands(ctl: Command, context: CtlContext): void {
+  const idsOf = (text: string): number[] => text.split(",").map((part) => idOf(part.trim()));
+  ctl
+    .command("unsafe")
+    .description("last resorts, which may lose data")
+    .command("remove-failed-stores")
+    .description("lets Regions serve again whose majority was on stores that are lost for good")
+    .argument("[stores]", "store ids, separated by commas", idsOf)
+    .option("--auto-detect", "all stores that are disconnected")
+    .option("--yes", "do it, and accept the loss")
+    .option("--wait <seconds>", "longest time for the recovery", countFrom(1), 600)
+    .addHelpText("after", HELP)
+    .action((stores: number[] | undefined, { autoDetect, wait, yes }: Flags) => {
+      const body = { stores, "auto-detect": autoDetect, "dry-run": yes !== true, timeout: wait };
+      return context.withPd((pd) => recover(context, pd, body));
+    })
+    .command("show")
+    .description("the stages of the current or the last recovery")
+    .action(() => context.withPd(async (pd) => rowsOf(await journalOf(pd))));
+}
