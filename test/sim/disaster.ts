@@ -35,7 +35,8 @@ export function loseStores(cluster: SimCluster, prng: Prng): number[] {
   const left = [...cluster.stores];
   const count = disaster === "lossless" ? 1 : Math.max(2, left.length - prng.range(1, 3));
   const lost = Array.from({ length: count }, () => left.splice(prng.below(left.length), 1)).flat();
-  return lost.map((store) => cluster.replace(store));
+  // A machine may be lost before it has an id.
+  return lost.map((store) => cluster.replace(store)).filter((id) => id !== 0);
 }
 
 /** Does what an operator does: starts the recovery, again if PD has forgotten it. */

@@ -92,11 +92,8 @@ export class UnsafeRecovery {
     const ids = basic.getStores().flatMap(({ meta }) => (isRemoved(meta) ? [] : [meta.id]));
     const failedIds = named ?? ids.filter((id) => this.isAway(id));
     const liveIds = ids.filter((id) => !failedIds.includes(id));
-    const silent = liveIds.find((id) => this.isAway(id));
-    const wrong = this.checkFailed(failedIds);
+    const wrong = this.checkFailed(failedIds) ?? this.checkLive(liveIds);
     if (wrong !== undefined) return wrong;
-    if (silent !== undefined)
-      return `store ${silent} is disconnected too: start it, or name it as failed`;
     if (liveIds.length === 0) return "no store is left: start a new one first";
     this.run = {
       ...{ failedIds, liveIds, isDryRun, endsMs: clock.monotonicMs() + timeoutMs },
@@ -113,10 +110,13 @@ export class UnsafeRecovery {
     return undefined;
   }
 
-  /** Ends a recovery whose time is up. */
+  /** Ends a recovery whose time is up, or that waits for a store which has failed too. */
   tick(): void {
     const { run } = this;
-    if (run === undefined || this.deps.clock.monotonicMs() < run.endsMs) return;
+    if (run === undefined) return;
+    const wrong = this.checkLive(run.liveIds);
+    if (wrong !== undefined) this.end(`Unsafe recovery failed: ${wrong}`);
+    if (wrong !== undefined || this.deps.clock.monotonicMs() < run.endsMs) return;
     const missing = run.liveIds.filter((id) => !run.reports.has(id));
     this.end("Unsafe recovery failed: exceeds timeout; it can be started again", [
       `stores that have not reported: ${missing.join(", ") || "none"}`,
@@ -191,6 +191,12 @@ export class UnsafeRecovery {
     const alive = failedIds.find((id) => !this.isAway(id));
     if (alive === undefined) return undefined;
     return `store ${alive} is up and connected: a store has failed after 20 s without a heartbeat`;
+  }
+
+  private checkLive(liveIds: readonly number[]): string | undefined {
+    const silent = liveIds.find((id) => this.isAway(id));
+    if (silent === undefined) return undefined;
+    return `store ${silent} is disconnected too: start it, or name it as failed`;
   }
 
   private isAway(id: number): boolean {
