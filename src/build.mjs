@@ -19,6 +19,7 @@ const ENTRIES = [
   "client/index.js",
   "engine/rocksdb/worker.js",
   "server/copr/thread.js",
+  "storage/threads/thread.js",
   "testing/index.js",
 ];
 

@@ -73,6 +73,12 @@ export const TIKV_FIELDS = {
     "365d",
     "How often a background pass deletes expired values.",
   ),
+  "raftstore.consistency-check-interval": duration(
+    "0s",
+    "0s",
+    "365d",
+    "How often the store compares the replicas of one Region that it leads; 0s = never.",
+  ),
   "gc.poll-interval": duration(
     "10s",
     "10ms",

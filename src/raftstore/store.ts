@@ -21,7 +21,7 @@ import { ApplyMetrics, bindApplyMetrics } from "./apply/metrics.js";
 import type { WriteCommand } from "./commands.js";
 import { DiskMonitor, type StatFs } from "./disk.js";
 import { ApplySystem } from "./fsm/apply.js";
-import type { PeerMsg } from "./fsm/messages.js";
+import type { OnMark, PeerMsg } from "./fsm/messages.js";
 import { newRaftSystem, type RaftSystem } from "./fsm/raft.js";
 import { Sleepers } from "./hibernate/sleepers.js";
 import type { EnginePort } from "./log/engine_port.js";
@@ -110,6 +110,7 @@ export class Store implements RegionRouter {
   private readonly heartbeats: Heartbeats;
   private readonly ctx: PeerContext;
   private readonly raft: RaftSystem;
+  private onMark: OnMark = () => {};
   private state: "new" | "running" | "stopped" = "new";
 
   constructor(
@@ -236,6 +237,10 @@ export class Store implements RegionRouter {
     this.storage.judgeRead = judge;
   }
 
+  watchMarks(listener: OnMark): void {
+    this.onMark = listener;
+  }
+
   onRefused(error: RegionError): void {
     this.counters.onRefused(error);
   }
@@ -269,6 +274,7 @@ export class Store implements RegionRouter {
         isBeforeMerge: (region) => this.meta.isBeforeMerge(region),
         snapshots: this.snapshots,
         notify: this.router.notify,
+        onMark: (...mark) => this.onMark(...mark),
         clock,
         runner,
         metrics: applyMetrics,

@@ -16,6 +16,8 @@ export interface RegionRange {
   readonly upper: Uint8Array;
 }
 
+export type RawSums = Readonly<Pick<RawChecksum, "checksum" | "totalKvs" | "totalBytes">>;
+
 /** The sums so far; ranges are read one after the other, each through its own cursor. */
 export class RawChecksum {
   checksum = 0n;

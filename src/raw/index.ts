@@ -3,4 +3,5 @@ export * from "./check.js";
 export * from "./checksum.js";
 export * from "./expire.js";
 export * from "./format.js";
+export * from "./ranges_scan.js";
 export * from "./store.js";

@@ -3,7 +3,7 @@
  * from 2^53 on is rounded: it differs from all that this store has, and is refused as any other.
  */
 import { isZero, type kvrpcpb, toBigInt, toNearestNumber } from "../pb/index.js";
-import type { RequestContext } from "../storage/index.js";
+import type { Caller, RequestContext } from "../storage/index.js";
 
 const NO_CONTEXT: RequestContext = {
   regionId: 0,
@@ -19,7 +19,7 @@ const NO_CONTEXT: RequestContext = {
 };
 
 /** Returns the fields that storage checks; without a message all are zero. */
-export function requestContext(context: kvrpcpb.Context | null): RequestContext {
+export function requestContext(context: kvrpcpb.Context | null, caller?: Caller): RequestContext {
   if (context === null) return NO_CONTEXT;
   const { regionEpoch, peer } = context;
   return {
@@ -33,6 +33,7 @@ export function requestContext(context: kvrpcpb.Context | null): RequestContext 
     keyspaceId: context.keyspaceId ?? 0,
     replicaRead: context.replicaRead,
     staleRead: context.staleRead,
+    caller,
   };
 }
 

@@ -131,7 +131,7 @@ async function scanMvcc(debug: StoreDebug, stream: MvccStream): Promise<void> {
   }
 }
 
-function propertyHandlers(debug: StoreDebug): UntypedServiceImplementation {
+function propertyHandlers({ consistency, debug }: Storage): UntypedServiceImplementation {
   const admit = (): void => {
     if (debug.isBusy)
       throw new Refusal(
@@ -162,7 +162,14 @@ function propertyHandlers(debug: StoreDebug): UntypedServiceImplementation {
         { regionId }: debugpb.GetRegionPropertiesRequest,
         abort,
       ): Promise<debugpb.IGetRegionPropertiesResponse> => {
-        const properties = await ofRegion(regionId, abort);
+        const current = await ofRegion(regionId, abort);
+        const sum = await consistency.sumOf(regionIdOf(regionId));
+        const checked = sum && {
+          "check.index": sum.index,
+          "check.safe_point": sum.safePoint,
+          "check.checksum": sum.checksum,
+        };
+        const properties = { ...current, ...checked };
         return {
           props: Object.entries(properties).map(([name, value]) => ({ name, value: `${value}` })),
         };
@@ -187,7 +194,14 @@ function propertyHandlers(debug: StoreDebug): UntypedServiceImplementation {
 export function debugHandlers(storage: Storage): UntypedServiceImplementation {
   const { debug } = storage;
   return {
-    ...propertyHandlers(debug),
+    ...propertyHandlers(storage),
+    CheckRegionConsistency: unary(({ regionId }: debugpb.RegionConsistencyCheckRequest) => {
+      if (storage.consistency.begin(regionIdOf(regionId))) return {};
+      throw new Refusal(
+        status.FAILED_PRECONDITION,
+        `region ${toBigInt(regionId)} is not led here: ask its leader's store`,
+      );
+    }),
     Get: unary(({ cf, db, key }: debugpb.GetRequest): debugpb.IGetResponse => {
       const value = debug.get(db === debugpb.DB.RAFT ? "raft" : cfOf(cf, CF_NAMES), key);
       return { value: found(value, `value for key ${toHex(key.subarray(0, 256))}`) };

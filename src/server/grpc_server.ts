@@ -3,7 +3,6 @@
  * (net/), which recognizes other protocols and closes their connections with a clear log line.
  */
 import type { Socket } from "node:net";
-import { availableParallelism } from "node:os";
 import {
   type ServerOptions as GrpcOptions,
   Server,
@@ -22,9 +21,9 @@ import {
 import { type MethodName, methodsOf, serviceDefinition } from "../pb/index.js";
 import type { Storage } from "../storage/index.js";
 import { BatchCommands } from "./batch/commands.js";
+import { type CoprThreads, coprThreads } from "./copr/long_request.js";
 import { coprMetrics } from "./copr/metrics.js";
 import { coprRpcs, coprStreamHandler } from "./copr/service.js";
-import { CoprThreads } from "./copr/threads.js";
 import { DeadlockService } from "./deadlock/service.js";
 import { debugHandlers } from "./debug_service.js";
 import { internal } from "./grpc_status.js";
@@ -136,9 +135,6 @@ export async function startTikvServer(
   return listener.serve(deps.storage, deps.raft);
 }
 
-/** Threads for long requests of the coprocessor. */
-const COPR_THREADS_MAX = 8;
-
 interface Services {
   readonly health: Health;
   readonly batch: BatchCommands;
@@ -156,8 +152,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   const metrics = registerServerMetrics(deps.metrics, counters, kernels);
   const health = new Health(storage.storeId, clock);
   const context = { storage, logger, clock };
-  // The event loop has a core of its own.
-  const threads = new CoprThreads(Math.min(COPR_THREADS_MAX, availableParallelism() - 1));
+  const threads = coprThreads();
   const observe = coprMetrics(deps.metrics);
   const copr = coprRpcs(observe, threads);
   const rpcs = [...TIKV_RPCS, ...TXN_RPCS, ...copr, health.feedbackRpc()];

@@ -3,10 +3,10 @@
  * BatchCommands. Not hot: the plain raw commands of a batch do not pass through here.
  */
 import { fromBigInt, type kvrpcpb, toBigInt } from "../pb/index.js";
-import type { KvPair, RawPair, Reply, Storage, StorageError } from "../storage/index.js";
+import type { Caller, KvPair, RawPair, Reply, Storage, StorageError } from "../storage/index.js";
 import { requestContext } from "./context.js";
 import { errorPairs, type FailureFields, failureToProto, regionErrorToProto } from "./error_map.js";
-import { type Answer, answered } from "./rpc.js";
+import { type Answer, answered, type RpcContext } from "./rpc.js";
 
 function done(reply: Reply<void>): FailureFields {
   return reply.ok ? {} : failureToProto(reply.error);
@@ -107,18 +107,22 @@ export async function rawDeleteRange(
 export async function rawScan(
   storage: Storage,
   request: kvrpcpb.RawScanRequest,
+  _rpc: RpcContext,
+  caller: Caller | undefined,
 ): Promise<kvrpcpb.IRawScanResponse> {
   const { startKey, endKey, limit, keyOnly, reverse, cf } = request;
   const options = { startKey, endKey, limit, keyOnly, reverse };
-  return scanned(await storage.raw.scan(requestContext(request.context), cf, options));
+  return scanned(await storage.raw.scan(requestContext(request.context, caller), cf, options));
 }
 
 export async function rawBatchScan(
   storage: Storage,
   request: kvrpcpb.RawBatchScanRequest,
+  _rpc: RpcContext,
+  caller: Caller | undefined,
 ): Promise<kvrpcpb.IRawBatchScanResponse> {
   const { ranges, eachLimit, keyOnly, reverse, cf } = request;
-  const context = requestContext(request.context);
+  const context = requestContext(request.context, caller);
   const options = { keyOnly, reverse };
   return scanned(await storage.raw.batchScan(context, cf, ranges, eachLimit, options));
 }
@@ -170,8 +174,10 @@ export async function rawCompareAndSwap(
 export async function rawChecksum(
   storage: Storage,
   request: kvrpcpb.RawChecksumRequest,
+  _rpc: RpcContext,
+  caller: Caller | undefined,
 ): Promise<kvrpcpb.IRawChecksumResponse> {
-  const reply = await storage.raw.checksum(requestContext(request.context), request.ranges);
+  const reply = await storage.raw.checksum(requestContext(request.context, caller), request.ranges);
   if (!reply.ok) return failureToProto(reply.error);
   const { checksum, totalKvs, totalBytes } = reply.value;
   return {

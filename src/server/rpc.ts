@@ -11,7 +11,7 @@ import {
   methodInfo,
   type StrictReader,
 } from "../pb/index.js";
-import type { Storage } from "../storage/index.js";
+import type { Caller, Storage } from "../storage/index.js";
 import { isOtherCluster } from "./context.js";
 import { CLUSTER_ID_MISMATCH, type GrpcStatus, internal, invalidArgument } from "./grpc_status.js";
 import { decodeInSlices, encodeInSlices } from "./wire_slices.js";
@@ -38,7 +38,7 @@ export interface Rpc {
    * rejects: a request that cannot be decoded gives INVALID_ARGUMENT, a handler that throws
    * INTERNAL.
    */
-  serve(context: RpcContext, bytes: Uint8Array): Served | Promise<Served>;
+  serve(context: RpcContext, bytes: Uint8Array, caller?: Caller): Served | Promise<Served>;
 }
 
 /** Returns whether `serve` gave a status instead of a response. */
@@ -104,6 +104,7 @@ export function rpc<M extends MethodName<"tikvpb.Tikv">>(
     storage: Storage,
     request: RpcRequest<M>,
     context: RpcContext,
+    caller: Caller | undefined,
   ) => RpcAnswer<M> | Promise<RpcAnswer<M>>,
 ): Rpc {
   const info = methodInfo("tikvpb.Tikv", method) as unknown as Codecs;
@@ -111,6 +112,7 @@ export function rpc<M extends MethodName<"tikvpb.Tikv">>(
     storage: Storage,
     request: unknown,
     context: RpcContext,
+    caller: Caller | undefined,
   ) => object | Promise<object>;
   const encode = (message: object): Uint8Array | Promise<Uint8Array> =>
     encodeInSlices(info.response, message);
@@ -118,12 +120,16 @@ export function rpc<M extends MethodName<"tikvpb.Tikv">>(
     if (answer instanceof EncodedResponse) return answer.bytes;
     return encode(answer);
   };
-  const run = (context: RpcContext, request: Decoded): Served | Promise<Served> => {
+  const run = (
+    context: RpcContext,
+    request: Decoded,
+    caller?: Caller,
+  ): Served | Promise<Served> => {
     if (isOtherCluster(request.context ?? null, context.storage.clusterId)) {
       return CLUSTER_ID_MISMATCH;
     }
     try {
-      const reply = call(context.storage, request, context);
+      const reply = call(context.storage, request, context, caller);
       const served = reply instanceof Promise ? reply.then(finish) : finish(reply);
       if (!(served instanceof Promise)) return served;
       return served.catch((error) => onThrown(context, info.path, error));
@@ -135,11 +141,11 @@ export function rpc<M extends MethodName<"tikvpb.Tikv">>(
     method,
     cmd,
     metric,
-    serve(context, bytes) {
+    serve(context, bytes, caller) {
       try {
         const request = decodeInSlices(info.request, bytes) as Decoded | Promise<Decoded>;
-        if (!(request instanceof Promise)) return run(context, request);
-        return request.then((whole) => run(context, whole), undecodable);
+        if (!(request instanceof Promise)) return run(context, request, caller);
+        return request.then((whole) => run(context, whole, caller), undecodable);
       } catch (error) {
         return undecodable(error);
       }

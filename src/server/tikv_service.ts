@@ -71,7 +71,7 @@ export function unaryHandlers(
           respond({ code, details });
         } else respond(null, served);
       };
-      const served = entry.serve(context, call.request);
+      const served = entry.serve(context, call.request, call);
       if (served instanceof Promise) void served.then(finish);
       else finish(served);
     };

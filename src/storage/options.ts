@@ -31,6 +31,10 @@ export interface StorageOptions {
   readonly scanResponseMaxBytes: number;
   /** How long long reads may hold the event loop in one turn, ms. */
   readonly readSliceMs: number;
+  /** Time on the event loop after which a scan or checksum starts again in a thread, ms. */
+  readonly readThreadAfterMs: number;
+  /** raftstore.consistency-check-interval, ms; 0 = never. */
+  readonly consistencyCheckIntervalMs: number;
   /**
    * server.enable-request-batch: whether a kernel reads many transactional keys at once; false =
    * the versions of each key are walked.
@@ -63,6 +67,8 @@ export const STORAGE_DEFAULTS: StorageOptions = {
   readPoolMemoryMaxBytes: 512 * MIB,
   scanResponseMaxBytes: Number.POSITIVE_INFINITY,
   readSliceMs: 2,
+  readThreadAfterMs: 20,
+  consistencyCheckIntervalMs: 0,
   enableRequestBatch: true,
   txn: TXN_DEFAULTS,
   flowControl: {

@@ -1,14 +1,19 @@
 /**
  * Runs long reads on the event loop, slice by slice. All of them together get a few milliseconds of
  * each turn, so that a cold block or a long scan cannot hold up heartbeats. A short scan that finds
- * the turn's budget unspent finishes in its first slice, without waiting.
+ * the turn's budget unspent finishes in its first slice, without waiting. One that turns out to be
+ * long starts again in a thread, if the engine can lend its snapshot. A read whose client has gone ends.
  *
  * Bounded: reads that hold a snapshot, reads that wait, bytes of results under way; beyond that the
  * answer is ServerIsBusy.
  */
 import type { Clock } from "../base/index.js";
 import { busyFailure, type Failure, keyFailure } from "./errors.js";
-import type { ReadReply, Reply } from "./request.js";
+import type { RegionSnapshot } from "./region/kv_engine.js";
+import type { Caller, ReadReply, Reply } from "./request.js";
+import { type ScannedPair, unpackPairs } from "./threads/packed_pairs.js";
+import { ReadThreads } from "./threads/pool.js";
+import type { Findings, LongRead, ReadAnswer, ReadTask } from "./threads/task.js";
 
 /** A read that advances in steps. It is opened when it gets its first slice. */
 export interface SlicedRead<T> {
@@ -20,6 +25,18 @@ export interface SlicedRead<T> {
   result(): T;
   /** Releases the snapshot. Called once. */
   close(): void;
+  /** Absent: the read stays on the event loop. */
+  forThread?(): ThreadRead<T>;
+}
+
+/** The same read, for a thread. */
+export interface ThreadRead<T> {
+  readonly read: LongRead;
+  readonly snapshot: RegionSnapshot;
+  /** Whether its deadline has passed; the next step on the event loop must then end it. */
+  isLate?(): boolean;
+  /** Called in place of SlicedRead.result. */
+  result(pairs: ScannedPair[], findings: Findings, bytes: number): T;
 }
 
 /** Opens a read, or returns why it may not run; called when the read leaves the queue. */
@@ -31,35 +48,42 @@ export interface ReadPoolOptions {
   readonly sliceMs: number;
   readonly responseMaxBytes: number;
   readonly memoryMaxBytes: number;
+  /** Absent: none. */
+  readonly threads?: { readonly count: number; readonly afterMs: number };
 }
 
 /** Keys that a request reads in one turn; requests with more are read in the pool. */
 export const TURN_KEYS_MAX = 256;
 
 const STEP_ITEMS = 256;
+const UNPACK_ITEMS = 2048;
 const STEP_BYTES = 256 * 1024;
 /** Bounds the steps of a turn where the clock is coarse, or stands still in a test. */
 const TURN_STEPS_MAX = 16;
 
-interface Active {
-  readonly read: SlicedRead<unknown>;
-  readonly resolve: (reply: Reply<unknown>) => void;
-  readonly reject: (error: unknown) => void;
+interface Active extends Omit<Waiting, "open"> {
+  read: SlicedRead<unknown>;
+  /** Time on the event loop that is left before it moves to a thread. */
+  leftMs: number;
 }
 
 interface Waiting {
   readonly open: OpenRead<unknown>;
+  readonly caller: Caller | undefined;
   readonly resolve: (reply: Reply<unknown>) => void;
   readonly reject: (error: unknown) => void;
 }
 
 const TOO_MANY_READS = "too many reads wait";
+const GONE = "the client has gone";
 
 export class ReadPool {
   private readonly active: Active[] = [];
   private readonly waiting: Waiting[] = [];
-  /** Reads that have left the queue and wait for the log's confirmation. */
-  private opening = 0;
+  /** Reads that have left the queue and wait for the log's confirmation, or for a thread. */
+  private away = 0;
+  private readonly threads: ReadThreads<ReadTask, ReadAnswer>;
+  onEvent = (_event: "moved" | "finished_in_thread" | "cancelled"): void => {};
   private turnMs = 0;
   private turnSteps = 0;
   private turnEnds = false;
@@ -71,21 +95,27 @@ export class ReadPool {
     private readonly clock: Clock,
     /** Calls back in a later turn of the event loop. */
     private readonly nextTurn: (next: () => void) => void = setImmediate,
-  ) {}
+  ) {
+    this.threads = new ReadThreads(
+      new URL("./threads/thread.js", import.meta.url),
+      options.threads?.count ?? 0,
+    );
+  }
 
   /** Reads that are under way or wait. */
   get running(): number {
-    return this.active.length + this.opening + this.waiting.length;
+    return this.active.length + this.away + this.waiting.length;
   }
 
   /** Runs a read. Resolves with its result, or with the failure of `open`, or ServerIsBusy. */
-  run<T>(open: OpenRead<T>): Promise<Reply<T>> {
+  run<T>(open: OpenRead<T>, caller?: Caller): Promise<Reply<T>> {
     if (this.closed || this.waiting.length >= this.options.tasksMax) {
       return Promise.resolve(busyFailure(TOO_MANY_READS));
     }
     return new Promise<Reply<T>>((resolve, reject) => {
       this.waiting.push({
         open: open as OpenRead<unknown>,
+        caller,
         resolve: resolve as (reply: Reply<unknown>) => void,
         reject,
       });
@@ -100,8 +130,9 @@ export class ReadPool {
   async stop(): Promise<void> {
     this.closed = true;
     for (const { resolve } of this.waiting.splice(0)) resolve(busyFailure(TOO_MANY_READS));
-    while (this.active.length + this.opening > 0)
+    while (this.active.length + this.away > 0)
       await new Promise<void>((resolve) => this.nextTurn(resolve));
+    await this.threads.close();
   }
 
   /** Spends what is left of this turn's budget, one slice per read in rotation. */
@@ -112,13 +143,13 @@ export class ReadPool {
       if (next === undefined) return;
       if (this.turnMs >= this.options.sliceMs || this.turnSteps >= TURN_STEPS_MAX) break;
       this.active.shift();
-      if (!this.slice(next)) this.active.push(next);
+      if (!this.slice(next) && !this.move(next)) this.active.push(next);
     }
     this.scheduleTurn();
   }
 
   private admit(): void {
-    while (this.active.length + this.opening < this.options.activeMax) {
+    while (this.active.length + this.away < this.options.activeMax) {
       const task = this.waiting.shift();
       if (task === undefined) return;
       try {
@@ -133,7 +164,9 @@ export class ReadPool {
 
   private activate(task: Waiting, opened: Reply<SlicedRead<unknown>>): void {
     if (opened.ok) {
-      this.active.push({ read: opened.value, resolve: task.resolve, reject: task.reject });
+      const { caller, reject, resolve } = task;
+      const leftMs = this.options.threads?.afterMs ?? Number.POSITIVE_INFINITY;
+      this.active.push({ read: opened.value, caller, resolve, reject, leftMs });
     } else {
       task.resolve(opened);
     }
@@ -143,9 +176,9 @@ export class ReadPool {
    * A read that waits for confirmation counts as active; it gets its snapshot when it is confirmed.
    */
   private awaitOpen(task: Waiting, opened: Promise<Reply<SlicedRead<unknown>>>): void {
-    this.opening++;
+    this.away++;
     const settle = (then: () => void): void => {
-      this.opening--;
+      this.away--;
       then();
       this.scheduleTurn();
     };
@@ -162,9 +195,15 @@ export class ReadPool {
     const before = read.bytes;
     let reply: Reply<unknown> | undefined;
     try {
-      const finished = read.step(STEP_ITEMS, STEP_BYTES);
-      this.heldBytes += read.bytes - before;
-      reply = this.overLimit(read) ?? (finished ? { ok: true, value: read.result() } : undefined);
+      if (task.caller?.cancelled) {
+        this.onEvent("cancelled");
+        reply = busyFailure(GONE);
+      } else {
+        const finished = read.step(STEP_ITEMS, STEP_BYTES);
+        this.heldBytes += read.bytes - before;
+        reply =
+          this.overLimit(read.bytes) ?? (finished ? { ok: true, value: read.result() } : undefined);
+      }
     } catch (error) {
       this.heldBytes -= before;
       read.close();
@@ -172,21 +211,77 @@ export class ReadPool {
       return true;
     } finally {
       this.turnSteps++;
-      this.turnMs += this.clock.monotonicMs() - started;
+      const spentMs = this.clock.monotonicMs() - started;
+      this.turnMs += spentMs;
+      task.leftMs -= spentMs;
       this.scheduleTurn();
     }
     if (reply === undefined) return false;
-    this.heldBytes -= read.bytes;
-    read.close();
+    this.release(read);
     resolve(reply);
     return true;
   }
 
-  private overLimit(read: SlicedRead<unknown>): Failure | undefined {
+  private release(read: SlicedRead<unknown>): void {
+    this.heldBytes -= read.bytes;
+    read.close();
+  }
+
+  /** Hands a read that has had its time to a thread. Returns whether it did. */
+  private move(task: Active): boolean {
+    if (task.leftMs > 0 || !this.threads.canRun) return false;
+    task.leftMs = Number.POSITIVE_INFINITY;
+    const moved = task.read.forThread?.();
+    const region = moved?.snapshot.lend();
+    if (moved === undefined || region === undefined) return false;
+    const caller = {
+      get cancelled(): boolean {
+        return task.caller?.cancelled === true || moved.isLate?.() === true;
+      },
+    };
+    this.onEvent("moved");
+    this.away++;
+    void this.threads
+      .run({ read: moved.read, region, bytesMax: this.mostBytes }, caller)
+      // Without a thread's answer the read goes on here, which also shows why, if the data is at fault.
+      .catch((): ReadAnswer => ({ bytes: 0 }))
+      .then((answer) => this.takeBack(task, moved, answer));
+    return true;
+  }
+
+  private takeBack(task: Active, moved: ThreadRead<unknown>, { bytes, found }: ReadAnswer): void {
+    const { read } = task;
+    this.away--;
+    this.scheduleTurn();
+    if (found !== undefined) {
+      const pairs: ScannedPair[] = [];
+      this.onEvent("finished_in_thread");
+      this.heldBytes += bytes - read.bytes;
+      task.read = {
+        bytes,
+        step: () => unpackPairs(found.pairs, pairs, UNPACK_ITEMS),
+        result: () => moved.result(pairs, found, bytes),
+        close: () => read.close(),
+      };
+    }
+    const refused = this.overLimit(bytes);
+    if (refused === undefined) {
+      this.active.push(task);
+      return;
+    }
+    this.release(task.read);
+    task.resolve(refused);
+  }
+
+  /** What does not fit by itself never will: after "busy" the client would repeat it for ever. */
+  private get mostBytes(): number {
+    return Math.min(this.options.responseMaxBytes, this.options.memoryMaxBytes);
+  }
+
+  private overLimit(bytes: number): Failure | undefined {
     const { memoryMaxBytes } = this.options;
-    // What does not fit by itself never will: after "busy" the client would repeat it for ever.
-    const mostBytes = Math.min(this.options.responseMaxBytes, memoryMaxBytes);
-    if (read.bytes > mostBytes) {
+    const { mostBytes } = this;
+    if (bytes > mostBytes) {
       return keyFailure(`scan result exceeds ${mostBytes} bytes, use a smaller limit`);
     }
     return this.heldBytes > memoryMaxBytes

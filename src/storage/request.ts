@@ -2,6 +2,12 @@
 import type { Result } from "../base/index.js";
 import type { RegionError } from "../region/index.js";
 
+/** The call or stream that a request came by. */
+export interface Caller {
+  /** Whether nobody waits for the answer any more. */
+  readonly cancelled: boolean;
+}
+
 /** kvrpcpb.Context, the part that storage checks; absent fields are 0. */
 export interface RequestContext {
   readonly regionId: number;
@@ -19,6 +25,8 @@ export interface RequestContext {
   /** See RequestHeader of raftstore. */
   readonly inFlashback?: true;
   readonly readTs?: bigint;
+  /** A long read ends when it has gone. */
+  readonly caller?: Caller | undefined;
 }
 
 /** A region error (routing) or a key error text (the `error` field of a Raw response). */

@@ -9,6 +9,7 @@ import { CF_PREFIX, representationCount } from "../engine/index.js";
 import type { Kernels } from "../kernel/index.js";
 import { DATA_CFS, type PdPort, type ReadDelegate, type RegionRouter } from "../raftstore/index.js";
 import { rawFormat } from "../raw/index.js";
+import { ConsistencyCheck } from "./debug/consistency.js";
 import { StoreDebug } from "./debug/store.js";
 import { closingFailure, keyFailure } from "./errors.js";
 import { FlowGate } from "./flow/gate.js";
@@ -41,6 +42,7 @@ import {
 import { ResolvedTsMetrics, resolvedTsView } from "./resolved_ts/metrics.js";
 import { ReadProgress } from "./resolved_ts/progress.js";
 import { SlowCommands } from "./slow_commands.js";
+import { spareThreads } from "./threads/pool.js";
 import { LatchQueue } from "./txn/latches.js";
 import { TxnSnapshot } from "./txn/snapshot.js";
 import { txnStatus } from "./txn/status.js";
@@ -124,6 +126,33 @@ function gcWorker(
   });
 }
 
+/** Creates the pool of long reads and registers its metric. */
+function readPool(
+  options: StorageOptions,
+  deps: StorageDeps,
+  nextTurn: (next: () => void) => void,
+): ReadPool {
+  const pool = new ReadPool(
+    {
+      activeMax: options.readPoolActiveMax,
+      tasksMax: options.readPoolTasksMax,
+      sliceMs: options.readSliceMs,
+      responseMaxBytes: options.scanResponseMaxBytes,
+      memoryMaxBytes: options.readPoolMemoryMaxBytes,
+      threads: { count: spareThreads(), afterMs: options.readThreadAfterMs },
+    },
+    deps.clock,
+    nextTurn,
+  );
+  const events = deps.metrics.counter({
+    name: "rutile_long_reads_total",
+    help: "Long reads that moved to a thread, that a thread finished, and whose client had gone.",
+    labelNames: ["event"],
+  });
+  pool.onEvent = (event) => events.inc(1, { event });
+  return pool;
+}
+
 /** Creates flow control and registers its metrics. */
 function flowGate({ flowControl }: StorageOptions, deps: StorageDeps): FlowGate {
   const { clock, engine, timers } = deps;
@@ -143,6 +172,7 @@ export class RaftStorage implements Storage, BatchPath {
   readonly txn: RaftTxnStorage;
   readonly regions: RegionAdmin;
   readonly debug: StoreDebug;
+  readonly consistency: ConsistencyCheck;
   readonly apiVersion: ApiVersion;
   readonly keySizeMaxBytes: number;
   readonly entrySizeMaxBytes: number;
@@ -163,7 +193,7 @@ export class RaftStorage implements Storage, BatchPath {
   private closed = false;
 
   constructor(
-    options: StorageOptions,
+    private readonly options: StorageOptions,
     private readonly deps: StorageDeps,
   ) {
     const { engine, router, disk, clock, logger, pd } = deps;
@@ -179,17 +209,7 @@ export class RaftStorage implements Storage, BatchPath {
     const { flow, metrics, quota } = this;
     const nextTurn = deps.nextTurn ?? setImmediate;
     this.kv = new RaftKv(options, { engine, router, disk, quota, flow, metrics });
-    this.pool = new ReadPool(
-      {
-        activeMax: options.readPoolActiveMax,
-        tasksMax: options.readPoolTasksMax,
-        sliceMs: options.readSliceMs,
-        responseMaxBytes: options.scanResponseMaxBytes,
-        memoryMaxBytes: options.readPoolMemoryMaxBytes,
-      },
-      clock,
-      nextTurn,
-    );
+    this.pool = readPool(options, deps, nextTurn);
     const format = rawFormat(options.apiVersion);
     const latches = new LatchQueue();
     const { slow } = this;
@@ -210,6 +230,7 @@ export class RaftStorage implements Storage, BatchPath {
     });
     this.regions = regionAdmin(router, format, (ts) => this.txn.maxTs.refusal(ts));
     this.debug = new StoreDebug(engine, router);
+    this.consistency = new ConsistencyCheck({ ...deps, debug: this.debug });
     this.ttlChecker = new TtlChecker(options.ttlCheckPollIntervalMs, {
       format,
       kv: this.kv,
@@ -335,6 +356,7 @@ export class RaftStorage implements Storage, BatchPath {
     this.gcWorker?.start();
     this.txn.start();
     this.advance.start();
+    this.consistency.start(this.options.consistencyCheckIntervalMs);
   }
 
   /** Refuses new requests ("TiKV is Closing"); those under way go on. */
@@ -344,6 +366,7 @@ export class RaftStorage implements Storage, BatchPath {
     this.refusals.close();
     this.txn.close();
     this.advance.stop();
+    this.consistency.stop();
   }
 
   /** Requests that raftstore has not answered. */

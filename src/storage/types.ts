@@ -9,6 +9,7 @@ import type { ArenaGet, ArenaGetResult } from "../engine/index.js";
 import type { ReadDelegate, RequestHeader } from "../raftstore/index.js";
 import type { Region } from "../region/index.js";
 import type { LockInfo } from "../txn/index.js";
+import type { ConsistencyCheck } from "./debug/consistency.js";
 import type { StoreDebug } from "./debug/store.js";
 import type { ReadCheck } from "./region/read_check.js";
 import type { ReadReply, Reply, RequestContext } from "./request.js";
@@ -169,6 +170,7 @@ export interface Storage {
   readonly raw: RawStorage;
   readonly txn: TxnStorage;
   readonly debug: StoreDebug;
+  readonly consistency: ConsistencyCheck;
   readonly regions: RegionAdmin;
   readonly batch: BatchPath;
   readonly clusterId: bigint;

@@ -14,11 +14,17 @@ import { mvccRows } from "./txn.js";
 
 const PROPERTIES = methodInfo("debugpb.Debug", "GetRegionProperties");
 const SCAN_MVCC = methodInfo("debugpb.Debug", "ScanMvcc");
+const CHECK = methodInfo("debugpb.Debug", "CheckRegionConsistency");
 const RETRY_MS = 200;
 
+/** Names of properties: a sum, then what must agree for it to compare. */
+type Reading = readonly [sum: string, ...conditions: string[]];
+const CURRENT: Reading = ["checksum", "region.applied_index", "gc.safe_point"];
+const AT_MARK: Reading = ["check.checksum", "check.index", "check.safe_point"];
+
 const CHECK_HELP = `
-Each replica reads its data and sums it up. Sums compare at the same applied index and GC safe point
-only, so a Region that is written without a pause stays "undecided". Exit code 0: all are equal.
+Each replica reads its data and sums it up. If the Region is being written, all do so at one
+place of its log. Exit code 0: all are equal.
 Replace a replica that differs from the others: rutile ctl operator add remove-peer REGION STORE.`;
 
 interface Replica {
@@ -54,7 +60,10 @@ function propertyRows(replicas: readonly Replica[]): Row[] {
   });
 }
 
-function verdictOf(replicas: readonly Replica[]): { result: string; detail: string | undefined } {
+function verdictOf(
+  replicas: readonly Replica[],
+  [sum, ...conditions]: Reading,
+): { result: string; detail: string | undefined } {
   const all = (name: string): (string | undefined)[] =>
     replicas.map(({ properties }) => properties.get(name));
   const agree = (name: string): boolean => new Set(all(name)).size === 1;
@@ -62,21 +71,32 @@ function verdictOf(replicas: readonly Replica[]): { result: string; detail: stri
     `${name}: ${replicas.map(({ properties, storeId }) => `${properties.get(name)} on store ${storeId}`).join(", ")}`;
   const problem = all("problem").find((text) => text !== undefined);
   if (problem !== undefined) return { result: "undecided", detail: problem };
-  if (agree("checksum")) return { result: "equal", detail: undefined };
-  const apart = ["region.applied_index", "gc.safe_point"].find((name) => !agree(name));
+  if (agree(sum)) return { result: "equal", detail: undefined };
+  const apart = conditions.find((name) => !agree(name));
   return {
     result: apart === undefined ? "DIFFERENT" : "undecided",
-    detail: shown(apart ?? "checksum"),
+    detail: shown(apart ?? sum),
   };
 }
 
 async function checkRow(debug: DebugClient, region: LocatedRegion, tries: number): Promise<Row> {
+  let firstIndex: number | undefined;
   for (let left = tries - 1; ; left--) {
-    const verdict = verdictOf(await replicasOf(debug, region));
+    const replicas = await replicasOf(debug, region);
+    const indexes = (name: string): number[] =>
+      replicas.map(({ properties }) => Number(properties.get(name)));
+    // A sum of an earlier check says nothing about today's data.
+    firstIndex ??= Math.max(0, ...indexes("region.applied_index").filter(Number.isFinite));
+    const isMarked = Math.min(...indexes("check.index")) > firstIndex;
+    const verdict = verdictOf(replicas, isMarked ? AT_MARK : CURRENT);
     // A difference is asked again too: a range that is destroyed vanishes store by store.
     if (verdict.result === "equal" || left === 0)
       return { region: region.id, replicas: region.peers.length, ...verdict };
-    await sleep(RETRY_MS);
+    // Only the leader takes it, and that may have changed.
+    await Promise.allSettled(
+      region.peers.map(({ storeId }) => debug.ask(storeId, CHECK, { regionId: region.id })),
+    );
+    await sleep(RETRY_MS * (tries - left));
   }
 }
 

@@ -87,6 +87,8 @@ export class ApplyDelegate {
   private results: ExecResult[] = [];
   private writtenBytes = 0;
   private writtenKeys = 0;
+  /** The mark that `run` has stopped after; whoever handles it clears it. */
+  mark: Entry | undefined;
   private _removed = false;
 
   constructor(registration: ApplyRegistration, deps: DelegateDeps) {
@@ -168,7 +170,8 @@ export class ApplyDelegate {
       if (hasContext(entry, PROPOSAL_CONTEXT.CommitMerge) && this.mustWait(entry)) return false;
       this.next++;
       this.apply(entry, ctx);
-      if (this.writtenBytes - startBytes >= shareBytes) break;
+      if (hasContext(entry, PROPOSAL_CONTEXT.Mark)) this.mark = entry;
+      if (this.mark !== undefined || this.writtenBytes - startBytes >= shareBytes) break;
     }
     if (this.hasEntries && !this._removed) return false;
     this.entries = [];

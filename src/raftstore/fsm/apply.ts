@@ -22,6 +22,7 @@ import {
   type Slot,
   stopAt,
 } from "../../batch/index.js";
+import type { Entry } from "../../raft/index.js";
 import { type Region, undetermined } from "../../region/index.js";
 import { APPLY_BATCH_BYTES_MAX, ApplyContext } from "../apply/context.js";
 import { ApplyDelegate } from "../apply/delegate.js";
@@ -34,7 +35,7 @@ import { confStateOf } from "../region/conf_state.js";
 import { takeSnapshot } from "../snapshot/delete_range.js";
 import type { GeneratedSnapshot, SnapshotManager, SnapshotTask } from "../snapshot/types.js";
 import type { PendingCreates } from "../store/pending_create.js";
-import type { ApplyMsg, ApplyRegistration, CatchUp, Notify } from "./messages.js";
+import type { ApplyMsg, ApplyRegistration, CatchUp, Notify, OnMark } from "./messages.js";
 
 export interface ApplySystemDeps {
   readonly storeId: number;
@@ -46,6 +47,7 @@ export interface ApplySystemDeps {
   readonly catchUps: Map<number, CatchUp>;
   readonly snapshots: Pick<SnapshotManager, "generate">;
   readonly notify: Notify;
+  readonly onMark: OnMark;
   readonly clock: Clock;
   readonly runner: Runner;
   readonly metrics: ApplyMetrics;
@@ -121,6 +123,7 @@ class ApplyPoller implements PollHandler<ApplyFsm, ApplyMsg, Fsm, never> {
           this.system.awaitSource(fsm);
           return stopAt(slot.pending);
         }
+        if (fsm.delegate.mark !== undefined) this.showMark(fsm, fsm.delegate.mark);
         if (!drained) {
           deps.metrics.yields++;
           return KEEP_PROCESSING;
@@ -197,6 +200,17 @@ class ApplyPoller implements PollHandler<ApplyFsm, ApplyMsg, Fsm, never> {
       const engineSnapshot = delegate.isMerging ? undefined : takeSnapshot(port);
       if (engineSnapshot === undefined) done({ toPeerId, snapshot: undefined });
       else snapshots.generate({ key, toPeerId, region, confState, engineSnapshot }, done);
+      this.system.resume(regionId);
+    });
+  }
+
+  private showMark(fsm: ApplyFsm, { context, index }: Entry): void {
+    const { regionId } = fsm.delegate;
+    fsm.delegate.mark = undefined;
+    fsm.waiting = true;
+    this.ctx.afterWritten(() => {
+      fsm.waiting = false;
+      this.system.deps.onMark(regionId, index, context.subarray(1));
       this.system.resume(regionId);
     });
   }

@@ -27,6 +27,8 @@ export type PeerMsg =
   /** An order from PD: conf change, leader transfer or split. */
   | { readonly kind: "order"; readonly order: RegionOrder }
   | { readonly kind: "recovery"; readonly order: RecoveryOrder }
+  /** Puts a mark into the log if this peer leads; see RegionRouter.watchMarks. */
+  | { readonly kind: "mark"; readonly note: Uint8Array }
   /** One raft-base-tick-interval has passed. */
   | { readonly kind: "tick" }
   /** Ends hibernation: its time is up, or the store of a partner sends no pulses. */
@@ -70,6 +72,9 @@ export type RecoveryOrder =
 
 /** A region that another store has told of. */
 export type Overlapping = Pick<Region, "id" | "version">;
+
+/** Called when the engine holds a region as it is at a mark; it applies nothing until this returns. */
+export type OnMark = (regionId: number, index: number, note: Uint8Array) => void;
 
 /** Sends to a peer even if its mailbox is full; the message is lost if the peer is gone. */
 export type Notify = (regionId: number, message: PeerMsg) => void;

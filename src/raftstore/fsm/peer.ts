@@ -13,7 +13,7 @@ import { destroyWhenApplied, onApplyDestroyed, onMerged } from "../peer/destroy.
 import { handleReady, onPersisted, onSourceGone } from "../peer/handle_ready.js";
 import { onRaftMessage, retryHeldSnapshot } from "../peer/message.js";
 import type { Peer } from "../peer/peer.js";
-import { addWrite, proposeAdmin, proposeWrites } from "../peer/propose.js";
+import { addWrite, proposeAdmin, proposeMark, proposeWrites } from "../peer/propose.js";
 import { answerReads, askReads } from "../peer/reads.js";
 import { onOrder, onSplitChecked, onSplitRequest } from "../peer/split.js";
 import { onTick } from "../peer/tick.js";
@@ -67,6 +67,9 @@ function handleMessage(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
       return;
     case "recovery":
       onRecoveryOrder(peer, ctx, message.order);
+      return;
+    case "mark":
+      proposeMark(peer, ctx, message.note);
       return;
     case "tick":
       onTick(peer, ctx);

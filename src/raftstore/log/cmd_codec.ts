@@ -75,8 +75,16 @@ export function commandHeader(region: Region, self: PeerInfo, term: number): Com
   };
 }
 
-/** Bits of an entry's context. PERSISTED: TiKV's ProposalContext, do not renumber. */
-export const PROPOSAL_CONTEXT = { Split: 0x02, PrepareMerge: 0x04, CommitMerge: 0x08 } as const;
+/**
+ * Bits of an entry's context. PERSISTED: TiKV's ProposalContext, do not renumber. Mark is ours: an entry
+ * without data, whose context goes on with a note. A store that does not know it applies nothing.
+ */
+export const PROPOSAL_CONTEXT = {
+  Split: 0x02,
+  PrepareMerge: 0x04,
+  CommitMerge: 0x08,
+  Mark: 0x80,
+} as const;
 
 const CONTEXTS: { readonly [K in LoggedAdmin["kind"]]?: Uint8Array } = {
   split: Uint8Array.of(PROPOSAL_CONTEXT.Split),

@@ -4,7 +4,7 @@
  * answered exactly once.
  * Source: tikv raftstore/store/fsm/peer.rs pre_propose_raft_command, propose_raft_command.
  */
-import { err, ok } from "../../base/index.js";
+import { EMPTY_BYTES, err, ok } from "../../base/index.js";
 import { ProgressState, type Proposed, type StepError } from "../../raft/index.js";
 import {
   CLOSING,
@@ -28,6 +28,7 @@ import {
   contextOf,
   encodeAdmin,
   encodeWrites,
+  PROPOSAL_CONTEXT,
 } from "../log/cmd_codec.js";
 import { checkMergeCommand, withMinIndex } from "../merge/propose.js";
 import { checkEpoch, type EpochCommand } from "../region/epoch.js";
@@ -217,6 +218,12 @@ const GIVES_UP: ReadonlySet<AdminCommand["kind"]> = new Set([
   "prepareMerge",
   "commitMerge",
 ]);
+
+/** Nobody waits for a mark: one that cannot be proposed is dropped. */
+export function proposeMark(peer: Peer, ctx: PeerContext, note: Uint8Array): void {
+  if (!peer.isLeader || peer.isMerging || ctx.peers.isStopped || ctx.disk.refuses(false)) return;
+  peer.rawNode.propose(EMPTY_BYTES, Uint8Array.of(PROPOSAL_CONTEXT.Mark, ...note));
+}
 
 /** Proposes an admin command, or begins a transfer. */
 export function proposeAdmin(peer: Peer, ctx: PeerContext, request: AdminRequest): void {

@@ -6,7 +6,7 @@
 import type { RouteResult } from "../../batch/index.js";
 import type { PeerInfo, RegionError } from "../../region/index.js";
 import type { WriteCommand } from "../commands.js";
-import type { PeerMsg } from "../fsm/messages.js";
+import type { OnMark, PeerMsg } from "../fsm/messages.js";
 import type { PeerView } from "../region/request_check.js";
 import type { FlowCounter } from "../store/flow.js";
 import type { GcSafePoint } from "../store/gc_safe_point.js";
@@ -74,6 +74,8 @@ export interface RegionRouter {
    * leader's poll round when the read index is requested, before the commit index is read.
    */
   judgeReads?(judge: (check: Uint8Array) => Uint8Array): void;
+  /** Sets the callback for marks: places in a log at which all replicas of a region look at their data. */
+  watchMarks?(listener: OnMark): void;
   /** Counts a request that the checks of its context refused. */
   onRefused(error: RegionError): void;
 }

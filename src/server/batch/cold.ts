@@ -58,7 +58,7 @@ export class ColdPath {
    */
   dispatch(cmd: number, request: ColdRequest): void {
     const startMs = this.context.clock.monotonicMs();
-    const served = this.serve(cmd, request.body);
+    const served = this.serve(cmd, request);
     if (served instanceof Promise) {
       void served.then((later) => this.answer(cmd, request, startMs, later));
     } else this.answer(cmd, request, startMs, served);
@@ -87,10 +87,10 @@ export class ColdPath {
     if (type !== undefined) this.metrics.observeCalls(type, ms / 1000, count);
   }
 
-  private serve(cmd: number, body: Uint8Array): Served | undefined | Promise<Served> {
+  private serve(cmd: number, { body, stream }: ColdRequest): Served | undefined | Promise<Served> {
     if (cmd === 0) return undefined;
     if (cmd === CMD_EMPTY) return emptyBody(body);
     if (cmd === CMD_GET_HEALTH_FEEDBACK) this.feedbackWanted = true;
-    return this.rpcs.get(cmd)?.serve(this.context, body);
+    return this.rpcs.get(cmd)?.serve(this.context, body, stream);
   }
 }

@@ -60,6 +60,11 @@ export class BatchStream {
     return this.closed;
   }
 
+  /** For long reads: see Caller of storage. */
+  get cancelled(): boolean {
+    return this.closed;
+  }
+
   /** Requests without an answer. */
   get inflight(): number {
     return this._inflight;

@@ -3,11 +3,24 @@ import { assert } from "../../base/index.js";
 import { Statistics } from "../../mvcc/index.js";
 import { coprocessor } from "../../pb/index.js";
 import { serverIsBusy } from "../../region/index.js";
-import type { LentRanges, RangesRequest, TxnContext, TxnReply } from "../../storage/index.js";
+import {
+  type LentRanges,
+  type RangesRequest,
+  ReadThreads,
+  spareThreads,
+  ThreadsBusy,
+  type TxnContext,
+  type TxnReply,
+} from "../../storage/index.js";
 import type { TxnCall } from "../txn/rpc.js";
 import type { JobResult } from "./jobs.js";
-import type { ThreadAnswer } from "./thread.js";
-import { type CoprThreads, ThreadsBusy } from "./threads.js";
+import type { ThreadAnswer, ThreadTask } from "./thread.js";
+
+export type CoprThreads = ReadThreads<ThreadTask, ThreadAnswer>;
+
+export function coprThreads(): CoprThreads {
+  return new ReadThreads(new URL("./thread.js", import.meta.url), spareThreads());
+}
 
 /** How long a request runs whose client names no time: end-point-request-max-handle-duration. */
 const DEADLINE_DEFAULT_MS = 60_000;
@@ -32,7 +45,7 @@ export async function runInThread(
   }
   const read = new Statistics();
   try {
-    const answer = await threads.run(taskOf(lent.value, ctx, request));
+    const answer = await threads.run(taskOf(lent.value, ctx, request), ctx.caller);
     read.add(Object.assign(new Statistics(), answer.costs));
     call.details.processMs += answer.processMs;
     call.details.statistics.add(read);

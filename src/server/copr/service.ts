@@ -6,7 +6,13 @@
 import type { ServerWritableStream, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { type Clock, errorMessage } from "../../base/index.js";
 import { coprocessor, kvrpcpb, StrictReader, toBigInt } from "../../pb/index.js";
-import type { OpenRangeJob, TxnReply, TxnStorage, TxnStorageError } from "../../storage/index.js";
+import type {
+  Caller,
+  OpenRangeJob,
+  TxnReply,
+  TxnStorage,
+  TxnStorageError,
+} from "../../storage/index.js";
 import { isOtherCluster } from "../context.js";
 import { regionErrorToProto } from "../error_map.js";
 import { CLUSTER_ID_MISMATCH, internal, invalidArgument } from "../grpc_status.js";
@@ -16,10 +22,9 @@ import { txnErrorText } from "../txn/error_text.js";
 import { lockInfoToProto } from "../txn/key_error.js";
 import { TxnCall } from "../txn/rpc.js";
 import type { JobResult } from "./jobs.js";
-import { runInThread } from "./long_request.js";
+import { type CoprThreads, runInThread } from "./long_request.js";
 import type { ObserveCopr } from "./metrics.js";
 import { nameOf, rangesOf, rangesProblem } from "./requests.js";
-import type { CoprThreads } from "./threads.js";
 
 type CoprStream = ServerWritableStream<Uint8Array, Uint8Array>;
 
@@ -47,6 +52,7 @@ interface CoprDeps {
   readonly clock: Clock;
   readonly observe: ObserveCopr;
   readonly threads: CoprThreads;
+  readonly caller: Caller | undefined;
 }
 
 /** Returns why an answer has no data, as the metrics name it. */
@@ -73,7 +79,7 @@ async function coprocess(deps: CoprDeps, request: coprocessor.Request): Promise<
 }
 
 async function answerOf(
-  { threads }: CoprDeps,
+  { caller, threads }: CoprDeps,
   call: TxnCall,
   request: coprocessor.Request,
   clock: Clock,
@@ -85,7 +91,7 @@ async function answerOf(
   try {
     const open = jobOf(request, clock);
     const ranges = { ranges: rangesOf(request.ranges), version: toBigInt(request.startTs) };
-    const ctx = txnContext(request.context);
+    const ctx = txnContext(request.context, caller);
     const read = (job: OpenRangeJob<JobResult>): Promise<TxnReply<JobResult>> =>
       call.storage.readRanges(ctx, ranges, call.details, job);
     let reply = await read(threads.canRun ? briefly(open, clock) : open);
@@ -128,12 +134,17 @@ function coprocessBatch(
 
 /** Returns the entry of the coprocessor in the table of methods. */
 export function coprRpcs(observe: ObserveCopr, threads: CoprThreads): readonly Rpc[] {
-  const serve = rpc("Coprocessor", 22, "coprocessor", async (storage, request, { clock }) => {
-    const deps = { storage: storage.txn, clock, observe, threads };
-    const answer = await coprocess(deps, request);
-    if (request.tasks.length === 0) return answer;
-    return { ...answer, batchResponses: await coprocessBatch(deps, request) };
-  });
+  const serve = rpc(
+    "Coprocessor",
+    22,
+    "coprocessor",
+    async (storage, request, { clock }, caller) => {
+      const deps = { storage: storage.txn, clock, observe, threads, caller };
+      const answer = await coprocess(deps, request);
+      if (request.tasks.length === 0) return answer;
+      return { ...answer, batchResponses: await coprocessBatch(deps, request) };
+    },
+  );
   return [serve];
 }
 
@@ -158,7 +169,7 @@ export function coprStreamHandler(
       stream.emit("error", CLUSTER_ID_MISMATCH);
       return;
     }
-    await streamPages(stream, request, (page) => coprocess(deps, page));
+    await streamPages(stream, request, (page) => coprocess({ ...deps, caller: stream }, page));
     stream.end();
   };
   return {

@@ -2,16 +2,16 @@
  * A thread of the coprocessor: runs long requests on data that the store lends, one at a time. It knows
  * nothing of Regions and locks in memory: the store has checked them before.
  */
-import { parentPort, workerData } from "node:worker_threads";
 import { assert, errorMessage } from "../../base/index.js";
 import { loadKernels } from "../../kernel/index.js";
 import { openKernelScan, openVersionScan, type ReadError, Statistics } from "../../mvcc/index.js";
 import { coprocessor } from "../../pb/index.js";
-import type { LentRanges } from "../../storage/index.js";
+import type { LentRanges, ReadCosts } from "../../storage/index.js";
 import {
   openLentRegion,
   RangePairs,
   RangeReadError,
+  serveTasks,
   TxnSnapshot,
 } from "../../storage/read/internal.js";
 import { type JobResult, jobOf, RefusedRequest } from "./jobs.js";
@@ -25,9 +25,6 @@ export interface ThreadTask extends Omit<LentRanges, "release"> {
   readonly leftMs: number;
 }
 
-/** The costs of a read, as plain numbers. */
-export type ReadCosts = Pick<Statistics, "lock" | "write" | "default" | "processedSize">;
-
 export type ThreadAnswer = { readonly costs: ReadCosts; readonly processMs: number } & (
   | { readonly result: JobResult }
   | { readonly readError: ReadError }
@@ -39,13 +36,10 @@ export type ThreadAnswer = { readonly costs: ReadCosts; readonly processMs: numb
   | { readonly failure: string }
 );
 
-/** Word of the shared memory that is 1 when all work must end. */
-const STOP = 0;
-
 const clock = { nowMs: () => Date.now(), monotonicMs: () => performance.now() };
 const openScan = openKernelScan(loadKernels(), openVersionScan);
 
-function run(task: ThreadTask, stop: Int32Array): ThreadAnswer {
+function run(task: ThreadTask, mustStop: () => boolean): ThreadAnswer {
   const startMs = clock.monotonicMs();
   const statistics = new Statistics();
   const region = openLentRegion(task.region);
@@ -67,7 +61,7 @@ function run(task: ThreadTask, stop: Int32Array): ThreadAnswer {
       () => task.dataVersion,
     );
     while (!job.step()) {
-      const isLate = clock.monotonicMs() - startMs > task.leftMs || Atomics.load(stop, STOP) !== 0;
+      const isLate = clock.monotonicMs() - startMs > task.leftMs || mustStop();
       if (isLate) return answer({ isLate });
     }
     assert(pairs !== undefined, "a long request reads data");
@@ -82,7 +76,4 @@ function run(task: ThreadTask, stop: Int32Array): ThreadAnswer {
   }
 }
 
-const port = parentPort;
-assert(port !== null, "this program is a thread");
-const { stop } = workerData as { readonly stop: Int32Array };
-port.on("message", (task: ThreadTask) => port.postMessage(run(task, stop)));
+serveTasks(run);

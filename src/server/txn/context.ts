@@ -3,15 +3,15 @@
  * server/context.ts.
  */
 import { type kvrpcpb, toBigInt, toNumberSaturating } from "../../pb/index.js";
-import type { IsolationLevel, TxnContext } from "../../storage/index.js";
+import type { Caller, IsolationLevel, TxnContext } from "../../storage/index.js";
 import { requestContext } from "../context.js";
 
 /** By number of kvrpcpb.IsolationLevel; an unknown one is snapshot isolation, the strictest. */
 const ISOLATION_LEVELS: readonly IsolationLevel[] = ["si", "rc", "rcCheckTs"];
 
 /** Returns the fields that storage uses; without a message all have their defaults. */
-export function txnContext(context: kvrpcpb.Context | null): TxnContext {
-  const routing = requestContext(context);
+export function txnContext(context: kvrpcpb.Context | null, caller?: Caller): TxnContext {
+  const routing = requestContext(context, caller);
   if (context === null) {
     return {
       ...routing,

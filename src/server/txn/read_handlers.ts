@@ -104,7 +104,7 @@ export async function kvScan(
     reverse,
     sampleStep,
   };
-  const reply = await call.storage.scan(txnContext(context), range, call.details);
+  const reply = await call.storage.scan(txnContext(context, call.caller), range, call.details);
   if (!reply.ok) return failedPairs(reply.error);
   return encodedPairs(reply.value, false, EMPTY_BYTES);
 }
@@ -119,7 +119,11 @@ export async function kvScanLock(
     maxVersion: toBigInt(request.maxVersion),
     limit: request.limit,
   };
-  const reply = await call.storage.scanLock(txnContext(request.context), range, call.details);
+  const reply = await call.storage.scanLock(
+    txnContext(request.context, call.caller),
+    range,
+    call.details,
+  );
   return reply.ok ? { locks: reply.value.map(lockInfoToProto) } : failed(reply.error);
 }
 
@@ -138,7 +142,10 @@ export async function mvccGetByStartTs(
   call: TxnCall,
   { context, startTs }: kvrpcpb.MvccGetByStartTsRequest,
 ): Promise<kvrpcpb.IMvccGetByStartTsResponse> {
-  const reply = await call.storage.mvccByStartTs(txnContext(context), toBigInt(startTs));
+  const reply = await call.storage.mvccByStartTs(
+    txnContext(context, call.caller),
+    toBigInt(startTs),
+  );
   if (!reply.ok) return failedText(reply.error);
   if (reply.value === undefined) return { info: mvccInfoToProto(NOTHING) };
   return { key: keyToRaw(reply.value.key), info: mvccInfoToProto(reply.value.info) };

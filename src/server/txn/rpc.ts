@@ -5,7 +5,13 @@
  */
 import { assert, type Clock } from "../../base/index.js";
 import type { errorpb, kvrpcpb, MethodName } from "../../pb/index.js";
-import type { ExecDetails, TxnReply, TxnStorage, TxnStorageError } from "../../storage/index.js";
+import type {
+  Caller,
+  ExecDetails,
+  TxnReply,
+  TxnStorage,
+  TxnStorageError,
+} from "../../storage/index.js";
 import type { RequestOf, ResultOf, TxnCommandKind, TxnError } from "../../txn/index.js";
 import { regionErrorToProto } from "../error_map.js";
 import { type Rpc, type RpcAnswer, type RpcRequest, rpc } from "../rpc.js";
@@ -22,6 +28,7 @@ export class TxnCall {
   constructor(
     readonly storage: TxnStorage,
     private readonly clock: Clock,
+    readonly caller?: Caller,
   ) {
     this.startMs = clock.monotonicMs();
   }
@@ -97,7 +104,7 @@ export function txnRpc<M extends MethodName<"tikvpb.Tikv">>(
   metric: string,
   handler: (call: TxnCall, request: RpcRequest<M>) => RpcAnswer<M> | Promise<RpcAnswer<M>>,
 ): Rpc {
-  return rpc(method, cmd, metric, (storage, request, { clock }) =>
-    handler(new TxnCall(storage.txn, clock), request),
+  return rpc(method, cmd, metric, (storage, request, { clock }, caller) =>
+    handler(new TxnCall(storage.txn, clock, caller), request),
   );
 }

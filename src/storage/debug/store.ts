@@ -38,6 +38,10 @@ export class StoreDebug {
     return this.walks.size >= WALKS_MAX;
   }
 
+  get isIdle(): boolean {
+    return this.walks.size === 0;
+  }
+
   /** Regions with a peer here, ascending. */
   regionIds(): number[] {
     return this.router.delegates().map(({ region }) => region.id);

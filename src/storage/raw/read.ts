@@ -4,7 +4,6 @@
  * Source: tikv src/storage/mod.rs raw_get … raw_checksum.
  */
 import { ok } from "../../base/index.js";
-import { API_VERSION } from "../../codec/index.js";
 import type { CfName } from "../../engine/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import {
@@ -15,13 +14,14 @@ import {
   INVALID_KEY_RANGES,
   RawChecksum,
   type RawCommand,
-  type RawCursor,
-  RawScan,
+  RawRangesScan,
+  type RawScanLimits,
+  type RawSums,
   rawCf,
   type UserRange,
 } from "../../raw/index.js";
 import { keyFailure } from "../errors.js";
-import { type ReadPool, type SlicedRead, TURN_KEYS_MAX } from "../read_pool.js";
+import { type ReadPool, type SlicedRead, type ThreadRead, TURN_KEYS_MAX } from "../read_pool.js";
 import { keysFailure, scanStartFailure } from "../region/key_check.js";
 import { EMPTY_RANGE, type RegionSnapshot } from "../region/kv_engine.js";
 import type { ReadReply, Reply, RequestContext } from "../request.js";
@@ -145,13 +145,15 @@ export class RawReads {
     const refused = rangeVersionFailure(deps, ctx, command, ranges);
     if (refused !== undefined) return refused;
     const started = deps.clock.monotonicMs();
-    const reply = await this.pool.run<ChecksumResult>(() =>
-      this.open(
-        ctx,
-        "",
-        ranges.map((range) => this.forward(range)),
-        (open) => ok(this.checksumRead(command, open)),
-      ),
+    const reply = await this.pool.run<ChecksumResult>(
+      () =>
+        this.open(
+          ctx,
+          "",
+          ranges.map((range) => this.forward(range)),
+          (open) => ok(this.checksumRead(command, open)),
+        ),
+      ctx.caller,
     );
     const starts = ranges.map(({ startKey }) => startKey);
     return this.timed(command, starts, started, reply);
@@ -159,21 +161,27 @@ export class RawReads {
 
   private checksumRead(command: RawCommand, open: OpenScan): SlicedRead<ChecksumResult> {
     const { format, clock } = this.deps;
+    const { apiVersion } = this.deps.options;
     const { snapshot, cf, ranges } = open;
     const now = nowSeconds(clock);
     const sum = new RawChecksum(format, snapshot, cf, ranges, now, this.crc64Pairs);
+    const resultOf = ({ checksum, totalKvs, totalBytes }: RawSums): ChecksumResult => {
+      this.count(command, snapshot.peer, totalKvs, totalBytes);
+      return { checksum, totalKvs: BigInt(totalKvs), totalBytes: BigInt(totalBytes) };
+    };
     return {
       bytes: 0,
       step: (items: number, bytes: number) => sum.step(items, bytes),
-      result: () => {
-        this.count(command, snapshot.peer, sum.totalKvs, sum.totalBytes);
-        const { checksum, totalKvs, totalBytes } = sum;
-        return { checksum, totalKvs: BigInt(totalKvs), totalBytes: BigInt(totalBytes) };
-      },
+      result: () => resultOf(sum),
       close: () => {
         sum.close();
         snapshot.close();
       },
+      forThread: () => ({
+        read: { kind: "rawChecksum", apiVersion, cf, ranges, nowSeconds: now },
+        snapshot,
+        result: (_pairs, { sums }) => resultOf(sums as RawSums),
+      }),
     };
   }
 
@@ -221,19 +229,22 @@ export class RawReads {
   ): Promise<Reply<KvPair[]>> {
     const started = this.deps.clock.monotonicMs();
     const reply = await this.pool.run<KvPair[]>(() => {
-      const { reverse } = options;
+      const { keyOnly, limit, reverse } = options;
       const bounds = ranges.map((range, i) => {
         const whole = { startKey: range.startKey, endKey: endOfRange(ranges, i) };
         return reverse ? this.backward(whole) : this.forward(whole);
       });
       return this.open<KvPair[]>(ctx, cf, bounds, (open) => {
         if (command !== "raw_batch_scan" || checkKeyRanges(ranges, reverse)) {
-          return ok(new ScanRead(this, command, open, options));
+          const limits = { keyOnly, limit, reverse, nowSeconds: nowSeconds(this.deps.clock) };
+          const onRead = (keys: number, bytes: number) =>
+            this.count(command, open.snapshot.peer, keys, bytes);
+          return ok(new ScanRead(this.deps, open, limits, onRead));
         }
         open.snapshot.close();
         return keyFailure(INVALID_KEY_RANGES);
       });
-    });
+    }, ctx.caller);
     const starts = ranges.map(({ startKey }) => startKey);
     return this.timed(command, starts, started, reply);
   }
@@ -275,22 +286,7 @@ export class RawReads {
     });
   }
 
-  /** @internal Opens the scan of one range; used by ScanRead. */
-  scanOf(
-    open: OpenScan,
-    range: ScanRange,
-    options: { readonly limit: number; readonly keyOnly: boolean; readonly reverse: boolean },
-  ): { readonly scan: RawScan; readonly cursor: RawCursor } {
-    const { format, clock, options: storage } = this.deps;
-    // Only in V1 is an entry known to be alive without its value.
-    const keysOnly = options.keyOnly && storage.apiVersion === API_VERSION.V1;
-    const cursor = open.snapshot.cursor(open.cf, range.lower, range.upper, keysOnly);
-    const scan = new RawScan(format, cursor, { ...options, nowSeconds: nowSeconds(clock) });
-    return { scan, cursor };
-  }
-
-  /** @internal Counts keys and bytes read; used by ScanRead. */
-  count(command: RawCommand, peer: ReadDelegate, keys: number, bytes: number): void {
+  private count(command: RawCommand, peer: ReadDelegate, keys: number, bytes: number): void {
     peer.onRead(keys, bytes);
     this.deps.metrics.onKeysRead(command, keys);
   }
@@ -314,51 +310,43 @@ interface OpenScan {
   readonly ranges: readonly ScanRange[];
 }
 
-/** The ranges of a scan, one after the other on one snapshot, each up to the limit. */
 class ScanRead implements SlicedRead<KvPair[]> {
-  bytes = 0;
-  private readonly pairs: KvPair[] = [];
-  private nextRange = 0;
-  private current: { readonly scan: RawScan; readonly cursor: RawCursor } | undefined;
+  private readonly scan: RawRangesScan;
 
   constructor(
-    private readonly reads: RawReads,
-    private readonly command: RawCommand,
+    private readonly deps: RawDeps,
     private readonly open: OpenScan,
-    private readonly options: {
-      readonly limit: number;
-      readonly keyOnly: boolean;
-      readonly reverse: boolean;
-    },
-  ) {}
-
-  step(maxItems: number, maxBytes: number): boolean {
-    const range = this.open.ranges[this.nextRange];
-    if (range === undefined) return true;
-    this.current ??= this.reads.scanOf(this.open, range, this.options);
-    const { scan } = this.current;
-    const before = scan.bytes;
-    const finished = scan.step(maxItems, maxBytes);
-    this.bytes += scan.bytes - before;
-    if (!finished) return false;
-    for (const pair of scan.pairs) this.pairs.push(pair);
-    this.closeCursor();
-    this.nextRange++;
-    return this.nextRange >= this.open.ranges.length;
+    private readonly limits: RawScanLimits,
+    private readonly onRead: (keys: number, bytes: number) => void,
+  ) {
+    this.scan = new RawRangesScan(deps.format, open.snapshot, open.cf, open.ranges, limits);
   }
 
-  result(): KvPair[] {
-    this.reads.count(this.command, this.open.snapshot.peer, this.pairs.length, this.bytes);
-    return this.pairs;
+  get bytes(): number {
+    return this.scan.bytes;
+  }
+
+  step(maxItems: number, maxBytes: number): boolean {
+    return this.scan.step(maxItems, maxBytes);
+  }
+
+  result(pairs = this.scan.pairs, bytes = this.bytes): KvPair[] {
+    this.onRead(pairs.length, bytes);
+    return pairs;
   }
 
   close(): void {
-    this.closeCursor();
+    this.scan.close();
     this.open.snapshot.close();
   }
 
-  private closeCursor(): void {
-    this.current?.cursor.close();
-    this.current = undefined;
+  forThread(): ThreadRead<KvPair[]> {
+    const { cf, ranges, snapshot } = this.open;
+    const { apiVersion } = this.deps.options;
+    return {
+      read: { kind: "rawScan", apiVersion, cf, ranges, limits: this.limits },
+      snapshot,
+      result: (pairs, _findings, bytes) => this.result(pairs as KvPair[], bytes),
+    };
   }
 }

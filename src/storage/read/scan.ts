@@ -13,13 +13,14 @@ import {
   type ReadError,
   type ReadPoint,
   Scanner,
+  type ScannerOptions,
   Statistics,
 } from "../../mvcc/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { LockInfo, MvccInfo } from "../../txn/index.js";
 import type { Failure } from "../errors.js";
 import type { MemoryLockKeeper } from "../lock/keeper.js";
-import type { ReadPool, SlicedRead } from "../read_pool.js";
+import type { ReadPool, SlicedRead, ThreadRead } from "../read_pool.js";
 import { keysFailure, rangesFailure, scanStartFailure } from "../region/key_check.js";
 import { EMPTY_RANGE, type RegionSnapshot } from "../region/kv_engine.js";
 import type { ReadReply, Reply } from "../request.js";
@@ -256,7 +257,7 @@ export class TxnScans {
           return ok(begun(snapshot));
         },
       });
-    });
+    }, ctx.caller);
     return run.end(unwrapSettled(reply));
   }
 
@@ -324,8 +325,8 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
     { openScan }: Pick<ReadGateDeps, "openScan">,
     private readonly run: ReadRun,
     private readonly snapshot: RegionSnapshot,
-    point: ReadPoint,
-    options: TxnScanRequest & { readonly lower: Uint8Array; readonly upper: Uint8Array },
+    private readonly point: ReadPoint,
+    private readonly options: ScannerOptions,
   ) {
     const view = new TxnSnapshot(snapshot, run.ctx.fillCache);
     this.scanner = new Scanner(view, run.details.statistics, point, options, openScan);
@@ -351,6 +352,20 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
   close(): void {
     this.scanner.close();
     this.snapshot.close();
+  }
+
+  forThread(): ThreadRead<TxnReply<readonly TxnPair[]>> {
+    const { options, point, run, snapshot } = this;
+    return {
+      read: { kind: "scan", point, options, fillCache: run.ctx.fillCache },
+      snapshot,
+      isLate: () => run.isLate,
+      result: (pairs, { costs, error }) => {
+        // The thread has read everything again, so its costs replace those of the first slices.
+        Object.assign(run.details.statistics, costs);
+        return error === undefined ? ok(pairs as TxnPair[]) : failed(error);
+      },
+    };
   }
 }
 

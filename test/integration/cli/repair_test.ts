@@ -22,12 +22,16 @@ import {
 import { openEngine } from "../../../src/engine/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { QUICK } from "../../support/cluster_load.js";
+import { scrape } from "../../support/metrics_page.js";
 import { runRutile } from "../../support/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 
 const dataDir = tmpDir("repair");
-const cluster = new Cluster({ config: QUICK, dataDir });
+const cluster = new Cluster({
+  config: { ...QUICK, "raftstore.consistency-check-interval": "1s" },
+  dataDir,
+});
 const ctl = (...args: string[]) =>
   runRutile(["ctl", "--json", "--pd", cluster.pdEndpoints.join(), ...args]);
 /** A commit of a time when PD's clock was an hour ahead. */
@@ -39,6 +43,11 @@ async function rows(...args: string[]): Promise<Record<string, unknown>[]> {
     ctl(...args).then((done) => done.code === 0 && done),
   );
   return [JSON.parse(stdout)].flat();
+}
+
+async function hashes(store: number, result: string): Promise<number> {
+  const page = await scrape(cluster.stores[store]?.statusAddress as string);
+  return page.get(`tikv_raftstore_hash_total{type="verify",result="${result}"}`);
 }
 
 test.before(async () => {
@@ -68,6 +77,22 @@ test("replicas agree, and show their rows, versions and log entries", async () =
   assert.match(`${(await rows("raft", region, "--index", "1"))[0]?.problem}`, "Not Found");
 });
 
+test("replicas are compared while they are written", async () => {
+  const client = await cluster.client();
+  let isOver = false;
+  const writers = Array.from({ length: 8 }, async (_, writer) => {
+    for (let i = 0; !isOver; i++) await client.put(`b${writer}`, `${i}`).catch(() => {});
+  });
+  try {
+    await within(90_000, "a check at the interval", async () => (await hashes(0, "matched")) >= 3);
+    await rows("consistency-check");
+  } finally {
+    isOver = true;
+    await Promise.all(writers);
+  }
+  for (const store of [0, 1, 2]) assert.is(await hashes(store, "mismatch"), 0);
+});
+
 test("a replica with other data is found", async () => {
   await cluster.stopStore(2);
   assert.match((await ctl("consistency-check", "--tries", "1")).stdout, "undecided");
@@ -92,6 +117,11 @@ test("a replica with other data is found", async () => {
   );
   assert.is(code, 1);
   assert.match(stdout, /"equal".*"DIFFERENT".*checksum: \w+ on store/s);
+  await within(
+    90_000,
+    "a store's own alarm",
+    async () => (await hashes(0, "mismatch")) + (await hashes(2, "mismatch")) > 0,
+  );
 });
 
 test("PD is rebuilt from two running stores and the directory of a third", async () => {

@@ -118,6 +118,7 @@ export class ApplyHarness {
         },
         creates: this.creates,
         catchUps: this.catchUps,
+        onMark: () => {},
         isBeforeMerge: () => false,
         snapshots: { generate: (request) => this.generated.push(request) },
         notify: (regionId, message) => this.messages.push({ regionId, message }),
