@@ -178,7 +178,7 @@ function lineOf(row: readonly Report[], paramNames: string[], series: string[]):
   const ratio = (report: Report | undefined): string => {
     if (report === undefined) return "-";
     const [over, under] = report.better === "lower" ? [base, report] : [report, base];
-    return `${(over.median / under.median).toFixed(2)}x`;
+    return under.median === 0 ? "-" : `${(over.median / under.median).toFixed(2)}x`;
   };
   return [
     base.name,

@@ -3,25 +3,10 @@ import { connect } from "../../src/client/index.js";
 import type { BenchContext, Report } from "../harness.js";
 import { figure } from "../server/loads.js";
 import { startNode, usageOf } from "../server/processes.js";
+import { repeat } from "./repeat.js";
 
 const KEYS = 10_000;
 const VALUE = Buffer.alloc(100);
-
-/** Returns how many operations were done. */
-async function repeat(
-  operation: (key: string) => Promise<unknown>,
-  workers: number,
-  ms: number,
-): Promise<number> {
-  const endMs = performance.now() + ms;
-  let count = 0;
-  const work = async (): Promise<void> => {
-    do await operation(`key${count++ % KEYS}`);
-    while (performance.now() < endMs);
-  };
-  await Promise.all(Array.from({ length: workers }, work));
-  return count;
-}
 
 /** Bench entry. */
 export async function run({ mode }: BenchContext): Promise<Report[]> {
@@ -36,7 +21,8 @@ export async function run({ mode }: BenchContext): Promise<Report[]> {
   const pids = { server: node.child.pid, client: process.pid };
   const reports: Report[] = [];
   try {
-    for (const [name, operation] of Object.entries(operations)) {
+    for (const [name, onKey] of Object.entries(operations)) {
+      const operation = (index: number): Promise<unknown> => onKey(`key${index % KEYS}`);
       await repeat(operation, 64, ms);
       for (const workers of [1, 64]) {
         const before = Object.entries(pids).map(([series, pid]) => ({

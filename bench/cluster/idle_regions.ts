@@ -5,29 +5,31 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { openChannel, PdClient } from "../../src/pd_client/index.js";
-import { ANY_STORE_PORTS, type Ready, Rutile } from "../../test/support/rutile.js";
+import { ANY_STORE_PORTS, Rutile } from "../../test/support/rutile.js";
 import { tmpDir } from "../../test/support/tmp.js";
+import { within } from "../../test/support/within.js";
 import type { BenchContext, Report } from "../harness.js";
 import { figure } from "../server/loads.js";
 import { profilerFlags, usageOf } from "../server/processes.js";
-import { Cluster } from "./pd_delay.js";
+import { growRegions } from "./pd_delay.js";
 
-async function grow(pd: string, { store }: Ready, regions: number): Promise<void> {
-  const [client, channel] = [new PdClient({ endpoints: [pd] }), openChannel(store as string)];
-  const cluster = new Cluster(client, channel);
-  try {
-    await cluster.known(new Uint8Array());
-    await cluster.grow(0, regions);
-  } finally {
-    client.close();
-    channel.close();
-  }
+const HEAP_FLAGS = [
+  "--expose-gc",
+  "--import",
+  new URL("../server/process/live_heap.js", import.meta.url).href,
+];
+
+/** Once for a process. */
+async function liveHeapOf(store: Rutile): Promise<number> {
+  store.child.kill("SIGUSR2");
+  return Number(
+    await within(60_000, "the live heap", () => /live heap (\d+)\n/.exec(store.stdout)?.[1]),
+  );
 }
 
 async function measure({ mode }: BenchContext, hibernates: boolean): Promise<Report[]> {
   // A minute holds each periodic task but the alarms of sleeping leaders.
-  const [regions, settleMs, ms] = mode === "smoke" ? [10, 0, 100] : [10_000, 75_000, 60_000];
+  const [regions, settleMs, ms] = mode === "smoke" ? [10, 0, 100] : [10_000, 80_000, 60_000];
   const folder = tmpDir("idle-regions");
   const config = join(folder, "store.toml");
   writeFileSync(config, `raftstore.hibernate-regions = ${hibernates}\n`);
@@ -43,12 +45,14 @@ async function measure({ mode }: BenchContext, hibernates: boolean): Promise<Rep
     "--data-dir",
     join(folder, "data"),
   ];
-  let store = new Rutile(args);
+  let store = new Rutile(args, { nodeFlags: HEAP_FLAGS });
   try {
-    await grow(address, await store.ready(), regions);
+    const ready = await store.ready();
+    const emptyHeap = await liveHeapOf(store);
+    await growRegions({ ...ready, pd: address }, regions);
     await store.stop();
     const stoppedMs = performance.now();
-    store = new Rutile(args, { nodeFlags: profilerFlags() });
+    store = new Rutile(args, { nodeFlags: [...HEAP_FLAGS, ...profilerFlags()] });
     await store.ready();
     const restartMs = performance.now() - stoppedMs;
     await delay(settleMs);
@@ -68,6 +72,11 @@ async function measure({ mode }: BenchContext, hibernates: boolean): Promise<Rep
       row("store", (cpuUs - storeUs) / 10 / ms, "% of a core"),
       row("PD", (usageOf(pd.child.pid).cpuUs - pdUs) / 10 / ms, "% of a core"),
       row("memory", rss / 1e6, "MB"),
+      row(
+        "heap",
+        Math.max(0, (await liveHeapOf(store)) - emptyHeap) / regions / 1024,
+        "KiB a region",
+      ),
       row("restart", restartMs, "ms"),
     ];
   } finally {

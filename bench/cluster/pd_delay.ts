@@ -8,6 +8,7 @@ import { equalBytes, utf8 } from "../../src/base/index.js";
 import { type metapb, methodInfo } from "../../src/pb/index.js";
 import { callUnary, openChannel, PdClient } from "../../src/pd_client/index.js";
 import type { Region } from "../../src/region/index.js";
+import type { Ready } from "../../test/support/rutile.js";
 import { startRutile } from "../../test/support/rutile_process.js";
 import type { BenchContext, Report } from "../harness.js";
 import { figure } from "../server/loads.js";
@@ -24,11 +25,11 @@ const PAUSE_MS = 170;
 const POLL_MS = 2;
 const TIMEOUT_MS = 60_000;
 
-function keyOf(index: number, suffix = ""): Uint8Array {
+export function keyOf(index: number, suffix = ""): Uint8Array {
   return utf8(`r${String(index).padStart(6, "0")}${suffix}`);
 }
 
-export class Cluster {
+class Cluster {
   constructor(
     readonly pd: PdClient,
     private readonly store: ReturnType<typeof openChannel>,
@@ -77,6 +78,22 @@ export class Cluster {
       await this.split(region, keys);
       await this.known(last);
     }
+  }
+}
+
+/** Splits the only region of a new store. */
+export async function growRegions({ pd, store }: Ready, regions: number): Promise<void> {
+  const [client, channel] = [
+    new PdClient({ endpoints: [pd as string] }),
+    openChannel(store as string),
+  ];
+  const cluster = new Cluster(client, channel);
+  try {
+    await cluster.known(new Uint8Array());
+    await cluster.grow(0, regions);
+  } finally {
+    client.close();
+    channel.close();
   }
 }
 

@@ -8,6 +8,8 @@ export interface Sleep {
 }
 
 export class HibernateState {
+  /** The applied index at the last report to PD, if that showed the region asleep and unused; else 0. */
+  reportedIndex = 0;
   /** Ticks without a read or a new log entry. */
   idleTicks = 0;
   /** Defined while the peer hibernates. */

@@ -6,6 +6,8 @@ export interface Flow {
   readonly keysRead: number;
 }
 
+const NO_FLOW: Flow = { bytesWritten: 0, keysWritten: 0, bytesRead: 0, keysRead: 0 };
+
 /** Counts since the last `take`. */
 export class FlowCounter {
   private now = { bytesWritten: 0, keysWritten: 0, bytesRead: 0, keysRead: 0 };
@@ -20,7 +22,13 @@ export class FlowCounter {
     this.now.bytesRead += bytes;
   }
 
+  get isEmpty(): boolean {
+    const { bytesRead, bytesWritten, keysRead, keysWritten } = this.now;
+    return bytesRead + bytesWritten + keysRead + keysWritten === 0;
+  }
+
   take(): Flow {
+    if (this.isEmpty) return NO_FLOW;
     const taken = this.now;
     this.now = { bytesWritten: 0, keysWritten: 0, bytesRead: 0, keysRead: 0 };
     return taken;

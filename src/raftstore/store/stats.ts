@@ -96,6 +96,15 @@ export class StoreReports implements HeartbeatReports {
     return [...this.sources.peers.all()].filter(isLed).map(({ regionId }) => regionId);
   }
 
+  isUnchanged(regionId: number): boolean {
+    const peer = this.sources.peers.get(regionId);
+    return (
+      peer?.isHibernating === true &&
+      peer.regionFlow.isEmpty &&
+      peer.hibernation.reportedIndex === peer.applied
+    );
+  }
+
   /** Returns a leader's report of its region; resets the peer's flow counter. */
   regionReport(regionId: number, interval: TimeInterval): RegionReport | undefined {
     const { engine, peers } = this.sources;
@@ -103,6 +112,8 @@ export class StoreReports implements HeartbeatReports {
     if (peer === undefined || !isLed(peer)) return undefined;
     const { region, self } = peer;
     const { sizeBytes, keys } = peer.split.sizes(() => approximate(engine, region));
+    peer.hibernation.reportedIndex =
+      peer.isHibernating && peer.regionFlow.isEmpty ? peer.applied : 0;
     const pending = peer.pendingPeers();
     peer.reportedPending = new Set(pending.map(({ id }) => id));
     const { maxPeerDownDurationMs } = this.options;

@@ -38,6 +38,8 @@ export interface HeartbeatReports {
   storeStats(interval: TimeInterval): StoreStats;
   /** Returns the regions whose leader is on this store. */
   ledRegions(): readonly number[];
+  /** Whether a region hibernates, and a report would repeat the last one. */
+  isUnchanged?(regionId: number): boolean;
   /** Returns the current report of a region; undefined if its leader is not on this store. */
   regionReport(regionId: number, interval: TimeInterval): RegionReport | undefined;
 }
@@ -63,6 +65,8 @@ const SLICE_MS = 5;
  * requests come first even with 10,000 regions.
  */
 const REST_PER_WORK = 3;
+/** A region with nothing new reports in one round of so many. A prime, as ids come in strides. */
+const UNCHANGED_ROUNDS = 11;
 
 export class Heartbeats {
   private readonly options: HeartbeatOptions;
@@ -178,9 +182,17 @@ export class Heartbeats {
   }
 
   private async regionLoop(): Promise<void> {
-    while (!this.isStopped) {
-      const led = new Set(this.deps.reports.ledRegions());
-      for (const regionId of led) this.due.add(regionId);
+    const { pd, reports } = this.deps;
+    // Otherwise only the periodic reports teach a restarted PD its leaders.
+    const maySkip = pd.onReportsLost !== undefined;
+    for (let round = 0; !this.isStopped; round++) {
+      const led = new Set(reports.ledRegions());
+      const seconds = this.nowSeconds();
+      for (const regionId of led) {
+        const rests = maySkip && (regionId + round) % UNCHANGED_ROUNDS !== 0;
+        if (rests && reports.isUnchanged?.(regionId)) this.lastRegionSeconds.set(regionId, seconds);
+        else this.due.add(regionId);
+      }
       for (const regionId of this.lastRegionSeconds.keys()) {
         if (!led.has(regionId)) this.lastRegionSeconds.delete(regionId);
       }

@@ -28,6 +28,7 @@ import type { GcMetrics } from "./metrics.js";
 
 export const GC_SLICE_KEYS = 256;
 export const GC_SLICE_BYTES = 256 * 1024;
+const REGIONS_PER_TURN = 32;
 
 /** A snapshot of one region, limited to the region's keys. */
 export interface GcView {
@@ -134,6 +135,8 @@ export class GcWorker {
       for (const { region, regionId } of fresh) {
         if (this.stopped) return;
         seen.add(regionId);
+        // Small regions end in their first slice, without a pause of their own.
+        if (seen.size % REGIONS_PER_TURN === 0) await this.turn();
         try {
           await this.collectRegion(region.id, safePoint);
         } catch (error) {
@@ -150,8 +153,12 @@ export class GcWorker {
     logger.info("gc is complete", { safe_point: safePoint, regions: seen.size, seconds });
   }
 
+  private turn(): Promise<void> {
+    return new Promise((resolve) => void this.deps.timers.after(0, resolve));
+  }
+
   private async collectRegion(regionId: number, safePoint: bigint): Promise<void> {
-    const { clock, engine, metrics, router, timers } = this.deps;
+    const { clock, engine, metrics, router } = this.deps;
     const started = clock.monotonicMs();
     let from: Uint8Array | undefined;
     while (!this.stopped) {
@@ -170,9 +177,7 @@ export class GcWorker {
       await written;
       if (slice.nextKey === undefined) break;
       from = slice.nextKey;
-      await new Promise<void>((resolve) => {
-        timers.after(0, resolve);
-      });
+      await this.turn();
     }
     metrics.onRegion("collected", clock.monotonicMs() - started);
   }

@@ -15,7 +15,7 @@
  * Source: tikv components/resolved_ts/src/{advance,resolver}.rs, which follow locks by observing
  * applies and ask a quorum instead of relying on the lease.
  */
-import type { Clock, Logger, Timers } from "../../base/index.js";
+import { type Clock, type Logger, type Timers, U64_MAX } from "../../base/index.js";
 import { dataEndKey, dataKey, LOCK_TYPE, parseLock } from "../../codec/index.js";
 import type { Engine, Snapshot } from "../../engine/index.js";
 import { appliedIndexOf, type ReadDelegate } from "../../raftstore/index.js";
@@ -46,6 +46,8 @@ const TAKE_MAX_BYTES = 256 * 1024;
 
 export class AdvanceTsWorker {
   private cancel: (() => void) | undefined;
+  /** The applied index at which a leader was last seen without locks. */
+  private readonly unlockedAt = new WeakMap<ReadDelegate, number>();
   private isStopped = false;
 
   constructor(
@@ -118,7 +120,7 @@ export class AdvanceTsWorker {
           metrics.onFail("lease");
           continue;
         }
-        const state = readState(snapshot, peer, limit);
+        const state = this.readState(snapshot, peer, limit);
         if (state === undefined) continue;
         progress.advance(peer.regionId, state);
         infos.add(peer, state);
@@ -128,35 +130,33 @@ export class AdvanceTsWorker {
       metrics.onScan(clock.monotonicMs() - startedMs);
     }
   }
+
+  /**
+   * Returns what a replica may answer once it has applied this snapshot; undefined if the region has
+   * no state in it.
+   */
+  private readState(snapshot: Snapshot, peer: ReadDelegate, limit: bigint): ReadState | undefined {
+    // A leader that hibernates has applied its whole log: the engine holds no later entry.
+    if (peer.isHibernating && this.unlockedAt.get(peer) === peer.applied) {
+      return { appliedIndex: peer.applied, safeTs: limit };
+    }
+    const appliedIndex = appliedIndexOf(snapshot, peer.regionId);
+    if (appliedIndex === undefined) return undefined;
+    const safeTs = safeTsOf(snapshot, peer.region);
+    if (safeTs === U64_MAX) this.unlockedAt.set(peer, appliedIndex);
+    return { appliedIndex, safeTs: safeTs < limit ? safeTs : limit };
+  }
 }
 
 /**
- * Returns what a replica may answer once it has applied this snapshot; undefined if the region has
- * no state in it.
- */
-function readState(
-  snapshot: Snapshot,
-  { region }: ReadDelegate,
-  limit: bigint,
-): ReadState | undefined {
-  const appliedIndex = appliedIndexOf(snapshot, region.id);
-  if (appliedIndex === undefined) return undefined;
-  return { appliedIndex, safeTs: safeTsOf(snapshot, region, limit) };
-}
-
-/**
- * Returns the largest timestamp, `limit` at most, at or below which no lock can commit a change.
+ * Returns the largest timestamp at or below which no lock can commit a change.
  * Pessimistic locks do not count, as a prewrite follows them; neither do Lock records, which change
  * no value.
  */
-function safeTsOf(
-  snapshot: Snapshot,
-  { startKey, endKey }: ReadDelegate["region"],
-  limit: bigint,
-): bigint {
+function safeTsOf(snapshot: Snapshot, { startKey, endKey }: ReadDelegate["region"]): bigint {
   const bounds = { lower: dataKey(startKey), upper: dataEndKey(endKey), fillCache: false };
   const iter = snapshot.iterate("lock", bounds);
-  let safeTs = limit;
+  let safeTs = U64_MAX;
   try {
     iter.seekToFirst();
     while (iter.valid) {
