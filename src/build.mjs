@@ -6,7 +6,7 @@
  * Programs, exports and threads keep their paths (build/js/src/cli/main.js is
  * build/app/src/cli/main.js); what they share is in chunks beside them. Dependencies stay outside.
  */
-import { readFile, rm } from "node:fs/promises";
+import { mkdir, readFile, rm, utimes, writeFile } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -36,8 +36,8 @@ const OWN_URL = {
   },
 };
 
-await rm(OUT, { recursive: true, force: true });
-await build({
+const { outputFiles } = await build({
+  write: false,
   absWorkingDir: ROOT,
   entryPoints: ENTRIES.map((entry) => join(MODULES, "src", entry)),
   outbase: MODULES,
@@ -54,3 +54,15 @@ await build({
   plugins: [OWN_URL],
   logLevel: "warning",
 });
+
+// A build that changes nothing, as that of `npm pack`, must not take the files from running programs.
+const onDisk = await Promise.all(outputFiles.map(({ path }) => readFile(path).catch(() => undefined)));
+if (outputFiles.some(({ contents }, i) => onDisk[i]?.equals(contents) !== true)) {
+  await rm(OUT, { recursive: true, force: true });
+  for (const { contents, path, text } of outputFiles) {
+    await mkdir(dirname(path), { recursive: true });
+    await writeFile(path, contents, { mode: text.startsWith("#!") ? 0o777 : 0o666 });
+  }
+}
+// The runner of tests compares this time with that of the modules.
+await utimes(OUT, new Date(), new Date());

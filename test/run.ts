@@ -17,6 +17,7 @@
  *   @timeout SECONDS       limit of one run (default 120)
  *   @seconds SECONDS       about what it takes: the longest begin first, so that no lane ends alone
  *   @waits                 waits more than it computes: two of these share a core
+ *   @registry              talks to the package registry, and so keeps NODE_EXTRA_CA_CERTS
  *   @exclusive             nothing else runs beside it
  * A run that is over time ends with all processes that it has started.
  * Every *_test.ts ends in `.run()`; a file that executes no test fails.
@@ -58,6 +59,7 @@ interface Job {
   /** Cores that it keeps busy. */
   readonly cores: number;
   readonly exclusive: boolean;
+  readonly needsRegistry: boolean;
   /** Runs only the cases with this in their title. */
   readonly title: string | undefined;
   /** The jobs that this one runs in one process; a single file has none. */
@@ -109,12 +111,23 @@ function jobsOf(name: string, { filters, title, quick }: Choice): Job[] {
   const timeout = Number(/@timeout (\d+)/.exec(head)?.[1] ?? TIMEOUT_DEFAULT_SECONDS);
   const weight = Number(/@seconds (\d+)/.exec(head)?.[1] ?? 0);
   const exclusive = /@exclusive\b/.test(head);
+  const needsRegistry = /@registry\b/.test(head);
   const cores = /@waits\b/.test(head) ? 0.5 : 1;
   const line = [join(ROOT, `${name}.js`)];
   const isSmall = /^(unit|compat|golden)\//.test(name) && !/^ \* @|^\/\*\* @/m.test(head);
   const isLight = isSmall && title === undefined && process.env.SEED === undefined;
   const timeoutMs = timeout * 1000;
-  const base = { line, timeoutMs, weight, cores, exclusive, title, isLight, members: [] };
+  const base = {
+    line,
+    timeoutMs,
+    weight,
+    cores,
+    exclusive,
+    needsRegistry,
+    title,
+    isLight,
+    members: [],
+  };
   const variants = variantsOf(head, isQuick);
   if (variants.length === 0) return [{ ...base, name, env: {} }];
   return variants.map(([variable, value]) => {
@@ -159,6 +172,8 @@ function run(job: Job): Promise<Outcome> {
   const { title } = job;
   const env: NodeJS.ProcessEnv = { ...process.env, ...job.env, FORCE_COLOR: "0" };
   if (title !== undefined) env.RUTILE_TEST_TITLE = title;
+  // With it, every start of Node parses all certificates, which takes longer than many a test.
+  if (!job.needsRegistry) env.NODE_EXTRA_CA_CERTS = undefined;
   const preload = title === undefined && env.SEED === undefined ? [] : ["--import", PRELOAD];
   return new Promise((resolve) => {
     const child = spawn(process.execPath, ["--enable-source-maps", ...preload, ...job.line], {

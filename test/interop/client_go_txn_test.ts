@@ -13,7 +13,7 @@ import * as assert from "uvu/assert";
 import { librocksdbLoads } from "../support/engine/librocksdb.js";
 import { buildGo, runChecks } from "../support/interop.js";
 import { hasProgram, requires } from "../support/requires.js";
-import { startRutile } from "../support/rutile_process.js";
+import { startRutile, THREE_STORES } from "../support/rutile_process.js";
 
 const BINDING = process.env.RUTILE_ENGINE ?? "rocksdb";
 const CHECKS = 16;
@@ -25,7 +25,7 @@ const CLIENTS = [
 ] as const;
 /** Stores hear of a safe point before the clients, so that it is theirs to refuse. */
 const CONFIG = `[engine]\nbinding = "${BINDING}"\n[gc]\npoll-interval = "50ms"\n`;
-const THREE = { args: ["up", "--stores", "3", "--base-port", "0"] };
+const THREE = { args: THREE_STORES };
 
 async function checkClient(program: string, stores: 1 | 3, batch: boolean): Promise<void> {
   const node = await startRutile({ config: CONFIG, ...(stores === 3 && THREE) });

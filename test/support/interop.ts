@@ -8,6 +8,9 @@ export const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 
 export const BINARIES = join(ROOT, "build/interop");
 
+/** Nobody debugs these programs, and the compiler may take more memory: a first build is minutes shorter. */
+const QUICK_GO = { GOFLAGS: "-buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w", GOGC: "600" };
+
 /**
  * Runs a build in `folder` of test/interop, one at a time; throws with its output when it fails.
  */
@@ -16,7 +19,7 @@ function build(folder: string, command: string, args: readonly string[]): void {
   const done = spawnSync("flock", [join(BINARIES, `.${basename(folder)}`), command, ...args], {
     cwd: join(ROOT, "test/interop", folder),
     encoding: "utf8",
-    env: { ...process.env, GOFLAGS: "-buildvcs=false" },
+    env: { ...process.env, ...QUICK_GO },
   });
   if (done.status !== 0)
     throw new Error(`${command} ${args.join(" ")}\n${done.stdout}${done.stderr}`);
@@ -43,7 +46,7 @@ export function buildGo(client: GoClient, checks: GoChecks): string {
 export function buildExpressions(): string {
   const program = join(BINARIES, "expressions");
   // An old dependency reads private names of Go's runtime.
-  const old = ["-modfile=expressions.mod", "-ldflags=-checklinkname=0"];
+  const old = ["-modfile=expressions.mod", "-ldflags=-w -checklinkname=0"];
   build("go", "go", ["build", ...old, "-o", program, "./expressions"]);
   return program;
 }
@@ -70,7 +73,7 @@ export function buildTidb(): string {
   const program = join(BINARIES, "tidb-server");
   const server = "github.com/pingcap/tidb/tidb-server";
   // A library of it links to a function of Go's that newer Go versions protect.
-  build("tidb", "go", ["build", "-ldflags=-checklinkname=0", "-o", program, server]);
+  build("tidb", "go", ["build", "-ldflags=-w -checklinkname=0", "-o", program, server]);
   return program;
 }
 

@@ -1,8 +1,9 @@
 /**
  * The package in somebody else's project: from a tarball and from git, served, used and type-checked.
  * @full
+ * @registry
  * @timeout 900
- * @seconds 100
+ * @seconds 150
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";

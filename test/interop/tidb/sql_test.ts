@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ROOT } from "../../support/interop.js";
-import { startRutile } from "../../support/rutile_process.js";
+import { startRutile, THREE_STORES } from "../../support/rutile_process.js";
 import { checkTables, runScript } from "../../support/tidb/script.js";
 import { Tidb, tidbPresent } from "../../support/tidb/server.js";
 import { tpchStatements } from "../../support/tidb/tpch.js";
@@ -66,7 +66,7 @@ async function checkDetails(tidb: Tidb): Promise<void> {
 
 /** Runs all suites, then restarts TiDB, and then Rutile, below the same data. */
 async function checkSetup(stores: number, newCollations: boolean): Promise<void> {
-  const args = stores === 1 ? {} : { args: ["up", "--stores", "3", "--base-port", "0"] };
+  const args = stores === 1 ? {} : { args: THREE_STORES };
   const start = { dataDir: join(tmpDir("sql"), "data"), ...args };
   let node = await startRutile(start);
   try {
