@@ -28,8 +28,8 @@ async function liveHeapOf(store: Rutile): Promise<number> {
 }
 
 async function measure({ mode }: BenchContext, hibernates: boolean): Promise<Report[]> {
-  // A minute holds each periodic task but the alarms of sleeping leaders.
-  const [regions, settleMs, ms] = mode === "smoke" ? [10, 0, 100] : [10_000, 80_000, 60_000];
+  // After two reports to PD. A minute holds each periodic task but GC and the alarms of sleeping leaders.
+  const [regions, settleMs, ms] = mode === "smoke" ? [10, 0, 100] : [10_000, 135_000, 60_000];
   const folder = tmpDir("idle-regions");
   const config = join(folder, "store.toml");
   writeFileSync(config, `raftstore.hibernate-regions = ${hibernates}\n`);

@@ -161,7 +161,9 @@ export class Poller<N extends Fsm, M, C extends Fsm, K> {
     if (slot.fsm.stopped) slot.leave = REMOVE;
     else if (slot.fsm.priority !== this.priority) slot.leave = SCHEDULE;
     else if (this.isRescheduled(slot, nowMs)) slot.leave = SCHEDULE;
-    else if (result.kind === "stopAt") slot.leave = { ...result, policy: "release" };
+    else if (result.kind === "stopAt") {
+      slot.leave = { policy: "release", progress: result.progress, skipEnd: result.skipEnd };
+    }
   }
 
   /**

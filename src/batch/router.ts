@@ -4,7 +4,7 @@
  */
 import { assert } from "../base/index.js";
 import type { Fsm } from "./fsm.js";
-import { Mailbox, type SendResult } from "./mailbox.js";
+import { Mailbox, type MailboxOptions, type SendResult } from "./mailbox.js";
 import type { BatchMetrics } from "./metrics.js";
 import type { Scheduler } from "./scheduler.js";
 
@@ -21,9 +21,8 @@ export interface DropHandler<N extends Fsm, M, C extends Fsm, K> {
 export class Router<A, N extends Fsm, M, C extends Fsm, K> {
   private readonly mailboxes = new Map<A, Mailbox<N, M>>();
   private readonly control: Mailbox<C, K>;
-  private readonly scheduler: Scheduler<N, M, C, K>;
-  private readonly capacity: number;
-  private readonly drops: DropHandler<N, M, C, K>;
+  /** Shared by the mailboxes of all normal FSMs. */
+  private readonly options: MailboxOptions<N, M>;
   private readonly metrics: BatchMetrics;
   private shutdown = false;
 
@@ -40,9 +39,11 @@ export class Router<A, N extends Fsm, M, C extends Fsm, K> {
       readonly metrics: BatchMetrics;
     },
   ) {
-    this.scheduler = scheduler;
-    this.capacity = capacity;
-    this.drops = drops;
+    this.options = {
+      capacity,
+      schedule: (slot) => scheduler.schedule(slot),
+      onDrop: (fsm, undelivered) => drops.onDrop(fsm, undelivered),
+    };
     this.metrics = metrics;
     this.control = new Mailbox<C, K>(control, {
       capacity,
@@ -60,11 +61,7 @@ export class Router<A, N extends Fsm, M, C extends Fsm, K> {
   register(address: A, fsm: N): Mailbox<N, M> {
     assert(!this.shutdown, "nothing is registered after shutdown");
     this.close(address);
-    const mailbox = new Mailbox<N, M>(fsm, {
-      capacity: this.capacity,
-      schedule: (slot) => this.scheduler.schedule(slot),
-      onDrop: (dropped, undelivered) => this.drops.onDrop(dropped, undelivered),
-    });
+    const mailbox = new Mailbox<N, M>(fsm, this.options);
     this.mailboxes.set(address, mailbox);
     return mailbox;
   }

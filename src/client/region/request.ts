@@ -81,7 +81,7 @@ export class RegionSender {
         selector.giveUp(peer);
         continue;
       }
-      const request = { ...body, context: this.#attempt(region, peer, attempts) };
+      const request = { context: this.#attempt(region, peer, attempts), ...body };
       const mostMs = op.leftMs();
       const timeoutMs = Math.min(requestTimeoutMs, mostMs);
       const reply = await rpc.send(address, command, request, timeoutMs, op.signal, mostMs);

@@ -88,7 +88,7 @@ export class Coordinator {
       this.operators.push();
     }
     if (this.isHalted || !this.isPrepared(nowMs)) return;
-    this.patrol.tick(nowMs);
+    this.patrol.tick(nowMs, this.operators.all().length > 0);
     this.schedulers.tick(nowMs);
   }
 

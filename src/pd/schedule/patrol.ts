@@ -20,6 +20,10 @@ const BATCH_MAX = 8192;
 const BATCHES_PER_ROUND = 1024;
 const ROUND_MIN_MS = 1000;
 const ROUND_MS_PER_REGION = 0.25;
+/** After so long without an operator, rounds are so many times rarer, up to a limit. */
+const QUIET_AFTER_MS = 60_000;
+const QUIET_FACTOR = 8;
+const QUIET_ROUND_MAX_MS = 20_000;
 /** Regions that lack replicas and wait for a limit: checked in each tick, before all others. */
 const URGENT_BATCH = 64;
 /** Changed regions that wait for their check; the round finds those beyond. */
@@ -34,6 +38,7 @@ export class Patrol {
   private cursor: Uint8Array = EMPTY_BYTES;
   private roundStartedMs = Number.NEGATIVE_INFINITY;
   private lastBatchMs = Number.NEGATIVE_INFINITY;
+  private busyMs = Number.NEGATIVE_INFINITY;
   private inRound = false;
 
   constructor(cluster: ScheduleCluster, checkers: CheckerController, metrics: ScheduleMetrics) {
@@ -51,13 +56,13 @@ export class Patrol {
    * Checks what is due at `nowMs`: changed regions, and one batch for each interval that has
    * passed.
    */
-  tick(nowMs: number): void {
+  tick(nowMs: number, hasOperators: boolean): void {
+    if (hasOperators) this.busyMs = nowMs;
     this.checkIds(this.endangered.first(URGENT_BATCH));
     const suspects = [...this.suspects];
     this.suspects.clear();
     this.checkIds(suspects);
-    const roundMs = Math.max(ROUND_MIN_MS, this.cluster.basic.regionCount * ROUND_MS_PER_REGION);
-    if (!this.inRound && nowMs - this.roundStartedMs < roundMs) return;
+    if (!this.inRound && nowMs - this.roundStartedMs < this.roundMs(nowMs)) return;
     if (!this.inRound) {
       this.inRound = true;
       this.roundStartedMs = nowMs;
@@ -67,6 +72,13 @@ export class Patrol {
     for (; this.inRound && nowMs - this.lastBatchMs >= interval; this.lastBatchMs += interval) {
       this.batch(nowMs);
     }
+  }
+
+  private roundMs(nowMs: number): number {
+    const ms = this.cluster.basic.regionCount * ROUND_MS_PER_REGION;
+    const quietMs =
+      nowMs - this.busyMs > QUIET_AFTER_MS ? Math.min(QUIET_ROUND_MAX_MS, QUIET_FACTOR * ms) : 0;
+    return Math.max(ROUND_MIN_MS, ms, quietMs);
   }
 
   private checkIds(ids: readonly Id[]): void {

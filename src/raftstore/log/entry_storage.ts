@@ -100,7 +100,8 @@ export class EntryStorage {
       this.cacheBytes += entryBytes(entry);
       this.bytes += entryBytes(entry);
       if (this.runs[this.runs.length - 1]?.term !== entry.term) {
-        this.runs.push({ first: entry.index, term: entry.term });
+        // Most regions have one run; a push would reserve room for 17.
+        this.runs = this.runs.concat({ first: entry.index, term: entry.term });
       }
     }
     this._lastIndex = (entries[entries.length - 1] as Entry).index;

@@ -86,9 +86,8 @@ export class PeerStorage implements Storage {
   private _raftState: RaftLocalState;
   private _applyState: RaftApplyState;
   private _appliedTerm: number;
-  /** Peers for which a snapshot is being generated, and snapshots that Raft has not fetched yet. */
-  private readonly generating = new Set<number>();
-  private readonly generated = new Map<number, Snapshot>();
+  /** By peer: a snapshot that Raft has not fetched yet, or null while it is being generated. */
+  private snapshots: Map<number, Snapshot | null> | undefined;
   /**
    * Highest log index that was passed to the writer; a snapshot must delete entries up to there.
    */
@@ -172,34 +171,34 @@ export class PeerStorage implements Storage {
    * Returns the snapshot generated for peer `to`; requests one and returns null if there is none.
    */
   snapshot(index: number, to: number): Snapshot | null {
-    const made = this.generated.get(to);
+    this.snapshots ??= new Map();
+    const made = this.snapshots.get(to);
+    if (made === null) return null;
     if (made !== undefined) {
-      this.generated.delete(to);
+      this.snapshots.delete(to);
       const { metadata } = made;
       if (metadata.index >= index && isMember(metadata.confState, to)) {
         this.sentSnapshotIndex = Math.max(this.sentSnapshotIndex, metadata.index);
         return made;
       }
     }
-    if (!this.generating.has(to)) {
-      this.generating.add(to);
-      this.requestSnapshot({ regionId: this.regionId, toPeerId: to });
-    }
+    this.snapshots.set(to, null);
+    this.requestSnapshot({ regionId: this.regionId, toPeerId: to });
     return null;
   }
 
   /** Stores a generated snapshot; returns whether there is one for Raft to fetch. */
   onGenerated({ toPeerId, snapshot }: GeneratedSnapshot): boolean {
-    if (!this.generating.delete(toPeerId) || snapshot === undefined) return false;
-    this.generated.set(toPeerId, snapshot);
-    return true;
+    if (this.snapshots?.get(toPeerId) !== null) return false;
+    if (snapshot === undefined) this.snapshots.delete(toPeerId);
+    else this.snapshots.set(toPeerId, snapshot);
+    return snapshot !== undefined;
   }
 
   /** Removes and returns the generated snapshots, when this peer is no longer leader. */
   dropGenerated(): readonly Snapshot[] {
-    const dropped = [...this.generated.values()];
-    this.generated.clear();
-    this.generating.clear();
+    const dropped = [...(this.snapshots?.values() ?? [])].filter((made) => made !== null);
+    this.snapshots = undefined;
     return dropped;
   }
 
@@ -222,7 +221,8 @@ export class PeerStorage implements Storage {
     }
     const last = entries[entries.length - 1];
     const lastIndex = last?.index ?? snapshot?.metadata.index ?? this._raftState.lastIndex;
-    this._raftState = { ...hardState, lastIndex };
+    const { term, vote, commit } = hardState;
+    this._raftState = { term, vote, commit, lastIndex };
     this.writtenTo = Math.max(this.writtenTo, lastIndex);
     if (snapshot !== null && snapshotRegion !== undefined) {
       states = snapshotStates(snapshot, snapshotRegion, this._raftState);

@@ -15,7 +15,7 @@ export class MergeProgress {
   private _followedFrom: RegionEpoch;
   private _prepared: MergeState | undefined;
   /** Peers that want to roll the prepared merge back. */
-  private wishes = new Set<number>();
+  private wishes: Set<number> | undefined;
 
   constructor(region: RegionEpoch) {
     this._followedFrom = region;
@@ -36,7 +36,7 @@ export class MergeProgress {
 
   set prepared(merge: MergeState | undefined) {
     this._prepared = merge;
-    this.wishes = new Set();
+    this.wishes = merge && new Set();
   }
 
   /**
@@ -49,11 +49,11 @@ export class MergeProgress {
 
   /** Notes that a peer wants to roll back the merge that was prepared at `commit`. */
   addWish(peerId: number, commit: number): void {
-    if (this._prepared?.commit === commit) this.wishes.add(peerId);
+    if (this._prepared?.commit === commit) this.wishes?.add(peerId);
   }
 
   /** Returns how many of the peers want to roll back the prepared merge. */
   countWishes(peerIds: readonly number[]): number {
-    return peerIds.filter((id) => this.wishes.has(id)).length;
+    return peerIds.filter((id) => this.wishes?.has(id)).length;
   }
 }

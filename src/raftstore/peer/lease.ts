@@ -55,6 +55,8 @@ export class LeaderLease {
     while (this.starts.length > 0 && (this.starts[0] as Start).round <= round) {
       startMs = (this.starts.shift() as Start).ms;
     }
+    // An emptied array keeps its room, in each of many idle regions.
+    if (this.starts.length === 0) this.starts = [];
     if (startMs === undefined || !renews) return;
     this.untilMs = Math.max(this.untilMs, startMs + this.maxMs);
   }

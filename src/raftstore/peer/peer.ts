@@ -104,7 +104,7 @@ export class Peer implements ReadDelegate {
    * Followers reported to PD as pending, because they need a snapshot. PD is notified when they
    * have caught up.
    */
-  reportedPending: ReadonlySet<number> = new Set();
+  reportedPending: readonly number[] = [];
   /** The tick in which the leader last sent a message. */
   private leaderTick = 0;
   /** Ticks since the start, without those of hibernation. */
@@ -119,7 +119,7 @@ export class Peer implements ReadDelegate {
    */
   servedTerm = 0;
   /** When this leader last received a message from each peer, monotonic ms. */
-  private readonly heardMs = new Map<number, number>();
+  private heardMs: Map<number, number> | undefined;
   private listensSinceMs = 0;
   /** Last index of the log when this peer was elected. */
   private ledFromIndex = 0;
@@ -127,7 +127,7 @@ export class Peer implements ReadDelegate {
    * Senders that are not in the region; an uninitialised peer needs them, as it knows no members
    * yet.
    */
-  private readonly addresses = new Map<number, PeerInfo>();
+  private addresses: Map<number, PeerInfo> | undefined;
   private readonly clock: Clock;
   private _self: PeerInfo;
   private _term = 0n;
@@ -157,9 +157,9 @@ export class Peer implements ReadDelegate {
     this.lastApplyingIndex = storage.applyState.appliedIndex;
     this.rawNode = new RawNode(
       {
-        ...RAFT_DEFAULTS,
         id: this.peerId,
         applied: storage.applyState.appliedIndex,
+        ...RAFT_DEFAULTS,
         electionTicks: options.raftElectionTimeoutTicks,
         heartbeatTicks: options.raftHeartbeatTicks,
         restarted: how.restarted,
@@ -287,7 +287,7 @@ export class Peer implements ReadDelegate {
     // The silence of a peer that joins counts from now, however long this peer has led.
     for (const { id } of region.peers) {
       if (this.region.peers.some((one) => one.id === id)) continue;
-      this.heardMs.set(id, this.turnMs);
+      this.noteHeard(id);
     }
     this.storage.setRegion(region);
     if (own !== undefined) this._self = own;
@@ -300,14 +300,14 @@ export class Peer implements ReadDelegate {
 
   /** Counts the silence of the followers from now: nobody expected messages of them so far. */
   forgetSilence(): void {
-    this.heardMs.clear();
+    this.heardMs = undefined;
     this.listensSinceMs = this.turnMs;
   }
 
   /** Returns how long ago this leader last received a message from a peer, ms. */
   silentMs(peerId: number): number {
     if (peerId === this.peerId || this.isHibernating) return 0;
-    return this.clock.monotonicMs() - (this.heardMs.get(peerId) ?? this.listensSinceMs);
+    return this.clock.monotonicMs() - (this.heardMs?.get(peerId) ?? this.listensSinceMs);
   }
 
   /** Returns the followers of this leader that need a snapshot. */
@@ -321,9 +321,9 @@ export class Peer implements ReadDelegate {
    * Returns true once for each follower that was reported to PD as pending and has caught up since.
    */
   takeCaughtUp(peerId: number): boolean {
-    if (!this.reportedPending.has(peerId)) return false;
+    if (!this.reportedPending.includes(peerId)) return false;
     if (this.pendingPeers().some(({ id }) => id === peerId)) return false;
-    this.reportedPending = new Set([...this.reportedPending].filter((one) => one !== peerId));
+    this.reportedPending = this.reportedPending.filter((id) => id !== peerId);
     return true;
   }
 
@@ -340,15 +340,21 @@ export class Peer implements ReadDelegate {
 
   /** Remembers the address of a sender, and when it was heard. */
   noteSender(peer: PeerInfo): void {
-    if (this._isLeader) this.heardMs.set(peer.id, this.turnMs);
+    if (this._isLeader) this.noteHeard(peer.id);
+    this.addresses ??= new Map();
     // Members are found in the region. Others are few: candidates heard before the first snapshot.
     if (this.addresses.size >= 16 && !this.addresses.has(peer.id)) this.addresses.clear();
     this.addresses.set(peer.id, peer);
   }
 
+  private noteHeard(peerId: number): void {
+    this.heardMs ??= new Map();
+    this.heardMs.set(peerId, this.turnMs);
+  }
+
   /** Returns the address of a peer of the group, if it is known. */
   addressOf(peerId: number): PeerInfo | undefined {
-    return this.region.peers.find(({ id }) => id === peerId) ?? this.addresses.get(peerId);
+    return this.region.peers.find(({ id }) => id === peerId) ?? this.addresses?.get(peerId);
   }
 
   /** Updates the role, term and leader that requests see; returns whether any of them changed. */

@@ -115,7 +115,7 @@ export class StoreReports implements HeartbeatReports {
     peer.hibernation.reportedIndex =
       peer.isHibernating && peer.regionFlow.isEmpty ? peer.applied : 0;
     const pending = peer.pendingPeers();
-    peer.reportedPending = new Set(pending.map(({ id }) => id));
+    peer.reportedPending = pending.map(({ id }) => id);
     const { maxPeerDownDurationMs } = this.options;
     return {
       region,

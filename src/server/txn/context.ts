@@ -14,20 +14,20 @@ export function txnContext(context: kvrpcpb.Context | null, caller?: Caller): Tx
   const routing = requestContext(context, caller);
   if (context === null) {
     return {
-      ...routing,
       isolation: "si",
       resolvedLocks: [],
       committedLocks: [],
       fillCache: true,
       maxExecutionMs: 0,
+      ...routing,
     };
   }
   return {
-    ...routing,
     isolation: ISOLATION_LEVELS[context.isolationLevel] ?? "si",
     resolvedLocks: context.resolvedLocks.map(toBigInt),
     committedLocks: context.committedLocks.map(toBigInt),
     fillCache: !context.notFillCache,
     maxExecutionMs: toNumberSaturating(context.maxExecutionDurationMs),
+    ...routing,
   };
 }

@@ -43,7 +43,7 @@ function outcome<T, R extends object>(
   reply: TxnReply<T>,
   fields: (value: T) => R,
 ): Outcome<R> {
-  if (reply.ok) return { ...fields(reply.value), execDetailsV2: call.writeDetails() };
+  if (reply.ok) return { execDetailsV2: call.writeDetails(), ...fields(reply.value) };
   const failure = failed(reply.error);
   return "error" in failure ? { ...failure, execDetailsV2: call.writeDetails() } : failure;
 }

@@ -96,7 +96,12 @@ export class TxnScans {
     return this.pooled<readonly TxnPair[]>(run, version, { place, outside, refused }, (point) => {
       const blocked = this.gate.blocked(run, point, place);
       if (blocked !== undefined) return blocked;
-      return (snapshot) => new ScanRead(this.deps, run, snapshot, point, { ...request, ...range });
+      return (snapshot) =>
+        new ScanRead(this.deps, run, snapshot, point, {
+          lower: range.lower,
+          upper: range.upper,
+          ...request,
+        });
     });
   }
 

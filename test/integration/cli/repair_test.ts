@@ -137,7 +137,6 @@ test("PD is rebuilt from two running stores and the directory of a third", async
   rmSync(pdDir, { recursive: true });
   assert.match((await recover(pdDir)).stderr, `store ${thirdId} holds replicas too`);
   assert.match((await recover(pdDir, dataDir)).stderr, "neither host:port nor the data directory");
-  assert.is((await recover(join(dataDir, "other"), "--lost", thirdId)).code, 0);
   const { code, stderr } = await recover(pdDir, third);
   assert.is(code, 0, stderr);
   await cluster.startPd();
@@ -153,6 +152,26 @@ test("PD is rebuilt from two running stores and the directory of a third", async
   const fresh = (await cluster.regions()).filter(({ id }) => !before.includes(id));
   assert.ok(fresh.length === 1 && fresh.every(({ id }) => id > 100_000_000n));
   assert.equal(cluster.deaths, []);
+});
+
+test("PD is rebuilt without a store that is lost too", async () => {
+  await cluster.killPd();
+  await cluster.kill(2);
+  const pdDir = join(dataDir, "pd");
+  rmSync(pdDir, { recursive: true });
+  const running = cluster.stores.slice(0, 2).map(({ address }) => address);
+  const { code, stderr } = await ctl(
+    "pd",
+    "recover",
+    "--data-dir",
+    pdDir,
+    ...running,
+    "--lost",
+    `${cluster.stores[2]?.id}`,
+  );
+  assert.is(code, 0, stderr);
+  await cluster.startPd();
+  assert.match(JSON.stringify(await rows("get", "--txn", "x")), "value of x");
 });
 
 test.run();

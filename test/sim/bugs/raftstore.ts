@@ -27,8 +27,8 @@ export const RAFTSTORE_BUGS: readonly Bug[] = [
     quiet: ["src/raft/raft.ts", "src/raft/log.ts", "src/raft/step_follower.ts"],
     edits: [
       {
-        find: "this._raftState = { ...hardState, lastIndex };",
-        replace: "this._raftState = { ...hardState, vote: 0, lastIndex };",
+        find: "this._raftState = { term, vote, commit, lastIndex };",
+        replace: "this._raftState = { term, vote: 0, commit, lastIndex };",
       },
     ],
   },
@@ -39,8 +39,8 @@ export const RAFTSTORE_BUGS: readonly Bug[] = [
     quiet: ["src/raft/raft.ts", "src/raft/log.ts", "src/raft/step_follower.ts"],
     edits: [
       {
-        find: "this._raftState = { ...hardState, lastIndex };",
-        replace: "this._raftState = { ...hardState, term: 5, vote: 0, lastIndex };",
+        find: "this._raftState = { term, vote, commit, lastIndex };",
+        replace: "this._raftState = { term: 5, vote: 0, commit, lastIndex };",
       },
     ],
   },

@@ -43,7 +43,7 @@ function report(regionId: number, interval: RegionReport["interval"]): RegionRep
   };
 }
 
-function make(led: number[]): HeartbeatTest {
+function make(led: number[], unchanged: number[] = []): HeartbeatTest {
   const clock = new FakeClock();
   const timers = new FakeTimers(clock);
   const pd = new FakePd();
@@ -78,6 +78,7 @@ function make(led: number[]): HeartbeatTest {
         interval,
       }),
       ledRegions: () => led,
+      isUnchanged: (id) => unchanged.includes(id),
       regionReport: (id, interval) => (led.includes(id) ? report(id, interval) : undefined),
     },
     register: async () => {
@@ -256,6 +257,19 @@ test("a PD that lost its reports gets all of them again, once after a pause", as
   await heartbeats.stop();
   await advance(5000);
   assert.equal(reported(pd), [2, 3, 2, 3]);
+});
+
+test("a region with nothing new reports rarely, but always to a PD that lost it", async () => {
+  const { pd, heartbeats, advance } = make([2, 3], [3]);
+  const counts = () => [2, 3].map((id) => reported(pd).filter((other) => other === id).length);
+  heartbeats.start();
+  await settle();
+  for (let round = 1; round < 22; round++) await advance(60_000);
+  assert.equal(counts(), [22, 2]);
+  pd.loseReports();
+  await advance(1000);
+  assert.equal(counts(), [23, 3]);
+  await heartbeats.stop();
 });
 
 test("a store that PD forgot registers again; a tombstone ends the process", async () => {

@@ -169,6 +169,21 @@ test("a leader that hibernates promises only when a majority confirms it", async
   assert.equal(safe(), [1000n, 2000n], "an answer about another term does not count");
 });
 
+test("a leader that has woken and sleeps again is searched for locks again", async () => {
+  const made = await parts();
+  const { engine, left, progress, worker } = made;
+  Object.assign(left, { isHibernating: true, applied: 20 });
+  const safeAt = async (ts: bigint): Promise<bigint> => {
+    made.ts = ts;
+    await worker.runOnce();
+    return progress.safeTs({ regionId: 2, applied: 21 });
+  };
+  assert.equal([await safeAt(1000n), await safeAt(2000n)], [1000n, 2000n]);
+  await lock(engine, "a", LOCK_TYPE.put, 3500n);
+  Object.assign(left, { applied: 21 });
+  assert.equal([await safeAt(3000n), await safeAt(4000n)], [3000n, 3499n]);
+});
+
 test("without PD nothing is promised", async () => {
   const made = await parts();
   made.ts = undefined;
