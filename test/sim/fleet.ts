@@ -66,7 +66,7 @@ export interface SeedShare {
  * Returns part SIM_SHARD (`@variants SIM_SHARD=0,1…`) of `seeds` seeds, or of SIM_SEEDS if that is
  * less; without SIM_SHARD all of them.
  */
-export function seedShare(seeds: number, shards: number): SeedShare {
+export function seedShare(seeds: number, shards = 1): SeedShare {
   const { SIM_SEEDS, SIM_SHARD } = process.env;
   const all = Math.min(seeds, Number(SIM_SEEDS ?? seeds));
   const shard = SIM_SHARD === undefined ? undefined : Number(SIM_SHARD);
@@ -82,5 +82,5 @@ export function hashOf(line: FleetLine): string {
   return isFailure(line) ? `failed: ${line.failure}` : line.traceHash;
 }
 
-/** How many seeds, from 0 on, each gate runs. */
-export const GATE_SEEDS = { raw: 40, txn: 16, gc: 9, lose: 12 } as const;
+/** How many seeds, from 0 on, each gate runs. More are the work of `npm run soak`. */
+export const GATE_SEEDS = { raw: 26, txn: 8, gc: 4, lose: 12 } as const;

@@ -7,7 +7,7 @@
  * @quick SIM_SEEDS=1
  * @variants SIM_SHARD=0,1
  * @timeout 1800
- * @seconds 120
+ * @seconds 70
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -16,8 +16,8 @@ import { FAULT_KINDS } from "./options.js";
 
 const SEEDS = GATE_SEEDS.raw;
 const SHARDS = 2;
-const AGAIN = 8;
-const ON_TWINS = 5;
+const AGAIN = 4;
+const ON_TWINS = 2;
 const share = seedShare(SEEDS, SHARDS);
 
 /** Regions that were merged in all runs. */

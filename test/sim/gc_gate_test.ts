@@ -3,7 +3,6 @@
  * delete anything that an open snapshot sees. SIM_SEEDS=n runs fewer seeds.
  *
  * @full
- * @variants SIM_SHARD=0,1,2
  * @timeout 1200
  * @seconds 80
  */
@@ -12,12 +11,11 @@ import * as assert from "uvu/assert";
 import { GATE_SEEDS, isFailure, runRange, seedShare } from "./fleet.js";
 
 const SEEDS = GATE_SEEDS.gc;
-const SHARDS = 3;
 
 test("the seeds of transactions with GC hold every property", async () => {
   const problems: string[] = [];
   let committed = 0;
-  const { from, to, count } = seedShare(SEEDS, SHARDS);
+  const { from, to, count } = seedShare(SEEDS);
   const lines = await runRange(from, to, { args: ["--gc"] });
   assert.is(lines.length, count);
   for (const line of lines) {

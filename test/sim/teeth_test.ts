@@ -5,7 +5,7 @@
  * @full
  * @variants SIM_SHARD=0,1
  * @timeout 1200
- * @seconds 120
+ * @seconds 200
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

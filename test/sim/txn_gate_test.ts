@@ -4,7 +4,6 @@
  * give the same hashes. SIM_SEEDS=n runs fewer seeds.
  *
  * @quick SIM_SEEDS=1
- * @variants SIM_SHARD=0,1
  * @timeout 1800
  * @seconds 100
  */
@@ -13,11 +12,10 @@ import * as assert from "uvu/assert";
 import { GATE_SEEDS, hashOf, isFailure, runRange, seedShare } from "./fleet.js";
 
 const SEEDS = GATE_SEEDS.txn;
-const SHARDS = 2;
-const AGAIN = 4;
-const ON_TWINS = 2;
+const AGAIN = 2;
+const ON_TWINS = 1;
 const TXN = { args: ["--txn"] } as const;
-const share = seedShare(SEEDS, SHARDS);
+const share = seedShare(SEEDS);
 
 const hashes = new Map<string, string>();
 
