@@ -10,6 +10,7 @@ import { ratioRounds } from "./txn_ratio.js";
 
 const IN_FLIGHT = [
   { inFlight: 64, connections: 4 },
+  { inFlight: 1, connections: 1 },
   { inFlight: 512, connections: 8 },
 ] as const;
 

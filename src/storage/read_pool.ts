@@ -213,7 +213,8 @@ export class ReadPool {
       this.turnSteps++;
       const spentMs = this.clock.monotonicMs() - started;
       this.turnMs += spentMs;
-      task.leftMs -= spentMs;
+      // A pause of the process does not make a read long.
+      task.leftMs -= Math.min(spentMs, this.options.sliceMs);
       this.scheduleTurn();
     }
     if (reply === undefined) return false;
@@ -227,13 +228,16 @@ export class ReadPool {
     read.close();
   }
 
-  /** Hands a read that has had its time to a thread. Returns whether it did. */
+  /**
+   * Hands a read that has had its time to a thread, and returns whether it did. No read waits for a
+   * thread: while they load or are busy, it goes on here.
+   */
   private move(task: Active): boolean {
     if (task.leftMs > 0 || !this.threads.canRun) return false;
-    task.leftMs = Number.POSITIVE_INFINITY;
     const moved = task.read.forThread?.();
     const region = moved?.snapshot.lend();
-    if (moved === undefined || region === undefined) return false;
+    if (moved === undefined || region === undefined || !this.threads.prepare()) return false;
+    task.leftMs = Number.POSITIVE_INFINITY;
     const caller = {
       get cancelled(): boolean {
         return task.caller?.cancelled === true || moved.isLate?.() === true;

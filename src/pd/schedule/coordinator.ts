@@ -76,6 +76,7 @@ export class Coordinator {
   /** Halts for an unsafe recovery, whatever the configuration says, and cancels all operators. */
   halt(isRecovering: boolean): void {
     this.isRecovering = isRecovering;
+    if (!isRecovering) return;
     for (const { regionId } of this.operators.all())
       this.operators.cancel(regionId, "unsafe recovery");
   }

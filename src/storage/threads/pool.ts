@@ -6,6 +6,7 @@ import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
 import { errorMessage } from "../../base/index.js";
 import type { Caller } from "../request.js";
+import { LOADED } from "./serve.js";
 
 /** Tasks that may wait for a thread; further ones are refused. */
 const WAITING_MAX = 1000;
@@ -25,6 +26,7 @@ interface Thread<Task, Answer> {
   readonly worker: Worker;
   /** 1 when the thread must end its task; see serve.ts. */
   readonly stop: Int32Array;
+  isLoaded: boolean;
   current: Waiting<Task, Answer> | undefined;
   /** Watches the client of its task, or ends the idle thread. */
   timer: NodeJS.Timeout | undefined;
@@ -54,6 +56,14 @@ export class ReadThreads<Task, Answer> {
     this.canRun = threadsMax > 0;
   }
 
+  /** Returns whether a task would begin at once. If not, starts a further thread where it may. */
+  prepare(): boolean {
+    if (!this.canRun || this.closed !== undefined) return false;
+    const free = this.free();
+    if (free === undefined && this.threads.size < this.threadsMax) this.start();
+    return free?.isLoaded === true;
+  }
+
   /** Settles only when no thread reads for the task. Rejects with ThreadsBusy, or when its thread ended. */
   run(task: Task, caller: Caller | undefined): Promise<Answer> {
     if (this.waiting.length >= WAITING_MAX || this.closed !== undefined) {
@@ -76,9 +86,13 @@ export class ReadThreads<Task, Answer> {
     await this.closed;
   }
 
+  private free(): Thread<Task, Answer> | undefined {
+    return [...this.threads].find(({ current }) => current === undefined);
+  }
+
   private assign(): void {
     while (this.waiting.length > 0) {
-      const free = [...this.threads].find(({ current }) => current === undefined);
+      const free = this.free();
       if (free === undefined && this.threads.size >= this.threadsMax) return;
       const next = this.waiting.shift() as Waiting<Task, Answer>;
       if (next.caller?.cancelled) next.reject(new ThreadsBusy("the client has gone"));
@@ -103,14 +117,24 @@ export class ReadThreads<Task, Answer> {
   private start(): Thread<Task, Answer> {
     const stop = new Int32Array(new SharedArrayBuffer(4));
     const worker = new Worker(this.program, { workerData: stop });
-    const thread: Thread<Task, Answer> = { worker, stop, current: undefined, timer: undefined };
+    const thread: Thread<Task, Answer> = {
+      worker,
+      stop,
+      isLoaded: false,
+      current: undefined,
+      timer: undefined,
+    };
     this.threads.add(thread);
-    worker.on("message", (answer: Answer) => {
-      this.take(thread)?.resolve(answer);
+    worker.on("message", (answer: Answer | typeof LOADED) => {
+      thread.isLoaded = true;
+      if (answer !== LOADED) this.take(thread)?.resolve(answer);
+      if (thread.current !== undefined) return;
       thread.timer = setTimeout(() => void this.end(thread), IDLE_MS).unref();
       this.assign();
     });
     const onGone = (reason: string): void => {
+      // A program that does not load will not load the next time either.
+      if (!thread.isLoaded) this.canRun = false;
       this.threads.delete(thread);
       this.take(thread)?.reject(new Error(`a thread for long reads ended: ${reason}`));
       this.assign();

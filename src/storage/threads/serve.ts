@@ -2,6 +2,9 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "../../base/index.js";
 
+/** The first message of a thread. */
+export const LOADED = null;
+
 /**
  * Answers each task. `run` asks `mustStop` between its steps: the client has gone, or the store stops.
  * `movedOf` names memory of an answer that changes hands without a copy.
@@ -17,4 +20,5 @@ export function serveTasks<Task, Answer>(
     const answer = run(task, mustStop);
     port.postMessage(answer, movedOf(answer));
   });
+  port.postMessage(LOADED);
 }

@@ -50,6 +50,11 @@ async function withData<T>(
       startVersion: 5,
     });
     await unary(client, "KvCommit", { context, keys, startVersion: 5, commitVersion: 6 });
+    await within(60_000, "a thread is ready", async () => {
+      await unary(client, "RawChecksum", { context, ranges: [RAW] });
+      return storage === NEVER || metrics.byName.has("rutile_long_reads_total moved");
+    });
+    metrics.byName.clear();
     return await work(served, (name) => metrics.byName.get(`rutile_long_reads_total ${name}`) ?? 0);
   } finally {
     await served.stop();
@@ -63,13 +68,13 @@ const ENDLESS = Array.from({ length: 100_000 }, () => RAW);
 async function readAll(served: Served) {
   const [client, { context }, limit] = [served.connect(), served, 2 * COUNT];
   const backwards = { startKey: RAW.endKey, endKey: RAW.startKey, reverse: true };
-  return Promise.all([
-    unary(client, "RawScan", { context, ...RAW, limit }),
-    unary(client, "KvScan", { context, version: 9, limit }),
-    unary(client, "RawScan", { context, ...backwards, keyOnly: true, limit: 1000 }),
-    unary(client, "RawBatchScan", { context, ranges: [RAW, RAW], eachLimit: 700 }),
-    unary(client, "RawChecksum", { context, ranges: [RAW] }),
-    unary(client, "KvScan", {
+  return [
+    await unary(client, "RawScan", { context, ...RAW, limit }),
+    await unary(client, "KvScan", { context, version: 9, limit }),
+    await unary(client, "RawScan", { context, ...backwards, keyOnly: true, limit: 1000 }),
+    await unary(client, "RawBatchScan", { context, ranges: [RAW, RAW], eachLimit: 700 }),
+    await unary(client, "RawChecksum", { context, ranges: [RAW] }),
+    await unary(client, "KvScan", {
       context,
       startKey: utf8("u"),
       reverse: true,
@@ -77,7 +82,7 @@ async function readAll(served: Served) {
       version: 9,
       limit,
     }),
-  ]);
+  ] as const;
 }
 
 threaded("a thread answers as the event loop does", async () => {
@@ -134,6 +139,7 @@ for (const [where, options] of Object.entries({ "on the loop": NEVER, "in a thre
       batch.stream.cancel();
       await holds(0);
       assert.is(events("cancelled"), 2);
+      assert.is(events("moved"), options === NEVER ? 0 : 2);
     }),
   );
 }
