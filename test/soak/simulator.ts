@@ -1,6 +1,6 @@
 /** The lane of the simulator: new seeds, with the workloads in turn. */
 import { constants } from "node:os";
-import { type FleetLine, isFailure, runRange } from "../sim/fleet.js";
+import { isFailure, runRange } from "../sim/fleet.js";
 import { failedLine, type Ledger } from "./ledger.js";
 
 const WORKLOADS = ["raw", "txn", "gc", "lose"] as const;
@@ -14,7 +14,12 @@ export async function soakSimulator(ledger: Ledger, stopMs: number): Promise<voi
     const args = workload === "raw" ? [] : [`--${workload}`];
     // Simulated time can wait; the timeouts of real processes cannot.
     const priority = constants.priority.PRIORITY_LOW;
-    const [line] = (await runRange(seed, seed + 1, { args, priority })) as [FleetLine];
+    const crashed = {
+      seed: `${seed}`,
+      checker: "",
+      failure: "the simulator ended without a report",
+    };
+    const [line = crashed] = await runRange(seed, seed + 1, { args, priority }).catch(() => []);
     if (isFailure(line)) {
       const replay = ["npm run sim -- --seed", seed, ...args].join(" ");
       ledger.add(failedLine(lane, seed, `${replay}: ${line.failure}`));
