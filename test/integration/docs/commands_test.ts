@@ -41,8 +41,9 @@ function problemOf(words: readonly string[]): string | undefined {
       const byDefault: unknown = Reflect.get(command, "_defaultCommandName");
       const names = [word, byDefault];
       const next = command.commands.find((one) => names.includes(one.name()));
-      if (next === undefined) return `${command.name()} has no command ${word}`;
-      command = next;
+      const takesArguments = command.registeredArguments.length > 0;
+      if (next === undefined && !takesArguments) return `${command.name()} has no command ${word}`;
+      command = next ?? command;
     }
   }
   return undefined;
