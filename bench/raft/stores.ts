@@ -210,7 +210,7 @@ export class BenchStores {
     this.leaders.length = 0;
     for (let index = 0; index < this.options.regions; index++) {
       const serving = (): BenchStore | undefined =>
-        this.all.find(({ store }) => peerOf(store, index)?.canReadLocally());
+        this.all.find(({ store }) => serves(peerOf(store, index)));
       this.leaders.push(await within(START_MS, `a leader of region ${index}`, serving));
     }
   }
@@ -229,6 +229,11 @@ export class BenchStores {
 
 function peerOf(store: Store, index: number): Peer | undefined {
   return store.delegate(regionIdOf(index));
+}
+
+/** A leader may hibernate, and lose its lease, while another region still elects. */
+function serves(peer: Peer | undefined): boolean {
+  return peer !== undefined && (peer.canReadLocally() || (peer.isLeader && peer.isHibernating));
 }
 
 function startStore(
