@@ -32,6 +32,13 @@ export function messageOf(frame: Buffer): Buffer | undefined {
   return frame[0] === 0 ? frame.subarray(HEADER) : undefined;
 }
 
+/** Returns the message of a chunk that is exactly one frame, and not compressed. */
+export function onlyMessageOf(chunk: Buffer): Buffer | undefined {
+  const isFrame =
+    chunk.length >= HEADER && HEADER + chunk.readUInt32BE(LENGTH_OFFSET) === chunk.length;
+  return isFrame ? messageOf(chunk) : undefined;
+}
+
 /** Returns `message` as a frame. */
 export function frameOf(message: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(HEADER + message.length);

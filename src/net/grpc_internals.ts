@@ -1,7 +1,7 @@
 /**
- * The internals of grpc-js that this folder uses, in one place: its HTTP/2 server and the HTTP/2
- * stream of a call. For this reason package.json allows only patch releases of grpc-js, and
- * test/integration/net/grpc_test.ts fails when the internals change.
+ * The internals of grpc-js that this folder uses, in one place: its HTTP/2 server, the HTTP/2
+ * stream of a call, and how a call reads. For this reason package.json allows only patch releases of
+ * grpc-js, and the tests of test/integration/net fail when the internals change.
  */
 import type { Http2Server, ServerHttp2Stream } from "node:http2";
 import type { Server, ServerInterceptingCallInterface } from "@grpc/grpc-js";
@@ -40,4 +40,27 @@ export interface CallWithStream extends ServerInterceptingCallInterface {
 /** Returns the HTTP/2 stream of a call; calls that tests create may have none. */
 export function http2Stream(call: CallWithStream): ServerHttp2Stream | undefined {
   return call.stream;
+}
+
+/** The state of a decoder that holds no part of a message. */
+export const BETWEEN_MESSAGES = 0;
+
+/** What a call of grpc-js turns the chunks of its stream into messages with. */
+export interface ReadingCall {
+  readonly decoder: { readonly readState: number };
+  readonly readQueue: readonly unknown[];
+  readonly listener: { onReceiveMessage(message: unknown): void } | null;
+  readonly handler: { deserialize(bytes: Buffer): unknown };
+  /** -1 = any. */
+  readonly maxReceiveMessageSize: number;
+  isReadPending: boolean;
+  checkCancelled(): boolean;
+  handleDataFrame(chunk: Buffer): void;
+}
+
+/** For a new call that no interceptor has wrapped. */
+export function readingCall(call: ServerInterceptingCallInterface): ReadingCall {
+  const reading = call as Partial<ReadingCall>;
+  assert(reading.decoder?.readState === BETWEEN_MESSAGES, "a call of grpc-js has a decoder");
+  return reading as ReadingCall;
 }

@@ -1,3 +1,4 @@
+export { directRead } from "./direct_read.js";
 export { type CallListener, forwardCall } from "./forward_call.js";
 export {
   FRONT_DEFAULTS,

@@ -12,6 +12,7 @@ import { type AccessRules, accessInterceptor } from "../access/index.js";
 import { assert, type Clock, type Logger, type MetricsRegistry } from "../base/index.js";
 import type { Kernels } from "../kernel/index.js";
 import {
+  directRead,
   type Front,
   type GrpcInjector,
   grpcInjector,
@@ -170,6 +171,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   const server = new Server({
     ...grpcOptions(options),
     interceptors: [
+      ...(options.enableRequestBatch ? [directRead] : []),
       guard.interceptor,
       ...(deps.access === undefined ? [] : [accessInterceptor(deps.access)]),
       batch.interceptor,

@@ -7,6 +7,7 @@ import { Server, type ServerInterceptor, type UntypedServiceImplementation } fro
 import { type AccessRules, accessInterceptor, guardedListener } from "../../access/index.js";
 import {
   admitUrlAuthority,
+  directRead,
   type FrontDeps,
   grpcInjector,
   HTTP1_DEFAULTS,
@@ -41,6 +42,7 @@ export async function openClientPort(
     "grpc.max_concurrent_streams": limits.concurrentStreams,
     "grpc.enable_channelz": 0,
     interceptors: [
+      directRead,
       ...(access === undefined ? [] : [accessInterceptor(access)]),
       ...(services.interceptors ?? []),
     ],
