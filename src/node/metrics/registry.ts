@@ -15,7 +15,7 @@ import { runningTimers } from "../../timers/index.js";
 import { CountedHistogram } from "./histogram.js";
 
 /** Milliseconds between samples of the event-loop delay; finer ones cost idle CPU. */
-const LOOP_DELAY_RESOLUTION_MS = 20;
+const LOOP_DELAY_RESOLUTION_MS = 100;
 const GC_BUCKETS = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5];
 
 export class PromMetrics implements MetricsRegistry {
@@ -59,6 +59,15 @@ export class PromMetrics implements MetricsRegistry {
       gcDurationBuckets: GC_BUCKETS,
       eventLoopMonitoringPrecision: LOOP_DELAY_RESOLUTION_MS,
     });
+    // Node reports the time between two samples; the delay is what exceeds the resolution.
+    for (const name of ["min", "max", "mean", "p50", "p90", "p99"]) {
+      const gauge = this.registry.getSingleMetric(
+        `nodejs_eventloop_lag_${name}_seconds`,
+      ) as prom.Gauge;
+      const set = gauge.set.bind(gauge);
+      gauge.set = (_labels: unknown, seconds = 0) =>
+        set(Math.max(0, Number(seconds) - LOOP_DELAY_RESOLUTION_MS / 1000));
+    }
     const utilization = this.gauge({
       name: "nodejs_eventloop_utilization_ratio",
       help: "Share of the time since the last scrape in which the event loop was busy.",

@@ -1,7 +1,9 @@
 /** The parts of node/ that need no cluster: ports, stop order, metrics, ready file, checks. */
+
 import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_LOGGER, TikvError } from "../../../src/base/index.js";
@@ -199,6 +201,19 @@ test("a data directory that cannot be written is one clear error", () => {
     assert.throws(() => checkDataDir(dir), /cannot use the data directory/);
     chmodSync(dir, 0o700);
   }
+});
+
+test("the loop's delay is without the pause between samples, and shows a stall", async () => {
+  const metrics = new PromMetrics();
+  metrics.addProcessMetrics();
+  await sleep(500);
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400);
+  await sleep(200);
+  const text = await metrics.scrape();
+  const lag = (name: string): number =>
+    Number(new RegExp(`^nodejs_eventloop_lag_${name}_seconds (.*)`, "m").exec(text)?.[1]);
+  assert.ok(lag("min") < 0.09, `${lag("min")}`);
+  assert.ok(lag("max") > 0.29, `${lag("max")}`);
 });
 
 test.run();
