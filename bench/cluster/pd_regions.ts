@@ -2,16 +2,20 @@
  * PD with 100,000 regions on 50 stores, which this process plays. Each region reports once a minute, as
  * one that is awake does, while a client looks up keys one after the other.
  */
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { EMPTY_BYTES, GIB, MIB } from "../../src/base/index.js";
+import { fromBigInt, pdpb } from "../../src/pb/index.js";
 import { PdClient, type PdReply } from "../../src/pd_client/index.js";
 import { initialRegion, PEER_ROLE } from "../../src/region/index.js";
+import { hasProgram } from "../../test/support/requires.js";
 import { Rutile } from "../../test/support/rutile.js";
 import { tmpDir } from "../../test/support/tmp.js";
 import type { BenchContext, Report } from "../harness.js";
+import { h2load } from "../server/etcd.js";
 import { figure, medianOf } from "../server/loads.js";
-import { profilerFlags, usageOf } from "../server/processes.js";
+import { ANY_CORE, profilerFlags, usageOf } from "../server/processes.js";
 import { keyOf } from "./pd_delay.js";
 
 const STORE_IDS = Array.from({ length: 50 }, (_, i) => i + 1);
@@ -92,21 +96,44 @@ class Stores {
   }
 }
 
-/** Returns the time of each look-up, ascending, us. */
-async function lookUp(pd: PdClient, regions: number, ms: number): Promise<number[]> {
-  const times: number[] = [];
-  const endMs = performance.now() + ms;
-  do {
-    const startMs = performance.now();
-    must(await pd.getRegion(keyOf((times.length * 7919) % regions)));
-    times.push(1000 * (performance.now() - startMs));
-  } while (performance.now() < endMs);
-  return times.sort((a, b) => a - b);
+/**
+ * Returns the time of each look-up, ascending, us. A client in this process would mostly measure
+ * itself and the stores that it plays; h2load asks for one key a round.
+ */
+async function lookUp(
+  context: BenchContext,
+  port: number,
+  clusterId: bigint,
+  rounds: number,
+): Promise<number[]> {
+  const logFile = join(tmpDir("look-ups"), "log");
+  for (let round = 0; round < rounds; round++) {
+    const request = {
+      header: { clusterId: fromBigInt(clusterId) },
+      regionKey: keyOf(round * 7919),
+    };
+    const body = pdpb.GetRegionRequest.encode(request).finish();
+    await h2load(context, {
+      port,
+      path: "/pdpb.PD/GetRegion",
+      body,
+      inFlight: 1,
+      connections: 1,
+      core: ANY_CORE,
+      logFile,
+    });
+  }
+  const lines = readFileSync(logFile, "utf8").trim().split("\n");
+  return lines.map((line) => Number(line.split("\t")[2])).sort((a, b) => a - b);
 }
 
 /** Bench entry. */
-export async function run({ mode }: BenchContext): Promise<Report[]> {
-  const [regions, ms] = mode === "smoke" ? [100, 20] : [100_000, 30_000];
+export async function run(context: BenchContext): Promise<Report[]> {
+  if (!hasProgram("h2load")) {
+    console.log("cluster/pd_regions: SKIP, needs h2load");
+    return [];
+  }
+  const [regions, ms, rounds] = context.mode === "smoke" ? [100, 20, 1] : [100_000, 30_000, 7];
   const args = [
     "pd",
     "--client-urls",
@@ -115,16 +142,21 @@ export async function run({ mode }: BenchContext): Promise<Report[]> {
     join(tmpDir("pd-regions"), "data"),
   ];
   const server = new Rutile(args, { nodeFlags: profilerFlags() });
-  const endpoints = [(await server.ready()).pd as string];
-  const [reporter, reader] = [new PdClient({ endpoints }), new PdClient({ endpoints })];
+  const address = (await server.ready()).pd as string;
+  const port = Number(address.split(":")[1]);
+  const reporter = new PdClient({ endpoints: [address] });
   try {
     const stores = new Stores(reporter, regions);
     await stores.start();
-    await lookUp(reader, regions, ms / 6);
+    const clusterId = must(await reporter.clusterId());
+    await lookUp(context, port, clusterId, 1);
     const before = usageOf(server.child.pid);
     await stores.reportFor(ms);
     const { cpuUs, rss } = usageOf(server.child.pid);
-    const [times] = await Promise.all([lookUp(reader, regions, ms), stores.reportFor(ms)]);
+    const [times] = await Promise.all([
+      lookUp(context, port, clusterId, rounds),
+      stores.reportFor(ms),
+    ]);
     const row = (name: string, value: number, unit: string): Report =>
       figure(`${regions} regions: ${name}`, "PD", [value], "-", unit, "lower");
     return [
@@ -135,7 +167,6 @@ export async function run({ mode }: BenchContext): Promise<Report[]> {
     ];
   } finally {
     reporter.close();
-    reader.close();
     await server.stop();
   }
 }

@@ -188,12 +188,14 @@ export interface UnaryLoad extends UnaryCall {
   readonly connections: number;
   /** The core on which the loader runs. */
   readonly core?: string;
+  /** Gets a line for each call: its start, its HTTP status and its time in us, separated by tabs. */
+  readonly logFile?: string;
 }
 
 /** Keeps `inFlight` calls pending for some seconds. */
 export async function h2load(
   { mode }: BenchContext,
-  { port, path, body, inFlight, connections, core = LOADER_CORE }: UnaryLoad,
+  { port, path, body, inFlight, connections, core = LOADER_CORE, logFile }: UnaryLoad,
 ): Promise<{ perSecond: number; requests: number }> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-bench-h2load-"));
   try {
@@ -203,6 +205,7 @@ export async function h2load(
       ...["-c", String(connections), "-m", String(inFlight / connections)],
       ...(mode === "smoke" ? ["-n", String(inFlight)] : ["-D", "4"]),
       ...Object.entries(GRPC_HEADERS).flatMap(([name, value]) => ["-H", `${name}: ${value}`]),
+      ...(logFile === undefined ? [] : [`--log-file=${logFile}`]),
       ...["-d", file, `http://127.0.0.1:${port}${path}`],
     ]);
     const perSecond = Number(/([\d.]+) req\/s/.exec(text)?.[1] ?? 0);
