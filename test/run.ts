@@ -1,6 +1,7 @@
 /**
- * Runs test files and ends with "N passed, N failed[, N skipped]". Unit tests that say nothing below
- * share processes, whose start takes longer than they do; all others have one each.
+ * Runs test files and ends with "N passed, N failed[, N skipped]". Files of SHARING folders share
+ * processes, whose start takes longer than most of them; all others, and those with @seconds, @waits,
+ * @exclusive or @alone, have one each.
  *
  *   node build/js/test/run.js [filter…] [-t TITLE] [--quick]
  *
@@ -18,6 +19,7 @@
  *   @seconds SECONDS       about what it takes: the longest begin first, so that no lane ends alone
  *   @waits                 waits more than it computes: two of these share a core
  *   @registry              talks to the package registry, and so keeps NODE_EXTRA_CA_CERTS
+ *   @alone                 measures or changes its process, so it needs its own
  *   @exclusive             nothing else runs beside it
  * A run that is over time ends with all processes that it has started.
  * Every *_test.ts ends in `.run()`; a file that executes no test fails.
@@ -33,7 +35,9 @@ const ROOT = dirname(fileURLToPath(import.meta.url));
 /** Head comments are not part of the build. */
 const SOURCES = join(ROOT, "../../../test");
 const TOGETHER = join(ROOT, "runner/together.js");
-/** Unit tests that share a process. */
+const SHARING =
+  /^(unit|compat|golden|diff|tidy|integration\/(cli|client|net|pd|pd_client|server))\//;
+/** Files that share a process. */
 const TOGETHER_MAX = 16;
 const PRELOAD = new URL("./runner/preload.js", import.meta.url).href;
 const TIMEOUT_DEFAULT_SECONDS = 120;
@@ -114,7 +118,7 @@ function jobsOf(name: string, { filters, title, quick }: Choice): Job[] {
   const needsRegistry = /@registry\b/.test(head);
   const cores = /@waits\b/.test(head) ? 0.5 : 1;
   const line = [join(ROOT, `${name}.js`)];
-  const isSmall = /^(unit|compat|golden)\//.test(name) && !/^ \* @|^\/\*\* @/m.test(head);
+  const isSmall = SHARING.test(name) && !/@(seconds|waits|exclusive|alone)\b/.test(head);
   const isLight = isSmall && title === undefined && process.env.SEED === undefined;
   const timeoutMs = timeout * 1000;
   const base = {
@@ -135,18 +139,27 @@ function jobsOf(name: string, { filters, title, quick }: Choice): Job[] {
   });
 }
 
+/** Returns one job that runs all `members`, which have the same environment. */
+function together(members: readonly Job[]): Job {
+  const [first] = members as [Job];
+  if (members.length === 1) return first;
+  const line = [TOGETHER, ...members.flatMap((job) => job.line)];
+  const name = `${first.name} and ${members.length - 1} more`;
+  const timeoutMs = 3 * Math.max(...members.map((job) => job.timeoutMs));
+  return { ...first, name, line, members, timeoutMs, weight: members.length };
+}
+
 /** Returns the jobs with the light ones joined, folder by folder. */
 function joined(jobs: readonly Job[]): Job[] {
-  const light = jobs.filter((job) => job.isLight);
-  const result = jobs.filter((job) => !job.isLight);
-  for (let from = 0; from < light.length; from += TOGETHER_MAX) {
-    const members = light.slice(from, from + TOGETHER_MAX);
-    const [first] = members as [Job];
-    const line = [TOGETHER, ...members.flatMap((job) => job.line)];
-    const name = `${first.name} and ${members.length - 1} more`;
-    result.push(members.length === 1 ? first : { ...first, name, line, members });
+  const lists: Job[][] = [];
+  const open = new Map<string, Job[]>();
+  for (const job of jobs) {
+    const kind = job.isLight ? `${job.name.split("/")[0]} ${JSON.stringify(job.env)}` : job.name;
+    const list = open.get(kind) ?? [];
+    if (list.push(job) === 1) lists.push(list);
+    open.set(kind, list.length < TOGETHER_MAX ? list : []);
   }
-  return result;
+  return lists.map(together);
 }
 
 function countOf(output: string, label: string): number {

@@ -1,6 +1,7 @@
 /**
  * One span for each operation, when the application has set up OpenTelemetry; nothing of the data is
  * in it.
+ * @alone
  */
 import { type Attributes, type Span, type SpanStatus, trace } from "@opentelemetry/api";
 import { test } from "uvu";

@@ -21,7 +21,8 @@ function passed(): string[] {
   Error.prepareStackTrace = (_, sites) =>
     sites.flatMap((site) => {
       const path = site.getFileName() ?? "";
-      const file = path.includes("node_modules")
+      // grpc-js or net/direct_read.ts cuts a message out of its stream; then it has arrived.
+      const file = /node_modules|direct_read/.test(path)
         ? undefined
         : /\/src\/(.*)\.[jt]s$/.exec(path)?.[1];
       const name = site.getFunctionName()?.split(".").at(-1);

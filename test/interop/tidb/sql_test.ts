@@ -3,7 +3,8 @@
  * TiDB's own store, and every answer has to be the same.
  * @full
  * @timeout 1800
- * @seconds 350
+ * @variants STORES=1,3
+ * @seconds 210
  * @waits
  */
 import { join } from "node:path";
@@ -93,6 +94,7 @@ async function checkSetup(stores: number, newCollations: boolean): Promise<void>
 }
 
 for (const { stores, newCollations } of SETUPS) {
+  if (Number(process.env.STORES ?? stores) !== stores) continue;
   const title = `TiDB, ${stores} stores, ${newCollations ? "new" : "old"} collations`;
   (tidbPresent() ? test : test.skip)(title, () => checkSetup(stores, newCollations));
 }
