@@ -30,7 +30,7 @@ const CHECK_INTERVAL_MS = 1000;
 const MEMORY_SPACE: DiskSpace = { capacity: 2 ** 40, available: 2 ** 40 };
 
 /** Level and text of the log line when the disk enters this state. */
-const TOLD: Readonly<Record<DiskUsage, readonly ["info" | "warn", string]>> = {
+const MESSAGES: Readonly<Record<DiskUsage, readonly ["info" | "warn", string]>> = {
   Normal: ["info", "the disk has room again"],
   AlmostFull: ["warn", "the disk is almost full"],
   AlreadyFull: ["warn", "the disk is full: writes are refused"],
@@ -38,7 +38,7 @@ const TOLD: Readonly<Record<DiskUsage, readonly ["info" | "warn", string]>> = {
 
 export class DiskMonitor {
   private space = MEMORY_SPACE;
-  private told: DiskUsage = "Normal";
+  private reported: DiskUsage = "Normal";
   private checkedAtMs = Number.NEGATIVE_INFINITY;
 
   /**
@@ -85,9 +85,9 @@ export class DiskMonitor {
 
   private tell(): void {
     const usage = this.usageOf(this.space);
-    if (usage === this.told) return;
-    this.told = usage;
-    const [level, message] = TOLD[usage];
+    if (usage === this.reported) return;
+    this.reported = usage;
+    const [level, message] = MESSAGES[usage];
     const { dataDir, reserveBytes } = this.options;
     const { available } = this.space;
     this.deps.logger[level](message, { path: dataDir, available, reserve_space: reserveBytes });

@@ -26,7 +26,7 @@ test("the table has its columns, and no row twice", () => {
   assert.is(new Set(inputs).size, inputs.length);
 });
 
-test("each row names a test of a file, or a page that tells of the limit", () => {
+test("each row names a test of a file, or a page that describes the limit", () => {
   const problems: string[] = [];
   const texts = new Map<string, string>();
   for (const [section, input, , file, name] of rows as string[][]) {

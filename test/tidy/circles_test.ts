@@ -26,13 +26,13 @@ function importsOfSrc(): Map<string, string[]> {
   );
 }
 
-test("files do not import each other in a circle", () => {
+test("imports form no cycle", () => {
   const imports = importsOfSrc();
   assert.ok(imports.size > 500, "the import scan found nothing");
   assert.equal(circular(imports), []);
 });
 
-test("the rule notices a circle", () => {
+test("the rule notices a cycle", () => {
   const imports = new Map([
     ["a", ["b"]],
     ["b", ["c"]],

@@ -39,14 +39,14 @@ function problemsOf(path: string, code: string): string[] {
   return problems;
 }
 
-test("who waits for more than a constant uses src/timers", () => {
+test("code that waits for a variable time uses src/timers", () => {
   const files = filesBelow("src", ".ts").filter((path) => !path.startsWith("src/timers/"));
   assert.is(files.flatMap((path) => problemsOf(path, codeOf(path))).join("\n"), "");
   const promised = files.filter((path) => PROMISED.test(textOf(path)));
   assert.equal(promised, []);
 });
 
-test("the rule sees variables, also behind a function of several lines", () => {
+test("the rule sees variables, also after a function of several lines", () => {
   const calls = "setTimeout(() => {\n  go(1, 2);\n}, this.options.ms,\n);setTimeout(go, POLL_MS)";
   assert.equal(problemsOf("x.ts", calls), ["x.ts:1: waits for this.options.ms"]);
   assert.ok(problemsOf("timer.ts", codeOf("src/timers/timer.ts")).length > 0);

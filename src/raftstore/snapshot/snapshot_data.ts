@@ -57,8 +57,8 @@ export function decodeSnapshotData(bytes: Uint8Array): Result<SnapshotData, stri
     const region = regionFromPb(data.region as metapb.Region);
     if (region.id === 0 || region.peers.length === 0) return err("snapshot data without a region");
     // Absent if the sender runs a version that does not send it.
-    const told = data.data.find(({ key }) => utf8Decode(key) === GC_SAFE_POINT);
-    const gcSafePoint = told === undefined ? 0n : decodeU64(told.value);
+    const field = data.data.find(({ key }) => utf8Decode(key) === GC_SAFE_POINT);
+    const gcSafePoint = field === undefined ? 0n : decodeU64(field.value);
     return ok({ region, sizeBytes: toNumberSaturating(data.fileSize), gcSafePoint });
   } catch (error) {
     return err(`snapshot data: ${errorMessage(error)}`);

@@ -37,7 +37,7 @@ test("scan prints a table, in both directions", () =>
     assert.equal(JSON.parse((await run("--json", "scan", "b")).out), [{ key: "bb", value: "2" }]);
   }));
 
-test("what stands behind a limit is told, beside the result", () =>
+test("the reason for a limit is shown beside the result", () =>
   withCtl(async (run, { cluster }) => {
     for (const key of ["a", "b", "c"]) await run("put", key, "1");
     const some = await run("scan", "--limit", "2");

@@ -116,7 +116,7 @@ test("--api-version and --ttl reach the stores, and clients find them out", asyn
   assert.is((await up.stop()).code, 0);
 });
 
-test("a store that dies is told with its exit; the last one ends all with exit code 1", async () => {
+test("a store that dies is reported with its exit; the last one ends all with exit code 1", async () => {
   const { up, ready } = await startUp(["--memory", "--stores", "2"]);
   const [first, second] = ready.stores.map(({ pid }) => pid) as [number, number];
   process.kill(second, "SIGKILL");
@@ -210,7 +210,7 @@ test("a configuration goes to the members that have the keys, addresses excepted
   assert.equal(logs.sort(), ["up.pd.log", "up.store-1.log", "up.store-2.log", "up.toml"]);
 });
 
-test("what is wrong is told before anything starts", async () => {
+test("what is wrong is reported before anything starts", async () => {
   const wrong: readonly (readonly [readonly string[], RegExp])[] = [
     [["--stores", "0"], /argument '0' is invalid. Expected a whole number from 1 to 20/],
     [["--base-port", "x"], /argument 'x' is invalid. Expected a whole number from 0 to 65485/],

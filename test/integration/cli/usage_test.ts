@@ -104,7 +104,7 @@ test("a reader that has seen enough ends a command well", async () => {
   assert.is(command.stderr, "");
 });
 
-test("--config-check tells all problems and warnings, or that there are none", async () => {
+test("--config-check reports all problems and warnings, or that there are none", async () => {
   const file = join(tmpDir("cli"), "rutile.toml");
   writeFileSync(file, '[server]\nadddr = "h:1"\n[raftstore]\nprevote = true\ncapacity = "1GBB"\n');
   const bad = await runRutile(["store", "--config", file, "--config-check"]);

@@ -107,7 +107,7 @@ test("errors that a retry or a reload repairs are not seen by callers", () =>
     { retryBudgetMs: 30_000 },
   ));
 
-test("errors that no retry repairs are told at once", () =>
+test("errors that no retry repairs are reported at once", () =>
   withCluster(async ({ client, stores }) => {
     const store = stores[0] as Store;
     const cases: [errorpb.IError, RegExp][] = [

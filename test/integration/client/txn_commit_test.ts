@@ -70,7 +70,7 @@ test("two phases: a prewrite that gets no answer has committed nothing", () =>
     assert.equal(await read(await connect(), "unanswered"), []);
   }));
 
-test("a retry is told to the store, and finds what the lost request has done", () =>
+test("a retry is marked as one, and finds what the lost request has done", () =>
   run(async ({ connect }) => {
     for (const [name, mode] of Object.entries({ TWO_PHASE, ASYNC, ONE_PC })) {
       const wire = new Wire();

@@ -40,7 +40,7 @@ async function read(client: TxnClient, prefix: string): Promise<string[]> {
   return pairs((await client.snapshot()).scan({ start: prefix, end: `${prefix}~` }));
 }
 
-test("who dies before the commit has done nothing, once its locks expire", () =>
+test("a client that dies before the commit has done nothing, once its locks expire", () =>
   run(async ({ connect }) => {
     const client = await connect();
     await put(client, "dead/a", "dead/b");
@@ -58,7 +58,7 @@ test("who dies before the commit has done nothing, once its locks expire", () =>
     assert.equal(await read(client, "dead/"), ["dead/a=old", "dead/b=next"]);
   }));
 
-test("who dies after the commit of the primary is committed: readers finish it", () =>
+test("a client that dies after the commit of the primary has committed: readers finish the rest", () =>
   run(async ({ connect, cluster }) => {
     await splitAt(cluster, "rest/b");
     const client = await connect();
@@ -78,7 +78,7 @@ test("who dies after the commit of the primary is committed: readers finish it",
     assert.equal(values.map(text), ["new", "new"]);
   }));
 
-test("an async commit whose client dies is committed by who meets its locks", () =>
+test("an async commit whose client dies is committed by the reader that meets its locks", () =>
   run(async ({ connect, cluster }) => {
     await splitAt(cluster, "async/b");
     const client = await connect();

@@ -41,7 +41,7 @@ for (const kind of KINDS) {
     }));
 }
 
-test("a commit of which the store knows no end is told as such, with one remedy", () =>
+test("a commit whose outcome the store does not know is reported as such, with one remedy", () =>
   run(async ({ connect, cluster }) => {
     const client = await connect();
     cluster.injectRegionError(0, "undeterminedResult", { method: "Commit", count: 1 });
@@ -80,7 +80,7 @@ test("a commit that no store takes is known not to have happened", () =>
     }
   }));
 
-test("an entry that is too large for a store is told, and nothing is left", () =>
+test("an entry that is too large for a store is reported, and nothing is left", () =>
   run(async ({ connect, cluster }) => {
     const client = await connect();
     cluster.injectRegionError(0, "raftEntryTooLarge", { method: "Prewrite", count: 1 });

@@ -167,7 +167,7 @@ test("garbage and TLS are closed at once, logged once a peer", async () => {
   await stop();
 });
 
-test("a TLS client is told apart in the log", async () => {
+test("the log names a TLS client as such", async () => {
   const { front, logs, stop } = await startFront();
   await raw(front.port, [Buffer.from("16030100c8010000", "hex")]).closed;
   assert.is(logs.lines[0]?.message, "connection closed: TLS is not expected on this port");

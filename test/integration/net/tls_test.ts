@@ -195,7 +195,7 @@ test("a client says what is wrong with the server", async () => {
   await plain.stop();
 });
 
-test("clients without TLS are told, whatever they speak", async () => {
+test("clients without TLS get an error, whatever they speak", async () => {
   const { front, logs, stop } = await startFront();
   const send = (text: string): Promise<string> =>
     new Promise((resolve) => {

@@ -43,7 +43,7 @@ function get(url: string): Promise<{ status: number; body: string }> {
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 
-test("port 0 everywhere: the ready file and the block tell what was chosen", async () => {
+test("port 0 everywhere: the ready file and the block report what was chosen", async () => {
   const dir = tmpDir("start");
   const rutile = new Rutile(["start", "--data-dir", dir, ...ANY_PORTS]);
   const ready = await rutile.ready();
@@ -93,7 +93,7 @@ test("port 0 everywhere: the ready file and the block tell what was chosen", asy
   }
 });
 
-test("a second start finds the data, on other ports PD tells the new address", async () => {
+test("a second start finds the data, on other ports PD reports the new address", async () => {
   const dir = tmpDir("start");
   const first = new Rutile(["start", "--data-dir", dir, ...ANY_PORTS]);
   const before = await first.ready();

@@ -45,7 +45,7 @@ test.before(async () => {
 });
 test.after(() => stage.stop());
 
-test("who leads deadlock detection is known before anybody waits", async () => {
+test("the leader of deadlock detection is known before anybody waits", async () => {
   assert.is((await stage.page()).get("tikv_lock_manager_detector_leader_heartbeat"), 1);
 });
 
@@ -356,7 +356,7 @@ test("what TiKV's dashboard charts is there", async () => {
   assert.equal(missing, []);
 });
 
-test("the slow log tells scan and time of commands and reads", async () => {
+test("the slow log reports scan and time of commands and reads", async () => {
   const lines = stage.node.output().split("\n");
   for (const command of ["prewrite", "commit", "get", "scan", "acquire_pessimistic_lock"]) {
     const line = lines.find(

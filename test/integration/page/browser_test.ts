@@ -180,7 +180,7 @@ test("it is dark where the reader's system is dark", async (context) => {
   assert.ok(((await page.evaluate(CONTRAST)) as number) < 1 / 7, "dark on light");
 });
 
-test("a request that fails is told, and tried again", async (context) => {
+test("a request that fails is reported, and tried again", async (context) => {
   const page = await open(context, "overview");
   await shows(page, "Store 1");
   await page.route("**/api/**", (route) => route.abort());

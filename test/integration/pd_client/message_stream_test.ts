@@ -60,7 +60,7 @@ test("messages come whole, however they are cut; the status ends the call", asyn
   assert.is(end.status, status.OK);
 });
 
-test("a status in trailers, or in the only headers, is told with its text", async () => {
+test("a status in trailers, or in the only headers, is reported with its text", async () => {
   const later = await call((stream) => {
     stream.respond(OK, { waitForTrailers: true });
     finish(stream, 9, "mismatch cluster id%2C need 1");

@@ -108,7 +108,7 @@ function pieces(served: Served, request: coprocessor.IRequest): Promise<coproces
   });
 }
 
-test("a stream answers in pieces, whose ranges join, and tells errors in its last one", async () => {
+test("a stream answers in pieces, whose ranges join, and reports errors in its last one", async () => {
   const served = await startServed();
   const rows = numbers(1, 501).map((i) => [i, i] as const);
   await (await write(served, 10n, rows))();

@@ -111,7 +111,7 @@ test("a store that does not lead ends the stream, and one that stops does", asyn
   assert.equal(events.list, ["connected", "disconnected", "connected", "disconnected"]);
 });
 
-test("no leader, this store itself, a removed store, no answer of PD: each is told as no way", async () => {
+test("no leader, this store itself, a removed store, no answer of PD: each is reported as no route", async () => {
   const rows: Partial<DeadlockDirectory>[] = [
     { getRegion: async () => ok(undefined) },
     { getRegion: async () => ok({ leader: undefined }) },
@@ -132,7 +132,7 @@ test("no leader, this store itself, a removed store, no answer of PD: each is to
   }
 });
 
-test("a closed way tells nothing any more", async () => {
+test("a closed route reports nothing more", async () => {
   const { storage, served } = await leader();
   const { client, events } = clientOf(directory(served.server.address));
   client.connect();
@@ -177,7 +177,7 @@ test("Detect of an unknown type is refused; an empty one is an edge of zeros; ha
   await served.stop();
 });
 
-test("GetWaitForEntries tells who waits here", async () => {
+test("GetWaitForEntries lists the waiters of this store", async () => {
   const { storage, served } = await leader();
   storage.waits.push({ ...edge(1n, 2n), waitMs: 12.9 });
   const info = methodInfo("deadlock.Deadlock", "GetWaitForEntries");

@@ -102,7 +102,7 @@ test("key_only gives keys without values, also of keys with a TTL", async () => 
   }
 });
 
-test("the empty key is a key, the empty value a value, and both are told from nothing", () =>
+test("the empty key is a key, the empty value a value, and both differ from a missing one", () =>
   withServed({}, async (served, client) => {
     const { context } = served;
     const none = new Uint8Array(0);

@@ -138,7 +138,7 @@ for (const isBatched of [false, true]) {
   });
 }
 
-test("gets and commands tell what they cost", async () => {
+test("gets and commands report what they cost", async () => {
   const positive = (value: Wire64 | null | undefined): boolean => toBigInt(value ?? 0) > 0n;
   for (const isBatched of [false, true]) {
     for (const { answer, method } of await live({}, `cost/${isBatched}`, isBatched)) {

@@ -479,7 +479,7 @@ test("KvCleanup of a committed transaction answers its timestamp, other errors a
   await served.stop();
 });
 
-test("KvCheckTxnStatus tells each status by its action", async () => {
+test("KvCheckTxnStatus reports each status by its action", async () => {
   const { served, storage, each } = await stage();
   const { Action } = kvrpcpb;
   const request = {
@@ -540,7 +540,7 @@ test("KvCheckTxnStatus tells each status by its action", async () => {
   await served.stop();
 });
 
-test("KvCheckSecondaryLocks and KvScanLock tell locks; a commit; nothing for a rollback", async () => {
+test("KvCheckSecondaryLocks and KvScanLock report locks; a commit; nothing for a rollback", async () => {
   const { served, storage, each } = await stage();
   const request = { keys: [k("a")], startVersion: 5 };
   storage.answer({ type: "locked", locks: [LOCK] });
@@ -570,7 +570,7 @@ test("KvCheckSecondaryLocks and KvScanLock tell locks; a commit; nothing for a r
   await served.stop();
 });
 
-test("MvccGetByKey and MvccGetByStartTs tell lock, writes and values", async () => {
+test("MvccGetByKey and MvccGetByStartTs report lock, writes and values", async () => {
   const { served, storage, each } = await stage();
   const info = {
     lock: { ...LOCK.lock, lastChange: { ts: 3n, versions: 2n } },
@@ -623,7 +623,7 @@ test("MvccGetByKey and MvccGetByStartTs tell lock, writes and values", async () 
   await served.stop();
 });
 
-test("BroadcastTxnStatus: what is told of transactions arrives, and the answer is empty", async () => {
+test("BroadcastTxnStatus: the statuses arrive, and the answer is empty", async () => {
   const { served, storage, each } = await stage();
   const txnStatus = [
     { startTs: 5, commitTs: 9, isCompleted: true },

@@ -86,7 +86,7 @@ test("the budget is never exceeded, and its end carries the kind's code", async 
   assert.ok(time.slept.length >= 3);
 });
 
-test("a disk that stays full is told as such, a busy store with its reason", async () => {
+test("a disk that stays full is reported as such, a busy store with its reason", async () => {
   const op = new Backoffer({ budgetMs: 2000, timeoutMs: 60_000 }, fakeTime());
   let code = "ok";
   while (code === "ok") code = await codeOf(op.wait("tikvDiskFull", "full"));
@@ -107,7 +107,7 @@ test("kinds share the budget; a busy store's waits are outside of it", async () 
   assert.is(await codeOf(op.wait("pdRpc", "x")), "RUTILE:Client:PdUnavailable");
 });
 
-test("the end of the budget is told by the kind that was waited for longest", async () => {
+test("a spent budget reports the kind of error that was waited for longest", async () => {
   const op = new Backoffer({ budgetMs: 80, timeoutMs: 10_000 }, fakeTime());
   await op.wait("tikvRpc", "connection refused");
   const misses = async (): Promise<void> => {

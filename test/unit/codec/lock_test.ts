@@ -56,7 +56,7 @@ test("every field comes back", () => {
   fc.assert(fc.property(anyLock, (lock) => assert.equal(parseLock(encodeLock(lock)), lock)));
 });
 
-test("a shared lock is the list of those who share it, the oldest speaks for all", () => {
+test("a shared lock is the list of its holders; the oldest stands for all", () => {
   fc.assert(
     fc.property(fc.array(anyLock, { minLength: 1, maxLength: 5 }), bytes, (sharedBy, rest) => {
       const [first] = sharedBy as [Lock];
@@ -72,7 +72,7 @@ test("a shared lock is the list of those who share it, the oldest speaks for all
   );
 });
 
-test("shared locks as TiKV writes them: flags, none who shares, the same in a list of two", () => {
+test("shared locks as TiKV writes them: flags, no holder, the same in a list of two", () => {
   const inner = newLock({ type: LOCK_TYPE.pessimistic, primary: utf8("pk"), startTs: 9n, ttl: 3n });
   const one = toHex(encodeLock(inner));
   const size = (hex: string): string => hex.length.toString(16).padStart(2, "0");
@@ -102,7 +102,7 @@ test("shared locks as TiKV writes them: flags, none who shares, the same in a li
   }
 });
 
-test("fields behind an unknown tag are left out, those before it are kept", () => {
+test("fields after an unknown tag are left out, those before it are kept", () => {
   const unknown = fc.tuple(
     fc.constantFrom(..."Tzb0").map((letter) => letter.charCodeAt(0)),
     bytes,
@@ -164,7 +164,7 @@ for (const [what, hex] of Object.entries(REFUSED)) {
   });
 }
 
-test("an old record ends behind start_ts", () => {
+test("an old record ends after start_ts", () => {
   const lock = newLock({ type: LOCK_TYPE.put, primary: utf8("pk"), startTs: 1n, ttl: 0n });
   assert.equal(parseLock(fromHex("5004706b01")), lock);
 });

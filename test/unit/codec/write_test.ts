@@ -48,7 +48,7 @@ test("every field comes back", () => {
   );
 });
 
-test("fields behind an unknown tag are left out, those before it are kept", () => {
+test("fields after an unknown tag are left out, those before it are kept", () => {
   const unknown = fc.tuple(fc.constantFrom(0x7a, 0x00, 0x73), fc.uint8Array({ maxLength: 20 }));
   fc.assert(
     fc.property(anyWrite, unknown, (write, [tag, rest]) => {

@@ -259,7 +259,7 @@ for (const [name, text, expected] of BAD) {
   });
 }
 
-test("lines are found behind multi-line strings, arrays, inline tables and CRLF", () => {
+test("lines are found after multi-line strings, arrays, inline tables and CRLF", () => {
   const text =
     '[security]\r\nredact-info-log = false\r\n[pd]\r\nendpoints = [ # "x\r\n "127.0.0.1:1", # ]\r\n]\r\n' +
     "retry-interval = '''\r\n\r\n'''\r\n[log]\r\nfile = { filename = \"a]}#\", max-size = 0 }\r\n";

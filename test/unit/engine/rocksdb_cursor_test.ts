@@ -36,7 +36,7 @@ async function errorOf(work: () => Promise<unknown>): Promise<unknown> {
   );
 }
 
-test("a seek that finds nothing has not read a block: the markers lie behind all keys", async () => {
+test("a seek that finds nothing has not read a block: the markers lie after all keys", async () => {
   const { cursor } = cursorOver(NOTHING);
   await cursor.seek(utf8("k"), true);
   const error = await errorOf(() => cursor.peek());

@@ -53,7 +53,7 @@ test("one store can be chosen", () => {
   assert.is(ratesOf(before, now, 2)?.commands.get("get"), 7);
 });
 
-test("waiting transactions stand below those that they wait for; circles end", () => {
+test("waiting transactions stand below those that they wait for; cycles end", () => {
   const wait = (txn: string, holder: string, waitMs = 1) => ({ txn, holder, waitMs, key: "6b" });
   const text = (waits: Parameters<typeof waitTrees>[0]): string => {
     const line = ({ txn, waiting }: ReturnType<typeof waitTrees>[number]): string =>

@@ -62,7 +62,7 @@ test("nobody gets a name before it is on disk that the other one gave it up", as
   assert.is(await queue.next(), "lock/b");
 });
 
-test("who gives up leaves the queue; who holds the name keeps it", async () => {
+test("a client that gives up leaves the queue; the holder of the name keeps it", async () => {
   const queue = new Queue();
   const [first, second] = [queue.ask(10n), queue.ask(11n)];
   queue.ask(12n);

@@ -199,7 +199,7 @@ test("what a scheduler cannot do is refused, and nothing changes", () => {
   assert.is(schedulers.remove(EVICT)?.kind, "missing");
 });
 
-test("older versions of pd-ctl name the store behind the scheduler", () => {
+test("older versions of pd-ctl name the store after the scheduler", () => {
   assert.is(namedStore(`${EVICT}-12`)?.name, EVICT);
   assert.is(namedStore(EVICT), undefined);
   assert.is(namedStore("balance-leader-scheduler-1"), undefined);

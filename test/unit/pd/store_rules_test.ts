@@ -98,7 +98,7 @@ test("checkPutStore accepts: a new store, itself again, the address of a removed
   assert.is(checkPutStore(store(1, "h:1", { version: "v8.5.0-alpha+x" }), []), undefined);
 });
 
-test("who answers at the old address decides whether a store may move", () => {
+test("the answer from the old address decides whether a store may move", () => {
   const [next, known] = [store(1, "h:2"), store(1, "h:1")];
   const refused = (answer: "same" | "other" | "gone" | "silent", recent: boolean): boolean =>
     checkMove(next, known, answer, recent) !== undefined;

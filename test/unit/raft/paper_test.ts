@@ -339,7 +339,7 @@ test("change of members: a new leader leaves a joint state that leaves by itself
   assert.equal([config.autoLeave, config.voters], [true, [1, 2, 4]]);
 });
 
-test("change of members: who has not applied a committed one does not campaign", () => {
+test("change of members: a node that has not applied a committed one does not campaign", () => {
   const env = led();
   play(env, "unavailable 2 kind=committed", "conf-change 1 r3", "stabilize");
   assert.is(status(env, 2).committed, 7);
@@ -359,7 +359,7 @@ test("§7 a follower that needs compacted entries gets a snapshot and what follo
   assert.is(env.peer(3).state.digest, env.peer(1).state.digest);
 });
 
-test("§7 a snapshot that a log contains keeps the log behind it", () => {
+test("§7 a snapshot that a log contains keeps the log after it", () => {
   const env = led();
   play(env, "propose 1 data=x count=3", "deliver to=2", "compact 1 index=6");
   const snapshot = env.peer(1).storage.snapshot(0, 2);

@@ -5,7 +5,7 @@ import { DiskMonitor } from "../../../src/raftstore/disk.js";
 import { FakeClock } from "../../support/fake_clock.js";
 import { LogLines } from "../../support/log_lines.js";
 
-test("a disk that fills up and is emptied is told once a change", () => {
+test("a disk that fills up and is emptied is reported once a change", () => {
   const clock = new FakeClock();
   const logger = new LogLines();
   let available = 1000;

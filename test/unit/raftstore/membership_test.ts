@@ -201,7 +201,7 @@ test("the new part leads on the store that led at once, without a tick", async (
   cluster.shutdown();
 });
 
-test("a write behind a split in the log is refused with both regions", async () => {
+test("a write after a split in the log is refused with both regions", async () => {
   const cluster = await RaftCluster.open();
   const leader = await cluster.mustLead();
   const answer = cluster.admin(leader, 2, {
@@ -415,7 +415,7 @@ test("with one of three stores silent another is emptied, but not to a store tha
   cluster.shutdown();
 });
 
-test("who joins is silent since then, not since the leader's election", async () => {
+test("a new peer counts as silent since it joined, not since the leader's election", async () => {
   const cluster = await RaftCluster.open({ stores: 4, voters: 3 });
   await cluster.mustPut("a", "1");
   await cluster.tick(100);

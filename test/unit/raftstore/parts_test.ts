@@ -233,7 +233,7 @@ test("a log reads what it does not hold in memory from the engine, and limits by
   );
 });
 
-test("appending replaces what was behind; terms and cache follow", async () => {
+test("appending replaces the later entries; terms and cache follow", async () => {
   const log = await storedLog([6, 7, 8].map((index) => entry(index, 6)));
   log.append([entry(9, 6), entry(10, 6)]);
   log.append([entry(8, 7)]);

@@ -142,7 +142,7 @@ test("KeyNotInRegion: start is inside, end is not", () => {
   assert.is(checkKeysInRegion([utf8("a")], open)?.kind, "keyNotInRegion");
 });
 
-test("a replica without data is RegionNotInitialized, behind the check of the leader", () => {
+test("a replica without data is RegionNotInitialized, after the check of the leader", () => {
   const empty = { region: { ...REGION, confVer: 0, version: 0, peers: [] }, isLeader: false };
   const by = (served: "leader" | "replica"): string => {
     const peer = { ...PEER, ...empty };

@@ -29,7 +29,7 @@ function noted(cluster: RaftCluster, store: TestStore, key: string, steps: strin
   };
 }
 
-test("a write tells when it is in the log, when it is committed, when it is applied", async () => {
+test("a write reports when it is in the log, when it is committed, when it is applied", async () => {
   const cluster = await RaftCluster.open();
   await cluster.mustPut("a", "1");
   const leader = await cluster.mustLead();
@@ -40,7 +40,7 @@ test("a write tells when it is in the log, when it is committed, when it is appl
   cluster.shutdown();
 });
 
-test("a write that is lost was proposed, and is never told to be committed", async () => {
+test("a write that is lost was proposed, and is never reported as committed", async () => {
   const cluster = await RaftCluster.open();
   await cluster.mustPut("a", "1");
   const old = await cluster.mustLead();
@@ -145,7 +145,7 @@ test("a follower's read brings its check to the leader, and the verdict back", a
   cluster.shutdown();
 });
 
-test("who watches hears of each new leader", async () => {
+test("a watcher hears of each new leader", async () => {
   const cluster = await RaftCluster.open();
   const terms = new Set<string>();
   for (const store of cluster.stores) {

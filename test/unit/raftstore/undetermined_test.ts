@@ -141,7 +141,7 @@ test("the peer is removed while it is away: undetermined", async () => {
   cluster.shutdown();
 });
 
-test("what a committed entry tells of a proposal that its own entry will not answer", () => {
+test("what a committed entry means for a proposal that its own entry will not answer", () => {
   const committed = { index: 10, term: 5 };
   const rows: readonly (readonly [index: number, term: number, kind: string])[] = [
     [9, 4, "undetermined"],

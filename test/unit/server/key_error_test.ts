@@ -241,7 +241,7 @@ test("every reason of a conflict has its number on the wire", () => {
   }
 });
 
-test("a lock is told with its type, another ttl, and how long it has not changed", () => {
+test("a lock is reported with its type, another ttl, and how long it has not changed", () => {
   const types = { put: 0, delete: 1, lock: 2, pessimistic: 5, shared: 7 } as const;
   for (const [name, op] of Object.entries(types)) {
     const type = LOCK_TYPE[name as keyof typeof types];
@@ -253,7 +253,7 @@ test("a lock is told with its type, another ttl, and how long it has not changed
   assert.is(info.durationToLastUpdateMs, 12);
 });
 
-test("a shared lock is told as those who share it, and nothing of its own", () => {
+test("a shared lock is reported as its holders, and nothing of its own", () => {
   const sharedBy = [3n, 5n].map((startTs) =>
     newLock({ type: LOCK_TYPE.pessimistic, primary: PRIMARY, startTs, ttl: 2n }),
   );

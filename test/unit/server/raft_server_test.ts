@@ -87,7 +87,7 @@ test("streams are not read while too many bytes wait for a turn", () => {
   assert.is(events.messages.length, 5);
 });
 
-test("what came before the end counts, and the answer comes behind it", () => {
+test("what came before the end counts, and the answer comes after it", () => {
   const { events, open, runTurns } = setUp();
   const call = open();
   call.send(appendTo(1, 6, 1, 10));

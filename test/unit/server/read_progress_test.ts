@@ -24,7 +24,7 @@ function watched() {
   return { progress, state };
 }
 
-test("who takes 64 KiB by each deadline stays, who takes less is ended", async () => {
+test("a reader that takes 64 KiB by each deadline stays, a slower one is ended", async () => {
   const { progress, state } = watched();
   const [steady, slow] = [
     { name: "steady", taken: 0 },
@@ -46,7 +46,7 @@ test("who takes 64 KiB by each deadline stays, who takes less is ended", async (
   progress.stop();
 });
 
-test("who is forgotten is not ended", async () => {
+test("a reader that is forgotten is not ended", async () => {
   const { progress, state } = watched();
   const [gone, slow] = [
     { name: "gone", taken: 0 },

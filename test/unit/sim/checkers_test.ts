@@ -87,7 +87,7 @@ test("committed entries: the commit index of a running peer goes back", () => {
   show(checker, restarted);
 });
 
-test("committed entries: who is elected lacks one", () => {
+test("committed entries: the elected leader lacks one", () => {
   const open = { committed: FIRST_INDEX - 1, applied: FIRST_INDEX - 1 };
   const poor = { ...open, isLeader: true, term: 6, log: [5] };
   const lost = [three({}, open), three({}, poor)];

@@ -39,7 +39,7 @@ async function sentBy(frailty: Frailty, commands: readonly CommandName[]): Promi
   return seen;
 }
 
-test("a client that dies sends nothing behind its last step, no rollback either", async () => {
+test("a client that dies sends nothing after its last step, no rollback either", async () => {
   const commands = ["Prewrite", "Get", "Commit", "Prewrite", "BatchRollback"] as const;
   assert.equal(await sentBy({ kind: "dies", requests: 2 }, commands), [
     "Prewrite 0",

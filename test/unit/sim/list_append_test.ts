@@ -127,7 +127,7 @@ test("what snapshot isolation allows passes", () => {
   checkListAppend(history(["aborted", [append("x", 1), read("y", 7)]], [ok, [read("x")]]));
 });
 
-test("a lost acknowledged append is told", () => {
+test("a lost acknowledged append is reported", () => {
   const records = history([ok, [append("x", 1)]], ["unknown", [append("x", 2)]]);
   checkNothingLost(records, new Map([["x", [1]]]));
   assert.throws(() => checkNothingLost(records, new Map([["x", [2]]])), /lost/);

@@ -244,7 +244,7 @@ test("only a safe point that has moved starts a pass; an unreachable PD starts n
     assert.is(store.metrics.slices, 1);
   }));
 
-test("a safe point ahead of PD's clock is told of once, and taken when the clock is there", () =>
+test("a safe point ahead of PD's clock is reported once, and taken when the clock is there", () =>
   withStore(async (store) => {
     const { engine, logs, metrics, regions, worker } = store;
     await write(engine, puts(10, [10n, 20n]));

@@ -107,7 +107,7 @@ test("more than may wait are refused as busy", async () => {
   assert.is(pool.running, 0);
 });
 
-test("a result that never fits is an error, for who is busy is asked again", async () => {
+test("a result that never fits is an error, because a busy answer would be retried", async () => {
   const options = { ...OPTIONS, responseMaxBytes: Number.POSITIVE_INFINITY };
   const pool = new ReadPool(options, new FakeClock());
   const reply = await pool.run(new Fake("a", 9, [], { stepBytes: 400 }).open);

@@ -420,7 +420,7 @@ test("locks in memory give way to the prewrites of their transactions, those of 
   });
 });
 
-test("commits together: one write, and who waits for a lock is woken", async () => {
+test("commits together: one write, and the waiters of a lock are woken", async () => {
   await withTxnRegions(async (setup) => {
     await sync(setup);
     const { storage, ctx } = setup;

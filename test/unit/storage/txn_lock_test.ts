@@ -237,7 +237,7 @@ test("pipelined: answered when proposed; else when applied", async () => {
   }
 });
 
-test("the release of a lock wakes who waits: WriteConflict at once", async () => {
+test("the release of a lock wakes its waiter: WriteConflict at once", async () => {
   for (const options of [{}, WRITTEN]) {
     await withTxnRegions(async (setup) => {
       mustOk(await lock(setup, "k", 10n));
@@ -298,7 +298,7 @@ test("a wait ends by its time, at most wait-for-lock-timeout", async () => {
   });
 });
 
-test("who waits is told how long ago a prewrite took the lock", async () => {
+test("a waiter learns how long ago a prewrite took the lock", async () => {
   await withTxnRegions(async (setup) => {
     mustOk(await lock(setup, "k", 10n));
     void lock(setup, "k", 20n);
@@ -350,7 +350,7 @@ test("a force-lock that is woken and finds damaged data fails, and only that", a
   });
 });
 
-test("who was woken to lock comes before those who wait for the latch", async () => {
+test("a waiter that was woken to lock comes before those that wait for the latch", async () => {
   await withTxnRegions(async (setup) => {
     const { regions, storage, ctx } = setup;
     mustOk(await lock(setup, "k", 10n));
@@ -372,7 +372,7 @@ test("who was woken to lock comes before those who wait for the latch", async ()
   });
 });
 
-test("two transactions that wait for each other: the second is told", async () => {
+test("two transactions that wait for each other: the second gets a deadlock", async () => {
   await withTxnRegions(async (setup) => {
     mustOk(await lock(setup, "a", 10n, { isFirstLock: true }));
     mustOk(await lock(setup, "b", 20n, { isFirstLock: true }));
@@ -394,7 +394,7 @@ test("two transactions that wait for each other: the second is told", async () =
   });
 });
 
-test("who waits is answered when the storage closes", async () => {
+test("waiters are answered when the storage closes", async () => {
   let waiting: Promise<TxnReply<AcquirePessimisticLockResult>> | undefined;
   await withTxnRegions(async (setup) => {
     mustOk(await lock(setup, "k", 10n));

@@ -252,7 +252,7 @@ test("async commit and 1PC wait until max_ts covers what earlier leaders have re
   });
 });
 
-test("a transaction that is told to be committed is known; what cannot be is not", async () => {
+test("a transaction that is reported as committed is known; an impossible report is ignored", async () => {
   const late = prewriteOf(10n, [put("k", "late")], { forUpdateTs: 20n });
   for (const [commitTs, isKnown] of [
     [30n, true],

@@ -222,7 +222,7 @@ test("contexts are checked in TiKV's order, keys after them", async () => {
   });
 });
 
-test("everything of a key and of a transaction is told", async () => {
+test("everything of a key and of a transaction is reported", async () => {
   await withTxnRegions(async (setup) => {
     const { storage, ctx } = setup;
     await write(setup, 10n, 20n, "k");

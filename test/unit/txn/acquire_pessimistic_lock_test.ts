@@ -113,7 +113,7 @@ test("my pessimistic lock, force lock, older for_update_ts: locked_with_conflict
   txn.mustPessimisticLocked("k", 10, 30);
 });
 
-test("my pessimistic lock, force lock, the same for_update_ts: no conflict is told", () => {
+test("my pessimistic lock, force lock, the same for_update_ts: no conflict is reported", () => {
   const txn = withValue("k", 5, 20);
   txn.mustAcquirePessimisticLock("k", "k", 10, 30);
   assert.equal(txn.mustAcquirePessimisticLock("k", "k", 10, 30, FORCE), [{ type: "empty" }]);

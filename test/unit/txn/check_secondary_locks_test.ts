@@ -27,7 +27,7 @@ test("my prewrite locks: all are returned, nothing is written", () => {
   assert.is(txn.dump(), before);
 });
 
-test("my pessimistic lock: unlock and protected rollback -> RolledBack; keys behind it are not looked at", () => {
+test("my pessimistic lock: unlock and protected rollback -> RolledBack; keys after it are not looked at", () => {
   const txn = new TxnMust();
   txn.mustAcquirePessimisticLock(["a", "b"], "p", 10, 10);
   assert.equal(txn.mustCheckSecondaryLocks(["a", "b"], 10), ROLLED_BACK);
@@ -113,7 +113,7 @@ test("shared lock: the write CF decides, the lock stays", () => {
   txn.mustHaveRollback("a", 10, true);
 });
 
-test("the lock that goes and the commit that is found are told", () => {
+test("the lock that goes and the commit that is found are reported", () => {
   const txn = new TxnMust();
   const step = () => {
     const keys = [encode("a")];

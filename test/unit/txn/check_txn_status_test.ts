@@ -319,7 +319,7 @@ test("pessimistic lock, TTL expired: the rollback collapses the one below", () =
   txn.mustNotHaveWrite("k", at(50));
 });
 
-test("whoever removes a lock tells of it", () => {
+test("every removal of a lock is reported", () => {
   const forced = new TxnMust();
   forced.mustPrewrite([put("k", "v")], "k", START, TTL);
   forced.mustCommit("k", START, at(110));
@@ -341,7 +341,7 @@ test("whoever removes a lock tells of it", () => {
   }
 });
 
-test("a commit that is found is told to the status cache", () => {
+test("a commit that is found is reported to the status cache", () => {
   const txn = prewritten();
   const request = checkTxnStatusRequest("k", START, 0, at(101));
   const known = () => {

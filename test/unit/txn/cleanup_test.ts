@@ -178,7 +178,7 @@ test("a rollback record beside a live lock: the lock goes, the record stays as i
   assert.is(txn.dump(), before);
 });
 
-test("released locks are told once, with their kind", () => {
+test("released locks are reported once, with their kind", () => {
   const txn = new TxnMust();
   txn.mustAcquirePessimisticLock("a", "a", 10, 10);
   const keys = [encode("a"), encode("b")];

@@ -109,7 +109,7 @@ test("one failing key: nothing of the request is written", () => {
   txn.mustNotHaveWrite("a", 20);
 });
 
-test("released locks name who held them, for those who wait", () => {
+test("released locks name their holder, for the waiters", () => {
   const txn = new TxnMust();
   const startTs = composeTs(1n, 0n);
   txn.mustPrewrite([put("k", "v")], "k", startTs);

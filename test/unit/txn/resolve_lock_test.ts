@@ -70,7 +70,7 @@ test("full: the rollback of a secondary is not protected, and collapses the one 
   txn.mustNotHaveWrite("s", 5);
 });
 
-test("lite: a commit is told to the status cache, a rollback is not", () => {
+test("lite: a commit is reported to the status cache, a rollback is not", () => {
   const txn = new TxnMust();
   txn.mustPrewrite([put("a", "1")], "a", 10);
   for (const [commitTs, expected] of [

@@ -12,7 +12,7 @@ function beat(startTs: bigint): TxnHeartBeatRequest {
   return { kind: "txnHeartBeat", primaryKey, startTs, adviseTtlMs: 90n, minCommitTs: 0n };
 }
 
-test("my prewrite lock: ttl = max(ttl, advise), told and written", () => {
+test("my prewrite lock: ttl = max(ttl, advise), reported and written", () => {
   const txn = new TxnMust();
   txn.mustPrewrite([put("k", "v")], "k", 10, { lockTtlMs: 50n });
   assert.is(txn.mustHeartBeat("k", 10, 90), 90n);

@@ -109,7 +109,7 @@ export class Turns {
     signal: AbortSignal,
   ): Promise<void> {
     const { changes, saves, store } = this.deps;
-    let told: EtcdEntry | undefined;
+    let lastSent: EtcdEntry | undefined;
     while (!signal.aborted) {
       const entry = this.holder(name);
       let seen = store.revision;
@@ -118,9 +118,9 @@ export class Turns {
         await this.until(() => changes.revision > seen, signal);
         continue;
       }
-      const isKnown = told !== undefined && compareBytes(told.key, entry.key) === 0;
-      if (!isKnown || entry.modRevision !== told?.modRevision) await tell(entry);
-      told = entry;
+      const isKnown = lastSent !== undefined && compareBytes(lastSent.key, entry.key) === 0;
+      if (!isKnown || entry.modRevision !== lastSent?.modRevision) await tell(entry);
+      lastSent = entry;
       for (let isHeld = true; isHeld && !signal.aborted; ) {
         await this.until(() => changes.revision > seen, signal);
         if (!store.history.isKnownSince(seen + 1n)) break;
@@ -131,7 +131,7 @@ export class Turns {
           if (event === undefined) continue;
           if (event.entry !== undefined) await tell(event.entry);
           isHeld = event.entry !== undefined;
-          told = event.entry;
+          lastSent = event.entry;
         }
       }
     }

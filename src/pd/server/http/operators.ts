@@ -148,7 +148,7 @@ function timeText({ monotonicMs, nowMs }: OperatorClock, atMs: number): string {
   return new Date(nowMs() - (monotonicMs() - atMs)).toISOString();
 }
 
-/** What the times of operators are told by. */
+/** The clocks that the times of operators refer to. */
 export type OperatorClock = Pick<HttpDeps, "monotonicMs" | "nowMs">;
 
 /** Returns an operator with its state and steps. */

@@ -112,7 +112,7 @@ test("CURRENT must name a MANIFEST that is there; without it files of a database
   assert.match(String(checked(empty)), "CURRENT: it is missing, but 000007.sst is there");
 });
 
-test("every flip in a MANIFEST is refused; a cut behind its last noted length is accepted", () => {
+test("every flip in a MANIFEST is refused; a cut after its last noted length is accepted", () => {
   const path = make({ table: 300 });
   writeFileSync(join(path, "000007.sst"), Buffer.alloc(300));
   const file = join(path, "MANIFEST-000003");

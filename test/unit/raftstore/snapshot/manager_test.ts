@@ -124,7 +124,7 @@ function generateData(): Uint8Array {
   return data;
 }
 
-test("the announcement tells region and size", async () => {
+test("the announcement reports region and size", async () => {
   const { store, data } = await sender();
   const described = store.snapshots.describe(data);
   assert.is(described?.region.id, 7);
@@ -272,7 +272,7 @@ test("a snapshot that is here already is checked and dropped", async () => {
   assert.is([...receiver.snapDisk.files.values()][0], file);
 });
 
-test("who does not wait is refused at the bound", async () => {
+test("a caller that does not wait is refused at the bound", async () => {
   const { store, data } = await sender();
   const receiver = new SnapshotStore();
   const sink = receiver.snapshots.receive(snapshotMessage(KEY, data, REGION));

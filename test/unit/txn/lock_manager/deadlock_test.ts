@@ -27,20 +27,20 @@ function tableOf(...edges: readonly WaitForEntry[]): DetectTable {
   return table;
 }
 
-test("two transactions that wait for each other: the second one is told", () => {
+test("two transactions that wait for each other: the second one gets a deadlock", () => {
   const table = tableOf(edge(1, 2));
   const found = table.detect(0, edge(2, 1));
   assert.equal(found, { edge: edge(2, 1), deadlockKeyHash: 102n, waitChain: [edge(1, 2)] });
 });
 
-test("a longer circle: the chain leads from the lock's holder back to the waiter", () => {
+test("a longer cycle: the chain leads from the lock's holder back to the waiter", () => {
   const table = tableOf(edge(2, 3), edge(2, 9), edge(3, 4), edge(3, 8), edge(4, 1));
   const found = table.detect(0, edge(1, 2));
   assert.equal(found?.waitChain, [edge(2, 3), edge(3, 4), edge(4, 1)]);
   assert.is(found?.deadlockKeyHash, 401n);
 });
 
-test("an edge that closes a circle is left out", () => {
+test("an edge that closes a cycle is left out", () => {
   const table = tableOf(edge(1, 2));
   assert.ok(table.detect(0, edge(2, 1)) !== undefined);
   assert.is(table.size, 1);
@@ -48,7 +48,7 @@ test("an edge that closes a circle is left out", () => {
   assert.is(table.detect(0, edge(2, 1)), undefined);
 });
 
-test("a diamond is no circle", () => {
+test("a diamond is no cycle", () => {
   const table = tableOf(edge(1, 2), edge(1, 3), edge(2, 4), edge(3, 4));
   assert.is(table.size, 4);
 });
@@ -86,7 +86,7 @@ test("clear: everything goes", () => {
   assert.is(table.detect(0, edge(2, 1)), undefined);
 });
 
-test("TTL: an edge that was not renewed for so long closes no circle", () => {
+test("TTL: an edge that was not renewed for so long closes no cycle", () => {
   assert.ok(tableOf(edge(1, 2)).detect(TTL - 1, edge(2, 1)) !== undefined);
   const table = tableOf(edge(1, 2));
   assert.is(table.detect(TTL, edge(2, 1)), undefined);
@@ -169,7 +169,7 @@ function checkChain({ edge: last, waitChain, deadlockKeyHash }: DeadlockFound): 
   );
 }
 
-test("random edges, renewals and clean-ups: circles are found when and only when they are there", () => {
+test("random edges, renewals and clean-ups: cycles are found when and only when they are there", () => {
   const txn = fc.integer({ min: 1, max: 4 });
   const step = fc.record({
     kind: fc.constantFrom("detect", "detect", "detect", "cleanUpWaitFor", "cleanUp"),

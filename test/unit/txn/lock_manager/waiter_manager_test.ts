@@ -122,7 +122,7 @@ test("the rest of the queue is woken wake-up-delay-duration later", () => {
   waits.mustBeEmpty();
 });
 
-test("the delayed wake-up tells of the latest release", () => {
+test("the delayed wake-up reports the latest release", () => {
   const waits = new Waits();
   for (const startTs of [10, 20, 30]) waits.wait(0, waitFor("k", startTs, 5));
   waits.release(100, "k", 5, 40);
@@ -143,7 +143,7 @@ test("a release during the delay puts the rest off", () => {
   assert.equal(waits.tick(135), [`${tokens[2]} writeConflict`]);
 });
 
-test("who came after the release waits for the new lock: not woken with the rest", () => {
+test("a waiter that came after the release waits for the new lock: not woken with the rest", () => {
   const waits = new Waits();
   waits.wait(0, waitFor("k", 10, 5));
   const old = waits.wait(0, waitFor("k", 40, 5));
@@ -154,7 +154,7 @@ test("who came after the release waits for the new lock: not woken with the rest
   waits.mustBeEmpty();
 });
 
-test("who came after the release and stands before the rest keeps the rest asleep", () => {
+test("a waiter that came after the release and stands before the rest keeps the rest asleep", () => {
   const waits = new Waits();
   waits.wait(0, waitFor("k", 10, 5));
   const old = waits.wait(0, waitFor("k", 40, 5));
@@ -232,7 +232,7 @@ test("another transaction takes the lock: force-lock requests are detected anew,
   assert.equal(waits.detector.notes.slice(4), ["-20>7", "-30>5"], "what was told is taken back");
 });
 
-test("a wait that times out tells how long ago the lock was taken, if it saw that", () => {
+test("a wait that times out reports how long ago the lock was taken, if it saw that", () => {
   const waits = new Waits();
   waits.wait(0, waitFor("k", 20, 5));
   waits.wait(0, waitFor("quiet", 20, 5));
@@ -268,7 +268,7 @@ test("a deadlock that is known at once is answered at once, and its edge not tak
   waits.mustBeEmpty();
 });
 
-test("a deadlock that is told later finds its wait by key hash and start_ts", () => {
+test("a deadlock that is reported later finds its wait by key hash and start_ts", () => {
   const waits = new Waits();
   const token = waits.wait(0, waitFor("k", 10, 5));
   const other = waits.wait(0, waitFor("other", 10, 5));
