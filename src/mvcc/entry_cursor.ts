@@ -6,8 +6,15 @@ import { assert, compareBytes } from "../base/index.js";
 import type { MvccCursor } from "./snapshot.js";
 import type { CfStatistics } from "./statistics.js";
 
-/** Entries that a near seek walks over, at least, before it seeks. */
+/** Entries that a near seek walks over before it seeks, unless its targets tend to be far. */
 export const SEEK_BOUND = 8;
+
+/**
+ * After this many far targets in a row, only every WALK_RETRY-th seek fetches entries to walk over. The
+ * keys of a write to an index lie far apart, and a walk in vain costs several seeks.
+ */
+const FAR_TARGETS_MAX = 2;
+const WALK_RETRY = 16;
 
 const BLOCK_GROWTH = 4;
 const BLOCK_ENTRIES_MAX = 256;
@@ -38,6 +45,8 @@ export class EntryCursor {
   /** undefined before the first seek. */
   private floor: Uint8Array | undefined;
   private floorPassed = false;
+  /** Walks in a row that did not reach their target. */
+  private farTargets = 0;
   private readonly sign: 1 | -1;
 
   constructor(
@@ -82,7 +91,11 @@ export class EntryCursor {
    * Moves to the first entry at or after `target`: by walking if it is near, otherwise by one seek.
    */
   seek(target: Uint8Array): boolean {
-    if (this.isAhead(target) && this.walk(target)) return this.valid;
+    if (this.isAhead(target)) {
+      const isNear = this.walk(target);
+      this.farTargets = isNear ? 0 : this.farTargets + 1;
+      if (isNear) return this.valid;
+    }
     if (this.options.reverse) {
       this.statistics.seekForPrev++;
       this.cursor.seekForPrev(target);
@@ -109,6 +122,7 @@ export class EntryCursor {
 
   /** Walks to `target` through this block, and the next while few entries were passed. */
   private walk(target: Uint8Array): boolean {
+    const mayFetch = this.farTargets < FAR_TARGETS_MAX || this.farTargets % WALK_RETRY === 0;
     let passed = 0;
     while (this.valid) {
       const { at, keys } = this;
@@ -119,7 +133,7 @@ export class EntryCursor {
       this.at = to;
       if (to < keys.length) return true;
       passed += to - at;
-      if (passed > SEEK_BOUND) return false;
+      if (passed > SEEK_BOUND || !mayFetch) return false;
       this.fetch();
     }
     return true;

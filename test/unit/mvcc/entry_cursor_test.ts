@@ -77,6 +77,20 @@ test("near targets cost steps, far ones a seek", () => {
   cursor.close();
 });
 
+test("scattered targets cost few steps, and near ones after them few seeks", () => {
+  const engine = engineOf(Array.from({ length: 6000 }, (_, n) => n));
+  const statistics = new Statistics();
+  const { write } = statistics;
+  const cursor = cursorOf(engine, false, 1, statistics);
+  for (let n = 0; n < 6000; n += n < 5000 ? 50 : 1) {
+    if (n === 5000) assert.ok(write.next < 300, `${write.next} steps to 100 far targets`);
+    cursor.seek(key(n));
+    assert.is(toHex(cursor.key), toHex(key(n)));
+  }
+  assert.ok(write.seek <= 100 + 17, `${write.seek} seeks`);
+  cursor.close();
+});
+
 test("a gap needs no second seek", () => {
   const engine = engineOf([10, 90]);
   const statistics = new Statistics();
