@@ -20,6 +20,7 @@ import { TopN } from "../executors/top_n.js";
 import { buildExpr } from "../expr/build.js";
 import type { EvalContext } from "../expr/context.js";
 import type { ExprNode } from "../expr/node.js";
+import { argumentOf } from "./aggregate_argument.js";
 import { wantedColumns } from "./wanted.js";
 
 export interface PlanOptions {
@@ -161,14 +162,9 @@ function buildAggregation(
   expr: (each: tipb.IExpr) => ExprNode,
   { ctx, pagingSize }: PlanOptions,
 ): Executor {
-  const aggregates = (aggregation.aggFunc ?? []).map((each) => {
-    const children = each.children ?? [];
-    const [argument] = children;
-    if (argument === undefined || children.length !== 1) {
-      throw new PlanError(`Expect 1 parameter, but got ${children.length}`);
-    }
-    return aggregateOf(each, expr(argument));
-  });
+  const aggregates = (aggregation.aggFunc ?? []).map((each) =>
+    aggregateOf(each, argumentOf(each, expr)),
+  );
   const groupBy = (aggregation.groupBy ?? []).map(expr);
   const pageGroups = pagingSize > 0 ? pagingSize : undefined;
   return new Aggregation(child, { aggregates, groupBy, isSorted, pageGroups }, ctx.zone);

@@ -22,7 +22,6 @@ import { outOfRange, PlanError } from "../errors.js";
 import { comparisonOf } from "../expr/functions/kinds.js";
 import type { ExprNode } from "../expr/node.js";
 import {
-  type EvalKind,
   type FieldType,
   FLAG,
   fieldTypeOf,
@@ -130,10 +129,8 @@ class DecimalSum implements Accumulator {
 class RealSum implements Accumulator {
   private sum: number | null = null;
 
-  constructor(private readonly toReal: (value: Exclude<Value, null>) => number) {}
-
   add(value: Value): void {
-    if (value !== null) this.sum = (this.sum ?? 0) + this.toReal(value);
+    if (value !== null) this.sum = (this.sum ?? 0) + Number(value);
   }
 
   results(): Value[] {
@@ -231,11 +228,9 @@ class Variance implements Accumulator {
   private sum = 0;
   private variance = 0;
 
-  constructor(private readonly toReal: (value: Exclude<Value, null>) => number) {}
-
   add(value: Value): void {
     if (value === null) return;
-    const number = this.toReal(value);
+    const number = Number(value);
     this.count++;
     this.sum += number;
     if (this.count === 1) return;
@@ -248,19 +243,10 @@ class Variance implements Accumulator {
   }
 }
 
-function realOf(kind: EvalKind): (value: Exclude<Value, null>) => number {
-  if (kind === "decimal") return (value) => (value as Decimal).toNumber();
-  if (kind !== "string") return Number;
-  return (value) => Number.parseFloat(Buffer.from(value as Uint8Array).toString("latin1")) || 0;
-}
-
 function sumOf(argument: ExprNode, type: FieldType): () => Accumulator {
   const exact = argument.kind === "int" || argument.kind === "decimal" || argument.kind === "enum";
   if (kindOf(type) === "decimal" && exact) return () => new DecimalSum();
-  if (kindOf(type) === "real") {
-    const toReal = realOf(argument.kind);
-    return () => new RealSum(toReal);
-  }
+  if (kindOf(type) === "real") return () => new RealSum();
   throw new PlanError(`Unexpected return field type ${type.tp}`);
 }
 
@@ -270,7 +256,7 @@ function isExactSum({ tp }: tipb.IExpr, type: FieldType): boolean {
   return (tp === Sum || tp === Avg) && kindOf(type) === "decimal";
 }
 
-/** Returns the aggregate of an expression whose argument is built already. */
+/** Returns the aggregate of an expression whose argument comes from `argumentOf`. */
 export function aggregateOf(expr: tipb.IExpr, argument: ExprNode): Aggregate {
   const type = fieldTypeOf(expr.fieldType);
   const { kind } = argument;
@@ -313,9 +299,8 @@ export function aggregateOf(expr: tipb.IExpr, argument: ExprNode): Aggregate {
     case tipb.ExprType.VarPop:
     case tipb.ExprType.VarSamp:
     case tipb.ExprType.Variance: {
-      const toReal = realOf(kind);
       const real = plainType(TYPE.double);
-      const open = (): Accumulator => new Variance(toReal);
+      const open = (): Accumulator => new Variance();
       return { argument, types: [COUNT_TYPE, real, real], open, takesIntegers };
     }
     default: {

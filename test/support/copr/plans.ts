@@ -3,6 +3,7 @@ import { concatBytes, fromHex } from "../../../src/base/index.js";
 import { encodeI64, keyFromRaw } from "../../../src/codec/index.js";
 import { DagRun } from "../../../src/copr/dag/run.js";
 import { readDecimal } from "../../../src/copr/datum/decimal.js";
+import { readReal } from "../../../src/copr/datum/real.js";
 import { TYPE } from "../../../src/copr/field_type.js";
 import type { OpenPairs } from "../../../src/copr/index.js";
 import { PairBlock } from "../../../src/mvcc/index.js";
@@ -107,7 +108,7 @@ export function runPlan(
   return { rows, response, hasMore: run.hasMore, steps };
 }
 
-/** Reads integers and decimals without fraction. */
+/** Reads integers, doubles and decimals without fraction. */
 function rowsOf(bytes: Uint8Array, columns: number): (string | null)[][] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const values: (string | null)[] = [];
@@ -116,6 +117,7 @@ function rowsOf(bytes: Uint8Array, columns: number): (string | null)[][] {
     if (flag === 0) values.push(null);
     if (flag === 3) values.push(String(BigInt.asIntN(64, view.getBigUint64(at + 1) ^ (1n << 63n))));
     if (flag === 4) values.push(String(view.getBigUint64(at + 1)));
+    if (flag === 5) values.push(String(readReal(bytes, at + 1)));
     // A default value is a datum of another form.
     if (flag === 8) values.push(String(((bytes[at + 1] as number) >> 1) | 0));
     if (flag === 6) {

@@ -136,6 +136,21 @@ test("an aggregate without groups has one row, and none over nothing", () => {
   assert.equal(runPlan(plan, offsets, arraySource([])).rows, []);
 });
 
+test("aggregates cast what is no number: a time counts as HHMMSS", () => {
+  const minute = Buffer.alloc(8);
+  minute.writeBigUInt64BE(2n ** 63n + 60_000_000_000n);
+  const children = [{ tp: ExprType.MysqlDuration, val: minute, fieldType: { tp: TYPE.duration } }];
+  const functions = [aggregate(ExprType.Sum, 0, TYPE.double), aggregate(ExprType.Agg_BitOr, 0)];
+  const plan = [
+    tableScan(2),
+    grouped(
+      functions.map((each) => ({ ...each, children })),
+      [],
+    ),
+  ];
+  assert.equal(runPlan(plan, [0, 1], arraySource(PAIRS)).rows, [["500", "100"]]);
+});
+
 test("the first rows in an order, NULL first, of all and of each partition", () => {
   assert.equal(runPlan([tableScan(2), topN(3, 1)], [2, 1], arraySource(PAIRS, 2)).rows, [
     ["3", null],
