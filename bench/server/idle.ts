@@ -9,7 +9,8 @@ import { usageOf } from "./processes.js";
 
 /** Bench entry. */
 export async function run({ mode }: BenchContext): Promise<Report[]> {
-  const [settleMs, ms] = mode === "smoke" ? [0, 200] : [2000, 10_000];
+  // V8 collects the garbage of the start during the first quiet seconds.
+  const [settleMs, ms] = mode === "smoke" ? [0, 200] : [30_000, 30_000];
   const node = new Rutile(["start", ...ANY_PORTS, "--data-dir", join(tmpDir("idle"), "data")]);
   try {
     const { engine } = await node.ready();

@@ -1,7 +1,7 @@
 /**
  * SQL through an unmodified TiDB whose data is in one Rutile store, beside the same TiDB with its own
- * embedded store: queries over a whole table, and the point reads and transactions of sysbench. Rounds of
- * both alternate. Runs where the tests have built TiDB.
+ * embedded store: queries over a whole table, the point reads and transactions of sysbench, a new index.
+ * Rounds of both alternate. Runs where the tests have built TiDB.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ import { type BenchContext, hashOf, type Report, seededU32 } from "../harness.js
 import { figure } from "../server/loads.js";
 import { usageOf } from "../server/processes.js";
 
-const ROWS = 200_000;
+const ROWS = 1_000_000;
 const SMOKE_ROWS = 2000;
 const INSERT_ROWS = 1000;
 const ROUNDS = 3;
@@ -27,7 +27,7 @@ const NO_CACHE = "tikv-client = { copr-cache = { capacity-mb = 0.0 } }";
 
 const QUERIES = {
   "COUNT(*)": "select count(*) from sbtest",
-  "SUM(k) WHERE": "select sum(k) from sbtest where k > 100000",
+  "SUM(k) WHERE": "select sum(k) from sbtest where k > 500000",
   "GROUP BY": "select k % 10, count(*), sum(k) from sbtest group by k % 10 order by 1",
 } as const;
 
@@ -179,6 +179,31 @@ async function measureLoad(
   return sides.map(({ series }, at) => figure(name, series, rates[at] ?? [], "-"));
 }
 
+/** Point selects of all clients but one, which reads the whole table again and again. */
+async function measureBesideScan(
+  { mode }: BenchContext,
+  side: Side,
+  rows: number,
+): Promise<Report> {
+  const [scanner, ...clients] = side.clients as [SqlClient, ...SqlClient[]];
+  const scan: Work = (client) => client.run(QUERIES["GROUP BY"]);
+  const limitMs = mode === "smoke" ? 50 : 2 * LOAD_MS;
+  const [{ done, seconds }] = await Promise.all([
+    runLoad({ ...side, clients }, pointSelect, rows, limitMs),
+    runLoad({ ...side, clients: [scanner] }, scan, rows, limitMs),
+  ]);
+  return figure("point select beside a scan", side.series, [done / seconds], "-");
+}
+
+async function measureAddIndex({ clients, series }: Side): Promise<Report> {
+  const [client] = clients as [SqlClient];
+  const start = performance.now();
+  await client.run("alter table sbtest add index by_pad (pad)");
+  const ms = performance.now() - start;
+  await client.run("admin check index sbtest by_pad");
+  return figure("ADD INDEX", series, [ms], "-", "ms", "lower");
+}
+
 export async function run(context: BenchContext): Promise<readonly Report[]> {
   if (!existsSync(join(BINARIES, "tidb-server"))) {
     console.log("no TiDB: `node build/js/test/interop/build.js` builds it");
@@ -196,6 +221,8 @@ export async function run(context: BenchContext): Promise<readonly Report[]> {
     for (const load of Object.entries(LOADS)) {
       reports.push(...(await measureLoad(context, sides, load, rows)));
     }
+    for (const side of sides) reports.push(await measureBesideScan(context, side, rows));
+    for (const side of sides) reports.push(await measureAddIndex(side));
     return reports;
   } finally {
     await Tidb.killAll();
