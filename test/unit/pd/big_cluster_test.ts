@@ -1,6 +1,6 @@
 /**
  * Fifty stores and two thousand regions: whatever happens, scheduling comes to an end, everything is in
- * its place, and the moves are not many more than needed.
+ * its place, and the moves are not many more than needed. REGIONS=100000 runs a larger cluster.
  * @full
  * @timeout 600
  * @seconds 60
@@ -11,7 +11,8 @@ import { BigCluster, type Outcome } from "../../support/pd/big_cluster.js";
 import { seedOf } from "../../support/seeds.js";
 
 const STORES = 50;
-const REGIONS = 2000;
+const REGIONS = Number(process.env.REGIONS ?? 2000);
+const SCALE = REGIONS / 2000;
 
 function show(what: string, outcome: Outcome): Outcome {
   const { leastMoved, leastTransfers, minutes, moved, transfers } = outcome;
@@ -32,11 +33,11 @@ test("skewed start, then a store joins, one is lost, a zone is lost", () => {
   const skewed = show("skewed start", cluster.settle());
   assert.ok(cluster.isApart());
   assert.ok(skewed.moved <= skewed.leastMoved * 1.3, "replicas take few detours");
-  assert.ok(spread(cluster.counts("peer").values()) <= 40);
-  assert.ok(spread(cluster.counts("leader").values()) <= 20);
+  assert.ok(spread(cluster.counts("peer").values()) <= 40 * SCALE);
+  assert.ok(spread(cluster.counts("leader").values()) <= 20 * SCALE);
   const joined = cluster.addStore();
   const added = show("store added", cluster.settle());
-  assert.ok((cluster.counts("peer").get(joined) ?? 0) > 80, "it gets its share");
+  assert.ok((cluster.counts("peer").get(joined) ?? 0) > 80 * SCALE, "it gets its share");
   assert.ok(added.moved <= added.leastMoved * 2 + 50);
   cluster.kill((_, id) => id === 7);
   const lost = show("store lost", cluster.settle());
@@ -49,7 +50,11 @@ test("skewed start, then a store joins, one is lost, a zone is lost", () => {
 });
 
 test("hot keys on three of fifty stores spread, and then rest", () => {
-  const cluster = new BigCluster({ seed: seedOf(2), stores: STORES, regions: 500 });
+  const cluster = new BigCluster({
+    seed: seedOf(2),
+    stores: STORES,
+    regions: SCALE === 1 ? 500 : REGIONS,
+  });
   cluster.settle();
   cluster.heat(60);
   const before = Math.max(...cluster.hotLoads());
