@@ -65,6 +65,8 @@ export class BigCluster {
       locationLabels: ["zone", "host"],
       storeLimitAddPerMinute: 60,
       storeLimitRemovePerMinute: 60,
+      // These stores cannot merge, and after an hour PD would order the smallest regions to.
+      mergeScheduleLimit: 0,
     };
     this.fixture = new ScheduleFixture({ ...config, ...options.config }, BigInt(options.seed));
     for (let at = 0; at < options.stores; at++) this.addStore();
@@ -234,6 +236,7 @@ export class BigCluster {
   }
 
   private carryOut(order: RegionOrder): void {
+    if (order.merge !== undefined) throw new Error("a merge was ordered");
     const region = this.regions.get(order.regionId) as FakeRegion;
     const isAlive = (id: number): boolean => !this.dead.has(id);
     if (order.changePeers !== undefined) {
