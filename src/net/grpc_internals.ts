@@ -45,7 +45,7 @@ export function http2Stream(call: CallWithStream): ServerHttp2Stream | undefined
 /** The state of a decoder that holds no part of a message. */
 export const BETWEEN_MESSAGES = 0;
 
-/** What a call of grpc-js turns the chunks of its stream into messages with. */
+/** The members of a grpc-js call that turn chunks into messages. */
 export interface ReadingCall {
   readonly decoder: { readonly readState: number };
   readonly readQueue: readonly unknown[];

@@ -1,7 +1,6 @@
 /** Messages that skip grpc-js's queue arrive like those that pass it. */
 import { once } from "node:events";
 import { connect } from "node:http2";
-import { setTimeout as delay } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { Server, type ServerDuplexStream, status } from "@grpc/grpc-js";
 import { test } from "uvu";
@@ -9,6 +8,7 @@ import * as assert from "uvu/assert";
 import { NULL_LOGGER, NULL_METRICS } from "../../../src/base/index.js";
 import { directRead, frameOf, grpcInjector, listenFront } from "../../../src/net/index.js";
 import { REAL_CLOCK } from "../../support/clocks.js";
+import { within } from "../../support/within.js";
 
 const frame = (text: string): Buffer => frameOf(Buffer.from(text));
 
@@ -52,13 +52,13 @@ async function exchange(chunks: readonly Buffer[], readsLate = false) {
       "grpc-encoding": "gzip",
     });
     const answered = once(call, "response");
-    while (served === undefined) await delay(1);
+    const reader = await within(10_000, "the call arrives", () => served);
     for (const chunk of chunks) {
       await new Promise((resolve) => call.write(chunk, resolve));
       await new Promise((resolve) => client.ping(resolve));
     }
     const directWhileSending = direct;
-    served.resume();
+    reader.resume();
     call.end();
     const [headers] = await answered;
     return { seen, direct: directWhileSending, code: Number(headers["grpc-status"]) };
