@@ -1,8 +1,8 @@
 /** What `rutile/client` costs the program that uses it: processor time an operation, and the server's. */
 import { connect } from "../../src/client/index.js";
 import type { BenchContext, Report } from "../harness.js";
-import { figure } from "../server/loads.js";
-import { startNode, usageOf } from "../server/processes.js";
+import { figure } from "../server/support/loads.js";
+import { startNode, usageOf } from "../server/support/processes.js";
 import { repeat } from "./repeat.js";
 
 const KEYS = 10_000;

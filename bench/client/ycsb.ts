@@ -6,9 +6,9 @@
 import { buildYcsb } from "../../test/support/interop.js";
 import { hasProgram } from "../../test/support/requires.js";
 import type { BenchContext, Report } from "../harness.js";
-import { startEtcd } from "../server/etcd.js";
-import { figure } from "../server/loads.js";
-import { LOADER_CORE, outputOf, startNode, usageOf } from "../server/processes.js";
+import { startEtcd } from "../server/support/etcd.js";
+import { figure } from "../server/support/loads.js";
+import { LOADER_CORE, outputOf, startNode, usageOf } from "../server/support/processes.js";
 
 /** YCSB's core workloads; the keys are zipfian unless said otherwise. */
 const WORKLOADS: Readonly<Record<string, readonly string[]>> = {

@@ -4,11 +4,11 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { RawClient } from "../../src/client/index.js";
-import type { Rutile } from "../../test/support/rutile.js";
+import type { Rutile } from "../../test/support/process/rutile.js";
 import { repeat } from "../client/repeat.js";
 import type { BenchContext, Report } from "../harness.js";
-import { figure } from "../server/loads.js";
-import { startNode, usageOf } from "../server/processes.js";
+import { figure } from "../server/support/loads.js";
+import { startNode, usageOf } from "../server/support/processes.js";
 import { growRegions, keyOf } from "./pd_delay.js";
 
 const VALUE = Buffer.alloc(100);

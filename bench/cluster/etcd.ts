@@ -5,11 +5,11 @@
  */
 import { etcdserverpb } from "../../src/pb/index.js";
 import type { BenchContext, Report } from "../harness.js";
-import { keyAt, valueAt } from "../server/data.js";
-import { type Etcd, h2load, hasPeers, startEtcd } from "../server/etcd.js";
-import type { LoadJob, LoadKind } from "../server/job.js";
-import { figure, keysOf, medianOf } from "../server/loads.js";
-import { ANY_CORE, runLoad } from "../server/processes.js";
+import { keyAt, valueAt } from "../server/support/data.js";
+import { type Etcd, h2load, hasPeers, startEtcd } from "../server/support/etcd.js";
+import type { LoadJob, LoadKind } from "../server/support/job.js";
+import { figure, keysOf, medianOf } from "../server/support/loads.js";
+import { ANY_CORE, runLoad } from "../server/support/processes.js";
 import { type BenchCluster, type ClusterUsage, startCluster } from "./stores.js";
 
 const ROUNDS = 3;

@@ -5,12 +5,12 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { ANY_STORE_PORTS, Rutile } from "../../test/support/rutile.js";
+import { ANY_STORE_PORTS, Rutile } from "../../test/support/process/rutile.js";
 import { tmpDir } from "../../test/support/tmp.js";
 import { within } from "../../test/support/within.js";
 import type { BenchContext, Report } from "../harness.js";
-import { figure } from "../server/loads.js";
-import { profilerFlags, usageOf } from "../server/processes.js";
+import { figure } from "../server/support/loads.js";
+import { profilerFlags, usageOf } from "../server/support/processes.js";
 import { growRegions } from "./pd_delay.js";
 
 const HEAP_FLAGS = [

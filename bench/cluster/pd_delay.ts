@@ -8,10 +8,10 @@ import { equalBytes, utf8 } from "../../src/base/index.js";
 import { type metapb, methodInfo } from "../../src/pb/index.js";
 import { callUnary, openChannel, PdClient } from "../../src/pd_client/index.js";
 import type { Region } from "../../src/region/index.js";
-import type { Ready } from "../../test/support/rutile.js";
-import { startRutile } from "../../test/support/rutile_process.js";
+import type { Ready } from "../../test/support/process/rutile.js";
+import { startRutile } from "../../test/support/process/rutile_process.js";
 import type { BenchContext, Report } from "../harness.js";
-import { figure } from "../server/loads.js";
+import { figure } from "../server/support/loads.js";
 
 const CONFIG = `[raftstore]\npd-heartbeat-tick-interval = "2s"\n`;
 const SPLIT_REGION = methodInfo("tikvpb.Tikv", "SplitRegion");

@@ -9,13 +9,13 @@ import { EMPTY_BYTES, GIB, MIB } from "../../src/base/index.js";
 import { fromBigInt, pdpb } from "../../src/pb/index.js";
 import { PdClient, type PdReply } from "../../src/pd_client/index.js";
 import { initialRegion, PEER_ROLE } from "../../src/region/index.js";
+import { Rutile } from "../../test/support/process/rutile.js";
 import { hasProgram } from "../../test/support/requires.js";
-import { Rutile } from "../../test/support/rutile.js";
 import { tmpDir } from "../../test/support/tmp.js";
 import type { BenchContext, Report } from "../harness.js";
-import { h2load } from "../server/etcd.js";
-import { figure, medianOf } from "../server/loads.js";
-import { ANY_CORE, profilerFlags, usageOf } from "../server/processes.js";
+import { h2load } from "../server/support/etcd.js";
+import { figure, medianOf } from "../server/support/loads.js";
+import { ANY_CORE, profilerFlags, usageOf } from "../server/support/processes.js";
 import { keyOf } from "./pd_delay.js";
 
 const STORE_IDS = Array.from({ length: 50 }, (_, i) => i + 1);

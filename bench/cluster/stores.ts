@@ -4,10 +4,10 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PdClient } from "../../src/pd_client/index.js";
-import { MAIN } from "../../test/support/rutile.js";
+import { MAIN } from "../../test/support/process/rutile.js";
 import { within } from "../../test/support/within.js";
-import { sumOf, type Usage } from "../server/etcd.js";
-import { type StoreAddress, usageOf } from "../server/processes.js";
+import { sumOf, type Usage } from "../server/support/etcd.js";
+import { type StoreAddress, usageOf } from "../server/support/processes.js";
 
 const START_MS = 60_000;
 const STORES = 3;

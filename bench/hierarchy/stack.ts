@@ -20,9 +20,9 @@ import {
   type TxnContext,
   type TxnStorage,
 } from "../../src/storage/index.js";
-import { REAL_CLOCK } from "../../test/support/clocks.js";
 import { FakePd } from "../../test/support/pd/fake_pd.js";
 import { loneParts } from "../../test/support/store/parts.js";
+import { REAL_CLOCK } from "../../test/support/time/clocks.js";
 
 const FIELD_RESPONSES = 0x0a;
 

@@ -6,7 +6,7 @@
  */
 import { librocksdbPresent } from "../../src/engine/index.js";
 import type { BenchContext, Report } from "../harness.js";
-import { figure, medianOf } from "../server/loads.js";
+import { figure, medianOf } from "../server/support/loads.js";
 import { BenchStores, propose } from "./stores.js";
 
 const VALUE = new Uint8Array(256).fill(7);

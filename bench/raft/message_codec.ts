@@ -9,7 +9,7 @@ import { loadKernels } from "../../src/kernel/index.js";
 import { tikvpb } from "../../src/pb/index.js";
 import { type DecodedFrame, MessageCodec, type RaftMessage } from "../../src/raftstore/index.js";
 import { appendTo, showMessage } from "../../test/support/raft/messages.js";
-import { decodeFramePlain, raftMessageToWire } from "../../test/support/raft_wire.js";
+import { decodeFramePlain, raftMessageToWire } from "../../test/support/raft/wire.js";
 import { type BenchContext, measureSync, type Report, type SyncCase } from "../harness.js";
 
 const SIZES = [1, 16, 64];

@@ -32,8 +32,8 @@ import {
   PEER_STATE,
 } from "../../src/raftstore/log/local_state.js";
 import type { Region } from "../../src/region/index.js";
-import { REAL_CLOCK } from "../../test/support/clocks.js";
 import { FakePd } from "../../test/support/pd/fake_pd.js";
+import { REAL_CLOCK } from "../../test/support/time/clocks.js";
 import { within } from "../../test/support/within.js";
 
 const CLUSTER_ID = 7n;

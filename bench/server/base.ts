@@ -7,8 +7,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { BenchContext, Report } from "../harness.js";
-import { figure, keysOf, loadOnce, medianOf, type Series } from "./loads.js";
-import { benchBinding, type StoreProcess, withStore } from "./processes.js";
+import { figure, keysOf, loadOnce, medianOf, type Series } from "./support/loads.js";
+import { benchBinding, type StoreProcess, withStore } from "./support/processes.js";
 
 const ROUNDS = 7;
 

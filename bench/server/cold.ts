@@ -6,9 +6,9 @@
  */
 import { MIB } from "../../src/base/index.js";
 import type { BenchContext, Report } from "../harness.js";
-import { keysOf, loadRounds, type Series } from "./loads.js";
-import { benchBinding, withStore } from "./processes.js";
 import { SCANS } from "./scan.js";
+import { keysOf, loadRounds, type Series } from "./support/loads.js";
+import { benchBinding, withStore } from "./support/processes.js";
 
 const CACHE = { blockCacheBytes: 8 * MIB, writeBufferBytes: 8 * MIB };
 

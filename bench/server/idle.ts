@@ -1,11 +1,11 @@
 /** The cost of an idle `rutile start`: CPU time of all its threads, memory. */
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { ANY_PORTS, Rutile } from "../../test/support/rutile.js";
+import { ANY_PORTS, Rutile } from "../../test/support/process/rutile.js";
 import { tmpDir } from "../../test/support/tmp.js";
 import type { BenchContext, Report } from "../harness.js";
-import { figure } from "./loads.js";
-import { usageOf } from "./processes.js";
+import { figure } from "./support/loads.js";
+import { usageOf } from "./support/processes.js";
 
 /** Bench entry. */
 export async function run({ mode }: BenchContext): Promise<Report[]> {

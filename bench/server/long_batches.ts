@@ -4,16 +4,16 @@
  */
 import { fromBigInt, kvrpcpb, type MethodName } from "../../src/pb/index.js";
 import { type BenchContext, hashOf, type Report } from "../harness.js";
-import { keyAt, VERSION_TS, valueAt } from "./data.js";
-import { callOnce } from "./etcd.js";
-import { figure } from "./loads.js";
+import { keyAt, VERSION_TS, valueAt } from "./support/data.js";
+import { callOnce } from "./support/etcd.js";
+import { figure } from "./support/loads.js";
 import {
   benchBinding,
   contextOf,
   type StoreAddress,
   type StoreStats,
   withStore,
-} from "./processes.js";
+} from "./support/processes.js";
 
 const SIZES = [10_000, 100_000, 600_000];
 const SIZES_SMOKE = [2000];

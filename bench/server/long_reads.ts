@@ -2,14 +2,14 @@
 import { join } from "node:path";
 import { EMPTY_BYTES, utf8 } from "../../src/base/index.js";
 import { STORAGE_DEFAULTS } from "../../src/storage/index.js";
-import { REAL_CLOCK } from "../../test/support/clocks.js";
 import { openDiskEngine } from "../../test/support/engine/harness.js";
 import { startFixture } from "../../test/support/store/fixture.js";
+import { REAL_CLOCK } from "../../test/support/time/clocks.js";
 import { tmpDir } from "../../test/support/tmp.js";
 import type { BenchContext, Report } from "../harness.js";
-import { VALUE_BYTES } from "./data.js";
-import { figure, keysOf } from "./loads.js";
-import { benchBinding } from "./processes.js";
+import { VALUE_BYTES } from "./support/data.js";
+import { figure, keysOf } from "./support/loads.js";
+import { benchBinding } from "./support/processes.js";
 
 const ALL = { startKey: EMPTY_BYTES, endKey: EMPTY_BYTES };
 const BATCH = 1000;

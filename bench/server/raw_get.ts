@@ -6,9 +6,14 @@
  * binding.
  */
 import type { BenchContext, Report } from "../harness.js";
-import type { MultiGet } from "./job.js";
-import { figure, keysOf, loadOnce, loadRounds, medianOf, type Series } from "./loads.js";
-import { benchBinding, type StoreProcess, startEchoProcess, withStore } from "./processes.js";
+import type { MultiGet } from "./support/job.js";
+import { figure, keysOf, loadOnce, loadRounds, medianOf, type Series } from "./support/loads.js";
+import {
+  benchBinding,
+  type StoreProcess,
+  startEchoProcess,
+  withStore,
+} from "./support/processes.js";
 
 const NAME = "RawGet";
 const MILLION = 1_000_000;

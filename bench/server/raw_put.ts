@@ -4,10 +4,10 @@
  */
 import { etcdserverpb } from "../../src/pb/index.js";
 import type { BenchContext, Report } from "../harness.js";
-import { keyAt, valueAt } from "./data.js";
-import { countsOf, h2load, hasPeers, startEtcd } from "./etcd.js";
-import { figure, keysOf, loadRounds } from "./loads.js";
-import { benchBinding, withStore } from "./processes.js";
+import { keyAt, valueAt } from "./support/data.js";
+import { countsOf, h2load, hasPeers, startEtcd } from "./support/etcd.js";
+import { figure, keysOf, loadRounds } from "./support/loads.js";
+import { benchBinding, withStore } from "./support/processes.js";
 
 const IN_FLIGHT = [
   { inFlight: 64, connections: 4 },

@@ -1,7 +1,7 @@
 /** RawScan over BatchCommands: full passes over the data, 1,000 rows per scan. */
 import type { BenchContext, Report } from "../harness.js";
-import { keysOf, loadRounds, type Series } from "./loads.js";
-import { benchBinding, withStore } from "./processes.js";
+import { keysOf, loadRounds, type Series } from "./support/loads.js";
+import { benchBinding, withStore } from "./support/processes.js";
 
 /** The scans of a full pass, several in flight; the loader decodes only those of the hash pass. */
 export const SCANS: Series = {

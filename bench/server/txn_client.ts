@@ -9,8 +9,8 @@ import { type Transaction, TxnClient } from "../../src/client/index.js";
 import { encodeBytes } from "../../src/codec/index.js";
 import { Cluster } from "../../src/testing/index.js";
 import { type BenchContext, hashOf, type Report, seededU32 } from "../harness.js";
-import { figure } from "./loads.js";
-import { type Attempts, drive, type Work, zipf } from "./txn_workers.js";
+import { figure } from "./support/loads.js";
+import { type Attempts, drive, type Work, zipf } from "./support/txn_workers.js";
 
 const ROUNDS = 5;
 const ACCOUNTS = 10_000;

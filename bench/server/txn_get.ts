@@ -3,10 +3,10 @@
  * on one store: KvGet with 128, 16 and 1 commands per message, KvBatchGet of 128 keys.
  */
 import type { BenchContext, Report } from "../harness.js";
-import type { LoadKind } from "./job.js";
-import { keysOf, type Series } from "./loads.js";
-import { benchBinding, withStore } from "./processes.js";
-import { type Against, ratioRounds } from "./txn_ratio.js";
+import type { LoadKind } from "./support/job.js";
+import { keysOf, type Series } from "./support/loads.js";
+import { benchBinding, withStore } from "./support/processes.js";
+import { type Against, ratioRounds } from "./support/txn_ratio.js";
 
 const SHAPES = [
   { perMessage: 128, window: 4 },

@@ -4,9 +4,9 @@
  * on one store.
  */
 import type { BenchContext, Report } from "../harness.js";
-import { keysOf, type Series } from "./loads.js";
-import { benchBinding, withStore } from "./processes.js";
-import { ratioRounds } from "./txn_ratio.js";
+import { keysOf, type Series } from "./support/loads.js";
+import { benchBinding, withStore } from "./support/processes.js";
+import { ratioRounds } from "./support/txn_ratio.js";
 
 const IN_FLIGHT = [
   { inFlight: 64, connections: 4 },

@@ -2,10 +2,10 @@
  * KvScan compared with RawScan over BatchCommands: full passes over the data, 1,000 rows per scan.
  */
 import type { BenchContext, Report } from "../harness.js";
-import { keysOf } from "./loads.js";
-import { benchBinding, withStore } from "./processes.js";
 import { SCANS } from "./scan.js";
-import { ratioRounds } from "./txn_ratio.js";
+import { keysOf } from "./support/loads.js";
+import { benchBinding, withStore } from "./support/processes.js";
+import { ratioRounds } from "./support/txn_ratio.js";
 
 /** Bench entry. */
 export async function run(context: BenchContext): Promise<Report[]> {

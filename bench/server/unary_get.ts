@@ -4,7 +4,7 @@
  */
 import { etcdserverpb, kvrpcpb } from "../../src/pb/index.js";
 import { type BenchContext, hashOf, type Report } from "../harness.js";
-import { keyAt, valueAt } from "./data.js";
+import { keyAt, valueAt } from "./support/data.js";
 import {
   callOnce,
   countsOf,
@@ -13,15 +13,15 @@ import {
   startEtcd,
   type UnaryCall,
   type Usage,
-} from "./etcd.js";
-import { figure, keysOf } from "./loads.js";
+} from "./support/etcd.js";
+import { figure, keysOf } from "./support/loads.js";
 import {
   benchBinding,
   contextOf,
   type StoreAddress,
   type StoreStats,
   withStore,
-} from "./processes.js";
+} from "./support/processes.js";
 
 const NAME = "unary get 2048 in flight";
 const SHAPE = { inFlight: 2048, connections: 16 };

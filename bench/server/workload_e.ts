@@ -9,8 +9,8 @@ import { RawClient, TxnClient } from "../../src/client/index.js";
 import { type EngineBinding, librocksdbPresent } from "../../src/engine/index.js";
 import { Cluster } from "../../src/testing/index.js";
 import { type BenchContext, hashOf, type Report, seededU32 } from "../harness.js";
-import { figure } from "./loads.js";
-import { zipf } from "./txn_workers.js";
+import { figure } from "./support/loads.js";
+import { zipf } from "./support/txn_workers.js";
 
 const ROUNDS = 5;
 const SECONDS = 2;

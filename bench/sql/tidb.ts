@@ -6,13 +6,13 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { BINARIES } from "../../test/support/interop.js";
-import { ANY_PORTS, Rutile } from "../../test/support/rutile.js";
+import { ANY_PORTS, Rutile } from "../../test/support/process/rutile.js";
 import type { SqlClient } from "../../test/support/tidb/client.js";
 import { Tidb } from "../../test/support/tidb/server.js";
 import { tmpDir } from "../../test/support/tmp.js";
 import { type BenchContext, hashOf, type Report, seededU32 } from "../harness.js";
-import { figure } from "../server/loads.js";
-import { usageOf } from "../server/processes.js";
+import { figure } from "../server/support/loads.js";
+import { usageOf } from "../server/support/processes.js";
 
 const ROWS = 1_000_000;
 const SMOKE_ROWS = 2000;

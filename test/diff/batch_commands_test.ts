@@ -64,7 +64,7 @@ import {
 } from "../../src/kernel/index.js";
 import { fromBigInt, type kvrpcpb, tikvpb, toBigInt, type Wire64 } from "../../src/pb/index.js";
 import { splitFrame } from "../../src/server/batch/oversize.js";
-import { BatchTables, type DecodedCommand } from "../support/batch_tables.js";
+import { BatchTables, type DecodedCommand } from "../support/server/batch_tables.js";
 import { agree, bytesArbitrary, forAll } from "./support.js";
 
 type Request = tikvpb.BatchCommandsRequest.IRequest;

@@ -12,8 +12,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { librocksdbLoads } from "../support/engine/librocksdb.js";
 import { buildGo, runChecks } from "../support/interop.js";
+import { type RutileProcess, startRutile } from "../support/process/rutile_process.js";
 import { hasProgram, requires } from "../support/requires.js";
-import { type RutileProcess, startRutile } from "../support/rutile_process.js";
 import { tmpDir } from "../support/tmp.js";
 
 const BINDING = process.env.RUTILE_ENGINE ?? "rocksdb";

@@ -9,8 +9,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { PdClient } from "../../src/pd_client/index.js";
 import { buildRust, runChecks } from "../support/interop.js";
+import { startRutile, THREE_STORES } from "../support/process/rutile_process.js";
 import { hasProgram, requires } from "../support/requires.js";
-import { startRutile, THREE_STORES } from "../support/rutile_process.js";
 import { within } from "../support/within.js";
 
 const present = requires("cargo", () => hasProgram("cargo"));

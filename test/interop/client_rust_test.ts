@@ -10,8 +10,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { librocksdbLoads } from "../support/engine/librocksdb.js";
 import { buildRust, runChecks } from "../support/interop.js";
+import { type StartOptions, startRutile, THREE_STORES } from "../support/process/rutile_process.js";
 import { hasProgram, requires } from "../support/requires.js";
-import { type StartOptions, startRutile, THREE_STORES } from "../support/rutile_process.js";
 
 const BINDING = process.env.RUTILE_ENGINE ?? "rocksdb";
 const CHECKS = 6;

@@ -9,8 +9,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { buildGo, runChecks } from "../support/interop.js";
+import { startRutile } from "../support/process/rutile_process.js";
 import { hasProgram, requires } from "../support/requires.js";
-import { startRutile } from "../support/rutile_process.js";
 
 const CHECKS = 8;
 

@@ -10,8 +10,8 @@ import * as assert from "uvu/assert";
 import { buildGo, runChecks } from "../support/interop.js";
 import { ElectedPds } from "../support/pd/elected.js";
 import { spawnEtcd } from "../support/pd/etcd_process.js";
+import { ANY_STORE_PORTS, Rutile } from "../support/process/rutile.js";
 import { hasProgram, requires } from "../support/requires.js";
-import { ANY_STORE_PORTS, Rutile } from "../support/rutile.js";
 import { Tidb, tidbPresent } from "../support/tidb/server.js";
 import { within } from "../support/within.js";
 

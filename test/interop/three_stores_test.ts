@@ -13,8 +13,8 @@ import { EMPTY_BYTES } from "../../src/base/index.js";
 import { PdClient } from "../../src/pd_client/index.js";
 import { librocksdbLoads } from "../support/engine/librocksdb.js";
 import { buildGo, runChecks } from "../support/interop.js";
+import { startRutile } from "../support/process/rutile_process.js";
 import { hasProgram, requires } from "../support/requires.js";
-import { startRutile } from "../support/rutile_process.js";
 
 const BINDING = process.env.RUTILE_ENGINE ?? "rocksdb";
 const CHECKS = 12;

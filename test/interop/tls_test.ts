@@ -10,8 +10,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TestAuthority } from "../support/certificates.js";
 import { buildGo, runChecks } from "../support/interop.js";
+import { startRutile } from "../support/process/rutile_process.js";
 import { hasProgram, requires } from "../support/requires.js";
-import { startRutile } from "../support/rutile_process.js";
 
 const CHECKS = 12;
 const authority = new TestAuthority();

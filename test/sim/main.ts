@@ -16,7 +16,7 @@ import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { headCommit } from "../support/commit.js";
 import { plant } from "./bugs/plant.js";
-import { withDisaster } from "./disaster.js";
+import { withDisaster } from "./nemesis/disaster.js";
 import type { SimOptions } from "./options.js";
 import { describeReport, poorness, SimFailure, type SimReport } from "./report.js";
 

@@ -74,7 +74,7 @@ export interface SimOptions {
   readonly hasFrail: boolean;
   /** Whether idle regions hibernate; clients and nemesis then leave them lulls. */
   readonly hibernates: boolean;
-  /** Stores are lost for good at the end of the safety phase; see disaster.ts. */
+  /** Stores are lost for good at the end of the safety phase; see nemesis/disaster.ts. */
   readonly disaster?: "lossless" | "lossy";
 }
 

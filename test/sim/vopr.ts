@@ -6,18 +6,24 @@
 import { assert, type Prng } from "../../src/base/index.js";
 import { MessageCodec } from "../../src/raftstore/wire/codec.js";
 import { newCheckers, OneLeader, stuckReasons, zombieReasons } from "./checkers/index.js";
-import { SimCluster, type StoreKind } from "./cluster.js";
-import { loseStores, recover } from "./disaster.js";
-import { sharedKernels } from "./kernels.js";
-import { SimLoop } from "./loop.js";
+import { SimCluster, type StoreKind } from "./cluster/cluster.js";
+import { sharedKernels } from "./cluster/kernels.js";
+import { SimStoreProcess } from "./cluster/store.js";
+import {
+  allPeers,
+  type Checker,
+  CheckFailed,
+  type ClusterView,
+  type PeerView,
+} from "./cluster/view.js";
+import { SimLoop } from "./machine/loop.js";
+import { setTraps } from "./machine/traps.js";
+import { loseStores, recover } from "./nemesis/disaster.js";
 import { Nemesis } from "./nemesis/nemesis.js";
 import { optionsOf, type SimOptions, type SimStreams, streamsOf } from "./options.js";
 import { poorness, SimFailure, type SimReport } from "./report.js";
-import { SimStoreProcess } from "./store.js";
 import { SimTrace } from "./trace.js";
-import { setTraps } from "./traps.js";
 import { TxnWorkload } from "./txn/workload.js";
-import { allPeers, type Checker, CheckFailed, type ClusterView, type PeerView } from "./view.js";
 import { RawWorkload } from "./workload/raw.js";
 import type { RunUntil, Workload } from "./workload/workload.js";
 

@@ -12,9 +12,9 @@ import { ClusterLoad, QUICK } from "../support/cluster_load.js";
 import { OrderLoad } from "../support/tidb/order_load.js";
 import { checkTables } from "../support/tidb/script.js";
 import { Tidb } from "../support/tidb/server.js";
+import { FAKETIME, WallClock } from "../support/time/wall_clock.js";
 import { TxnFaults } from "../support/txn/faults.js";
 import { TxnLoad } from "../support/txn/load.js";
-import { FAKETIME, WallClock } from "../support/wall_clock.js";
 import { failedLine, type Ledger, type LedgerLine } from "./ledger.js";
 import { SAMPLES_MIN, trendsOf, type Usage, usageAt } from "./usage.js";
 

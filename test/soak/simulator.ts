@@ -1,6 +1,6 @@
 /** The lane of the simulator: new seeds, with the workloads in turn. */
 import { constants } from "node:os";
-import { isFailure, runRange } from "../sim/fleet.js";
+import { isFailure, runRange } from "../sim/gates/fleet.js";
 import { failedLine, type Ledger } from "./ledger.js";
 
 const WORKLOADS = ["raw", "txn", "gc", "lose"] as const;

@@ -1,6 +1,6 @@
 /** What a process holds, and whether that grows. */
 import { MIB } from "../../src/base/index.js";
-import { scrape } from "../support/metrics_page.js";
+import { scrape } from "../support/metrics/page.js";
 
 /** `slack` is growth that counts as none, in the unit of the name. */
 const GAUGES = {

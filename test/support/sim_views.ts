@@ -7,7 +7,7 @@ import type {
   PeerView,
   RegionView,
   StoreView,
-} from "../sim/view.js";
+} from "../sim/cluster/view.js";
 
 /** A log by term: `[1, 1, 2]` has entries 6, 7, 8; all views begin there. */
 export const FIRST_INDEX = 6;

@@ -4,7 +4,7 @@
  */
 import { Server, ServerCredentials, type ServerDuplexStream } from "@grpc/grpc-js";
 import { fromBigInt, methodInfo, rawMethodDefinition, tikvpb } from "../../../src/pb/index.js";
-import { valueAt } from "../data.js";
+import { valueAt } from "../support/data.js";
 
 const count = Number(process.argv[2]);
 const answer = Buffer.from(

@@ -6,8 +6,8 @@
 import { createHash } from "node:crypto";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { fromBigInt, tikvpb, toBigInt } from "../../../src/pb/index.js";
-import { HASH_KEYS, keyAt, randomIndices, SCAN_LIMIT, valueAt } from "../data.js";
-import type { LoadJob, LoadResult } from "../job.js";
+import { HASH_KEYS, keyAt, randomIndices, SCAN_LIMIT, valueAt } from "../support/data.js";
+import type { LoadJob, LoadResult } from "../support/job.js";
 import {
   isRefused,
   isTxn,
@@ -16,7 +16,7 @@ import {
   Timestamps,
   txnRequest,
   valuesOf,
-} from "../txn_frames.js";
+} from "../support/txn_frames.js";
 
 const WARMUP_SHARE = 0.2;
 const FRAMES = 512;

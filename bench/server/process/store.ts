@@ -21,11 +21,18 @@ import { type Kernels, loadKernels, type Region, SLICE_BYTES } from "../../../sr
 import { RAFTSTORE_DEFAULTS } from "../../../src/raftstore/index.js";
 import { SERVER_DEFAULTS, startTikvServer } from "../../../src/server/index.js";
 import { STORAGE_DEFAULTS, startStore } from "../../../src/storage/index.js";
-import { REAL_CLOCK } from "../../../test/support/clocks.js";
 import { FakePd } from "../../../test/support/pd/fake_pd.js";
 import { loneParts } from "../../../test/support/store/parts.js";
-import { HASH_KEYS, KEYS_PER_BATCH, keyAt, randomIndices, VERSION_TS, valueAt } from "../data.js";
-import type { MultiGet, StoreJob } from "../job.js";
+import { REAL_CLOCK } from "../../../test/support/time/clocks.js";
+import {
+  HASH_KEYS,
+  KEYS_PER_BATCH,
+  keyAt,
+  randomIndices,
+  VERSION_TS,
+  valueAt,
+} from "../support/data.js";
+import type { MultiGet, StoreJob } from "../support/job.js";
 
 /** Interval between samples; shorter delays are not detected. */
 const LOOP_DELAY_RESOLUTION_MS = 2;

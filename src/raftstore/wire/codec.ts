@@ -4,7 +4,7 @@
  * round by target; each frame is written in one pass into an array of its exact size.
  *
  * Not here: connections and queues (server/raft/client.ts), what a store does with a message. The
- * specification is test/support/raft_wire.ts, which uses protobufjs.
+ * specification is test/support/raft/wire.ts, which uses protobufjs.
  */
 import { assert } from "../../base/index.js";
 import { type Kernels, readyGroup } from "../../kernel/index.js";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { readPemTexts } from "../../../src/tls/index.js";
-import { Rutile } from "../../support/rutile.js";
+import { Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const NAMES = { ca: "ca", cert: "cert", key: "key" };

@@ -14,7 +14,7 @@ import { RawClient, TxnClient } from "../../../src/client/index.js";
 import { composeTs, keyFromRaw } from "../../../src/codec/index.js";
 import { PdClient } from "../../../src/pd_client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
-import { type RutileProcess, startRutile } from "../../support/rutile_process.js";
+import { type RutileProcess, startRutile } from "../../support/process/rutile_process.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const QUIET = 'log.level = "warn"\n';

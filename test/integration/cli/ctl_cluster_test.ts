@@ -8,7 +8,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster } from "../../../src/testing/index.js";
-import { runRutile } from "../../support/rutile.js";
+import { runRutile } from "../../support/process/rutile.js";
 
 const test = suite("ctl of a cluster");
 

@@ -10,9 +10,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { RawClient } from "../../../src/client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
-import { runAsync } from "../../support/run_async.js";
-import { MAIN } from "../../support/rutile.js";
-import { type RutileProcess, startRutile } from "../../support/rutile_process.js";
+import { runAsync } from "../../support/process/run_async.js";
+import { MAIN } from "../../support/process/rutile.js";
+import { type RutileProcess, startRutile } from "../../support/process/rutile_process.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const CONFIG = 'storage.api-version = 2\nstorage.enable-ttl = true\nlog.level = "warn"\n';

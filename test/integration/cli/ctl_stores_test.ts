@@ -3,8 +3,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MINUTE_MS } from "../../../src/base/index.js";
 import { runCtl } from "../../support/client/ctl.js";
-import { JumpingClock } from "../../support/clocks.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../support/pd/embedded.js";
+import { JumpingClock } from "../../support/time/clocks.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const SECOND_MS = 1000;

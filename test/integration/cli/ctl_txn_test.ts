@@ -9,8 +9,8 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
 import { TxnClient } from "../../../src/client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
-import { ANY_PORTS } from "../../support/rutile.js";
-import { startRutile } from "../../support/rutile_process.js";
+import { ANY_PORTS } from "../../support/process/rutile.js";
+import { startRutile } from "../../support/process/rutile_process.js";
 import { TxnStage } from "../../support/txn/stage.js";
 import { within } from "../../support/within.js";
 

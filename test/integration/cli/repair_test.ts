@@ -22,8 +22,8 @@ import {
 import { openEngine } from "../../../src/engine/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { QUICK } from "../../support/cluster_load.js";
-import { scrape } from "../../support/metrics_page.js";
-import { runRutile } from "../../support/rutile.js";
+import { scrape } from "../../support/metrics/page.js";
+import { runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 

@@ -10,7 +10,7 @@ import * as assert from "uvu/assert";
 import { utf8Decode } from "../../../src/base/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { QUICK } from "../../support/cluster_load.js";
-import { runRutile } from "../../support/rutile.js";
+import { runRutile } from "../../support/process/rutile.js";
 import { within } from "../../support/within.js";
 
 const LIMIT_MS = 120_000;

@@ -12,7 +12,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, RawClient } from "../../../src/client/index.js";
 import { PdClient } from "../../../src/pd_client/index.js";
-import { type Ready, Rutile, runRutile } from "../../support/rutile.js";
+import { type Ready, Rutile, runRutile } from "../../support/process/rutile.js";
 import { tmpDir, tmpDirInMemory } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 

@@ -14,9 +14,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { RawClient, type RawClientConfig } from "../../../src/client/index.js";
 import { rejection } from "../../support/client/cluster.js";
-import { ENABLE_REQUEST_BATCH } from "../../support/request_batch.js";
-import { MAIN } from "../../support/rutile.js";
-import { type RutileProcess, startRutile } from "../../support/rutile_process.js";
+import { MAIN } from "../../support/process/rutile.js";
+import { type RutileProcess, startRutile } from "../../support/process/rutile_process.js";
+import { ENABLE_REQUEST_BATCH } from "../../support/server/request_batch.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const LOCAL = ["--pd-addr", "127.0.0.1:0", "--addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0"];

@@ -7,8 +7,8 @@
  * machine.
  */
 import { parseArgs } from "node:util";
+import { FAKETIME, WallClock } from "../../support/time/wall_clock.js";
 import { underTransactions } from "../../support/txn/load.js";
-import { FAKETIME, WallClock } from "../../support/wall_clock.js";
 
 /**
  * Seconds by which the wall clock of all processes is off, one round after the other. Each round begins

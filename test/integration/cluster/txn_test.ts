@@ -13,8 +13,8 @@ import * as assert from "uvu/assert";
 import { librocksdbLoads } from "../../support/engine/librocksdb.js";
 import { requires } from "../../support/requires.js";
 import { seedOf } from "../../support/seeds.js";
+import { FAKETIME, WallClock } from "../../support/time/wall_clock.js";
 import { underTransactions } from "../../support/txn/load.js";
-import { FAKETIME, WallClock } from "../../support/wall_clock.js";
 
 const ENGINE = process.env.RUTILE_ENGINE ?? "rocksdb";
 const COMMITTED_MIN = 100;

@@ -10,7 +10,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { methodsOf, type ServiceName } from "../../../src/pb/index.js";
 import { ROOT } from "../../support/interop.js";
-import { startRutile } from "../../support/rutile_process.js";
+import { startRutile } from "../../support/process/rutile_process.js";
 
 const EMPTY = Buffer.alloc(0);
 const DEADLINE_MS = 5000;

@@ -17,8 +17,8 @@ import { registerStore } from "../../../src/cli/store.js";
 import { registerUp } from "../../../src/cli/up.js";
 import { TxnClient } from "../../../src/client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
-import { blocksOf, PAGES } from "../../support/pages.js";
-import { startRutile } from "../../support/rutile_process.js";
+import { blocksOf, PAGES } from "../../support/docs/pages.js";
+import { startRutile } from "../../support/process/rutile_process.js";
 import { ROOT } from "../../tidy/sources.js";
 
 const test = suite("commands of the manual");

@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { blocksOf, PAGES } from "../../support/pages.js";
-import { runRutile } from "../../support/rutile.js";
+import { blocksOf, PAGES } from "../../support/docs/pages.js";
+import { runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 import { ROOT } from "../../tidy/sources.js";
 

@@ -10,7 +10,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { blocksOf, PAGES, TOUR } from "../../support/pages.js";
+import { blocksOf, PAGES, TOUR } from "../../support/docs/pages.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 import { ROOT } from "../../tidy/sources.js";
 

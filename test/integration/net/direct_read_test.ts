@@ -7,7 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_LOGGER, NULL_METRICS } from "../../../src/base/index.js";
 import { directRead, frameOf, grpcInjector, listenFront } from "../../../src/net/index.js";
-import { REAL_CLOCK } from "../../support/clocks.js";
+import { REAL_CLOCK } from "../../support/time/clocks.js";
 import { within } from "../../support/within.js";
 
 const frame = (text: string): Buffer => frameOf(Buffer.from(text));

@@ -22,8 +22,8 @@ import {
   http1Injector,
   listenFront,
 } from "../../../src/net/index.js";
-import { REAL_CLOCK } from "../../support/clocks.js";
 import { LogLines } from "../../support/log_lines.js";
+import { REAL_CLOCK } from "../../support/time/clocks.js";
 import { within } from "../../support/within.js";
 
 const bytesIdentity = (bytes: Buffer): Buffer => bytes;

@@ -23,8 +23,8 @@ import {
   type TlsFiles,
 } from "../../../src/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
-import { REAL_CLOCK } from "../../support/clocks.js";
 import { LogLines } from "../../support/log_lines.js";
+import { REAL_CLOCK } from "../../support/time/clocks.js";
 import { within } from "../../support/within.js";
 
 const bytesIdentity = (bytes: Buffer): Buffer => bytes;

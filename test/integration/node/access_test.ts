@@ -9,7 +9,7 @@ import { RawClient, type TlsOptions, TxnClient } from "../../../src/client/index
 import { askHttp } from "../../../src/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
 import { runCtl } from "../../support/client/ctl.js";
-import { type RutileProcess, startRutile } from "../../support/rutile_process.js";
+import { type RutileProcess, startRutile } from "../../support/process/rutile_process.js";
 
 const authority = new TestAuthority();
 const server = authority.issue("server");

@@ -12,7 +12,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
 import { openRaw } from "../../support/client/raw_grpc.js";
-import { ANY_PORTS, Rutile, runRutile } from "../../support/rutile.js";
+import { ANY_PORTS, Rutile, runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 

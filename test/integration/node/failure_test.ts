@@ -8,7 +8,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { openRaw } from "../../support/client/raw_grpc.js";
-import { ANY_PORTS, Rutile } from "../../support/rutile.js";
+import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 

@@ -14,7 +14,7 @@ import { MIB } from "../../../src/base/index.js";
 import { ClientError, RawClient } from "../../../src/client/index.js";
 import { openRaw } from "../../support/client/raw_grpc.js";
 import { type SmallDisk, withSmallDisk } from "../../support/engine/small_disk.js";
-import { ANY_PORTS, Rutile, runRutile } from "../../support/rutile.js";
+import { ANY_PORTS, Rutile, runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { openRaw } from "../../support/client/raw_grpc.js";
-import { Rutile } from "../../support/rutile.js";
+import { Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 

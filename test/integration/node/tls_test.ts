@@ -8,8 +8,8 @@ import * as assert from "uvu/assert";
 import { RawClient, TxnClient } from "../../../src/client/index.js";
 import { TestAuthority } from "../../support/certificates.js";
 import { runCtl } from "../../support/client/ctl.js";
-import { ANY_PORTS, Rutile } from "../../support/rutile.js";
-import { startRutile } from "../../support/rutile_process.js";
+import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
+import { startRutile } from "../../support/process/rutile_process.js";
 
 const authority = new TestAuthority();
 const server = authority.issue("server");

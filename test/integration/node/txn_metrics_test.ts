@@ -8,7 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../src/pb/index.js";
-import type { MetricsPage } from "../../support/metrics_page.js";
+import type { MetricsPage } from "../../support/metrics/page.js";
 import { BatchClient, unary } from "../../support/store/tikv_server.js";
 import { mustOk, TxnStage } from "../../support/txn/stage.js";
 import { within } from "../../support/within.js";

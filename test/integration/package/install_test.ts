@@ -11,10 +11,10 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { takeTour } from "../../support/docs/tour.js";
+import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { hasProgram, requires } from "../../support/requires.js";
-import { ANY_PORTS, Rutile } from "../../support/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
-import { takeTour } from "../../support/tour.js";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../../../../..");
 const TARBALL_BYTES_MAX = 3_000_000;

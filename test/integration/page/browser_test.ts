@@ -11,8 +11,8 @@ import { toHex, utf8 } from "../../../src/base/index.js";
 import { RawClient } from "../../../src/client/index.js";
 import { regionsOf } from "../../support/page/regions.js";
 import { viewOf, withPage } from "../../support/page/served.js";
+import { Rutile } from "../../support/process/rutile.js";
 import { hasProgram, requires } from "../../support/requires.js";
-import { Rutile } from "../../support/rutile.js";
 import { within } from "../../support/within.js";
 
 const VIEWS = [

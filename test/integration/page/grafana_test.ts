@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { RawClient, TxnClient } from "../../../src/client/index.js";
-import { startRutile } from "../../support/rutile_process.js";
+import { startRutile } from "../../support/process/rutile_process.js";
 
 interface Panel {
   readonly title: string;

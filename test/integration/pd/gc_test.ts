@@ -7,7 +7,6 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { fromBigInt, fromSignedBigInt, type pdpb, toBigInt } from "../../../src/pb/index.js";
-import { JumpingClock } from "../../support/clocks.js";
 import {
   type PdTestClient,
   startTestPd,
@@ -17,6 +16,7 @@ import {
   testStore,
 } from "../../support/pd/embedded.js";
 import { spawnGcLeader, spawnPd } from "../../support/pd/process.js";
+import { JumpingClock } from "../../support/time/clocks.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const NEVER = fromSignedBigInt((1n << 63n) - 1n);

@@ -10,9 +10,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { HOUR_MS } from "../../../src/base/index.js";
 import { toBigInt } from "../../../src/pb/index.js";
-import { JumpingClock } from "../../support/clocks.js";
 import { startTestPd, testRegion, testStore, tsOf } from "../../support/pd/embedded.js";
 import { type PdProcess, spawnPd } from "../../support/pd/process.js";
+import { JumpingClock } from "../../support/time/clocks.js";
 import { tmpDir } from "../../support/tmp.js";
 
 /** Answers of a process before its end is near, however busy the machine is. */

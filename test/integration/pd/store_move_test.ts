@@ -6,7 +6,6 @@ import { createServer, type Server } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Clock } from "../../../src/base/index.js";
-import { REAL_CLOCK } from "../../support/clocks.js";
 import {
   type PdTestClient,
   startTestPd,
@@ -15,6 +14,7 @@ import {
   testStore,
 } from "../../support/pd/embedded.js";
 import { startFakeTikv } from "../../support/pd/fake_tikv.js";
+import { REAL_CLOCK } from "../../support/time/clocks.js";
 
 const NEW_ADDRESS = "127.0.0.1:2";
 const PROBE_TIMEOUT_MS = 200;

@@ -10,7 +10,7 @@ import { utf8 } from "../../../src/base/index.js";
 import { kvrpcpb } from "../../../src/pb/index.js";
 import { type StorageOptions, spareThreads } from "../../../src/storage/index.js";
 import { bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
-import { MetricValues } from "../../support/metric_values.js";
+import { MetricValues } from "../../support/metrics/values.js";
 import { requires } from "../../support/requires.js";
 import { BatchClient, type Served, startServed, unary } from "../../support/store/tikv_server.js";
 import { tmpDir } from "../../support/tmp.js";

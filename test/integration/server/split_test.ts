@@ -12,10 +12,10 @@ import {
   type metapb,
   toBigInt,
 } from "../../../src/pb/index.js";
-import { FakeClock } from "../../support/fake_clock.js";
 import { FakePd } from "../../support/pd/fake_pd.js";
 import { memoryEngine } from "../../support/store/fixture.js";
 import { BatchClient, type Served, startServed, unary } from "../../support/store/tikv_server.js";
+import { FakeClock } from "../../support/time/fake_clock.js";
 import { within } from "../../support/within.js";
 
 const CLOCK_STEP_MS = 60_000;

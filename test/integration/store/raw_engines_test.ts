@@ -9,13 +9,13 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
 import { librocksdbPresent } from "../../../src/engine/index.js";
 import { API_VERSION } from "../../../src/storage/index.js";
-import { FakeClock } from "../../support/fake_clock.js";
 import { FakePd } from "../../support/pd/fake_pd.js";
 import { requires } from "../../support/requires.js";
 import { seedOf } from "../../support/seeds.js";
 import { startFixture } from "../../support/store/fixture.js";
 import { fixtureEngine } from "../../support/store/make_fixture.js";
 import { anyCommand, ModelRun } from "../../support/store/raw_model.js";
+import { FakeClock } from "../../support/time/fake_clock.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const COMMANDS = 80;

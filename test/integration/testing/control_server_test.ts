@@ -8,8 +8,8 @@ import * as assert from "uvu/assert";
 import { RawClient } from "../../../src/client/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { VERBS } from "../../../src/testing/verbs.js";
-import { blocksOf, sectionOf } from "../../support/pages.js";
-import { Rutile } from "../../support/rutile.js";
+import { blocksOf, sectionOf } from "../../support/docs/pages.js";
+import { Rutile } from "../../support/process/rutile.js";
 import { within } from "../../support/within.js";
 
 const test = suite("control server");

@@ -7,8 +7,8 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { blocksOf } from "../../support/pages.js";
-import { startRutile } from "../../support/rutile_process.js";
+import { blocksOf } from "../../support/docs/pages.js";
+import { startRutile } from "../../support/process/rutile_process.js";
 import { Tidb, tidbPresent } from "../../support/tidb/server.js";
 
 (tidbPresent() ? test : test.skip)("docs/sql.md: each query answers as the page says", async () => {

@@ -8,7 +8,7 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { startRutile } from "../../support/rutile_process.js";
+import { startRutile } from "../../support/process/rutile_process.js";
 import { seedsFrom } from "../../support/seeds.js";
 import { compareQueries } from "../../support/tidb/random/compare.js";
 import { Tidb, tidbPresent } from "../../support/tidb/server.js";

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ROOT } from "../../support/interop.js";
-import { startRutile, THREE_STORES } from "../../support/rutile_process.js";
+import { startRutile, THREE_STORES } from "../../support/process/rutile_process.js";
 import { checkTables, runScript } from "../../support/tidb/script.js";
 import { Tidb, tidbPresent } from "../../support/tidb/server.js";
 import { tpchStatements } from "../../support/tidb/tpch.js";

@@ -5,7 +5,7 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { isFailure, runRange } from "../fleet.js";
+import { isFailure, runRange } from "../gates/fleet.js";
 import { argumentsFor, type Bug } from "./bug.js";
 import { BUGS } from "./list.js";
 

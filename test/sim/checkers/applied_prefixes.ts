@@ -10,7 +10,7 @@ import {
   describeRegion,
   type PeerView,
   type StoreView,
-} from "../view.js";
+} from "../cluster/view.js";
 
 const NAME = "applied prefixes";
 /** Most applied indexes kept per region; peers that lag further are compared when they catch up. */

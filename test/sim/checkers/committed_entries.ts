@@ -3,7 +3,7 @@
  * index of a running peer never decreases, and the leader of a later term has all entries committed
  * before. Source: raft §5.4 (leader completeness, state machine safety).
  */
-import { type Checker, CheckFailed, type PeerView, type StoreView } from "../view.js";
+import { type Checker, CheckFailed, type PeerView, type StoreView } from "../cluster/view.js";
 
 const NAME = "committed entries";
 

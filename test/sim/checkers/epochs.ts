@@ -9,7 +9,7 @@ import {
   describeRegion,
   type RegionView,
   type StoreView,
-} from "../view.js";
+} from "../cluster/view.js";
 
 const NAME = "epochs";
 

@@ -1,5 +1,5 @@
 /** All checkers of a run. */
-import type { Checker } from "../view.js";
+import type { Checker } from "../cluster/view.js";
 import { AppliedPrefixes } from "./applied_prefixes.js";
 import { CommittedEntries } from "./committed_entries.js";
 import { Epochs } from "./epochs.js";

@@ -9,8 +9,9 @@
  * - open deletes are equivalent, so they are used in the order of their calls.
  * Written values are unique, so a value is not overwritten while an operation must still see it.
  */
+
+import { CheckFailed } from "../cluster/view.js";
 import type { Record, Value } from "../history.js";
-import { CheckFailed } from "../view.js";
 
 const NAME = "linearizability";
 /** The search gives up when the memo has more pairs; the histories of a run need some thousands. */

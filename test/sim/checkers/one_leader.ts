@@ -1,5 +1,5 @@
 /** Election safety: each term of a region has at most one leader. Source: raft §5.2. */
-import { type Checker, CheckFailed, type StoreView } from "../view.js";
+import { type Checker, CheckFailed, type StoreView } from "../cluster/view.js";
 
 const NAME = "one leader a term";
 

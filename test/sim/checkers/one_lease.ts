@@ -11,7 +11,7 @@ import {
   describeRegion,
   type PeerView,
   type RegionView,
-} from "../view.js";
+} from "../cluster/view.js";
 
 const NAME = "one lease holder";
 

@@ -10,7 +10,7 @@ import {
   describeRegion,
   type RegionView,
   type StoreView,
-} from "../view.js";
+} from "../cluster/view.js";
 
 const NAME = "region tiling";
 

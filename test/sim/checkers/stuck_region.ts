@@ -10,7 +10,7 @@ import {
   describeRegion,
   type PeerView,
   type RegionView,
-} from "../view.js";
+} from "../cluster/view.js";
 
 const NAME = "stuck region";
 

@@ -1,5 +1,5 @@
 /** No zombie peer: in a healed cluster every peer on a store is a member of its region in PD. */
-import { allPeers, type Checker, CheckFailed, type ClusterView } from "../view.js";
+import { allPeers, type Checker, CheckFailed, type ClusterView } from "../cluster/view.js";
 
 const NAME = "zombie peer";
 

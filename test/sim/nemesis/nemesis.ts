@@ -1,6 +1,6 @@
 /** Plans faults with the weights of the seed, counts them, and heals everything at the end. */
 import type { Prng } from "../../../src/base/index.js";
-import type { SimEvent, SimLoop } from "../loop.js";
+import type { SimEvent, SimLoop } from "../machine/loop.js";
 import { exponential, FAULT_KINDS, type FaultKind, lullUs, type SimOptions } from "../options.js";
 import type { SimTrace } from "../trace.js";
 import { FAULTS } from "./faults.js";

@@ -1,9 +1,9 @@
 /** The parts of the cluster on which faults act. */
 import type { RegionInfo as PdRegion } from "../../../src/pd/core/index.js";
-import type { SimDisk } from "../disk.js";
-import type { SimHost } from "../host.js";
-import type { SimNetwork } from "../network.js";
-import type { SimPd } from "../pd.js";
+import type { SimPd } from "../cluster/pd.js";
+import type { SimDisk } from "../machine/disk.js";
+import type { SimHost } from "../machine/host.js";
+import type { SimNetwork } from "../machine/network.js";
 
 /** A store as a target of faults. */
 export interface FaultStore {

@@ -7,7 +7,7 @@ import { err, type Prng } from "../../../src/base/index.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
 import type { SendReply } from "../../../src/client/rpc/batch_conn.js";
 import type { CommandName } from "../../../src/client/rpc/commands.js";
-import type { SimHost } from "../host.js";
+import type { SimHost } from "../machine/host.js";
 import type { Frailty } from "./access.js";
 import { pause } from "./frail_steps.js";
 

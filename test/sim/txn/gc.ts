@@ -8,10 +8,10 @@ import { txnAdminOver } from "../../../src/client/internal.js";
 import { keyModeOf } from "../../../src/client/key_mode.js";
 import { GcLeader } from "../../../src/node/gc_leader.js";
 import type { PdGc } from "../../../src/pd/index.js";
-import type { SimCluster } from "../cluster.js";
-import type { SimHost } from "../host.js";
+import type { SimCluster } from "../cluster/cluster.js";
+import { CLUSTER_ID } from "../cluster/pd.js";
+import type { SimHost } from "../machine/host.js";
 import { exponential, type SimOptions } from "../options.js";
-import { CLUSTER_ID } from "../pd.js";
 import type { SimTxn, TxnAccess, TxnChoice } from "./access.js";
 import { simClientPd, simStoreRpc, simTime } from "./ports.js";
 

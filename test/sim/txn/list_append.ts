@@ -4,7 +4,7 @@
  * isolation level allows (garbage, duplicates, aborted and intermediate reads, contradictory lists,
  * missing own writes) and cycles that snapshot isolation forbids (graph.ts).
  */
-import { CheckFailed } from "../view.js";
+import { CheckFailed } from "../cluster/view.js";
 import { type Cycle, DependencyGraph, forbiddenCycle } from "./graph.js";
 import type { TxnOperation, TxnRecord } from "./history.js";
 

@@ -8,10 +8,10 @@ import type { SendReply } from "../../../src/client/rpc/batch_conn.js";
 import { type CommandName, unaryMethod } from "../../../src/client/rpc/commands.js";
 import type { RegionInfo as PdRegion } from "../../../src/pd/core/index.js";
 import type { LocatedRegion, PdReply, StoreRecord } from "../../../src/pd_client/index.js";
-import type { SimHost } from "../host.js";
-import type { SimNetwork } from "../network.js";
-import type { SimPd } from "../pd.js";
-import { callOver } from "../rpc.js";
+import type { SimPd } from "../cluster/pd.js";
+import type { SimHost } from "../machine/host.js";
+import type { SimNetwork } from "../machine/network.js";
+import { callOver } from "../machine/rpc.js";
 
 const PD_TIMEOUT_US = 500_000;
 

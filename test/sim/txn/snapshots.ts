@@ -3,7 +3,7 @@
  * two snapshots see two independent writes in opposite orders), monotonic (later snapshots see no
  * older counters).
  */
-import { CheckFailed } from "../view.js";
+import { CheckFailed } from "../cluster/view.js";
 
 /** All keys as one transaction has read them. */
 export interface SnapshotRow {

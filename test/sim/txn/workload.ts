@@ -1,8 +1,8 @@
 /** Runs transactions of all workloads on simulated machines, with production's TxnClient. */
-import type { SimCluster } from "../cluster.js";
-import type { SimHost } from "../host.js";
+import type { SimCluster } from "../cluster/cluster.js";
+import { CheckFailed } from "../cluster/view.js";
+import type { SimHost } from "../machine/host.js";
 import { type SimOptions, type SimStreams, thinkUs } from "../options.js";
-import { CheckFailed } from "../view.js";
 import type { RunUntil, Workload, WorkloadCounts } from "../workload/workload.js";
 import { newAccess } from "./client.js";
 import { OpenSnapshots, SimGc } from "./gc.js";

@@ -6,7 +6,7 @@
 import { compareBytes, type Prng } from "../../../src/base/index.js";
 import { PEER_ROLE, type Region, type RegionError } from "../../../src/region/index.js";
 import { DONE, type History, type Operation, type Record, type Value } from "../history.js";
-import type { SimHost } from "../host.js";
+import type { SimHost } from "../machine/host.js";
 import { exponential, type SimOptions, thinkUs } from "../options.js";
 import { type KvAccess, type KvReply, keyAt, type Route } from "./kv.js";
 

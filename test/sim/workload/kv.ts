@@ -22,7 +22,7 @@ export type KvReply =
   | { readonly kind: "done"; readonly outcome: Outcome }
   | { readonly kind: "refused"; readonly error: RegionError };
 
-/** The clients' access to the cluster; cluster.ts implements it. */
+/** The clients' access to the cluster; cluster/cluster.ts implements it. */
 export interface KvAccess {
   /** Sends a request to a store; undefined: no answer in time. */
   request(client: number, request: KvRequest, done: (reply: KvReply | undefined) => void): void;

@@ -1,9 +1,9 @@
 /** Runs operations on single raw keys and checks that they are linearizable. */
 import { checkLinearizability } from "../checkers/index.js";
-import type { SimCluster } from "../cluster.js";
+import type { SimCluster } from "../cluster/cluster.js";
+import { CheckFailed } from "../cluster/view.js";
 import { History } from "../history.js";
 import type { SimOptions, SimStreams } from "../options.js";
-import { CheckFailed } from "../view.js";
 import { Client } from "./client.js";
 import { keyAt } from "./kv.js";
 import type { RunUntil, Workload, WorkloadCounts } from "./workload.js";

@@ -11,7 +11,7 @@ import {
   serviceDefinition,
   toBigInt,
 } from "../../../src/pb/index.js";
-import { type BoundServer, serveGrpc } from "../grpc_server.js";
+import { type BoundServer, serveGrpc } from "../server/grpc_server.js";
 import type { FakeCluster, FakeRegion } from "./fake_cluster.js";
 
 type Unary<Req> = (request: Req) => object;

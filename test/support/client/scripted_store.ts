@@ -13,7 +13,7 @@ import {
   toBigInt,
   toNumber,
 } from "../../../src/pb/index.js";
-import { type BoundServer, serveGrpc } from "../grpc_server.js";
+import { type BoundServer, serveGrpc } from "../server/grpc_server.js";
 import type { FakeCluster, FakeRegion } from "./fake_cluster.js";
 
 type Command = keyof tikvpb.BatchCommandsRequest.IRequest | "RawGetKeyTTL" | "RawCompareAndSwap";

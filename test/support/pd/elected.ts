@@ -1,6 +1,6 @@
 /** Several PDs as processes on one etcd. Each reaches it through relays of its own, which can be cut. */
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
-import { Rutile } from "../rutile.js";
+import { Rutile } from "../process/rutile.js";
 import { within } from "../within.js";
 import { PdTestClient } from "./embedded.js";
 

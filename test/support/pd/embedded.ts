@@ -28,8 +28,8 @@ import {
   type PdOptions,
   startPd,
 } from "../../../src/pd/index.js";
-import { REAL_CLOCK } from "../clocks.js";
 import { LogLines } from "../log_lines.js";
+import { REAL_CLOCK } from "../time/clocks.js";
 
 export interface TestPd {
   readonly pd: Pd;

@@ -27,7 +27,7 @@ import { initialApplyState, type RaftApplyState } from "../../../src/raftstore/l
 import type { GenerateRequest } from "../../../src/raftstore/snapshot/types.js";
 import { PendingCreates } from "../../../src/raftstore/store/pending_create.js";
 import type { PeerInfo, Region } from "../../../src/region/index.js";
-import { FakeClock } from "../fake_clock.js";
+import { FakeClock } from "../time/fake_clock.js";
 
 export const STORE_ID = 1;
 export const SELF: PeerInfo = { id: 11, storeId: STORE_ID, role: 0 };

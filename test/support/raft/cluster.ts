@@ -50,8 +50,8 @@ import {
   PEER_STATE,
 } from "../../../src/raftstore/log/local_state.js";
 import type { Region } from "../../../src/region/index.js";
-import { FakeClock } from "../fake_clock.js";
 import { FakePd } from "../pd/fake_pd.js";
+import { FakeClock } from "../time/fake_clock.js";
 
 export const CLUSTER_ID = 7n;
 const SETTLE_ROUNDS_MAX = 10_000;

@@ -10,7 +10,7 @@ import {
   type RaftTransportOptions,
   startRaftTransport,
 } from "../../../src/server/index.js";
-import { type BoundServer, serveGrpc } from "../grpc_server.js";
+import { type BoundServer, serveGrpc } from "../server/grpc_server.js";
 import { type FakeDirectory, QUIET_LOGGER, RecordedEvents } from "./fake_raft_net.js";
 import { FakeSnapshots } from "./fake_snapshots.js";
 

@@ -42,7 +42,7 @@ import {
 } from "../../../src/raftstore/log/local_state.js";
 import type { Peer } from "../../../src/raftstore/peer/peer.js";
 import type { PeerInfo, Region, RegionError } from "../../../src/region/index.js";
-import { SimLoop } from "../../sim/loop.js";
+import { SimLoop } from "../../sim/machine/loop.js";
 import { FakePd } from "../pd/fake_pd.js";
 import { dataOf } from "./snapshot_store.js";
 

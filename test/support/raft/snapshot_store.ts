@@ -25,7 +25,7 @@ import {
 } from "../../../src/raftstore/index.js";
 import { DATA_CFS, type DataCf } from "../../../src/raftstore/snapshot/format.js";
 import type { Region } from "../../../src/region/index.js";
-import { SimLoop } from "../../sim/loop.js";
+import { SimLoop } from "../../sim/machine/loop.js";
 
 export const SNAPSHOT_OPTIONS: SnapshotOptions = {
   concurrentSendSnapLimit: 4,

@@ -13,8 +13,8 @@ import {
   type StorageOptions,
   startStore,
 } from "../../../src/storage/index.js";
-import { FakeClock } from "../fake_clock.js";
 import { FakePd } from "../pd/fake_pd.js";
+import { FakeClock } from "../time/fake_clock.js";
 import { loneParts } from "./parts.js";
 
 /** Opens an empty memory engine. */

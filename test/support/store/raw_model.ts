@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { compareBytes, toHex, utf8, utf8Decode } from "../../../src/base/index.js";
 import { crc64 } from "../../../src/kernel/index.js";
 import { API_VERSION, type ApiVersion, type Reply } from "../../../src/storage/index.js";
-import type { FakeClock } from "../fake_clock.js";
+import type { FakeClock } from "../time/fake_clock.js";
 import type { Fixture } from "./fixture.js";
 
 export type Command =

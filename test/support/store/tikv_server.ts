@@ -20,7 +20,7 @@ import {
   type TikvServer,
 } from "../../../src/server/index.js";
 import type { Storage, TxnStorage } from "../../../src/storage/index.js";
-import { ENABLE_REQUEST_BATCH } from "../request_batch.js";
+import { ENABLE_REQUEST_BATCH } from "../server/request_batch.js";
 import { type Fixture, type FixtureOptions, startFixture } from "./fixture.js";
 
 export interface ServedOptions extends FixtureOptions {

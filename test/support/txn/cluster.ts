@@ -12,7 +12,7 @@ import type { CommandName, RequestOf, ResponseOf } from "../../../src/client/rpc
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/txn/options.js";
 import { encodeBytes } from "../../../src/codec/index.js";
 import { Cluster, type ClusterOptions } from "../../../src/testing/index.js";
-import { ENABLE_REQUEST_BATCH } from "../request_batch.js";
+import { ENABLE_REQUEST_BATCH } from "../server/request_batch.js";
 
 /** What a test does with requests of one client. */
 export class Wire {

@@ -4,7 +4,7 @@ import type { Prng } from "../../../src/base/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
 import { TXN_KEYS } from "../../sim/txn/keys.js";
 import type { TxnShared } from "../../sim/txn/worker.js";
-import type { WallClock } from "../wall_clock.js";
+import type { WallClock } from "../time/wall_clock.js";
 import { within } from "../within.js";
 
 const LIMIT_MS = 60_000;

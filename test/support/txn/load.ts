@@ -13,7 +13,7 @@ import type { TxnAccess } from "../../sim/txn/access.js";
 import { OneTxn } from "../../sim/txn/client.js";
 import { type TxnHost, TxnShared, TxnWorker } from "../../sim/txn/worker.js";
 import { QUICK } from "../cluster_load.js";
-import type { WallClock } from "../wall_clock.js";
+import type { WallClock } from "../time/wall_clock.js";
 import { within } from "../within.js";
 import { TxnFaults } from "./faults.js";
 

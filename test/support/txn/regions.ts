@@ -26,11 +26,11 @@ import type {
   PrewriteRequest,
   TxnError,
 } from "../../../src/txn/index.js";
-import { FakeClock } from "../fake_clock.js";
-import { FakeTimers } from "../fake_timers.js";
 import { FakePd } from "../pd/fake_pd.js";
 import { type FakePeer, FakeRegions } from "../raft/fake_regions.js";
 import { memoryEngine } from "../store/fixture.js";
+import { FakeClock } from "../time/fake_clock.js";
+import { FakeTimers } from "../time/fake_timers.js";
 import { acquireRequest, encode, prewriteRequest, put as putMutation } from "./requests.js";
 
 const KERNELS = loadKernels({ memoryBytes: 1024 * 1024 });

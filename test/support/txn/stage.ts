@@ -4,8 +4,8 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
 import { fromBigInt, kvrpcpb } from "../../../src/pb/index.js";
 import { PdClient, type PdReply } from "../../../src/pd_client/index.js";
-import { type MetricsPage, scrape } from "../metrics_page.js";
-import { type RutileProcess, startRutile } from "../rutile_process.js";
+import { type MetricsPage, scrape } from "../metrics/page.js";
+import { type RutileProcess, startRutile } from "../process/rutile_process.js";
 import { unary } from "../store/tikv_server.js";
 
 /** A node, the way to its one region, and timestamps. */

@@ -11,7 +11,7 @@ import {
 } from "../../../src/client/options.js";
 import { CONNECT_TIMEOUT_MS } from "../../../src/client/setup/connect_options.js";
 import { RETRIES_DEFAULT, TXN_CLIENT_DEFAULTS } from "../../../src/client/txn/options.js";
-import { sectionOf } from "../../support/pages.js";
+import { sectionOf } from "../../support/docs/pages.js";
 import { ROOT } from "../../tidy/sources.js";
 
 /** Returns a default as the tables show it. */

@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import { PD_FIELDS, TIKV_FIELDS } from "../../../src/config/index.js";
 import type { Field, Fields } from "../../../src/config/schema.js";
-import { assertSection } from "../../support/pages.js";
+import { assertSection } from "../../support/docs/pages.js";
 
 const STORE: Fields = TIKV_FIELDS;
 const PD: Fields = PD_FIELDS;

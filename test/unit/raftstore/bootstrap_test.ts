@@ -23,10 +23,10 @@ import {
 } from "../../../src/raftstore/index.js";
 import { loadRegions } from "../../../src/raftstore/store/loader.js";
 import type { Region } from "../../../src/region/index.js";
-import { FakeClock } from "../../support/fake_clock.js";
 import { FakePd } from "../../support/pd/fake_pd.js";
 import { dumpEngine } from "../../support/store/fixture.js";
 import { loneParts } from "../../support/store/parts.js";
+import { FakeClock } from "../../support/time/fake_clock.js";
 import { within } from "../../support/within.js";
 
 const OPTIONS: StoreOptions = {

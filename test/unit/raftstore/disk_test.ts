@@ -2,8 +2,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { DiskMonitor } from "../../../src/raftstore/disk.js";
-import { FakeClock } from "../../support/fake_clock.js";
 import { LogLines } from "../../support/log_lines.js";
+import { FakeClock } from "../../support/time/fake_clock.js";
 
 test("a disk that fills up and is emptied is reported once a change", () => {
   const clock = new FakeClock();

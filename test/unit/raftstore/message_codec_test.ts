@@ -12,7 +12,7 @@ import {
   MessageCodec,
 } from "../../../src/raftstore/wire/codec.js";
 import { appendTo, raftMessageArbitrary, showMessage } from "../../support/raft/messages.js";
-import { decodeFramePlain, raftMessageToWire } from "../../support/raft_wire.js";
+import { decodeFramePlain, raftMessageToWire } from "../../support/raft/wire.js";
 import { seedOf } from "../../support/seeds.js";
 
 const SEED = seedOf(20_240_901);

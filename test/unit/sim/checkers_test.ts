@@ -11,7 +11,7 @@ import { OneLease } from "../../sim/checkers/one_lease.js";
 import { RegionTiling } from "../../sim/checkers/region_tiling.js";
 import { StuckRegion } from "../../sim/checkers/stuck_region.js";
 import { ZombiePeer } from "../../sim/checkers/zombie_peer.js";
-import type { Checker, ClusterView } from "../../sim/view.js";
+import type { Checker, ClusterView } from "../../sim/cluster/view.js";
 import {
   cluster,
   FIRST_INDEX,

@@ -4,8 +4,8 @@ import * as assert from "uvu/assert";
 import { err, Prng } from "../../../src/base/index.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
 import type { CommandName } from "../../../src/client/rpc/commands.js";
-import { SimHost } from "../../sim/host.js";
-import { SimLoop } from "../../sim/loop.js";
+import { SimHost } from "../../sim/machine/host.js";
+import { SimLoop } from "../../sim/machine/loop.js";
 import type { Frailty } from "../../sim/txn/access.js";
 import { frailRpc } from "../../sim/txn/frail.js";
 

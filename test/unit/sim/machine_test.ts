@@ -2,13 +2,13 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng } from "../../../src/base/index.js";
-import { SimDisk, SimEngine } from "../../sim/disk.js";
-import { SimHost } from "../../sim/host.js";
-import { SimLoop } from "../../sim/loop.js";
-import { SimNetwork } from "../../sim/network.js";
+import { SimDisk, SimEngine } from "../../sim/machine/disk.js";
+import { SimHost } from "../../sim/machine/host.js";
+import { SimLoop } from "../../sim/machine/loop.js";
+import { SimNetwork } from "../../sim/machine/network.js";
+import { setTraps } from "../../sim/machine/traps.js";
 import { optionsOf } from "../../sim/options.js";
 import { SimTrace } from "../../sim/trace.js";
-import { setTraps } from "../../sim/traps.js";
 
 const NOTHING = (): void => undefined;
 const WEIGHTS = { writeMeanUs: 100, syncMeanUs: 1_000 };

@@ -9,12 +9,12 @@ import type {
   StoreStats,
 } from "../../../src/raftstore/index.js";
 import { initialRegion, type Region } from "../../../src/region/index.js";
-import { SimHost } from "../../sim/host.js";
-import { SimLoop } from "../../sim/loop.js";
-import { SimNetwork } from "../../sim/network.js";
+import { SimPd } from "../../sim/cluster/pd.js";
+import { SimPdPort } from "../../sim/cluster/pd_port.js";
+import { SimHost } from "../../sim/machine/host.js";
+import { SimLoop } from "../../sim/machine/loop.js";
+import { SimNetwork } from "../../sim/machine/network.js";
 import { optionsOf } from "../../sim/options.js";
-import { SimPd } from "../../sim/pd.js";
-import { SimPdPort } from "../../sim/pd_port.js";
 import { SimTrace } from "../../sim/trace.js";
 
 const NOTHING = (): void => undefined;

@@ -11,11 +11,11 @@ import {
   type RaftMessage,
   RegionSnapshots,
 } from "../../../src/raftstore/index.js";
-import { SimHost } from "../../sim/host.js";
-import { SimLoop } from "../../sim/loop.js";
-import { SimNetwork } from "../../sim/network.js";
+import { type SnapshotEnd, SnapshotStream } from "../../sim/cluster/snapshot_stream.js";
+import { SimHost } from "../../sim/machine/host.js";
+import { SimLoop } from "../../sim/machine/loop.js";
+import { SimNetwork } from "../../sim/machine/network.js";
 import { optionsOf } from "../../sim/options.js";
-import { type SnapshotEnd, SnapshotStream } from "../../sim/snapshot_stream.js";
 import { SimTrace } from "../../sim/trace.js";
 import {
   generate,

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_LOGGER, NULL_METRICS, TikvError } from "../../../src/base/index.js";
 import { listenStatus, type StatusServer, type StatusSources } from "../../../src/status/index.js";
-import { REAL_CLOCK } from "../../support/clocks.js";
+import { REAL_CLOCK } from "../../support/time/clocks.js";
 
 const METRICS = "# TYPE a counter\na 1\n";
 const SOURCES: StatusSources = {

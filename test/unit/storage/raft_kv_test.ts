@@ -19,11 +19,11 @@ import {
   type StorageOptions,
 } from "../../../src/storage/index.js";
 import { RaftStorage } from "../../../src/storage/storage.js";
-import { FakeClock } from "../../support/fake_clock.js";
-import { FakeTimers } from "../../support/fake_timers.js";
 import { FakePd } from "../../support/pd/fake_pd.js";
 import { type FakePeer, FakeRegions } from "../../support/raft/fake_regions.js";
 import { memoryEngine } from "../../support/store/fixture.js";
+import { FakeClock } from "../../support/time/fake_clock.js";
+import { FakeTimers } from "../../support/time/fake_timers.js";
 
 const KERNELS = loadKernels({ memoryBytes: 1024 * 1024 });
 const KEY = utf8("k");

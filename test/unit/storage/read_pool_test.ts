@@ -3,7 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ok } from "../../../src/base/index.js";
 import { ReadPool, type ReadPoolOptions, type SlicedRead } from "../../../src/storage/read_pool.js";
-import { FakeClock } from "../../support/fake_clock.js";
+import { FakeClock } from "../../support/time/fake_clock.js";
 
 const OPTIONS: ReadPoolOptions = {
   activeMax: 2,

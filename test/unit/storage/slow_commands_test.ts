@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { SLOW_COMMANDS_MAX, SlowCommands } from "../../../src/storage/slow_commands.js";
-import { FakeClock } from "../../support/fake_clock.js";
+import { FakeClock } from "../../support/time/fake_clock.js";
 
 interface Shown {
   readonly total: number;

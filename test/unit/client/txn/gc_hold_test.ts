@@ -9,8 +9,8 @@ import { GcTooEarlyError } from "../../../../src/client/txn/errors.js";
 import { GcHold, HOLD_AFTER_MS } from "../../../../src/client/txn/gc_hold.js";
 import { TS_MAX } from "../../../../src/codec/index.js";
 import type { PdReply } from "../../../../src/pd_client/index.js";
-import { FakeClock } from "../../../support/fake_clock.js";
-import { FakeTimers } from "../../../support/fake_timers.js";
+import { FakeClock } from "../../../support/time/fake_clock.js";
+import { FakeTimers } from "../../../support/time/fake_timers.js";
 
 setFlagsFromString("--expose-gc");
 const MAX_MS = 3_600_000;

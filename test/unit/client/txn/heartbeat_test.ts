@@ -3,8 +3,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Heartbeat } from "../../../../src/client/txn/commit/heartbeat.js";
 import type { TxnContext } from "../../../../src/client/txn/context.js";
-import { FakeClock } from "../../../support/fake_clock.js";
-import { FakeTimers } from "../../../support/fake_timers.js";
+import { FakeClock } from "../../../support/time/fake_clock.js";
+import { FakeTimers } from "../../../support/time/fake_timers.js";
 
 const KEY = Uint8Array.of(1);
 const LIFETIME_MAX_MS = 1000;

@@ -20,9 +20,9 @@ import {
   type SnapshotSink,
 } from "../../../../src/raftstore/index.js";
 import { BUSY_RETRY_MS } from "../../../../src/raftstore/snapshot/delete_range.js";
-import { REAL_CLOCK } from "../../../support/clocks.js";
 import { harnessOfEnvironment } from "../../../support/engine/harness.js";
 import { dataOf, regionOf, snapshotMessage } from "../../../support/raft/snapshot_store.js";
+import { REAL_CLOCK } from "../../../support/time/clocks.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { within } from "../../../support/within.js";
 

@@ -10,7 +10,7 @@ import {
   mergeSpans,
   spansOverlap,
 } from "../../../../src/region/index.js";
-import { SimLoop } from "../../../sim/loop.js";
+import { SimLoop } from "../../../sim/machine/loop.js";
 import { testPrng } from "../../../support/seeds.js";
 
 function throttle(bytesPerSecond: number): { readonly loop: SimLoop; readonly limit: Throttle } {

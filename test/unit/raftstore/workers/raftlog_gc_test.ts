@@ -10,7 +10,7 @@ import {
   RaftLogGc,
   type RaftLogView,
 } from "../../../../src/raftstore/workers/raftlog_gc.js";
-import { SimLoop } from "../../../sim/loop.js";
+import { SimLoop } from "../../../sim/machine/loop.js";
 import { testPrng } from "../../../support/seeds.js";
 
 /** A healthy log of 100 entries that all peers have. */

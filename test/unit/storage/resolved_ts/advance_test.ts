@@ -22,9 +22,9 @@ import type { LeaderInfo } from "../../../../src/storage/resolved_ts/leaders.js"
 import { ResolvedTsMetrics } from "../../../../src/storage/resolved_ts/metrics.js";
 import { ReadProgress } from "../../../../src/storage/resolved_ts/progress.js";
 import { ConcurrencyManager } from "../../../../src/txn/index.js";
-import { FakeClock } from "../../../support/fake_clock.js";
-import { FakeTimers } from "../../../support/fake_timers.js";
 import { type FakePeer, FakeRegions } from "../../../support/raft/fake_regions.js";
+import { FakeClock } from "../../../support/time/fake_clock.js";
+import { FakeTimers } from "../../../support/time/fake_timers.js";
 
 const key = (text: string): Uint8Array => keyFromRaw(utf8(text));
 

@@ -1,0 +1,61 @@
+/**
+ * The interface between the simulated cluster and a store process: what the process gets from its
+ * machine, and what it offers to checkers and clients. store.ts implements it with production code.
+ */
+import type { Logger, Prng, Timers } from "../../../src/base/index.js";
+import type { Runner } from "../../../src/batch/index.js";
+import type { RaftEvents, SnapshotManager, Transport } from "../../../src/raftstore/index.js";
+import type { MemorySnapDisk } from "../../../src/raftstore/snapshot/files.js";
+import type { CheckLeaderPort, LeaderInfo } from "../../../src/storage/index.js";
+import type { SimDisk, SimEngine } from "../machine/disk.js";
+import type { SimHost } from "../machine/host.js";
+import type { SimOptions } from "../options.js";
+import type { SimTrace } from "../trace.js";
+import type { KvReply, KvRequest } from "../workload/kv.js";
+import type { SimPdPort } from "./pd_port.js";
+import type { AppliedState, PeerView } from "./view.js";
+
+/** The environment of one incarnation of a store. */
+export interface StoreEnv {
+  /** The number of the machine, from 1 on; not the store id. */
+  readonly number: number;
+  readonly host: SimHost;
+  readonly timers: Timers;
+  readonly runner: Runner;
+  readonly disk: SimDisk;
+  readonly engine: SimEngine;
+  readonly snapDisk: MemorySnapDisk;
+  readonly pd: SimPdPort;
+  readonly checkLeader: CheckLeaderPort;
+  readonly transport: Transport;
+  readonly prng: Prng;
+  readonly options: SimOptions;
+  readonly trace: SimTrace;
+  readonly logger: Logger;
+  /** Whether the process still runs: its machine has not crashed since. */
+  readonly isAlive: () => boolean;
+  /** Ends the run, because production code has thrown unexpectedly. */
+  readonly fail: (error: unknown) => void;
+  /** Crashes the store's process. */
+  readonly onFatal: (error: Error) => void;
+}
+
+/** A running store. */
+export interface StoreProcess {
+  /** 0 until the id is known. */
+  readonly storeId: number;
+  /** Undefined while the store starts. */
+  readonly events: RaftEvents | undefined;
+  readonly snapshots: SnapshotManager | undefined;
+  serve(request: KvRequest, answer: (reply: KvReply) => void): void;
+  /**
+   * Serves a method of tikvpb.Tikv like the gRPC server; does not answer while the store starts.
+   */
+  serveRpc(method: string, request: Uint8Array, answer: (response: Uint8Array) => void): void;
+  /** Takes the read states from leaders on other stores. */
+  applyLeaderInfos(regions: readonly LeaderInfo[]): readonly number[];
+  peers(): readonly PeerView[];
+  appliedState(regionId: number): AppliedState | undefined;
+  /** Returns one line per peer. */
+  describe(): string[];
+}

@@ -1,0 +1,86 @@
+/** Runs seeds in child processes and collects their reports, which are JSON lines. */
+import { spawn } from "node:child_process";
+import { setPriority } from "node:os";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import type { SimReport } from "../report.js";
+
+const MAIN = fileURLToPath(new URL("../main.js", import.meta.url));
+
+/** A line from a child: a report, with u64 as text, or a failure. */
+export type FleetLine =
+  | (Omit<SimReport, "seed"> & { readonly seed: string; readonly poor: readonly string[] })
+  | { readonly seed: string; readonly failure: string; readonly checker: string };
+
+export function isFailure(
+  line: FleetLine,
+): line is FleetLine & { readonly failure: string; readonly checker: string } {
+  return "failure" in line;
+}
+
+/** Runs seeds `[from, to)` in one child. */
+export function runRange(
+  from: number,
+  to: number,
+  options: {
+    readonly args?: readonly string[];
+    readonly env?: NodeJS.ProcessEnv;
+    readonly priority?: number;
+  } = {},
+): Promise<FleetLine[]> {
+  if (from === to) return Promise.resolve([]);
+  const args = [MAIN, "--seeds", `${from}..${to}`, "--json"];
+  return new Promise((resolve, reject) => {
+    const child = spawn(process.execPath, [...args, ...(options.args ?? [])], {
+      env: { ...process.env, ...options.env },
+      stdio: ["ignore", "pipe", "inherit"],
+    });
+    if (options.priority !== undefined && child.pid !== undefined)
+      setPriority(child.pid, options.priority);
+    const lines: FleetLine[] = [];
+    createInterface({ input: child.stdout }).on("line", (line) => {
+      lines.push(JSON.parse(line) as FleetLine);
+    });
+    child.on("error", reject);
+    child.on("close", () => {
+      const isWhole = lines.length === to - from || options.args?.includes("--first") === true;
+      if (isWhole) resolve(lines);
+      else reject(new Error(`seeds ${from}..${to}: ${lines.length} reports`));
+    });
+  });
+}
+
+/** The part `[from, to)` of a gate's seeds that one run of the test file executes. */
+export interface SeedShare {
+  readonly from: number;
+  readonly to: number;
+  /** Number of seeds in this part. */
+  readonly count: number;
+  /**
+   * Returns the end of this part's seeds to run again, if `again` of all seeds are to be run again.
+   */
+  readonly againTo: (again: number) => number;
+}
+
+/**
+ * Returns part SIM_SHARD (`@variants SIM_SHARD=0,1…`) of `seeds` seeds, or of SIM_SEEDS if that is
+ * less; without SIM_SHARD all of them.
+ */
+export function seedShare(seeds: number, shards = 1): SeedShare {
+  const { SIM_SEEDS, SIM_SHARD } = process.env;
+  const all = Math.min(seeds, Number(SIM_SEEDS ?? seeds));
+  const shard = SIM_SHARD === undefined ? undefined : Number(SIM_SHARD);
+  const startOf = (index: number): number => Math.floor((all * index) / shards);
+  const [from, to] = shard === undefined ? [0, all] : [startOf(shard), startOf(shard + 1)];
+  const count = to - from;
+  const againTo = (again: number): number => from + Math.ceil((count * again) / seeds);
+  return { from, to, count, againTo };
+}
+
+/** Returns a text by which to compare two runs of the same seed. */
+export function hashOf(line: FleetLine): string {
+  return isFailure(line) ? `failed: ${line.failure}` : line.traceHash;
+}
+
+/** How many seeds, from 0 on, each gate runs. More are the work of `npm run soak`. */
+export const GATE_SEEDS = { raw: 26, txn: 8, gc: 4, lose: 12 } as const;

@@ -1,0 +1,21 @@
+/**
+ * The gate for unsafe recovery: seeds that lose stores for good (nemesis/disaster.ts).
+ *
+ * @full
+ * @timeout 600
+ * @seconds 25
+ */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { GATE_SEEDS, isFailure, runRange } from "./fleet.js";
+
+for (const [seeds, ...args] of [
+  [GATE_SEEDS.lose, "--lose"],
+  [3, "--lose", "--txn"],
+] as const) {
+  test(`npm run sim -- ${args.join(" ")}: all keys are served again, with what a survivor had`, async () => {
+    assert.equal((await runRange(0, seeds, { args })).filter(isFailure), []);
+  });
+}
+
+test.run();

@@ -1,0 +1,48 @@
+/**
+ * Tests the simulator itself: a checker must find each planted bug with the bug's recorded seed.
+ * Without the bugs, the same seeds pass: in the gates, or here.
+ *
+ * @full
+ * @variants SIM_SHARD=0,1
+ * @timeout 1200
+ * @seconds 200
+ */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { argumentsFor } from "../bugs/bug.js";
+import { BUGS } from "../bugs/list.js";
+import { readFound } from "../bugs/search.js";
+import { type FleetLine, GATE_SEEDS, isFailure, runRange } from "./fleet.js";
+
+const BUGS_MIN = 12;
+const TXN_BUGS_MIN = 11;
+const SHARDS = 2;
+const found = readFound();
+
+async function runOne(seed: number, args: readonly string[]): Promise<FleetLine> {
+  return (await runRange(seed, seed + 1, { args }))[0] as FleetLine;
+}
+
+test("at least 12 bugs of regions and 11 of transactions have a seed that finds them", () => {
+  const hits = BUGS.filter(({ name }) => found[name] !== undefined);
+  const ofTxns = hits.filter(({ workload }) => workload === "txn" || workload === "gc");
+  assert.ok(hits.length - ofTxns.length >= BUGS_MIN, `${hits.length - ofTxns.length}`);
+  assert.ok(ofTxns.length >= TXN_BUGS_MIN, `${ofTxns.length}`);
+});
+
+const planted = BUGS.filter(({ name }) => found[name] !== undefined);
+const shard = process.env.SIM_SHARD;
+const mine = planted.filter((_, i) => shard === undefined || i % SHARDS === Number(shard));
+for (const bug of mine) {
+  const seed = found[bug.name]?.seed as number;
+  test(`${bug.name} is found by seed ${seed}`, async () => {
+    const line = await runOne(seed, argumentsFor(bug));
+    assert.ok(isFailure(line), "the bug is not found");
+    assert.is.not(line.checker, "", line.failure);
+    if (seed < GATE_SEEDS[bug.workload ?? "raw"]) return;
+    const clean = await runOne(seed, bug.workload === undefined ? [] : [`--${bug.workload}`]);
+    assert.not.ok(isFailure(clean), "the seed fails without the bug too");
+  });
+}
+
+test.run();

@@ -1,0 +1,68 @@
+/**
+ * Loses stores for good, and recovers while the survivors and PD still crash. New machines take the
+ * place of the lost ones.
+ */
+import type { Prng } from "../../../src/base/index.js";
+import type { SimCluster } from "../cluster/cluster.js";
+import { CheckFailed } from "../cluster/view.js";
+import type { SimOptions } from "../options.js";
+import type { RunUntil } from "../workload/workload.js";
+
+const RECOVERY_MAX_US = 400_000_000;
+const CRASHES_MAX = 4;
+
+/**
+ * Returns the options of a run with a disaster. Two seeds in three have two replicas and lose one store:
+ * the other replica has every acknowledged write, so clients must not notice anything. The third loses
+ * all stores but one or two, and data with them.
+ */
+export function withDisaster(options: SimOptions): SimOptions {
+  const { faults, seed } = options;
+  const short = {
+    ...options,
+    safetyUs: 8_000_000 + Number(seed % 17n) * 1_000_000,
+    faults: { ...faults, merge: seed % 2n === 0n ? 32 : 0 },
+    hibernates: false,
+  };
+  return seed % 3n === 2n
+    ? { ...short, disaster: "lossy" }
+    : { ...short, disaster: "lossless", replicas: 2 };
+}
+
+/** Returns the ids of the stores that it has destroyed. */
+export function loseStores(cluster: SimCluster, prng: Prng): number[] {
+  const { disaster } = cluster.deps.options;
+  const left = [...cluster.stores];
+  const count = disaster === "lossless" ? 1 : Math.max(2, left.length - prng.range(1, 3));
+  const lost = Array.from({ length: count }, () => left.splice(prng.below(left.length), 1)).flat();
+  // A machine may be lost before it has an id.
+  return lost.map((store) => cluster.replace(store)).filter((id) => id !== 0);
+}
+
+/** Does what an operator does: starts the recovery, again if PD has forgotten it. */
+export async function recover(
+  cluster: SimCluster,
+  failedIds: readonly number[],
+  prng: Prng,
+  runUntil: RunUntil,
+): Promise<void> {
+  const { pd } = cluster;
+  let crashes = prng.below(CRASHES_MAX + 1);
+  let refusal: string | undefined;
+  const isDone = await runUntil(RECOVERY_MAX_US, () => {
+    pd.start();
+    for (const store of cluster.stores) store.restart();
+    const { recovery } = pd;
+    if (recovery === undefined) return false;
+    if (recovery.journal.at(-1)?.info === "Unsafe recovery Finished") return true;
+    if (!recovery.isRunning) {
+      refusal = recovery.start({ failedIds, isDryRun: false, timeoutMs: RECOVERY_MAX_US });
+    } else if (crashes > 0 && recovery.journal.length > 1 && prng.ratio(1, 12)) {
+      crashes--;
+      prng.pick([pd, ...cluster.stores]).crash();
+    }
+    return false;
+  });
+  const stages = pd.recovery?.journal.slice(-4).map(({ details, info }) => `${info}: ${details}`);
+  if (!isDone) throw new CheckFailed("recovery", `does not end: ${refusal ?? stages?.join("; ")}`);
+}
