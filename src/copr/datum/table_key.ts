@@ -3,7 +3,7 @@
  * Source: tikv tidb_query_datatype/src/codec/table.rs.
  */
 import { corrupted } from "../errors.js";
-import { type Int, readIntBe } from "./integer.js";
+import { type Int, readIntBe, writeIntBe } from "./integer.js";
 
 const ID_AT = 1;
 const KIND_AT = 9;
@@ -34,4 +34,15 @@ export function checkIndexKey(key: Uint8Array): void {
 /** Returns the handle of a row's key. */
 export function handleOf(key: Uint8Array): Int {
   return readIntBe(key, HANDLE_AT, true);
+}
+
+/** Returns the key of a row with an integer handle. */
+export function rowKeyOf(tableId: Int, handle: Int): Uint8Array {
+  const key = new Uint8Array(HANDLE_AT + 8);
+  key[0] = T;
+  writeIntBe(key, ID_AT, tableId, true);
+  key[KIND_AT] = UNDERSCORE;
+  key[KIND_AT + 1] = R;
+  writeIntBe(key, HANDLE_AT, handle, true);
+  return key;
 }

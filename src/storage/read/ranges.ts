@@ -75,8 +75,6 @@ export class RangePairs implements PairSource, RangesRead {
     this.counts = ranges.map(() => 0);
     const order = ranges.map((_, i) => i);
     this.order = options.desc ? order.reverse() : order;
-    const refused = belowSafePoint(source.snapshot, point.ts);
-    if (refused !== undefined) throw new RangeReadError(refused);
   }
 
   get isDrained(): boolean {
@@ -93,6 +91,9 @@ export class RangePairs implements PairSource, RangesRead {
   }
 
   next(count: number): PairBlock {
+    // Not in the constructor: only the steps of a job turn this error into an answer.
+    const refused = belowSafePoint(this.source.snapshot, this.point.ts);
+    if (refused !== undefined) throw new RangeReadError(refused);
     const sink = new PairSink(this.source, this.options);
     const { pairs } = sink;
     for (let calls = 0; sink.length < count && !this.isDrained && calls < count; calls++) {

@@ -4,13 +4,19 @@ import { encodeI64, keyFromRaw } from "../../../src/codec/index.js";
 import { DagRun } from "../../../src/copr/dag/run.js";
 import { readDecimal } from "../../../src/copr/datum/decimal.js";
 import { readReal } from "../../../src/copr/datum/real.js";
+import { rowKeyOf } from "../../../src/copr/datum/table_key.js";
 import { TYPE } from "../../../src/copr/field_type.js";
 import type { OpenPairs } from "../../../src/copr/index.js";
 import { PairBlock } from "../../../src/mvcc/index.js";
 import { tipb } from "../../../src/pb/tipb/index.js";
 
-const TABLE = 45n;
-const ROW_PREFIX = concatBytes(fromHex("74"), encodeI64(TABLE), fromHex("5f72"));
+const TABLE = 45;
+const INDEX_PREFIX = concatBytes(
+  fromHex("74"),
+  encodeI64(BigInt(TABLE)),
+  fromHex("5f69"),
+  encodeI64(1n),
+);
 
 const COMMIT_TS = 5n;
 
@@ -20,8 +26,22 @@ export interface KvPair {
 }
 
 /** Returns the key of a row with an integer handle. */
-export const rowKey = (handle: number): Uint8Array =>
-  concatBytes(ROW_PREFIX, encodeI64(BigInt(handle)));
+export const rowKey = (handle: number): Uint8Array => rowKeyOf(TABLE, handle);
+
+const intDatum = (value: number): Uint8Array =>
+  concatBytes(Uint8Array.of(3), encodeI64(BigInt(value)));
+
+/** Returns the entry of a row in an index of one integer that is not unique. */
+export const indexEntry = (value: number, handle: number): KvPair => ({
+  key: concatBytes(INDEX_PREFIX, intDatum(value), intDatum(handle)),
+  value: Uint8Array.of(0x30),
+});
+
+/** All entries of that index. */
+export const WHOLE_INDEX = {
+  start: INDEX_PREFIX,
+  end: concatBytes(INDEX_PREFIX, Uint8Array.of(255)),
+};
 
 /** Returns a row of small integers, columns 1, 2 and so on; null = NULL. */
 export function intRow(values: readonly (number | null)[]): Uint8Array {
@@ -70,7 +90,23 @@ export function tableScan(count: number, more: tipb.ITableScan = {}): tipb.IExec
     tp: TYPE.longlong,
   }));
   columns.push({ columnId: 99, tp: TYPE.longlong, pkHandle: true });
-  return { tp: tipb.ExecType.TypeTableScan, tblScan: { tableId: 45, columns, ...more } };
+  return { tp: tipb.ExecType.TypeTableScan, tblScan: { tableId: TABLE, columns, ...more } };
+}
+
+/** A scan of the index of `indexEntry`: its column and the handle. */
+export function indexScan(): tipb.IExecutor {
+  const columns = tableScan(1).tblScan?.columns ?? [];
+  return { tp: tipb.ExecType.TypeIndexScan, idxScan: { tableId: TABLE, indexId: 1, columns } };
+}
+
+/** Looks up the rows of that index; its channel has `executorIdx` 2. */
+export function lookUpPlan(table = tableScan(1), more: tipb.IIndexLookUp = {}): tipb.IExecutor[] {
+  const indexLookup = { indexHandleOffsets: [1], ...more };
+  return [
+    { parentIdx: 2, ...indexScan() },
+    table,
+    { tp: tipb.ExecType.TypeIndexLookUp, indexLookup },
+  ];
 }
 
 export interface PlanResult {

@@ -6,7 +6,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ok, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { fromBigInt, kvrpcpb, type tikvpb } from "../../../../src/pb/index.js";
+import { tipb } from "../../../../src/pb/tipb/index.js";
 import type { PdReply } from "../../../../src/raftstore/index.js";
+import { indexScan, WHOLE_INDEX } from "../../../support/copr/plans.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";
 import { memoryEngine } from "../../../support/store/fixture.js";
 import {
@@ -90,6 +92,9 @@ async function refusesAll(served: Served, freshTs: bigint): Promise<void> {
     KvPessimisticLock: await unary(client, "KvPessimisticLock", old.PessimisticLock),
   };
   for (const [name, answer] of Object.entries(alone)) mustRefuse(answer, name);
+  const data = tipb.DAGRequest.encode({ executors: [indexScan()] }).finish();
+  const query = { context, tp: 103, data, startTs: 25, ranges: [WHOLE_INDEX] };
+  assert.match((await unary(client, "Coprocessor", query)).otherError, TEXT);
   const batch = new BatchClient(client);
   const fresh = requestsAt(context, freshTs);
   const requests: tikvpb.BatchCommandsRequest.IRequest[] = [
