@@ -1,6 +1,12 @@
 /** For the server: plans, statistics and checksums; for storage: what they read from. */
 export { DagRun, type RunOptions } from "./dag/run.js";
 export { EvaluationError, PlanError } from "./errors.js";
-export type { OpenPairs, PairSource, PairSourceOptions } from "./executors/source.js";
+export type {
+  LocalRow,
+  OpenPairs,
+  PairSource,
+  PairSourceOptions,
+  ReadLocalRows,
+} from "./executors/source.js";
 export { type AnalyzeOptions, type AnalyzeRun, openAnalyze } from "./statistics/analyze.js";
 export { ChecksumRun } from "./statistics/checksum.js";

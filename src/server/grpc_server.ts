@@ -155,8 +155,8 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   const context = { storage, logger, clock };
   const threads = coprThreads();
   const observe = coprMetrics(deps.metrics);
-  const copr = coprRpcs(observe, threads);
-  const rpcs = [...TIKV_RPCS, ...TXN_RPCS, ...copr, health.feedbackRpc()];
+  const copr = { observe, threads, looksUpRows: deps.access === undefined, ...context };
+  const rpcs = [...TIKV_RPCS, ...TXN_RPCS, ...coprRpcs(copr), health.feedbackRpc()];
   const batch = new BatchCommands(options, {
     context,
     kernels,
@@ -180,7 +180,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   server.addService(serviceDefinition("tikvpb.Tikv", RAW_METHODS), {
     ...unaryHandlers(rpcs, { context, metrics, clock }),
     ...BATCH_HANDLER,
-    ...coprStreamHandler(context, observe, threads),
+    ...coprStreamHandler(copr),
     ...deps.raft?.handlers(),
   });
   server.addService(serviceDefinition("grpc.health.v1.Health"), health.handlers());

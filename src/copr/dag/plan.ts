@@ -1,6 +1,6 @@
 /**
  * Turns the executors of a request into one that can run. The list begins with a scan; each executor
- * reads from the one before it.
+ * reads from the one before it, but for the scan that a lookup of rows has as its second child.
  * Source: tikv tidb_query_executors/src/runner.rs build_executors.
  */
 import { toNumber } from "../../pb/index.js";
@@ -8,18 +8,20 @@ import { tipb } from "../../pb/tipb/index.js";
 import { PlanError } from "../errors.js";
 import { aggregateOf } from "../executors/aggregates.js";
 import { Aggregation } from "../executors/aggregation.js";
-import type { Executor } from "../executors/batch.js";
+import type { Batch, Executor } from "../executors/batch.js";
+import { IndexLookUp, type RowPlace } from "../executors/index_lookup.js";
 import { IndexScan } from "../executors/index_scan.js";
 import { KeyLimit, Limit } from "../executors/limit.js";
 import type { OrderItem } from "../executors/order.js";
 import { Projection } from "../executors/projection.js";
 import { Selection } from "../executors/selection.js";
-import type { OpenPairs } from "../executors/source.js";
+import type { OpenPairs, ReadLocalRows } from "../executors/source.js";
 import { TableScan } from "../executors/table_scan.js";
 import { TopN } from "../executors/top_n.js";
 import { buildExpr } from "../expr/build.js";
 import type { EvalContext } from "../expr/context.js";
 import type { ExprNode } from "../expr/node.js";
+import { kindOf } from "../field_type.js";
 import { argumentOf } from "./aggregate_argument.js";
 import { wantedColumns } from "./wanted.js";
 
@@ -28,8 +30,12 @@ export interface PlanOptions {
   readonly open: OpenPairs;
   /** Rows after which a page ends; 0 = the request has no pages. */
   readonly pagingSize: number;
-  /** Columns of the last executor that the response has; undefined: all may be read. */
-  readonly outputOffsets: readonly number[] | undefined;
+  /** Columns of the last executor that the response has. */
+  readonly outputOffsets: readonly number[];
+  /** Undefined: lookups leave all rows to the client. */
+  readonly readLocal: ReadLocalRows | undefined;
+  /** Returns what takes the entries that the lookup at a place of the list leaves to the client. */
+  readonly channelOf: (place: number, types: Executor["types"]) => (entries: Batch) => void;
   /** Wraps each executor, in the order of the list. */
   readonly measured: (executor: Executor) => Executor;
 }
@@ -55,12 +61,75 @@ const FOREIGN = new Set<number>([
 export function buildPlan(executors: readonly tipb.IExecutor[], options: PlanOptions): Executor {
   const [first, ...rest] = executors;
   if (first === undefined) throw new PlanError("the request has no executors");
-  const { outputOffsets } = options;
-  const wanted = outputOffsets && wantedColumns(rest, outputOffsets);
-  return rest.reduce<Executor>(
-    (child, executor) => options.measured(buildNext(child, executor, options)),
-    options.measured(buildScan(first, options, wanted)),
-  );
+  const { measured, outputOffsets } = options;
+  let last = measured(buildScan(first, options, wantedColumns(rest, outputOffsets)));
+  for (let child = 0; child < executors.length - 1; ) {
+    const place = parentOf(executors, child);
+    const executor = executors[place] as tipb.IExecutor;
+    const skipped = executors.slice(child + 1, place);
+    if (executor.tp === ExecType.TypeIndexLookUp) {
+      const wanted = wantedColumns(executors.slice(place + 1), outputOffsets);
+      last = measured(buildLookUp(last, { executor, place, skipped, wanted }, options));
+    } else if (skipped.length === 0) last = measured(buildNext(last, executor, options));
+    else throw new PlanError(`Children not handled for executor ${nameOf(executor.tp ?? 0)}`);
+    child = place;
+  }
+  return last;
+}
+
+/** Returns the place of the executor that reads from the one at `child`. */
+function parentOf(executors: readonly tipb.IExecutor[], child: number): number {
+  const place = executors[child]?.parentIdx || child + 1;
+  if (place > child && place < executors.length) return place;
+  throw new PlanError(`Invalid parent index: ${place} for executor at index ${child}`);
+}
+
+/** A lookup in the list. */
+interface LookUpPlan {
+  readonly executor: tipb.IExecutor;
+  readonly place: number;
+  /** What lies between the index's executors and the lookup: the scan of the table. */
+  readonly skipped: readonly tipb.IExecutor[];
+  readonly wanted: ReadonlySet<number> | undefined;
+}
+
+function buildLookUp(
+  index: Executor,
+  { executor, place, skipped, wanted }: LookUpPlan,
+  { channelOf, ctx, measured, readLocal }: PlanOptions,
+): Executor {
+  if (skipped.length !== 1) {
+    throw new PlanError(`IndexLookUp should have one child executor, but got ${skipped.length}`);
+  }
+  const { tblScan, tp } = skipped[0] as tipb.IExecutor;
+  if ((tp ?? 0) !== ExecType.TypeTableScan || tblScan == null) {
+    throw new PlanError(`IndexLookup's child should be TableScan, but got ${nameOf(tp ?? 0)}`);
+  }
+  const { indexHandleOffsets, keepOrder } = executor.indexLookup ?? {};
+  if (keepOrder === true) {
+    throw new PlanError("IndexLookupExecutor does not support keep order currently");
+  }
+  return new IndexLookUp(index, {
+    scanOf: (open) => measured(new TableScan(tblScan, ctx.zone, open, wanted)),
+    place: rowPlaceOf(index, indexHandleOffsets ?? [], tblScan, readLocal),
+    handBack: channelOf(place, index.types),
+  });
+}
+
+function rowPlaceOf(
+  index: Executor,
+  offsets: readonly number[],
+  { primaryColumnIds, tableId }: tipb.ITableScan,
+  read: ReadLocalRows | undefined,
+): RowPlace | undefined {
+  // Rows with a clustered key that is no integer are left to the client.
+  if ((primaryColumnIds ?? []).length > 0) return undefined;
+  const handleOffset = offsets[0] ?? -1;
+  const type = index.types[handleOffset];
+  if (offsets.length !== 1 || type === undefined || kindOf(type) !== "int") {
+    throw new PlanError(`IndexLookUp needs one integer handle, but got columns [${offsets}]`);
+  }
+  return read && { tableId: toNumber(tableId ?? 0), handleOffset, read };
 }
 
 function buildScan(

@@ -8,13 +8,15 @@ import { tipb } from "../../pb/tipb/index.js";
 import { TimeZone } from "../datum/zone.js";
 import { EvaluationError, PlanError } from "../errors.js";
 import { BATCH_FIRST, BATCH_MAX, type Batch, type Executor } from "../executors/batch.js";
-import type { OpenPairs } from "../executors/source.js";
+import type { OpenPairs, ReadLocalRows } from "../executors/source.js";
 import { EvalContext } from "../expr/context.js";
 import { ResultEncoder } from "./encoder.js";
 import { buildPlan } from "./plan.js";
 
 export interface RunOptions {
   readonly open: OpenPairs;
+  /** Absent: lookups leave all rows to the client. */
+  readonly readLocal?: ReadLocalRows | undefined;
   /** Rows after which a page ends; 0 = no pages. */
   readonly pagingSize: number;
   readonly nowNanos: () => number;
@@ -68,21 +70,17 @@ class Measured implements Executor {
   }
 }
 
-/** What a plan's lookup of rows by an index leaves to the client. */
-interface Intermediate {
-  readonly encoder: ResultEncoder;
-  readonly channels: number;
-}
-
 export class DagRun {
   /** Whether more than this page is left; valid after the last step. */
   hasMore = false;
+  /** Whether it reads other Regions than that of its ranges. */
+  readonly readsElsewhere: boolean;
   private readonly ctx: EvalContext;
   private readonly measured: Measured[] = [];
   private readonly last: Executor;
   private readonly encoder: ResultEncoder;
-  private readonly intermediate: Intermediate | undefined;
-  private readonly executors: readonly tipb.IExecutor[];
+  /** What lookups leave to the client, by the place of their channel in the request. */
+  private readonly channels = new Map<number, ResultEncoder>();
   private batchSize = BATCH_FIRST;
   private produced = 0;
   private error: EvaluationError | undefined;
@@ -93,26 +91,42 @@ export class DagRun {
     private readonly options: RunOptions,
   ) {
     this.ctx = contextOf(request, options);
-    this.executors = request.executors;
-    const lookup = request.executors.findIndex(({ tp }) => tp === tipb.ExecType.TypeIndexLookUp);
-    const runnable = lookup < 0 ? this.executors : indexSide(this.executors, lookup);
     const measured = (executor: Executor): Executor => {
       const counted = new Measured(executor, options.nowNanos);
       this.measured.push(counted);
       return counted;
     };
     const { open, pagingSize } = options;
-    const outputOffsets = lookup < 0 ? request.outputOffsets : undefined;
-    const { ctx } = this;
-    this.last = buildPlan(runnable, { ctx, open, pagingSize, outputOffsets, measured });
-    const { types } = this.last;
-    if (lookup >= 0) {
-      const channels = request.intermediateOutputChannels;
-      const offsets = channels[0]?.outputOffsets ?? [];
-      const encoder = new ResultEncoder(request.encodeType, types, offsets);
-      this.intermediate = { encoder, channels: channels.length };
-      this.encoder = new ResultEncoder(request.encodeType, [], []);
-    } else this.encoder = new ResultEncoder(request.encodeType, types, request.outputOffsets);
+    const { encodeType, executors, outputOffsets } = request;
+    // As in TiKV, pages have no lookups: executors above one would hold rows beyond the page's end.
+    const readLocal = pagingSize > 0 ? undefined : options.readLocal;
+    this.last = buildPlan(executors, {
+      ctx: this.ctx,
+      open,
+      pagingSize,
+      outputOffsets,
+      readLocal,
+      measured,
+      channelOf: (place, types) => this.openChannel(place, types),
+    });
+    this.encoder = new ResultEncoder(encodeType, this.last.types, outputOffsets);
+    this.readsElsewhere = readLocal !== undefined && this.channels.size > 0;
+  }
+
+  private openChannel(place: number, types: Executor["types"]): (entries: Batch) => void {
+    const { encodeType, intermediateOutputChannels: all } = this.request;
+    const own = all.filter(({ executorIdx }) => executorIdx === place);
+    const [channel] = own;
+    if (channel === undefined || own.length > 1) {
+      const text = "IndexLookup should have exactly one intermediate output channel";
+      throw new PlanError(`${text}, but got ${own.length}`);
+    }
+    const encoder = new ResultEncoder(encodeType, types, channel.outputOffsets ?? []);
+    this.channels.set(all.indexOf(channel), encoder);
+    return (entries) => {
+      encoder.add(entries);
+      this.produced += entries.rows.length;
+    };
   }
 
   /** A page has about twice its rows at most, even if its first batches were small. */
@@ -121,15 +135,17 @@ export class DagRun {
     return pagingSize > 0 ? Math.min(BATCH_MAX, Math.max(BATCH_FIRST, pagingSize)) : BATCH_MAX;
   }
 
-  /** Whether the same data give the same answer: no error, nothing left to the client, no clock. */
+  /** Whether the same data give the same answer: no error, no lookup, no clock. */
   get isRepeatable(): boolean {
-    const isWhole = this.error === undefined && this.intermediate === undefined;
+    const isWhole = this.error === undefined && this.channels.size === 0;
     return isWhole && !this.ctx.isVolatile;
   }
 
   /** Bytes of the result so far. */
   get bytes(): number {
-    return this.encoder.bytes + (this.intermediate?.encoder.bytes ?? 0);
+    let { bytes } = this.encoder;
+    for (const channel of this.channels.values()) bytes += channel.bytes;
+    return bytes;
   }
 
   /** Computes a batch. Returns whether the page is finished. */
@@ -137,7 +153,7 @@ export class DagRun {
     try {
       const batch = this.last.next(this.batchSize);
       this.batchSize = Math.min(this.batchMax, this.batchSize * 2);
-      (this.intermediate?.encoder ?? this.encoder).add(batch);
+      this.encoder.add(batch);
       this.produced += batch.rows.length;
       const { pagingSize } = this.options;
       const isFull = pagingSize > 0 && this.produced >= pagingSize;
@@ -152,7 +168,7 @@ export class DagRun {
 
   /** Returns the response. `outputCounts`: rows read of each range. */
   response(outputCounts: readonly number[]): Uint8Array {
-    const { error, ctx, encoder, intermediate } = this;
+    const { error, ctx, encoder } = this;
     if (error !== undefined) {
       return tipb.SelectResponse.encode({
         error: { code: error.code, msg: error.message },
@@ -166,14 +182,17 @@ export class DagRun {
       warnings: warnings.map(({ code, message }) => ({ code, msg: message })),
       warningCount,
       ...(this.request.collectExecutionSummaries && { executionSummaries: this.summaries() }),
-      ...(intermediate !== undefined && { intermediateOutputs: outputsOf(intermediate) }),
+      intermediateOutputs: this.request.intermediateOutputChannels.map((_, channel) => {
+        const { chunks = [], encodeType = encoder.encodeType } = this.channels.get(channel) ?? {};
+        return { chunks, encodeType };
+      }),
     }).finish();
   }
 
-  /** One for each executor of the list, whether it ran or not. */
+  /** One for each executor of the list. */
   private summaries(): tipb.IExecutorExecutionSummary[] {
-    return this.executors.map(({ executorId }, place) => {
-      const { nanos = 0, rows = 0, iterations = 0 } = this.measured[place] ?? {};
+    return this.request.executors.map(({ executorId }, place) => {
+      const { nanos, rows, iterations } = this.measured[place] as Measured;
       return {
         timeProcessedNs: Math.max(0, Math.round(nanos)),
         numProducedRows: rows,
@@ -182,24 +201,4 @@ export class DagRun {
       };
     });
   }
-}
-
-function outputsOf({ encoder, channels }: Intermediate): tipb.IIntermediateOutput[] {
-  const { encodeType, chunks } = encoder;
-  return Array.from({ length: channels }, (_, i) => ({
-    encodeType,
-    chunks: i === 0 ? chunks : [],
-  }));
-}
-
-/**
- * Returns the executors that read the index, for a plan that also looks up the rows. The rows may lie in
- * other Regions, so all of them are left to the client: it gets the index's rows.
- */
-function indexSide(executors: readonly tipb.IExecutor[], lookup: number): tipb.IExecutor[] {
-  const children = executors[lookup]?.indexLookup?.children ?? [];
-  const last = executors.findIndex(({ parentIdx }) => parentIdx === lookup);
-  if (last < 0)
-    throw new PlanError(`IndexLookUp should have one child executor, but got ${children.length}`);
-  return executors.slice(0, last + 1);
 }

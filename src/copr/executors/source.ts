@@ -33,6 +33,19 @@ export interface PairSource {
 
 export type OpenPairs = (options: PairSourceOptions) => PairSource;
 
+/** A row that was read by its key; `key` is encoded. */
+export interface LocalRow {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly commitTs: bigint;
+}
+
+/**
+ * Reads keys of any Region at the request's timestamp; undefined where there is no row, or this store
+ * cannot tell at once. Locks and damage are thrown.
+ */
+export type ReadLocalRows = (keys: readonly Uint8Array[]) => (LocalRow | undefined)[];
+
 /** Length of the encoded key of a row with an integer handle: three groups of nine bytes. */
 const INT_ROW_KEY_BYTES = 27;
 const scratch = new Uint8Array(8);

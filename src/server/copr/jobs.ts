@@ -6,9 +6,9 @@ import {
   ChecksumRun,
   DagRun,
   EvaluationError,
-  type OpenPairs,
   openAnalyze,
   PlanError,
+  type RunOptions,
 } from "../../copr/index.js";
 import { type coprocessor, toNumber } from "../../pb/index.js";
 import { decodePlan, tipb } from "../../pb/tipb/index.js";
@@ -32,17 +32,25 @@ export interface JobResult {
 /** A request that cannot run, with the text that the client shows. */
 export class RefusedRequest extends Error {}
 
+interface Job extends RangeJob<JobResult> {
+  /** It reads other Regions, which a thread does not get. */
+  readonly staysOnLoop?: boolean;
+}
+
+type OpenJob = (...sources: Parameters<OpenRangeJob<JobResult>>) => Job;
+
 /** Returns how to begin a request. Throws RefusedRequest. */
-export function jobOf(request: coprocessor.Request, clock: Clock): OpenRangeJob<JobResult> {
+export function jobOf(request: coprocessor.Request, clock: Clock, looksUpRows = false): OpenJob {
   const tp = toNumber(request.tp);
   switch (tp) {
     case REQUEST.dag: {
       const plan = decoded(tipb.DAGRequest, request.data);
-      return refusing((open, version) => {
+      return refusing((open, version, readLocal) => {
         const dataVersion = request.isCacheEnabled ? version() : undefined;
         if (dataVersion !== undefined && toNumber(request.cacheIfMatchVersion) === dataVersion)
           return new CachedJob(dataVersion);
-        return new DagJob(dagRun(plan, request, open, clock), dataVersion);
+        const sources = { open, readLocal: looksUpRows ? readLocal : undefined };
+        return new DagJob(dagRun(plan, request, sources, clock), dataVersion);
       });
     }
     case REQUEST.analyze: {
@@ -70,11 +78,12 @@ function decoded<T>(codec: Parameters<typeof decodePlan<T>>[0], bytes: Uint8Arra
 function dagRun(
   plan: tipb.DAGRequest,
   { pagingSize }: coprocessor.Request,
-  open: OpenPairs,
+  { open, readLocal }: Pick<RunOptions, "open" | "readLocal">,
   clock: Clock,
 ): DagRun {
   return new DagRun(plan, {
     open,
+    readLocal,
     pagingSize: toNumber(pagingSize),
     nowNanos: () => clock.monotonicMs() * 1e6,
     nowMicros: () => clock.nowMs() * 1000,
@@ -92,16 +101,19 @@ function orRefuse<T>(run: () => T): T {
   }
 }
 
-function refusing<T>(open: OpenRangeJob<T>): OpenRangeJob<T> {
-  return (pairs, dataVersion) => orRefuse(() => open(pairs, dataVersion));
+function refusing(open: OpenJob): OpenJob {
+  return (...sources) => orRefuse(() => open(...sources));
 }
 
 /** Work on the event loop after which a request is long, ms. What was done until then is lost. */
 const BRIEF_MS = 4;
 
 /** Returns a job that gives up when it turns out to be long. */
-export function briefly(open: OpenRangeJob<JobResult>, clock: Clock): OpenRangeJob<JobResult> {
-  return (pairs, dataVersion) => new BriefJob(open(pairs, dataVersion), clock);
+export function briefly(open: OpenJob, clock: Clock): OpenJob {
+  return (...sources) => {
+    const job = open(...sources);
+    return job.staysOnLoop === true ? job : new BriefJob(job, clock);
+  };
 }
 
 class BriefJob implements RangeJob<JobResult> {
@@ -145,11 +157,15 @@ class CachedJob implements RangeJob<JobResult> {
   }
 }
 
-class DagJob implements RangeJob<JobResult> {
+class DagJob implements Job {
   constructor(
     private readonly run: DagRun,
     private readonly dataVersion: number | undefined,
   ) {}
+
+  get staysOnLoop(): boolean {
+    return this.run.readsElsewhere;
+  }
 
   get bytes(): number {
     return this.run.bytes;

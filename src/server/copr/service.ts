@@ -4,19 +4,19 @@
  * Source: tikv src/coprocessor/endpoint.rs.
  */
 import type { ServerWritableStream, UntypedServiceImplementation } from "@grpc/grpc-js";
-import { type Clock, errorMessage } from "../../base/index.js";
+import { type Clock, errorMessage, type Logger } from "../../base/index.js";
 import { coprocessor, kvrpcpb, StrictReader, toBigInt } from "../../pb/index.js";
 import type {
   Caller,
   OpenRangeJob,
+  Storage,
   TxnReply,
-  TxnStorage,
   TxnStorageError,
 } from "../../storage/index.js";
 import { isOtherCluster } from "../context.js";
 import { regionErrorToProto } from "../error_map.js";
 import { CLUSTER_ID_MISMATCH, internal, invalidArgument } from "../grpc_status.js";
-import { type Rpc, type RpcContext, rpc } from "../rpc.js";
+import { type Rpc, rpc } from "../rpc.js";
 import { txnContext } from "../txn/context.js";
 import { txnErrorText } from "../txn/error_text.js";
 import { lockInfoToProto } from "../txn/key_error.js";
@@ -47,12 +47,14 @@ function oldDetails({ timeDetail }: kvrpcpb.IExecDetailsV2): kvrpcpb.IExecDetail
 }
 
 /** What all requests are answered with. */
-interface CoprDeps {
-  readonly storage: TxnStorage;
+export interface CoprDeps {
+  readonly storage: Storage;
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly observe: ObserveCopr;
   readonly threads: CoprThreads;
-  readonly caller: Caller | undefined;
+  /** Whether a plan may read rows outside its ranges. Access rules see only the ranges. */
+  readonly looksUpRows: boolean;
 }
 
 /** Returns why an answer has no data, as the metrics name it. */
@@ -63,11 +65,20 @@ function reasonOf({ locked, otherError, regionError }: Answer): string | undefin
 }
 
 /** Answers the request for one Region. */
-async function coprocess(deps: CoprDeps, request: coprocessor.Request): Promise<Answer> {
+async function coprocess(
+  deps: CoprDeps,
+  request: coprocessor.Request,
+  caller: Caller | undefined,
+): Promise<Answer> {
   const { clock, observe, storage } = deps;
   const startMs = clock.monotonicMs();
-  const call = new TxnCall(storage, clock);
-  const answer = await answerOf(deps, call, request, clock);
+  const call = new TxnCall(storage.txn, clock, caller);
+  let answer: Answer;
+  try {
+    answer = await answerOf(deps, call, request);
+  } catch (error) {
+    answer = faultAnswer(deps, request, error);
+  }
   observe({
     req: nameOf(request),
     totalMs: clock.monotonicMs() - startMs,
@@ -78,20 +89,36 @@ async function coprocess(deps: CoprDeps, request: coprocessor.Request): Promise<
   return answer;
 }
 
+/**
+ * Answers a request that met a fault of the program. After a status of gRPC, TiDB would repeat it until
+ * its time is up, and then blame a timeout.
+ */
+function faultAnswer({ logger }: CoprDeps, request: coprocessor.Request, error: unknown): Answer {
+  const fields = {
+    req: nameOf(request),
+    region_id: txnContext(request.context).regionId,
+    start_ts: String(toBigInt(request.startTs)),
+  };
+  logger.error("a request of the coprocessor failed", fields, error);
+  return { otherError: "internal error in the coprocessor, see the log of the store" };
+}
+
+/** Most stores never see a request. An import of a loaded module still resolves its path, so it is kept. */
+let jobs: typeof import("./jobs.js") | undefined;
+
 async function answerOf(
-  { caller, threads }: CoprDeps,
+  { clock, looksUpRows, threads }: CoprDeps,
   call: TxnCall,
   request: coprocessor.Request,
-  clock: Clock,
 ): Promise<Answer> {
   const problem = rangesProblem(request.ranges);
   if (problem !== undefined) return { otherError: problem };
-  // Most stores never see a request; those that do load the coprocessor once.
-  const { briefly, jobOf, RefusedRequest } = await import("./jobs.js");
+  jobs ??= await import("./jobs.js");
+  const { briefly, jobOf, RefusedRequest } = jobs;
   try {
-    const open = jobOf(request, clock);
+    const open = jobOf(request, clock, looksUpRows);
     const ranges = { ranges: rangesOf(request.ranges), version: toBigInt(request.startTs) };
-    const ctx = txnContext(request.context, caller);
+    const ctx = txnContext(request.context, call.caller);
     const read = (job: OpenRangeJob<JobResult>): Promise<TxnReply<JobResult>> =>
       call.storage.readRanges(ctx, ranges, call.details, job);
     let reply = await read(threads.canRun ? briefly(open, clock) : open);
@@ -114,6 +141,7 @@ async function answerOf(
 function coprocessBatch(
   deps: CoprDeps,
   request: coprocessor.Request,
+  caller: Caller | undefined,
 ): Promise<coprocessor.IStoreBatchTaskResponse[]> {
   return Promise.all(
     request.tasks.map(async ({ regionId, regionEpoch, peer, ranges, taskId }) => {
@@ -126,35 +154,34 @@ function coprocessBatch(
         pagingSize: 0,
         isCacheEnabled: false,
       });
-      const { data, execDetailsV2, locked, otherError, regionError } = await coprocess(deps, task);
+      const { data, execDetailsV2, locked, otherError, regionError } = await coprocess(
+        deps,
+        task,
+        caller,
+      );
       return { taskId, data, execDetailsV2, locked, otherError, regionError };
     }),
   );
 }
 
 /** Returns the entry of the coprocessor in the table of methods. */
-export function coprRpcs(observe: ObserveCopr, threads: CoprThreads): readonly Rpc[] {
+export function coprRpcs(deps: CoprDeps): readonly Rpc[] {
   const serve = rpc(
     "Coprocessor",
     22,
     "coprocessor",
-    async (storage, request, { clock }, caller) => {
-      const deps = { storage: storage.txn, clock, observe, threads, caller };
-      const answer = await coprocess(deps, request);
+    async (_storage, request, _context, caller) => {
+      const answer = await coprocess(deps, request, caller);
       if (request.tasks.length === 0) return answer;
-      return { ...answer, batchResponses: await coprocessBatch(deps, request) };
+      return { ...answer, batchResponses: await coprocessBatch(deps, request, caller) };
     },
   );
   return [serve];
 }
 
 /** Returns the handler of the method that answers in pieces. */
-export function coprStreamHandler(
-  { storage, clock, logger }: RpcContext,
-  observe: ObserveCopr,
-  threads: CoprThreads,
-): UntypedServiceImplementation {
-  const deps = { storage: storage.txn, clock, observe, threads };
+export function coprStreamHandler(deps: CoprDeps): UntypedServiceImplementation {
+  const { logger, storage } = deps;
   const serve = async (stream: CoprStream): Promise<void> => {
     const { streamPages } = await import("./stream.js");
     let request: coprocessor.Request;
@@ -169,7 +196,7 @@ export function coprStreamHandler(
       stream.emit("error", CLUSTER_ID_MISMATCH);
       return;
     }
-    await streamPages(stream, request, (page) => coprocess({ ...deps, caller: stream }, page));
+    await streamPages(stream, request, (page) => coprocess(deps, page, stream));
     stream.end();
   };
   return {

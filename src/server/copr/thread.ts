@@ -32,7 +32,7 @@ export type ThreadAnswer = { readonly costs: ReadCosts; readonly processMs: numb
   | { readonly refused: string }
   /** The client has gone, or the store stops. */
   | { readonly isLate: true }
-  /** A fault of the program. */
+  /** A fault of the program, with its stack for the log. */
   | { readonly failure: string }
 );
 
@@ -69,7 +69,7 @@ function run(task: ThreadTask, mustStop: () => boolean): ThreadAnswer {
   } catch (error) {
     if (error instanceof RangeReadError) return answer({ readError: error.reason });
     if (error instanceof RefusedRequest) return answer({ refused: error.message });
-    return answer({ failure: errorMessage(error) });
+    return answer({ failure: (error instanceof Error && error.stack) || errorMessage(error) });
   } finally {
     pairs?.close();
     region.close();

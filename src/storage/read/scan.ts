@@ -6,6 +6,7 @@
  */
 import { EMPTY_BYTES, ok } from "../../base/index.js";
 import { keyFromRaw, keyToRaw, type Lock } from "../../codec/index.js";
+import type { ReadLocalRows } from "../../copr/index.js";
 import {
   holdersOf,
   MvccReader,
@@ -48,6 +49,7 @@ import {
   refuseRead,
   unwrapSettled,
 } from "./gate.js";
+import { LocalRows } from "./local_rows.js";
 import { RangePairs, RangeReadError } from "./ranges.js";
 import { ReadRun } from "./run.js";
 
@@ -70,12 +72,16 @@ function settled<T>(reply: TxnReply<T>): Opened<T> {
 }
 
 export class TxnScans {
+  private readonly localRows: LocalRows;
+
   constructor(
     private readonly deps: ReadGateDeps,
     private readonly gate: ReadGate,
     private readonly pool: ReadPool,
     private readonly memoryLocks: MemoryLockKeeper,
-  ) {}
+  ) {
+    this.localRows = new LocalRows(deps);
+  }
 
   scan(
     ctx: TxnContext,
@@ -113,7 +119,8 @@ export class TxnScans {
   ): Promise<TxnReply<T>> {
     const { ranges } = request;
     return this.onRanges(ctx, request, details, (run, point, snapshot) => {
-      return new RangesReading(this.deps, run, snapshot, { point, ranges, open });
+      const readLocal = this.localRows.readerFor(run, point);
+      return new RangesReading(this.deps, run, snapshot, { point, ranges, open, readLocal });
     });
   }
 
@@ -391,10 +398,12 @@ class RangesReading<T> implements SlicedRead<TxnReply<T>> {
       point,
       ranges,
       open,
+      readLocal,
     }: {
       readonly point: ReadPoint;
       readonly ranges: RangesRequest["ranges"];
       readonly open: OpenRangeJob<T>;
+      readonly readLocal: ReadLocalRows | undefined;
     },
   ) {
     const { ctx, details } = run;
@@ -409,6 +418,7 @@ class RangesReading<T> implements SlicedRead<TxnReply<T>> {
           return this.pairs;
         },
         () => snapshot.appliedIndex(),
+        readLocal,
       );
     } catch (error) {
       this.close();

@@ -4,7 +4,7 @@
  * data. Reads raise max_ts, then check memory locks, then take their snapshot.
  */
 import type { Result } from "../../base/index.js";
-import type { OpenPairs } from "../../copr/index.js";
+import type { OpenPairs, ReadLocalRows } from "../../copr/index.js";
 import type {
   IsolationLevel,
   PointList,
@@ -139,9 +139,14 @@ export interface RangeJob<T> {
 
 /**
  * Opens a job; it calls `open` at most once, for the source that it reads from. `dataVersion` tells
- * what data that is: it grows with every change of the Region, for ever.
+ * what data that is: it grows with every change of the Region, for ever. `readLocal` is absent
+ * where other Regions cannot be read.
  */
-export type OpenRangeJob<T> = (open: OpenPairs, dataVersion: () => number) => RangeJob<T>;
+export type OpenRangeJob<T> = (
+  open: OpenPairs,
+  dataVersion: () => number,
+  readLocal?: ReadLocalRows,
+) => RangeJob<T>;
 
 /**
  * The status of a large transaction that its client sends to all stores; commitTs 0n = not known.

@@ -1,32 +1,50 @@
 /**
  * The coprocessor over gRPC, as TiDB calls it: pages, points, locks, errors in their places, the cache,
- * tasks for other Regions, checksums. @variants REQUEST_BATCH=on,off
+ * tasks for other Regions, lookups of rows, checksums. @variants REQUEST_BATCH=on,off
  */
+import { createHash } from "node:crypto";
 import { join } from "node:path";
+import { Metadata } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { AccessRules } from "../../../src/access/index.js";
 import { EMPTY_BYTES, nextKey, prefixNext, toHex } from "../../../src/base/index.js";
 import { coprocessor, fromBigInt, kvrpcpb, toBigInt } from "../../../src/pb/index.js";
 import { tipb } from "../../../src/pb/tipb/index.js";
-import { intRow, rowKey, tableScan } from "../../support/copr/plans.js";
+import {
+  indexEntry,
+  intRow,
+  type KvPair,
+  lookUpPlan,
+  rowKey,
+  tableScan,
+  WHOLE_INDEX,
+} from "../../support/copr/plans.js";
 import { bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
+import { LogLines } from "../../support/log_lines.js";
 import { type Served, startServed, unary } from "../../support/store/tikv_server.js";
+import { FakeClock } from "../../support/time/fake_clock.js";
 import { tmpDir } from "../../support/tmp.js";
+import { within } from "../../support/within.js";
 
 const DAG = 103;
 const CHECKSUM = 105;
 
-async function write(
+function write(served: Served, startTs: bigint, rows: readonly (readonly [number, number])[]) {
+  const pairs = rows.map(([handle, value]) => ({ key: rowKey(handle), value: intRow([value]) }));
+  return writePairs(served, startTs, pairs);
+}
+
+/** Locks the pairs, and returns what commits them. */
+async function writePairs(
   served: Served,
   startTs: bigint,
-  rows: readonly (readonly [number, number])[],
+  pairs: readonly KvPair[],
+  context = served.context,
 ) {
   const client = served.connect();
-  const { context } = served;
-  const keys = rows.map(([handle]) => rowKey(handle));
-  const mutations = rows.map(([handle, value]) => {
-    return { op: kvrpcpb.Op.Put, key: rowKey(handle), value: intRow([value]) };
-  });
+  const keys = pairs.map(({ key }) => key);
+  const mutations = pairs.map((pair) => ({ op: kvrpcpb.Op.Put, ...pair }));
   const startVersion = fromBigInt(startTs);
   const primaryLock = keys[0] as Uint8Array;
   const lock = { context, mutations, primaryLock, startVersion, lockTtl: 3000 };
@@ -50,8 +68,11 @@ async function ask(served: Served, more: coprocessor.IRequest = {}): Promise<cop
 
 /** The handles of a response: its only column. */
 function handlesOf({ data }: coprocessor.Response): number[] {
-  const { chunks } = tipb.SelectResponse.decode(data);
-  return chunks.flatMap(({ rowsData }) => handlesOfRows(rowsData));
+  return handlesOfChunks(tipb.SelectResponse.decode(data).chunks);
+}
+
+function handlesOfChunks(chunks: readonly tipb.IChunk[] | null | undefined): number[] {
+  return (chunks ?? []).flatMap(({ rowsData }) => handlesOfRows(rowsData ?? EMPTY_BYTES));
 }
 
 function handlesOfRows(rowsData: Uint8Array): number[] {
@@ -202,6 +223,152 @@ test("each error has its place: locks, routing, ranges, plans, values", async ()
     tipb.SelectResponse.decode(data).error?.msg ?? "",
     /missing data for NOT NULL column/,
   );
+  await served.stop();
+});
+
+test("a fault of the program is an error that TiDB shows, and a line of the log", async () => {
+  const logger = new LogLines();
+  const served = await startServed({ logger });
+  const { engine } = served.fixture;
+  const { snapshot } = engine;
+  engine.snapshot = () => {
+    throw new TypeError("a bug");
+  };
+  const answer = await ask(served);
+  engine.snapshot = snapshot;
+  assert.is(answer.otherError, "internal error in the coprocessor, see the log of the store");
+  const errors = logger.lines.filter(({ level }) => level === "error");
+  const fields = { req: "select", region_id: served.context.regionId, start_ts: "1000" };
+  assert.equal(errors, [
+    { level: "error", message: "a request of the coprocessor failed", fields },
+  ]);
+  assert.is((await ask(served)).otherError, "");
+  await served.stop();
+});
+
+/** Asks for column 1 of the rows; the entries that come back have the handle. */
+function lookUpRequest(executors = lookUpPlan()): coprocessor.IRequest {
+  const data = tipb.DAGRequest.encode({
+    executors,
+    outputOffsets: [0],
+    intermediateOutputChannels: [{ executorIdx: 2, outputOffsets: [1] }],
+    collectExecutionSummaries: true,
+  });
+  return { tp: DAG, startTs: 1000, data: data.finish(), ranges: [WHOLE_INDEX] };
+}
+
+/** Returns the values that were found, and the handles that are left to the client; both sorted. */
+function lookedUp(answer: coprocessor.Response): [found: number[], left: number[]] {
+  assert.equal([answer.otherError, answer.regionError, answer.locked], ["", null, null]);
+  const { chunks, intermediateOutputs } = tipb.SelectResponse.decode(answer.data);
+  const sorted = (values: number[]) => values.sort((a, b) => a - b);
+  return [sorted(handlesOfChunks(chunks)), sorted(handlesOfChunks(intermediateOutputs[0]?.chunks))];
+}
+
+test("a lookup reads the rows of Regions that are led here, and leaves the others to the client", async () => {
+  const clock = new FakeClock();
+  const served = await startServed({ clock });
+  const handles = numbers(1, 601);
+  const values = numbers(1001, 1601);
+  await (
+    await write(
+      served,
+      10n,
+      handles.map((i) => [i, 1000 + i] as const),
+    )
+  )();
+  // The last entry has no row.
+  await (
+    await writePairs(
+      served,
+      20n,
+      [...handles, 777].map((i) => indexEntry(i % 7, i)),
+    )
+  )();
+  const splitKeys = [rowKey(0), rowKey(301)];
+  const { regions } = await unary(served.connect(), "SplitRegion", {
+    context: served.context,
+    splitKeys,
+  });
+  const [index, low, high] = regions.map(({ id, peers, regionEpoch }) => {
+    return { regionId: id, regionEpoch, peer: peers?.[0] } as kvrpcpb.IContext;
+  }) as [kvrpcpb.IContext, kvrpcpb.IContext, kvrpcpb.IContext];
+  const lookUp = (more: coprocessor.IRequest = {}) =>
+    ask(served, { ...lookUpRequest(), context: index, ...more });
+  /** A read renews the lease of its Region. */
+  const touch = (context: kvrpcpb.IContext, key: Uint8Array) =>
+    within(5000, "a leader", async () => {
+      const { regionError } = await unary(served.connect(), "KvGet", { context, key, version: 1 });
+      return regionError === null;
+    });
+  await Promise.all([
+    touch(index, WHOLE_INDEX.start),
+    touch(low, rowKey(1)),
+    touch(high, rowKey(301)),
+  ]);
+
+  const whole = await lookUp({ isCacheEnabled: true });
+  assert.equal(lookedUp(whole), [values, [777]]);
+  assert.is(whole.canBeCached, false);
+  const { executionSummaries } = tipb.SelectResponse.decode(whole.data);
+  assert.equal(
+    executionSummaries.map(({ numProducedRows }) => Number(numProducedRows)),
+    [601, 600, 600],
+  );
+  const limit = { tp: tipb.ExecType.TypeLimit, limit: { limit: 5 } };
+  assert.is(lookedUp(await lookUp(lookUpRequest([...lookUpPlan(), limit])))[0].length, 5);
+
+  const clustered = lookUpPlan(tableScan(1, { primaryColumnIds: [1] }));
+  for (const more of [
+    { pagingSize: 5000 },
+    { context: { ...index, isolationLevel: kvrpcpb.IsolationLevel.RC } },
+    { context: { ...index, replicaRead: true } },
+    lookUpRequest(clustered),
+  ]) {
+    assert.equal(lookedUp(await lookUp(more)), [[], [...handles, 777]]);
+  }
+  assert.ok((await lookUp({ pagingSize: 100 })).range, "entries fill a page");
+
+  const commit = await writePairs(
+    served,
+    2000n,
+    [{ key: rowKey(600), value: intRow([9999]) }],
+    high,
+  );
+  assert.equal(lookedUp(await lookUp())[0], values, "a later lock does not block");
+  assert.is(hex((await lookUp({ startTs: 3000 })).locked?.key), hex(rowKey(600)));
+  const passing = { startTs: 3000, context: { ...index, resolvedLocks: [2000] } };
+  assert.equal(lookedUp(await lookUp(passing))[0], values);
+  await commit();
+  assert.equal(lookedUp(await lookUp())[0], values);
+  assert.is(lookedUp(await lookUp({ startTs: 3000 }))[0].at(-1), 9999);
+
+  clock.advance(60_000);
+  await touch(low, rowKey(1));
+  assert.equal(lookedUp(await lookUp()), [values.slice(0, 300), [...handles.slice(300), 777]]);
+  await served.stop();
+});
+
+test("under access rules a lookup reads no rows: the rules see only the ranges", async () => {
+  const tokenHash = createHash("sha256").update("secret").digest("hex");
+  const prefix = WHOLE_INDEX.start.subarray(0, -1);
+  const access = new AccessRules([{ name: "", tokenHash, prefix, allow: "read" }], []);
+  const served = await startServed();
+  await (
+    await writePairs(served, 10n, [indexEntry(5, 1), { key: rowKey(1), value: intRow([5]) }])
+  )();
+  assert.equal(lookedUp(await ask(served, lookUpRequest())), [[5], []]);
+  const guarded = await startServed({
+    serverDeps: { access, storage: served.fixture.store.storage },
+  });
+  const metadata = new Metadata();
+  metadata.set("authorization", "Bearer secret");
+  const request = { context: served.context, ...lookUpRequest() };
+  assert.equal(lookedUp(await unary(guarded.connect(), "Coprocessor", request, metadata)), [
+    [],
+    [1],
+  ]);
+  await guarded.stop();
   await served.stop();
 });
 

@@ -1,5 +1,11 @@
 /** A store behind its gRPC server on loopback, with grpc-js clients; for integration tests. */
-import { Client, type ClientDuplexStream, credentials, type ServiceError } from "@grpc/grpc-js";
+import {
+  Client,
+  type ClientDuplexStream,
+  credentials,
+  Metadata,
+  type ServiceError,
+} from "@grpc/grpc-js";
 import { NULL_METRICS } from "../../../src/base/index.js";
 import { type KernelOptions, type Kernels, loadKernels } from "../../../src/kernel/index.js";
 import {
@@ -118,6 +124,7 @@ export function unary<M extends MethodName<Tikv>>(
   client: Client,
   method: M,
   request: RequestOf<M>,
+  metadata = new Metadata(),
 ): Promise<ResponseOf<M>> {
   const info = methodInfo("tikvpb.Tikv", method) as unknown as MethodOf<Tikv, "RawGet">;
   const { path, requestSerialize, responseDeserialize } = methodDefinition(info);
@@ -127,6 +134,7 @@ export function unary<M extends MethodName<Tikv>>(
       requestSerialize,
       responseDeserialize,
       request as never,
+      metadata,
       (error: ServiceError | null, response?: unknown) => {
         if (error !== null) reject(error);
         else resolve(response as ResponseOf<M>);

@@ -10,7 +10,15 @@ import {
   functionExpr,
   parseExpression,
 } from "../../support/copr/expressions.js";
-import { arraySource, INT, runPlan, tableOf, tableScan } from "../../support/copr/plans.js";
+import {
+  arraySource,
+  INT,
+  indexScan,
+  lookUpPlan,
+  runPlan,
+  tableOf,
+  tableScan,
+} from "../../support/copr/plans.js";
 
 const { ExecType, ExprType } = tipb;
 const PAIRS = tableOf([
@@ -223,20 +231,21 @@ test("summaries come for each executor, in the order of the plan", () => {
   assert.is(Number(response.executionSummaries[2]?.numProducedRows), 1);
 });
 
-test("an index lookup leaves the rows to the client", () => {
-  const plan: tipb.IExecutor[] = [
-    { ...tableScan(2), parentIdx: 2 },
-    tableScan(1),
-    { tp: ExecType.TypeIndexLookUp, indexLookup: { indexHandleOffsets: [2] } },
+test("lookups that cannot run are refused by name", () => {
+  const [index, table, lookUp] = lookUpPlan() as [tipb.IExecutor, tipb.IExecutor, tipb.IExecutor];
+  const cases: readonly (readonly [tipb.IExecutor[], RegExp])[] = [
+    [[indexScan(), lookUp], /one child executor, but got 0/],
+    [[index, indexScan(), lookUp], /should be TableScan, but got TypeIndexScan/],
+    [[index, table], /Invalid parent index: 2/],
+    [[index, table, { tp: ExecType.TypeLimit, limit: {} }], /Children not handled/],
+    [lookUpPlan(table, { keepOrder: true }), /does not support keep order/],
+    [lookUpPlan(table, { indexHandleOffsets: [2] }), /needs one integer handle/],
+    [lookUpPlan(), /exactly one intermediate output channel, but got 0/],
   ];
-  const { rows, response } = runPlan(plan, [0], arraySource(PAIRS), {
-    intermediateOutputChannels: [{ executorIdx: 0, outputOffsets: [2] }],
-    collectExecutionSummaries: true,
-  });
-  assert.equal(rows, []);
-  assert.is(response.intermediateOutputs.length, 1);
-  assert.is(response.intermediateOutputs[0]?.chunks.length, 1);
-  assert.is(response.executionSummaries.length, 3);
+  for (const [plan, text] of cases) {
+    const isRefusal = (error: unknown) => error instanceof PlanError && text.test(error.message);
+    assert.throws(() => runPlan(plan, [0], arraySource([])), isRefusal, text.source);
+  }
 });
 
 test("plans that cannot run are refused by name", () => {
