@@ -32,7 +32,7 @@ export const NO_GC_STATE: GcState = {
   globalBarriers: [],
 };
 
-/** The keyspace of clusters without keyspaces; all keyspaces share its safe points. */
+/** The keyspace of clusters without keyspaces; keyspaces without safe points of their own share its. */
 export const NULL_KEYSPACE_ID = 0xffff_ffff;
 
 /** The service whose safe point is the txn safe point itself. */

@@ -60,12 +60,14 @@ function freeId(keyspaces: Keyspaces): number {
   return id;
 }
 
-function refusedConfig(config: Readonly<Record<string, string | null>>): string | undefined {
-  if (config[GC_TYPE] !== OWN_GC) return undefined;
-  return (
-    "[PD:keyspace:ErrUnsupportedOperationInKeyspace]it's a unsupported operation: keyspaces " +
-    `share one GC safe point, so ${GC_TYPE} cannot be ${OWN_GC}`
-  );
+/** Returns whether a keyspace has safe points of its own, which only its own GC leader moves. */
+export function hasOwnGc({ config }: Pick<Keyspace, "config">): boolean {
+  return config[GC_TYPE] === OWN_GC;
+}
+
+/** Returns whether the data of a keyspace can ever be read again. */
+export function isReadable({ state }: Keyspace): boolean {
+  return state === "ENABLED" || state === "DISABLED";
 }
 
 /** Returns a new keyspace, enabled. */
@@ -79,8 +81,6 @@ export function createdKeyspace(
   if (keyspaces.has(id) || findKeyspace(keyspaces, name) !== undefined) return err(KEYSPACE_EXISTS);
   if (id < 0 || id > KEYSPACE_ID_MAX)
     return err(`illegal keyspace id ${id}, larger than spaceID Max ${KEYSPACE_ID_MAX}`);
-  const wrong = refusedConfig(config);
-  if (wrong !== undefined) return err(wrong);
   const times = { createdAt: nowSeconds, stateChangedAt: nowSeconds };
   return ok({ id, name, state: "ENABLED", config, ...times });
 }
@@ -122,10 +122,8 @@ export function keyspaceWithConfig(
   expected: ConfigPatch,
 ): Result<Keyspace, ConfigRefusal> {
   const refuse = (message: string, isConflict = false) => err({ isConflict, message });
-  if (keyspace.state !== "ENABLED" && keyspace.state !== "DISABLED")
+  if (!isReadable(keyspace))
     return refuse(`cannot change config for keyspace with state ${keyspace.state}`);
-  const wrong = refusedConfig(patch);
-  if (wrong !== undefined) return refuse(wrong);
   for (const [key, value] of Object.entries(expected)) {
     const actual = Object.hasOwn(keyspace.config, key) ? keyspace.config[key] : null;
     if (actual === value) continue;
@@ -138,7 +136,13 @@ export function keyspaceWithConfig(
     if (value === null) config.delete(key);
     else config.set(key, value);
   }
-  return ok({ ...keyspace, config: Object.fromEntries(config) });
+  const changed = { ...keyspace, config: Object.fromEntries(config) };
+  if (hasOwnGc(changed) === hasOwnGc(keyspace)) return ok(changed);
+  // The other safe points may lie behind those that clients have seen.
+  return refuse(
+    "[PD:keyspace:ErrUnsupportedOperationInKeyspace]it's a unsupported operation: " +
+      `${GC_TYPE} cannot be changed`,
+  );
 }
 
 /** Returns at most `limit` keyspaces (0: all) from an id on, in order of id. */

@@ -4,10 +4,14 @@
  *
  * It also knows what leads GC. PD's own leader (node/gc_leader.ts) runs until a client moves the txn
  * safe point, or tries to; then it stays off, also after restarts, until `setLeader` turns it on again.
+ *
+ * A keyspace may have safe points and barriers of its own; PD's leader never moves those. A store has one
+ * safe point for all its keys, so it gets the least of all (`collectable`).
  */
 import {
   assert,
   type Clock,
+  equalBytes,
   type Logger,
   ok,
   type Result,
@@ -25,11 +29,14 @@ import {
   type GcBarrier,
   type GcState,
   type MinStartTs,
+  NO_GC_STATE,
+  NULL_KEYSPACE_ID,
   type ServiceSafePointRequest,
   setBarrier,
   updateGcSafePoint,
   updateServiceSafePoint,
 } from "../gc/index.js";
+import { isReadable } from "../keyspace/index.js";
 import {
   type EtcdStore,
   externalGcLeaderChange,
@@ -39,13 +46,18 @@ import {
   loadExternalGcLeader,
   loadGcState,
 } from "../storage/index.js";
+import type { KeyspaceManager } from "./keyspace_manager.js";
 import type { Saves } from "./saves.js";
 
 /** Where older clients read the txn safe point. */
-const SAVED_SAFE_POINT_KEY = utf8("/tidb/store/gcworker/saved_safe_point");
-/** Under this prefix each SQL node reports its oldest open transaction. */
-const MIN_START_TS_PREFIX = utf8("/tidb/server/minstartts/");
-const MIN_START_TS_END = utf8("/tidb/server/minstartts0");
+const SAVED_SAFE_POINT = "/tidb/store/gcworker/saved_safe_point";
+/** Below this path each SQL node reports its oldest open transaction. */
+const MIN_START_TS = "/tidb/server/minstartts";
+
+/** Returns a key of the etcd API as the SQL nodes of a keyspace name it. */
+function etcdKey(keyspaceId: number, path: string): Uint8Array {
+  return utf8(keyspaceId === NULL_KEYSPACE_ID ? path : `/keyspaces/tidb/${keyspaceId}${path}`);
+}
 
 /** What moves a safe point: PD's own GC leader, or a client. */
 export type GcCaller = "builtin" | "external";
@@ -53,6 +65,7 @@ export type GcCaller = "builtin" | "external";
 export interface GcManagerDeps {
   readonly kv: Kv;
   readonly etcd: EtcdStore;
+  readonly keyspaces: KeyspaceManager;
   readonly saves: Saves;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -77,6 +90,8 @@ function leads(target: bigint, txnSafePoint: bigint): boolean {
 
 export class GcManager {
   private current: GcState;
+  /** Of the keyspaces that have their own. Global barriers count as `current` has them. */
+  private readonly own = new Map<number, GcState>();
   private external: boolean;
 
   /** Loads what the directory holds. Err KV:Engine:Codec thrown for damaged records. */
@@ -86,6 +101,15 @@ export class GcManager {
   ) {
     this.current = loadGcState(deps.kv, clusterId);
     this.external = loadExternalGcLeader(deps.kv, clusterId);
+    for (const { id } of deps.keyspaces.withOwnGc()) {
+      this.own.set(id, loadGcState(deps.kv, clusterId, id));
+    }
+    deps.keyspaces.onOwnGc((id) => this.begin(id));
+  }
+
+  /** Returns the keyspace whose safe points hold for `keyspaceId`: itself, or the null keyspace. */
+  scopeOf(keyspaceId: number): number {
+    return this.own.has(keyspaceId) ? keyspaceId : NULL_KEYSPACE_ID;
   }
 
   /** The current state, which may not be on disk yet. For metrics. */
@@ -103,11 +127,18 @@ export class GcManager {
     return BigInt(Math.floor(this.deps.clock.nowMs() / 1000));
   }
 
-  /** Returns the state, once it is on disk. */
-  async state(): Promise<GcState> {
-    const state = this.current;
+  /** Returns the state that holds for a keyspace, once it is on disk. */
+  async state(keyspaceId = NULL_KEYSPACE_ID): Promise<GcState> {
+    const state = this.stateOf(keyspaceId);
     await this.deps.saves.settled();
     return state;
+  }
+
+  /** Returns the timestamp up to which stores may delete old versions, once it is on disk. */
+  async collectable(): Promise<bigint> {
+    const least = this.leastGcSafePoint();
+    await this.deps.saves.settled();
+    return least;
   }
 
   /** Moves the txn safe point towards `target`; see ../gc. */
@@ -115,14 +146,15 @@ export class GcManager {
     target: bigint,
     caller: GcCaller,
     method: string,
+    keyspaceId = NULL_KEYSPACE_ID,
   ): Promise<Result<TxnSafePointMove, string>> {
-    const old = this.current.txnSafePoint;
-    const { nowSeconds } = this;
-    const moved = advanceTxnSafePoint(this.current, target, this.minStartTs(), nowSeconds);
-    if (leads(target, old)) this.noteCaller(caller, method);
+    const state = this.stateOf(keyspaceId);
+    const old = state.txnSafePoint;
+    const moved = advanceTxnSafePoint(state, target, this.minStartTs(keyspaceId), this.nowSeconds);
+    if (leads(target, old)) this.noteMove(keyspaceId, caller, method);
     if (!moved.ok) return this.refused(method, moved);
     const { blocker, next } = moved.value;
-    await this.become(next, method);
+    await this.become(keyspaceId, next, method);
     return ok({ old, now: next.txnSafePoint, blocker });
   }
 
@@ -131,48 +163,58 @@ export class GcManager {
     target: bigint,
     caller: GcCaller,
     method: string,
+    keyspaceId = NULL_KEYSPACE_ID,
   ): Promise<Result<SafePointMove, string>> {
-    const old = this.current.gcSafePoint;
-    const moved = advanceGcSafePoint(this.current, target);
+    const state = this.stateOf(keyspaceId);
+    const old = state.gcSafePoint;
+    const moved = advanceGcSafePoint(state, target);
     if (!moved.ok) return this.refused(method, moved);
-    if (target > old) this.noteCaller(caller, method);
-    await this.become(moved.value, method);
+    if (target > old) this.noteMove(keyspaceId, caller, method);
+    await this.become(keyspaceId, moved.value, method);
     return ok({ old, now: target });
   }
 
   /** The older way to move the GC safe point. Returns where it is now. */
-  async updateGcSafePoint(target: bigint): Promise<bigint> {
+  async updateGcSafePoint(target: bigint, keyspaceId = NULL_KEYSPACE_ID): Promise<bigint> {
     const method = "UpdateGCSafePoint";
-    if (target > this.current.gcSafePoint) this.noteCaller("external", method);
-    const next = updateGcSafePoint(this.current, target, this.minStartTs(), this.nowSeconds);
-    await this.become(next, method);
+    const state = this.stateOf(keyspaceId);
+    if (target > state.gcSafePoint) this.noteMove(keyspaceId, "external", method);
+    const next = updateGcSafePoint(state, target, this.minStartTs(keyspaceId), this.nowSeconds);
+    await this.become(keyspaceId, next, method);
     return next.gcSafePoint;
   }
 
   /** Updates a service's safe point. Returns the least one, and which service's it is. */
   async updateServiceSafePoint(
     request: ServiceSafePointRequest,
+    keyspaceId = NULL_KEYSPACE_ID,
   ): Promise<Result<{ serviceId: string; ts: bigint }, string>> {
     const method = "UpdateServiceGCSafePoint";
     const isLeader = request.serviceId === GC_WORKER_SERVICE_ID;
-    const old = this.current.txnSafePoint;
+    const state = this.stateOf(keyspaceId);
     // Rounded up, so that a new barrier holds at least as long as requested. The leader's request
     // sets no barrier but drops expired ones: the exact time, so that none ends early.
     const nowSeconds = isLeader ? this.nowSeconds : this.nowSeconds + 1n;
-    const updated = updateServiceSafePoint(this.current, request, this.minStartTs(), nowSeconds);
-    if (isLeader && leads(request.ts, old)) this.noteCaller("external", method);
+    const updated = updateServiceSafePoint(state, request, this.minStartTs(keyspaceId), nowSeconds);
+    if (isLeader && leads(request.ts, state.txnSafePoint))
+      this.noteMove(keyspaceId, "external", method);
     if (!updated.ok) return this.refused(method, updated);
     const { next, serviceId, ts } = updated.value;
-    await this.become(next, method);
+    await this.become(keyspaceId, next, method);
     return ok({ serviceId, ts });
   }
 
   /** Sets a barrier, or moves one. */
-  async setBarrier(request: BarrierRequest): Promise<Result<GcBarrier, string>> {
+  async setBarrier(
+    request: BarrierRequest,
+    keyspaceId = NULL_KEYSPACE_ID,
+  ): Promise<Result<GcBarrier, string>> {
+    // A global barrier must be in time for every keyspace.
+    const scope = request.kind === "globalBarriers" ? this.furthestScope() : keyspaceId;
     // Rounded up, so that it holds at least as long as requested.
-    const set = setBarrier(this.current, request, this.nowSeconds + 1n);
+    const set = setBarrier(this.stateOf(scope), request, this.nowSeconds + 1n);
     if (!set.ok) return this.refused("SetGCBarrier", set);
-    await this.become(set.value.next, "SetGCBarrier");
+    await this.become(scope, set.value.next, "SetGCBarrier");
     return ok(set.value.barrier);
   }
 
@@ -180,10 +222,11 @@ export class GcManager {
   async deleteBarrier(
     kind: BarrierKind,
     id: string,
+    keyspaceId = NULL_KEYSPACE_ID,
   ): Promise<Result<GcBarrier | undefined, string>> {
-    const deleted = deleteBarrier(this.current, kind, id);
+    const deleted = deleteBarrier(this.stateOf(keyspaceId), kind, id);
     if (!deleted.ok) return this.refused("DeleteGCBarrier", deleted);
-    await this.become(deleted.value.next, "DeleteGCBarrier");
+    await this.become(keyspaceId, deleted.value.next, "DeleteGCBarrier");
     return ok(deleted.value.barrier);
   }
 
@@ -201,17 +244,54 @@ export class GcManager {
    * point only to a key: the safe point follows that key, forward only.
    */
   onEtcdPut(key: Uint8Array, value: Uint8Array): void {
-    if (Buffer.compare(key, SAVED_SAFE_POINT_KEY) !== 0) return;
+    const path = utf8Decode(key);
+    if (!path.endsWith(SAVED_SAFE_POINT)) return;
+    const scopes = [NULL_KEYSPACE_ID, ...this.own.keys()];
+    const scope = scopes.find((id) => equalBytes(key, etcdKey(id, SAVED_SAFE_POINT)));
     const text = utf8Decode(value);
-    if (!/^[0-9]{1,20}$/.test(text)) return;
+    if (scope === undefined || !/^[0-9]{1,20}$/.test(text)) return;
     const target = BigInt.asUintN(64, BigInt(text));
-    if (target <= this.current.txnSafePoint) return;
+    const state = this.stateOf(scope);
+    if (target <= state.txnSafePoint) return;
     const method = "saved_safe_point";
-    this.noteCaller("external", method);
-    const { nowSeconds } = this;
-    const moved = advanceTxnSafePoint(this.current, target, this.minStartTs(), nowSeconds);
+    this.noteMove(scope, "external", method);
+    const moved = advanceTxnSafePoint(state, target, this.minStartTs(scope), this.nowSeconds);
     // Not awaited here: the put itself, and every reader, waits for the disk.
-    if (moved.ok) this.become(moved.value.next, method, false).catch(() => {});
+    if (moved.ok) this.become(scope, moved.value.next, method, false).catch(() => {});
+  }
+
+  private stateOf(keyspaceId: number): GcState {
+    const own = this.own.get(keyspaceId);
+    return own === undefined
+      ? this.current
+      : { ...own, globalBarriers: this.current.globalBarriers };
+  }
+
+  private leastGcSafePoint(): bigint {
+    let least = this.current.gcSafePoint;
+    for (const { id } of this.deps.keyspaces.withOwnGc().filter(isReadable)) {
+      const { gcSafePoint } = this.stateOf(id);
+      if (gcSafePoint < least) least = gcSafePoint;
+    }
+    return least;
+  }
+
+  /** Returns the keyspace with the greatest txn safe point. */
+  private furthestScope(): number {
+    let furthest = NULL_KEYSPACE_ID;
+    for (const [id, { txnSafePoint }] of this.own) {
+      if (txnSafePoint > this.stateOf(furthest).txnSafePoint) furthest = id;
+    }
+    return furthest;
+  }
+
+  /** A new keyspace begins where stores have got to, so that their safe point never goes back. */
+  private begin(keyspaceId: number): void {
+    const ts = this.leastGcSafePoint();
+    this.own.set(keyspaceId, NO_GC_STATE);
+    const first = { ...this.stateOf(keyspaceId), gcSafePoint: ts, txnSafePoint: ts };
+    // `saves` reports a failed write as fatal, and the keyspace's own save waits for it.
+    this.become(keyspaceId, first, "new keyspace").catch(() => {});
   }
 
   private refused(method: string, refusal: { ok: false; error: string }) {
@@ -223,23 +303,37 @@ export class GcManager {
    * Adopts the next state and saves its changes; `mirror` also updates the key that older clients
    * read.
    */
-  private async become(next: GcState, method: string, mirror = true): Promise<void> {
+  private async become(
+    keyspaceId: number,
+    next: GcState,
+    method: string,
+    mirror = true,
+  ): Promise<void> {
     const { etcd, logger, saves } = this.deps;
-    const before = this.current;
+    const scope = this.scopeOf(keyspaceId);
+    const before = this.stateOf(scope);
     const { gcSafePoint, txnSafePoint } = next;
     const isForward = gcSafePoint >= before.gcSafePoint && txnSafePoint >= before.txnSafePoint;
     assert(isForward && gcSafePoint <= txnSafePoint, "safe points go forward, txn's ahead of GC's");
-    this.current = next;
-    const changes: KvChange[] = gcStateChanges(this.clusterId, before, next);
+    const isShared = scope === NULL_KEYSPACE_ID;
+    if (!isShared) this.own.set(scope, next);
+    this.current = isShared ? next : { ...this.current, globalBarriers: next.globalBarriers };
+    const changes: KvChange[] = gcStateChanges(this.clusterId, before, next, scope);
+    const by = isShared ? { method } : { method, keyspace_id: scope };
     if (before.txnSafePoint !== next.txnSafePoint) {
-      logger.info("txn safe point advanced", { method, ts: next.txnSafePoint });
-      if (mirror) etcd.put(SAVED_SAFE_POINT_KEY, utf8(next.txnSafePoint.toString()));
+      logger.info("txn safe point advanced", { ...by, ts: next.txnSafePoint });
+      if (mirror) etcd.put(etcdKey(scope, SAVED_SAFE_POINT), utf8(next.txnSafePoint.toString()));
       changes.push(...etcd.commit());
     }
     if (before.gcSafePoint !== next.gcSafePoint) {
-      logger.info("gc safe point advanced", { method, ts: next.gcSafePoint });
+      logger.info("gc safe point advanced", { ...by, ts: next.gcSafePoint });
     }
     await saves.save(changes);
+  }
+
+  /** Who moves the safe points of a single keyspace does not lead GC of the others. */
+  private noteMove(keyspaceId: number, caller: GcCaller, method: string): void {
+    if (!this.own.has(keyspaceId)) this.noteCaller(caller, method);
   }
 
   private noteCaller(caller: GcCaller, by: string, force = false): void {
@@ -254,13 +348,15 @@ export class GcManager {
     this.deps.saves.save([change]).catch(() => {});
   }
 
-  private minStartTs(): MinStartTs | undefined {
+  private minStartTs(keyspaceId: number): MinStartTs | undefined {
+    const scope = this.scopeOf(keyspaceId);
+    const prefix = etcdKey(scope, `${MIN_START_TS}/`);
     let least: MinStartTs | undefined;
-    for (const { key, value } of this.deps.etcd.range(MIN_START_TS_PREFIX, MIN_START_TS_END)) {
+    for (const { key, value } of this.deps.etcd.range(prefix, etcdKey(scope, `${MIN_START_TS}0`))) {
       const text = utf8Decode(value);
       // An unreadable value may stand for any timestamp, so it keeps the safe point where it is.
       const ts = /^[0-9]{1,20}$/.test(text) ? BigInt(text) : 1n;
-      const owner = utf8Decode(key.subarray(MIN_START_TS_PREFIX.length));
+      const owner = utf8Decode(key.subarray(prefix.length));
       if (least === undefined || ts < least.ts) least = { owner, ts };
     }
     return least;

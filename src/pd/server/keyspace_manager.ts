@@ -9,6 +9,7 @@ import {
   createdKeyspace,
   DEFAULT_KEYSPACE,
   findKeyspace,
+  hasOwnGc,
   KEYSPACE_NOT_FOUND,
   type Keyspace,
   type KeyspaceBorder,
@@ -32,6 +33,7 @@ export class KeyspaceManager {
   private readonly keyspaces = new Map<number, Keyspace>([[DEFAULT_KEYSPACE.id, DEFAULT_KEYSPACE]]);
   private knownBorders: readonly KeyspaceBorder[] | undefined;
   private readonly watchers = new Set<(keyspace: Keyspace) => void>();
+  private beginGc: ((id: number) => void) | undefined;
 
   /** Loads what the directory holds. Err KV:Engine:Codec thrown for damaged records. */
   constructor(
@@ -45,6 +47,19 @@ export class KeyspaceManager {
   /** Whether there is a keyspace with this id. */
   has(id: number): boolean {
     return this.keyspaces.has(id);
+  }
+
+  /** Returns the keyspaces that have safe points of their own. They may not be on disk yet. */
+  withOwnGc(): readonly Keyspace[] {
+    return [...this.keyspaces.values()].filter(hasOwnGc);
+  }
+
+  /**
+   * Sets what is called when a keyspace with safe points of its own is made. What the listener saves is on
+   * disk before the keyspace.
+   */
+  onOwnGc(listener: (id: number) => void): void {
+    this.beginGc = listener;
   }
 
   /** Where keyspaces begin and end, in key order. */
@@ -68,7 +83,9 @@ export class KeyspaceManager {
   }
 
   async create(request: NewKeyspace): Promise<Result<Keyspace, string>> {
-    return this.adopt(createdKeyspace(this.keyspaces, request, this.nowSeconds));
+    const created = createdKeyspace(this.keyspaces, request, this.nowSeconds);
+    if (created.ok && hasOwnGc(created.value)) this.beginGc?.(created.value.id);
+    return this.adopt(created);
   }
 
   async setState(wanted: number | string, state: KeyspaceState): Promise<Result<Keyspace, string>> {

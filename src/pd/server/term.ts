@@ -164,8 +164,9 @@ export async function startTerm(
   const saves = new Saves(kv, onFatal);
   const store = new EtcdStore(kv);
   const lessor = new Lessor({ kv, store, saves, clock, randomU32: deps.randomU32 });
-  const gc = new GcManager(clusterId, { kv, etcd: store, saves, clock, logger });
   const shared = loadSharedState(cluster, { kv, saves, clock, etcd: store });
+  const { keyspaces } = shared;
+  const gc = new GcManager(clusterId, { kv, etcd: store, keyspaces, saves, clock, logger });
   const own = { cluster, tso, ids, gc, store, lessor, saves, heartbeats, metrics, ...shared };
   const parts: Parts = { ...own, membership, options, deps };
   bindStateMetrics(deps.metrics, {

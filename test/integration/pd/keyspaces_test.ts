@@ -1,6 +1,7 @@
 /** Keyspaces over HTTP and gRPC: made, listed, watched, changed, kept over a restart. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { keyspacepb, pdpb } from "../../../src/pb/index.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../support/pd/embedded.js";
 import { type AnyJson, ask, mustAsk } from "../../support/pd/http.js";
@@ -87,6 +88,81 @@ test("config is patched under conditions; states go one way; DEFAULT stays enabl
     assert.is((await call).keyspace?.state, keyspacepb.KeyspaceState.ARCHIVED);
     const bad = await ask(pd, "PUT", "v2/keyspaces/DEFAULT/state", { state: "disabled" });
     assert.match(String(bad.json), /ErrModifyDefaultKeyspace/);
+  }));
+
+const OWN_GC = { name: "own", config: { gc_management_type: "keyspace_level" } };
+const NULL_KEYSPACE = 0xffff_ffff;
+
+/** Moves both safe points of a keyspace as far as they go. */
+async function advance({ client }: TestPd, keyspaceId: number, target: number): Promise<void> {
+  const keyspaceScope = { keyspaceId };
+  const txn = await client.call("AdvanceTxnSafePoint", { keyspaceScope, target });
+  assert.is(txn.header?.error, null);
+  await client.call("AdvanceGCSafePoint", { keyspaceScope, target: txn.newTxnSafePoint });
+}
+
+async function safePoint({ client }: TestPd, keyspaceId: number): Promise<number> {
+  const { gcState } = await client.call("GetGCState", { keyspaceScope: { keyspaceId } });
+  return Number(gcState?.gcSafePoint);
+}
+
+async function ofStores({ client }: TestPd): Promise<number> {
+  return Number((await client.call("GetGCSafePoint", {})).safePoint);
+}
+
+test("a keyspace has safe points of its own; stores get the least until it is archived", () =>
+  withPd(async (first, again) => {
+    await advance(first, NULL_KEYSPACE, 10);
+    await mustAsk(first, "POST", "v2/keyspaces", OWN_GC);
+    await advance(first, NULL_KEYSPACE, 50);
+    assert.is(await ofStores(first), 10, "never back, and not past the new keyspace");
+    await advance(first, 1, 30);
+    const pd = await again();
+    assert.equal(
+      [await safePoint(pd, 0), await safePoint(pd, 1), await ofStores(pd)],
+      [50, 30, 30],
+    );
+    const key = utf8("/keyspaces/tidb/1/tidb/store/gcworker/saved_safe_point");
+    const { kvs } = await pd.client.callRaw("etcdserverpb.KV", "Range", { key });
+    assert.equal(
+      kvs.map(({ value }) => utf8Decode(value)),
+      ["30"],
+    );
+    const { gcStates } = await pd.client.call("GetAllKeyspacesGCStates", {});
+    assert.equal(
+      gcStates.map((state) => state.isKeyspaceLevelGc),
+      [false, false, true],
+    );
+    const unified = { config: { gc_management_type: null } };
+    assert.is((await ask(pd, "PATCH", "v2/keyspaces/own/config", unified)).status, 500);
+    await mustAsk(pd, "PUT", "v2/keyspaces/own/state", { state: "disabled" });
+    assert.is(await ofStores(pd), 30, "it may be enabled again");
+    await mustAsk(pd, "PUT", "v2/keyspaces/own/state", { state: "archived" });
+    assert.is(await ofStores(pd), 50);
+  }));
+
+test("a keyspace is held by its own barriers and SQL nodes, and by global barriers", () =>
+  withPd(async (pd) => {
+    await mustAsk(pd, "POST", "v2/keyspaces", OWN_GC);
+    const barrier = { barrierId: "b", ttlSeconds: 100 };
+    const keyspaceScope = { keyspaceId: 1 };
+    await pd.client.call("SetGCBarrier", { ...barrier, barrierTs: 5 });
+    await pd.client.call("SetGCBarrier", { ...barrier, barrierTs: 20, keyspaceScope });
+    await advance(pd, 1, 100);
+    assert.is(await safePoint(pd, 1), 20);
+    assert.is((await mustAsk(pd, "GET", "v1/gc/state")).leader, "builtin");
+    const late = await pd.client.call("SetGlobalGCBarrier", { ...barrier, barrierTs: 19 });
+    assert.match(late.header?.error?.message ?? "", /BehindTxnSafePoint/);
+    await pd.client.call("SetGlobalGCBarrier", { ...barrier, barrierTs: 40 });
+    await pd.client.call("DeleteGCBarrier", { barrierId: "b", keyspaceScope });
+    const key = utf8("/keyspaces/tidb/1/tidb/server/minstartts/a");
+    await pd.client.callRaw("etcdserverpb.KV", "Put", { key, value: utf8("30") });
+    await advance(pd, 1, 100);
+    assert.is(await safePoint(pd, 1), 30);
+    await pd.client.callRaw("etcdserverpb.KV", "DeleteRange", { key });
+    await advance(pd, 1, 100);
+    await advance(pd, NULL_KEYSPACE, 100);
+    assert.equal([await safePoint(pd, 1), await safePoint(pd, NULL_KEYSPACE)], [40, 5]);
   }));
 
 test("WatchKeyspaces sends all, then each change", () =>

@@ -1,6 +1,6 @@
 /**
- * pdpb.PD: safe points and barriers. All keyspaces share those of the null keyspace (unified GC), so
- * each gets the same answers. Source: pd server/gc_service.go.
+ * pdpb.PD: safe points and barriers. A keyspace without its own gets the answers of the null keyspace
+ * (unified GC). Source: pd server/gc_service.go.
  */
 import { status } from "@grpc/grpc-js";
 import type { Result } from "../../../base/index.js";
@@ -9,7 +9,6 @@ import { fromBigInt, fromSignedBigInt, pdpb, toBigInt, type Wire64 } from "../..
 import {
   type BarrierKind,
   type GcBarrier,
-  type GcState,
   isExpired,
   NULL_KEYSPACE_ID,
   TTL_NEVER,
@@ -33,16 +32,20 @@ interface GcDeps {
   readonly keyspaces: KeyspaceManager;
 }
 
+function idOf(scope: Scope | null): number {
+  return scope?.keyspaceId ?? NULL_KEYSPACE_ID;
+}
+
 /** Returns why there is no GC state for a keyspace; undefined if there is. */
 function unknownKeyspace(keyspaces: KeyspaceManager, scope: Scope | null): string | undefined {
-  const id = scope?.keyspaceId ?? NULL_KEYSPACE_ID;
+  const id = idOf(scope);
   return id === NULL_KEYSPACE_ID || keyspaces.has(id) ? undefined : KEYSPACE_NOT_FOUND;
 }
 
 /** Returns why GC cannot be managed for a keyspace; undefined if it can. */
-function unmanagedKeyspace(keyspaces: KeyspaceManager, scope: Scope | null): string | undefined {
-  const id = scope?.keyspaceId ?? NULL_KEYSPACE_ID;
-  if (id === NULL_KEYSPACE_ID) return undefined;
+function unmanagedKeyspace({ gc, keyspaces }: GcDeps, scope: Scope | null): string | undefined {
+  const id = idOf(scope);
+  if (gc.scopeOf(id) === id) return undefined;
   return (
     unknownKeyspace(keyspaces, scope) ??
     `[PD:gc:ErrGCOnInvalidKeyspace]trying to manage GC on keyspace ${id}, where keyspace-level ` +
@@ -86,10 +89,16 @@ function aliveToPb(barriers: readonly GcBarrier[], gc: GcManager): pdpb.IGCBarri
     .map((barrier) => barrierToPb(barrier, nowSeconds));
 }
 
-function stateToPb(state: GcState, gc: GcManager, withBarriers: boolean): pdpb.IGCState {
+/** `keyspaceId` is a keyspace with safe points of its own, or the null keyspace. */
+async function stateToPb(
+  gc: GcManager,
+  keyspaceId: number,
+  withBarriers: boolean,
+): Promise<pdpb.IGCState> {
+  const state = await gc.state(keyspaceId);
   return {
-    keyspaceScope: { keyspaceId: NULL_KEYSPACE_ID },
-    isKeyspaceLevelGc: false,
+    keyspaceScope: { keyspaceId },
+    isKeyspaceLevelGc: keyspaceId !== NULL_KEYSPACE_ID,
     txnSafePoint: fromBigInt(state.txnSafePoint),
     gcSafePoint: fromBigInt(state.gcSafePoint),
     gcBarriers: withBarriers ? aliveToPb(state.barriers, gc) : [],
@@ -104,10 +113,10 @@ function stateHandlers({ cluster, gc, keyspaces }: GcDeps): Handlers<"pdpb.PD"> 
       async (request: pdpb.GetGCStateRequest): Promise<pdpb.IGetGCStateResponse> => {
         const wrong = unknownKeyspace(keyspaces, request.keyspaceScope);
         if (wrong !== undefined) return refusal(cluster, wrong);
-        const state = await gc.state();
-        const gcState = stateToPb(state, gc, !request.excludeGcBarriers);
+        const scope = gc.scopeOf(idOf(request.keyspaceScope));
+        const gcState = await stateToPb(gc, scope, !request.excludeGcBarriers);
         if (!request.includeGlobalGcBarriers) return { header, gcState };
-        const barriers = aliveToPb(state.globalBarriers, gc);
+        const barriers = aliveToPb((await gc.state()).globalBarriers, gc);
         return { header, gcState, globalGcBarriers: { barriers } };
       },
     ),
@@ -116,21 +125,25 @@ function stateHandlers({ cluster, gc, keyspaces }: GcDeps): Handlers<"pdpb.PD"> 
       async (
         request: pdpb.GetAllKeyspacesGCStatesRequest,
       ): Promise<pdpb.IGetAllKeyspacesGCStatesResponse> => {
-        const state = await gc.state();
-        const own = stateToPb(state, gc, !request.excludeGcBarriers);
-        const shared = (await keyspaces.list())
-          .filter(({ state }) => state === "ENABLED")
-          .map(({ id }) => ({ keyspaceScope: { keyspaceId: id } }));
+        const enabled = (await keyspaces.list()).filter(({ state }) => state === "ENABLED");
+        const gcStates = await Promise.all(
+          [NULL_KEYSPACE_ID, ...enabled.map(({ id }) => id)].map((id) =>
+            gc.scopeOf(id) === id
+              ? stateToPb(gc, id, !request.excludeGcBarriers)
+              : { keyspaceScope: { keyspaceId: id } },
+          ),
+        );
         const globalGcBarriers = request.excludeGlobalGcBarriers
           ? []
-          : aliveToPb(state.globalBarriers, gc);
-        return { header, gcStates: [own, ...shared], globalGcBarriers };
+          : aliveToPb((await gc.state()).globalBarriers, gc);
+        return { header, gcStates, globalGcBarriers };
       },
     ),
   };
 }
 
-function advanceHandlers({ cluster, gc, keyspaces }: GcDeps): Handlers<"pdpb.PD"> {
+function advanceHandlers(deps: GcDeps): Handlers<"pdpb.PD"> {
+  const { cluster, gc } = deps;
   const header = okHeader(cluster.id);
   return {
     AdvanceTxnSafePoint: bootstrapped(
@@ -138,10 +151,11 @@ function advanceHandlers({ cluster, gc, keyspaces }: GcDeps): Handlers<"pdpb.PD"
       async (
         request: pdpb.AdvanceTxnSafePointRequest,
       ): Promise<pdpb.IAdvanceTxnSafePointResponse> => {
-        const wrong = unmanagedKeyspace(keyspaces, request.keyspaceScope);
+        const wrong = unmanagedKeyspace(deps, request.keyspaceScope);
         if (wrong !== undefined) return refusal(cluster, wrong);
         const target = toBigInt(request.target);
-        const moved = await gc.advanceTxnSafePoint(target, "external", "AdvanceTxnSafePoint");
+        const id = idOf(request.keyspaceScope);
+        const moved = await gc.advanceTxnSafePoint(target, "external", "AdvanceTxnSafePoint", id);
         if (!moved.ok) return refusal(cluster, moved.error);
         return {
           header,
@@ -156,10 +170,11 @@ function advanceHandlers({ cluster, gc, keyspaces }: GcDeps): Handlers<"pdpb.PD"
       async (
         request: pdpb.AdvanceGCSafePointRequest,
       ): Promise<pdpb.IAdvanceGCSafePointResponse> => {
-        const wrong = unmanagedKeyspace(keyspaces, request.keyspaceScope);
+        const wrong = unmanagedKeyspace(deps, request.keyspaceScope);
         if (wrong !== undefined) return refusal(cluster, wrong);
         const target = toBigInt(request.target);
-        const moved = await gc.advanceGcSafePoint(target, "external", "AdvanceGCSafePoint");
+        const id = idOf(request.keyspaceScope);
+        const moved = await gc.advanceGcSafePoint(target, "external", "AdvanceGCSafePoint", id);
         if (!moved.ok) return refusal(cluster, moved.error);
         const { now, old } = moved.value;
         return { header, oldGcSafePoint: fromBigInt(old), newGcSafePoint: fromBigInt(now) };
@@ -179,32 +194,34 @@ function barrierHandlers({ cluster, gc, keyspaces }: GcDeps): Handlers<"pdpb.PD"
   const set = async (
     kind: BarrierKind,
     request: SetRequest,
-    wrong?: string,
+    scope: Scope | null = null,
   ): Promise<pdpb.ISetGCBarrierResponse> => {
+    const wrong = unknownKeyspace(keyspaces, scope);
     if (wrong !== undefined) return refusal(cluster, wrong);
     const { barrierId: id, barrierTs, ttlSeconds: ttl } = request;
     const wanted = { kind, id, ts: toBigInt(barrierTs), ttl: toBigInt(ttl) };
-    const barrier = await gc.setBarrier(wanted);
+    const barrier = await gc.setBarrier(wanted, idOf(scope));
     if (!barrier.ok) return refusal(cluster, barrier.error);
     return { header, newBarrierInfo: barrierToPb(barrier.value, gc.nowSeconds) };
   };
   const remove = async (
     kind: BarrierKind,
     id: string,
-    wrong?: string,
+    scope: Scope | null = null,
   ): Promise<pdpb.IDeleteGCBarrierResponse> => {
+    const wrong = unknownKeyspace(keyspaces, scope);
     if (wrong !== undefined) return refusal(cluster, wrong);
-    const barrier = await gc.deleteBarrier(kind, id);
+    const barrier = await gc.deleteBarrier(kind, id, idOf(scope));
     if (!barrier.ok) return refusal(cluster, barrier.error);
     if (barrier.value === undefined) return { header };
     return { header, deletedBarrierInfo: barrierToPb(barrier.value, gc.nowSeconds) };
   };
   return {
     SetGCBarrier: bootstrapped(cluster, (request: pdpb.SetGCBarrierRequest) =>
-      set("barriers", request, unknownKeyspace(keyspaces, request.keyspaceScope)),
+      set("barriers", request, request.keyspaceScope),
     ),
     DeleteGCBarrier: bootstrapped(cluster, (request: pdpb.DeleteGCBarrierRequest) =>
-      remove("barriers", request.barrierId, unknownKeyspace(keyspaces, request.keyspaceScope)),
+      remove("barriers", request.barrierId, request.keyspaceScope),
     ),
     SetGlobalGCBarrier: bootstrapped(cluster, (request: pdpb.SetGlobalGCBarrierRequest) =>
       set("globalBarriers", request),
@@ -225,11 +242,12 @@ function refuseKeyspace(wrong: string | undefined): void {
   if (wrong !== undefined) throw statusError(status.UNKNOWN, wrong);
 }
 
-function olderHandlers({ cluster, gc, keyspaces }: GcDeps): Handlers<"pdpb.PD"> {
+function olderHandlers(deps: GcDeps): Handlers<"pdpb.PD"> {
+  const { cluster, gc, keyspaces } = deps;
   const header = okHeader(cluster.id);
-  const service = async (id: Uint8Array, ts: Wire64, ttl: Wire64) => {
+  const service = async (id: Uint8Array, ts: Wire64, ttl: Wire64, scope: Scope | null = null) => {
     const request = { serviceId: utf8Decode(id), ts: toBigInt(ts), ttl: toBigInt(ttl) };
-    const least = unwrapped(await gc.updateServiceSafePoint(request));
+    const least = unwrapped(await gc.updateServiceSafePoint(request, idOf(scope)));
     return {
       serviceId: utf8(least.serviceId),
       // The safe point in the answer never expires.
@@ -238,9 +256,9 @@ function olderHandlers({ cluster, gc, keyspaces }: GcDeps): Handlers<"pdpb.PD"> 
     };
   };
   return {
+    // Stores delete by this answer, in all keyspaces.
     GetGCSafePoint: bootstrapped(cluster, async () => {
-      const { gcSafePoint } = await gc.state();
-      return { header, safePoint: fromBigInt(gcSafePoint) };
+      return { header, safePoint: fromBigInt(await gc.collectable()) };
     }),
     UpdateGCSafePoint: bootstrapped(
       cluster,
@@ -258,12 +276,12 @@ function olderHandlers({ cluster, gc, keyspaces }: GcDeps): Handlers<"pdpb.PD"> 
     ),
     GetGCSafePointV2: bootstrapped(cluster, async (request: pdpb.GetGCSafePointV2Request) => {
       refuseKeyspace(unknownKeyspace(keyspaces, request));
-      const { gcSafePoint } = await gc.state();
+      const { gcSafePoint } = await gc.state(idOf(request));
       return { header, safePoint: fromBigInt(gcSafePoint) };
     }),
     UpdateGCSafePointV2: bootstrapped(cluster, async (request: pdpb.UpdateGCSafePointV2Request) => {
-      refuseKeyspace(unmanagedKeyspace(keyspaces, request));
-      const reached = await gc.updateGcSafePoint(toBigInt(request.safePoint));
+      refuseKeyspace(unmanagedKeyspace(deps, request));
+      const reached = await gc.updateGcSafePoint(toBigInt(request.safePoint), idOf(request));
       return { header, newSafePoint: fromBigInt(reached) };
     }),
     UpdateServiceSafePointV2: bootstrapped(
@@ -271,10 +289,15 @@ function olderHandlers({ cluster, gc, keyspaces }: GcDeps): Handlers<"pdpb.PD"> 
       async (request: pdpb.UpdateServiceSafePointV2Request) => {
         refuseKeyspace(unknownKeyspace(keyspaces, request));
         const { safePoint, serviceId, ttl } = request;
-        return { header, ...(await service(serviceId, safePoint, ttl)) };
+        return { header, ...(await service(serviceId, safePoint, ttl, request)) };
       },
     ),
-    // No keyspace has a safe point of its own.
-    GetAllGCSafePointV2: bootstrapped(cluster, () => ({ header, gcSafePoints: [] })),
+    GetAllGCSafePointV2: bootstrapped(cluster, async () => {
+      const points = keyspaces.withOwnGc().map(async ({ id }) => {
+        const { gcSafePoint } = await gc.state(id);
+        return { keyspaceId: id, gcSafePoint: fromBigInt(gcSafePoint) };
+      });
+      return { header, gcSafePoints: await Promise.all(points) };
+    }),
   };
 }

@@ -1,6 +1,6 @@
 /** GC's safe points and barriers on disk, encoded as PD does: hexadecimal and decimal text, JSON. */
 import { errorMessage, TikvError, utf8, utf8Decode } from "../../../base/index.js";
-import { type GcBarrier, type GcState, TTL_NEVER } from "../../gc/index.js";
+import { type GcBarrier, type GcState, NULL_KEYSPACE_ID, TTL_NEVER } from "../../gc/index.js";
 import type { Kv, KvChange } from "../kv.js";
 import { keyPath } from "./key_path.js";
 
@@ -49,30 +49,45 @@ function loadBarriers(kv: Kv, prefix: string): GcBarrier[] {
 }
 
 /** Returns what the directory holds. Err KV:Engine:Codec thrown for damaged records. */
-export function loadGcState(kv: Kv, clusterId: bigint): GcState {
-  const gcSafePoint = loadNumber(kv, keyPath.gcSafePoint(clusterId), "the GC safe point", true);
-  const txn = loadNumber(kv, keyPath.gcTxnSafePoint(clusterId), "the txn safe point", false);
+export function loadGcState(kv: Kv, clusterId: bigint, keyspaceId = NULL_KEYSPACE_ID): GcState {
+  const gcSafePoint = loadNumber(
+    kv,
+    keyPath.gcSafePoint(clusterId, keyspaceId),
+    "the GC safe point",
+    true,
+  );
+  const txn = loadNumber(
+    kv,
+    keyPath.gcTxnSafePoint(clusterId, keyspaceId),
+    "the txn safe point",
+    false,
+  );
   return {
     gcSafePoint,
     // Directories of older versions do not have it.
     txnSafePoint: txn > gcSafePoint ? txn : gcSafePoint,
-    barriers: loadBarriers(kv, keyPath.gcBarrierPrefix(clusterId)),
+    barriers: loadBarriers(kv, keyPath.gcBarrierPrefix(clusterId, keyspaceId)),
     globalBarriers: loadBarriers(kv, keyPath.gcGlobalBarrierPrefix(clusterId)),
   };
 }
 
 /** Returns what must be written to get from one state to the next. */
-export function gcStateChanges(clusterId: bigint, from: GcState, to: GcState): KvChange[] {
+export function gcStateChanges(
+  clusterId: bigint,
+  from: GcState,
+  to: GcState,
+  keyspaceId = NULL_KEYSPACE_ID,
+): KvChange[] {
   const changes: KvChange[] = [];
   if (from.gcSafePoint !== to.gcSafePoint) {
     const value = utf8(to.gcSafePoint.toString(16));
-    changes.push({ key: keyPath.gcSafePoint(clusterId), value });
+    changes.push({ key: keyPath.gcSafePoint(clusterId, keyspaceId), value });
   }
   if (from.txnSafePoint !== to.txnSafePoint) {
     const value = utf8(to.txnSafePoint.toString());
-    changes.push({ key: keyPath.gcTxnSafePoint(clusterId), value });
+    changes.push({ key: keyPath.gcTxnSafePoint(clusterId, keyspaceId), value });
   }
-  const own = keyPath.gcBarrierPrefix(clusterId);
+  const own = keyPath.gcBarrierPrefix(clusterId, keyspaceId);
   changes.push(...barrierChanges(own, from.barriers, to.barriers));
   const global = keyPath.gcGlobalBarrierPrefix(clusterId);
   changes.push(...barrierChanges(global, from.globalBarriers, to.globalBarriers));

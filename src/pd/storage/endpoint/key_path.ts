@@ -1,7 +1,9 @@
 /**
  * Keys of PD's metadata. PERSISTED: PD's own paths, except for what PD keeps elsewhere in etcd or
- * does not have (txn safe point, global barriers, the GC leader). Source: pd pkg/utils/keypath.
+ * does not have (txn safe point, global barriers, the GC leader), and for safe points of keyspaces.
+ * Source: pd pkg/utils/keypath.
  */
+import { NULL_KEYSPACE_ID } from "../../gc/index.js";
 
 const ID_DIGITS = 20;
 
@@ -13,12 +15,18 @@ function id20(id: number): string {
   return id.toString().padStart(ID_DIGITS, "0");
 }
 
+function gcRoot(cluster: bigint, keyspace: number): string {
+  return `/pd/${cluster}/gc${keyspace === NULL_KEYSPACE_ID ? "" : `/keyspace/${keyspace}`}`;
+}
+
 export const keyPath = {
   timestamp: (cluster: bigint) => `/pd/${cluster}/timestamp`,
   allocId: (cluster: bigint) => `/pd/${cluster}/alloc_id`,
-  gcSafePoint: (cluster: bigint) => `/pd/${cluster}/gc/safe_point`,
-  gcBarrierPrefix: (cluster: bigint) => `/pd/${cluster}/gc/safe_point/service/`,
-  gcTxnSafePoint: (cluster: bigint) => `/pd/${cluster}/gc/txn_safe_point`,
+  gcSafePoint: (cluster: bigint, keyspace: number) => `${gcRoot(cluster, keyspace)}/safe_point`,
+  gcBarrierPrefix: (cluster: bigint, keyspace: number) =>
+    `${gcRoot(cluster, keyspace)}/safe_point/service/`,
+  gcTxnSafePoint: (cluster: bigint, keyspace: number) =>
+    `${gcRoot(cluster, keyspace)}/txn_safe_point`,
   gcGlobalBarrierPrefix: (cluster: bigint) => `/pd/${cluster}/gc/global_gc_barrier/`,
   gcExternalLeader: (cluster: bigint) => `/pd/${cluster}/gc/external_leader`,
   config: (cluster: bigint) => `/pd/${cluster}/config`,
