@@ -6,6 +6,7 @@ export {
   errorpb,
   etcdserverpb,
   grpc,
+  import_sstpb,
   keyspacepb,
   kvrpcpb,
   meta_storagepb,

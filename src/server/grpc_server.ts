@@ -30,6 +30,7 @@ import { debugHandlers } from "./debug_service.js";
 import { internal } from "./grpc_status.js";
 import { RequestGuard } from "./guard/request_guard.js";
 import { Health } from "./health.js";
+import { importHandlers } from "./import_service.js";
 import { type BatchCounters, newBatchCounters, registerServerMetrics } from "./metrics.js";
 import type { ServerOptions } from "./options.js";
 import type { RaftService } from "./raft/transport.js";
@@ -185,6 +186,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   });
   server.addService(serviceDefinition("grpc.health.v1.Health"), health.handlers());
   server.addService(serviceDefinition("debugpb.Debug"), debugHandlers(storage));
+  server.addService(serviceDefinition("import_sstpb.ImportSST"), importHandlers(storage.importer));
   const deadlocks = new DeadlockService(storage.txn);
   server.addService(serviceDefinition("deadlock.Deadlock"), deadlocks.handlers());
   const injector = grpcInjector(server, options);

@@ -18,6 +18,7 @@ import { RefusalLog } from "./flow/refusal_log.js";
 import { WriteQuota } from "./flow/write_quota.js";
 import { GcMetrics } from "./gc/metrics.js";
 import { GcWorker } from "./gc/worker.js";
+import { Importer } from "./import/importer.js";
 import type { OpenDeadlockTransport } from "./lock/deadlock.js";
 import { bindStorageMetrics, StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
@@ -171,6 +172,7 @@ export class RaftStorage implements Storage, BatchPath {
   readonly raw: RawStorage;
   readonly txn: RaftTxnStorage;
   readonly regions: RegionAdmin;
+  readonly importer: Importer;
   readonly debug: StoreDebug;
   readonly consistency: ConsistencyCheck;
   readonly apiVersion: ApiVersion;
@@ -229,6 +231,7 @@ export class RaftStorage implements Storage, BatchPath {
       safeTsOfRange: (start, end) => safeTsOfRange(start, end, this.progress, router),
     });
     this.regions = regionAdmin(router, format, (ts) => this.txn.maxTs.refusal(ts));
+    this.importer = new Importer(options, { ...deps, kv: this.kv });
     this.debug = new StoreDebug(engine, router);
     this.consistency = new ConsistencyCheck({ ...deps, debug: this.debug });
     this.ttlChecker = new TtlChecker(options.ttlCheckPollIntervalMs, {

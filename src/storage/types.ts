@@ -11,6 +11,7 @@ import type { Region } from "../region/index.js";
 import type { LockInfo } from "../txn/index.js";
 import type { ConsistencyCheck } from "./debug/consistency.js";
 import type { StoreDebug } from "./debug/store.js";
+import type { Importer } from "./import/importer.js";
 import type { ReadCheck } from "./region/read_check.js";
 import type { ReadReply, Reply, RequestContext } from "./request.js";
 import type { LeaderInfo } from "./resolved_ts/leaders.js";
@@ -169,6 +170,7 @@ export interface RegionAdmin {
 export interface Storage {
   readonly raw: RawStorage;
   readonly txn: TxnStorage;
+  readonly importer: Importer;
   readonly debug: StoreDebug;
   readonly consistency: ConsistencyCheck;
   readonly regions: RegionAdmin;

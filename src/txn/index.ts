@@ -21,6 +21,7 @@ export type {
   WaitForEntry,
   WriteConflictReason,
 } from "./errors.js";
+export * from "./import.js";
 export * from "./latch.js";
 export * from "./lock_manager/index.js";
 export type * from "./requests.js";
