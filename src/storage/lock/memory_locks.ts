@@ -9,10 +9,11 @@
  * written stays visible until the write is applied: otherwise it would be missed while its
  * replacement is in the log and not yet in the engine.
  */
-import { assert, compareBytes } from "../../base/index.js";
+import { assert, compareBytes, equalBytes } from "../../base/index.js";
 import { LOCK_TYPE, type Lock, parseLock } from "../../codec/index.js";
 import type { MemoryLocks, Modify } from "../../mvcc/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
+import type { Region } from "../../region/index.js";
 
 export interface MemoryLockOptions {
   readonly peerMaxBytes: number;
@@ -41,6 +42,13 @@ interface Table {
   bytes: number;
 }
 
+interface Handover {
+  /** The region as it was before. */
+  readonly region: Region;
+  /** Until when new locks are written as well, ms. */
+  readonly untilMs: number;
+}
+
 /** Approximate bytes of an entry without its key and primary. */
 const ENTRY_OVERHEAD_BYTES = 200;
 const latin1 = (key: Uint8Array): string =>
@@ -56,10 +64,8 @@ export interface ReplacedLocks {
 
 export class PessimisticLockTables {
   private readonly tables = new Map<number, Table>();
-  /**
-   * Regions whose locks were written for a handover → until when new locks are written as well, ms.
-   */
-  private readonly closedUntil = new Map<number, number>();
+  /** Regions whose locks were written for a handover. */
+  private readonly handovers = new Map<number, Handover>();
   private totalBytes = 0;
 
   constructor(private readonly options: MemoryLockOptions) {}
@@ -109,8 +115,7 @@ export class PessimisticLockTables {
     nowMs: number,
   ): boolean {
     const { peer, term } = leader;
-    const until = this.closedUntil.get(peer.regionId);
-    if (until !== undefined && nowMs < until) return false;
+    if (this.isHandingOver(peer.region, nowMs)) return false;
     if (!peer.isLeader || peer.term !== term) return false;
     const locks: { key: Uint8Array; lock: Lock }[] = [];
     const known = this.tableOf(leader);
@@ -162,7 +167,7 @@ export class PessimisticLockTables {
 
   /**
    * Returns the locks of a region that is about to be handed over, so that they are written. New
-   * locks are written as well until `untilMs`.
+   * locks are written as well until `untilMs`, or until the region has other bounds.
    */
   close(
     leader: LeaderView,
@@ -173,7 +178,7 @@ export class PessimisticLockTables {
         readonly replaced: ReplacedLocks;
       }
     | undefined {
-    this.closedUntil.set(leader.peer.regionId, untilMs);
+    this.handovers.set(leader.peer.regionId, { region: leader.peer.region, untilMs });
     const table = this.tableOf(leader);
     if (table === undefined) return undefined;
     const entries = [...table.entries.values()].filter(({ isReplaced }) => !isReplaced);
@@ -191,9 +196,17 @@ export class PessimisticLockTables {
         this.drop(regionId, table);
       }
     }
-    for (const [regionId, untilMs] of this.closedUntil) {
-      if (untilMs <= nowMs) this.closedUntil.delete(regionId);
+    for (const [regionId, { untilMs }] of this.handovers) {
+      if (untilMs <= nowMs) this.handovers.delete(regionId);
     }
+  }
+
+  /** Other bounds show that the split or merge is done. The version does not: preparing a merge raises it. */
+  private isHandingOver({ endKey, id, startKey }: Region, nowMs: number): boolean {
+    const handover = this.handovers.get(id);
+    if (handover === undefined || nowMs >= handover.untilMs) return false;
+    const before = handover.region;
+    return equalBytes(before.startKey, startKey) && equalBytes(before.endKey, endKey);
   }
 
   private tableOf({ peer, term }: LeaderView): Table | undefined {

@@ -182,6 +182,22 @@ test("before a handover the locks are written, and new ones too for a while", as
   });
 });
 
+test("locks stay in memory again once a split is done, but not while a merge is prepared", async () => {
+  for (const [change, isStored] of [
+    [{ version: 2, endKey: enc("c") }, false],
+    [{ version: 2 }, true],
+  ] as const) {
+    await withTxnRegions(async (setup) => {
+      const { ctx, left, regions } = setup;
+      regions.handOver(left);
+      left.region = { ...left.region, ...change };
+      mustOk(await lock({ ...setup, ctx: { ...ctx, version: 2 } }, "b", 20n));
+      await settle();
+      assert.is(stored(setup, "b"), isStored);
+    });
+  }
+});
+
 test("above the limits locks are written", async () => {
   for (const limits of [{ inMemoryPeerMaxBytes: 300 }, { inMemoryInstanceMaxBytes: 300 }]) {
     await withTxnRegions(
