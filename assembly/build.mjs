@@ -5,28 +5,17 @@
  * says so.
  */
 import { spawn } from "node:child_process";
-import { createHash } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { buildIfChanged } from "../src/build_stamp.mjs";
 
 const ASSEMBLY = dirname(fileURLToPath(import.meta.url));
 const ROOT = dirname(ASSEMBLY);
-const STAMP = join(ROOT, "build/wasm/.stamp");
 const ENTRIES = { debug: "index.ts", release: "index.ts", simd: "index.simd.ts" };
 
 const compiler = dirname(createRequire(import.meta.url).resolve("assemblyscript/package.json"));
-
-function fingerprint() {
-  const hash = createHash("sha256");
-  const sources = readdirSync(ASSEMBLY).filter((name) => /\.(ts|mjs)$/.test(name));
-  const files = sources.sort().map((name) => join(ASSEMBLY, name));
-  for (const path of [...files, join(ROOT, "asconfig.json"), join(compiler, "package.json")]) {
-    hash.update(path.slice(ROOT.length)).update("\0").update(readFileSync(path)).update("\0");
-  }
-  return hash.digest("hex");
-}
 
 /** Compiles a target; resolves with the exit code. */
 function compile(target) {
@@ -36,11 +25,14 @@ function compile(target) {
 }
 
 const targets = Object.keys(ENTRIES);
-const stamp = fingerprint();
-const isBuilt = targets.every((target) => existsSync(join(ROOT, `build/wasm/${target}.wasm`)));
-if (!isBuilt || !existsSync(STAMP) || readFileSync(STAMP, "utf8") !== stamp) {
-  rmSync(STAMP, { force: true });
+const sources = readdirSync(ASSEMBLY).filter((name) => /\.(ts|mjs)$/.test(name));
+const inputs = [
+  ...sources.sort().map((name) => join(ASSEMBLY, name)),
+  join(ROOT, "asconfig.json"),
+  join(compiler, "package.json"),
+];
+const outputs = targets.map((target) => `${target}.wasm`);
+await buildIfChanged({ folder: join(ROOT, "build/wasm"), inputs, outputs }, async () => {
   const codes = await Promise.all(targets.map(compile));
   if (codes.some((code) => code !== 0)) process.exit(1);
-  writeFileSync(STAMP, stamp);
-}
+});

@@ -8,12 +8,12 @@
  * Nothing is done when neither the inputs nor the versions of the tools have changed; the stamp in
  * build/pb says so.
  */
-import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { transformSync } from "esbuild";
+import { buildIfChanged } from "../src/build_stamp.mjs";
 import { messageTypings, serviceModule, serviceTypings } from "./typings.mjs";
 
 const require = createRequire(import.meta.url);
@@ -34,7 +34,6 @@ const UNUSED = new Set(
  * names are those of namespaces.
  */
 const CONTAINED = new Set(["backup", "diagnosticspb"]);
-const STAMP = join(OUT, ".stamp");
 
 /** Returns the .proto files below `folder`, as paths relative to proto/, sorted. */
 function protoFiles(folder) {
@@ -45,20 +44,6 @@ function protoFiles(folder) {
     else if (entry.name.endsWith(".proto")) found.push(relative(PROTO, path));
   }
   return found.sort();
-}
-
-function fingerprint(files) {
-  const hash = createHash("sha256");
-  for (const name of ["build.mjs", "typings.mjs", ...files]) {
-    hash
-      .update(name)
-      .update("\0")
-      .update(readFileSync(join(PROTO, name)))
-      .update("\0");
-  }
-  hash.update(require("protobufjs/package.json").version);
-  hash.update(require("protobufjs-cli/package.json").version);
-  return hash.digest("hex");
 }
 
 function load(files) {
@@ -122,17 +107,13 @@ function staticCode(root, rootName) {
   return transformSync(output, { minify: true, target: "node20", lineLimit: 1000 }).code;
 }
 
-function main() {
-  const files = protoFiles(PROTO);
-  const stamp = fingerprint(files);
-  if (existsSync(STAMP) && readFileSync(STAMP, "utf8") === stamp) return;
+function generate(files) {
   const started = process.hrtime.bigint();
-  mkdirSync(OUT, { recursive: true });
   const tipbFiles = files.filter((file) => file.startsWith("tipb"));
   const wire = load(files.filter((file) => !tipbFiles.includes(file) && !UNUSED.has(file)));
   removeUnreached(wire);
   const tipb = load(tipbFiles);
-  const outputs = {
+  const texts = {
     "wire.js": staticCode(wire, "rutile_wire"),
     "wire.d.ts": messageTypings(wire),
     "tipb.js": staticCode(tipb, "rutile_tipb"),
@@ -142,10 +123,15 @@ function main() {
     "tipb_services.js": serviceModule(tipb, "./tipb.js"),
     "tipb_services.d.ts": serviceTypings(tipb, "./tipb.js"),
   };
-  for (const [name, text] of Object.entries(outputs)) writeFileSync(join(OUT, name), text);
-  writeFileSync(STAMP, stamp);
+  for (const [name, text] of Object.entries(texts)) writeFileSync(join(OUT, name), text);
   const seconds = Number(process.hrtime.bigint() - started) / 1e9;
   console.log(`build/pb: ${files.length} .proto files in ${seconds.toFixed(1)} s`);
 }
 
-main();
+const files = protoFiles(PROTO);
+const inputs = [
+  ...["build.mjs", "typings.mjs", ...files].map((name) => join(PROTO, name)),
+  ...["protobufjs", "protobufjs-cli"].map((tool) => require.resolve(`${tool}/package.json`)),
+];
+const outputs = ["wire.js", "tipb.js", "services.js", "tipb_services.js"];
+await buildIfChanged({ folder: OUT, inputs, outputs }, () => generate(files));
