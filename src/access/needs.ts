@@ -3,6 +3,7 @@
  * everything, so a new one is closed until somebody has thought about it. BroadcastTxnStatus is one on
  * purpose: stores believe it, and who lies could end transactions anywhere.
  */
+import { EMPTY_BYTES } from "../base/index.js";
 import { type KeyRange, type Need, onEverything } from "./rules.js";
 
 /** Fields by which requests name keys. Those of a method that lacks one are empty. */
@@ -29,21 +30,23 @@ interface KeyFields {
 
 type KeysOf = (request: KeyFields) => readonly KeyRange[];
 
-const EMPTY = new Uint8Array(0);
-
 function mapOf<T>(table: Readonly<Record<string, T>>): ReadonlyMap<string, T> {
   return new Map(Object.entries(table));
 }
 
 /** A single key: the range up to its successor. */
-function one(key: Uint8Array = EMPTY): KeyRange {
+function one(key: Uint8Array = EMPTY_BYTES): KeyRange {
   const end = new Uint8Array(key.length + 1);
   end.set(key);
   return [key, end];
 }
 
 /** Reverse scans name the higher bound first. */
-function between(from: Uint8Array = EMPTY, to: Uint8Array = EMPTY, isReverse = false): KeyRange {
+function between(
+  from: Uint8Array = EMPTY_BYTES,
+  to: Uint8Array = EMPTY_BYTES,
+  isReverse = false,
+): KeyRange {
   return isReverse ? [to, from] : [from, to];
 }
 
@@ -132,7 +135,7 @@ export function needOf(service: string, method: string, request: object): Need {
     if (writes !== undefined) return { right: "write", keys: writes(request) };
   }
   if (service === "pdpb.PD" && method === "UpdateServiceGCSafePoint") {
-    const id = Buffer.from((request as KeyFields).serviceId ?? EMPTY).toString();
+    const id = Buffer.from((request as KeyFields).serviceId ?? EMPTY_BYTES).toString();
     return id === GC_SERVICE ? onEverything("admin") : "membership";
   }
   return MEMBERSHIP.get(service)?.includes(method) ? "membership" : onEverything("admin");

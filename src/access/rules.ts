@@ -2,7 +2,7 @@
  * Who may read, write or administer which keys. Pure: the caller says who asks and what a request needs
  * (needs.ts). A rule gives rights; there is none that takes them away.
  */
-import { compareBytes } from "../base/index.js";
+import { compareBytes, EMPTY_BYTES } from "../base/index.js";
 import { ACCESS_RIGHTS, type AccessRight, type AccessRule } from "../config/index.js";
 
 /** Keys from `start` on, before `end`; an empty end = all that follow. */
@@ -32,8 +32,7 @@ interface Grant {
   readonly right: AccessRight;
 }
 
-const NONE = new Uint8Array(0);
-const EVERYTHING: KeyRange = [NONE, NONE];
+const EVERYTHING: KeyRange = [EMPTY_BYTES, EMPTY_BYTES];
 
 /** Returns what a request needs that concerns the whole cluster. */
 export function onEverything(right: AccessRight): KeyNeed {

@@ -8,6 +8,9 @@ import { KIB, MIB } from "./size.js";
 /** Low bits of a timestamp, its counter. Above them are milliseconds since the Unix epoch. */
 export const LOGICAL_BITS = 18n;
 
+/** The highest TCP port. */
+export const PORT_MAX = 65_535;
+
 export const LIMITS = {
   /** Longest user key, bytes (storage.max-key-size). */
   keySizeMaxBytes: 8 * KIB,

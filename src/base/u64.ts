@@ -9,6 +9,11 @@ export const TWO_32 = 0x1_0000_0000;
 /** A u64 whose high half is this or more does not fit into a Number: it is 2^53 or more. */
 export const HIGH_UNSAFE = 0x20_0000;
 export const U64_MAX = 0xffff_ffff_ffff_ffffn;
+export const U64_BYTES = 8;
+/** Longest varint of a u64: seven bits a byte. */
+export const VARINT_BYTES_MAX = 10;
+export const I64_MIN = -(1n << 63n);
+export const I64_MAX = (1n << 63n) - 1n;
 const LOW_MASK = 0xffff_ffffn;
 
 /** Returns bits 0..31 as an unsigned Number. */

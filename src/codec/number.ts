@@ -2,11 +2,10 @@
  * Numbers in keys and values: comparable (fixed length, byte order = number order) and varints.
  * 64-bit integers are BigInt. Source: tikv codec/src/number.rs.
  */
-import { assert, U64_MAX } from "../base/index.js";
+import { assert, U64_BYTES, U64_MAX } from "../base/index.js";
 import { codecError } from "./error.js";
 import type { Decoded } from "./memcomparable.js";
 
-const U64_BYTES = 8;
 const VARINT_MAX_BYTES = 10;
 const SIGN_BIT = 1n << 63n;
 

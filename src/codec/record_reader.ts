@@ -1,10 +1,10 @@
 /** A bounds-checked reader over the fields of lock and write records (lock.ts, write.ts). Hot path. */
+import { VARINT_BYTES_MAX } from "../base/index.js";
 import { codecError } from "./error.js";
 
 /** Joins two halves to a u64; several times faster than arithmetic on BigInts. */
 const HALVES = new DataView(new ArrayBuffer(8));
 
-const VARINT_BYTES_MAX = 10;
 /** Most that the tenth byte of a varint of 64 bits holds. */
 const VARINT_LAST_MAX = 1;
 

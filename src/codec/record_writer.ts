@@ -3,13 +3,12 @@
  * built one at a time, in one shared buffer: a new array for each record costs more than copying
  * its bytes. Hot path.
  */
-import { assert, U64_MAX } from "../base/index.js";
+import { assert, U64_MAX, VARINT_BYTES_MAX } from "../base/index.js";
 
 /**
  * Most records fit; a longer one makes the buffer grow permanently (a primary has at most 8 KiB).
  */
 const FIRST_BYTES = 16 * 1024;
-const VARINT_BYTES_MAX = 10;
 
 let buffer = new Uint8Array(FIRST_BYTES);
 let view = new DataView(buffer.buffer);

@@ -1,4 +1,5 @@
 /** The log keys, which TiKV and PD share. */
+import { MIB } from "../base/index.js";
 import { bool, int, oneOf, text } from "./schema.js";
 
 export const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
@@ -46,7 +47,7 @@ export function logOptions(values: LogValues): LogOptions {
     format: values["log.format"],
     timestamps: values["log.enable-timestamp"],
     filename: values["log.file.filename"],
-    maxSizeBytes: values["log.file.max-size"] * 1024 * 1024,
+    maxSizeBytes: values["log.file.max-size"] * MIB,
     maxDays: values["log.file.max-days"],
     maxBackups: values["log.file.max-backups"],
   };

@@ -2,7 +2,7 @@
  * Reads keys and values for the page, as any client does: raw ones, and the committed state of
  * transactional ones, past their locks. It writes nothing.
  */
-import { toHex } from "../base/index.js";
+import { MIB, toHex } from "../base/index.js";
 import { type KvPair, RawClient, TxnClient } from "../client/index.js";
 import { connectTxnAdmin, tlsOptionOf } from "../client/internal.js";
 import { kvrpcpb, toBigInt } from "../pb/index.js";
@@ -22,7 +22,7 @@ export interface KeyReader {
 const PREVIEW_BYTES = 200;
 const VALUE_BYTES = 64 * 1024;
 /** A list ends after this many bytes of values. */
-const LIST_BYTES = 1024 * 1024;
+const LIST_BYTES = MIB;
 /** Pairs that one request asks for: their values may be long. */
 const PAGE_SIZE = 16;
 const TIMEOUT_MS = 5000;

@@ -2,10 +2,10 @@
  * The reader of requests. Protobufjs's own reader skips a varint of any length in an unknown field;
  * TiKV refuses such a message, and so do this reader, the decode kernels and WireReader.
  */
-import protobuf from "protobufjs/minimal.js";
-import { MalformedWire } from "./wire_reader.js";
 
-const VARINT_BYTES_MAX = 10;
+import protobuf from "protobufjs/minimal.js";
+import { VARINT_BYTES_MAX } from "../base/index.js";
+import { MalformedWire } from "./wire_reader.js";
 
 /** For one `decode`, which throws MalformedWire for a varint of more than ten bytes. */
 export class StrictReader extends protobuf.BufferReader {

@@ -4,15 +4,13 @@
  * wire themselves.
  */
 import Long from "long";
-import { assert, U64_MAX } from "../base/index.js";
+import { assert, I64_MAX, I64_MIN, U64_MAX } from "../base/index.js";
 
 /** What a decoded 64-bit field holds. */
 export type Wire64 = Long | number;
 
 /** The largest number that a u64 field takes. */
 const U64_NUMBER_MAX = 2 ** 64 - 2 ** 11;
-const I64_MIN = -(1n << 63n);
-const I64_MAX = (1n << 63n) - 1n;
 const MAP_KEY_DIGITS = /^(?:0|[1-9][0-9]*)$/;
 
 /** Returns the exact value of a decoded field; signed fields keep their sign. */

@@ -12,6 +12,7 @@ import {
   type OptionKinds,
   oneOf,
   optionsProblem,
+  PORT_MAX,
   problemOf,
   TEXT,
 } from "../base/index.js";
@@ -20,8 +21,6 @@ import { TIKV_FIELDS } from "../config/index.js";
 import { ClusterError, type ClusterOptions } from "./options.js";
 import { REGION_ERROR_KINDS } from "./region_errors.js";
 import type { LinkFilter, RequestFilter } from "./types.js";
-
-const PORT_MAX = 65_535;
 
 export const MS = numberFrom(0);
 export const SHARE = numberFrom(0, 1);

@@ -6,10 +6,9 @@
  */
 import { statSync } from "node:fs";
 import { createSecureContext, type SecureContext } from "node:tls";
-import { errorMessage, type Logger, NULL_LOGGER } from "../base/index.js";
+import { DAY_MS, errorMessage, type Logger, NULL_LOGGER } from "../base/index.js";
 import { type PemTexts, readPemTexts, type TlsFiles, type TlsNames } from "./pem.js";
 
-const DAY_MS = 86_400_000;
 /** How long before its end a certificate is worth a warning. */
 const ENDS_SOON_MS = 14 * DAY_MS;
 

@@ -1,5 +1,5 @@
 /** Writes the pairs of a range into a file or a pipe. */
-import { fromHex, nextKey, toHex } from "../../base/index.js";
+import { EMPTY_BYTES, fromHex, nextKey, toHex } from "../../base/index.js";
 import { GcTooEarlyError, type KeyRange } from "../../client/index.js";
 import { CtlError } from "../ctl/context.js";
 import { type DataPair, FORMATS, type FormatName, type Totals } from "./format/index.js";
@@ -80,7 +80,7 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
   let next = saved === undefined ? range.start : fromHex(saved.next);
   const state = (): ExportState => ({
     ...savedTotals(totals),
-    next: toHex(next ?? new Uint8Array(0)),
+    next: toHex(next ?? EMPTY_BYTES),
     timestamp: reader.timestamp?.toString(),
   });
   if (saved === undefined) await output.write(encoder.head, state);

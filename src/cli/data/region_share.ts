@@ -1,5 +1,5 @@
 /** How much of a range lies before a key, counted in Regions. */
-import { compareBytes } from "../../base/index.js";
+import { compareBytes, EMPTY_BYTES, lowerBound } from "../../base/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 
 const PAGE = 1024;
@@ -17,7 +17,7 @@ export class RegionShare {
       const page = await pd.scanRegions(from, end, PAGE);
       if (!page.ok) break;
       starts.push(...page.value.map(({ startKey }) => startKey));
-      from = page.value.at(-1)?.endKey ?? new Uint8Array(0);
+      from = page.value.at(-1)?.endKey ?? EMPTY_BYTES;
       if (page.value.length < PAGE || from.length === 0) break;
     }
     return new RegionShare(starts);
@@ -25,12 +25,7 @@ export class RegionShare {
 
   /** Returns the share of Regions that end at or before `key`, 0 to 1. */
   before(key: Uint8Array): number {
-    let [low, high] = [0, this.starts.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (compareBytes(this.starts[middle] as Uint8Array, key) <= 0) low = middle + 1;
-      else high = middle;
-    }
-    return this.starts.length === 0 ? 0 : Math.max(0, low - 1) / this.starts.length;
+    const begun = lowerBound(this.starts, (start) => compareBytes(start, key) <= 0);
+    return this.starts.length === 0 ? 0 : Math.max(0, begun - 1) / this.starts.length;
   }
 }

@@ -1,4 +1,5 @@
 /** The two sides of a cluster that data are read from and written to: raw pairs, and transactions. */
+import { MIB } from "../../base/index.js";
 import type {
   KeyRange,
   KvPair,
@@ -32,7 +33,7 @@ export interface Writer {
 
 /** Pairs that are encoded together, and asked for in one request. */
 const BATCH_PAIRS = 1024;
-const BATCH_BYTES = 1 << 20;
+const BATCH_BYTES = MIB;
 /** Most requests for TTLs under way. */
 const TTLS_ASKED_MAX = 64;
 const RAW_WRITES = 16;
@@ -40,7 +41,7 @@ const RAW_WRITES = 16;
 const TXN_PAIRS = 256;
 const TXN_BYTES = 12 * 1024;
 const TXN_WRITES = 128;
-const ENTRY_BYTES_MAX = 64 << 20;
+const ENTRY_BYTES_MAX = 64 * MIB;
 
 async function* batches(pairs: AsyncIterable<KvPair>): AsyncGenerator<KvPair[]> {
   let batch: KvPair[] = [];

@@ -21,7 +21,7 @@
  * of DATA_CFS.
  * Here: layout and writing. Reading and checking: stream_reader.ts.
  */
-import { assert, EMPTY_BYTES } from "../../base/index.js";
+import { assert, EMPTY_BYTES, MIB } from "../../base/index.js";
 import type { CfName } from "../../engine/index.js";
 import type { Region } from "../../region/index.js";
 import { xxh64 } from "./hash.js";
@@ -31,7 +31,7 @@ import type { SnapKey } from "./types.js";
 export const CHUNK_MAGIC = 0x504e_5352;
 export const FORMAT_VERSION = 1;
 /** Largest size of a chunk, bytes. */
-export const CHUNK_MAX_BYTES = 1 << 20;
+export const CHUNK_MAX_BYTES = MIB;
 /**
  * Bytes after which a chunk of entries is closed; limits what one turn reads and hashes. A guess.
  */
@@ -43,7 +43,7 @@ const PAYLOAD_MAX_BYTES = CHUNK_MAX_BYTES - CHUNK_HEADER_BYTES - CHUNK_TRAILER_B
 const ENTRY_OVERHEAD_BYTES = 16;
 /** Largest key and value, bytes. The writer asserts them, the reader refuses larger ones. */
 export const KEY_MAX_BYTES = 256 << 10;
-export const VALUE_MAX_BYTES = 512 << 20;
+export const VALUE_MAX_BYTES = 512 * MIB;
 
 // PERSISTED: do not renumber.
 export const CHUNK_KIND = { Head: 0, Entries: 1, Long: 2, Part: 3, End: 4 } as const;

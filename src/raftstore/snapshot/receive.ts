@@ -2,6 +2,7 @@
  * Receives one snapshot: checks each chunk before it is stored, and makes the file durable at the
  * end. Not here: limits, and which snapshots are accepted (manager.ts).
  */
+import { MIB } from "../../base/index.js";
 import type { SnapFileWriter } from "./files.js";
 import type { StreamHead } from "./format.js";
 import { StreamReader } from "./stream_reader.js";
@@ -12,7 +13,7 @@ import type { SnapshotSink } from "./types.js";
  * Most bytes of chunks that wait for the disk. A sender that awaits `ready` never has more than one
  * chunk waiting.
  */
-const QUEUED_MAX_BYTES = 8 << 20;
+const QUEUED_MAX_BYTES = 8 * MIB;
 
 export interface ReceiverDeps {
   readonly throttle: Throttle;

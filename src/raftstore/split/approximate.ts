@@ -2,12 +2,13 @@
  * Estimates the size of a region without reading it all: bytes from the engine's estimate, keys
  * from the mean size of a sample. Pure.
  */
+import { MIB } from "../../base/index.js";
 import { dataRange } from "../../codec/index.js";
 import type { Engine } from "../../engine/index.js";
 import type { Region } from "../../region/index.js";
 
 const SAMPLE_KEYS = 256;
-const SAMPLE_BYTES = 1 << 20;
+const SAMPLE_BYTES = MIB;
 
 /** Approximate bytes and keys; may not include what the engine has not flushed yet. */
 export interface Approximate {

@@ -3,12 +3,14 @@
  * link's faults allow. The end of a connection is treated like bytes: it does not pass a cut link
  * either.
  */
+
 import type { Socket } from "node:net";
+import { MIB } from "../../base/index.js";
 import { startTimer, type Timer } from "../../timers/index.js";
 import type { Link } from "../network.js";
 
 /** Most bytes held for one direction; above it the proxy stops reading, so the sender must wait. */
-const HELD_MAX_BYTES = 1024 * 1024;
+const HELD_MAX_BYTES = MIB;
 
 type Item =
   | { readonly kind: "bytes"; readonly bytes: Buffer; readonly dueMs: number }

@@ -3,6 +3,7 @@
  * that it applies faults to client requests and drops Raft messages as links demand. The TCP proxy
  * tells it from which party each connection comes.
  */
+
 import { once } from "node:events";
 import {
   type ClientHttp2Session,
@@ -18,6 +19,7 @@ import {
   type ServerHttp2Stream,
 } from "node:http2";
 import type { AddressInfo } from "node:net";
+import { MIB } from "../../base/index.js";
 import { FrameSplitter, frameOf, LOOPBACK, messageOf } from "../../net/index.js";
 import { sleep } from "../../timers/index.js";
 import { type ClientTls, connectSession } from "../../tls/index.js";
@@ -27,7 +29,7 @@ import type { RpcFaults } from "../rpc_faults.js";
 import { filterBatch } from "./batch_filter.js";
 
 /** The same as TiKV's, so that the relay does not limit the throughput. */
-const WINDOW_BYTES = 2 * 1024 * 1024;
+const WINDOW_BYTES = 2 * MIB;
 const SESSION_MEMORY_MB = 512;
 
 const BATCH_COMMANDS = "BatchCommands";

@@ -1,5 +1,5 @@
 /** Reads and writes the keys of PD's etcd API, where SQL nodes keep their state. */
-import { equalBytes, nextKey, startsWith, utf8 } from "../../../base/index.js";
+import { equalBytes, MIB, nextKey, startsWith, utf8 } from "../../../base/index.js";
 import { fromBigInt, methodInfo, type mvccpb, toBigInt } from "../../../pb/index.js";
 import { addressOf, callUnary, openChannel, type PdClient } from "../../../pd_client/index.js";
 import { CtlError } from "../../ctl/context.js";
@@ -59,7 +59,7 @@ export async function openEtcd(pd: PdClient): Promise<Etcd> {
         key = Uint8Array.from(nextKey(last.key));
       }
     },
-    most: { pairs: PAGE, bytes: 1 << 20, writes: 1 },
+    most: { pairs: PAGE, bytes: MIB, writes: 1 },
     expired: 0,
     async write(pairs) {
       await Promise.all(pairs.map(({ key, value }) => mustCall(PUT, { key, value })));

@@ -3,7 +3,7 @@
  * a cell gets an apostrophe in front, which reading removes. Bytes that spreadsheets or line-end
  * converters change are written as base64.
  */
-import { nearestName, utf8 } from "../../../base/index.js";
+import { EMPTY_BYTES, nearestName, utf8 } from "../../../base/index.js";
 import { CellReader } from "./cells.js";
 import { atLine, FIELDS, type Field, type Fields, pairOf, textOrBase64 } from "./fields.js";
 import { type Line, linesOf } from "./lines.js";
@@ -37,7 +37,7 @@ function lineOf({ expires, key, value }: DataPair): string {
 export const CSV_ENCODER: Encoder = {
   head: utf8(`${COLUMNS.join(",")}\n`),
   encode: async (pairs) => utf8(pairs.map(lineOf).join("")),
-  end: async () => new Uint8Array(0),
+  end: async () => EMPTY_BYTES,
 };
 
 const REMARKS = "remarks";

@@ -1,5 +1,5 @@
 /** JSON Lines: {"key":"a","value":"1"}, one pair a line. */
-import { errorMessage, isJsonObject, utf8 } from "../../../base/index.js";
+import { EMPTY_BYTES, errorMessage, isJsonObject, utf8 } from "../../../base/index.js";
 import { atLine, FIELDS, type Field, type Fields, pairOf, textOrBase64 } from "./fields.js";
 import { linesOf } from "./lines.js";
 import { DataError, type DataPair, type Decoder, type Encoder } from "./pair.js";
@@ -18,9 +18,9 @@ function lineOf({ expires, key, value }: DataPair): string {
 }
 
 export const JSONL_ENCODER: Encoder = {
-  head: new Uint8Array(0),
+  head: EMPTY_BYTES,
   encode: async (pairs) => utf8(pairs.map(lineOf).join("")),
-  end: async () => new Uint8Array(0),
+  end: async () => EMPTY_BYTES,
 };
 
 function fieldsOf(text: string): Fields {

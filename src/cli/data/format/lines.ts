@@ -1,7 +1,7 @@
 /** Text files as people save them, as lines of UTF-8: with a byte-order mark, in UTF-16, with any line end. */
 import { isUtf8 } from "node:buffer";
 import { TextDecoder } from "node:util";
-import { concatBytes } from "../../../base/index.js";
+import { concatBytes, EMPTY_BYTES } from "../../../base/index.js";
 import { DataError, RECORD_BYTES_MAX } from "./pair.js";
 
 const LF = 0x0a;
@@ -32,7 +32,7 @@ async function* withHead(
   chunks: AsyncIterable<Uint8Array>,
   least: number,
 ): AsyncGenerator<Uint8Array> {
-  let head: Uint8Array | undefined = new Uint8Array(0);
+  let head: Uint8Array | undefined = EMPTY_BYTES;
   for await (const chunk of chunks) {
     if (head === undefined) {
       yield chunk;

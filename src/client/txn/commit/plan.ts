@@ -2,7 +2,7 @@
  * The decisions of a commit: its mutations, the primary, the TTL of locks, and the state that the
  * answers to prewrites add up to. Pure. Source: client-go txnkv/transaction/2pc.go.
  */
-import { assert, EMPTY_BYTES } from "../../../base/index.js";
+import { assert, EMPTY_BYTES, MIB } from "../../../base/index.js";
 import { composeTs, tsPhysical } from "../../../codec/index.js";
 import { kvrpcpb } from "../../../pb/index.js";
 import { mapKey } from "../../arguments.js";
@@ -88,7 +88,7 @@ export function fitsAsyncCommit(mutations: readonly CommitMutation[]): boolean {
  * elapsed time plus a time that grows with the transaction's size, up to `managedTtlMs`.
  */
 export function lockTtlMs(bytes: number, elapsedMs: number, managedTtlMs: number): number {
-  const mib = bytes / (1024 * 1024);
+  const mib = bytes / MIB;
   const own = bytes <= 16 * 1024 ? LOCK_TTL_MS : Math.max(LOCK_TTL_MS, 6000 * Math.sqrt(mib));
   return Math.ceil(Math.min(own, managedTtlMs) + elapsedMs);
 }
