@@ -74,3 +74,8 @@ export function registerTotal(
 ): ReturnType<typeof totalOf> {
   return totalOf(registry.counter({ name, help, labelNames }));
 }
+
+/** Returns camelCase as snake_case: "notLeader" → "not_leader". */
+export function snakeCase(name: string): string {
+  return name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+}

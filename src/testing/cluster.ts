@@ -36,9 +36,8 @@ import { until } from "./poll.js";
 import { ProcessBackend } from "./process_backend.js";
 import { Fronts } from "./proxy/fronts.js";
 import type { RegionErrorKind } from "./region_errors.js";
-import type { ClusterRegion } from "./regions.js";
 import { type RpcFault, RpcFaults } from "./rpc_faults.js";
-import type { ClusterStore, LinkFilter, RequestFilter } from "./types.js";
+import type { ClusterRegion, ClusterStore, LinkFilter, RequestFilter } from "./types.js";
 
 const READY_MS = 60_000;
 const STORES_DEFAULT = 3;

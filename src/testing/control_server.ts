@@ -7,9 +7,8 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from "node:net";
 import { errorMessage, nearestName } from "../base/index.js";
 import { LOOPBACK } from "../net/index.js";
-import type { Cluster } from "./cluster.js";
 import { ClusterError } from "./options.js";
-import { type Body, clusterJson, regionsJson, VERBS } from "./verbs.js";
+import { type Body, type ClusterControls, clusterJson, regionsJson, VERBS } from "./verbs.js";
 
 const BODY_MAX_BYTES = 64 * 1024;
 
@@ -21,10 +20,10 @@ interface Answer {
 const failure = (status: number, error: string): Answer => ({ status, body: { error } });
 
 export class ControlServer {
-  readonly #cluster: Cluster;
+  readonly #cluster: ClusterControls;
   readonly #server: Server;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ClusterControls) {
     this.#cluster = cluster;
     this.#server = createServer((request, response) => void this.#serve(request, response));
   }

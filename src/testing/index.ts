@@ -3,6 +3,5 @@ export { ControlServer } from "./control_server.js";
 export type { Party } from "./network.js";
 export { ClusterError, type ClusterOptions, type ConfigValue } from "./options.js";
 export { REGION_ERROR_KINDS, type RegionErrorKind } from "./region_errors.js";
-export type { ClusterRegion } from "./regions.js";
-export type { ClusterStore, LinkFilter, RequestFilter } from "./types.js";
+export type { ClusterRegion, ClusterStore, LinkFilter, RequestFilter } from "./types.js";
 export { runTestUp } from "./up.js";

@@ -1,4 +1,5 @@
-/** The stores of a Cluster, and filters that say what a fault affects. */
+/** The stores and regions of a Cluster, and filters that say what a fault affects. */
+import type { LocatedRegion, WithIds } from "../pd_client/index.js";
 import type { Party } from "./network.js";
 
 /** A store as a test sees it. */
@@ -17,6 +18,12 @@ export interface ClusterStore {
   readonly pid: number | null;
   readonly state: "running" | "paused" | "ended" | "removed";
 }
+
+/**
+ * A region with its leader; undefined while there is none. Programs compare and pass on its ids as
+ * bigints.
+ */
+export type ClusterRegion = WithIds<LocatedRegion, bigint>;
 
 /** Which client requests a fault affects. */
 export interface RequestFilter {

@@ -1,11 +1,40 @@
 /** The verbs of the control server: their parameters, and the methods of Cluster that they call. */
 import { fromHex, HOUR_MS, toHex, utf8, utf8Decode } from "../base/index.js";
-import type { Cluster } from "./cluster.js";
 import type { Party } from "./network.js";
 import { ClusterError } from "./options.js";
 import { REGION_ERROR_KINDS, type RegionErrorKind } from "./region_errors.js";
-import type { ClusterRegion } from "./regions.js";
-import type { LinkFilter, RequestFilter } from "./types.js";
+import type { ClusterRegion, ClusterStore, LinkFilter, RequestFilter } from "./types.js";
+
+/** The part of a Cluster that the verbs use; cluster.ts documents each member. */
+export interface ClusterControls {
+  readonly pdEndpoints: readonly string[];
+  readonly stores: readonly ClusterStore[];
+  readonly deaths: readonly string[];
+  readonly faultsHit: number;
+  ready(limitMs?: number): Promise<void>;
+  regions(): Promise<ClusterRegion[]>;
+  splitAt(key: string | Uint8Array, limitMs?: number): Promise<ClusterRegion>;
+  transferLeader(regionId: bigint, store: number, limitMs?: number): Promise<void>;
+  injectRegionError(store: number, error: RegionErrorKind, filter: RequestFilter): void;
+  delayRequests(ms: number, filter: RequestFilter): void;
+  dropRequests(fraction: number, filter: RequestFilter): void;
+  clearRequestFaults(): void;
+  delayLink(ms: number, filter: LinkFilter): void;
+  dropRaft(fraction: number, filter: LinkFilter): void;
+  cut(filter: LinkFilter): void;
+  refuse(filter: LinkFilter): void;
+  isolate(store: number): void;
+  heal(): void;
+  kill(store: number): Promise<void>;
+  stopStore(store: number): Promise<void>;
+  pause(store: number): void;
+  resume(store: number): void;
+  restart(store: number): Promise<void>;
+  addStore(labels?: string): Promise<ClusterStore>;
+  removeStore(store: number, limitMs?: number): Promise<void>;
+  killPd(): Promise<void>;
+  startPd(): Promise<void>;
+}
 
 /** The JSON object of a request. */
 export type Body = Readonly<Record<string, unknown>>;
@@ -13,7 +42,7 @@ export type Body = Readonly<Record<string, unknown>>;
 export interface Verb {
   /** The fields that the request body may have. */
   readonly takes: readonly string[];
-  run(cluster: Cluster, body: Body): Promise<unknown> | unknown;
+  run(cluster: ClusterControls, body: Body): Promise<unknown> | unknown;
 }
 
 const FILTER = ["store", "method", "count"];
@@ -96,7 +125,7 @@ function keyText(bytes: Uint8Array): string {
   return UNPRINTABLE.test(plain) || plain.startsWith("0x") ? `0x${toHex(bytes)}` : plain;
 }
 
-function regionJson(cluster: Cluster, region: ClusterRegion): object {
+function regionJson(cluster: ClusterControls, region: ClusterRegion): object {
   const indexOf = (id: bigint | undefined): number | null =>
     cluster.stores.find((store) => store.id === id)?.index ?? null;
   return {
@@ -111,7 +140,7 @@ function regionJson(cluster: Cluster, region: ClusterRegion): object {
 }
 
 /** Returns the response to GET /cluster. */
-export function clusterJson(cluster: Cluster): object {
+export function clusterJson(cluster: ClusterControls): object {
   return {
     pd: cluster.pdEndpoints[0],
     stores: cluster.stores.map(({ address, id, index, pid, state, statusAddress }) => ({
@@ -128,12 +157,12 @@ export function clusterJson(cluster: Cluster): object {
 }
 
 /** Returns the response to GET /regions. */
-export async function regionsJson(cluster: Cluster): Promise<object[]> {
+export async function regionsJson(cluster: ClusterControls): Promise<object[]> {
   return (await cluster.regions()).map((region) => regionJson(cluster, region));
 }
 
 /** Returns a verb whose only parameter is a store. */
-function onStore(run: (cluster: Cluster, store: number) => Promise<void> | void): Verb {
+function onStore(run: (cluster: ClusterControls, store: number) => Promise<void> | void): Verb {
   return { takes: ["store"], run: (cluster, body) => run(cluster, whole(body, "store")) };
 }
 

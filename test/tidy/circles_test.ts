@@ -3,8 +3,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { filesBelow, importsOf } from "./sources.js";
 
-/** One class each, whose methods are spread over the files beside it. */
-const ONE_CLASS = ["src/raft/raft.ts", "src/testing/cluster.ts"];
+/** One class whose methods are spread over the files beside it, by the role that runs them. */
+const ONE_CLASS = "src/raft/raft.ts";
 
 /** Returns the files that are left when those without imports are removed again and again. */
 function circular(imports: ReadonlyMap<string, readonly string[]>): string[] {
@@ -18,9 +18,9 @@ function circular(imports: ReadonlyMap<string, readonly string[]>): string[] {
   return [...left.keys()];
 }
 
-/** Returns the imports of each file of src that is not in ONE_CLASS. */
+/** Returns the imports of each file of src but ONE_CLASS. */
 function importsOfSrc(): Map<string, string[]> {
-  const files = filesBelow("src", ".ts").filter((file) => !ONE_CLASS.includes(file));
+  const files = filesBelow("src", ".ts").filter((file) => file !== ONE_CLASS);
   return new Map(
     files.map((file) => [file, importsOf(file).flatMap(({ target }) => target ?? [])]),
   );

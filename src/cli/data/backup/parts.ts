@@ -1,7 +1,9 @@
 /** The parts of a cluster that a backup keeps in files of their own, and how each is read and written. */
 import type { ApiVersionName, RawClientConfig } from "../../../client/index.js";
+import { decodeBytesAt, TS_SUFFIX_BYTES } from "../../../codec/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import { CtlError } from "../../ctl/context.js";
+import type { DataPair } from "../format/index.js";
 import { storeMode } from "../modes.js";
 import {
   type Reader,
@@ -17,7 +19,6 @@ import {
 import { openEtcd } from "./etcd.js";
 import type { Part } from "./manifest.js";
 import type { Keyspace } from "./pd_state.js";
-import { isVersionKey, withoutVersions } from "./versions.js";
 
 const CFS = ["", "lock", "write"] as const;
 
@@ -121,4 +122,27 @@ export async function writingPart<T>(
   if (part.kind === "txn") return withTxnClient(config, (client) => work(txnWriter(client)));
   const etcd = await openEtcd(access.pd);
   return work(etcd).finally(() => etcd.close());
+}
+
+/** Bytes that follow the encoded key, by column family; locks have no timestamp there. */
+const SUFFIX_BYTES: Readonly<Record<string, number>> = { lock: 0 };
+
+/** Returns whether a stored key is one that transactions write to a column family. */
+function isVersionKey(key: Uint8Array, cf: string): boolean {
+  const length = key.length - (SUFFIX_BYTES[cf] ?? TS_SUFFIX_BYTES);
+  // Groups of eight bytes, each with a marker after it.
+  if (length <= 0 || length % 9 !== 0) return false;
+  try {
+    return decodeBytesAt(key.subarray(0, length)).end === length;
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * In API V1 raw requests see the stored versions of transactional keys as raw pairs. A backup has
+ * those keys already, so it takes only what is no version.
+ */
+function withoutVersions(pairs: readonly DataPair[], cf: string): readonly DataPair[] {
+  return pairs.filter(({ key }) => !isVersionKey(key, cf));
 }
