@@ -1,6 +1,9 @@
-/** Names, dead files, kernel quintets, leftovers, test files that run; sizes are printed. */
+/**
+ * Names, long folders, dead files, private members, kernel quintets, leftovers, test files that run;
+ * sizes are printed.
+ */
 import { existsSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { codeOf, filesBelow, importsOf, ROOT, textOf } from "./sources.js";
@@ -15,17 +18,34 @@ const ENTRY_POINTS = [
 ];
 /** Reached by tests alone, on purpose: an engine wrapper that injects faults. */
 const TEST_ONLY = new Set(["src/engine/fault.ts"]);
-/**
- * Reached when raftstore drives it: the parts were built and tested before the store that runs
- * on it. Delete a line when its folder is imported.
- */
-const NOT_YET_DRIVEN: readonly string[] = [];
 const KERNEL_HELPERS = new Set(["abi", "arena"]);
 const LEFTOVER = /\b(TODO(?!\(#\d)|FIXME|XXX)\b/;
 const COLUMNS_MAX = 120;
+/** About 20 files can be read at a glance; a folder that passes this gets rooms. */
+const FOLDER_FILES_MAX = 24;
+/** Flat like their models in etcd and PD; a file for each kernel. */
+const FLAT_FOLDERS = new Set(["src/raft", "src/pd/schedule", "assembly"]);
+/** Users print and compare the objects of these folders, so their private members are `#name`. */
+const PUBLISHED = /^src\/(client|testing)\//;
 
 test("file names are snake_case", () => {
   const wrong = SOURCES.filter((path) => !/^[a-z0-9_]+(\.simd)?\.ts$/.test(basename(path)));
+  assert.is(wrong.join("\n"), "");
+});
+
+test("no folder is a list", () => {
+  const counts = new Map<string, number>();
+  for (const folder of SOURCES.map(dirname)) counts.set(folder, (counts.get(folder) ?? 0) + 1);
+  const long = [...counts].filter(
+    ([folder, count]) => count > FOLDER_FILES_MAX && !FLAT_FOLDERS.has(folder),
+  );
+  assert.equal(long, []);
+});
+
+test("private members are written one way in each folder", () => {
+  const wrong = filesBelow("src", ".ts").filter((path) =>
+    (PUBLISHED.test(path) ? /\bprivate (?!constructor)/ : /\bthis\.#/).test(codeOf(path)),
+  );
   assert.is(wrong.join("\n"), "");
 });
 
@@ -38,14 +58,8 @@ test("every source file is reachable from an entry point", () => {
     if (!path.endsWith(".ts")) continue;
     for (const edge of importsOf(path)) if (edge.target !== undefined) queue.push(edge.target);
   }
-  const isExempt = (path: string): boolean =>
-    TEST_ONLY.has(path) || NOT_YET_DRIVEN.some((prefix) => path.startsWith(prefix));
-  const dead = filesBelow("src", ".ts").filter((path) => !seen.has(path) && !isExempt(path));
+  const dead = filesBelow("src", ".ts").filter((path) => !seen.has(path) && !TEST_ONLY.has(path));
   assert.is(dead.join("\n"), "");
-  const driven = NOT_YET_DRIVEN.filter((prefix) =>
-    [...seen].some((path) => path.startsWith(prefix)),
-  );
-  assert.is(driven.join("\n"), "", "the exemption of a folder in use is deleted");
 });
 
 test("every kernel has its façade, twin, differential test and bench", () => {

@@ -4,7 +4,7 @@
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 60
  */
-import { randomBytes } from "node:crypto";
+
 import { closeSync, openSync, readdirSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
@@ -13,6 +13,7 @@ import { compareBytes, TikvError, utf8 } from "../../../src/base/index.js";
 import { type Engine, openEngine, type Snapshot } from "../../../src/engine/index.js";
 import { NO_BOUNDS } from "../../conformance/engine_case.js";
 import { bindingOfEnvironment, bindingPresent } from "../../support/engine/harness.js";
+import { testPrng } from "../../support/seeds.js";
 import { tmpDirInMemory } from "../../support/tmp.js";
 
 const KEYS = 600;
@@ -45,8 +46,11 @@ async function openFixture(): Promise<Fixture> {
       },
     });
   const writer = await open();
-  // Random values do not compress: they stand in the table as they are, and can be found there.
-  const values = Array.from({ length: KEYS }, () => new Uint8Array(randomBytes(VALUE_BYTES)));
+  // Random values do not compress: they are stored in the table as they are, and can be found there.
+  const prng = testPrng(1);
+  const values = Array.from({ length: KEYS }, () =>
+    Uint8Array.from({ length: VALUE_BYTES }, () => prng.below(256)),
+  );
   const batch = writer.newWriteBatch();
   values.forEach((value, i) => {
     batch.put("write", key(i), value);

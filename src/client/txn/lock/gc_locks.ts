@@ -28,21 +28,26 @@ export interface GcLocksResult {
 const EVERYTHING: WireRange = { start: EMPTY_BYTES, end: EMPTY_BYTES };
 
 export class GcLocks {
-  constructor(
-    private readonly context: TxnContext,
-    private readonly resolver: LockResolver,
-    /** Locks of transactions that began at or before it. */
-    private readonly safePoint: bigint,
-  ) {}
+  readonly #context: TxnContext;
+  readonly #resolver: LockResolver;
+  readonly #safePoint: bigint;
+
+  /** Resolves the locks of transactions that began at or before `safePoint`. */
+  constructor(context: TxnContext, resolver: LockResolver, safePoint: bigint) {
+    this.#context = context;
+    this.#resolver = resolver;
+    this.#safePoint = safePoint;
+  }
 
   /** Resolves the locks in all regions. Rejects with ClientError when a lock cannot be resolved. */
   async resolve(): Promise<GcLocksResult> {
     let [regions, resolvedLocks] = [0, 0];
     let oldestAlive: bigint | undefined;
-    for await (const { endsRegion, locks } of lockPages(this.context, EVERYTHING, this.safePoint)) {
+    const pages = lockPages(this.#context, EVERYTHING, this.#safePoint);
+    for await (const { endsRegion, locks } of pages) {
       for (const startTs of new Set(locks.map((lock) => lock.startTs))) {
         const group = locks.filter((lock) => lock.startTs === startTs);
-        if (await this.settle(group)) resolvedLocks += group.length;
+        if (await this.#settle(group)) resolvedLocks += group.length;
         else if (oldestAlive === undefined || startTs < oldestAlive) oldestAlive = startTs;
       }
       if (endsRegion) regions++;
@@ -51,7 +56,7 @@ export class GcLocks {
   }
 
   /** Resolves the locks of one transaction; returns false if it is still running. */
-  private async settle(group: readonly LockView[]): Promise<boolean> {
-    return (await this.resolver.forWrite(group, this.context.newOp())) === 0;
+  async #settle(group: readonly LockView[]): Promise<boolean> {
+    return (await this.#resolver.forWrite(group, this.#context.newOp())) === 0;
   }
 }
