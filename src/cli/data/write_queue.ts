@@ -2,6 +2,7 @@
  * Writes batches side by side, with a bound, and knows up to which pair everything is written. Two
  * pairs with the same key are never under way together: the later one wins, as in the file.
  */
+import { assert } from "../../base/index.js";
 import type { DataPair } from "./format/index.js";
 import type { Writer } from "./sides.js";
 
@@ -53,6 +54,7 @@ export class WriteQueue {
   async end(): Promise<void> {
     if (this.taken > 0) await this.send();
     await this.room(0);
+    assert(this.keys.size === 0, "no key is under way after the last write");
   }
 
   private async send(): Promise<void> {
@@ -60,6 +62,7 @@ export class WriteQueue {
     const names = [...batch.keys()];
     const overlaps = names.some((name) => this.keys.has(name));
     await this.room(overlaps ? 0 : this.writer.most.writes - 1);
+    assert(!overlaps || this.keys.size === 0, "two writes of a key are never under way together");
     this.batch = new Map();
     this.taken = 0;
     this.bytes = 0;

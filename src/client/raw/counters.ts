@@ -2,7 +2,7 @@
  * Increments of numbers that are stored as decimal text. The increments of one key that wait at the
  * same time share a compare-and-swap, so a hot key costs one request a round trip.
  */
-import { EMPTY_BYTES, utf8 } from "../../base/index.js";
+import { assert, EMPTY_BYTES, utf8 } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import { beforeEnd } from "../connect.js";
 import { ClientError } from "../errors.js";
@@ -71,6 +71,7 @@ export class Counters {
     }
     counter.waiting.push(waiter);
     if (counter.isServed) return;
+    assert(counter.waiting.length === 1, "increments wait only while a round of their key runs");
     counter.isServed = true;
     // Sets it last, because the first is the one to forget.
     this.#counters.delete(name);

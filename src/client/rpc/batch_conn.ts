@@ -5,7 +5,7 @@
  * opens a new stream.
  */
 import { type Client, type ClientDuplexStream, Metadata, status } from "@grpc/grpc-js";
-import { err, ok, type Result } from "../../base/index.js";
+import { assert, err, ok, type Result } from "../../base/index.js";
 import { deserializer, methodInfo, serializer, type tikvpb, toSafeNumber } from "../../pb/index.js";
 import { startTimer, type Timer } from "../../timers/index.js";
 import { LATE_CHECK_MS, MESSAGE_BYTES_MAX } from "../options.js";
@@ -223,12 +223,14 @@ export class BatchConn {
   }
 
   #forget(id: number, { bytes }: Pending): void {
-    this.#pending.delete(id);
+    const wasPending = this.#pending.delete(id);
+    assert(wasPending, "a request ends once");
     this.#pendingBytes -= bytes;
   }
 
   #failAll(message: string): void {
     for (const id of [...this.#pending.keys()]) this.#fail(id, "unreachable", message);
+    assert(this.#pendingBytes === 0, "a request gives back the bytes that it took");
     this.#queue = [];
   }
 

@@ -3,6 +3,7 @@
  * requests for locked keys; a call that fails releases its locks again. Source: client-go
  * txnkv/transaction/pessimistic.go.
  */
+import { assert } from "../../base/index.js";
 import { TS_MAX } from "../../codec/index.js";
 import { fromBigInt, fromMs, kvrpcpb } from "../../pb/index.js";
 import { mapKey } from "../arguments.js";
@@ -82,6 +83,8 @@ export class PessimisticLocks {
    */
   async lock(request: LockRequest, op: Backoffer): Promise<LockedValues> {
     const isFirst = this.#primary === undefined;
+    assert(request.keys.length > 0, "a lock request names a key");
+    assert(isFirst === (this.#locked.size === 0), "the primary is locked before all other keys");
     const primary = this.#primary ?? (request.keys[0] as Uint8Array);
     const values: LockedValues = new Map();
     const beganMs = this.#elapsedMs();

@@ -25,7 +25,9 @@ export function execAdmin(input: ExecInput): ExecOutcome {
     if (refused.kind === "epochNotMatch") metrics.epochNotMatch++;
     return err(refused);
   }
+  const recordsCount = input.states.count;
   const outcome = dispatch(input);
+  assert(outcome.ok || input.states.count === recordsCount, "a refused command writes nothing");
   if (outcome.ok) {
     counts.success++;
     if (outcome.value.region !== undefined) assertEpoch(command, region, outcome.value.region);

@@ -27,6 +27,7 @@ function put({ states }: ExecInput, state: RegionLocalState): void {
 export function execPrepareMerge(input: ExecInput<Prepare>): ExecOutcome {
   const { entry, region: before } = input;
   const { minIndex, target } = input.command;
+  assert(input.merge === undefined, "a region prepares one merge at a time");
   const region = { ...before, confVer: before.confVer + 1, version: before.version + 1 };
   const merge = { minIndex, target, commit: entry.index };
   put(input, { state: PEER_STATE.Merging, region, merge });
@@ -49,6 +50,7 @@ export function execRollbackMerge(input: ExecInput<Rollback>): ExecOutcome {
 export function execCommitMerge(input: ExecInput<Commit>): ExecOutcome {
   const { region: target } = input;
   const { source } = input.command;
+  assert(input.merge === undefined, "the source of a merge takes no region over");
   const region = mergeRegions(target, source);
   put(input, { state: PEER_STATE.Normal, region });
   put(input, { state: PEER_STATE.Tombstone, region: source, merge: takenOverBy(target) });

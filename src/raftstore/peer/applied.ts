@@ -9,6 +9,7 @@ import type { PeerInfo, Region } from "../../region/index.js";
 import type { ApplyRegistration, ApplyRes, ExecResult } from "../fsm/messages.js";
 import { checkMerge, endIfCaughtUp, onCatchUp } from "../merge/source.js";
 import { takeOver } from "../merge/target.js";
+import { isEpochStale } from "../region/epoch.js";
 import type { AppliedSnapshot } from "../snapshot/types.js";
 import { abandon } from "./answer.js";
 import type { PeerContext } from "./context.js";
@@ -103,6 +104,7 @@ function onExecuted(peer: Peer, ctx: PeerContext, exec: ExecResult): void {
 }
 
 function onRegionChanged(peer: Peer, ctx: PeerContext, region: Region): void {
+  assert(!isEpochStale(region, peer.region), "the epoch of a peer never goes back");
   peer.setRegion(region);
   ctx.peers.onViewChanged(peer);
   if (peer.rawNode.role === Role.Leader) ctx.heartbeats.regionChanged(peer.regionId);
@@ -148,6 +150,8 @@ function onSplit(
   exec: Extract<ExecResult, { readonly kind: "split" }>,
 ): void {
   const { derived, regions, notCreated } = exec;
+  assert(derived.id === peer.regionId, "one part of a split keeps the region's id");
+  assert(derived.version > peer.region.version, "a split raises the version");
   peer.setRegion(derived);
   ctx.meta.setSpans(peer.regionId, [derived]);
   const leads = peer.rawNode.role === Role.Leader;

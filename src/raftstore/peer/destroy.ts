@@ -55,6 +55,8 @@ export function destroyWhenApplied(
 
 /** Answers what waits and stops the delegate; `onApplyDestroyed` follows. */
 export function stopServing(peer: Peer, ctx: PeerContext): void {
+  assert(peer.isActive, "a peer stops serving once");
+  assert(peer.incoming === undefined, "a peer is not destroyed while it applies a snapshot");
   peer.phase = "destroying";
   peer.publish();
   answerAll(peer, regionNotFound(peer.regionId));
@@ -65,6 +67,7 @@ export function stopServing(peer: Peer, ctx: PeerContext): void {
 
 /** Continues after the delegate has stopped, when nothing writes the region's data any more. */
 export function onApplyDestroyed(peer: Peer, ctx: PeerContext): void {
+  assert(!peer.isActive, "a peer stops serving before its tombstone is written");
   const { heirs = [], merge, region, regionId, removal } = peer;
   const { meta, peers, port, router } = ctx;
   if (merge.isEnding) {

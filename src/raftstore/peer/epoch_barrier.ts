@@ -69,6 +69,7 @@ export class EpochBarrier {
 
   private release({ held }: Change, outcome: "epochNotMatch" | "staleCommand"): void {
     this.held -= held.length;
+    assert(this.held >= 0, "a held command is answered once");
     for (const answer of held) answer(outcome);
   }
 }

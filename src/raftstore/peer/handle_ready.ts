@@ -72,7 +72,10 @@ function persist(peer: Peer, ctx: PeerContext, ready: Ready): void {
   if (part.write === undefined) return;
   const { snapshot, entries } = part.write;
   if (entries.length > 0) ctx.metrics.ready.append++;
-  if (snapshot !== null) ctx.metrics.ready.snapshot++;
+  if (snapshot !== null) {
+    assert(peer.isCaughtUp, "a snapshot is written after everything handed out is applied");
+    ctx.metrics.ready.snapshot++;
+  }
   const row = peer.storage.writeRow(part.write, peer.incoming?.region);
   ctx.writer.addReady(row, peer.incarnation, part.number);
 }
@@ -84,6 +87,7 @@ function applyCommitted(peer: Peer, ctx: PeerContext, entries: readonly Entry[])
     (entries[0] as Entry).index === peer.lastApplyingIndex + 1,
     "entries are handed out in order",
   );
+  assert(peer.incoming === undefined, "no entry is applied while a snapshot replaces the data");
   peer.lastApplyingIndex = last.index;
   for (const entry of entries) {
     if (hasContext(entry, PROPOSAL_CONTEXT.Split)) peer.splitIndex = entry.index;

@@ -3,7 +3,7 @@
  * until this replica has applied up to that index. Reads of one turn wait as one group. Pure.
  * Source: tikv raftstore/store/read_queue.rs.
  */
-import { concatBytes, EMPTY_BYTES, getU64Be, putU64Be } from "../../base/index.js";
+import { assert, concatBytes, EMPTY_BYTES, getU64Be, putU64Be } from "../../base/index.js";
 import type { ReadCommand } from "../commands.js";
 
 /** Most reads of a peer that wait; further ones are answered ServerIsBusy. */
@@ -124,7 +124,8 @@ export class ReadQueue {
   }
 
   private take(number: bigint, group: ReadGroup, into: ReadGroup[]): void {
-    this.groups.delete(number);
+    const wasWaiting = this.groups.delete(number);
+    assert(wasWaiting, "a read is answered once");
     this.waiting -= group.reads.length;
     into.push(group);
   }

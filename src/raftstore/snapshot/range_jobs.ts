@@ -50,6 +50,7 @@ export class RangeJobs {
   private finish(job: Job): void {
     const at = this.jobs.indexOf(job);
     assert(at >= 0, "a job ends once");
+    assert(!this.isBlocked(job, at), "jobs on the same keys end in their order");
     this.jobs.splice(at, 1);
     this.running--;
     this.start();

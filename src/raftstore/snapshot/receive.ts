@@ -2,7 +2,7 @@
  * Receives one snapshot: checks each chunk before it is stored, and makes the file durable at the
  * end. Not here: limits, and which snapshots are accepted (manager.ts).
  */
-import { MIB } from "../../base/index.js";
+import { assert, MIB } from "../../base/index.js";
 import type { SnapFileWriter } from "./files.js";
 import type { StreamHead } from "./format.js";
 import { StreamReader } from "./stream_reader.js";
@@ -123,6 +123,7 @@ export class SnapshotReceiver implements SnapshotSink {
   /** Commits the file once the stream is complete and written. */
   private commit(): void {
     if (this.state !== "finishing" || this.queuedBytes > 0) return;
+    assert(this.queue.length === 0, "a file gets its final name after all its chunks");
     if (this.deps.file === undefined) this.end(undefined);
     else this.deps.file.commit((problem) => this.end(problem));
   }

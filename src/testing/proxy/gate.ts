@@ -5,7 +5,7 @@
  */
 
 import type { Socket } from "node:net";
-import { MIB } from "../../base/index.js";
+import { assert, MIB } from "../../base/index.js";
 import { startTimer, type Timer } from "../../timers/index.js";
 import type { Link } from "../network.js";
 
@@ -76,6 +76,7 @@ export class Gate {
   #pass(item: Item): void {
     if (item.kind === "bytes") {
       this.#heldBytes -= item.bytes.length;
+      assert(this.#heldBytes >= 0, "bytes pass the gate once");
       this.#target.write(item.bytes);
     } else if (item.kind === "end") this.#target.end();
     else resetSocket(this.#target);

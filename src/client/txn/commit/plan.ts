@@ -152,6 +152,7 @@ export class PrewriteProgress {
       this.#open.delete(mapKey(key));
       this.#done.add(mapKey(key));
     }
+    assert(this.#done.size <= this.#keysCount, "only the transaction's own keys are prewritten");
     if (this.#mode === "onePc" && onePcCommitTs !== 0n) {
       this.#commitTs = onePcCommitTs;
       return;

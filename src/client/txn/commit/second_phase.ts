@@ -2,7 +2,7 @@
  * The second phase: commits the locked keys. The caller waits for the primary; the other keys
  * follow in the background. Source: client-go txnkv/transaction/commit.go.
  */
-import { keyInRange } from "../../../base/index.js";
+import { assert, keyInRange } from "../../../base/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../pb/index.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { CachedRegion } from "../../region/cache.js";
@@ -56,6 +56,7 @@ export class Committer {
     for (;;) {
       const region = await locator.locate(primary, op);
       const keys = this.#primaryBatch(region);
+      assert(keys[0] === primary, "the first commit request carries the primary");
       const body = this.#body(keys, commitTs, kvrpcpb.CommitRole.Primary);
       const response = await sender.send(region, "Commit", body, op, attempts);
       if (response === RELOAD) continue;
