@@ -143,7 +143,7 @@ function toBuffer(encoded: { finish(): Uint8Array }): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/** Returns `listener` behind the rules. */
+/** Wraps `listener` so that it gets only the requests that the rules allow. */
 export function guardedListener(rules: AccessRules, listener: RequestListener): RequestListener {
   return (request, response) => {
     const name = peerName(request.socket as TLSSocket);

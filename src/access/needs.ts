@@ -1,7 +1,7 @@
 /**
  * What each method needs, by its decoded request. A method that is in no table needs "admin" for
- * everything, so a new one is closed until somebody has thought about it. BroadcastTxnStatus is one on
- * purpose: stores believe it, and who lies could end transactions anywhere.
+ * everything, so a new method is closed by default. BroadcastTxnStatus is left out on purpose: stores
+ * trust it, so a false one could end transactions anywhere.
  */
 import { EMPTY_BYTES } from "../base/index.js";
 import { type KeyRange, type Need, onEverything } from "./rules.js";
@@ -35,7 +35,7 @@ function mapOf<T>(table: Readonly<Record<string, T>>): ReadonlyMap<string, T> {
 }
 
 /** A single key: the range up to its successor. */
-function one(key: Uint8Array = EMPTY_BYTES): KeyRange {
+function single(key: Uint8Array = EMPTY_BYTES): KeyRange {
   const end = new Uint8Array(key.length + 1);
   end.set(key);
   return [key, end];
@@ -50,17 +50,18 @@ function between(
   return isReverse ? [to, from] : [from, to];
 }
 
-const key: KeysOf = (request) => [one(request.key)];
-const keys: KeysOf = (request) => (request.keys ?? []).map(one);
-const primary: KeysOf = ({ primaryKey, primaryLock }) => [one(primaryKey ?? primaryLock)];
-const pairs: KeysOf = (request) => (request.pairs ?? []).map((pair) => one(pair.key));
-const mutations: KeysOf = (request) => (request.mutations ?? []).map((change) => one(change.key));
+const key: KeysOf = (request) => [single(request.key)];
+const keys: KeysOf = (request) => (request.keys ?? []).map(single);
+const primary: KeysOf = ({ primaryKey, primaryLock }) => [single(primaryKey ?? primaryLock)];
+const pairs: KeysOf = (request) => (request.pairs ?? []).map((pair) => single(pair.key));
+const mutations: KeysOf = (request) =>
+  (request.mutations ?? []).map((change) => single(change.key));
 const range: KeysOf = ({ endKey, reverse, startKey }) => [between(startKey, endKey, reverse)];
 const ranges: KeysOf = ({ ranges: given = [], reverse }) =>
-  given.map((one) => between(one.startKey ?? one.start, one.endKey ?? one.end, reverse));
+  given.map((range) => between(range.startKey ?? range.start, range.endKey ?? range.end, reverse));
 /** Of one region, and of others of the same store. */
 const queried: KeysOf = (request) => [request, ...(request.tasks ?? [])].flatMap(ranges);
-/** Without keys, all locks of a transaction in a region are meant. */
+/** A request without keys covers all locks of a transaction in a region. */
 const resolved: KeysOf = (request) =>
   (request.keys ?? []).length === 0 ? [between()] : keys(request);
 

@@ -1,6 +1,6 @@
 /**
- * Who may read, write or administer which keys. Pure: the caller says who asks and what a request needs
- * (needs.ts). A rule gives rights; there is none that takes them away.
+ * Who may read, write or administer which keys. Pure: the caller passes the client and what its
+ * request needs (needs.ts). Rules grant rights; none takes them away.
  */
 import { compareBytes, EMPTY_BYTES } from "../base/index.js";
 import { ACCESS_RIGHTS, type AccessRight, type AccessRule } from "../config/index.js";
@@ -14,12 +14,12 @@ export interface KeyNeed {
 }
 
 /**
- * What a request needs. "nothing": anybody may ask. "membership": anybody who has a rule, for where data
- * is and what time it is.
+ * What a request needs. "nothing": open to every client. "membership": open to every client with a
+ * rule; for routes and timestamps.
  */
 export type Need = "nothing" | "membership" | KeyNeed;
 
-/** Who asks. */
+/** The client that sent a request. */
 export interface Subject {
   /** Common name of a certificate that was verified. */
   readonly name: string | undefined;
@@ -76,7 +76,7 @@ export class AccessRules {
     for (const name of members) this.names.set(name, [{ range: EVERYTHING, right: "admin" }]);
   }
 
-  /** Returns whether `subject` may do everything, so that its requests need no look. */
+  /** Returns whether `subject` may do everything, so that its requests need no check. */
   mayAll(subject: Subject): boolean {
     return allows(this.grantsOf(subject), onEverything("admin"));
   }
@@ -88,12 +88,12 @@ export class AccessRules {
   refusal(subject: Subject, need: Need): string | undefined {
     if (need === "nothing") return undefined;
     const grants = this.grantsOf(subject);
-    const who = describe(subject);
-    if (grants.length === 0) return `permission denied: no access rule names ${who}`;
+    const client = describe(subject);
+    if (grants.length === 0) return `permission denied: no access rule names ${client}`;
     if (need === "membership" || allows(grants, need)) return undefined;
     const isAll = need.keys.some(([start, end]) => start.length === 0 && end.length === 0);
     const keys = isAll ? 'all keys (prefix "")' : "the keys of the request";
-    return `permission denied: ${who} lacks the right "${need.right}" for ${keys}`;
+    return `permission denied: ${client} lacks the right "${need.right}" for ${keys}`;
   }
 
   private grantsOf({ name, tokenHash }: Subject): readonly Grant[] {

@@ -38,7 +38,7 @@ export interface JsonForm extends Form {
 export interface Coding<F extends Form> {
   /** Returns a key for the caller. Throws Undecodable. */
   readonly key: (wireKey: Uint8Array, mode: KeyMode) => F["key"];
-  /** Returns a value for the caller, who may keep and change it. Throws Undecodable. */
+  /** Returns a value that the caller may keep and change. Throws Undecodable. */
   readonly value: (bytes: Uint8Array, wireKey: Uint8Array, mode: KeyMode) => F["value"];
   /** The value of a pair that was read without its value. */
   readonly noValue: F["value"];

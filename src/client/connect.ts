@@ -85,7 +85,7 @@ export function assembleParts(
   return { ...ports, locator, sender, sizes: new AnswerSizes(), spans };
 }
 
-/** What all parts of a client stand on: PD, connections to stores, and what they said. */
+/** What all parts of a client share: PD, connections to stores, and their cached answers. */
 export interface Connection extends Omit<ClientPorts, "mode" | "pd"> {
   readonly pd: PdClient;
   readonly spans: Spans | undefined;

@@ -56,7 +56,7 @@ export function accessRules(doc: string): Field<readonly AccessRule[]> {
     const rules = value.map(ruleOf);
     return rules.includes(undefined) ? err(EXPECTED) : ok(rules as AccessRule[]);
   };
-  // /config shows who may what, but nothing of a token.
+  // /config shows the rights of each client, but nothing of a token.
   const toJson = (rules: readonly AccessRule[]): unknown =>
     rules.map(({ allow, name, prefix }) => ({
       ...(name === "" ? { token: "…" } : { name }),

@@ -139,9 +139,10 @@ export function names(doc: string): Field<readonly string[]> {
 /** A list of texts that are not empty. Text: "a,b". */
 export function texts(doc: string): Field<readonly string[]> {
   const parse = (value: TomlValue): Result<readonly string[], string> => {
-    const given = typeof value === "string" ? value.split(",").filter((one) => one !== "") : value;
+    const given =
+      typeof value === "string" ? value.split(",").filter((item) => item !== "") : value;
     const fits =
-      Array.isArray(given) && given.every((one) => typeof one === "string" && one !== "");
+      Array.isArray(given) && given.every((item) => typeof item === "string" && item !== "");
     return fits ? ok(given as string[]) : err('a list of texts, such as ["client", "tidb"]');
   };
   return field({ parse, format: (list) => `[${list.map(quote).join(", ")}]` }, [], doc);

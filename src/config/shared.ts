@@ -24,6 +24,6 @@ export const SHARED_FIELDS = {
     "Common names of certificates that clients may use; empty = all that the CA has signed.",
   ),
   "security.access-rules": accessRules(
-    "Tables that each let one client read, write or administer keys with a prefix; none = everybody may everything.",
+    "Tables that each let one client read, write or administer keys with a prefix; none = no restrictions.",
   ),
 } as const;

@@ -5,7 +5,7 @@ import { askHttp, type ClientTls } from "../tls/index.js";
 import type { FromStores, Health } from "./web/types.js";
 
 /**
- * A store that is silent for so long, twice, counts as dead: the page shows it within 5 s. Twice, because
+ * A store that is silent for this long, twice, counts as dead: the page shows it within 5 s. Twice, because
  * this process may have been busy itself, or have used a connection that was just closed.
  */
 const HEALTH_TIMEOUT_MS = 1000;
@@ -43,7 +43,7 @@ export class StoreHttp {
         await this.text(statusAddress, "/status", AbortSignal.timeout(HEALTH_TIMEOUT_MS));
         return "answers";
       } catch {
-        // Why does not matter: it is asked again, or silent.
+        // The reason does not matter: the store is asked again, or counts as silent.
       }
     }
     return "silent";
@@ -63,7 +63,7 @@ export class StoreHttp {
     }
   }
 
-  /** Asks stores the same; each answers for itself. */
+  /** Sends the same request to several stores; each succeeds or fails by itself. */
   async all<T>(
     stores: readonly StoreView[],
     path: string,

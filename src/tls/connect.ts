@@ -36,7 +36,7 @@ export function socketAddress(address: string): { readonly host: string; readonl
   };
 }
 
-/** Returns how a connection to host:port proves who both sides are. */
+/** Returns the options with which both sides of a connection to host:port authenticate. */
 export function identityOptions(address: string, tls: ClientTls): ConnectionOptions {
   const name = tls.serverName || socketAddress(address).host;
   return {
@@ -85,7 +85,7 @@ function secure(socket: Socket, address: string, tls: ClientTls): Promise<TLSSoc
 /** Receives each TCP connection that a channel makes. */
 export type OnSocket = (socket: Socket) => void;
 
-/** Returns what sends a token with each call. */
+/** Returns credentials that send a token with each call. */
 function bearer(token: string): CallCredentials {
   const metadata = new Metadata();
   metadata.set("authorization", `Bearer ${token}`);

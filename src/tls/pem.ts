@@ -10,7 +10,7 @@ import { errorMessage, TikvError } from "../base/index.js";
 export interface TlsFiles {
   /** Certificates of the authorities that sign the other side's certificate. */
   readonly ca?: string | undefined;
-  /** The own certificate; those between it and the authority may follow. */
+  /** This side's certificate; those between it and the authority may follow. */
   readonly cert?: string | undefined;
   /** The private key of `cert`, not encrypted. */
   readonly key?: string | undefined;
@@ -136,8 +136,8 @@ export function readPemTexts(files: TlsFiles, names: TlsNames): PemTexts {
     fail(`${placeOf(names.key, key)}: this private key does not belong to ${certPlace}`);
   }
   const ends = [
-    ...authorities.map((one) => ({ date: new Date(one.validTo), what: names.ca })),
-    ...own.map((one) => ({ date: new Date(one.validTo), what: names.cert })),
+    ...authorities.map((certificate) => ({ date: new Date(certificate.validTo), what: names.ca })),
+    ...own.map((certificate) => ({ date: new Date(certificate.validTo), what: names.cert })),
   ];
   return {
     ca: ca ? pemOf(authorities) : undefined,

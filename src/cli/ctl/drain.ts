@@ -1,5 +1,5 @@
 /**
- * `rutile ctl drain` empties a store of its leaders before it stops, and waits until nobody will miss
+ * `rutile ctl drain` empties a store of its leaders before it stops, and waits until the cluster can spare
  * it; `undrain` lets leaders back. PD keeps the store empty in between, also across restarts.
  */
 import type { Command } from "commander";
@@ -44,17 +44,17 @@ async function regionsAt(pd: PdClient, path: string): Promise<readonly RegionSta
 /** Returns whether the voters on other stores that keep up are a majority. */
 function survives(region: RegionStatus, without: ReadonlySet<number>): boolean {
   const voters = (region.peers ?? []).filter(({ is_learner }) => is_learner !== true);
-  const behind = [
+  const lagging = [
     ...(region.pending_peers ?? []),
     ...(region.down_peers ?? []).map(({ peer }) => peer),
   ];
   const well = voters.filter(
-    ({ id, store_id }) => !without.has(store_id) && !behind.some((peer) => peer.id === id),
+    ({ id, store_id }) => !without.has(store_id) && !lagging.some((peer) => peer.id === id),
   );
   return well.length > voters.length / 2;
 }
 
-/** One look at a store that is being emptied: what keeps it from being stopped. */
+/** Checks a store that is being drained for what keeps it from stopping. */
 class Drain {
   /** By store: the last heartbeat before the drain. A store may have stopped since. */
   private readonly heardBefore = new Map<number, string | undefined>();

@@ -39,7 +39,7 @@ Examples:
 const TXN_HELP = "a transactional key";
 const AT_HELP = "with --txn: as of this timestamp (default: now)";
 
-/** Runs `work` with what reads the keys of one side. */
+/** Runs `work` with a reader of raw or of transactional keys. */
 async function read(
   context: CtlContext,
   { at, txn }: ReadFlags,
@@ -113,7 +113,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
       }
       let value = given;
       return write(context, flags, async (to) => {
-        // A transaction may run twice, but the input is there once.
+        // A transaction may run twice, but the input can be read only once.
         value ??= await context.input();
         await to.put(key, value, flags.txn ? {} : { ttlSeconds: flags.ttl });
       });

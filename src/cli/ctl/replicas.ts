@@ -89,7 +89,7 @@ async function checkRow(debug: DebugClient, region: LocatedRegion, tries: number
     firstIndex ??= Math.max(0, ...indexes("region.applied_index").filter(Number.isFinite));
     const isMarked = Math.min(...indexes("check.index")) > firstIndex;
     const verdict = verdictOf(replicas, isMarked ? AT_MARK : CURRENT);
-    // A difference is asked again too: a range that is destroyed vanishes store by store.
+    // A difference is checked again too: a range that is destroyed vanishes store by store.
     if (verdict.result === "equal" || left === 0)
       return { region: region.id, replicas: region.peers.length, ...verdict };
     // Only the leader takes it, and that may have changed.

@@ -1,6 +1,6 @@
 /** `rutile ctl` export, import: pairs into files and pipes, and from there. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { prefixNext, toHex } from "../../base/index.js";
+import { EMPTY_BYTES, prefixNext, toHex } from "../../base/index.js";
 import type { KeyRange, RawClientConfig } from "../../client/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { bytesOf, timestampOf } from "../ctl/arguments.js";
@@ -90,7 +90,7 @@ function formatFor(path: string, { format }: DataFlags): FormatName {
   throw new InvalidArgumentError(`${endings}; give --format ${FORMAT_NAMES.join("|")}`);
 }
 
-/** Returns what tells one command on a file from another. */
+/** Returns a text that distinguishes this command from others on the same file. */
 async function identityOf(
   { options }: CtlContext,
   pd: PdClient,
@@ -172,7 +172,7 @@ async function hasTtl({ options }: CtlContext, config: RawClientConfig): Promise
   return apiVersion === "V2" || apiVersion === "V1TTL" || (await storeMode(config)) !== "V1";
 }
 
-/** Returns what tells how much of the range's Regions lies before a key. */
+/** Returns a function that gives the share of the range's Regions before a key. */
 async function shares(
   config: RawClientConfig,
   pd: PdClient,
@@ -183,8 +183,10 @@ async function shares(
   const version = apiVersion === "auto" ? await storeMode(config) : apiVersion;
   const id = version === "V2" ? (await patiently(() => pd.loadKeyspace(keyspace))).id : 0;
   const mode = keyModeOf(version, txn ? "txn" : "raw", id);
-  const none = new Uint8Array(0);
-  const range = mode.range(start ?? prefix ?? none, end ?? (prefix ? prefixNext(prefix) : none));
+  const range = mode.range(
+    start ?? prefix ?? EMPTY_BYTES,
+    end ?? (prefix ? prefixNext(prefix) : EMPTY_BYTES),
+  );
   const found = await RegionShare.of(pd, mode.toPd(range.start), mode.toPd(range.end));
   return (key) => found.before(mode.toPd(mode.toWire(key)));
 }

@@ -20,9 +20,9 @@ export interface ExportPlan {
   readonly path: string;
   readonly format: FormatName;
   readonly range: KeyRange<Uint8Array>;
-  /** Tells exports apart: only the same one goes on where it was killed. */
+  /** Identifies the export: only the same export resumes after a kill. */
   readonly identity: string;
-  /** Returns what reads the pairs; `saved`: the timestamp of an export that goes on. */
+  /** Returns the reader of the pairs; `saved`: the timestamp of an export that resumes. */
   readonly open: (saved: bigint | undefined) => Promise<Reader>;
   /** Returns the share of the range that lies before a key, if that is known. */
   readonly shareBefore: (key: Uint8Array) => number | undefined;
@@ -41,7 +41,7 @@ async function* ahead<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
   const source = items[Symbol.asyncIterator]();
   const ask = (): Promise<IteratorResult<T>> => {
     const next = source.next();
-    // Whoever awaits it gets the error; nobody does after an error of the writer.
+    // The next await reports its error; after an error of the writer there is no such await.
     next.catch(() => {});
     return next;
   };

@@ -14,7 +14,7 @@ const READ = { highWaterMark: 256 * 1024 };
 export interface ImportPlan {
   readonly path: string;
   readonly format: FormatName;
-  /** Tells imports apart, the cluster included; undefined: it begins anew when it was killed. */
+  /** Identifies the import and its cluster; undefined: it starts over after a kill. */
   readonly identity: string | undefined;
   /** Undefined: the file is only read and checked. */
   readonly writer: Writer | undefined;
@@ -31,7 +31,7 @@ class Journal {
   private isBroken = false;
 
   private constructor(
-    /** Undefined: nothing to go on with. */
+    /** Undefined: the import cannot be resumed. */
     private readonly path: string | undefined,
     private readonly identity: string,
     private readonly plan: Pick<ImportPlan, "note" | "saveMs">,

@@ -1,6 +1,6 @@
 /**
  * A file that appears under its name only when it is complete. Until then it is NAME.part, beside which
- * NAME.part.json says how far it has got: the same command goes on there after it was killed.
+ * NAME.part.json records its progress: the same command resumes there after a kill.
  */
 import {
   type FileHandle,
@@ -16,7 +16,7 @@ import {
 import { isJsonObject } from "../../base/index.js";
 import { CtlError } from "../ctl/context.js";
 
-/** How often is saved how far a command has got, ms. */
+/** Interval at which a command saves its progress, ms. */
 export const SAVE_MS = 2000;
 
 /** Returns the JSON object in a file; undefined if there is none. */
@@ -66,7 +66,7 @@ async function lock(path: string): Promise<void> {
   }
 }
 
-/** Where written bytes go. `S`: what the writer needs to go on, as JSON. */
+/** Where written bytes go. `S`: what the writer needs to resume, as JSON. */
 export interface Output<S> {
   /** What was saved by a command with the same identity that was killed. */
   readonly saved: S | undefined;
@@ -121,7 +121,7 @@ class PartFile<S> implements Output<S> {
   }
 }
 
-/** Standard output, a named pipe, or a device: nothing to go on with. */
+/** Standard output, a named pipe, or a device: it cannot be resumed. */
 function pipeTo<S>(put: (bytes: Uint8Array) => Promise<void>, close: () => Promise<void>) {
   const finish = async (last: Uint8Array): Promise<void> => {
     await put(last);
@@ -144,7 +144,7 @@ export async function isOrdinary(path: string): Promise<boolean> {
   return found === undefined || found.isFile();
 }
 
-/** Opens the output of a command; `identity` tells commands apart that write different things. */
+/** Opens the output of a command; commands that write different things differ in `identity`. */
 export async function openOutput<S>(
   path: string,
   identity: string,
@@ -166,7 +166,7 @@ export async function openOutput<S>(
   const size = (await stat(part).catch(() => undefined))?.size ?? 0;
   const canGoOn = found !== undefined && found.identity === identity && size >= found.size;
   if (!canGoOn) {
-    // First, lest it describe the new content.
+    // Remove it first, so that it never describes the new content.
     await rm(`${real}.part.json`, { force: true });
     return new PartFile<S>(real, identity, saveMs, await open(part, "w"), 0, undefined);
   }

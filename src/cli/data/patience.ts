@@ -1,4 +1,4 @@
-/** Questions to PD that wait a while for it: long work should not fail because PD is busy. */
+/** Retries a request to PD for a while: long work should not fail because PD is busy. */
 import type { PdReply } from "../../pd_client/index.js";
 import { sleep } from "../../timers/index.js";
 import { mustPd } from "../ctl/context.js";

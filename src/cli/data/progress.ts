@@ -1,4 +1,4 @@
-/** One line on a terminal that shows how far a long command is; nothing where nobody looks. */
+/** One line on a terminal that shows the progress of a long command; nothing without a terminal. */
 import type { Totals } from "./format/index.js";
 
 const PAINT_MS = 200;
@@ -20,7 +20,7 @@ export class Progress {
 
   constructor(private readonly terminal: NodeJS.WriteStream = process.stderr) {}
 
-  /** Whether anybody looks. */
+  /** Whether the output is a terminal. */
   get isShown(): boolean {
     return this.terminal.isTTY === true;
   }

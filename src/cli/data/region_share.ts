@@ -3,7 +3,7 @@ import { compareBytes, EMPTY_BYTES, lowerBound } from "../../base/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 
 const PAGE = 1024;
-/** With more Regions, the first ones stand for all. */
+/** With more Regions, only the first ones are counted. */
 const REGIONS_MAX = 100_000;
 
 export class RegionShare {

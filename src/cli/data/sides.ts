@@ -25,9 +25,9 @@ export interface Writer {
    * larger.
    */
   readonly most: { readonly pairs: number; readonly bytes: number; readonly writes: number };
-  /** Pairs that were left out because their time was over. */
+  /** Pairs that were left out because they had expired. */
   readonly expired: number;
-  /** Writes pairs, of which none is there twice. Doing it again changes nothing. */
+  /** Writes pairs with distinct keys. Idempotent. */
   write(pairs: readonly DataPair[]): Promise<void>;
 }
 
@@ -76,7 +76,7 @@ async function ttlsOf(
   return ttls;
 }
 
-/** Returns what reads raw pairs; `hasTtl`: whether the stores keep TTLs. */
+/** Returns a reader of raw pairs; `hasTtl`: whether the stores keep TTLs. */
 export function rawReader(client: RawClient, hasTtl: boolean): Reader {
   const read = async function* (range: KeyRange<Uint8Array>) {
     for await (const batch of batches(client.scan({ ...range, pageSize: BATCH_PAIRS }))) {
@@ -98,7 +98,7 @@ export function rawReader(client: RawClient, hasTtl: boolean): Reader {
   return { timestamp: undefined, read };
 }
 
-/** Returns what writes raw pairs; it leaves out those that have expired. */
+/** Returns a writer of raw pairs; it leaves out those that have expired. */
 export function rawWriter(client: RawClient): Writer {
   let expired = 0;
   const write = (pairs: readonly DataPair[]): Promise<void> => {
@@ -119,7 +119,7 @@ export function rawWriter(client: RawClient): Writer {
   };
 }
 
-/** Returns what reads all pairs as of the snapshot's timestamp. */
+/** Returns a reader of all pairs as of the snapshot's timestamp. */
 export function txnReader(snapshot: Snapshot): Reader {
   const read = async function* (range: KeyRange<Uint8Array>) {
     for await (const batch of batches(snapshot.scan({ ...range, pageSize: BATCH_PAIRS })))
@@ -128,7 +128,7 @@ export function txnReader(snapshot: Snapshot): Reader {
   return { timestamp: snapshot.ts, read };
 }
 
-/** Returns what writes pairs, each call in one transaction. */
+/** Returns a writer that uses one transaction for each call. */
 export function txnWriter(client: TxnClient): Writer {
   const write = (pairs: readonly DataPair[]): Promise<void> =>
     client.transaction(async (txn) => {

@@ -28,7 +28,7 @@ export class WriteQueue {
 
   constructor(private readonly writer: Writer) {}
 
-  /** The first so many pairs are written. */
+  /** Number of pairs, from the start of the file, that are written. */
   get written(): number {
     while (this.writes[0]?.isDone === true) this._written += this.writes.shift()?.pairs ?? 0;
     return this._written;

@@ -1,6 +1,6 @@
 /**
  * Gives PD, before its first start, the id of an earlier cluster, and ids and timestamps above all that
- * it had given out: whoever remembers the old cluster finds no two things under one name.
+ * it had given out: stores and clients of the old cluster never see an id or timestamp twice.
  */
 import { mkdir } from "node:fs/promises";
 import { openEngine } from "../../engine/index.js";
@@ -37,7 +37,7 @@ export async function prepareNewPd(
     await saveAllocId(kv, clusterId, lastId);
     await saveTimestamp(kv, clusterId, untilMs);
     if (moreRecords !== undefined) await kv.save(moreRecords(kv));
-    // Last: a directory with it is taken as complete.
+    // Written last: a directory that has it counts as complete.
     await saveClusterId(kv, clusterId);
   });
 }

@@ -57,7 +57,7 @@ export class Batch<F extends Form> {
       putAll(this.#requests, [...puts.values()], options),
       deleteAll(this.#requests, [...deletes.values()], options),
     ]);
-    for (const one of done) if (one.status === "rejected") throw one.reason;
+    for (const result of done) if (result.status === "rejected") throw result.reason;
     // What was added meanwhile stays.
     for (const [name, pair] of puts) if (this.#puts.get(name) === pair) this.#puts.delete(name);
     for (const [name, key] of deletes) {

@@ -106,7 +106,7 @@ export class Counters {
     this.#forgetOldest();
   }
 
-  /** Swaps until nobody came between; takes the waiters that come meanwhile into `round`. */
+  /** Repeats the swap until it succeeds; adds waiters that arrive meanwhile to `round`. */
   async #round(counter: Counter, round: Waiter[]): Promise<readonly Outcome[]> {
     const { closing, options, parts } = this.#requests;
     const { cf } = options;
@@ -129,7 +129,7 @@ export class Counters {
         return outcomes;
       }
       counter.value = answer.previousNotExist ? undefined : new Uint8Array(answer.previousValue);
-      // The first loss only tells the value; later ones are other clients in a hurry.
+      // The first failed swap only reads the value; later ones mean contention, so back off.
       if (lost === 0) continue;
       const pauseMs = backoffMs(BACKOFFS.txnLockFast, Math.min(lost, 5), parts.time.random());
       await parts.time.sleep(pauseMs, [closing]);

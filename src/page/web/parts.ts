@@ -2,7 +2,7 @@
 import { type Child, h, s } from "./dom.js";
 import { pieces, size } from "./text.js";
 
-/** Keys and values are cut after so many bytes, unless they are shown alone. */
+/** Keys and values are cut after this many bytes, unless they are shown alone. */
 const SHOWN_BYTES = 96;
 
 export type Tone = "good" | "bad" | "warn" | "plain";
@@ -35,7 +35,7 @@ export interface Column<T> {
 }
 
 /**
- * Returns a table with a caption, which readers of the screen hear. On a narrow screen each row becomes a
+ * Returns a table with a caption, which screen readers announce. On a narrow screen each row becomes a
  * card; the roles stay, although the cells are no longer laid out as a table.
  */
 export function table<T>(

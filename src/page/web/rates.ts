@@ -1,4 +1,4 @@
-/** What happened between two looks at the stores' counters. PURE. */
+/** What happened between two samples of the stores' counters. PURE. */
 import type { CommandLoad, LoadJson, StoreLoad } from "./types.js";
 
 export interface Rates {
@@ -50,7 +50,7 @@ export function quantile(buckets: ReadonlyMap<number, number>, share: number): n
   return Number.NaN;
 }
 
-/** Returns the rates of all stores, or of one; undefined without two looks at a store. */
+/** Returns the rates of all stores, or of one; undefined without two samples of a store. */
 export function ratesOf(before: LoadJson, now: LoadJson, only?: number): Rates | undefined {
   const seconds = (now.atMs - before.atMs) / 1000;
   const commands = new Map<string, number>();

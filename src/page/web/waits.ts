@@ -1,4 +1,4 @@
-/** Arranges waits for locks so that each transaction stands below the one that it waits for. PURE. */
+/** Arranges waits for locks so that each transaction is shown below the one that it waits for. PURE. */
 
 export interface Wait {
   readonly key: string;
@@ -28,7 +28,7 @@ export function waitTrees(waits: readonly Wait[]): WaitTree[] {
   const blocked = new Set(waits.map(({ txn }) => txn));
   const holders = new Set(sorted.map(({ holder }) => holder));
   const trees = [...holders].filter((txn) => !blocked.has(txn)).map((txn) => treeOf(txn));
-  // What is left waits in a circle: a deadlock that is about to be resolved.
+  // What is left waits in a cycle: a deadlock that is about to be resolved.
   for (const txn of holders) if (!seen.has(txn)) trees.push(treeOf(txn));
   return trees;
 }

@@ -87,7 +87,7 @@ export class ApplyDelegate {
   private results: ExecResult[] = [];
   private writtenBytes = 0;
   private writtenKeys = 0;
-  /** The mark that `run` has stopped after; whoever handles it clears it. */
+  /** The mark that `run` has stopped after; the caller handles and clears it. */
   mark: Entry | undefined;
   private _removed = false;
 

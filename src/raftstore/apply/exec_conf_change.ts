@@ -72,11 +72,12 @@ function changePeer(
   { type, peer }: PeerChange,
   enterJoint: boolean,
 ): Result<readonly PeerInfo[], string> {
-  const found = peers.find((one) => one.storeId === peer.storeId);
+  const found = peers.find((member) => member.storeId === peer.storeId);
   if (type === ConfChangeType.RemoveNode) return removePeer(peers, found, peer, enterJoint);
   const voter = type === ConfChangeType.AddNode;
   if (found === undefined) {
-    if (peers.some((one) => one.id === peer.id)) return err(`peer ${peer.id} is on another store`);
+    if (peers.some((member) => member.id === peer.id))
+      return err(`peer ${peer.id} is on another store`);
     const role = voter && enterJoint ? PEER_ROLE.incomingVoter : roleOf(voter);
     return ok([...peers, { ...peer, role }]);
   }
@@ -89,7 +90,7 @@ function changePeer(
   }
   const joint = voter ? PEER_ROLE.incomingVoter : PEER_ROLE.demotingVoter;
   const role = enterJoint ? joint : roleOf(voter);
-  return ok(peers.map((one) => (one === found ? { ...one, role } : one)));
+  return ok(peers.map((member) => (member === found ? { ...member, role } : member)));
 }
 
 function roleOf(voter: boolean): PeerInfo["role"] {
@@ -109,5 +110,5 @@ function removePeer(
   if (enterJoint && found.role !== PEER_ROLE.learner) {
     return err(`can't remove voter ${peer.id} directly in a joint change`);
   }
-  return ok(peers.filter((one) => one !== found));
+  return ok(peers.filter((member) => member !== found));
 }

@@ -26,19 +26,19 @@ export function execSplit(input: ExecInput<Split>): ExecOutcome {
   if (!split.ok) return split;
   const { regions, derived } = split.value;
   const notCreated: number[] = [];
-  for (const one of regions) {
-    if (one === derived) continue;
-    if (!claim(one, input)) {
-      notCreated.push(one.id);
+  for (const part of regions) {
+    if (part === derived) continue;
+    if (!claim(part, input)) {
+      notCreated.push(part.id);
       continue;
     }
-    putInitialStates(states, one);
+    putInitialStates(states, part);
   }
   putRegionState(input, derived);
   return ok({
     regions,
     region: derived,
-    siblings: regions.filter((one) => one !== derived),
+    siblings: regions.filter((part) => part !== derived),
     result: { kind: "split", index: input.entry.index, regions, derived, notCreated },
   });
 }

@@ -66,7 +66,12 @@ function leadsAtRest(peer: Peer, options: ReplicationOptions): boolean {
   );
 }
 
-function tellPartners(peer: Peer, ctx: PeerContext, extra: ExtraMessageKind, index: number): void {
+function sendToPartners(
+  peer: Peer,
+  ctx: PeerContext,
+  extra: ExtraMessageKind,
+  index: number,
+): void {
   for (const partner of partnersOf(peer)) {
     ctx.transport.send({ ...messageBase(peer, partner), extra, extraIndex: index });
   }
@@ -86,7 +91,7 @@ export function maybeHibernate(peer: Peer, ctx: PeerContext): void {
     // Without all answers, it asks again after an election timeout.
     state.idleTicks = options.raftElectionTimeoutTicks;
     state.undecided = new Set(partnersOf(peer).map(({ id }) => id));
-    tellPartners(peer, ctx, EXTRA_MESSAGE.HibernateRequest, peer.applied);
+    sendToPartners(peer, ctx, EXTRA_MESSAGE.HibernateRequest, peer.applied);
   }
   if (state.undecided?.size !== 0) return;
   state.undecided = undefined;
@@ -100,7 +105,7 @@ function answerLeader(peer: Peer, ctx: PeerContext, index: number): void {
   const isIdle = peer.hibernation.idleTicks > silenceTicks(options);
   const follows = !peer.isLeader && peer.leader !== undefined;
   if (!isIdle || !follows || index !== peer.applied || !isAtRest(peer)) return;
-  tellPartners(peer, ctx, EXTRA_MESSAGE.HibernateResponse, index);
+  sendToPartners(peer, ctx, EXTRA_MESSAGE.HibernateResponse, index);
   ctx.sleepers.add(peer, sleepTicks(peer, options));
 }
 
@@ -126,7 +131,7 @@ export function wakeFor(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
     return;
   }
   if (message.kind === "raftMessage" && message.message.fromPeer.id === peer.leader?.id) return;
-  tellPartners(peer, ctx, EXTRA_MESSAGE.HibernateResponse, AWAKE);
+  sendToPartners(peer, ctx, EXTRA_MESSAGE.HibernateResponse, AWAKE);
   if (why !== "silence") return;
   // These ticks have passed since the leader's last message, so the election is not early for its
   // lease, and no later than in a region that was awake.

@@ -15,15 +15,15 @@ export class MergeProgress {
   private _followedFrom: RegionEpoch;
   private _prepared: MergeState | undefined;
   /** Peers that want to roll the prepared merge back. */
-  private wishes: Set<number> | undefined;
+  private rollbackVotes: Set<number> | undefined;
 
   constructor(region: RegionEpoch) {
     this._followedFrom = region;
   }
 
   /**
-   * The epoch from which on this peer has followed its region's log. What the region did before, a
-   * snapshot has hidden.
+   * The epoch since which this peer has followed its region's log. A snapshot hides what the region
+   * did before.
    */
   get followedFrom(): RegionEpoch {
     return this._followedFrom;
@@ -36,7 +36,7 @@ export class MergeProgress {
 
   set prepared(merge: MergeState | undefined) {
     this._prepared = merge;
-    this.wishes = merge && new Set();
+    this.rollbackVotes = merge && new Set();
   }
 
   /**
@@ -48,12 +48,12 @@ export class MergeProgress {
   }
 
   /** Notes that a peer wants to roll back the merge that was prepared at `commit`. */
-  addWish(peerId: number, commit: number): void {
-    if (this._prepared?.commit === commit) this.wishes?.add(peerId);
+  addRollbackVote(peerId: number, commit: number): void {
+    if (this._prepared?.commit === commit) this.rollbackVotes?.add(peerId);
   }
 
   /** Returns how many of the peers want to roll back the prepared merge. */
-  countWishes(peerIds: readonly number[]): number {
-    return peerIds.filter((id) => this.wishes?.has(id)).length;
+  countRollbackVotes(peerIds: readonly number[]): number {
+    return peerIds.filter((id) => this.rollbackVotes?.has(id)).length;
   }
 }

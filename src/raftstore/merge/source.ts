@@ -75,9 +75,7 @@ function entriesOf({ rawNode }: Peer, from: number, to: number): readonly Entry[
   return entries;
 }
 
-/**
- * Tells the leader that the merge cannot happen, or as leader rolls it back once a quorum says so.
- */
+/** Votes to roll back a merge that cannot happen; the leader does so once a quorum has voted. */
 function wantRollback(peer: Peer, ctx: PeerContext, { commit, target }: MergeState): void {
   const { leader, merge, region, self } = peer;
   if (self.role === PEER_ROLE.learner || leader === undefined) return;
@@ -86,11 +84,11 @@ function wantRollback(peer: Peer, ctx: PeerContext, { commit, target }: MergeSta
     ctx.transport.send({ ...messageBase(peer, leader), extra, extraIndex: commit });
     return;
   }
-  merge.addWish(self.id, commit);
+  merge.addRollbackVote(self.id, commit);
   const voters = region.peers.filter(({ role }) => role !== PEER_ROLE.learner).map(idOfPeer);
-  const wishes = merge.countWishes(voters);
-  if (wishes * 2 <= voters.length) return;
-  if (wishes < voters.length && !isSurelyUnmerged(peer, ctx, target)) return;
+  const votes = merge.countRollbackVotes(voters);
+  if (votes * 2 <= voters.length) return;
+  if (votes < voters.length && !isSurelyUnmerged(peer, ctx, target)) return;
   ctx.logger.info("merge is rolled back", { region_id: peer.regionId, target_id: target.id });
   const { id: regionId, confVer, version } = region;
   const header = { regionId, confVer, version, peerId: self.id, storeId: ctx.storeId, term: 0n };
@@ -114,7 +112,7 @@ function isSurelyUnmerged({ region }: Peer, ctx: PeerContext, target: Region): b
 }
 
 /**
- * Takes the word of another store that `target` has taken over this region. The target here may
+ * Accepts another store's report that `target` has taken over this region. The target here may
  * still need this peer: it waits for the target's log or snapshot, unless that has come already.
  */
 export function checkTaken(peer: Peer, ctx: PeerContext, target: Region): void {

@@ -138,9 +138,9 @@ function onPeersChanged(
  * the region's data and keys for hours.
  */
 function notifyRemoved(peer: Peer, ctx: PeerContext, before: readonly PeerInfo[]): void {
-  for (const one of before) {
-    if (one.id === peer.peerId || peer.region.peers.some(({ id }) => id === one.id)) continue;
-    sendTombstone(peer, ctx, one);
+  for (const member of before) {
+    if (member.id === peer.peerId || peer.region.peers.some(({ id }) => id === member.id)) continue;
+    sendTombstone(peer, ctx, member);
   }
 }
 

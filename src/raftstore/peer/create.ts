@@ -25,7 +25,7 @@ export type CreateVerdict =
   | { readonly kind: "drop"; readonly reason: DropReason }
   /** The sender was removed from the region: send it a tombstone. */
   | { readonly kind: "tombstone"; readonly region: Region }
-  /** The sender's region was merged into `target`: tell it. */
+  /** The sender's region was merged into `target`: notify the sender. */
   | { readonly kind: "merged"; readonly region: Region; readonly target: Region }
   /** The sender is a member that has lost its leader: send it the region as last known here. */
   | { readonly kind: "sendRegion"; readonly region: Region };

@@ -108,7 +108,7 @@ export function onApplyDestroyed(peer: Peer, ctx: PeerContext): void {
   });
 }
 
-/** Tells the region whose snapshot replaces this one that its keys are free. */
+/** Notifies the region whose snapshot replaces this one that its keys are free. */
 function notifyReplacement({ meta, router }: PeerContext, sourceId: number): void {
   const by = meta.replacedBy.get(sourceId);
   meta.replacedBy.delete(sourceId);

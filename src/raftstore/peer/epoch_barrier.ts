@@ -42,7 +42,7 @@ export class EpochBarrier {
 
   /** Holds a conflicting command; returns false if too many are held. */
   hold(kind: EpochCommand, answer: Held): boolean {
-    const change = this.changes.findLast((one) => !mayFollow(kind, one.kind));
+    const change = this.changes.findLast((pending) => !mayFollow(kind, pending.kind));
     assert(change !== undefined, "only what conflicts is held");
     if (this.held >= HELD_MAX) return false;
     change.held.push(answer);

@@ -37,8 +37,8 @@ function hasPeer(region: Region, { id }: PeerInfo): boolean {
 export type Verdict =
   | { readonly kind: "step" }
   | { readonly kind: "drop"; readonly reason: DropReason }
-  /** The sender was removed from the region; with `tell` it gets a tombstone. */
-  | { readonly kind: "staleSender"; readonly tell: boolean }
+  /** The sender was removed from the region; `getsTombstone`: it is sent one. */
+  | { readonly kind: "staleSender"; readonly getsTombstone: boolean }
   /** This peer was removed. */
   | { readonly kind: "removed" }
   /**
@@ -60,7 +60,7 @@ export function judgeMessage(
     return goes ? { kind: "removed" } : { kind: "drop", reason: "stale_msg" };
   }
   if (isEpochBehind(epoch, ownEpoch) && !hasPeer(own.region, fromPeer)) {
-    return { kind: "staleSender", tell: asksVote(message.message) };
+    return { kind: "staleSender", getsTombstone: asksVote(message.message) };
   }
   if (toPeer.id < own.peerId) return { kind: "drop", reason: "stale_msg" };
   return toPeer.id > own.peerId ? { kind: "replaced" } : { kind: "step" };
@@ -84,7 +84,7 @@ export function onRaftMessage(peer: Peer, ctx: PeerContext, message: RaftMessage
       return;
     case "staleSender":
       drop(ctx, "mismatch_region_epoch");
-      if (verdict.tell) sendTombstone(peer, ctx, message.fromPeer);
+      if (verdict.getsTombstone) sendTombstone(peer, ctx, message.fromPeer);
       return;
     case "removed":
       destroyWhenApplied(peer, ctx, undefined);
@@ -111,7 +111,7 @@ function judged(question: Message, ctx: PeerContext): Message {
   return { ...question, context };
 }
 
-/** Tells a peer that it was removed. */
+/** Notifies a peer that it was removed. */
 export function sendTombstone(peer: Peer, ctx: PeerContext, toPeer: PeerInfo): void {
   ctx.transport.send({ ...messageBase(peer, toPeer), isTombstone: true });
 }
@@ -152,7 +152,7 @@ function onExtra(peer: Peer, ctx: PeerContext, message: RaftMessage): void {
       onHibernateResponse(peer, message);
       return;
     case EXTRA_MESSAGE.WantRollbackMerge:
-      peer.merge.addWish(message.fromPeer.id, message.extraIndex ?? 0);
+      peer.merge.addRollbackVote(message.fromPeer.id, message.extraIndex ?? 0);
       return;
     case EXTRA_MESSAGE.CheckStalePeerResponse:
       if (message.checkRegion !== undefined)

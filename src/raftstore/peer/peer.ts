@@ -286,7 +286,7 @@ export class Peer implements ReadDelegate {
     const own = region.peers.find((peer) => peer.id === this.peerId);
     // The silence of a peer that joins counts from now, however long this peer has led.
     for (const { id } of region.peers) {
-      if (this.region.peers.some((one) => one.id === id)) continue;
+      if (this.region.peers.some((member) => member.id === id)) continue;
       this.noteHeard(id);
     }
     this.storage.setRegion(region);
@@ -312,7 +312,7 @@ export class Peer implements ReadDelegate {
 
   /** Returns the followers of this leader that need a snapshot. */
   pendingPeers(): readonly PeerInfo[] {
-    const match = new Map(this.rawNode.status().progress.map((one) => [one.id, one.match]));
+    const match = new Map(this.rawNode.status().progress.map(({ id, match }) => [id, match]));
     const { truncatedIndex } = this.storage.applyState;
     return pendingPeers(this.region, this._self, (id) => match.get(id) ?? 0, truncatedIndex);
   }

@@ -27,7 +27,7 @@ export function abandonedAnswer(
   return err(isReplaced ? STALE : undetermined(why));
 }
 
-function isBehind(proposal: Proposal, term: number, index: number): boolean {
+function isAfter(proposal: Proposal, term: number, index: number): boolean {
   return proposal.term > term || (proposal.term === term && proposal.index > index);
 }
 
@@ -42,7 +42,7 @@ export class ProposalQueue {
   push(proposal: Proposal): void {
     const last = this.queue[this.queue.length - 1];
     assert(
-      last === undefined || isBehind(proposal, last.term, last.index),
+      last === undefined || isAfter(proposal, last.term, last.index),
       "proposals come in the order of the log",
     );
     this.queue.push(proposal);
@@ -55,7 +55,7 @@ export class ProposalQueue {
   takeUpTo(term: number, index: number): readonly Proposal[] {
     const queue = this.queue;
     let count = 0;
-    while (count < queue.length && !isBehind(queue[count] as Proposal, term, index)) count++;
+    while (count < queue.length && !isAfter(queue[count] as Proposal, term, index)) count++;
     if (count === 0) return [];
     this.queue = queue.slice(count);
     return queue.slice(0, count);

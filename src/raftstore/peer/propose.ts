@@ -306,7 +306,7 @@ function isFlashbackCommand({ kind }: AdminCommand): boolean {
 
 function leaderView(peer: Peer, { options }: PeerContext): LeaderView {
   const { pendingConfIndex, progress } = peer.rawNode.status();
-  const match = new Map(progress.map((one) => [one.id, one.match]));
+  const match = new Map(progress.map(({ id, match }) => [id, match]));
   const { storage, region, self } = peer;
   return {
     region,

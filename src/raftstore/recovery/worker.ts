@@ -72,7 +72,7 @@ export class RecoveryWorker {
     const { ctx, peers } = this.deps;
     const { meta, storeId } = ctx;
     const all = [...peers.all()];
-    // A region has its keys before it has a peer: PD must not take them for lost.
+    // A region has its keys before it has a peer: PD must not consider them lost.
     const isWhole =
       all.every(isSettled) && meta.owners().every((id) => peers.get(id) !== undefined);
     if (!isWhole || this.step === 0) return { storeId, step: 0, replicas: [] };

@@ -11,16 +11,16 @@ const PROGRESS_NAMES = ["Probe", "Replicate", "Snapshot"] as const;
 /** Returns what a leader knows about the log of each replica, by peer id. */
 function progressOf({ rawNode }: Peer): Record<string, unknown> {
   return Object.fromEntries(
-    rawNode.status().progress.map((one) => [
-      String(one.id),
+    rawNode.status().progress.map((member) => [
+      String(member.id),
       {
-        matched: one.match,
-        next_idx: one.next,
-        state: PROGRESS_NAMES[one.state],
+        matched: member.match,
+        next_idx: member.next,
+        state: PROGRESS_NAMES[member.state],
         paused: false,
-        pending_snapshot: one.pendingSnapshot,
+        pending_snapshot: member.pendingSnapshot,
         pending_request_snapshot: 0,
-        recent_active: one.recentActive,
+        recent_active: member.recentActive,
       },
     ]),
   );
@@ -63,10 +63,10 @@ export function regionMeta(peer: Peer): Record<string, unknown> {
       start_key: [...region.startKey],
       end_key: [...region.endKey],
       epoch: { conf_ver: region.confVer, version: region.version },
-      peers: region.peers.map((one) => ({
-        id: one.id,
-        store_id: one.storeId,
-        role: PEER_ROLE_NAMES[one.role],
+      peers: region.peers.map((member) => ({
+        id: member.id,
+        store_id: member.storeId,
+        role: PEER_ROLE_NAMES[member.role],
         is_witness: false,
       })),
       merge_state: mergeStateOf(peer),

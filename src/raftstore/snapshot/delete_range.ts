@@ -64,9 +64,9 @@ function deleteSlice(
     return;
   }
   const batch = deps.port.engine.newWriteBatch();
-  const behind = nextKey(last);
-  batch.deleteRange(name, from, behind);
-  deps.port.write(batch.bytes(), false, () => again(cf, behind, 0));
+  const afterLast = nextKey(last);
+  batch.deleteRange(name, from, afterLast);
+  deps.port.write(batch.bytes(), false, () => again(cf, afterLast, 0));
 }
 
 /** Returns a snapshot of the engine; undefined when all handles are in use. */

@@ -66,7 +66,7 @@ export class OutgoingSnapshots {
 
   get sendingCount(): number {
     let count = 0;
-    for (const one of this.all) if (one.opened) count++;
+    for (const outgoing of this.all) if (outgoing.opened) count++;
     return count;
   }
 
@@ -77,7 +77,9 @@ export class OutgoingSnapshots {
   generate(request: GenerateRequest): GeneratedSnapshot {
     const { key, toPeerId, region, confState, engineSnapshot } = request;
     this.deps.metrics.generate.start++;
-    this.closeUnopened((one) => one.key.regionId === key.regionId && one.toPeerId === toPeerId);
+    this.closeUnopened(
+      (outgoing) => outgoing.key.regionId === key.regionId && outgoing.toPeerId === toPeerId,
+    );
     if (this.all.size >= this.options.concurrentSendSnapLimit) {
       this.deps.metrics.generate.fail++;
       engineSnapshot.close();
@@ -97,76 +99,77 @@ export class OutgoingSnapshots {
 
   /** See SnapshotManager.open. A snapshot can be opened only once. */
   open(key: SnapKey, toPeerId: number): SnapshotSource | undefined {
-    for (const one of this.all) {
-      const fits = !one.opened && one.toPeerId === toPeerId && sameKey(one.key, key);
-      if (fits) return this.sourceOf(one);
+    for (const outgoing of this.all) {
+      const fits = !outgoing.opened && outgoing.toPeerId === toPeerId && sameKey(outgoing.key, key);
+      if (fits) return this.sourceOf(outgoing);
     }
     return undefined;
   }
 
   /** Closes the snapshots of `key` that were not opened. */
   release(key: SnapKey): void {
-    this.closeUnopened((one) => sameKey(one.key, key));
+    this.closeUnopened((outgoing) => sameKey(outgoing.key, key));
   }
 
   /** Closes the snapshots that nobody has read for SOURCE_IDLE_MAX_MS. */
   expire(nowMs: number): void {
-    for (const one of [...this.all]) {
-      if (nowMs - one.usedAtMs < SOURCE_IDLE_MAX_MS) continue;
+    for (const outgoing of [...this.all]) {
+      if (nowMs - outgoing.usedAtMs < SOURCE_IDLE_MAX_MS) continue;
       this.deps.metrics.generate.expired++;
-      this.end(one, false);
+      this.end(outgoing, false);
     }
   }
 
   /** Closes everything; streams end early. */
   close(): void {
-    for (const one of [...this.all]) this.end(one, false);
+    for (const outgoing of [...this.all]) this.end(outgoing, false);
   }
 
-  private sourceOf(one: Outgoing): SnapshotSource {
+  private sourceOf(outgoing: Outgoing): SnapshotSource {
     const openedAtMs = this.deps.clock.monotonicMs();
-    one.opened = true;
-    one.usedAtMs = openedAtMs;
+    outgoing.opened = true;
+    outgoing.usedAtMs = openedAtMs;
     return {
-      totalBytes: one.sizeBytes,
+      totalBytes: outgoing.sizeBytes,
       ready: (go) => this.throttle.ready(go),
       next: () => {
-        const chunk = this.all.has(one) ? this.read(one) : undefined;
-        if (chunk === undefined && this.all.has(one)) {
-          this.deps.metrics.sendSeconds?.observe((one.usedAtMs - openedAtMs) / 1000);
-          this.end(one, true);
+        const chunk = this.all.has(outgoing) ? this.read(outgoing) : undefined;
+        if (chunk === undefined && this.all.has(outgoing)) {
+          this.deps.metrics.sendSeconds?.observe((outgoing.usedAtMs - openedAtMs) / 1000);
+          this.end(outgoing, true);
         }
         return chunk;
       },
-      close: () => this.end(one, false),
+      close: () => this.end(outgoing, false),
     };
   }
 
   /** Returns the next chunk; undefined at the end or when the data cannot be read. */
-  private read(one: Outgoing): Uint8Array | undefined {
-    one.usedAtMs = this.deps.clock.monotonicMs();
+  private read(outgoing: Outgoing): Uint8Array | undefined {
+    outgoing.usedAtMs = this.deps.clock.monotonicMs();
     try {
-      const chunk = one.reader.next();
+      const chunk = outgoing.reader.next();
       this.throttle.spend(chunk?.length ?? 0);
       this.deps.metrics.sentBytes += chunk?.length ?? 0;
       return chunk;
     } catch (error) {
-      const fields = { region_id: one.key.regionId, error: errorMessage(error) };
+      const fields = { region_id: outgoing.key.regionId, error: errorMessage(error) };
       this.deps.logger.error("snapshot cannot be read", fields);
-      this.end(one, false);
+      this.end(outgoing, false);
       return undefined;
     }
   }
 
-  private closeUnopened(which: (one: Outgoing) => boolean): void {
-    for (const one of [...this.all]) if (!one.opened && which(one)) this.end(one, false);
+  private closeUnopened(which: (outgoing: Outgoing) => boolean): void {
+    for (const outgoing of [...this.all])
+      if (!outgoing.opened && which(outgoing)) this.end(outgoing, false);
   }
 
   /** Idempotent. */
-  private end(one: Outgoing, good: boolean): void {
-    if (!this.all.delete(one)) return;
-    if (one.opened) this.deps.metrics.send[good ? "success" : "fail"]++;
-    one.reader.close();
+  private end(outgoing: Outgoing, good: boolean): void {
+    if (!this.all.delete(outgoing)) return;
+    if (outgoing.opened) this.deps.metrics.send[good ? "success" : "fail"]++;
+    outgoing.reader.close();
   }
 
   private sizeOf(region: Region): number {

@@ -97,7 +97,7 @@ export class StreamReader {
   }
 
   private take(chunk: Uint8Array): void {
-    if (this.ended) throw new Damage("more data behind the end");
+    if (this.ended) throw new Damage("more data after the end");
     const { kind, cf, payload } = this.unwrap(chunk);
     if ((kind === CHUNK_KIND.Head) !== (this.number === 0)) throw new Damage("head out of place");
     if ((kind === CHUNK_KIND.Part) !== (this.long !== undefined)) {

@@ -1,7 +1,7 @@
 /**
  * The gRPC relay between a store's TCP proxy and the store. It forwards streams unchanged, except
  * that it applies faults to client requests and drops Raft messages as links demand. The TCP proxy
- * tells it from which party each connection comes.
+ * reports which party opened each connection.
  */
 
 import { once } from "node:events";

@@ -15,7 +15,7 @@ const TIMEOUT_MS = 30_000;
 const ZERO = Uint8Array.of(0);
 /** Where PD itself keeps Regions and stores, which belong to one cluster. */
 const OF_PD = utf8("/pd/");
-/** Whoever writes it takes the lead of GC from PD, which must not happen by a restore. */
+/** Writing it takes the lead of GC from PD, which a restore must not do. */
 const SAVED_SAFE_POINT = utf8("/tidb/store/gcworker/saved_safe_point");
 
 /** Whether a key means something in another cluster; one with a lease ends with its process. */

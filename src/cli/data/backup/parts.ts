@@ -85,7 +85,7 @@ function configOf({ config, mode }: Access, { cf, keyspace }: Part): RawClientCo
   return { ...config, cf, apiVersion: mode, ...(keyspace !== "" && { keyspace }) };
 }
 
-/** Runs `work` with what reads a part; `at`: the timestamp for transactional pairs. */
+/** Runs `work` with a reader of a part; `at`: the timestamp for transactional pairs. */
 export async function readingPart<T>(
   access: Access,
   part: Part,
@@ -111,7 +111,7 @@ export async function readingPart<T>(
   });
 }
 
-/** Runs `work` with what writes a part. */
+/** Runs `work` with a writer of a part. */
 export async function writingPart<T>(
   access: Access,
   part: Part,

@@ -29,7 +29,7 @@ export async function restore(
 ): Promise<Manifest> {
   const manifest = await verifiedBackup(folder);
   const { config, pd, progress } = session;
-  // Raw requests see everything that API V1 holds: versions need not be told apart.
+  // Raw requests see everything that API V1 holds: versions need no separate check.
   const mode = await storeMode(config);
   const access: Access = { config, pd, mode, hasTransactions: mode === "V2" };
   if (mode !== manifest.mode) {

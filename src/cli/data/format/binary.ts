@@ -23,7 +23,7 @@ const CHECKED_HEAD_BYTES = 12;
 const TOTALS_BYTES = 24;
 /** Two lengths and an expiry time. */
 const PAIR_HEAD_BYTES = 16;
-/** Pairs are put together up to about so many bytes; one larger pair may come on top. */
+/** A block collects pairs up to about this size; its last pair may exceed it. */
 const BLOCK_BYTES_MAX = 2 * RECORD_BYTES_MAX;
 
 const pack = promisify<Uint8Array, { level: number }, Buffer>(deflateRaw);

@@ -1,7 +1,7 @@
 /** Takes the lines of CSV apart, each once, also where a quoted cell goes over many lines. */
 import { DataError, RECORD_BYTES_MAX } from "./pair.js";
 
-/** So many blanks may stand before a quote. */
+/** Most blanks before an opening quote. */
 const BLANKS_MAX = 16;
 
 export class CellReader {

@@ -51,7 +51,7 @@ interface Header {
 }
 
 function headerOf(text: string): Header {
-  const counts = SEPARATORS.map((one) => text.split(one).length);
+  const counts = SEPARATORS.map((candidate) => text.split(candidate).length);
   const separator = SEPARATORS[counts.indexOf(Math.max(...counts))] as string;
   const cells = new CellReader(separator).take(text) ?? [];
   const columns = cells.map((cell) => {

@@ -27,7 +27,7 @@ function encodingOf(head: Uint8Array): { readonly encoding: Encoding; readonly m
   return { encoding: b === 0 ? "utf-16le" : "utf-8", mark: 0 };
 }
 
-/** Yields the same chunks, the first of which has at least `least` bytes if there are so many. */
+/** Yields the same chunks, the first of which has at least `least` bytes unless the file is shorter. */
 async function* withHead(
   chunks: AsyncIterable<Uint8Array>,
   least: number,
@@ -71,7 +71,7 @@ async function* utf8Chunks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Ui
   if (decoder !== undefined) yield decode();
 }
 
-/** Only files without any LF end their lines with CR alone; so many bytes show which it is. */
+/** Only files without any LF end their lines with CR alone; this many bytes decide it. */
 const LINE_ENDS_SHOWN_BYTES = 65_536;
 
 function textOf(parts: readonly Uint8Array[], number: number): string {

@@ -11,7 +11,7 @@ const KINDS_MAX = 6;
 
 let pointed: number | undefined;
 
-/** Returns the rates between each two looks, and when they were. */
+/** Returns the rates between consecutive samples, and their times. */
 function history(page: Page): { times: number[]; rates: (Rates | undefined)[] } {
   const only = Number(page.query.get("store") || Number.NaN);
   const rates = page.loads.slice(1).map((now, i) => {

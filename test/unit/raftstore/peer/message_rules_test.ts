@@ -75,8 +75,8 @@ const EXISTING: readonly (readonly [string, Given, string])[] = [
   ["a stranger with the same epoch", { type: Append, from: 30 }, "step"],
   ["a stranger with an older conf_ver", { type: Append, from: 30, confVer: 4 }, "staleSender"],
   ["a stranger with an older version", { type: Append, from: 30, version: 3 }, "staleSender"],
-  ["its vote", { type: RequestVote, from: 30, confVer: 4 }, "staleSender tell"],
-  ["its pre-vote", { type: RequestPreVote, from: 30, confVer: 4 }, "staleSender tell"],
+  ["its vote", { type: RequestVote, from: 30, confVer: 4 }, "staleSender with tombstone"],
+  ["its pre-vote", { type: RequestPreVote, from: 30, confVer: 4 }, "staleSender with tombstone"],
   ["an older peer of this store", { type: Append, to: 10 }, "drop stale_msg"],
   ["a newer peer of this store", { type: Append, to: 20 }, "replaced"],
   ["a tombstone of the same epoch", { tombstone: true }, "drop stale_msg"],
@@ -93,8 +93,8 @@ for (const [what, given, expected] of EXISTING) {
     const shown =
       verdict.kind === "drop"
         ? `drop ${verdict.reason}`
-        : verdict.kind === "staleSender" && verdict.tell
-          ? "staleSender tell"
+        : verdict.kind === "staleSender" && verdict.getsTombstone
+          ? "staleSender with tombstone"
           : verdict.kind;
     assert.is(shown, expected);
   });
