@@ -81,7 +81,7 @@ export const ARENA_CASES: readonly EngineCase[] = [
       assert.is(result.outUsedEnd, OUT + "lockedoneone".length);
       const values = [0, 1, 2, 3, 4, 5].map((i) => arena.value(i));
       assert.equal(values, ["", undefined, "locked", "one", undefined, "one"]);
-      assert.is(arena.memory[result.outUsedEnd], 0xcc, "nothing behind the used end");
+      assert.is(arena.memory[result.outUsedEnd], 0xcc, "nothing after the used end");
       assert.equal(engine.multiGetArena({ ...request, count: 0 }), { done: 0, outUsedEnd: OUT });
     },
   },
@@ -97,7 +97,7 @@ export const ARENA_CASES: readonly EngineCase[] = [
         const { done, outUsedEnd } = engine.multiGetArena(arena.request(from, 500));
         assert.ok(done > 0, "a value of at most 160 bytes fits into 500");
         assert.ok(outUsedEnd <= OUT + 500);
-        assert.is(arena.memory[OUT + 500], 0xcc, "nothing behind the out area");
+        assert.is(arena.memory[OUT + 500], 0xcc, "nothing after the out area");
         for (let i = from; i < from + done; i++) {
           const number = 299 - i;
           const want = number < 200 ? `${number}:`.repeat(number % 40) : undefined;

@@ -96,7 +96,7 @@ function takeAllMixedArena(iter: Iter, reverse: boolean): void {
     const { items, outUsedEnd } = iter.takeArena(block.request(257, 20_000, reverse));
     assert.ok(items > 0, "a valid iterator yields");
     assert.ok(outUsedEnd <= AREA + 20_000);
-    assert.is(block.memory[AREA + 20_000], DIRT, "nothing behind the area");
+    assert.is(block.memory[AREA + 20_000], DIRT, "nothing after the area");
     for (let item = 0; item < items; item++) {
       const i = reverse ? MIXED_COUNT - 1 - seen : seen;
       seen++;
@@ -120,7 +120,7 @@ export const ITERATE_CASES: readonly EngineCase[] = [
         assert.is(iter.prev(), false);
         assert.is(walk(iter, false), "01234");
         assert.is(iter.valid, false);
-        assert.is(iter.next(), false, "behind the end");
+        assert.is(iter.next(), false, "after the end");
         assert.is(walk(iter, true), "43210");
         assert.is(iter.prev(), false, "before the start");
       });
@@ -200,7 +200,7 @@ export const ITERATE_CASES: readonly EngineCase[] = [
     },
   },
   {
-    title: "take stops at its bounds, moves behind what it took, and mixes with single steps",
+    title: "take stops at its bounds, moves past what it took, and mixes with single steps",
     async run({ engine }) {
       await fill(engine);
       withIter(engine, NO_BOUNDS, (iter) => {
@@ -263,8 +263,8 @@ export const ITERATE_CASES: readonly EngineCase[] = [
         const block = new Block();
         const taken = (itemsMax: number, bytes: number, reverse: boolean): string[] => {
           const { items, outUsedEnd } = iter.takeArena(block.request(itemsMax, bytes, reverse));
-          assert.is(block.memory[outUsedEnd], DIRT, "nothing behind the used end");
-          assert.is(block.memory[TABLE + items * 16], DIRT, "nothing behind the rows");
+          assert.is(block.memory[outUsedEnd], DIRT, "nothing after the used end");
+          assert.is(block.memory[TABLE + items * 16], DIRT, "nothing after the rows");
           const texts = Array.from({ length: items }, (_, item) => block.text(item));
           block.memory.fill(DIRT);
           return texts;
@@ -323,7 +323,7 @@ export const ITERATE_CASES: readonly EngineCase[] = [
     },
   },
   {
-    title: "seekArena finds the entry at or behind each key, in the order asked",
+    title: "seekArena finds the entry at or after each key, in the order asked",
     async run({ engine }) {
       await fill(engine);
       withIter(engine, bounds("", "h"), (iter) => {
@@ -347,7 +347,7 @@ export const ITERATE_CASES: readonly EngineCase[] = [
             out: AREA,
             outEnd: AREA + bytes,
           });
-          assert.is(block.memory[outUsedEnd], DIRT, "nothing behind the used end");
+          assert.is(block.memory[outUsedEnd], DIRT, "nothing after the used end");
           const texts = Array.from({ length: items }, (_, item) =>
             words.getUint32(TABLE + item * 16 + 4, true) === 0 ? "-" : block.text(item),
           );
@@ -397,7 +397,7 @@ export const ITERATE_CASES: readonly EngineCase[] = [
         many.map((key) => ["delete", "default", key] as const),
       );
       assert.is(claims("f0", "f1"), engine.binding === "memory", "too many to pass over");
-      assert.is(claims("f0", "z"), false, "h stands behind them");
+      assert.is(claims("f0", "z"), false, "h comes after them");
     },
   },
 ];

@@ -36,7 +36,7 @@ function checksum(pairs: readonly (readonly [Uint8Array, Uint8Array])[], offset:
       code,
       checksum: arena.view.getBigUint64(result, true),
       bytes: arena.view.getBigUint64(result + 8, true),
-      behind: arena.u32[(result >> 2) + 4],
+      after: arena.u32[(result >> 2) + 4],
     };
   });
 }
@@ -57,7 +57,7 @@ test("all builds agree on any pairs and alignment, and with the definition", () 
       bytes += BigInt(key.length + value.length);
     }
     const seen = checksum(items, offset);
-    assert.equal(seen, { code: items.length, checksum: sum, bytes, behind: 0xcccccccc });
+    assert.equal(seen, { code: items.length, checksum: sum, bytes, after: 0xcccccccc });
     const [first] = items;
     if (first !== undefined) assert.is(crc64(...first), slowCrc64(concatBytes(...first)));
   });
@@ -76,7 +76,7 @@ test("many pairs, and none", () => {
     3,
   ) as { checksum: bigint };
   assert.is(even.checksum, 0n, "equal pairs cancel out");
-  assert.equal(checksum([], 0), { code: 0, checksum: 0n, bytes: 0n, behind: 0xcccccccc });
+  assert.equal(checksum([], 0), { code: 0, checksum: 0n, bytes: 0n, after: 0xcccccccc });
 });
 
 test("the façade returns the sum, gives scratch back, and says when there is none", () => {

@@ -118,7 +118,7 @@ export function slicesHex(arena: Arena, table: number, count: number): string[] 
 /** Asserts that nothing from `end` to the end of the output region was touched. */
 export function assertUntouched(arena: Arena, end: number): void {
   for (let at = end; at < Math.min(end + 4096, arena.output.end); at++) {
-    if (arena.u8[at] !== DIRT) assert.unreachable(`byte ${at - end} behind the output was written`);
+    if (arena.u8[at] !== DIRT) assert.unreachable(`byte ${at - end} after the output was written`);
   }
 }
 

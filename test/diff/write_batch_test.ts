@@ -225,7 +225,7 @@ test("a range that deletes nothing is refused", () => {
       const { start, end } = arena.output;
       return functions.writeBatchBuild(rows, 1, prefix, prefixLength, start, end);
     });
-    assert.is(seen, code, `[${key}, ${value}) behind ${prefixLength} bytes`);
+    assert.is(seen, code, `[${key}, ${value}) after ${prefixLength} bytes`);
   }
 });
 

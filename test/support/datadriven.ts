@@ -65,7 +65,7 @@ function parse(text: string): { cases: Parsed[]; tail: string } {
     }
     const start = at;
     const separator = lines.indexOf(SEPARATOR, at);
-    if (separator < 0) throw new Error(`line ${start + 1}: no ${SEPARATOR} behind ${line}`);
+    if (separator < 0) throw new Error(`line ${start + 1}: no ${SEPARATOR} after ${line}`);
     const [verb, rest] = [line.split(/\s/, 1)[0] as string, line.slice(line.search(/\s|$/))];
     const fenced = lines[separator + 1] === SEPARATOR;
     at = separator + (fenced ? 2 : 1);

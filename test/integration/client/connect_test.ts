@@ -60,7 +60,7 @@ async function assertStore(address: string): Promise<void> {
   assert.match(await rejection(connect(store, PATIENT)), /PdUnavailable: .*the port of a store/);
 }
 
-/** Runs `body` with the address of a server that is closed behind it. */
+/** Runs `body` with the address of a server that is closed after it. */
 async function listening(server: Server, body: (address: string) => Promise<void>): Promise<void> {
   const sockets = new Set<{ destroy(): void }>();
   server.on("connection", (socket) => sockets.add(socket));

@@ -102,7 +102,7 @@ function around(reverse: boolean): Read {
   };
 }
 
-/** One entry, found by a seek to it or to a key that is not there, just before or behind it. */
+/** One entry, found by a seek to it or to a key that is not there, just before or after it. */
 function seeking(target: (i: number) => Uint8Array, reverse: boolean): Read {
   return (snapshot, i) => {
     const iter = snapshot.iterate("write", NO_BOUNDS);
@@ -120,7 +120,7 @@ const READS: Record<string, Read> = {
   get: (snapshot, i) => [i, [[key(i), snapshot.get("write", key(i)) ?? utf8("nothing")]]],
   seek: seeking(key, false),
   "seek before": seeking((i) => utf8(`key${String(i - 1).padStart(6, "0")}x`), false),
-  "seekForPrev behind": seeking((i) => utf8(`key${String(i).padStart(6, "0")}x`), true),
+  "seekForPrev after": seeking((i) => utf8(`key${String(i).padStart(6, "0")}x`), true),
   next: around(false),
   prev: around(true),
 };

@@ -21,7 +21,7 @@ async function requestsSeen(metrics: PromMetrics): Promise<number> {
   return Number(line?.[1] ?? 0);
 }
 
-/** Returns gRPC messages, each behind its 5-byte head, that `bytes` holds. */
+/** Returns gRPC messages, each after its 5-byte head, that `bytes` holds. */
 function messagesIn(bytes: Buffer): pdpb.TsoResponse[] {
   const messages: pdpb.TsoResponse[] = [];
   for (let at = 0; at < bytes.length; ) {

@@ -31,7 +31,7 @@ export interface SpawnOptions {
   /** False for a command that takes no --ready-file; default true. */
   readonly isServer?: boolean;
   readonly env?: Readonly<Record<string, string>>;
-  /** A program that runs the command line behind it, such as a shell that sets limits. */
+  /** A program that runs the command line after it, such as a shell that sets limits. */
   readonly under?: readonly string[];
   readonly nodeFlags?: readonly string[];
   /** The command line of another installation than this build. */

@@ -60,7 +60,7 @@ export class RaftNetwork {
   private flying: Flying[] = [];
   private round = 0;
   private readonly leaderOf = new Map<number, number>();
-  /** Digest behind each committed index. */
+  /** Digest after each committed index. */
   private readonly digests = new Map<number, number>();
   /** Term of each committed index, as first seen. */
   private readonly terms = new Map<number, number>();

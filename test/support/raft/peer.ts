@@ -58,7 +58,7 @@ export function digestAfter(digest: number, entry: Entry): number {
   return mixBytes(mixBytes(digest, head), entry.data);
 }
 
-/** Invariant: history holds the state behind `applied` and behind every index it may go back to. */
+/** Invariant: history holds the state after `applied` and after every index it may go back to. */
 export class TestPeer {
   readonly id: number;
   readonly storage: MemoryStorage;
@@ -154,7 +154,7 @@ export class TestPeer {
 
   private apply(entries: readonly Entry[]): void {
     for (const entry of entries) {
-      assert(entry.index === this.applied + 1, "entries are applied one behind the other");
+      assert(entry.index === this.applied + 1, "entries are applied one after the other");
       let { confState } = this.state;
       if (entry.type !== EntryType.Normal) {
         const change = confChangeOfEntry(entry);

@@ -66,7 +66,7 @@ export function placeEntries(arena: Arena, entries: readonly PlainEntry[]): numb
   return rows;
 }
 
-/** Places byte strings behind a slice table; returns the table. */
+/** Places byte strings after a slice table; returns the table. */
 export function placeSlices(arena: Arena, items: readonly Uint8Array[]): number {
   const table = arena.scratch.reserve(Math.max(1, items.length) * SLICE_BYTES, 4);
   items.forEach((item, i) => {

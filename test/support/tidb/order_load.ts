@@ -134,7 +134,7 @@ export class OrderLoad {
       `update district set next_order = next_order + 1 where ${place}`,
       `insert into orders values (${w}, ${d}, ${order}, ${lines})`,
     );
-    // In the order of the items, so that few transactions wait for each other in a circle.
+    // In the order of the items, so that few transactions wait for each other in a cycle.
     const first = prng.below(ITEMS - LINES_MAX);
     for (let n = 0; n < lines; n++) {
       const [item, amount] = [first + n, prng.range(1, 10)];

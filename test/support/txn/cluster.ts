@@ -102,7 +102,7 @@ export async function startTxnCluster(
   return { cluster, stop: () => cluster.stop() };
 }
 
-/** Runs `body` with a way to make clients, which are closed behind it. */
+/** Runs `body` with a way to make clients, which are closed after it. */
 export async function withClients(
   cluster: Cluster,
   body: (parts: TxnCluster) => Promise<void>,

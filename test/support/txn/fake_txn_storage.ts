@@ -12,7 +12,7 @@ import type {
 } from "../../../src/storage/index.js";
 import type { DeadlockRequest } from "../../../src/txn/index.js";
 
-/** One call: the method, or the kind of command for `run`, and its arguments behind the context. */
+/** One call: the method, or the kind of command for `run`, and its arguments after the context. */
 export interface FakeCall {
   readonly method: string;
   readonly context: TxnContext;

@@ -44,7 +44,7 @@ test("the mode of a range: complete in V2, both ends in one mode", () => {
   assert.is(mode("t1", "u"), "tidb");
   assert.is(mode("r", ""), "unknown");
   assert.is(mode("", "s"), "unknown");
-  assert.is(mode("r", "s\0"), "unknown", "one byte behind the mode, and more");
+  assert.is(mode("r", "s\0"), "unknown", "one byte after the mode, and more");
   assert.is(mode("r", "t"), "unknown");
   assert.is(mode("a", "b"), "unknown");
   assert.is(rangeModeOf(V1TTL, utf8(""), utf8("")), "raw");

@@ -66,8 +66,8 @@ test("a shared lock is the list of its holders; the oldest stands for all", () =
       const type = LOCK_TYPE.shared;
       const expected = { ...newLock({ type, primary, startTs, ttl }), sharedBy };
       assert.equal(parseLock(record), expected);
-      const behind = concatBytes(record, utf8("?"), rest);
-      assert.equal(parseLock(behind), expected, "an unknown field is left out");
+      const extended = concatBytes(record, utf8("?"), rest);
+      assert.equal(parseLock(extended), expected, "an unknown field is left out");
     }),
   );
 });

@@ -16,7 +16,7 @@ const REFUSED: Readonly<Record<string, string>> = {
   "marker below f7": "0102030405060708f6",
   "padding is not zero": "01020300000100 00fa".replace(" ", ""),
   "padding that claims eight": "0000000000000001f7",
-  "bytes behind the end": "0102030000000000fa00",
+  "bytes after the end": "0102030000000000fa00",
 };
 
 for (const [what, hex] of Object.entries(REFUSED)) {

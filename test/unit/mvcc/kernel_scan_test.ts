@@ -92,7 +92,7 @@ class Data {
   }
 }
 
-/** Reads with `use` over a snapshot that is closed behind it. */
+/** Reads with `use` over a snapshot that is closed after it. */
 function withView<T>(data: Data, use: (view: TxnSnapshot) => T): T {
   const snapshot = new BoundedSnapshot(WHOLE_REGION as ReadDelegate, data.engine.snapshot(), 0n);
   try {

@@ -96,7 +96,7 @@ slices("the limit ends a scan, pairs with errors count", () => {
   assert.equal(back, ["k0004", "k0003", "k0002", "k0001!keyIsLocked"]);
 });
 
-slices("a lock without any version is met between, before and behind the keys", () => {
+slices("a lock without any version is met between, before and after the keys", () => {
   const engine = engineOf(2, 1);
   for (const name of ["a", "k0000x", "z"]) lock(engine, name);
   const forth = ["a!keyIsLocked", "k0000", "k0000x!keyIsLocked", "k0001", "z!keyIsLocked"];

@@ -28,7 +28,7 @@ function field(tag: number, payload: Uint8Array): Uint8Array {
   return concatBytes(Uint8Array.of(tag, ...length), payload);
 }
 
-/** Bytes put behind a good RawGetRequest for "k", and the value of that key or a refusal. */
+/** Bytes put after a good RawGetRequest for "k", and the value of that key or a refusal. */
 const ROWS: readonly (readonly [string, Uint8Array, "value" | "none" | "refused"])[] = [
   ["a varint that is cut", hex("28 80"), "refused"],
   ["a varint of 11 bytes in an unknown field", hex("28 8080808080808080808001"), "refused"],

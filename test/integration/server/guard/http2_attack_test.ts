@@ -181,7 +181,7 @@ const FATAL: readonly Attack[] = [
     COMPRESSION,
   ],
   [
-    "noise behind a right preface",
+    "noise after a right preface",
     (client) =>
       client.write(
         Buffer.from(Array.from({ length: 8192 }, (_, i) => (i * 7919 + (i >> 3)) & 255)),

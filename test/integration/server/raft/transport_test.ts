@@ -184,7 +184,7 @@ test("hostile frames end their stream with a status; others go on", async () => 
     "half a frame": cut,
     "random bytes": Uint8Array.from({ length: 300 }, (_, i) => (i * 89) & 0xff),
     "an endless varint": new Uint8Array(20).fill(0xff),
-    "a length behind the end": Uint8Array.of(0x0a, 0xff, 0xff, 0xff, 0xff, 0x0f),
+    "a length after the end": Uint8Array.of(0x0a, 0xff, 0xff, 0xff, 0xff, 0x0f),
   };
   for (const [name, bytes] of Object.entries(bad)) {
     for (const method of ["BatchRaft", "Raft"]) {
@@ -197,7 +197,7 @@ test("hostile frames end their stream with a status; others go on", async () => 
   assert.equal(two.events.messages, []);
   const ends = await rawStream(two.server.address, "BatchRaft", [good.bytes, cut, good.bytes]);
   assert.is(ends.code, status.INVALID_ARGUMENT);
-  assert.is(two.events.messages.length, 1, "what came before counts, what comes behind does not");
+  assert.is(two.events.messages.length, 1, "what came before counts, what comes after does not");
   await untilArrives(one, two, appendTo(1, 6, 1, 10));
   one.stop();
   two.stop();

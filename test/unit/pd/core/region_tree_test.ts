@@ -212,7 +212,7 @@ test("scanRegions: limit, end, and holes when the whole range is asked for", () 
   assert.equal(ids(0, KEYS), [1, 2, 3]);
   assert.equal(ids(5, 10), [1], "the end is exclusive");
   assert.equal(ids(5, 11), [1, 2]);
-  assert.equal(ids(21, KEYS), [3], "the first behind the key");
+  assert.equal(ids(21, KEYS), [3], "the first after the key");
   assert.equal(ids(0, KEYS, 2), [1, 2]);
   const cover = (from: number, to: number, limit = 0): number | string => {
     const found = cluster.scanRegions(startKey(from), endKey(to), limit, true);

@@ -303,7 +303,7 @@ test("a snapshot is taken of exactly what is applied", async () => {
   harness.apply(2, [writeEntry(REGION, { index: 7 }, putBatch(["a", "2"]))]);
   harness.round();
   assert.is(harness.generated.length, 0);
-  assert.is(harness.submitted.length, 1, "nothing behind the snapshot is applied yet");
+  assert.is(harness.submitted.length, 1, "nothing after the snapshot is applied yet");
   await harness.settle();
   assert.is(harness.get("a"), "2");
   assert.is(harness.generated.length, 1);

@@ -83,7 +83,7 @@ const REFUSALS: readonly (readonly [string, readonly SplitPart[], string, RegExp
   ["the start key", [part("b", 20)], "keyNotInRegion", /not in region/],
   ["the end key", [part("y", 20)], "keyNotInRegion", /not in region/],
   ["a key before", [part("a", 20)], "keyNotInRegion", /not in region/],
-  ["a key behind", [part("f", 20), part("z", 30)], "keyNotInRegion", /not in region/],
+  ["a key after", [part("f", 20), part("z", 30)], "keyNotInRegion", /not in region/],
   [
     "too few peer ids",
     [{ ...part("f", 20), newPeerIds: [21, 22] }],

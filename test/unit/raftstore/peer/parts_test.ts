@@ -203,7 +203,7 @@ function entry(index: number, term: number, bytes = 10): Entry {
   return { type: EntryType.Normal, term, index, data, context: new Uint8Array(0) };
 }
 
-/** A log behind (5, 5) whose entries are in the engine as well. */
+/** A log after (5, 5) whose entries are in the engine as well. */
 async function storedLog(entries: readonly Entry[]): Promise<EntryStorage> {
   const engine = openMemoryEngine((error) => {
     throw error;

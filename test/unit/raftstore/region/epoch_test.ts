@@ -59,7 +59,7 @@ test("a refusal names both epochs and carries the region, then its siblings", ()
   });
 });
 
-test("an epoch is stale if any field is behind", () => {
+test("an epoch is stale if any field is lower", () => {
   const base = { version: 4, confVer: 3 };
   assert.not(isEpochStale(base, base));
   assert.ok(isEpochStale({ version: 3, confVer: 9 }, base));
@@ -67,7 +67,7 @@ test("an epoch is stale if any field is behind", () => {
   assert.not(isEpochStale({ version: 5, confVer: 3 }, base));
 });
 
-/** Which command may wait in the log behind which: rows follow, columns are under way. */
+/** Which command may wait in the log after which: rows follow, columns are under way. */
 const FOLLOWS: Readonly<Record<string, string>> = {
   normal: "changePeer",
   changePeer: "split",

@@ -151,7 +151,7 @@ test("missing, doubled, exchanged and appended chunks are found", async () => {
     const missing = chunks.filter((_, at) => at !== i);
     assert.ok(verdict(missing) !== undefined, `without chunk ${i}`);
     assert.ok(verdict([...chunks.slice(0, i), chunk, ...chunks.slice(i)]), `chunk ${i} twice`);
-    assert.ok(verdict([...chunks, chunk]) !== undefined, `chunk ${i} behind the end`);
+    assert.ok(verdict([...chunks, chunk]) !== undefined, `chunk ${i} after the end`);
     const next = chunks[i + 1];
     if (next === undefined) continue;
     const swapped = replaced(replaced(chunks, i, next), i + 1, chunk);

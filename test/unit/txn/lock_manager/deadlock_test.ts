@@ -1,5 +1,5 @@
 /**
- * The wait-for graph: circles are found, with their chain, and nothing else is
+ * The wait-for graph: cycles are found, with their chain, and nothing else is
  * (docs/rules.md#waits-and-deadlocks).
  */
 import * as fc from "fast-check";
@@ -20,7 +20,7 @@ function edge(txn: number, waitForTxn: number, keyHash = txn * 100 + waitForTxn)
   };
 }
 
-/** Adds edges at time 0; none closes a circle. */
+/** Adds edges at time 0; none closes a cycle. */
 function tableOf(...edges: readonly WaitForEntry[]): DetectTable {
   const table = new DetectTable(TTL);
   for (const one of edges) assert.is(table.detect(0, one), undefined);
@@ -128,7 +128,7 @@ class Model {
     });
   }
 
-  /** Returns whether the edge closes a circle. */
+  /** Returns whether the edge closes a cycle. */
   detect(now: number, txn: number, wait: number, key: number): boolean {
     const id = `${txn}>${wait}`;
     const known = this.edges.get(id);
@@ -176,7 +176,7 @@ test("random edges, renewals and clean-ups: cycles are found when and only when 
     edge: fc.tuple(txn, txn, fc.integer({ min: 1, max: 3 })).filter(([a, b]) => a !== b),
     pause: fc.constantFrom(0, 0, 0, 1, 50, 600),
   });
-  let circles = 0;
+  let cycles = 0;
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 80 }), (steps) => {
       const table = new DetectTable(TTL);
@@ -203,7 +203,7 @@ test("random edges, renewals and clean-ups: cycles are found when and only when 
           const expected = model.detect(now, from, to, key);
           assert.is(found !== undefined, expected, `step ${index}`);
           if (found !== undefined) {
-            circles++;
+            cycles++;
             checkChain(found);
           }
         }
@@ -211,7 +211,7 @@ test("random edges, renewals and clean-ups: cycles are found when and only when 
     }),
     { seed: 4, numRuns: 500 },
   );
-  assert.ok(circles > 1000, `${circles} circles were met`);
+  assert.ok(cycles > 1000, `${cycles} cycles were met`);
 });
 
 test.run();
