@@ -150,7 +150,8 @@ function buildNext(child: Executor, executor: tipb.IExecutor, options: PlanOptio
   const { ctx } = options;
   const { zone } = ctx;
   const expr = (each: tipb.IExpr): ExprNode => buildExpr(each, child.types, ctx);
-  const { tp, selection, projection, limit, topN, aggregation } = membersOf(executor);
+  const { selection, Projection: projection, limit, topN, aggregation } = executor;
+  const tp = executor.tp ?? 0;
   if (tp === ExecType.TypeSelection && selection != null) {
     return new Selection(child, (selection.conditions ?? []).map(expr));
   }
@@ -166,11 +167,6 @@ function buildNext(child: Executor, executor: tipb.IExecutor, options: PlanOptio
   if (FOREIGN.has(tp))
     throw new PlanError(`${nameOf(tp).replace("Type", "")} executor not implemented`);
   throw new PlanError(`Unexpected non-first executor ${nameOf(tp)}`);
-}
-
-/** One field has its name in capitals. */
-function membersOf({ Projection: projection, tp, ...rest }: tipb.IExecutor) {
-  return { ...rest, projection, tp: tp ?? 0 };
 }
 
 function itemsOf(

@@ -7,7 +7,7 @@ import { toNumber } from "../../pb/index.js";
 import { tipb } from "../../pb/tipb/index.js";
 import { TimeZone } from "../datum/zone.js";
 import { EvaluationError, PlanError } from "../errors.js";
-import { BATCH_FIRST, BATCH_MAX, type Batch, type Executor } from "../executors/batch.js";
+import { BATCH_MAX, type Batch, type Executor } from "../executors/batch.js";
 import type { OpenPairs, ReadLocalRows } from "../executors/source.js";
 import { EvalContext } from "../expr/context.js";
 import { ResultEncoder } from "./encoder.js";
@@ -43,6 +43,19 @@ function contextOf(request: tipb.DAGRequest, options: RunOptions): EvalContext {
     nowMicros: options.nowMicros,
     random: options.random,
   });
+}
+
+/** Rows of TiKV's first batch; its batches double, and a page ends after the one that fills it. */
+const TIKV_BATCH_FIRST = 32;
+
+/**
+ * Returns the rows that a step asks for. Each batch has a fixed cost, so a small request is one batch; a
+ * limit asks for no more than it needs by itself. A page is as large as TiKV's.
+ */
+function batchSizeOf(pagingSize: number, produced: number): number {
+  if (pagingSize === 0) return BATCH_MAX;
+  const pageRows = Math.max(TIKV_BATCH_FIRST, 2 * pagingSize - TIKV_BATCH_FIRST);
+  return Math.min(BATCH_MAX, pageRows - produced);
 }
 
 /** Counts what an executor does, its children included. */
@@ -81,7 +94,6 @@ export class DagRun {
   private readonly encoder: ResultEncoder;
   /** What lookups leave to the client, by the place of their channel in the request. */
   private readonly channels = new Map<number, ResultEncoder>();
-  private batchSize = BATCH_FIRST;
   private produced = 0;
   private error: EvaluationError | undefined;
 
@@ -129,12 +141,6 @@ export class DagRun {
     };
   }
 
-  /** A page has about twice its rows at most, even if its first batches were small. */
-  private get batchMax(): number {
-    const { pagingSize } = this.options;
-    return pagingSize > 0 ? Math.min(BATCH_MAX, Math.max(BATCH_FIRST, pagingSize)) : BATCH_MAX;
-  }
-
   /** Whether the same data give the same answer: no error, no lookup, no clock. */
   get isRepeatable(): boolean {
     const isWhole = this.error === undefined && this.channels.size === 0;
@@ -151,11 +157,10 @@ export class DagRun {
   /** Computes a batch. Returns whether the page is finished. */
   step(): boolean {
     try {
-      const batch = this.last.next(this.batchSize);
-      this.batchSize = Math.min(this.batchMax, this.batchSize * 2);
+      const { pagingSize } = this.options;
+      const batch = this.last.next(batchSizeOf(pagingSize, this.produced));
       this.encoder.add(batch);
       this.produced += batch.rows.length;
-      const { pagingSize } = this.options;
       const isFull = pagingSize > 0 && this.produced >= pagingSize;
       this.hasMore = batch.state === "paged" || (batch.state === "more" && isFull);
       return batch.state !== "more" || isFull;

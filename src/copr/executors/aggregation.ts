@@ -55,6 +55,11 @@ function addRows(
   }
 }
 
+/** Not inside the loop over rows: a closure over its counter would cost every row an allocation. */
+function valuesAt(columns: readonly (readonly Value[])[], row: number): Value[] {
+  return columns.map((column) => column[row] as Value);
+}
+
 /** How groups are made. */
 export interface Grouping {
   readonly aggregates: readonly Aggregate[];
@@ -86,20 +91,19 @@ export class Aggregation implements Executor {
     if (this.end === undefined) this.read();
     const groups = this.ready.splice(0, count);
     this.emitted += groups.length;
-    const rows = groups.map(({ accumulators, values }) => [
-      ...accumulators.flatMap((accumulator) => accumulator.results()),
-      ...values,
-    ]);
+    const results = this.types.map((): Value[] => []);
+    for (const { accumulators, values } of groups) {
+      let place = 0;
+      for (const accumulator of accumulators) {
+        for (const value of accumulator.results()) results[place++]?.push(value);
+      }
+      for (const value of values) results[place++]?.push(value);
+    }
     const columns = this.types.map(
-      (type, place) =>
-        new ValueColumn(
-          type,
-          rows.map((row) => row[place] as Value),
-          this.zone,
-        ),
+      (type, place) => new ValueColumn(type, results[place] as Value[], this.zone),
     );
     const state = this.end !== undefined && this.ready.length === 0 ? this.end : "more";
-    return { columns, rows: allRows(rows.length), state };
+    return { columns, rows: allRows(groups.length), state };
   }
 
   private read(): void {
@@ -121,7 +125,7 @@ export class Aggregation implements Executor {
 
   /** Adds rows to the only group. */
   private addAll(inputs: readonly AggregateInput[], count: number): void {
-    const { accumulators } = this.groupOf(null, () => []);
+    const { accumulators } = this.groups.get(null) ?? this.open(null, []);
     accumulators.forEach((accumulator, i) => {
       addRows(accumulator, inputs[i] as AggregateInput, allRows(count));
     });
@@ -129,35 +133,33 @@ export class Aggregation implements Executor {
 
   private addGrouped(batch: Batch, inputs: readonly AggregateInput[]): void {
     for (const group of this.groupsOf(batch)) {
-      inputs.forEach((input, i) => {
-        addRows(group.accumulators[i] as Accumulator, input, group.rows);
-      });
+      for (let i = 0; i < inputs.length; i++) {
+        addRows(group.accumulators[i] as Accumulator, inputs[i] as AggregateInput, group.rows);
+      }
       group.rows = [];
     }
   }
 
   /** Returns the groups of a batch, each with its rows. */
-  private groupsOf(batch: Batch): Set<Group> {
+  private groupsOf(batch: Batch): Group[] {
     const { groupBy, isSorted } = this.grouping;
     const values = groupBy.map((expr) => expr.evaluate(batch));
     const keys = groupKeys(groupBy, values);
-    const groups = new Set<Group>();
+    const groups: Group[] = [];
     for (let row = 0; row < keys.length; row++) {
       const key = keys[row] as GroupKey;
       if (isSorted && this.lastKey !== undefined && key !== this.lastKey) this.close();
       this.lastKey = key;
-      const group = this.groupOf(key, () => values.map((column) => column[row] as Value));
-      if (group.rows.length === 0) groups.add(group);
+      const group = this.groups.get(key) ?? this.open(key, valuesAt(values, row));
+      if (group.rows.length === 0) groups.push(group);
       group.rows.push(row);
     }
     return groups;
   }
 
-  private groupOf(key: GroupKey, values: () => readonly Value[]): Group {
-    const known = this.groups.get(key);
-    if (known !== undefined) return known;
+  private open(key: GroupKey, values: readonly Value[]): Group {
     const accumulators = this.grouping.aggregates.map(({ open }) => open());
-    const group = { accumulators, values: values(), rows: [] };
+    const group = { accumulators, values, rows: [] };
     this.groups.set(key, group);
     return group;
   }

@@ -22,8 +22,7 @@ export interface Executor {
   next(count: number): Batch;
 }
 
-/** Rows of the first batch that is asked for; it doubles up to the most. */
-export const BATCH_FIRST = 32;
+/** Rows that a batch is asked for, at most. */
 export const BATCH_MAX = 1024;
 
 const ALL: readonly number[] = Array.from({ length: BATCH_MAX }, (_, row) => row);

@@ -37,7 +37,7 @@ export class TableScan implements Executor {
   readonly types: readonly FieldType[];
   private readonly source: PairSource;
   private readonly ids: readonly number[];
-  private readonly rowColumns: readonly RowColumn[];
+  private readonly rowColumns: RowColumn[] = [];
   private readonly hasClusteredKey: boolean;
   private readonly decoder: ColumnDecoder | undefined;
 
@@ -50,16 +50,17 @@ export class TableScan implements Executor {
   ) {
     const columns = scan.columns ?? [];
     const primary = (scan.primaryColumnIds ?? []).map(toNumber);
-    const prefixes = new Set((scan.primaryPrefixColumnIds ?? []).map(toNumber));
+    const prefixes = (scan.primaryPrefixColumnIds ?? []).map(toNumber);
     this.types = columns.map(columnTypeOf);
     this.ids = columns.map((info) =>
       info.pkHandle ? COLUMN.handle : toNumber(info.columnId ?? 0),
     );
     this.hasClusteredKey = primary.length > 0;
-    this.rowColumns = columns.flatMap((info, place) => {
+    columns.forEach((info, place) => {
       const id = this.ids[place] as number;
-      if (id < 0 || wanted?.has(place) === false) return [];
-      return [{ id, place, inHandle: prefixes.has(id) ? -1 : primary.indexOf(id), info }];
+      if (id < 0 || wanted?.has(place) === false) return;
+      const inHandle = prefixes.includes(id) ? -1 : primary.indexOf(id);
+      this.rowColumns.push({ id, place, inHandle, info });
     });
     this.decoder = this.decoderOf();
     const keyOnly = this.rowColumns.length === 0;

@@ -1,5 +1,6 @@
 /** Metrics of the coprocessor, with TiKV's names: its dashboards show them. */
 import { COMMAND_SECONDS, type MetricsRegistry } from "../../base/index.js";
+import { Statistics } from "../../mvcc/index.js";
 import type { ExecDetails } from "../../storage/index.js";
 
 const CFS = ["lock", "write", "default"] as const;
@@ -47,19 +48,28 @@ export function coprMetrics(registry: MetricsRegistry): ObserveCopr {
     name: name("response_bytes"),
     help: "Bytes of all responses.",
   });
+  // A counter hashes its labels at each call, so requests are summed here until the next scrape.
+  const uncounted = new Map<string, Statistics>();
+  registry.onCollect(() => {
+    for (const [req, statistics] of uncounted) {
+      for (const cf of CFS) {
+        const { get, next, prev, processedKeys, seek } = statistics.of(cf);
+        const tags = { get, next, prev, processed_keys: processedKeys, seek };
+        for (const [tag, count] of Object.entries(tags)) {
+          if (count > 0) operations.inc(count, { req, cf, tag });
+        }
+      }
+    }
+    uncounted.clear();
+  });
   return ({ req, totalMs, details, responseBytes, error }) => {
     const { statistics } = details;
     duration.observe(totalMs / 1000, { req });
     wait.observe(details.waitMs / 1000, { req, type: "all" });
     handle.observe(details.processMs / 1000, { req });
     scanned.observe(statistics.write.processedKeys, { req, kind: "processed_keys" });
-    for (const cf of CFS) {
-      const { get, next, prev, processedKeys, seek } = statistics.of(cf);
-      const tags = { get, next, prev, processed_keys: processedKeys, seek };
-      for (const [tag, count] of Object.entries(tags)) {
-        if (count > 0) operations.inc(count, { req, cf, tag });
-      }
-    }
+    if (!uncounted.has(req)) uncounted.set(req, new Statistics());
+    uncounted.get(req)?.add(statistics);
     if (responseBytes > 0) bytes.inc(responseBytes);
     if (error !== undefined) errors.inc(1, { reason: error });
   };
