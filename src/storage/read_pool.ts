@@ -278,7 +278,7 @@ export class ReadPool {
   }
 
   /** What does not fit by itself never will: after "busy" the client would repeat it for ever. */
-  private get mostBytes(): number {
+  get mostBytes(): number {
     return Math.min(this.options.responseMaxBytes, this.options.memoryMaxBytes);
   }
 

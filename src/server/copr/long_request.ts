@@ -22,14 +22,14 @@ export function coprThreads(): CoprThreads {
   return new ReadThreads(new URL("./thread.js", import.meta.url), spareThreads());
 }
 
-/** How long a request runs whose client names no time: end-point-request-max-handle-duration. */
-const DEADLINE_DEFAULT_MS = 60_000;
-
 function busy(message: string, reason: string): TxnReply<JobResult> {
   return { ok: false, error: { type: "region", error: serverIsBusy(message, reason) } };
 }
 
-/** Runs a request in a thread; undefined: the engine cannot lend its data. */
+/**
+ * Runs a request in a thread. Undefined: the event loop must, since the engine cannot lend its data, or
+ * the result is too large, which the read pool then tells.
+ */
 export async function runInThread(
   threads: CoprThreads,
   call: TxnCall,
@@ -61,19 +61,20 @@ export async function runInThread(
 }
 
 function taskOf(
-  { dataVersion, point, region }: LentRanges,
+  { bytesMax, dataVersion, point, region }: LentRanges,
   ctx: TxnContext,
   request: coprocessor.Request,
 ) {
   return {
-    ...{ dataVersion, point, region },
+    ...{ bytesMax, dataVersion, point, region },
     request: coprocessor.Request.encode(request).finish(),
     fillCache: ctx.fillCache,
-    leftMs: ctx.maxExecutionMs > 0 ? ctx.maxExecutionMs : DEADLINE_DEFAULT_MS,
+    leftMs: ctx.maxExecutionMs,
   };
 }
 
-function replyOf(answer: ThreadAnswer): TxnReply<JobResult> {
+function replyOf(answer: ThreadAnswer): TxnReply<JobResult> | undefined {
+  if ("isTooLarge" in answer) return undefined;
   if ("result" in answer) return { ok: true, value: answer.result };
   if ("readError" in answer) {
     return { ok: false, error: { type: "txn", error: answer.readError } };

@@ -30,6 +30,9 @@ type CoprStream = ServerWritableStream<Uint8Array, Uint8Array>;
 
 type Answer = coprocessor.IResponse;
 
+/** How long a request runs whose client names no time: end-point-request-max-handle-duration. */
+const DEADLINE_DEFAULT_MS = 60_000;
+
 /** The part of a response that says why there is no data. */
 function failed(error: TxnStorageError): Pick<Answer, "regionError" | "locked" | "otherError"> {
   if (error.type === "region") return { regionError: regionErrorToProto(error.error) };
@@ -118,7 +121,8 @@ async function answerOf(
   try {
     const open = jobOf(request, clock, looksUpRows);
     const ranges = { ranges: rangesOf(request.ranges), version: toBigInt(request.startTs) };
-    const ctx = txnContext(request.context, call.caller);
+    const given = txnContext(request.context, call.caller);
+    const ctx = { ...given, maxExecutionMs: given.maxExecutionMs || DEADLINE_DEFAULT_MS };
     const read = (job: OpenRangeJob<JobResult>): Promise<TxnReply<JobResult>> =>
       call.storage.readRanges(ctx, ranges, call.details, job);
     let reply = await read(threads.canRun ? briefly(open, clock) : open);

@@ -32,6 +32,7 @@ export type ThreadAnswer = { readonly costs: ReadCosts; readonly processMs: numb
   | { readonly refused: string }
   /** The client has gone, or the store stops. */
   | { readonly isLate: true }
+  | { readonly isTooLarge: true }
   /** A fault of the program, with its stack for the log. */
   | { readonly failure: string }
 );
@@ -60,7 +61,10 @@ function run(task: ThreadTask, mustStop: () => boolean): ThreadAnswer {
       },
       () => task.dataVersion,
     );
-    while (!job.step()) {
+    for (;;) {
+      const isDone = job.step();
+      if (job.bytes > task.bytesMax) return answer({ isTooLarge: true });
+      if (isDone) break;
       const isLate = clock.monotonicMs() - startMs > task.leftMs || mustStop();
       if (isLate) return answer({ isLate });
     }

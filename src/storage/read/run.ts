@@ -62,8 +62,12 @@ export class ReadRun {
     txnMetrics.onScanned(tag, statistics);
     metrics.observeDuration(tag, nowMs - this.startedMs);
     if (!reply.ok) metrics.onRefused(tag, reply.error);
-    const { ctx } = this;
-    logIfSlow(this.deps, { ctx, command: { tag }, keys, details }, nowMs - this.startedMs);
+    this.logIfSlow(keys, nowMs);
     return reply;
+  }
+
+  logIfSlow(keys: ArrayLike<Uint8Array> = this.keys, nowMs = this.deps.clock.monotonicMs()): void {
+    const { ctx, details, tag } = this;
+    logIfSlow(this.deps, { ctx, command: { tag }, keys, details }, nowMs - this.startedMs);
   }
 }

@@ -129,8 +129,8 @@ export class TxnScans {
     request: RangesRequest,
     details: ExecDetails,
   ): Promise<TxnReply<LentRanges | undefined>> {
-    return this.onRanges(ctx, request, details, (_run, point, snapshot) => {
-      return new RangesLending(snapshot, point);
+    return this.onRanges(ctx, request, details, (run, point, snapshot) => {
+      return new RangesLending(run, snapshot, point, this.pool.mostBytes);
     });
   }
 
@@ -460,8 +460,10 @@ class RangesLending implements SlicedRead<TxnReply<LentRanges | undefined>> {
   private isLent = false;
 
   constructor(
+    private readonly run: ReadRun,
     private readonly snapshot: RegionSnapshot,
     private readonly point: ReadPoint,
+    private readonly bytesMax: number,
   ) {}
 
   step(): boolean {
@@ -469,7 +471,7 @@ class RangesLending implements SlicedRead<TxnReply<LentRanges | undefined>> {
   }
 
   result(): TxnReply<LentRanges | undefined> {
-    const { point, snapshot } = this;
+    const { bytesMax, point, run, snapshot } = this;
     const region = snapshot.lend();
     if (region === undefined) return ok(undefined);
     this.isLent = true;
@@ -477,8 +479,10 @@ class RangesLending implements SlicedRead<TxnReply<LentRanges | undefined>> {
     const release = ({ processedSize, write }: Statistics): void => {
       snapshot.close();
       peer.onRead(write.processedKeys, processedSize);
+      // The run ended when the data was lent, before the work.
+      run.logIfSlow();
     };
-    return ok({ region, point, dataVersion: snapshot.appliedIndex(), release });
+    return ok({ region, point, bytesMax, dataVersion: snapshot.appliedIndex(), release });
   }
 
   close(): void {

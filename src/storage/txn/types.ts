@@ -124,6 +124,8 @@ export interface LentRanges {
   readonly region: LentRegion;
   readonly point: ReadPoint;
   readonly dataVersion: number;
+  /** Bytes that the result may have. */
+  readonly bytesMax: number;
   /** Call it when the other thread has closed what it opened, with what it read. */
   release(read: Statistics): void;
 }

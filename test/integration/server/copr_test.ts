@@ -11,6 +11,7 @@ import { AccessRules } from "../../../src/access/index.js";
 import { EMPTY_BYTES, nextKey, prefixNext, toHex } from "../../../src/base/index.js";
 import { coprocessor, fromBigInt, kvrpcpb, toBigInt } from "../../../src/pb/index.js";
 import { tipb } from "../../../src/pb/tipb/index.js";
+import { STORAGE_DEFAULTS } from "../../../src/storage/index.js";
 import {
   indexEntry,
   intRow,
@@ -23,6 +24,7 @@ import {
 import { bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { LogLines } from "../../support/log_lines.js";
 import { type Served, startServed, unary } from "../../support/store/tikv_server.js";
+import { REAL_CLOCK } from "../../support/time/clocks.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
 import { tmpDir } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
@@ -459,7 +461,13 @@ test("a checksum counts all pairs of a range", async () => {
 test("a long request runs in a thread, and sees the same as a short one", async () => {
   if (!bindingPresent("librocksdb")) return;
   const engine = await openDiskEngine("librocksdb", join(tmpDir("copr"), "db"));
-  const served = await startServed({ engine });
+  const logger = new LogLines();
+  const storage = {
+    scanResponseMaxBytes: 200_000,
+    txn: { ...STORAGE_DEFAULTS.txn, slowLogThresholdMs: 1 },
+  };
+  // By a clock that stands still, no request is long.
+  const served = await startServed({ engine, logger, storage, clock: REAL_CLOCK });
   const rows = numbers(1, 20_001).map((i) => [i, i % 9] as const);
   for (let from = 0; from < rows.length; from += 2000) {
     await (await write(served, 10n + BigInt(from), rows.slice(from, from + 2000)))();
@@ -467,6 +475,10 @@ test("a long request runs in a thread, and sees the same as a short one", async 
   const startTs = 1_000_000;
   const whole = await ask(served, { startTs });
   assert.equal(handlesOf(whole), numbers(1, 20_001));
+  const slow = logger.lines.findLast(({ fields }) => fields.command === "coprocessor");
+  assert.ok(Number(slow?.fields.processed_versions) >= 20_000, "the slow log has all of the work");
+  const wide = await ask(served, { startTs, data: dag([tableScan(1)], [0, 1]) });
+  assert.match(wide.otherError, /scan result exceeds 200000 bytes/);
   const commit = await write(served, 50_000n, [[20_000, 1]]);
   const blocked = await ask(served, { startTs });
   assert.is(toBigInt(blocked.locked?.lockVersion ?? 0), 50_000n);
