@@ -14,13 +14,13 @@ const KINDS: readonly Kind[] = ["int", "decimal", "real", "text", "time", "durat
 const DEPTH_MAX = 4;
 const AGGREGATES: readonly (readonly [name: string, kinds: readonly Kind[]])[] = [
   ["count", KINDS],
-  ["sum", ["int", "decimal", "real"]],
-  ["avg", ["int", "decimal", "real"]],
+  ["sum", KINDS],
+  ["avg", KINDS],
   ["min", KINDS],
   ["max", KINDS],
-  ["bit_and", ["int"]],
-  ["bit_or", ["int"]],
-  ["bit_xor", ["int"]],
+  ["bit_and", KINDS],
+  ["bit_or", KINDS],
+  ["bit_xor", KINDS],
   ["count(distinct", ["int", "text", "time"]],
 ];
 
