@@ -108,6 +108,18 @@ export function hashOf(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex").slice(0, 12);
 }
 
+/** Returns the names in a variable of the environment, which commas separate; `all` without it. */
+export function chosen(variable: string, all: readonly string[]): readonly string[] {
+  return process.env[variable]?.split(",") ?? all;
+}
+
+/** Returns the size that a variable of the environment sets; `usual` without it. */
+export function sizeOf(variable: string, usual: number): number {
+  const size = Number(process.env[variable] ?? usual);
+  if (Number.isSafeInteger(size) && size > 0) return size;
+  throw new Error(`${variable} must be a whole number above 0`);
+}
+
 /** Returns a generator of u32 with the fixed seed (mulberry32). */
 export function seededU32(): () => number {
   let state = SEED;

@@ -5,7 +5,7 @@
  */
 import { buildYcsb } from "../../test/support/interop.js";
 import { hasProgram } from "../../test/support/requires.js";
-import type { BenchContext, Report } from "../harness.js";
+import { type BenchContext, chosen, type Report } from "../harness.js";
 import { startEtcd } from "../server/support/etcd.js";
 import { figure } from "../server/support/loads.js";
 import { LOADER_CORE, outputOf, startNode, usageOf } from "../server/support/processes.js";
@@ -54,10 +54,6 @@ async function startServer(series: string): Promise<Server> {
     cpuUs: async () => usageOf(node.child.pid).cpuUs,
     stop: () => node.stop(),
   };
-}
-
-function chosen(variable: string, all: readonly string[]): readonly string[] {
-  return process.env[variable]?.split(",") ?? all;
 }
 
 /** Returns the figures of one phase by unit. Failed operations, such as conflicts, are not counted as done. */

@@ -8,34 +8,24 @@ import { createHash } from "node:crypto";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { createInterface } from "node:readline";
 import { NULL_LOGGER, NULL_METRICS } from "../../../src/base/index.js";
-import {
-  dataKey,
-  encodeWrite,
-  keyAppendTs,
-  keyFromRaw,
-  newWrite,
-  WRITE_TYPE,
-} from "../../../src/codec/index.js";
-import { type Engine, openEngine, type WriteBatch } from "../../../src/engine/index.js";
+import { type Engine, openEngine } from "../../../src/engine/index.js";
 import { type Kernels, loadKernels, type Region, SLICE_BYTES } from "../../../src/kernel/index.js";
 import { RAFTSTORE_DEFAULTS } from "../../../src/raftstore/index.js";
 import { SERVER_DEFAULTS, startTikvServer } from "../../../src/server/index.js";
 import { STORAGE_DEFAULTS, startStore } from "../../../src/storage/index.js";
 import { FakePd } from "../../../test/support/pd/fake_pd.js";
 import { loneParts } from "../../../test/support/store/parts.js";
+import { storedRows } from "../../../test/support/tidb/sysbench.js";
 import { REAL_CLOCK } from "../../../test/support/time/clocks.js";
-import {
-  HASH_KEYS,
-  KEYS_PER_BATCH,
-  keyAt,
-  randomIndices,
-  VERSION_TS,
-  valueAt,
-} from "../support/data.js";
+import { HASH_KEYS, KEYS_PER_BATCH, keyAt, randomIndices, valueAt } from "../support/data.js";
 import type { MultiGet, StoreJob } from "../support/job.js";
+import { putVersion, writeVersions } from "../support/versions.js";
 
 /** Interval between samples; shorter delays are not detected. */
 const LOOP_DELAY_RESOLUTION_MS = 2;
+
+/** Loaders know one Region, however large it is. */
+const NO_SPLITS = { regionMaxSizeBytes: 2 ** 40, regionMaxKeys: 2 ** 40 };
 
 /** CF byte and data prefix of raw keys. */
 const PREFIX = Buffer.from("dz");
@@ -43,13 +33,6 @@ const PREFIX = Buffer.from("dz");
 function fatal(error: Error): void {
   console.error(error);
   process.exit(1);
-}
-
-/** Adds a version as a transaction committed long ago would have left it. */
-function putVersion(batch: WriteBatch, key: Uint8Array, shortValue: Uint8Array): void {
-  const versioned = dataKey(keyAppendTs(keyFromRaw(key), VERSION_TS.commit));
-  const write = newWrite({ type: WRITE_TYPE.put, startTs: VERSION_TS.start, shortValue });
-  batch.put("write", versioned, encodeWrite(write));
 }
 
 /** Writes the data directly to the engine, in large batches without sync. */
@@ -65,7 +48,8 @@ async function fill(engine: Engine, prefix: Uint8Array, job: StoreJob): Promise<
       batch.clear();
     }
   }
-  if (job.compact) await engine.compact();
+  if (job.tableRows > 0) await writeVersions(engine, storedRows(job.tableRows));
+  else if (job.compact) await engine.compact();
 }
 
 async function main(job: StoreJob): Promise<void> {
@@ -79,7 +63,12 @@ async function main(job: StoreJob): Promise<void> {
   });
   const kernels = loadKernels();
   const common = { clock: REAL_CLOCK, logger: NULL_LOGGER, metrics: NULL_METRICS, kernels };
-  const raftstore = { ...RAFTSTORE_DEFAULTS, address: "127.0.0.1:20160", version: "8.5.0" };
+  const raftstore = {
+    ...RAFTSTORE_DEFAULTS,
+    ...NO_SPLITS,
+    address: "127.0.0.1:20160",
+    version: "8.5.0",
+  };
   const store = await startStore(
     { raftstore, storage: { ...STORAGE_DEFAULTS, reserveSpaceBytes: 0 } },
     {

@@ -16,6 +16,8 @@ export interface StoreJob {
   readonly compact: boolean;
   /** Whether to store the same keys and values as committed versions, too. */
   readonly versions: boolean;
+  /** Rows of sysbench's table to store besides; all is compacted then. */
+  readonly tableRows: number;
 }
 
 /** Result of multi-gets inside a store process, without the server. */

@@ -27,6 +27,8 @@ export interface Series {
   readonly perCommand?: number;
   /** Keys of the data set; default keysOf(context). */
   readonly keys?: number;
+  /** How long a load lasts; default 3. */
+  readonly seconds?: number;
 }
 
 /** Returns the median; for an even number of values the lower of the two in the middle. */
@@ -81,6 +83,8 @@ function itemsOf({ kind, perCommand = 1 }: Series): number {
 export interface StoreLoad extends LoadResult {
   /** Processor time of all threads per command, row or key, us; 0 for the echo server. */
   readonly serverCpuUs: number;
+  /** See StoreStats; 0 for the echo server. */
+  readonly loopP999Ms: number;
 }
 
 /** Runs one load and prints its result, with the store process's own counters. */
@@ -91,13 +95,13 @@ export async function loadOnce(
 ): Promise<StoreLoad> {
   const { name, kind, perMessage, window, connections, echo = false, perCommand = 1 } = series;
   const keys = series.keys ?? keysOf(context);
-  const seconds = context.mode === "smoke" ? 0.3 : 3;
+  const seconds = context.mode === "smoke" ? 0.3 : (series.seconds ?? 3);
   const shape = {
     ...{ path: PATH, kind, keys, perMessage, perCommand, window, connections, seconds, echo },
     tsBase: String(freshTsBase()),
   };
   const job: LoadJob = { ...address, ...shape };
-  if (echo) return { ...(await runLoad(job)), serverCpuUs: 0 };
+  if (echo) return { ...(await runLoad(job)), serverCpuUs: 0, loopP999Ms: 0 };
   const before = await child.ask<StoreStats>("stats");
   const result = await runLoad(job);
   const after = await child.ask<StoreStats>("stats");
@@ -113,7 +117,7 @@ export async function loadOnce(
       `loop delay p99.9 ${after.loopP999Ms.toFixed(1)} ms, ` +
       `RSS ${Math.round(after.rss / 1e6)} MB, result ${result.hash}`,
   );
-  return { ...result, serverCpuUs: cpuUs };
+  return { ...result, serverCpuUs: cpuUs, loopP999Ms: after.loopP999Ms };
 }
 
 /** Runs some rounds of a load. */

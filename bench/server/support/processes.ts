@@ -140,6 +140,7 @@ const STORE_DEFAULTS = {
   writeBufferBytes: 128 << 20,
   compact: false,
   versions: false,
+  tableRows: 0,
 };
 
 /** With RUTILE_BENCH_PROFILE=DIR each store process writes a CPU profile into DIR. */
@@ -165,7 +166,10 @@ export interface StoreProcess {
  * build.
  */
 async function startStoreProcess(
-  options: Pick<StoreJob, "binding" | "keys"> & Partial<StoreJob>,
+  {
+    core = SERVER_CORE,
+    ...options
+  }: Pick<StoreJob, "binding" | "keys"> & Partial<StoreJob & { core: string }>,
   kernel = "",
   program = script("store"),
 ): Promise<StoreProcess> {
@@ -173,7 +177,7 @@ async function startStoreProcess(
   const job: StoreJob = { ...STORE_DEFAULTS, path: join(directory, "db"), ...options };
   const env = kernel === "" ? {} : { KERNEL: kernel };
   const args = [...profilerFlags(), program, JSON.stringify(job)];
-  const child = new Child(pinned(SERVER_CORE, process.execPath, args, env), directory);
+  const child = new Child(pinned(core, process.execPath, args, env), directory);
   return { child, address: await child.read<StoreAddress>() };
 }
 

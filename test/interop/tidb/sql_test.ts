@@ -10,10 +10,12 @@
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { Prng } from "../../../src/base/index.js";
 import { ROOT } from "../../support/interop.js";
 import { startRutile, THREE_STORES } from "../../support/process/rutile_process.js";
 import { checkTables, runScript } from "../../support/tidb/script.js";
 import { Tidb, tidbPresent } from "../../support/tidb/server.js";
+import { CREATE_TABLE, insertsOf, TRANSACTIONS } from "../../support/tidb/sysbench.js";
 import { tpchStatements } from "../../support/tidb/tpch.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -22,6 +24,7 @@ const SUITES = join(ROOT, "test/interop/tidb/suites");
 const GLOBAL = ["accounts"];
 const LOCAL = ["schema", "keys", "types", "queries", "tpch"];
 const TPCH_SEED = 1;
+const SYSBENCH_ROWS = 300;
 const SETUPS = [
   { stores: 1, newCollations: true },
   { stores: 3, newCollations: false },
@@ -45,6 +48,20 @@ async function compareSuite(name: string, [tidb, oracle]: readonly [Tidb, Tidb])
     if (name === "tpch" && answer.sql.startsWith("select"))
       assert.ok(answer.rows.length > 0, answer.sql);
   }
+}
+
+/** Runs a few transactions of each load of sysbench; returns all answers, and the table after them. */
+async function sysbenchAnswers(server: Tidb): Promise<unknown[]> {
+  const client = await server.connect("root", "", "test");
+  await client.run(CREATE_TABLE, ...insertsOf(SYSBENCH_ROWS));
+  const prng = new Prng(1n);
+  const id = (): number => 1 + prng.below(SYSBENCH_ROWS);
+  const statements = Object.values(TRANSACTIONS).flatMap((make) => [...make(id), ...make(id)]);
+  const answers: unknown[] = [];
+  for (const sql of [...statements, "select * from sbtest order by id"])
+    answers.push([sql, await client.rows(sql)]);
+  await checkTables(client);
+  return answers;
 }
 
 /** Returns the rows of a table that both lives of a server have to show. */
@@ -77,6 +94,8 @@ async function checkSetup(stores: number, newCollations: boolean): Promise<void>
     ]);
     for (const name of GLOBAL) await compareSuite(name, servers);
     await Promise.all(LOCAL.map((name) => compareSuite(name, servers)));
+    const [answers, expected] = await Promise.all(servers.map(sysbenchAnswers));
+    assert.equal(answers, expected);
     await checkDetails(servers[0]);
     const rows = await content(servers[0]);
     await Tidb.killAll();

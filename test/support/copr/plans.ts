@@ -9,14 +9,11 @@ import { TYPE } from "../../../src/copr/field_type.js";
 import type { OpenPairs } from "../../../src/copr/index.js";
 import { PairBlock } from "../../../src/mvcc/index.js";
 import { tipb } from "../../../src/pb/tipb/index.js";
+import { intCell } from "./rows.js";
 
 const TABLE = 45;
-const INDEX_PREFIX = concatBytes(
-  fromHex("74"),
-  encodeI64(BigInt(TABLE)),
-  fromHex("5f69"),
-  encodeI64(1n),
-);
+const indexPrefix = (tableId: number): Uint8Array =>
+  concatBytes(fromHex("74"), encodeI64(BigInt(tableId)), fromHex("5f69"), encodeI64(1n));
 
 const COMMIT_TS = 5n;
 
@@ -26,21 +23,21 @@ export interface KvPair {
 }
 
 /** Returns the key of a row with an integer handle. */
-export const rowKey = (handle: number): Uint8Array => rowKeyOf(TABLE, handle);
+export const rowKey = (handle: number, tableId = TABLE): Uint8Array => rowKeyOf(tableId, handle);
 
 const intDatum = (value: number): Uint8Array =>
   concatBytes(Uint8Array.of(3), encodeI64(BigInt(value)));
 
 /** Returns the entry of a row in an index of one integer that is not unique. */
-export const indexEntry = (value: number, handle: number): KvPair => ({
-  key: concatBytes(INDEX_PREFIX, intDatum(value), intDatum(handle)),
+export const indexEntry = (value: number, handle: number, tableId = TABLE): KvPair => ({
+  key: concatBytes(indexPrefix(tableId), intDatum(value), intDatum(handle)),
   value: Uint8Array.of(0x30),
 });
 
 /** All entries of that index. */
 export const WHOLE_INDEX = {
-  start: INDEX_PREFIX,
-  end: concatBytes(INDEX_PREFIX, Uint8Array.of(255)),
+  start: indexPrefix(TABLE),
+  end: concatBytes(indexPrefix(TABLE), Uint8Array.of(255)),
 };
 
 /** Returns a row of small integers, columns 1, 2 and so on; null = NULL. */
@@ -50,11 +47,7 @@ export function intRow(values: readonly (number | null)[]): Uint8Array {
   const nulls = ids.filter((id) => values[id - 1] === null);
   const bytes: number[] = [0x80, 0, valued.length, 0, nulls.length, 0, ...valued, ...nulls];
   for (let end = 4; end <= valued.length * 4; end += 4) bytes.push(end, 0);
-  for (const id of valued) {
-    const cell = Buffer.alloc(4);
-    cell.writeInt32LE(values[id - 1] as number);
-    bytes.push(...cell);
-  }
+  for (const id of valued) bytes.push(...intCell(values[id - 1] as number));
   return Uint8Array.from(bytes);
 }
 

@@ -4,6 +4,10 @@ import { concatBytes } from "../../../src/base/index.js";
 /** Cells by the id of their column; null = NULL. */
 export type RowCells = readonly (readonly [id: number, cell: Uint8Array | null])[];
 
+/** Returns the cell of an integer of 32 bits. */
+export const intCell = (value: number): Uint8Array =>
+  Uint8Array.of(value, value >> 8, value >> 16, value >> 24);
+
 /** Returns the row. `isBig`: with wide ids and offsets, as rows of many bytes have them. */
 export function newRow(cells: RowCells, isBig = false): Uint8Array {
   const sorted = cells.toSorted(([a], [b]) => a - b);
