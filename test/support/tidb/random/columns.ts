@@ -48,7 +48,8 @@ const STAMPS = [
   "'2020-02-29 12:30:45.678'",
   "'2021-03-04 05:06:07'",
 ];
-const DURATIONS = ["'-838:59:59'", "'838:59:59'", "'00:00:00'", "'-00:00:01.25'", "'11:12:13.999'"];
+/** None ends in a half: TiDB rounds a negative one towards zero, the store away from it. */
+const DURATIONS = ["'-838:59:59'", "'838:59:59'", "'00:00:00'", "'-00:00:01.26'", "'11:12:13.999'"];
 const DECIMALS = [
   "0",
   "1.5",

@@ -187,7 +187,7 @@ const LITERALS: Readonly<Record<Kind, readonly string[]>> = {
     "date '2020-02-29'",
     "timestamp '1999-12-31 23:59:59.5'",
   ],
-  duration: ["time '11:12:13'", "time '-00:00:01.25'"],
+  duration: ["time '11:12:13'", "time '-00:00:01.26'"],
   json: ["cast('[1, 2]' as json)", "cast('1' as json)", "cast('{\"a\": 1}' as json)"],
 };
 
