@@ -31,7 +31,7 @@ async function start(series: string, store?: Rutile): Promise<Side> {
 }
 
 export async function stop({ store, tidb }: Side): Promise<void> {
-  await tidb.kill();
+  await tidb.stop();
   await store?.stop();
 }
 

@@ -115,14 +115,19 @@ export class Tidb {
   }
 
   /** Ends it at once, as a crash does: it keeps nothing that is not in its store. */
-  async kill(): Promise<void> {
+  async kill(signal?: NodeJS.Signals): Promise<void> {
     for (const client of this.clients) client.close();
-    this.signal();
+    this.signal(signal);
     await this.exited;
   }
 
-  signal(): void {
-    this.child.kill("SIGKILL");
+  /** Lets it give up its leases; otherwise the next one's changes of the schema wait for their end. */
+  stop(): Promise<void> {
+    return this.kill("SIGTERM");
+  }
+
+  signal(signal: NodeJS.Signals = "SIGKILL"): void {
+    this.child.kill(signal);
   }
 
   /** Ends all that this process has started. */
