@@ -101,3 +101,10 @@ export const WRITE_ROW_VALUE_PTR = 12;
 export const WRITE_ROW_VALUE_LENGTH = 16;
 export const WRITE_ROW_SUFFIX = 20;
 export const WRITE_ROW_SUFFIX_MAX = 12;
+
+/** Tags of `pairs` in ScanResponse and BatchGetResponse, and of key and value in a KvPair. */
+export const PAIR_TAG = 0x12;
+export const PAIR_TAG_KEY = 0x12;
+export const PAIR_TAG_VALUE = 0x1a;
+/** Output that a pair needs beyond its encoded key and its value: three tags with their lengths. */
+export const PAIR_SPARE_BYTES = 18;

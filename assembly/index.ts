@@ -16,6 +16,7 @@ export { crc64Pairs } from "./crc";
 export { keyAppendTs, keySplitTs } from "./key";
 export { memcomparableDecode, memcomparableEncode } from "./memcomparable";
 export { mvccPoint, mvccScan } from "./mvcc_scan";
+export { pairsEncode } from "./pairs";
 export {
   raftEntryDecode,
   raftEntryEncode,

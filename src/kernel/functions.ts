@@ -61,6 +61,7 @@ export interface KernelFunctions {
   crc64Pairs(keys: number, values: number, count: number, result: number): number;
   mvccPoint(params: number): number;
   mvccScan(params: number): number;
+  pairsEncode(rows: number, count: number, out: number, outEnd: number): number;
   raftEntryEncode(
     rows: number,
     count: number,
@@ -95,6 +96,7 @@ export const KERNEL_NAMES = [
   "memcomparableEncode",
   "mvccPoint",
   "mvccScan",
+  "pairsEncode",
   "raftEntryDecode",
   "raftEntryEncode",
   "readyBatch",

@@ -26,6 +26,7 @@ export {
 } from "./functions.js";
 export { crc64 } from "./js/crc.js";
 export {
+  memcomparableDecodedLength,
   memcomparableDecodeInto,
   memcomparableEncodeInto,
   memcomparableLength,
@@ -44,6 +45,7 @@ export {
 } from "./loader.js";
 export { memcomparableDecode, memcomparableEncode } from "./memcomparable.js";
 export { mvccPoint, mvccScan } from "./mvcc_scan.js";
+export { pairsEncode } from "./pairs.js";
 export {
   raftEntryDecode,
   raftEntryEncode,

@@ -35,7 +35,12 @@ export {
 } from "./rollback.js";
 export { belowSafePoint } from "./safe_point.js";
 export { PairBlock } from "./scanner/pair_block.js";
-export { openVersionScan, Scanner, type ScannerOptions } from "./scanner/scanner.js";
+export {
+  openVersionScan,
+  type RowsEncoder,
+  Scanner,
+  type ScannerOptions,
+} from "./scanner/scanner.js";
 export type {
   OpenVersionScan,
   ReadPair,

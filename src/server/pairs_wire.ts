@@ -4,24 +4,42 @@
  * path. Source: kvrpcpb.KvPair.
  */
 import { keyToRaw } from "../codec/index.js";
-import { memcomparableDecodeInto, memcomparableScan } from "../kernel/index.js";
+import {
+  type Kernels,
+  memcomparableDecodedLength,
+  memcomparableDecodeInto,
+  memcomparableScan,
+  PAIR_TAG,
+  PAIR_TAG_KEY,
+  PAIR_TAG_VALUE,
+  pairsEncode,
+} from "../kernel/index.js";
+import type { RowsEncoder } from "../mvcc/index.js";
 import { bytesSize, fromBigInt, kvrpcpb, varintSize, WireWriter } from "../pb/index.js";
 import type { TxnPair } from "../storage/index.js";
 import { keyErrorToProto } from "./txn/key_error.js";
 
-/** `pairs` is field 2 of both responses. */
-const TAG_PAIRS = 0x12;
-/** Tags of KvPair: key 2, value 3. */
-const TAG_KEY = 0x12;
-const TAG_VALUE = 0x1a;
-const GROUP_ENCODED = 9;
-const GROUP = 8;
+/** Encodes the first rows of a scan where they lie in linear memory, by the kernel. */
+export class EncodedRows implements RowsEncoder {
+  /** Parts of the field `pairs`. */
+  parts: Uint8Array[] = [];
+
+  encode(kernels: Kernels, rows: number, count: number): boolean {
+    const view = pairsEncode(kernels, rows, count);
+    if (view !== undefined) this.parts.push(Buffer.from(view));
+    return view !== undefined;
+  }
+
+  clear(): void {
+    this.parts = [];
+  }
+}
 
 /** Returns the length of the user key of an encoded key. Throws KV:Codec:BadPadding. */
 function rawLength(encoded: Uint8Array): number {
   const { length } = encoded;
   if (memcomparableScan(encoded, 0, length, 0) !== length) return keyToRaw(encoded).length;
-  return (length / GROUP_ENCODED) * GROUP - (0xff - (encoded[length - 1] as number));
+  return memcomparableDecodedLength(encoded, 0, length);
 }
 
 /** Returns the encoded message of a pair that has an error or a commit_ts. */
@@ -53,7 +71,7 @@ export function encodePairs(pairs: readonly TxnPair[], needCommitTs: boolean): U
   for (let i = 0; i < pairs.length; i++) {
     const pair = pairs[i] as TxnPair;
     const size = sizes[i] as number;
-    writer.open(TAG_PAIRS, size);
+    writer.open(PAIR_TAG, size);
     if (needCommitTs || "error" in pair) writer.copy(encoded.get(i) as Uint8Array, 0, size);
     else writePair(writer, pair.key, pair.value, size);
   }
@@ -63,8 +81,8 @@ export function encodePairs(pairs: readonly TxnPair[], needCommitTs: boolean): U
 function writePair(writer: WireWriter, key: Uint8Array, value: Uint8Array, size: number): void {
   const valueSize = bytesSize(value.length);
   if (size > valueSize) {
-    writer.open(TAG_KEY, rawLength(key));
+    writer.open(PAIR_TAG_KEY, rawLength(key));
     writer.at = memcomparableDecodeInto(writer.bytes, writer.at, key, 0, key.length, 0);
   }
-  writer.bytesField(TAG_VALUE, value);
+  writer.bytesField(PAIR_TAG_VALUE, value);
 }

@@ -12,6 +12,7 @@ import { crc64Pairs } from "./crc.js";
 import { keyAppendTs, keySplitTs } from "./key.js";
 import { memcomparableDecode, memcomparableEncode } from "./memcomparable.js";
 import { mvccPoint, mvccScan } from "./mvcc_scan.js";
+import { pairsEncode } from "./pairs.js";
 import { raftEntryDecode, raftEntryEncode } from "./raft_entry.js";
 import { readyBatch, readyGroup } from "./ready.js";
 import { writeBatchBuild } from "./write_batch.js";
@@ -31,6 +32,7 @@ export function bindTwins(memory: LinearMemory): KernelFunctions {
     memcomparableEncode: memcomparableEncode.bind(undefined, memory),
     mvccPoint: mvccPoint.bind(undefined, memory),
     mvccScan: mvccScan.bind(undefined, memory),
+    pairsEncode: pairsEncode.bind(undefined, memory),
     raftEntryDecode: raftEntryDecode.bind(undefined, memory),
     raftEntryEncode: raftEntryEncode.bind(undefined, memory),
     readyBatch: readyBatch.bind(undefined, memory),

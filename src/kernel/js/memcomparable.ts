@@ -74,6 +74,16 @@ export function memcomparableScan(
   return -1;
 }
 
+/** Returns the length of what an ascending encoding that `memcomparableScan` accepted decodes to. */
+export function memcomparableDecodedLength(
+  source: Uint8Array,
+  from: number,
+  length: number,
+): number {
+  const padding = MARKER_FULL - (source[from + length - 1] as number);
+  return (length / MEMCOMPARABLE_GROUP_ENCODED) * MEMCOMPARABLE_GROUP - padding;
+}
+
 /**
  * Decodes an encoding that `memcomparableScan` accepted and that is `length` bytes long.
  * Returns the end of the output.

@@ -3,6 +3,7 @@
  * limits and samples, loads long values and ends a failed read. The caller must raise max_ts and
  * check the locks in memory. Source: tikv src/storage/mvcc/reader/scanner/mod.rs, txn/store.rs.
  */
+import type { Kernels } from "../../kernel/index.js";
 import type { ReadError, ReadPoint } from "../lock_check.js";
 import { belowSafePoint } from "../safe_point.js";
 import type { MvccSnapshot } from "../snapshot.js";
@@ -14,6 +15,7 @@ import {
   pairsOf,
   type ReadPair,
   type ScanRange,
+  type VersionRow,
   type VersionScan,
 } from "./version_scan.js";
 
@@ -24,6 +26,14 @@ export interface ScannerOptions extends ScanRange {
   readonly keyOnly: boolean;
   /** Takes every nth key that has a value, from the first on; 0 and 1 = all. */
   readonly sampleStep: number;
+}
+
+/** Takes the first rows of a scan where they lie in linear memory, so that they need no objects. */
+export interface RowsEncoder {
+  /** As RowSink.pushRows. */
+  encode(kernels: Kernels, rows: number, count: number): boolean;
+  /** Forgets all rows: the scan was repeated. */
+  clear(): void;
 }
 
 /** Rows of one step at most; bounds what is loaded from the default CF at once. */
@@ -38,13 +48,16 @@ export const openVersionScan: OpenVersionScan = (source, range, point) =>
 /** Call `step` until `done`, then take `pairs` or `error`. Close it before its snapshot. */
 export class Scanner {
   /**
-   * In the order of the scan. Keys are encoded. A locked key has its error, and the scan continues.
+   * In the order of the scan, after the rows that the encoder has taken. Keys are encoded. A locked
+   * key has its error, and the scan continues.
    */
   readonly pairs: ReadPair[] = [];
   /** What ended the read as a whole: a write conflict, GC, or damage. */
   error: ReadError | undefined;
   private readonly scan: VersionScan;
   private values = 0;
+  /** Rows that the encoder has taken. */
+  private encoded = 0;
 
   constructor(
     readonly snapshot: MvccSnapshot,
@@ -52,12 +65,18 @@ export class Scanner {
     private readonly point: ReadPoint,
     private readonly options: ScannerOptions,
     open: OpenVersionScan = openVersionScan,
+    private readonly encoder?: RowsEncoder,
   ) {
     this.scan = open(this, options, point);
   }
 
   get done(): boolean {
-    return this.error !== undefined || this.scan.done || this.pairs.length >= this.options.limit;
+    return this.error !== undefined || this.scan.done || this.left <= 0;
+  }
+
+  /** Pairs that are still wanted. */
+  private get left(): number {
+    return this.options.limit - this.encoded - this.pairs.length;
   }
 
   /** Scans about `maxEntries` further entries. */
@@ -65,15 +84,15 @@ export class Scanner {
     if (this.done) return;
     this.error = belowSafePoint(this.snapshot, this.point.ts);
     if (this.error !== undefined) return;
-    const { limit, sampleStep, keyOnly } = this.options;
+    const { sampleStep, keyOnly } = this.options;
     const samples = sampleStep > 1;
-    const wanted = samples ? STEP_ROWS_MAX : Math.min(limit - this.pairs.length, STEP_ROWS_MAX);
-    const rows = this.scan.step(maxEntries, wanted);
-    const taken = samples
-      ? rows.filter((row) => row.type === "error" || this.values++ % sampleStep === 0)
-      : rows;
-    for (const pair of pairsOf(this, taken, keyOnly)) {
-      if (this.pairs.length >= limit) return;
+    const rows = samples
+      ? this.scan
+          .step(maxEntries, STEP_ROWS_MAX)
+          .filter((row) => row.type === "error" || this.values++ % sampleStep === 0)
+      : this.nextRows(maxEntries, Math.min(this.left, STEP_ROWS_MAX));
+    for (const pair of pairsOf(this, rows, keyOnly)) {
+      if (this.left <= 0) return;
       if ("error" in pair && pair.error.kind !== "keyIsLocked") {
         this.error = pair.error;
         return;
@@ -84,5 +103,29 @@ export class Scanner {
 
   close(): void {
     this.scan.close();
+  }
+
+  /** Returns the next rows that the encoder does not take. It takes none after one that it left. */
+  private nextRows(maxEntries: number, maxRows: number): VersionRow[] {
+    const { encoder, pairs, scan } = this;
+    if (encoder === undefined || scan.stepInto === undefined || pairs.length > 0) {
+      return scan.step(maxEntries, maxRows);
+    }
+    const rows: VersionRow[] = [];
+    const sink = {
+      length: 0,
+      push: (row: VersionRow): void => {
+        rows.push(row);
+        sink.length++;
+      },
+      pushRows: (kernels: Kernels, at: number, count: number): boolean => {
+        if (rows.length > 0 || !encoder.encode(kernels, at, count)) return false;
+        this.encoded += count;
+        sink.length += count;
+        return true;
+      },
+    };
+    scan.stepInto(maxEntries, maxRows, sink);
+    return rows;
   }
 }

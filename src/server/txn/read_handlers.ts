@@ -2,12 +2,11 @@
  * The reads of transactions, from protobuf to TxnStorage and back, for unary calls and
  * BatchCommands.
  */
-import { EMPTY_BYTES } from "../../base/index.js";
 import { keyFromRaw, keyToRaw } from "../../codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../pb/index.js";
 import { type GetResult, inSlices, type TxnPair, type TxnReply } from "../../storage/index.js";
 import type { MvccInfo } from "../../txn/index.js";
-import { encodePairs } from "../pairs_wire.js";
+import { EncodedRows, encodePairs } from "../pairs_wire.js";
 import { type Answer, answered, EncodedResponse } from "../rpc.js";
 import { txnContext } from "./context.js";
 import { keyErrorToProto, lockInfoToProto } from "./key_error.js";
@@ -49,7 +48,7 @@ export function kvBatchGet(
   const convert = (reply: TxnReply<readonly TxnPair[]>) => {
     if (!reply.ok) return failedPairs(reply.error);
     const rest = kvrpcpb.BatchGetResponse.encode({ execDetailsV2: call.readDetails() }).finish();
-    return encodedPairs(reply.value, needCommitTs, rest);
+    return encodedPairs(reply.value, needCommitTs, [rest]);
   };
   const version = toBigInt(request.version);
   const read = (encoded: readonly Uint8Array[]) =>
@@ -77,15 +76,17 @@ export async function kvBufferBatchGet(
   return { pairs, execDetailsV2: call.readDetails() };
 }
 
-/** Encodes a response: its pairs, then the encoded fields in `rest`. */
+/** Encodes a response: the fields that are encoded already, then `pairs`. */
 function encodedPairs(
   pairs: readonly TxnPair[],
   needCommitTs: boolean,
-  rest: Uint8Array,
+  encoded: readonly Uint8Array[],
 ): Answer<EncodedResponse> {
+  const [only] = encoded;
+  if (pairs.length === 0 && encoded.length === 1) return new EncodedResponse(only as Uint8Array);
   const parts = inSlices(pairs, (part) => encodePairs(part, needCommitTs));
   const join = (fields: readonly Uint8Array[]): EncodedResponse =>
-    new EncodedResponse(Buffer.concat([...fields, rest]));
+    new EncodedResponse(Buffer.concat([...encoded, ...fields]));
   return parts instanceof Promise ? parts.then(join) : join(parts);
 }
 
@@ -104,9 +105,11 @@ export async function kvScan(
     reverse,
     sampleStep,
   };
-  const reply = await call.storage.scan(txnContext(context, call.caller), range, call.details);
+  const { caller, details, storage } = call;
+  const first = new EncodedRows();
+  const reply = await storage.scan(txnContext(context, caller), range, details, first);
   if (!reply.ok) return failedPairs(reply.error);
-  return encodedPairs(reply.value, false, EMPTY_BYTES);
+  return encodedPairs(reply.value, false, first.parts);
 }
 
 export async function kvScanLock(

@@ -13,6 +13,7 @@ import {
   PointGetter,
   type ReadError,
   type ReadPoint,
+  type RowsEncoder,
   Scanner,
   type ScannerOptions,
   Statistics,
@@ -87,6 +88,7 @@ export class TxnScans {
     ctx: TxnContext,
     request: TxnScanRequest,
     details: ExecDetails,
+    encoder?: RowsEncoder,
   ): Promise<TxnReply<readonly TxnPair[]>> {
     const { startKey, endKey, reverse, version } = request;
     const run = new ReadRun(this.deps, "scan", ctx, [startKey], details);
@@ -102,12 +104,8 @@ export class TxnScans {
     return this.pooled<readonly TxnPair[]>(run, version, { place, outside, refused }, (point) => {
       const blocked = this.gate.blocked(run, point, place);
       if (blocked !== undefined) return blocked;
-      return (snapshot) =>
-        new ScanRead(this.deps, run, snapshot, point, {
-          lower: range.lower,
-          upper: range.upper,
-          ...request,
-        });
+      const options = { lower: range.lower, upper: range.upper, ...request };
+      return (snapshot) => new ScanRead(this.deps, run, snapshot, point, options, encoder);
     });
   }
 
@@ -339,9 +337,10 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
     private readonly snapshot: RegionSnapshot,
     private readonly point: ReadPoint,
     private readonly options: ScannerOptions,
+    private readonly encoder: RowsEncoder | undefined,
   ) {
     const view = new TxnSnapshot(snapshot, run.ctx.fillCache);
-    this.scanner = new Scanner(view, run.details.statistics, point, options, openScan);
+    this.scanner = new Scanner(view, run.details.statistics, point, options, openScan, encoder);
   }
 
   get bytes(): number {
@@ -373,7 +372,8 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
       snapshot,
       isLate: () => run.isLate,
       result: (pairs, { costs, error }) => {
-        // The thread has read everything again, so its costs replace those of the first slices.
+        // The thread has read everything again, so its rows and costs replace the first slices'.
+        this.encoder?.clear();
         Object.assign(run.details.statistics, costs);
         return error === undefined ? ok(pairs as TxnPair[]) : failed(error);
       },

@@ -19,6 +19,7 @@ import {
   openVersionScan,
   type PointList,
   type PointSink,
+  type RowsEncoder,
 } from "../../mvcc/index.js";
 import {
   DATA_CFS,
@@ -216,8 +217,9 @@ export class RaftTxnStorage implements TxnStorage {
     ctx: TxnContext,
     request: TxnScanRequest,
     details: ExecDetails,
+    encoder?: RowsEncoder,
   ): Promise<TxnReply<readonly TxnPair[]>> {
-    return this.scans.scan(ctx, request, details);
+    return this.scans.scan(ctx, request, details, encoder);
   }
 
   readRanges<T>(

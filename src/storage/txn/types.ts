@@ -10,6 +10,7 @@ import type {
   PointList,
   PointSink,
   ReadPoint,
+  RowsEncoder,
   Statistics,
 } from "../../mvcc/index.js";
 import type { RegionError } from "../../region/index.js";
@@ -213,10 +214,12 @@ export interface TxnStorage {
     startTs: bigint,
     details: ExecDetails,
   ): Promise<TxnReply<readonly TxnPair[]>>;
+  /** The pairs follow those that `encoder` has taken. */
   scan(
     ctx: TxnContext,
     request: TxnScanRequest,
     details: ExecDetails,
+    encoder?: RowsEncoder,
   ): Promise<TxnReply<readonly TxnPair[]>>;
   /** Runs a job over ranges, within the budget of long reads. Errors of `open` reject the promise. */
   readRanges<T>(
