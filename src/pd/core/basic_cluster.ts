@@ -53,6 +53,10 @@ export class BasicCluster {
     return [...this.stores.values()].sort((a, b) => (a.meta.id < b.meta.id ? -1 : 1));
   }
 
+  get storeCount(): number {
+    return this.stores.size;
+  }
+
   putStore(store: StoreInfo): void {
     this.stores.set(store.meta.id, store);
   }

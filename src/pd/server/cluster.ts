@@ -81,6 +81,8 @@ const MOVE_TRIES_MAX = 3;
 
 /** How often stores that are being removed are checked. */
 const CHECK_STORES_MS = 1000;
+/** More regions are patrolled in batches, which rare ticks would run all at once. */
+const AT_REST_REGIONS_MAX = 128;
 
 export interface ClusterOptions {
   /** From the configuration file; changes made while PD ran are applied on top. */
@@ -180,6 +182,13 @@ export class RaftCluster {
 
   get bootstrapped(): boolean {
     return this.meta !== undefined;
+  }
+
+  /** Whether ticks have next to nothing to do: a single store with few regions, and no operator. */
+  get isAtRest(): boolean {
+    const { regionCount, storeCount } = this.basic;
+    if (!this.bootstrapped || storeCount > 1 || regionCount > AT_REST_REGIONS_MAX) return false;
+    return this.coordinator.operators.all().length === 0;
   }
 
   /** metapb.Cluster; before bootstrap, as it will be. */

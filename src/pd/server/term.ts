@@ -5,6 +5,7 @@
 import type { RequestListener } from "node:http";
 import { Prng } from "../../base/index.js";
 import type { ServiceName } from "../../pb/index.js";
+import { startTimer } from "../../timers/index.js";
 import { EtcdStore, type Kv, loadClusterId, saveClusterId } from "../storage/index.js";
 import { RaftCluster } from "./cluster.js";
 import type { PdDeps } from "./deps.js";
@@ -43,6 +44,8 @@ export interface Term extends ClientPortServices {
 
 /** Milliseconds between ticks of the cluster, which knows itself what is due. */
 const TICK_MS = 50;
+/** The same while there is nothing to schedule and no lease to end; below the shortest lease. */
+const TICK_AT_REST_MS = 500;
 
 /** Returns the id of the cluster; a new id has the time in its high half, as in PD. */
 export async function ownClusterId(kv: Kv, deps: PdDeps): Promise<bigint> {
@@ -178,14 +181,16 @@ export async function startTerm(
   const services = { grpc: grpcServices(parts), http: httpListener(parts) };
   await ids.reserve();
   await tso.start();
-  const ticks = setInterval(() => {
+  const tick = (): void => {
+    ticks = startTimer(tick, cluster.isAtRest && lessor.isEmpty ? TICK_AT_REST_MS : TICK_MS);
     cluster.tick();
     lessor.tick();
     if (!cluster.bootstrapped) return;
     shared.resources.tick();
     shared.flowHistory.tick(clock.nowMs(), () => allRegions(cluster));
-  }, TICK_MS);
-  const rest = (): void => clearInterval(ticks);
+  };
+  let ticks = startTimer(tick, TICK_MS);
+  const rest = (): void => ticks.stop();
   const stop = (): Promise<void> => {
     rest();
     return tso.stop();

@@ -2,7 +2,7 @@
  * Drives the timestamp allocator: physical time, the tick, saving windows. The rules are in ../tso.
  */
 import type { Clock, Logger } from "../../base/index.js";
-import { startInterval, type Timer } from "../../timers/index.js";
+import { startTimer, type Timer } from "../../timers/index.js";
 import { type Kv, loadTimestamp, saveTimestamp } from "../storage/index.js";
 import {
   PhysicalClock,
@@ -34,6 +34,9 @@ export class TsoService {
   private readonly updateIntervalMs: number;
   private readonly onFatal: (error: Error) => void;
   private timer: Timer | undefined;
+  /** Whether a request came since the last tick. */
+  private isUsed = false;
+  private isResting = false;
   private saving: Promise<void> = Promise.resolve();
 
   constructor(
@@ -67,22 +70,39 @@ export class TsoService {
   async start(): Promise<void> {
     this.perform(this.allocator.start(this.now()));
     await this.saving;
-    this.timer = startInterval(() => {
-      this.perform(this.allocator.tick(this.now()));
-      this.watchClock();
-    }, this.updateIntervalMs);
+    this.timer = startTimer(this.tick, this.updateIntervalMs);
   }
 
   /** Requests `count` timestamps; `reply` may be called before this returns. Replies keep order. */
   request(count: number, reply: Reply): void {
+    this.isUsed = true;
+    if (this.isResting) this.tick();
     this.perform(this.allocator.request(reply, count, this.now()));
   }
 
   /** Stops the tick and waits for a save in flight. Requests that wait are not answered. */
   async stop(): Promise<void> {
     this.timer?.stop();
+    this.isResting = false;
     await this.saving;
   }
+
+  /**
+   * Follows the clock. While nobody asks, ticks rest until the window is nearly used up; a request
+   * makes up for them, so its timestamp is as close to the clock as ever.
+   */
+  private readonly tick = (): void => {
+    const { allocator, updateIntervalMs } = this;
+    const nowMs = this.now();
+    const effects = this.isResting ? allocator.wake(nowMs) : allocator.tick(nowMs);
+    const restMs = this.isUsed ? 0 : allocator.restMs(nowMs) - updateIntervalMs;
+    this.isUsed = false;
+    this.isResting = restMs > updateIntervalMs;
+    this.timer?.stop();
+    this.timer = startTimer(this.tick, Math.max(restMs, updateIntervalMs));
+    this.perform(effects);
+    this.watchClock();
+  };
 
   private now(): number {
     return this.physical.now(this.clock.nowMs(), this.clock.monotonicMs());

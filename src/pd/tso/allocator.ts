@@ -55,11 +55,19 @@ export class TsoAllocator<T> {
   /** Invariant: served strictly first to last. Bounded by pendingMax; more are refused. */
   private readonly waiting: Waiting<T>[] = [];
   private saving = false;
+  /** Whether the current millisecond is too old to serve while the next window is saved. */
+  private isBehind = false;
 
   /** `savedMs` is the end of the window persisted last, 0 if none. */
   constructor(savedMs: number, options: TsoAllocatorOptions) {
     this.oracle = new TimestampOracle(savedMs, options.saveIntervalMs);
     this.pendingMax = options.pendingMax;
+  }
+
+  /** Returns for how long ticks may pause; `wake` must then precede the next request. */
+  restMs(nowMs: number): number {
+    if (this.saving || this.waiting.length > 0) return 0;
+    return Math.max(0, this.oracle.windowEndMs - nowMs);
   }
 
   /** Asks for the first window. Requests wait until it is saved. */
@@ -99,16 +107,25 @@ export class TsoAllocator<T> {
     return effects;
   }
 
+  /** The first tick after a pause. If the clock has left the window, requests wait for a new one. */
+  wake(nowMs: number): TsoEffects<T> {
+    const effects = this.tick(nowMs);
+    this.isBehind = this.saving;
+    return effects;
+  }
+
   /** The window that was asked for last is persisted. */
   saved(untilMs: number, nowMs: number): TsoEffects<T> {
     const effects = noEffects<T>();
     this.saving = false;
+    this.isBehind = false;
     this.oracle.saved(untilMs);
     this.serve(nowMs, effects);
     return effects;
   }
 
   private serve(nowMs: number, effects: TsoEffects<T>): void {
+    if (this.isBehind) return;
     // While a window is being saved the current millisecond still serves: it lies below the
     // window saved before.
     let mayUpdate = !this.saving;

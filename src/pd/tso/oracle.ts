@@ -49,6 +49,11 @@ export class TimestampOracle {
     return this.synced;
   }
 
+  /** End of the window that is persisted. */
+  get windowEndMs(): number {
+    return this.savedMs;
+  }
+
   /** Starts above everything that earlier processes can have given. */
   sync(nowMs: number): OracleStep {
     this.nextPhysical = Math.max(Math.floor(nowMs), this.savedMs + GUARD_MS);

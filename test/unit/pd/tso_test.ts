@@ -67,6 +67,14 @@ class Driver {
     this.absorb(this.allocator.tick(this.nowMs));
   }
 
+  wake(): void {
+    this.absorb(this.allocator.wake(this.nowMs));
+  }
+
+  get restMs(): number {
+    return this.allocator.restMs(this.nowMs);
+  }
+
   save(): void {
     if (this.pendingSave === undefined) return;
     this.persistedMs = this.pendingSave;
@@ -115,7 +123,7 @@ class Driver {
   }
 }
 
-type StepKind = "request" | "tick" | "save" | "jump" | "crash";
+type StepKind = "request" | "tick" | "wake" | "save" | "jump" | "crash";
 function step(weight: number, kind: StepKind, min: number, max: number) {
   return { weight, arbitrary: fc.record({ kind: fc.constant(kind), n: fc.integer({ min, max }) }) };
 }
@@ -123,6 +131,7 @@ const arbitraryStep = fc.oneof(
   step(8, "request", 1, 262_143),
   step(8, "request", 1, 200),
   step(6, "tick", 0, 60),
+  step(1, "wake", 0, 6000),
   step(4, "save", 0, 0),
   step(1, "jump", -HOUR_MS, HOUR_MS),
   step(1, "crash", 0, 1),
@@ -136,7 +145,8 @@ test("property: unique and increasing over crashes, clock jumps and slow saves",
       for (const { kind, n } of steps) {
         if (kind === "request") driver.request(n);
         if (kind === "jump") driver.wallMs += n;
-        if (kind === "tick") driver.pass(n);
+        if (kind === "tick" || kind === "wake") driver.pass(n);
+        if (kind === "wake") driver.wake();
         if (kind === "tick") driver.tick();
         if (kind === "save") driver.save();
         if (kind === "crash") driver.crash(n === 1);
@@ -146,6 +156,28 @@ test("property: unique and increasing over crashes, clock jumps and slow saves",
     { numRuns: 300 },
   );
   assert.ok(given > 1_000_000, `the property saw ${given} timestamps`);
+});
+
+test("after a rest the first timestamp is that of the clock", () => {
+  const driver = new Driver();
+  assert.is(driver.restMs, 0, "no rest while a window is saved");
+  driver.save();
+  assert.is(driver.restMs, TSO_SAVE_INTERVAL_MS);
+  driver.pass(3000);
+  driver.wake();
+  driver.request(1);
+  assert.is(Number(driver.largest >> 18n), START_MS + 3000);
+});
+
+test("if the clock left the window during a rest, a request waits for the next window", () => {
+  const driver = new Driver();
+  driver.save();
+  driver.wallMs += HOUR_MS;
+  driver.wake();
+  driver.request(1);
+  assert.is(driver.given, 0);
+  driver.save();
+  assert.is(Number(driver.largest >> 18n), START_MS + HOUR_MS);
 });
 
 test("nothing is given before the first window is saved", () => {

@@ -118,6 +118,11 @@ export class Lessor {
     }
   }
 
+  /** Whether there is no lease. */
+  get isEmpty(): boolean {
+    return this.leases.size === 0;
+  }
+
   private begin({ id, ttlSeconds }: EtcdLease): void {
     const lease = { id, ttlSeconds, endMs: this.endOf({ id, ttlSeconds }) };
     this.leases.set(id, lease);
