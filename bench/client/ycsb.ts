@@ -8,7 +8,13 @@ import { hasProgram } from "../../test/support/requires.js";
 import { type BenchContext, chosen, type Report } from "../harness.js";
 import { startEtcd } from "../server/support/etcd.js";
 import { figure } from "../server/support/loads.js";
-import { LOADER_CORE, outputOf, startNode, usageOf } from "../server/support/processes.js";
+import {
+  LOADER_CORE,
+  mainThreadUs,
+  outputOf,
+  startNode,
+  usageOf,
+} from "../server/support/processes.js";
 
 /** YCSB's core workloads; the keys are zipfian unless said otherwise. */
 const WORKLOADS: Readonly<Record<string, readonly string[]>> = {
@@ -33,6 +39,8 @@ interface Server {
   readonly driver: string;
   readonly properties: readonly string[];
   cpuUs(): Promise<number>;
+  /** Of the event loop alone: what further cores cannot take over. */
+  loopUs?(): number;
   stop(): Promise<unknown>;
 }
 
@@ -52,6 +60,7 @@ async function startServer(series: string): Promise<Server> {
     driver: "tikv",
     properties,
     cpuUs: async () => usageOf(node.child.pid).cpuUs,
+    loopUs: () => mainThreadUs(node.child.pid),
     stop: () => node.stop(),
   };
 }
@@ -72,6 +81,7 @@ async function measure(
   ];
   const properties = [...SHARED, ...counts, ...server.properties, ...(WORKLOADS[workload] ?? [])];
   const beforeUs = await server.cpuUs();
+  const loopBeforeUs = server.loopUs?.() ?? 0;
   const text = await outputOf(LOADER_CORE, program, [
     server.driver,
     workload === "load" ? "load" : "run",
@@ -93,6 +103,8 @@ async function measure(
     "p50 ms": number(/^TOTAL .* 50th\(us\): (\d+)/m) / 1000,
     "p99 ms": number(/^TOTAL .* 99th\(us\): (\d+)/m) / 1000,
     "server us/op": cpuUs / operations,
+    ...(server.loopUs && { "loop us/op": (server.loopUs() - loopBeforeUs) / operations }),
+    "client us/op": (number(/^processor (\S+)/m) * 1e6) / operations,
     "% failed": (100 * failed) / operations,
   };
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/magiconair/properties"
@@ -27,6 +28,13 @@ func check(err error) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+}
+
+// processorSeconds returns the processor time of this process so far.
+func processorSeconds() float64 {
+	var usage syscall.Rusage
+	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano()).Seconds()
 }
 
 func main() {
@@ -56,9 +64,10 @@ func main() {
 	check(err)
 	db, err := ycsb.GetDBCreator(database).Create(props)
 	check(err)
-	start := time.Now()
+	start, used := time.Now(), processorSeconds()
 	client.NewClient(props, workload, client.DbWrapper{DB: db}).Run(context.Background())
 	fmt.Printf("seconds %f\n", time.Since(start).Seconds())
+	fmt.Printf("processor %f\n", processorSeconds()-used)
 	measurement.Output()
 	check(db.Close())
 	check(workload.Close())

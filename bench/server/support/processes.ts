@@ -117,11 +117,19 @@ const CLOCK_TICK_US = 10_000;
 /** Returns CPU time and memory of any process, from /proc; zeros on other systems. */
 export function usageOf(pid: number | undefined): { cpuUs: number; rss: number } {
   if (process.platform !== "linux") return { cpuUs: 0, rss: 0 };
-  const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  const ticks = Number(fields[11]) + Number(fields[12]);
   const kib = /^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
-  return { cpuUs: ticks * CLOCK_TICK_US, rss: Number(kib ?? 0) * 1024 };
+  return { cpuUs: cpuUsIn(`/proc/${pid}`), rss: Number(kib ?? 0) * 1024 };
+}
+
+/** Returns the CPU time of the first thread of a process; 0 on other systems than Linux. */
+export function mainThreadUs(pid: number | undefined): number {
+  return process.platform === "linux" ? cpuUsIn(`/proc/${pid}/task/${pid}`) : 0;
+}
+
+function cpuUsIn(folder: string): number {
+  const stat = readFileSync(`${folder}/stat`, "utf8");
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return (Number(fields[11]) + Number(fields[12])) * CLOCK_TICK_US;
 }
 
 /** Runs a command and returns its output. */
