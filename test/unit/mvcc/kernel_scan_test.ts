@@ -5,7 +5,7 @@
 import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { EMPTY_BYTES } from "../../../src/base/index.js";
+import { concatBytes, EMPTY_BYTES, toHex } from "../../../src/base/index.js";
 import {
   dataKey,
   encodeLock,
@@ -28,11 +28,13 @@ import {
   type PrefetchedKeys,
   prefetchKeys,
   type ReadPoint,
+  type RowsEncoder,
   Scanner,
   type ScannerOptions,
   Statistics,
 } from "../../../src/mvcc/index.js";
 import type { ReadDelegate } from "../../../src/raftstore/index.js";
+import { EncodedRows, encodePairs } from "../../../src/server/pairs_wire.js";
 import { BoundedSnapshot } from "../../../src/storage/region/kv_engine.js";
 import { TxnSnapshot } from "../../../src/storage/txn/snapshot.js";
 import { forAll } from "../../diff/support.js";
@@ -75,10 +77,23 @@ class Data {
   }
 
   /** Scans to the end in slices; returns everything that a client would see. */
-  scan(open: OpenVersionScan, point: ReadPoint, options: ScannerOptions, slice: number) {
+  scan(
+    open: OpenVersionScan,
+    point: ReadPoint,
+    options: ScannerOptions,
+    slice: number,
+    encoder?: RowsEncoder,
+  ) {
     const snapshot = new BoundedSnapshot(WHOLE_REGION as ReadDelegate, this.engine.snapshot(), 0n);
     const statistics = new Statistics();
-    const scanner = new Scanner(new TxnSnapshot(snapshot), statistics, point, options, open);
+    const scanner = new Scanner(
+      new TxnSnapshot(snapshot),
+      statistics,
+      point,
+      options,
+      open,
+      encoder,
+    );
     let steps = 0;
     while (!scanner.done) {
       scanner.step(slice);
@@ -129,6 +144,8 @@ function comparable(seen: ReturnType<Data["scan"]>, reverse: boolean) {
 test("the kernel's scan is the walk", () => {
   const arbitrary = fc.tuple(historyArbitrary(40), readerArbitrary, optionsArbitrary);
   let pairs = 0;
+  /** Scans whose rows were encoded in linear memory in part, and in part as pairs. */
+  let mixed = 0;
   forAll(
     arbitrary,
     ([history, reader, { reverse, limit, slice, bounds }]) => {
@@ -144,10 +161,18 @@ test("the kernel's scan is the walk", () => {
         const got = data.scan(open, pointOf(reader), options, slice);
         assert.equal(comparable(got, reverse), comparable(want, reverse));
         assert.is(got.statistics.processedSize, want.statistics.processedSize);
+        const first = new EncodedRows();
+        const rest = data.scan(open, pointOf(reader), options, slice, first);
+        assert.equal(rest.error, got.error);
+        assert.is(rest.statistics.processedSize, want.statistics.processedSize);
+        const response = concatBytes(...first.parts, encodePairs(rest.pairs, false));
+        assert.is(toHex(response), toHex(encodePairs(want.pairs, false)));
+        if (first.parts.length > 0 && rest.pairs.length > 0) mixed++;
       }
     },
     400,
   );
+  assert.ok(mixed > 0, `${mixed} scans went both ways`);
   assert.ok(pairs > 150, `${pairs} pairs`);
 });
 
