@@ -23,6 +23,15 @@ const zero = (): CfStatistics => ({
   seekForPrev: 0,
 });
 
+function addTo(sum: CfStatistics, part: CfStatistics): void {
+  sum.processedKeys += part.processedKeys;
+  sum.get += part.get;
+  sum.next += part.next;
+  sum.prev += part.prev;
+  sum.seek += part.seek;
+  sum.seekForPrev += part.seekForPrev;
+}
+
 export class Statistics {
   readonly lock = zero();
   readonly write = zero();
@@ -41,15 +50,9 @@ export class Statistics {
   }
 
   add(other: Statistics): void {
-    for (const cf of ["lock", "write", "default"] as const) {
-      const [mine, its] = [this[cf], other[cf]];
-      mine.processedKeys += its.processedKeys;
-      mine.get += its.get;
-      mine.next += its.next;
-      mine.prev += its.prev;
-      mine.seek += its.seek;
-      mine.seekForPrev += its.seekForPrev;
-    }
+    addTo(this.lock, other.lock);
+    addTo(this.write, other.write);
+    addTo(this.default, other.default);
     this.processedSize += other.processedSize;
   }
 }

@@ -9,5 +9,6 @@ export { inSlices, SLICE_ITEMS } from "./slices.js";
 export { type RunningStore, type StartDeps, type StartOptions, startStore } from "./start.js";
 export { ReadThreads, spareThreads, ThreadsBusy } from "./threads/pool.js";
 export type { ReadCosts } from "./threads/task.js";
+export { newExecDetails } from "./txn/details.js";
 export type * from "./txn/types.js";
 export * from "./types.js";

@@ -138,7 +138,7 @@ export class KernelPoints {
     const placed = place(arena, list, from);
     if (placed === undefined) return 0;
     const { count } = placed;
-    const point: ReadPoint = { ...this.reader, ts: 0n };
+    const point: ReadPoint = { ts: 0n, ...this.reader };
     const outBytes = Math.min(ENTRY_BYTES_MAX, arena.output.free >>> 2);
     const call = new KernelCall(this.kernels, this.source, point, false, count, outBytes);
     const rowTable = arena.scratch.reserve(count * ENTRY_ROW_BYTES);
@@ -225,8 +225,8 @@ export class KernelPoints {
   private readSingly(list: PointList, item: number, sink: PointSink, others: OtherRow[]): void {
     const { snapshot, statistics } = this.source;
     const getter = new PointGetter(snapshot, statistics, {
-      ...this.reader,
       ts: list.ts(item),
+      ...this.reader,
     });
     try {
       const row = getter.row(list.key(item));

@@ -15,9 +15,9 @@ import {
   WireReader,
   WireWriter,
 } from "../../pb/index.js";
+import { newExecDetails } from "../../storage/index.js";
 import { isOtherCluster } from "../context.js";
 import { txnContext } from "../txn/context.js";
-import { newExecDetails } from "../txn/exec_details.js";
 import type { AnswerBlock } from "./blocks.js";
 import { CMD_KV_GET, type ColdPath, type ColdRequest } from "./cold.js";
 import { type GetGroup, GetResponses, ORIGIN_STRIDE } from "./kv_responses.js";
@@ -27,11 +27,6 @@ import type { BatchStream } from "./stream.js";
 const TAG_CONTEXT = 0x0a;
 const TAG_KEY = 0x12;
 const TAG_VERSION = 0x18;
-/**
- * Gets of a group; below, one snapshot and one kernel call for all are not cheaper than one for
- * each.
- */
-const GROUP_MIN = 2;
 
 /** Where the fields of a request lie. */
 interface Parsed {
@@ -84,7 +79,7 @@ export class KvGets {
     this.groups = new Map();
     this.last = undefined;
     for (const group of groups.values()) {
-      const responses = group.list.length < GROUP_MIN ? undefined : this.read(streams, group);
+      const responses = this.read(streams, group);
       responses?.moveTo(blocks);
       if (responses !== undefined) {
         this.cold.observe(CMD_KV_GET, responses.totalMs, responses.answeredCount);

@@ -4,9 +4,9 @@
  */
 import type { Clock } from "../../base/index.js";
 import { EMPTY_BYTES } from "../../base/index.js";
-import { type PointList, type PointSink, type ReadPair, Statistics } from "../../mvcc/index.js";
+import type { PointList, PointSink, ReadPair } from "../../mvcc/index.js";
 import { bytesSize, kvrpcpb, varintSize, WireWriter } from "../../pb/index.js";
-import type { ExecDetails } from "../../storage/index.js";
+import { type ExecDetails, newExecDetails } from "../../storage/index.js";
 import { readDetailsToProto } from "../txn/exec_details.js";
 import { type AnswerBlock, BLOCK_ANSWER_MAX, BLOCK_STRIDE, newAnswerBlock } from "./blocks.js";
 import { CMD_KV_GET } from "./cold.js";
@@ -159,15 +159,15 @@ export class GetResponses implements PointSink {
   }
 
   private detailsOf(size: number): Uint8Array {
-    const statistics = new Statistics();
+    const details = newExecDetails();
+    const { statistics } = details;
     statistics.write.seek = 1;
     if (size >= 0) {
       statistics.write.processedKeys = 1;
       statistics.processedSize = size;
     }
-    const { waitMs } = this.details;
-    const processMs = Math.max(0, this._totalMs - waitMs);
-    const details = { ...this.details, processMs, statistics };
+    details.waitMs = this.details.waitMs;
+    details.processMs = Math.max(0, this._totalMs - details.waitMs);
     const encodedDetails = kvrpcpb.ExecDetailsV2.encode(
       readDetailsToProto(details, this._totalMs),
     ).finish();

@@ -5,18 +5,19 @@
  */
 import { type Clock, EMPTY_BYTES, errorMessage } from "../../base/index.js";
 import { bytesSize, kvrpcpb, toBigInt, u64FieldSize, WireWriter } from "../../pb/index.js";
-import type {
-  ExecDetails,
-  GroupedCommand,
-  GroupedKind,
-  TxnContext,
-  TxnReply,
+import {
+  type ExecDetails,
+  type GroupedCommand,
+  type GroupedKind,
+  newExecDetails,
+  type TxnContext,
+  type TxnReply,
 } from "../../storage/index.js";
 import type { CommitResult, PrewriteResult, RequestOf, ResultOf } from "../../txn/index.js";
 import { isOtherCluster } from "../context.js";
 import { internal } from "../grpc_status.js";
 import { txnContext } from "../txn/context.js";
-import { newExecDetails, writeDetailsToProto } from "../txn/exec_details.js";
+import { writeDetailsToProto } from "../txn/exec_details.js";
 import { commitResponse, prewriteResponse } from "../txn/write_handlers.js";
 import { CMD_KV_COMMIT, CMD_KV_PREWRITE, type ColdPath, type ColdRequest } from "./cold.js";
 import {

@@ -3,7 +3,6 @@
  * deprecated milliseconds; writing commands report details of the write. Fields that nothing
  * measures stay 0. Source: tikv components/tracker, server/service/kv.rs set_time_detail.
  */
-import { Statistics } from "../../mvcc/index.js";
 import type { kvrpcpb } from "../../pb/index.js";
 import type { ExecDetails } from "../../storage/index.js";
 
@@ -11,18 +10,6 @@ const NANOS_PER_MS = 1_000_000;
 
 const nanos = (ms: number): number => Math.max(0, Math.round(ms * NANOS_PER_MS));
 const wholeMs = (ms: number): number => Math.max(0, Math.trunc(ms));
-
-/** Returns details at zero. */
-export function newExecDetails(): ExecDetails {
-  return {
-    statistics: new Statistics(),
-    waitMs: 0,
-    processMs: 0,
-    latchWaitMs: 0,
-    writeMs: 0,
-    lockWaitMs: 0,
-  };
-}
 
 function scanDetail({ statistics }: ExecDetails): kvrpcpb.IScanDetailV2 {
   return {

@@ -5,19 +5,20 @@
  */
 import { assert, type Clock } from "../../base/index.js";
 import type { errorpb, kvrpcpb, MethodName } from "../../pb/index.js";
-import type {
-  Caller,
-  ExecDetails,
-  TxnReply,
-  TxnStorage,
-  TxnStorageError,
+import {
+  type Caller,
+  type ExecDetails,
+  newExecDetails,
+  type TxnReply,
+  type TxnStorage,
+  type TxnStorageError,
 } from "../../storage/index.js";
 import type { RequestOf, ResultOf, TxnCommandKind, TxnError } from "../../txn/index.js";
 import { regionErrorToProto } from "../error_map.js";
 import { type Rpc, type RpcAnswer, type RpcRequest, rpc } from "../rpc.js";
 import { txnContext } from "./context.js";
 import { txnErrorText } from "./error_text.js";
-import { newExecDetails, readDetailsToProto, writeDetailsToProto } from "./exec_details.js";
+import { readDetailsToProto, writeDetailsToProto } from "./exec_details.js";
 import { keyErrorToProto } from "./key_error.js";
 
 /** One running request and its costs so far. */

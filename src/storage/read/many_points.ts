@@ -44,14 +44,15 @@ export class TxnPoints {
     if (!found.ok || !found.value.canReadLocally()) return false;
     const ends = [list.smallestKey, list.greatestKey];
     if (checkKeysInRegion(ends, found.value.region) !== undefined) return false;
-    if (!this.deps.maxTs.tryRaise(list.newestTs) || this.isBlocked(ctx, list)) return false;
+    if (!this.deps.maxTs.tryRaise(list.newestTs)) return false;
+    const blocked = this.blocked(ctx, list);
     const run = new ReadRun(this.deps, TAG, ctx, [], details);
     let isLate = false;
     const reply = kv.read<void>(ctx, (peer) => {
       if (isLate) return ok(undefined);
       const snapshot = kv.snapshot(peer);
       run.onSnapshot(snapshot.peer);
-      this.read(ctx, list, details, snapshot, sink);
+      this.read(ctx, list, details, snapshot, blocked ? withBlocked(sink, blocked) : sink);
       return ok(undefined);
     });
     // The lease may have ended since it was checked.
@@ -84,14 +85,18 @@ export class TxnPoints {
     }
   }
 
-  private isBlocked(ctx: TxnContext, list: PointList): boolean {
-    if (ctx.isolation === "rc" || this.deps.concurrencyManager.size === 0) return false;
+  /** Returns the errors of the items that memory locks block; undefined: there is none. */
+  private blocked(ctx: TxnContext, list: PointList): Map<number, ReadPair> | undefined {
+    if (ctx.isolation === "rc" || this.deps.concurrencyManager.size === 0) return undefined;
+    let blocked: Map<number, ReadPair> | undefined;
     for (let item = 0; item < list.length; item++) {
-      const place = { keys: [list.key(item)] };
-      const point = readPointOf(ctx, list.ts(item));
-      if (memoryConflict(this.deps, point, place) !== undefined) return true;
+      const key = list.key(item);
+      const error = memoryConflict(this.deps, readPointOf(ctx, list.ts(item)), { keys: [key] });
+      if (error === undefined) continue;
+      blocked ??= new Map();
+      blocked.set(item, { key, error });
     }
-    return false;
+    return blocked;
   }
 
   private read(
@@ -117,4 +122,19 @@ export class TxnPoints {
       snapshot.close();
     }
   }
+}
+
+/** Returns a sink that passes on the error of a blocked item, whatever the snapshot holds. */
+function withBlocked(sink: PointSink, blocked: ReadonlyMap<number, ReadPair>): PointSink {
+  const isFree = (item: number): boolean => {
+    const pair = blocked.get(item);
+    if (pair !== undefined) sink.pair(item, pair);
+    return pair === undefined;
+  };
+  return {
+    onTurn: () => sink.onTurn(),
+    value: (item, ...place) => void (isFree(item) && sink.value(item, ...place)),
+    none: (item) => void (isFree(item) && sink.none(item)),
+    pair: (item, pair) => void (isFree(item) && sink.pair(item, pair)),
+  };
 }

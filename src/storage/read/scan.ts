@@ -16,7 +16,7 @@ import {
   type RowsEncoder,
   Scanner,
   type ScannerOptions,
-  Statistics,
+  type Statistics,
 } from "../../mvcc/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { LockInfo, MvccInfo } from "../../txn/index.js";
@@ -26,6 +26,7 @@ import type { ReadPool, SlicedRead, ThreadRead } from "../read_pool.js";
 import { keysFailure, rangesFailure, scanStartFailure } from "../region/key_check.js";
 import { EMPTY_RANGE, type RegionSnapshot } from "../region/kv_engine.js";
 import type { ReadReply, Reply } from "../request.js";
+import { newExecDetails } from "../txn/details.js";
 import { deadlineFailure, failed, type TxnFailure } from "../txn/errors.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import type {
@@ -232,7 +233,7 @@ export class TxnScans {
     ctx: TxnContext,
     startTs: bigint,
   ): Promise<TxnReply<{ readonly key: Uint8Array; readonly info: MvccInfo } | undefined>> {
-    const details = emptyDetails();
+    const details = newExecDetails();
     const current = { ...ctx, staleRead: false };
     const run = new ReadRun(this.deps, "start_ts_mvcc", current, [], details);
     type Found = { readonly key: Uint8Array; readonly info: MvccInfo } | undefined;
@@ -277,11 +278,6 @@ export class TxnScans {
     );
     return found.ok ? undefined : found.error;
   }
-}
-
-function emptyDetails(): ExecDetails {
-  const statistics = new Statistics();
-  return { statistics, waitMs: 0, processMs: 0, latchWaitMs: 0, writeMs: 0, lockWaitMs: 0 };
 }
 
 /** KvBatchGet of many keys. */

@@ -5,7 +5,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, U64_MAX, utf8, utf8Decode } from "../../../../src/base/index.js";
+import { keyFromRaw, LOCK_TYPE, newLock } from "../../../../src/codec/index.js";
 import { fromBigInt, kvrpcpb, type tikvpb } from "../../../../src/pb/index.js";
+import type { ConcurrencyManager } from "../../../../src/txn/index.js";
 import {
   BatchClient,
   type Served,
@@ -98,6 +100,34 @@ test("each get of a message is answered as alone", async () => {
   assert.ok(seen.filter((answer) => (answer?.value?.length ?? 0) > 0).length > 40);
   assert.ok(seen.some((answer) => answer?.error?.locked != null));
   assert.ok(seen.some((answer) => answer?.regionError != null));
+  await served.stop();
+});
+
+test("a lock in memory blocks the get of its key, and no other get of the message", async () => {
+  const { served, batch, context } = await stage();
+  const { concurrencyManager } = served.fixture.store.storage.txn as unknown as {
+    concurrencyManager: ConcurrencyManager;
+  };
+  const guards = ["k2", "new"].map((key) => {
+    const guard = concurrencyManager.lockKey(keyFromRaw(utf8(key)));
+    guard.publish(newLock({ type: LOCK_TYPE.put, primary: utf8("k2"), startTs: 40n, ttl: 9n }));
+    return guard;
+  });
+  const asked = [
+    get(context, "k1", 60n),
+    get(context, "k2", 60n),
+    get(context, "k2", 30n),
+    get(context, "new", 60n),
+    get(context, "k4", 60n),
+  ];
+  const answers = await batch.call(...asked.map((Get): Batched => ({ Get })));
+  const seen = answers.map(({ Get: answer }) =>
+    answer?.error == null
+      ? utf8Decode(answer?.value ?? EMPTY_BYTES)
+      : `locked ${answer.error.locked?.lockVersion}`,
+  );
+  assert.equal(seen, ["1@20", "locked 40", "2@20", "locked 40", "4@20"]);
+  for (const guard of guards) guard.release();
   await served.stop();
 });
 
