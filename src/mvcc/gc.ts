@@ -163,6 +163,7 @@ class Gc {
   }
 
   private delete(key: Uint8Array, versionedKey: Uint8Array, write: Write): void {
+    assert(keyTs(versionedKey) <= this.request.safePoint, "versions above the safe point stay");
     this.deletes.push({ cf: "write", key: versionedKey, value: undefined });
     if (write.type === WRITE_TYPE.put && write.shortValue === undefined) {
       const value = keyAppendTs(key, write.startTs);

@@ -3,6 +3,7 @@
  * limits and samples, loads long values and ends a failed read. The caller must raise max_ts and
  * check the locks in memory. Source: tikv src/storage/mvcc/reader/scanner/mod.rs, txn/store.rs.
  */
+import { assert } from "../../base/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import type { ReadError, ReadPoint } from "../lock_check.js";
 import { belowSafePoint } from "../safe_point.js";
@@ -120,6 +121,7 @@ export class Scanner {
       },
       pushRows: (kernels: Kernels, at: number, count: number): boolean => {
         if (rows.length > 0 || !encoder.encode(kernels, at, count)) return false;
+        assert(count <= this.left, "a scan finds no more rows than it is asked for");
         this.encoded += count;
         sink.length += count;
         return true;

@@ -5,7 +5,7 @@
  * safe_ts, which is compared before and after the snapshot.
  * Source: tikv src/storage/mod.rs prepare_snap_ctx, check_memory_locks.
  */
-import { nextKey, ok } from "../../base/index.js";
+import { assert, nextKey, ok, U64_MAX } from "../../base/index.js";
 import { lockConflict, type ReadError, type ReadPoint } from "../../mvcc/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import { dataIsNotReady } from "../../region/index.js";
@@ -151,6 +151,8 @@ export function memoryConflict(
   point: ReadPoint,
   place: ReadPlace,
 ): ReadError | undefined {
+  const isRaised = point.ts <= concurrencyManager.maxTs || point.ts === U64_MAX;
+  assert(isRaised, "a read raises max_ts before it checks the memory locks");
   if (concurrencyManager.size === 0) return undefined;
   if ("keys" in place) {
     for (const key of place.keys) {

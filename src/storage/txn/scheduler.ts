@@ -310,7 +310,10 @@ export class TxnScheduler {
     const { committedTs } = this;
     try {
       const context = { concurrencyManager, snapshot, statistics, maxTsSynced, committedTs };
+      const heldBefore = concurrencyManager.size;
       const result = task.command.processWrite(state, context);
+      const guards = result.ok && result.value.type === "write" ? result.value.guards.length : 0;
+      assert(concurrencyManager.size === heldBefore + guards, "only a write holds memory locks");
       if (!result.ok) {
         const { error } = result;
         txnMetrics.onRefused(task.command.tag, error);

@@ -69,6 +69,7 @@ export class PrewriteTxn {
       return err({ kind: "commitTsTooLarge", startTs, minCommitTs, maxCommitTs });
     }
     const lock = lockAt(minCommitTs);
+    assert(lock.minCommitTs > maxTs, "a published lock commits after all reads so far");
     guard.publish(lock);
     this.held.push(guard);
     return ok(lock);
