@@ -1,11 +1,12 @@
 /** The table of sysbench's OLTP loads, and the statements of their transactions. */
-import { utf8 } from "../../../src/base/index.js";
 import { indexEntry, type KvPair, rowKey } from "../copr/plans.js";
 import { intCell, newRow } from "../copr/rows.js";
 
 export const CREATE_TABLE =
   "create table sbtest (id int primary key, k int not null, c char(120) not null, pad char(60) not null, key (k))";
 
+const C_BYTES = 119;
+const PAD_BYTES = 59;
 const INSERT_ROWS = 1000;
 /** Rows that a range reads. */
 const RANGE_ROWS = 100;
@@ -16,7 +17,7 @@ const textOf = (seed: number, length: number): string => "".padEnd(length, Strin
 
 function rowOf(id: number, rows: number) {
   const k = (id * STRIDE) % rows;
-  return { k, c: textOf(k, 119), pad: textOf(k, 59) };
+  return { k, c: textOf(k, C_BYTES), pad: textOf(k, PAD_BYTES) };
 }
 
 /** Returns the statements that fill the table; ids begin with 1. */
@@ -32,13 +33,18 @@ export function* insertsOf(rows: number): Generator<string> {
 
 /** Returns the rows that those statements leave in a store. */
 export function* storedRows(rows: number, tableId?: number): Generator<KvPair> {
+  // All rows have the same head and sizes; building each anew would double the time of a load.
+  const empty = newRow([
+    [2, intCell(0)],
+    [3, new Uint8Array(C_BYTES)],
+    [4, new Uint8Array(PAD_BYTES)],
+  ]);
+  const textsAt = empty.length - C_BYTES - PAD_BYTES;
   for (let id = 1; id <= rows; id++) {
     const { c, k, pad } = rowOf(id, rows);
-    const value = newRow([
-      [2, intCell(k)],
-      [3, utf8(c)],
-      [4, utf8(pad)],
-    ]);
+    const value = Buffer.from(empty);
+    value.writeInt32LE(k, textsAt - 4);
+    value.write(c + pad, textsAt, "latin1");
     yield { key: rowKey(id, tableId), value };
   }
 }
@@ -77,9 +83,9 @@ const writes: Transaction = (id) => {
   const replaced = id();
   return [
     ...updateIndex(id),
-    `update sbtest set c = '${textOf(id(), 119)}' where id = ${id()}`,
+    `update sbtest set c = '${textOf(id(), C_BYTES)}' where id = ${id()}`,
     `delete from sbtest where id = ${replaced}`,
-    `insert into sbtest values (${replaced}, ${id()}, '${textOf(id(), 119)}', '${textOf(id(), 59)}')`,
+    `insert into sbtest values (${replaced}, ${id()}, '${textOf(id(), C_BYTES)}', '${textOf(id(), PAD_BYTES)}')`,
   ];
 };
 
