@@ -1,6 +1,7 @@
 /** A real TiDB on Rutile, or on its own embedded store. It listens on a socket file only. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { createWriteStream, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { createWriteStream, readFileSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { buildTidb } from "../interop.js";
 import { hasProgram, requires } from "../requires.js";
@@ -28,6 +29,17 @@ export interface TidbOptions {
 /** Returns whether TiDB can be built here; says so when not. */
 export function tidbPresent(): boolean {
   return requires("go", () => hasProgram("go"));
+}
+
+/** The file of a socket is there a moment before it takes connections. */
+function isListening(socket: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const probe = connect(socket, () => {
+      probe.destroy();
+      resolve(true);
+    });
+    probe.on("error", () => resolve(false));
+  });
 }
 
 export class Tidb {
@@ -82,7 +94,7 @@ export class Tidb {
     try {
       await within(START_LIMIT_MS, "TiDB's socket", () => {
         if (tidb.isOver) throw new Error("TiDB ended");
-        return existsSync(socket) ? true : undefined;
+        return isListening(socket);
       });
     } catch (error) {
       await tidb.kill();
