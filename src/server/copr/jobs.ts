@@ -13,6 +13,7 @@ import {
 import { type coprocessor, toNumber } from "../../pb/index.js";
 import { decodePlan, tipb } from "../../pb/tipb/index.js";
 import type { KeyRange, OpenRangeJob, RangeJob, RangesRead } from "../../storage/index.js";
+import type { Built } from "./metrics.js";
 import { REQUEST } from "./requests.js";
 
 /** What a job answers: the response's data, and what was read if the client has to go on. */
@@ -39,12 +40,38 @@ interface Job extends RangeJob<JobResult> {
 
 type OpenJob = (...sources: Parameters<OpenRangeJob<JobResult>>) => Job;
 
-/** Returns how to begin a request. Throws RefusedRequest. */
-export function jobOf(request: coprocessor.Request, clock: Clock, looksUpRows = false): OpenJob {
+const { ExecType } = tipb;
+const EXECUTOR_NAMES: Readonly<Record<number, string>> = {
+  [ExecType.TypeTableScan]: "batch_table_scan",
+  [ExecType.TypeIndexScan]: "batch_index_scan",
+  [ExecType.TypeIndexLookUp]: "batch_index_lookup",
+  [ExecType.TypeSelection]: "batch_selection",
+  [ExecType.TypeProjection]: "batch_projection",
+  [ExecType.TypeLimit]: "batch_limit",
+  [ExecType.TypeTopN]: "batch_top_n",
+  [ExecType.TypeStreamAgg]: "batch_stream_aggr",
+};
+
+/** Returns the name of an executor in metrics. */
+function executorName({ aggregation, tp }: tipb.IExecutor): string {
+  const groups = aggregation?.groupBy?.length;
+  if (groups === 0) return "batch_simple_aggr";
+  const hashed = groups === 1 ? "batch_fast_hash_aggr" : "batch_slow_hash_aggr";
+  return tp === ExecType.TypeAggregation ? hashed : (EXECUTOR_NAMES[tp ?? 0] ?? "other");
+}
+
+/** Returns how to begin a request, and names its executors in `built`. Throws RefusedRequest. */
+export function jobOf(
+  request: coprocessor.Request,
+  clock: Clock,
+  looksUpRows = false,
+  built?: Built,
+): OpenJob {
   const tp = toNumber(request.tp);
   switch (tp) {
     case REQUEST.dag: {
       const plan = decoded(tipb.DAGRequest, request.data);
+      if (built !== undefined) built.executors = plan.executors.map(executorName);
       return refusing((open, version, readLocal) => {
         const dataVersion = request.isCacheEnabled ? version() : undefined;
         if (dataVersion !== undefined && toNumber(request.cacheIfMatchVersion) === dataVersion)

@@ -5,12 +5,20 @@ import type { ExecDetails } from "../../storage/index.js";
 
 const CFS = ["lock", "write", "default"] as const;
 
+/** What a request was decoded into, and the time that took. */
+export interface Built {
+  ms: number;
+  /** TiKV's names; none for a request that is no query. */
+  executors: readonly string[];
+}
+
 /** One request that has ended. */
 export interface CoprObservation {
   /** TiKV's name of its kind: "select", "index", "analyze_table" … */
   readonly req: string;
   readonly totalMs: number;
   readonly details: ExecDetails;
+  readonly built: Built;
   readonly responseBytes: number;
   /** Why there is no data; undefined = there is. */
   readonly error: string | undefined;
@@ -28,6 +36,17 @@ export function coprMetrics(registry: MetricsRegistry): ObserveCopr {
   ]);
   const wait = seconds("request_wait_seconds", "From arrival to the snapshot.", ["req", "type"]);
   const handle = seconds("request_handle_seconds", "Time inside the handler.", ["req"]);
+  const build = seconds("request_handler_build_seconds", "Time to decode a request.", ["req"]);
+  const queries = registry.counter({
+    name: name("dag_request_count"),
+    help: "Requests with a plan of executors.",
+    labelNames: ["vec_type"],
+  });
+  const executors = registry.counter({
+    name: name("executor_count"),
+    help: "Executors in those plans.",
+    labelNames: ["type"],
+  });
   const errors = registry.counter({
     name: name("request_error"),
     help: "Requests without data, by reason.",
@@ -50,7 +69,13 @@ export function coprMetrics(registry: MetricsRegistry): ObserveCopr {
   });
   // A counter hashes its labels at each call, so requests are summed here until the next scrape.
   const uncounted = new Map<string, Statistics>();
+  const uncountedExecutors = new Map<string, number>();
+  let uncountedQueries = 0;
   registry.onCollect(() => {
+    queries.inc(uncountedQueries, { vec_type: "batch" });
+    uncountedQueries = 0;
+    for (const [type, count] of uncountedExecutors) executors.inc(count, { type });
+    uncountedExecutors.clear();
     for (const [req, statistics] of uncounted) {
       for (const cf of CFS) {
         const { get, next, prev, processedKeys, seek } = statistics.of(cf);
@@ -62,11 +87,16 @@ export function coprMetrics(registry: MetricsRegistry): ObserveCopr {
     }
     uncounted.clear();
   });
-  return ({ req, totalMs, details, responseBytes, error }) => {
+  return ({ req, totalMs, details, built, responseBytes, error }) => {
     const { statistics } = details;
     duration.observe(totalMs / 1000, { req });
     wait.observe(details.waitMs / 1000, { req, type: "all" });
     handle.observe(details.processMs / 1000, { req });
+    build.observe(built.ms / 1000, { req });
+    if (built.executors.length > 0) uncountedQueries++;
+    for (const type of built.executors) {
+      uncountedExecutors.set(type, (uncountedExecutors.get(type) ?? 0) + 1);
+    }
     scanned.observe(statistics.write.processedKeys, { req, kind: "processed_keys" });
     if (!uncounted.has(req)) uncounted.set(req, new Statistics());
     uncounted.get(req)?.add(statistics);

@@ -23,7 +23,7 @@ import { lockInfoToProto } from "../txn/key_error.js";
 import { TxnCall } from "../txn/rpc.js";
 import type { JobResult } from "./jobs.js";
 import { type CoprThreads, runInThread } from "./long_request.js";
-import type { ObserveCopr } from "./metrics.js";
+import type { Built, ObserveCopr } from "./metrics.js";
 import { nameOf, rangesOf, rangesProblem } from "./requests.js";
 
 type CoprStream = ServerWritableStream<Uint8Array, Uint8Array>;
@@ -76,9 +76,10 @@ async function coprocess(
   const { clock, observe, storage } = deps;
   const startMs = clock.monotonicMs();
   const call = new TxnCall(storage.txn, clock, caller);
+  const built: Built = { ms: 0, executors: [] };
   let answer: Answer;
   try {
-    answer = await answerOf(deps, call, request);
+    answer = await answerOf(deps, call, request, built);
   } catch (error) {
     answer = faultAnswer(deps, request, error);
   }
@@ -86,6 +87,7 @@ async function coprocess(
     req: nameOf(request),
     totalMs: clock.monotonicMs() - startMs,
     details: call.details,
+    built,
     responseBytes: answer.data?.length ?? 0,
     error: reasonOf(answer),
   });
@@ -113,13 +115,16 @@ async function answerOf(
   { clock, looksUpRows, threads }: CoprDeps,
   call: TxnCall,
   request: coprocessor.Request,
+  built: Built,
 ): Promise<Answer> {
   const problem = rangesProblem(request.ranges);
   if (problem !== undefined) return { otherError: problem };
   jobs ??= await import("./jobs.js");
   const { briefly, jobOf, RefusedRequest } = jobs;
   try {
-    const open = jobOf(request, clock, looksUpRows);
+    const startMs = clock.monotonicMs();
+    const open = jobOf(request, clock, looksUpRows, built);
+    built.ms = clock.monotonicMs() - startMs;
     const ranges = { ranges: rangesOf(request.ranges), version: toBigInt(request.startTs) };
     const given = txnContext(request.context, call.caller);
     const ctx = { ...given, maxExecutionMs: given.maxExecutionMs || DEADLINE_DEFAULT_MS };

@@ -64,6 +64,11 @@ export async function streamPages(
     await pacedWrite(stream, coprocessor.Response.encode(await ask(request)).finish());
     return;
   }
+  if (plan.intermediateOutputChannels.length > 0) {
+    const otherError = "a stream has no place for the entries that IndexLookUp hands back";
+    await pacedWrite(stream, coprocessor.Response.encode({ otherError }).finish());
+    return;
+  }
   const [scan] = plan.executors;
   const isDesc = (scan?.tblScan ?? scan?.idxScan)?.desc === true;
   plan.encodeType = tipb.EncodeType.TypeDefault;

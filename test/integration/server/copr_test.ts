@@ -9,6 +9,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { AccessRules } from "../../../src/access/index.js";
 import { EMPTY_BYTES, nextKey, prefixNext, toHex } from "../../../src/base/index.js";
+import { keyFromRaw, LOCK_TYPE, newLock } from "../../../src/codec/index.js";
+import { PromMetrics } from "../../../src/node/metrics/registry.js";
 import { coprocessor, fromBigInt, kvrpcpb, toBigInt } from "../../../src/pb/index.js";
 import { tipb } from "../../../src/pb/tipb/index.js";
 import { STORAGE_DEFAULTS } from "../../../src/storage/index.js";
@@ -23,7 +25,12 @@ import {
 } from "../../support/copr/plans.js";
 import { bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { LogLines } from "../../support/log_lines.js";
-import { type Served, startServed, unary } from "../../support/store/tikv_server.js";
+import {
+  concurrencyManagerOf,
+  type Served,
+  startServed,
+  unary,
+} from "../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../support/time/clocks.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -167,6 +174,36 @@ test("a stream answers in pieces, whose ranges join, and reports errors in its l
   await unlock();
   const [bad] = await pieces(served, { data: Uint8Array.of(1), ranges: [middle] });
   assert.match(bad?.otherError ?? "", /cannot be decoded/);
+  const [lookUp] = await pieces(served, { startTs: 1000, ...lookUpRequest() });
+  assert.match(lookUp?.otherError ?? "", /no place for the entries that IndexLookUp/);
+  await served.stop();
+});
+
+test("requests, plans and executors are counted under TiKV's names", async () => {
+  const metrics = new PromMetrics();
+  const served = await startServed({ serverDeps: { metrics } });
+  await (
+    await write(served, 10n, [
+      [1, 1],
+      [2, 2],
+    ])
+  )();
+  const limit = { tp: tipb.ExecType.TypeLimit, limit: { limit: 1 } };
+  await ask(served);
+  await ask(served, { data: dag([tableScan(1), limit]) });
+  await ask(served, { data: Uint8Array.of(1) });
+  const lines = (await metrics.scrape()).split("\n");
+  for (const line of [
+    'request_duration_seconds_count{req="select"} 3',
+    'request_handler_build_seconds_count{req="select"} 3',
+    'request_error{reason="other"} 1',
+    'dag_request_count{vec_type="batch"} 2',
+    'executor_count{type="batch_table_scan"} 2',
+    'executor_count{type="batch_limit"} 1',
+    'scan_keys_sum{req="select",kind="processed_keys"} 3',
+  ]) {
+    assert.ok(lines.includes(`tikv_coprocessor_${line}`), line);
+  }
   await served.stop();
 });
 
@@ -344,6 +381,11 @@ test("a lookup reads the rows of Regions that are led here, and leaves the other
   await commit();
   assert.equal(lookedUp(await lookUp())[0], values);
   assert.is(lookedUp(await lookUp({ startTs: 3000 }))[0].at(-1), 9999);
+
+  const guard = concurrencyManagerOf(served).lockKey(keyFromRaw(rowKey(5)));
+  guard.publish(newLock({ type: LOCK_TYPE.put, primary: rowKey(5), startTs: 2500n, ttl: 9n }));
+  assert.is(hex((await lookUp({ startTs: 3000 })).locked?.key), hex(rowKey(5)), "a lock in memory");
+  guard.release();
 
   clock.advance(60_000);
   await touch(low, rowKey(1));

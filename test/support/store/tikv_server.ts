@@ -1,4 +1,5 @@
 /** A store behind its gRPC server on loopback, with grpc-js clients; for integration tests. */
+
 import {
   Client,
   type ClientDuplexStream,
@@ -26,6 +27,7 @@ import {
   type TikvServer,
 } from "../../../src/server/index.js";
 import type { Storage, TxnStorage } from "../../../src/storage/index.js";
+import type { ConcurrencyManager } from "../../../src/txn/index.js";
 import { ENABLE_REQUEST_BATCH } from "../server/request_batch.js";
 import { type Fixture, type FixtureOptions, startFixture } from "./fixture.js";
 
@@ -196,4 +198,10 @@ export class BatchClient {
       this.waiting.delete(id);
     });
   }
+}
+
+/** Returns max_ts and the locks in memory, which storage keeps to itself. */
+export function concurrencyManagerOf({ fixture }: Served): ConcurrencyManager {
+  const { txn } = fixture.store.storage;
+  return (txn as unknown as { concurrencyManager: ConcurrencyManager }).concurrencyManager;
 }

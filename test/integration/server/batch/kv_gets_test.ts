@@ -7,9 +7,9 @@ import * as assert from "uvu/assert";
 import { EMPTY_BYTES, U64_MAX, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { keyFromRaw, LOCK_TYPE, newLock } from "../../../../src/codec/index.js";
 import { fromBigInt, kvrpcpb, type tikvpb } from "../../../../src/pb/index.js";
-import type { ConcurrencyManager } from "../../../../src/txn/index.js";
 import {
   BatchClient,
+  concurrencyManagerOf,
   type Served,
   startServed,
   unary,
@@ -105,11 +105,8 @@ test("each get of a message is answered as alone", async () => {
 
 test("a lock in memory blocks the get of its key, and no other get of the message", async () => {
   const { served, batch, context } = await stage();
-  const { concurrencyManager } = served.fixture.store.storage.txn as unknown as {
-    concurrencyManager: ConcurrencyManager;
-  };
   const guards = ["k2", "new"].map((key) => {
-    const guard = concurrencyManager.lockKey(keyFromRaw(utf8(key)));
+    const guard = concurrencyManagerOf(served).lockKey(keyFromRaw(utf8(key)));
     guard.publish(newLock({ type: LOCK_TYPE.put, primary: utf8("k2"), startTs: 40n, ttl: 9n }));
     return guard;
   });
@@ -192,9 +189,7 @@ test("a read raises max_ts, and a damaged request ends the stream", async () => 
   const { served, batch, context } = await stage();
   const gets = ["k1", "k2"].map((key): Batched => ({ Get: get(context, key, 900n) }));
   await batch.call(...gets);
-  const { storage } = served.fixture.store;
-  const manager = (storage.txn as unknown as { concurrencyManager: { maxTs: bigint } })
-    .concurrencyManager;
+  const manager = concurrencyManagerOf(served);
   assert.ok(manager.maxTs >= 900n, `${manager.maxTs}`);
   // Get (1) with a body that is cut inside its key; twice, with ids 1 and 2.
   const body = [0x0a, 0x04, 0x0a, 0x02, 0x12, 0x09];
