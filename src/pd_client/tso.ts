@@ -5,7 +5,7 @@
  * because a lost timestamp does no harm.
  */
 import { type ClientDuplexStream, Metadata, status } from "@grpc/grpc-js";
-import { err, LOGICAL_BITS, ok } from "../base/index.js";
+import { assert, err, LOGICAL_BITS, ok } from "../base/index.js";
 import { deserializer, methodInfo, type pdpb, serializer, toBigInt } from "../pb/index.js";
 import { startTimer, type Timer } from "../timers/index.js";
 import { requestHeader } from "./caller.js";
@@ -153,12 +153,14 @@ export class TsoClient {
     this.retries = 0;
     const { logical, physical } = response.timestamp as pdpb.Timestamp;
     const largest = composeTs(toBigInt(physical), toBigInt(logical));
+    assert(largest > this.last, "timestamps rise");
     this.last = largest;
     let next = largest - BigInt(batch.count);
     for (const waiter of batch.waiters) {
       next += BigInt(waiter.count);
       waiter.resolve(ok(next));
     }
+    assert(next === largest, "a batch of timestamps is handed out whole");
     this.arm();
     if (this.waiting.length > 0 && !this.pumping) {
       this.pumping = true;

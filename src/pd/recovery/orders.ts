@@ -1,4 +1,5 @@
 /** Turns a step of a recovery into a plan for each store. PURE. */
+import { assert } from "../../base/index.js";
 import {
   INIT_EPOCH_CONF_VER,
   type KeySpan,
@@ -43,7 +44,9 @@ export function ordersOf(
     return orders;
   };
   if (step.kind === "rescue") addRescues(step, survey, facts, to);
+  const healthy = new Set(survey.healthy.map(({ id }) => id));
   for (const { region, storeId } of "replicas" in step ? step.replicas : []) {
+    assert(!healthy.has(region.id), "a healthy region is never touched");
     if (step.kind === "freeze") to(storeId).freezes.push(region.id);
     else if (step.kind === "commit") to(storeId).commits.push(region.id);
     else to(storeId).replacements.push({ regionId: region.id, heirs: [] });
@@ -81,4 +84,5 @@ function addRescues(
       if (home !== undefined) to(home).creates.push(regionOf(span, home));
     }
   }
+  assert(id <= lastId, "new regions take only ids that were allocated");
 }

@@ -1,4 +1,5 @@
 /** Decides the next step of a recovery from a survey; README.md lists the steps. PURE. */
+import { assert } from "../../base/index.js";
 import { type KeySpan, spansOverlap, takeSpans } from "../../region/index.js";
 import { furthest, type Group, isNeeded, type Replica, type Survey } from "./survey.js";
 
@@ -40,6 +41,7 @@ function commitsOf(survey: Survey): Replica[] {
 
 /** No region of the survey may be undecided. */
 export function nextStep(survey: Survey): Step {
+  assert(survey.undecided.length === 0, "nothing is ordered while a region may help itself");
   const healthy = new Set(survey.healthy.map(({ id }) => id));
   const doomed = survey.replicas.filter(({ region }) => !healthy.has(region.id));
   const moving = doomed.filter(({ isFrozen }) => !isFrozen);

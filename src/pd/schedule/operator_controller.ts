@@ -146,6 +146,7 @@ export class OperatorController {
   private begin(operator: Operator): void {
     const old = this.operators.get(operator.regionId);
     if (old !== undefined) this.end(old, "replaced", `replaced by ${operator.desc}`);
+    assert(!this.operators.has(operator.regionId), "a region has at most one operator");
     this.operators.set(operator.regionId, operator);
     this.counts.set(operator.kind, this.count(operator.kind) + 1);
     this.metrics.operator(operator.desc, "create");

@@ -4,7 +4,7 @@
  * the disk (durable.ts).
  * Source: etcd server/lease/lessor.go.
  */
-import { type Clock, EMPTY_BYTES, MinHeap } from "../../../base/index.js";
+import { assert, type Clock, EMPTY_BYTES, MinHeap } from "../../../base/index.js";
 import {
   type EtcdLease,
   type EtcdStore,
@@ -99,6 +99,7 @@ export class Lessor {
     const { saves, store } = this.deps;
     this.leases.delete(id);
     for (const key of store.keysOf(id)) store.deleteRange(key, EMPTY_BYTES);
+    assert(store.keysOf(id).length === 0, "a lease and its keys end in one write");
     void saves.save([...store.commit(), leaseChange(lease, false)]);
     return true;
   }
