@@ -5,7 +5,7 @@
  */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { errorMessage, TikvError } from "../base/index.js";
+import { DAY_MS, errorMessage, TikvError } from "../base/index.js";
 import { type Issued, issueAuthority, issueCertificate, readPemTexts } from "../tls/index.js";
 import { makeDir } from "./process/make_dir.js";
 
@@ -23,7 +23,6 @@ export interface FolderOptions {
 export const SERVER_NAME = "server";
 const AUTHORITY_NAME = "ca";
 const AUTHORITY_DAYS = 3650;
-const DAY_MS = 86_400_000;
 /** For machines whose clocks differ. */
 const EARLIER_MS = 3_600_000;
 

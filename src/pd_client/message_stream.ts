@@ -7,13 +7,13 @@
  */
 import { type ClientHttp2Session, type ClientHttp2Stream, constants } from "node:http2";
 import { status } from "@grpc/grpc-js";
-import { errorMessage } from "../base/index.js";
+import { errorMessage, MIB } from "../base/index.js";
 import { FrameSplitter, frameOf, messageOf } from "../net/index.js";
 import { type ClientTls, connectSession } from "../tls/index.js";
 import { type CallFailure, KEEPALIVE_TIME_MS, KEEPALIVE_TIMEOUT_MS } from "./channel.js";
 
 /** Larger messages end the call: PD sends orders of a few bytes, and keys to split at. */
-const MESSAGE_MAX_BYTES = 64 * 1024 * 1024;
+const MESSAGE_MAX_BYTES = 64 * MIB;
 
 export interface MessageStreamEvents {
   /** The message is a view that is valid during the call. */

@@ -3,11 +3,11 @@
  * UTC and has the request's zone while it is in memory; dates and datetimes have no zone.
  * Source: tikv tidb_query_datatype/src/codec/mysql/time/mod.rs.
  */
+import { DAY_MS } from "../../base/index.js";
 import { fromHalves, type Int } from "./integer.js";
 
 export type TimeKind = "date" | "datetime" | "timestamp";
 
-const DAY_MS = 86_400_000;
 /** Microseconds of a second. */
 export const MICROS = 1_000_000;
 /** Days from 0000-00-00 to 1970-01-01, as TO_DAYS counts. */

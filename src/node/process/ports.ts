@@ -1,11 +1,10 @@
 /** Listens on a port that may be taken: --port-retry, and an error that names the port's owner. */
-import { TikvError } from "../../base/index.js";
+import { PORT_MAX, TikvError } from "../../base/index.js";
 import { formatAddress, type Host } from "../../config/index.js";
 import { portOwner } from "./port_owner.js";
 
 /** Ports that --port-retry tries, including the wanted one. */
 export const PORT_TRIES_MAX = 100;
-const PORT_MAX = 65_535;
 
 export interface Listening {
   /** The flag that sets the address, for errors. */

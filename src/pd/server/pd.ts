@@ -2,7 +2,7 @@
  * Starts and stops an embedded PD. Order of start: engine, cluster id, cluster, first timestamp
  * window, port; so nothing is answered before the answer can be right. Stop is the reverse.
  */
-import { TikvError, utf8Decode } from "../../base/index.js";
+import { MIB, TikvError, utf8Decode } from "../../base/index.js";
 import type { Engine, EngineOptions } from "../../engine/index.js";
 import { engineKv, type Kv, MOVED_PATH } from "../storage/index.js";
 import type { Pd, PdDeps } from "./deps.js";
@@ -13,8 +13,8 @@ import { pdMetrics } from "./metrics.js";
 import type { PdOptions } from "./options.js";
 import { ownClusterId, startTerm } from "./term.js";
 
-const BLOCK_CACHE_BYTES = 8 * 1024 * 1024;
-const WRITE_BUFFER_BYTES = 4 * 1024 * 1024;
+const BLOCK_CACHE_BYTES = 8 * MIB;
+const WRITE_BUFFER_BYTES = 4 * MIB;
 
 type PdDirectory = Pick<PdOptions, "binding" | "dataDir">;
 

@@ -2,7 +2,7 @@
  * What past revisions changed: reads of the past undo it, watches replay it. Bounded: the oldest
  * revisions are compacted, as clients may do themselves.
  */
-import { assert, compareBytes, EMPTY_BYTES, lowerBound } from "../../base/index.js";
+import { assert, compareBytes, EMPTY_BYTES, lowerBound, MIB } from "../../base/index.js";
 import { etcdserverpb, fromBigInt, mvccpb } from "../../pb/index.js";
 import { decodeValue, loadU64, u64Bytes } from "./endpoint/value.js";
 import { type EtcdEntry, entryOf, pairOf } from "./etcd_entry.js";
@@ -33,7 +33,7 @@ export interface HistoryLimits {
   readonly bytesMax: number;
 }
 
-export const HISTORY_LIMITS: HistoryLimits = { revisionsMax: 10_000, bytesMax: 32 * 1024 * 1024 };
+export const HISTORY_LIMITS: HistoryLimits = { revisionsMax: 10_000, bytesMax: 32 * MIB };
 
 const pathOf = (revision: bigint): string =>
   REVISION_PREFIX + revision.toString(16).padStart(16, "0");

@@ -6,7 +6,7 @@
  * Changes happen in memory at once; `commit` hands over what must be written. The caller must make
  * each read wait for the writes before it.
  */
-import { compareBytes, EMPTY_BYTES, fromHex, lowerBound, toHex } from "../../base/index.js";
+import { compareBytes, EMPTY_BYTES, fromHex, lowerBound, MIB, toHex } from "../../base/index.js";
 import { mvccpb } from "../../pb/index.js";
 import { decodeValue, loadU64, u64Bytes } from "./endpoint/value.js";
 import { type EtcdEntry, entryOf, pairOf } from "./etcd_entry.js";
@@ -27,7 +27,7 @@ export interface EtcdLimits {
   readonly bytesMax: number;
 }
 
-export const ETCD_LIMITS: EtcdLimits = { keysMax: 65_536, bytesMax: 64 * 1024 * 1024 };
+export const ETCD_LIMITS: EtcdLimits = { keysMax: 65_536, bytesMax: 64 * MIB };
 
 /** The end that stands for "all keys from the start on". */
 const OPEN_END = Uint8Array.of(0);

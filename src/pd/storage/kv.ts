@@ -2,7 +2,7 @@
  * PD's metadata as a small key-value store with PD's paths as keys. `engineKv` keeps it on an
  * Engine. Reads are synchronous, every write is synced before it resolves.
  */
-import { EMPTY_BYTES, utf8, utf8Decode } from "../../base/index.js";
+import { EMPTY_BYTES, MIB, utf8, utf8Decode } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 
 /** A change of one key; `undefined` removes it. */
@@ -21,7 +21,7 @@ export interface Kv {
 
 /** Entries read per step of a prefix scan, and their bytes. */
 const SCAN_ITEMS = 1024;
-const SCAN_BYTES = 4 * 1024 * 1024;
+const SCAN_BYTES = 4 * MIB;
 
 /** Returns the store on `engine`, in its default CF. The caller closes the engine. */
 export function engineKv(engine: Engine): Kv {

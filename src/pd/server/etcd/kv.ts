@@ -5,7 +5,7 @@
  * (request_checks.ts).
  * Source: etcd server/etcdserver/apply.go.
  */
-import { assert, compareBytes, EMPTY_BYTES } from "../../../base/index.js";
+import { assert, compareBytes, EMPTY_BYTES, MIB } from "../../../base/index.js";
 import {
   etcdserverpb,
   fromSignedBigInt,
@@ -20,7 +20,7 @@ import { REFUSAL } from "./refusals.js";
 import { checkKey, checkPut, checkTxn } from "./request_checks.js";
 
 /** --max-request-bytes */
-const REQUEST_MAX_BYTES = 1.5 * 1024 * 1024;
+const REQUEST_MAX_BYTES = 1.5 * MIB;
 /** Bytes that etcd adds around a request before it measures the size. */
 const ENVELOPE_BYTES = 17;
 /** The longest message that etcd's port accepts, whatever it contains. */

@@ -5,7 +5,7 @@
  */
 import { createHash } from "node:crypto";
 import type { ServerWritableStream } from "@grpc/grpc-js";
-import { compareBytes, putU64Be, utf8 } from "../../../base/index.js";
+import { compareBytes, putU64Be, U64_BYTES, utf8 } from "../../../base/index.js";
 import { etcdserverpb, fromSignedBigInt, mvccpb } from "../../../pb/index.js";
 import { ALL_KEYS, type EtcdLease, type EtcdStore, pairOf } from "../../storage/index.js";
 import type { Saves } from "../saves.js";
@@ -17,7 +17,6 @@ import { REFUSAL } from "./refusals.js";
 const PART_BYTES = 32 * 1024;
 /** Snapshots under way, each a copy of all data in memory; more are refused. */
 const SNAPSHOTS_MAX = 2;
-const U64_BYTES = 8;
 /** Between the two numbers of a revision: that of the transaction, and the place in it. */
 const SEPARATOR = utf8("_");
 

@@ -3,7 +3,7 @@
  * and goes on from there. If the history is compacted meanwhile, its watches end, and say so.
  * Source: etcd server/etcdserver/api/v3rpc/watch.go, server/mvcc/watchable_store.go.
  */
-import { compareBytes } from "../../../base/index.js";
+import { compareBytes, MIB } from "../../../base/index.js";
 import { etcdserverpb, fromSignedBigInt, type mvccpb, toBigInt } from "../../../pb/index.js";
 import {
   type EtcdEvent,
@@ -20,7 +20,7 @@ const { FilterType } = etcdserverpb.WatchCreateRequest;
 const EVENTS_MAX = 1000;
 const BYTES_MAX = 256 * 1024;
 /** Bytes after which a response to a client that takes fragments is cut. */
-const FRAGMENT_BYTES = 1024 * 1024;
+const FRAGMENT_BYTES = MIB;
 /** What a response, or an event in it, takes besides keys and values. */
 const FRAME_BYTES = 64;
 /** Watches of a stream; more are refused. */

@@ -1,9 +1,6 @@
 /** Reads stored values, with a typed error for damaged ones; u64 numbers as PD stores them. */
-import { errorMessage, getU64Be, putU64Be, TikvError } from "../../../base/index.js";
+import { errorMessage, getU64Be, putU64Be, TikvError, U64_BYTES } from "../../../base/index.js";
 import type { Kv } from "../kv.js";
-
-/** PD's format: big-endian. */
-const U64_BYTES = 8;
 
 /** Returns what `decode` makes of the value at `key`. Err KV:Engine:Codec thrown when it throws. */
 export function decodeValue<T>(
