@@ -9,7 +9,7 @@
  * Not here: retries. A failed write or sync leaves the log in an unknown state, so the first error
  * is final. Hot path.
  */
-import { assert, errorMessage, TikvError } from "../base/index.js";
+import { assert, errorMessage, MIB, TikvError } from "../base/index.js";
 import type { WriteOptions } from "./types.js";
 
 /** Bytes before the records of a representation: u64 sequence, u32 count. */
@@ -29,8 +29,8 @@ export interface WriteQueueLimits {
 
 /** Guesses; adjust them by `bytesWritten / writes` and the memory of a store under load. */
 export const WRITE_QUEUE_LIMITS: WriteQueueLimits = {
-  groupBytesMax: 8 * 1024 * 1024,
-  pendingBytesMax: 256 * 1024 * 1024,
+  groupBytesMax: 8 * MIB,
+  pendingBytesMax: 256 * MIB,
 };
 
 /** The native write of a binding. */

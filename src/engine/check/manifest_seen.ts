@@ -18,7 +18,7 @@ import {
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
-import { utf8, utf8Decode } from "../../base/index.js";
+import { MIB, utf8, utf8Decode } from "../../base/index.js";
 import { crc32c } from "./crc32c.js";
 import { damaged } from "./damage.js";
 
@@ -26,7 +26,7 @@ import { damaged } from "./damage.js";
 export const SEEN_FILE = "RUTILE_MANIFEST";
 
 /** Bytes written between two checks of the MANIFEST's length: several checks per memtable. */
-const CHECK_EVERY_BYTES = 4 * 1024 * 1024;
+const CHECK_EVERY_BYTES = 4 * MIB;
 
 interface Seen {
   readonly name: string;

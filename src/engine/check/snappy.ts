@@ -2,10 +2,11 @@
  * Decompresses Snappy's raw format, for the index blocks of table files in the start-up checks.
  * RocksDB itself decompresses data. Source: the format description of google/snappy.
  */
+import { MIB } from "../../base/index.js";
 import { ByteEnd, ByteReader } from "./byte_reader.js";
 
 /** Blocks of table files are far smaller; a damaged length must not exhaust the memory. */
-const DECODED_BYTES_MAX = 256 * 1024 * 1024;
+const DECODED_BYTES_MAX = 256 * MIB;
 
 /** Returns the decoded bytes; throws ByteEnd when the input is damaged. */
 export function snappyDecode(input: Uint8Array): Uint8Array {

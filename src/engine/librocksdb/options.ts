@@ -2,9 +2,11 @@
  * The options with which librocksdb opens a directory. The table format is one that RocksDB 6.17 of
  * the npm binding can read, so that either binding opens what the other has written.
  */
+
 import { mkdtempSync, rmSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { MIB } from "../../base/index.js";
 import type { EngineOptions } from "../types.js";
 import type { Librocksdb } from "./api.js";
 
@@ -26,14 +28,14 @@ const MEMTABLES_MAX = 4;
 const BACKGROUND_JOBS_MAX = 3;
 /** Most open table files; the process limit is often 1,024, and sockets need the rest. */
 const OPEN_FILES_MAX = 512;
-const BYTES_PER_SYNC = 1 << 20;
+const BYTES_PER_SYNC = MIB;
 
 /** The log level at which RocksDB logs only while it opens. */
 const INFO_LOG_LEVEL_HEADER = 5;
 /** A file system in memory. */
 const MEMORY_FOLDER = "/dev/shm";
 /** Free space that is required there, bytes; RocksDB logs about 20 KB while it opens. */
-const INFO_LOG_ROOM = 1 << 20;
+const INFO_LOG_ROOM = MIB;
 
 /**
  * Creates a directory for RocksDB's own log (LOG), which is removed as soon as the log is open. It

@@ -5,7 +5,7 @@
  * Not here: the marker of the directory (format.ts). Its checks (check/) run in the worker. Hot
  * path.
  */
-import { compareBytes, TikvError } from "../../base/index.js";
+import { compareBytes, MIB, TikvError } from "../../base/index.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import { lockedError } from "../lock_holder.js";
 import { LockKeys } from "../locks/keys.js";
@@ -46,7 +46,7 @@ export interface RocksdbTuning {
 }
 
 export const ROCKSDB_TUNING: RocksdbTuning = {
-  areaBytes: 1 << 20,
+  areaBytes: MIB,
   readDeadlineMs: 30_000,
   writeDeadlineMs: 120_000,
   snapshotsMax: ENGINE_SUPPORTS.rocksdb.snapshotsMax,

@@ -6,13 +6,14 @@
  * No save points are needed: exec functions check an entry first, and append records only when
  * nothing can fail any more.
  */
+import { MIB } from "../../base/index.js";
 import { mergeRepresentations, type WriteBatch, WriteBatchBuilder } from "../../engine/index.js";
 import type { ApplyRes, ProposalDone } from "../fsm/messages.js";
 import type { ApplyMetrics } from "./metrics.js";
 import { type ApplyWriter, type Completion, newCompletion, type ProposalResult } from "./writer.js";
 
 /** A batch is written before it grows beyond this, bytes; TiKV's APPLY_WB_SHRINK_SIZE. */
-export const APPLY_BATCH_BYTES_MAX = 1 << 20;
+export const APPLY_BATCH_BYTES_MAX = MIB;
 
 /** The delegate of a region, as a flush needs it. */
 interface AppliedRegion {

@@ -7,7 +7,7 @@
  *   ──────────┼────────────────────┼────────┼──▶ index   appended since the start
  *             first                cache    last
  */
-import { assert, TikvError } from "../../base/index.js";
+import { assert, MIB, TikvError } from "../../base/index.js";
 import { raftLogKey, raftLogRange } from "../../codec/index.js";
 import type { Engine } from "../../engine/index.js";
 import { decodeEntry, type EntriesResult, type Entry, entryBytes } from "../../raft/index.js";
@@ -16,7 +16,7 @@ import { decodeEntry, type EntriesResult, type Entry, entryBytes } from "../../r
  * Most entry bytes that one peer caches. A guess: several times what a follower usually has not
  * acknowledged; `misses` grows if it is too small.
  */
-export const ENTRY_CACHE_MAX_BYTES = 1 << 20;
+export const ENTRY_CACHE_MAX_BYTES = MIB;
 /** Most entries in one read from the engine. */
 const READ_ENTRIES_MAX = 4096;
 const SHRINK_AT = 256;

@@ -2,6 +2,7 @@
  * What a store finds on disk when it starts: the states of its regions, and work that a crash
  * interrupted. Source: tikv raftstore/store/fsm/store.rs RaftPollerBuilder::init.
  */
+import { MIB } from "../../base/index.js";
 import {
   applyStateKey,
   parseRegionStateKey,
@@ -56,7 +57,7 @@ export function loadRegions(engine: Engine): LoadedRegions {
   return { normal, merges, applying, unfinished, takers, replaced };
 }
 
-const SCAN_BYTES = 1 << 20;
+const SCAN_BYTES = MIB;
 
 /**
  * Returns whether a peer is the only voter and no committed change of members waits to be applied.

@@ -2,6 +2,7 @@
  * Outgoing streams to another store over grpc-js, as bytes: BatchRaft, Raft and Snapshot. Not here:
  * what is sent, queues, reconnecting (conn.ts, snap_sender.ts).
  */
+
 import {
   Client,
   type ClientWritableStream,
@@ -9,6 +10,7 @@ import {
   Metadata,
   status,
 } from "@grpc/grpc-js";
+import { MIB } from "../../base/index.js";
 import { type ClientTls, channelCredentials } from "../../tls/index.js";
 import type { RaftTransportOptions } from "./options.js";
 
@@ -19,7 +21,7 @@ export const SOURCE_STORE_ID = "source_store_id";
 export const SOURCE_CLUSTER_ID = "source_cluster_id";
 
 /** Bytes or messages handed to a stream but not sent, above which it takes no more. */
-const CONGESTED_BYTES = 4 * 1024 * 1024;
+const CONGESTED_BYTES = 4 * MIB;
 const CONGESTED_MESSAGES = 16;
 
 const { READY } = connectivityState;

@@ -7,14 +7,14 @@
  */
 import type { Metadata, ServerReadableStream, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { status } from "@grpc/grpc-js";
-import type { Logger } from "../../base/index.js";
+import { type Logger, MIB } from "../../base/index.js";
 import type { DecodedFrame, MessageCodec, RaftEvents } from "../../raftstore/index.js";
 import { type GrpcStatus, invalidArgument, SERVER_DRAINING } from "../grpc_status.js";
 import { type RaftSource, SOURCE_CLUSTER_ID, SOURCE_STORE_ID } from "./channel.js";
 import type { RaftCounters } from "./metrics.js";
 
 /** Bytes of frames that may wait for a turn; above, their streams are not read. */
-const PENDING_MAX_BYTES = 32 * 1024 * 1024;
+const PENDING_MAX_BYTES = 32 * MIB;
 const DONE = Buffer.alloc(0);
 
 /** Ends a call: with a status, or with the answer Done. */

@@ -5,7 +5,7 @@
  * Pure: the driver (gate.ts) ticks it once a second.
  * Source: tikv src/storage/txn/flow_controller/singleton_flow_controller.rs; the steps are ours.
  */
-import { assert } from "../../base/index.js";
+import { assert, GIB } from "../../base/index.js";
 import type { EnginePressure } from "../../engine/index.js";
 
 export interface FlowControlOptions {
@@ -33,7 +33,7 @@ const TICK_MS = 1000;
 const HISTORY_TICKS = 30;
 const HISTORY_PERCENTILE = 0.9;
 const RATE_MIN = 64 * 1024;
-const RATE_MAX = 1024 * 1024 * 1024;
+const RATE_MAX = GIB;
 const STEP_DOWN = 0.8;
 const STEP_UP = 1.1;
 /** Ticks without excess after which the limit ends, whatever the flow. */

@@ -2,7 +2,7 @@
  * Puts the changes of commands that run together into one batch, so that they are one entry of the
  * log and share its outcome; or into a few batches, by size. Hot path.
  */
-import { ok } from "../../base/index.js";
+import { MIB, ok } from "../../base/index.js";
 import type { WriteBatch } from "../../engine/index.js";
 import type { ResponsePolicy, TxnCommandKind } from "../../txn/index.js";
 import type { ReplacedLocks } from "../lock/memory_locks.js";
@@ -15,7 +15,7 @@ import { answerOnce, type Decided, type SchedulerDeps } from "./task.js";
 /**
  * Approximate bytes of a write, unless a single command has more; raftstore bounds entries higher.
  */
-const WRITE_BYTES_MAX = 1024 * 1024;
+const WRITE_BYTES_MAX = MIB;
 /**
  * A write uses at most 1 / this of raftstore.raft-entry-max-size, so that a group is never refused.
  */
