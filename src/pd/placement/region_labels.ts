@@ -147,7 +147,7 @@ export function labelValueIn(
   nowMs: number,
 ): string | undefined {
   const found = (segment?.items ?? []).flatMap(({ rule }) => {
-    const label = aliveRule(rule, nowMs)?.labels.find((one) => one.key === key);
+    const label = aliveRule(rule, nowMs)?.labels.find((candidate) => candidate.key === key);
     return label === undefined ? [] : [{ index: rule.index, value: label.value }];
   });
   return found.sort((a, b) => b.index - a.index)[0]?.value;

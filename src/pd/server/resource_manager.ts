@@ -158,21 +158,21 @@ export class ResourceManager {
   /** Grants tokens to a client and notes what it has used. Groups that are gone get no answer. */
   acquire(request: rm.TokenBucketsRequest): rm.ITokenBucketsResponse {
     const periodMs = Number(toBigInt(request.targetRequestPeriodMs));
-    const responses = request.requests.flatMap((one) => {
-      const keyspaceId = keyspaceIdOf(one.keyspaceId);
-      const path = settingsPath(keyspaceId) + one.resourceGroupName;
-      const group = this.find(keyspaceId, one.resourceGroupName);
+    const responses = request.requests.flatMap((bucket) => {
+      const keyspaceId = keyspaceIdOf(bucket.keyspaceId);
+      const path = settingsPath(keyspaceId) + bucket.resourceGroupName;
+      const group = this.find(keyspaceId, bucket.resourceGroupName);
       if (group === undefined) return [];
-      this.note(path, one.consumptionSinceLastRequest);
-      if (one.isBackground) return [];
-      const granted = (one.ruItems?.requestRU ?? []).map(({ value }) => {
+      this.note(path, bucket.consumptionSinceLastRequest);
+      if (bucket.isBackground) return [];
+      const granted = (bucket.ruItems?.requestRU ?? []).map(({ value }) => {
         const client = toBigInt(request.clientUniqueId);
         return this.grant(path, group, client, value, periodMs);
       });
       const keyspace = { value: keyspaceId };
       return [
         {
-          resourceGroupName: one.resourceGroupName,
+          resourceGroupName: bucket.resourceGroupName,
           grantedRUTokens: granted,
           keyspaceId: keyspace,
         },

@@ -117,11 +117,11 @@ function operatorsJson({ clock, cluster }: ViewDeps): Json {
   });
   return {
     running_total: running.length,
-    running: running.slice(0, OPERATORS_SHOWN).map((one) => operatorJson(times, one)),
+    running: running.slice(0, OPERATORS_SHOWN).map((operator) => operatorJson(times, operator)),
     finished: finished
       .sort((a, b) => b.finishedMs - a.finishedMs)
       .slice(0, OPERATORS_SHOWN)
-      .map((one) => operatorJson(times, one)),
+      .map((operator) => operatorJson(times, operator)),
     waiting_total: waiting.length,
     waiting: waiting.slice(0, OPERATORS_SHOWN),
   };

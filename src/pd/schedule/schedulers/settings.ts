@@ -19,7 +19,7 @@ export interface Bounds {
 /** Bounds of "batch" where leaders are evicted. Source: pd invalidEvictLeaderBatchSizeMsg. */
 export const BATCH_BOUNDS: Bounds = { least: 1, most: 10 };
 
-/** Returns what is wrong with a setting, for the one who made it. */
+/** Returns what is wrong with a setting, for the user. */
 export function wrongSetting(name: string, given: unknown, expected: string): string {
   return `${name}: ${JSON.stringify(given) ?? "nothing"} is not ${expected}`;
 }

@@ -1,5 +1,5 @@
 /**
- * Tells who waits that the store has changed: watches, locks and elections see a revision when it is on
+ * Notifies waiters that the store has changed: watches, locks and elections see a revision when it is on
  * disk, not before.
  */
 import type { EtcdStore } from "../../storage/index.js";

@@ -1,6 +1,6 @@
 /**
  * The sending side of a stream whose client may read slowly or not at all. Few bytes are under way at a
- * time; whoever produces more waits until the connection has taken them. So a client that does not read
+ * time; a producer of more waits until the connection has taken them. So a client that does not read
  * costs the memory of one response.
  */
 

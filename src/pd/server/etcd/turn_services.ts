@@ -93,7 +93,7 @@ export function electionService({ header, saves, turns }: TurnServiceDeps) {
       saves,
       async ({ lease, name, value }, signal) => {
         const turn = turns.take(name, toBigInt(lease), value, signal);
-        // As in etcd, it tells when the candidate asked, not when its turn came.
+        // As in etcd, it shows when the candidate asked, not when its turn came.
         const asked = header();
         const taken = await turn;
         const { createRevision, key } = taken;
@@ -130,7 +130,7 @@ export function electionService({ header, saves, turns }: TurnServiceDeps) {
       const aborter = new AbortController();
       const { signal } = aborter;
       call.on("cancelled", () => aborter.abort());
-      const tell = (entry: EtcdEntry): Promise<void> =>
+      const sendLeader = (entry: EtcdEntry): Promise<void> =>
         new Promise((resolve) => {
           const done = (): void => {
             signal.removeEventListener("abort", done);
@@ -140,7 +140,7 @@ export function electionService({ header, saves, turns }: TurnServiceDeps) {
           call.write(answerOf(entry), done);
         });
       turns
-        .observe(call.request.name, tell, signal)
+        .observe(call.request.name, sendLeader, signal)
         .catch((error: unknown) => call.emit("error", failureOf(error)));
     },
   };

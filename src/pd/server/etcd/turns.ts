@@ -1,5 +1,5 @@
 /**
- * Who waits for a name gets it in the order of asking: the queue behind etcd's locks and elections. Each
+ * The queue of etcd's locks and elections: clients get a name in the order in which they asked. Each
  * asks with a key of its own below the name, which ends with its lease; the oldest key holds the name.
  * Clients that use etcd's library make the same keys themselves, and share the queue.
  * Source: etcd client/v3/concurrency/mutex.go, election.go.
@@ -100,12 +100,12 @@ export class Turns {
   }
 
   /**
-   * Calls `tell` with each holder of a name and each value that it sets, one after the other, until
+   * Calls `send` with each holder of a name and each value that it sets, one after the other, until
    * `signal` aborts. If what happened meanwhile is compacted, it goes on with the present.
    */
   async observe(
     name: Uint8Array,
-    tell: (entry: EtcdEntry) => Promise<void>,
+    send: (entry: EtcdEntry) => Promise<void>,
     signal: AbortSignal,
   ): Promise<void> {
     const { changes, saves, store } = this.deps;
@@ -119,7 +119,7 @@ export class Turns {
         continue;
       }
       const isKnown = lastSent !== undefined && compareBytes(lastSent.key, entry.key) === 0;
-      if (!isKnown || entry.modRevision !== lastSent?.modRevision) await tell(entry);
+      if (!isKnown || entry.modRevision !== lastSent?.modRevision) await send(entry);
       lastSent = entry;
       for (let isHeld = true; isHeld && !signal.aborted; ) {
         await this.until(() => changes.revision > seen, signal);
@@ -129,7 +129,7 @@ export class Turns {
           seen = revision;
           const event = events.find(({ key }) => compareBytes(key, entry.key) === 0);
           if (event === undefined) continue;
-          if (event.entry !== undefined) await tell(event.entry);
+          if (event.entry !== undefined) await send(event.entry);
           isHeld = event.entry !== undefined;
           lastSent = event.entry;
         }

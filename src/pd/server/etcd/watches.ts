@@ -81,15 +81,15 @@ export class StreamWatches {
     }
     if (!this.isProgressDue || !this.output.isFree) return;
     this.isProgressDue = false;
-    this.tell({ watchId: NO_WATCH });
+    this.respond({ watchId: NO_WATCH });
   }
 
-  /** Tells the clients that asked for it how far their quiet watches are. */
+  /** Reports the progress of quiet watches to the clients that asked for it. */
   notify(): void {
     for (const { id, next, notifies } of this.watches.values()) {
       if (!this.output.isFree) return;
       if (notifies && next > this.changes.revision) {
-        this.tell({ watchId: fromSignedBigInt(id) });
+        this.respond({ watchId: fromSignedBigInt(id) });
       }
     }
   }
@@ -120,21 +120,21 @@ export class StreamWatches {
       next: start > 0n ? start : this.changes.revision + 1n,
     };
     this.watches.set(id, watch);
-    this.tell({ watchId: fromSignedBigInt(id), created: true });
+    this.respond({ watchId: fromSignedBigInt(id), created: true });
   }
 
   private cancel(id: bigint): void {
     if (this.watches.delete(id)) {
-      this.tell({ watchId: fromSignedBigInt(id), canceled: true });
+      this.respond({ watchId: fromSignedBigInt(id), canceled: true });
     }
   }
 
   private refuse(cancelReason: string): void {
-    this.tell({ watchId: NO_WATCH, created: true, canceled: true, cancelReason });
+    this.respond({ watchId: NO_WATCH, created: true, canceled: true, cancelReason });
   }
 
   /** Sends a response without events. */
-  private tell(response: etcdserverpb.IWatchResponse): void {
+  private respond(response: etcdserverpb.IWatchResponse): void {
     this.output.send(response, FRAME_BYTES);
   }
 
@@ -150,7 +150,7 @@ export class StreamWatches {
     if (watch.next > newest) return;
     if (!history.isKnownSince(watch.next)) {
       this.watches.delete(watch.id);
-      this.tell({
+      this.respond({
         watchId: fromSignedBigInt(watch.id),
         canceled: true,
         compactRevision: fromSignedBigInt(history.oldestKnown),

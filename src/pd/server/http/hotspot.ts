@@ -46,7 +46,7 @@ function perStore({ cluster }: HttpDeps, of: (flow: StoreFlow) => number): Json 
   return Object.fromEntries(found);
 }
 
-/** Returns the hot regions that each store holds, as `storesOf` tells. */
+/** Returns the hot regions that each store holds, according to `storesOf`. */
 function byStore(
   deps: HttpDeps,
   flow: Flow,
@@ -55,9 +55,9 @@ function byStore(
   storesOf: (hot: HotRegion) => readonly number[],
 ): Json {
   const shown = storeIds.map((storeId) => {
-    const here = hot.filter((one) => storesOf(one).includes(storeId));
-    const sum = (of: (one: HotRegion) => number): number =>
-      here.reduce((total, one) => total + of(one), 0);
+    const here = hot.filter((region) => storesOf(region).includes(storeId));
+    const sum = (of: (region: HotRegion) => number): number =>
+      here.reduce((total, region) => total + of(region), 0);
     const store = rates(deps.cluster.basic.getStore(storeId), flow);
     const totals = {
       store_bytes: store.bytes,
@@ -67,7 +67,7 @@ function byStore(
       total_flow_keys: sum(({ keys }) => keys),
       total_flow_query: 0,
     };
-    const statistics = here.map((one) => statistic(deps, one, storeId));
+    const statistics = here.map((region) => statistic(deps, region, storeId));
     return [`${storeId}`, { ...totals, regions_count: here.length, statistics }] as const;
   });
   return Object.fromEntries(shown);

@@ -107,7 +107,9 @@ const MAKERS: Readonly<Record<string, Maker>> = {
     if (id === undefined) return wrong("missing or invalid target_region_id");
     const target = context.cluster.basic.getRegion(id);
     if (target === undefined) return wrong(`region ${id} not found`);
-    const ill = [region, target].find((one) => !isHealthy(one) || !isReplicated(context, one));
+    const ill = [region, target].find(
+      (candidate) => !isHealthy(candidate) || !isReplicated(context, candidate),
+    );
     if (ill !== undefined) return wrong(`region ${ill.meta.id} has abnormal peer`);
     return mergeRegionsOperator(context, region, target, adminInfo("merge-region"));
   },
@@ -215,7 +217,7 @@ export const OPERATOR_ROUTES: Routes = bootstrapped({
     // Regions that lack something come before small ones that stay.
     const isRepair = ({ region_id }: { readonly region_id: Id }): boolean =>
       checkers.repairReasonFor(region_id) !== undefined;
-    return ok([...reasons.filter(isRepair), ...reasons.filter((one) => !isRepair(one))]);
+    return ok([...reasons.filter(isRepair), ...reasons.filter((reason) => !isRepair(reason))]);
   },
   "GET operators/{}": (deps, { args: [text = ""] }) => {
     const id = parseId(text);
