@@ -245,13 +245,13 @@ export function batchCommandsEncode(params: usize): i32 {
       break;
     }
     const stream = load<u32>(orderedRow(params, encoded), BATCH_RESPONSE_STREAM);
-    const behind = writeMessage(params, encoded, end, to);
+    const after = writeMessage(params, encoded, end, to);
     store<u32>(frame, stream);
     store<u32>(frame, <u32>to, 4);
-    store<u32>(frame, <u32>(behind - to), 8);
+    store<u32>(frame, <u32>(after - to), 8);
     store<u32>(frame, end - encoded, 12);
     frame += BATCH_OUT_BYTES;
-    to = behind;
+    to = after;
     encoded = end;
     frames++;
   }

@@ -263,8 +263,8 @@ export function batchCommandsPlan(params: usize): i32 {
     if (cmd - CMD_RAW_GET <= LAST_HOT && contextIndex != BATCH_NO_CONTEXT) {
       const context = contexts + <usize>contextIndex * BATCH_CONTEXT_BYTES;
       if (load<u32>(context, BATCH_CONTEXT_VERDICT) == BATCH_VERDICT_HOT) {
-        const one = cmd == CMD_RAW_GET || cmd == CMD_RAW_PUT || cmd == CMD_RAW_DELETE;
-        hot = one ? planOne(params, i, row, context) : planMany(params, i, row, context);
+        const isSingle = cmd == CMD_RAW_GET || cmd == CMD_RAW_PUT || cmd == CMD_RAW_DELETE;
+        hot = isSingle ? planOne(params, i, row, context) : planMany(params, i, row, context);
       }
     }
     if (!hot) {

@@ -128,9 +128,9 @@ function writeCut(to: usize, row: usize): usize {
   // The second string has no tag: write one over the last byte of the first string, then restore
   // that byte.
   const last = load<u8>(to - 1);
-  const behind = writeLogKey(to - 1, 0, row, end);
+  const after = writeLogKey(to - 1, 0, row, end);
   store<u8>(to - 1, last);
-  return behind;
+  return after;
 }
 
 /** Writes the put of a state whose slice lies at `at`. */

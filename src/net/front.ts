@@ -251,7 +251,7 @@ class FrontListener implements Front {
     // What was written is still sent.
     if (socket.writableEnded) socket.destroySoon();
     else socket.destroy();
-    // Who corrects one mistake of a TLS setup sees the next one at once.
+    // Limited by reason too: after one mistake of a TLS setup is fixed, the next is logged at once.
     const subject = why === undefined ? peer : `${peer} ${why}`;
     if (this.logLimit.allow(subject, this.deps.clock.monotonicMs())) {
       const fields = { peer, port: this.boundPort, ...(why !== undefined && { reason: why }) };

@@ -54,9 +54,9 @@ function linkStream(stream: Writing, link: GrpcLink): void {
       return;
     }
     const next = (index: number): void => {
-      const one = chunks[index];
-      if (one === undefined) done();
-      else send(one.chunk, (error) => (error ? done(error) : next(index + 1)));
+      const entry = chunks[index];
+      if (entry === undefined) done();
+      else send(entry.chunk, (error) => (error ? done(error) : next(index + 1)));
     };
     next(0);
   };

@@ -62,7 +62,7 @@ export class DiskMonitor {
     if (now - this.checkedAtMs >= CHECK_INTERVAL_MS) {
       this.space = this.deps.statFs(this.options.dataDir);
       this.checkedAtMs = now;
-      this.tell();
+      this.logState();
     }
     return this.space;
   }
@@ -83,7 +83,7 @@ export class DiskMonitor {
     );
   }
 
-  private tell(): void {
+  private logState(): void {
     const usage = this.usageOf(this.space);
     if (usage === this.reported) return;
     this.reported = usage;

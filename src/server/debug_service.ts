@@ -43,7 +43,7 @@ class Refusal extends Error implements GrpcStatus {
   }
 }
 
-/** The operator who asks is told the cause, such as a damaged record. */
+/** The answer names the cause, such as a damaged record. */
 function statusOf(error: unknown): GrpcStatus {
   return error instanceof Refusal ? error : internal(errorMessage(error));
 }

@@ -233,13 +233,13 @@ export function batchCommandsEncode(memory: LinearMemory, params: number): numbe
       break;
     }
     const stream = word(orderedRow(params, encoded) + BATCH_RESPONSE_STREAM);
-    const behind = writeMessage(params, encoded, end, to);
+    const after = writeMessage(params, encoded, end, to);
     put(frame, stream);
     put(frame + 4, to);
-    put(frame + 8, behind - to);
+    put(frame + 8, after - to);
     put(frame + 12, end - encoded);
     frame += BATCH_OUT_BYTES;
-    to = behind;
+    to = after;
     encoded = end;
     frames++;
   }

@@ -280,8 +280,8 @@ export function batchCommandsPlan(memory: LinearMemory, params: number): number 
     if (cmd >= CMD_RAW_GET && cmd <= CMD_RAW_BATCH_DELETE && contextIndex !== BATCH_NO_CONTEXT) {
       const context = contexts + contextIndex * BATCH_CONTEXT_BYTES;
       if (word(context + BATCH_CONTEXT_VERDICT) === BATCH_VERDICT_HOT) {
-        const one = cmd === CMD_RAW_GET || cmd === CMD_RAW_PUT || cmd === CMD_RAW_DELETE;
-        hot = one ? planOne(params, i, row, context) : planMany(params, i, row, context);
+        const isSingle = cmd === CMD_RAW_GET || cmd === CMD_RAW_PUT || cmd === CMD_RAW_DELETE;
+        hot = isSingle ? planOne(params, i, row, context) : planMany(params, i, row, context);
       }
     }
     if (!hot) {

@@ -96,9 +96,9 @@ function readField(tag: number, at: number, end: number): number {
       // l: last_change
       if (end - at < 8) return 0;
       loadPairBe(found.lastChangeTs, at);
-      const behind = readVar(at + 8, end);
+      const after = readVar(at + 8, end);
       setPair(found.lastChangeVersions, found.variable);
-      return behind;
+      return after;
     }
     case 0x53: // S: txn_source
       return readVar(at, end);

@@ -70,7 +70,7 @@ export type RecoveryOrder =
   | { readonly kind: "commit" }
   | { readonly kind: "replace"; readonly heirs: readonly Region[] };
 
-/** A region that another store has told of. */
+/** A region that another store has reported. */
 export type Overlapping = Pick<Region, "id" | "version">;
 
 /** Called when the engine holds a region as it is at a mark; it applies nothing until this returns. */

@@ -78,7 +78,7 @@ export class StoreMeta {
 
   /** Returns the parts of the span that no region owns. */
   unowned(span: KeySpan): readonly KeySpan[] {
-    const owned = [...this.spans.values()].flat().filter((one) => spansOverlap(one, span));
+    const owned = [...this.spans.values()].flat().filter((own) => spansOverlap(own, span));
     return spansWithin(gapsBetween(owned), span);
   }
 

@@ -189,7 +189,7 @@ export class StorePeers implements PeerTable {
   /** Reports an unreachable store to the leaders that have a peer there. */
   onStoreUnreachable(storeId: number): void {
     for (const peer of this.all()) {
-      const other = peer.region.peers.find((one) => one.storeId === storeId);
+      const other = peer.region.peers.find((member) => member.storeId === storeId);
       if (other === undefined || !peer.isLeader) continue;
       this.router.mailboxes.send(peer.regionId, {
         kind: "unreachable",

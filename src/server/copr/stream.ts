@@ -43,7 +43,7 @@ function pieceOf(answer: Answer, range: coprocessor.IKeyRange | undefined): Uint
   }).finish();
 }
 
-/** Returns the plan of a query; undefined: it is none, or damaged, which an ordinary answer tells. */
+/** Returns the plan of a query; undefined: it is none, or damaged, which an ordinary answer reports. */
 function planOf({ data, tp }: coprocessor.Request): tipb.DAGRequest | undefined {
   if (toNumber(tp) !== REQUEST.dag) return undefined;
   try {

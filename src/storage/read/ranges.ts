@@ -109,7 +109,7 @@ export class RangePairs implements PairSource, RangesRead {
     return pairs;
   }
 
-  /** Reads of single keys do not tell. */
+  /** Reads of single keys do not report it. */
   get isNewest(): boolean {
     return this.sawNewest && this.getter === undefined && (this.scan?.sawNewest ?? true);
   }

@@ -450,7 +450,7 @@ class RangesReading<T> implements SlicedRead<TxnReply<T>> {
   }
 }
 
-/** Hands the snapshot over: whoever gets the answer releases it. */
+/** Hands the snapshot over: the receiver of the answer releases it. */
 class RangesLending implements SlicedRead<TxnReply<LentRanges | undefined>> {
   readonly bytes = 0;
   private isLent = false;
