@@ -261,7 +261,7 @@ export function aggregateOf(expr: tipb.IExpr, argument: ExprNode): Aggregate {
   const type = fieldTypeOf(expr.fieldType);
   const { kind } = argument;
   const takesIntegers = expr.tp === tipb.ExprType.Count || isExactSum(expr, type);
-  const one = (open: () => Accumulator, result = type): Aggregate => ({
+  const single = (open: () => Accumulator, result = type): Aggregate => ({
     argument,
     types: [result],
     open,
@@ -269,11 +269,11 @@ export function aggregateOf(expr: tipb.IExpr, argument: ExprNode): Aggregate {
   });
   switch (expr.tp) {
     case tipb.ExprType.Count:
-      return one(() => new Count(), COUNT_TYPE);
+      return single(() => new Count(), COUNT_TYPE);
     case tipb.ExprType.Sum:
-      return one(sumOf(argument, type));
+      return single(sumOf(argument, type));
     case tipb.ExprType.SumInt:
-      return one(() => new IntSum(isUnsigned(type)));
+      return single(() => new IntSum(isUnsigned(type)));
     case tipb.ExprType.Avg: {
       const openSum = sumOf(argument, type);
       const open = (): Accumulator => new Average(openSum());
@@ -286,16 +286,16 @@ export function aggregateOf(expr: tipb.IExpr, argument: ExprNode): Aggregate {
         b: Value,
       ) => number;
       const sign = expr.tp === tipb.ExprType.Max ? 1 : -1;
-      return one(() => new Extreme(compare, sign), { ...argument.type, collate: type.collate });
+      return single(() => new Extreme(compare, sign), { ...argument.type, collate: type.collate });
     }
     case tipb.ExprType.First:
-      return one(() => new First(), argument.type);
+      return single(() => new First(), argument.type);
     case tipb.ExprType.Agg_BitAnd:
-      return one(() => new Bits(U64_MAX, (a, b) => a & b), COUNT_TYPE);
+      return single(() => new Bits(U64_MAX, (a, b) => a & b), COUNT_TYPE);
     case tipb.ExprType.Agg_BitOr:
-      return one(() => new Bits(0n, (a, b) => a | b), COUNT_TYPE);
+      return single(() => new Bits(0n, (a, b) => a | b), COUNT_TYPE);
     case tipb.ExprType.Agg_BitXor:
-      return one(() => new Bits(0n, (a, b) => a ^ b), COUNT_TYPE);
+      return single(() => new Bits(0n, (a, b) => a ^ b), COUNT_TYPE);
     case tipb.ExprType.VarPop:
     case tipb.ExprType.VarSamp:
     case tipb.ExprType.Variance: {

@@ -20,7 +20,7 @@ export interface ExprNode {
   readonly constant: Value | undefined;
   /** Returns the values of the rows, in their order. */
   evaluate(input: Input): readonly Value[];
-  /** The same as numbers; absent or undefined: only `evaluate` can tell. */
+  /** The same as numbers; absent or undefined: only `evaluate` gives the result. */
   numbers?(input: Input): Numbers | undefined;
 }
 
@@ -63,7 +63,7 @@ export class ConstantNode implements ExprNode {
 /** A function on single values. Arguments are NULL only where the function asks for that. */
 export type Scalar = (...values: Value[]) => Value;
 
-/** A function on the numbers of all rows; undefined: only single values can tell. */
+/** A function on the numbers of all rows; undefined: the rows must be evaluated one by one. */
 export type VectorFunction = (...args: Numbers[]) => Numbers | undefined;
 
 export class FunctionNode implements ExprNode {

@@ -26,7 +26,7 @@ export interface Signature {
   /** Kinds of the arguments; the last `optional` ones may be missing. */
   readonly args: readonly (EvalKind | "any")[];
   readonly optional: number;
-  /** How many of the last kinds come again and again. */
+  /** How many of the last kinds repeat. */
   readonly repeated: number;
   readonly result: EvalKind;
   readonly takesNull: boolean;

@@ -199,13 +199,14 @@ define("TimestampDiff", ["string", "time", "time"], "int", ({ ctx }) => (unitTex
   if (a.isIncomplete) return ctx.invalidTime(a);
   if (b.isIncomplete) return ctx.invalidTime(b);
   const unit = textOf(unitText).toUpperCase();
-  const one = singleInterval(unit, 1);
-  if (one === undefined) throw new EvaluationError(ERROR.unknown, `unknown unit ${unit}`);
+  const interval = singleInterval(unit, 1);
+  if (interval === undefined) throw new EvaluationError(ERROR.unknown, `unknown unit ${unit}`);
   const seconds = wallSeconds(b) - wallSeconds(a);
   const difference = BigInt(seconds) * BigInt(MICROS) + BigInt(b.micro - a.micro);
-  if (one.months === 0) return intOf(difference / BigInt(one.seconds * MICROS + one.micros));
+  if (interval.months === 0)
+    return intOf(difference / BigInt(interval.seconds * MICROS + interval.micros));
   const whole = difference < 0n ? -monthsBetween(b, a) : monthsBetween(a, b);
-  return Math.trunc(whole / one.months) + 0;
+  return Math.trunc(whole / interval.months) + 0;
 });
 
 /** Seconds of the last moment that UNIX_TIMESTAMP knows, in the year 3001. */
