@@ -128,7 +128,7 @@ export async function run({ mode }: BenchContext): Promise<Report[]> {
       phases.push([
         workload,
         threads,
-        isSmoke ? 10 : Math.min(2048 * threads, workload === "e" ? 5120 : 51_200),
+        isSmoke ? 10 : Math.min(2048 * threads, workload === "e" ? 20_480 : 51_200),
       ]);
     }
   }
