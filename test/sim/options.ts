@@ -72,6 +72,8 @@ export interface SimOptions {
   readonly hasGc: boolean;
   /** With transactions: whether some clients die or stall during their commits. */
   readonly hasFrail: boolean;
+  /** With transactions: whether clients wait between taking a commit_ts and committing. */
+  readonly commitsLate: boolean;
   /** Whether idle regions hibernate; clients and nemesis then leave them lulls. */
   readonly hibernates: boolean;
   /** Stores are lost for good at the end of the safety phase; see nemesis/disaster.ts. */
@@ -98,6 +100,9 @@ export interface SimStreams {
 
 /** One seed in so many has frail clients, which delay the others. */
 const FRAIL_EVERY = 8n;
+/** From this seed on, one in COMMITS_LATE_EVERY has late commits. */
+const COMMITS_LATE_FROM = 1000n;
+const COMMITS_LATE_EVERY = 3n;
 /** One seed in so many merges regions, as often as the weight says. */
 const MERGES_EVERY = 5n;
 const MERGE_WEIGHT = 32;
@@ -184,6 +189,7 @@ export function optionsOf(seed: bigint): SimOptions {
     isTxn: false,
     hasGc: false,
     hasFrail: seed % FRAIL_EVERY === FRAIL_EVERY - 1n,
+    commitsLate: seed >= COMMITS_LATE_FROM && seed % COMMITS_LATE_EVERY === 0n,
     hibernates: seed >= HIBERNATES_FROM && seed % AWAKE_EVERY !== 0n,
   };
 }

@@ -14,6 +14,7 @@ export const TXN_BUGS: readonly Bug[] = [
     what: "a read does not raise max_ts: async commit and 1PC commit below it",
     file: "src/storage/txn/max_ts.ts",
     workload: "txn",
+    quiet: ["src/storage/read/gate.ts"],
     edits: [
       {
         find: "return false;\n        this.deps.concurrencyManager.updateMaxTs(ts);",

@@ -13,7 +13,7 @@ import { CLUSTER_ID } from "../cluster/pd.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimOptions } from "../options.js";
 import type { Frailty, SimTxn, TxnAccess, TxnChoice } from "./access.js";
-import { frailRpc } from "./frail.js";
+import { frailRpc, lateCommitRpc } from "./frail.js";
 import { simClientPd, simStoreRpc, simTime } from "./ports.js";
 
 const LOCK_WAIT_MS = 2_000;
@@ -163,7 +163,8 @@ export function newAccess(
     requestTimeoutMs: options.requestTimeoutUs / 1000,
     lockWaitMs: LOCK_WAIT_MS,
   };
-  const client = TxnClient.over(ports, config);
+  const own = options.commitsLate ? lateCommitRpc(ports.rpc, host, prng) : ports.rpc;
+  const client = TxnClient.over({ ...ports, rpc: own }, config);
   const begin = (by: TxnClient, choice: TxnChoice): Promise<Transaction> => {
     const { isPessimistic: pessimistic, useAsyncCommit: asyncCommit, useOnePc: onePc } = choice;
     return by.begin({ pessimistic, asyncCommit, onePc });

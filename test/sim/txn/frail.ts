@@ -33,3 +33,15 @@ export function frailRpc(rpc: StoreRpc, frailty: Frailty, host: SimHost, prng: P
   };
   return { send, close: () => rpc.close() };
 }
+
+/** Longer than a reader takes to meet a lock and to push its min_commit_ts. */
+const COMMIT_LATE_MAX_US = 200_000;
+
+/** Returns `rpc` with commits that leave late, so that readers overtake their commit_ts. */
+export function lateCommitRpc(rpc: StoreRpc, host: SimHost, prng: Prng): StoreRpc {
+  const send: StoreRpc["send"] = async (address, command, request, timeoutMs, signal) => {
+    if (command === "Commit") await pause(host, prng.below(COMMIT_LATE_MAX_US));
+    return rpc.send(address, command, request, timeoutMs, signal);
+  };
+  return { send, close: () => rpc.close() };
+}
