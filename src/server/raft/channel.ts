@@ -24,8 +24,6 @@ export const SOURCE_CLUSTER_ID = "source_cluster_id";
 const CONGESTED_BYTES = 4 * MIB;
 const CONGESTED_MESSAGES = 16;
 
-const { READY } = connectivityState;
-
 /** How a stream ended: gRPC's status code, which is 0 if the other store answered Done. */
 export interface StreamEnd {
   readonly code: number;
@@ -56,11 +54,16 @@ export type RaftMethod = "BatchRaft" | "Raft" | "Snapshot";
 /** A connection to a store. */
 export interface RaftChannel {
   open(method: RaftMethod, listener: StreamListener): OutStream;
+  isConnected(): boolean;
   close(): void;
 }
 
 /** Returns a channel to host:port, which connects for its first stream. */
 export type OpenRaftChannel = (address: string) => RaftChannel;
+
+function isConnected(client: Client): boolean {
+  return client.getChannel().getConnectivityState(false) === connectivityState.READY;
+}
 
 class GrpcStream implements OutStream {
   private bytes = 0;
@@ -109,7 +112,7 @@ class GrpcStream implements OutStream {
     if (this.isOver || error !== undefined) return;
     // grpc-js also calls back without an error for a message that it drops because there is no
     // connection.
-    this.wasReady ||= this.client.getChannel().getConnectivityState(false) === READY;
+    this.wasReady ||= isConnected(this.client);
     if (!this.wasReady) return;
     this.listener.onSent();
     if (!this.congested) return;
@@ -159,6 +162,7 @@ export function grpcChannels(
         metadata.set(SOURCE_CLUSTER_ID, String(source.clusterId));
         return new GrpcStream(client, `/tikvpb.Tikv/${method}`, metadata, listener);
       },
+      isConnected: () => isConnected(client),
       close: () => client.close(),
     };
   };

@@ -24,6 +24,8 @@ import type { RaftTransportOptions } from "./options.js";
 import type { Resolved, StoreResolver } from "./resolve.js";
 
 const STATUS_UNIMPLEMENTED = 12;
+/** A host that drops packets never answers: an attempt to connect ends after this time. */
+export const CONNECT_TIMEOUT_MS = 5000;
 
 export interface ConnDeps {
   readonly codec: MessageCodec;
@@ -166,9 +168,9 @@ export class RaftConn {
     }
     this.channel = this.deps.connect(resolved.address);
     this.open();
-    // A host that drops packets never answers: the attempt ends after the longest backoff.
-    this.cancelTimer = this.deps.timers.after(this.options.maxBackoffMs, () => {
-      if (!this.isUp) this.abandon();
+    this.cancelTimer = this.deps.timers.after(CONNECT_TIMEOUT_MS, () => {
+      // A large first message may need longer on a slow link. Keepalive watches a connection.
+      if (this.channel?.isConnected() !== true) this.abandon();
     });
   }
 

@@ -97,6 +97,7 @@ export class FakeStream implements OutStream {
 export class FakeNet {
   readonly streams: FakeStream[] = [];
   closed = 0;
+  isConnected = false;
   /** What `write` of new streams answers. */
   hasRoom = true;
 
@@ -107,6 +108,7 @@ export class FakeNet {
       this.streams.push(stream);
       return stream;
     },
+    isConnected: () => this.isConnected,
     close: () => {
       this.closed++;
     },

@@ -4,6 +4,7 @@ import * as assert from "uvu/assert";
 import { loadKernels } from "../../../src/kernel/index.js";
 import { MessageCodec, type RaftMessage } from "../../../src/raftstore/index.js";
 import { RaftClient } from "../../../src/server/raft/client.js";
+import { CONNECT_TIMEOUT_MS } from "../../../src/server/raft/conn.js";
 import { newRaftCounters } from "../../../src/server/raft/metrics.js";
 import {
   frameMaxBytes,
@@ -212,10 +213,28 @@ test("no connection in time is a failure, too", async () => {
   const { client, net, timers, events } = setUp();
   client.send(appendTo(1, 10, 1, 10));
   await settle();
-  timers.advance(RAFT_TRANSPORT_DEFAULTS.maxBackoffMs);
+  timers.advance(CONNECT_TIMEOUT_MS);
   assert.ok(net.last.isCancelled);
   assert.equal(events.stores, [2]);
   assert.is(net.closed, 1);
+});
+
+test("a short backoff does not shorten the time to connect", async () => {
+  const { client, net, timers } = setUp({ reconnectBackoffMs: 10, maxBackoffMs: 10 });
+  client.send(appendTo(1, 10, 1, 10));
+  await settle();
+  timers.advance(CONNECT_TIMEOUT_MS - 1);
+  assert.not.ok(net.last.isCancelled);
+});
+
+test("a first message may take long on a connection that stands", async () => {
+  const { client, net, timers, events } = setUp();
+  client.send(appendTo(1, 10, 1, 10));
+  await settle();
+  net.isConnected = true;
+  timers.advance(10 * CONNECT_TIMEOUT_MS);
+  assert.not.ok(net.last.isCancelled);
+  assert.equal(events.unreachable, []);
 });
 
 test("without messages nobody reconnects", async () => {
