@@ -62,6 +62,12 @@ export class Tidb {
     });
   }
 
+  /** Blocks the process for seconds: a test that relays traffic calls it before it starts to. */
+  static build(): string {
+    program ??= buildTidb();
+    return program;
+  }
+
   /** Resolves once it answers; rejects with the end of its log. */
   static async start({ pd, dataDir, newCollations = false, config = "" }: TidbOptions) {
     const folder = tmpDir("tidb");
@@ -85,8 +91,9 @@ export class Tidb {
     ];
     const configFile = join(folder, "tidb.toml");
     writeFileSync(configFile, lines.join("\n"));
-    program ??= buildTidb();
-    const child = spawn(program, ["-config", configFile], { stdio: ["ignore", "pipe", "pipe"] });
+    const child = spawn(Tidb.build(), ["-config", configFile], {
+      stdio: ["ignore", "pipe", "pipe"],
+    });
     const log = createWriteStream(logFile);
     child.stdout.pipe(log, { end: false });
     child.stderr.pipe(log, { end: false });
