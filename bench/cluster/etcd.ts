@@ -49,24 +49,24 @@ function perOp(before: ClusterUsage, after: ClusterUsage, ops: number): string {
   );
 }
 
-async function loadEtcd(context: BenchContext, one: Case, etcd: Etcd): Promise<number> {
-  const { inFlight, connections } = one;
-  const call = { ...etcdCall(one), port: etcd.port, inFlight, connections, core: ANY_CORE };
+async function loadEtcd(context: BenchContext, load: Case, etcd: Etcd): Promise<number> {
+  const { inFlight, connections } = load;
+  const call = { ...etcdCall(load), port: etcd.port, inFlight, connections, core: ANY_CORE };
   const before = await etcd.stats();
   const { perSecond, requests } = await h2load(context, call);
   const after = await etcd.stats();
   const cpu = ((after.cpuUs - before.cpuUs) / requests).toFixed(3);
   const syncs = ((after.syncs - before.syncs) / requests).toFixed(3);
-  console.log(`${one.name} etcd: ${Math.round(perSecond)}/s, CPU ${cpu} us/op, ${syncs} syncs/op`);
+  console.log(`${load.name} etcd: ${Math.round(perSecond)}/s, CPU ${cpu} us/op, ${syncs} syncs/op`);
   return perSecond;
 }
 
 async function loadStores(
   context: BenchContext,
-  one: Case,
+  load: Case,
   cluster: BenchCluster,
 ): Promise<{ perSecond: number; hash: string }> {
-  const { name, kind, inFlight, connections, perMessage } = one;
+  const { name, kind, inFlight, connections, perMessage } = load;
   const job: LoadJob = {
     ...(await cluster.leader()),
     path: "/tikvpb.Tikv/BatchCommands",
@@ -98,7 +98,7 @@ async function fill(context: BenchContext, cluster: BenchCluster): Promise<void>
 
 async function compare(
   context: BenchContext,
-  one: Case,
+  load: Case,
   etcd: Etcd | undefined,
   cluster: BenchCluster,
 ): Promise<Report[]> {
@@ -107,18 +107,18 @@ async function compare(
   const ratios: number[] = [];
   let hash = "-";
   for (let round = 0; round < (context.mode === "smoke" ? 1 : ROUNDS); round++) {
-    const result = await loadStores(context, one, cluster);
+    const result = await loadStores(context, load, cluster);
     hash = result.hash;
     ours.push(result.perSecond);
     if (etcd === undefined) continue;
-    theirs.push(await loadEtcd(context, one, etcd));
+    theirs.push(await loadEtcd(context, load, etcd));
     ratios.push(result.perSecond / (theirs.at(-1) as number));
   }
-  const reports = [figure(one.name, "three stores", ours, hash)];
+  const reports = [figure(load.name, "three stores", ours, hash)];
   if (etcd === undefined) return reports;
   const shown = ratios.map((ratio) => ratio.toFixed(2)).join(" ");
-  console.log(`${one.name}: ${medianOf(ratios).toFixed(2)} times etcd (${shown})`);
-  return [figure(one.name, "etcd, three members", theirs, "-"), ...reports];
+  console.log(`${load.name}: ${medianOf(ratios).toFixed(2)} times etcd (${shown})`);
+  return [figure(load.name, "etcd, three members", theirs, "-"), ...reports];
 }
 
 /** Bench entry. */
@@ -129,7 +129,7 @@ export async function run(context: BenchContext): Promise<Report[]> {
     try {
       await fill(context, cluster);
       const reports: Report[] = [];
-      for (const one of CASES) reports.push(...(await compare(context, one, etcd, cluster)));
+      for (const load of CASES) reports.push(...(await compare(context, load, etcd, cluster)));
       return reports;
     } finally {
       await cluster.stop();

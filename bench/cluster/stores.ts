@@ -115,7 +115,7 @@ export async function startCluster(extra: readonly string[] = []): Promise<Bench
 
 function clusterSum(usages: readonly ClusterUsage[]): ClusterUsage {
   const sum = (field: "messages" | "frames" | "bytes"): number =>
-    usages.reduce((total, one) => total + one[field], 0);
+    usages.reduce((total, usage) => total + usage[field], 0);
   return {
     ...sumOf(usages),
     messages: sum("messages"),

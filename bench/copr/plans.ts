@@ -50,8 +50,8 @@ export const aggregation = (aggFunc: tipb.IExpr[], groupBy: tipb.IExpr[] = []): 
   aggregation: { aggFunc, groupBy },
 });
 
-const one: tipb.IExpr = { tp: ExprType.Int64, val: encodeI64(1n), fieldType: INT };
-export const count: tipb.IExpr = { tp: ExprType.Count, children: [one], fieldType: INT };
+const constant: tipb.IExpr = { tp: ExprType.Int64, val: encodeI64(1n), fieldType: INT };
+export const count: tipb.IExpr = { tp: ExprType.Count, children: [constant], fieldType: INT };
 /** As TiDB sends it: integers are summed as decimals. */
 export const sumOfKey: tipb.IExpr = {
   tp: ExprType.Sum,

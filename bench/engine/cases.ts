@@ -59,14 +59,14 @@ const joined = (values: readonly (Uint8Array | undefined)[]): Uint8Array =>
   concatBytes(...values.filter((value) => value !== undefined));
 
 function pointReads(engine: Engine, count: number): EngineCase[] {
-  const one = keyBatches(count, 1);
+  const singleKey = keyBatches(count, 1);
   const many = keyBatches(count, GETS);
   return [
     {
       name: "get",
       items: 1,
-      call: () => void engine.get("default", one()[0] as Uint8Array),
-      result: () => joined([engine.get("default", one.first[0] as Uint8Array)]),
+      call: () => void engine.get("default", singleKey()[0] as Uint8Array),
+      result: () => joined([engine.get("default", singleKey.first[0] as Uint8Array)]),
     },
     {
       name: `multi-get ${GETS}`,

@@ -207,16 +207,20 @@ const RULES_MANAGER = new ConcurrencyManager(0n);
 function txnCases(stack: Stack, keys: number): RoundCase[] {
   const transactions = new Transactions(keys);
   const { txn, ctx, context, stream } = stack;
-  const all = async (one: (index: number, startTs: bigint, commitTs: bigint) => Promise<void>) => {
+  const all = async (
+    commit: (index: number, startTs: bigint, commitTs: bigint) => Promise<void>,
+  ) => {
     const group = transactions.group();
-    await Promise.all(group.map(({ index, startTs, commitTs }) => one(index, startTs, commitTs)));
+    await Promise.all(
+      group.map(({ index, startTs, commitTs }) => commit(index, startTs, commitTs)),
+    );
   };
   const run = async <K extends "prewrite" | "commit">(request: RequestOf<K>): Promise<void> => {
     const reply = await txn.run<K>(ctx, request, newDetails());
     if (!reply.ok) throw new Error(`${request.kind} fails`);
   };
   return [
-    { series: "engine", items: GROUP, call: () => all((...one) => writeRecords(stack, ...one)) },
+    { series: "engine", items: GROUP, call: () => all((...args) => writeRecords(stack, ...args)) },
     {
       series: "txn",
       items: GROUP,

@@ -100,7 +100,7 @@ async function turns(
   return all;
 }
 
-const ratesOf = (rounds: readonly Attempts[]): number[] => rounds.map((one) => one.perSecond);
+const ratesOf = (rounds: readonly Attempts[]): number[] => rounds.map((round) => round.perSecond);
 
 async function bank(bench: Bench, accounts: number): Promise<Report[]> {
   const { client, next } = bench;
@@ -147,11 +147,11 @@ async function contention(bench: Bench, counters: number, theta: number): Promis
     { series: "pessimistic", work: increments(true) },
   ];
   const all = await turns(bench, name, cases);
-  const committed = all.flat().reduce((sum, one) => sum + one.committed, 0);
+  const committed = all.flat().reduce((sum, round) => sum + round.committed, 0);
   const added = (await sumOf(client, "counter")) - before;
   if (added !== 2 * committed) throw new Error(`${name}: ${committed} commits added ${added}`);
   const abortsOf = (rounds: readonly Attempts[]): number[] =>
-    rounds.map((one) => (100 * one.aborted) / Math.max(1, one.aborted + one.committed));
+    rounds.map((round) => (100 * round.aborted) / Math.max(1, round.aborted + round.committed));
   return cases.flatMap(({ series }, i) => {
     const rounds = all[i] as Attempts[];
     return [

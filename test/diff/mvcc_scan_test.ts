@@ -131,8 +131,8 @@ function scan(
   let skip: Uint8Array = new Uint8Array(0);
   let [writesMax, locksMax] = [cut.writes, cut.locks];
   const slow = (keyHex: string): void => {
-    const one = seenOf(reader, history.find(({ key }) => toHex(key) === keyHex) as KeyHistory);
-    if (one !== undefined) seen.push(one);
+    const found = seenOf(reader, history.find(({ key }) => toHex(key) === keyHex) as KeyHistory);
+    if (found !== undefined) seen.push(found);
   };
   for (let calls = 0; ; calls++) {
     assert.ok(calls < 2000, "the scan comes to an end");
@@ -190,7 +190,7 @@ function scan(
 
 /** What the naive reader sees, in the order of the scan. */
 function expected(reader: PlainReader, history: readonly KeyHistory[], reverse: boolean): Seen[] {
-  const seen = history.map((one) => seenOf(reader, one)).filter((one) => one !== undefined);
+  const seen = history.map((ofKey) => seenOf(reader, ofKey)).filter((found) => found !== undefined);
   return reverse ? seen.reverse() : seen;
 }
 
@@ -236,8 +236,10 @@ function point(
   const flags = flagsOf(reader);
   const params = placeReader(arena, { readTs: 0n, flags, bypass, access, capacity, outBytes });
   const newest = reader.isolation === "rcCheckTs" ? TS_MAX : readTs;
-  const parts = history.map((one) =>
-    writeBlock([{ ...one, versions: one.versions.filter(({ commitTs }) => commitTs <= newest) }]),
+  const parts = history.map((ofKey) =>
+    writeBlock([
+      { ...ofKey, versions: ofKey.versions.filter(({ commitTs }) => commitTs <= newest) },
+    ]),
   );
   // A seek delivers what follows, be it of another key.
   const blocks = parts.map((part, i) => {
@@ -291,14 +293,14 @@ test("points: a row for each key; more entries are asked for where they decide",
       if (result.code !== history.length) assert.ok(result.needed <= DEFAULT_KEY_BYTES);
       if (outBytes === 10_000) assert.is(result.code, history.length);
       result.rows.forEach(({ lookedAt, ...row }, i) => {
-        const one = history[i] as KeyHistory;
+        const ofKey = history[i] as KeyHistory;
         if (row.outcome === MVCC_MORE || row.outcome === MVCC_JUMP) {
           assert.ok(entriesMax < 100, "all versions are there");
           assert.is(lookedAt, entriesMax);
           return;
         }
-        if (row.outcome === MVCC_NONE) assert.is(seenOf(reader, one), undefined);
-        else assert.equal(row, seenOf(reader, one));
+        if (row.outcome === MVCC_NONE) assert.is(seenOf(reader, ofKey), undefined);
+        else assert.equal(row, seenOf(reader, ofKey));
       });
     },
     500,

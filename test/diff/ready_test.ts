@@ -201,8 +201,8 @@ test("nothing writes an applied index but a received snapshot", () => {
   };
   assert.is(READY_RAFT_STATE & READY_SNAPSHOT, 0);
   const key = toHex(concatBytes(Uint8Array.of(0x72), applyStateKey(9)));
-  const holds = (one: PlainReady): boolean => {
-    const seen = agree((functions, arena) => build(functions, arena, [one], 0, 500));
+  const holds = (candidate: PlainReady): boolean => {
+    const seen = agree((functions, arena) => build(functions, arena, [candidate], 0, 500));
     return ((seen as { batches: string[] }).batches[0] as string).includes(key);
   };
   assert.not.ok(holds(ready));

@@ -71,7 +71,7 @@ export function store(
   change: Partial<StoreView> = {},
 ): StoreView {
   const appliedState = (regionId: number): AppliedState | undefined => {
-    const found = peers.find((one) => one.regionId === regionId);
+    const found = peers.find((view) => view.regionId === regionId);
     if (found?.region === undefined) return undefined;
     return { applied: found.applied, region: found.region, digest: "same" };
   };

@@ -82,8 +82,8 @@ const FORBIDDEN = new Set([
 
 function folderOf(path: string): string {
   const parts = (insideSrc(path) as string).split("/");
-  const two = parts.slice(0, 2).join("/");
-  return two in LAYERS && parts.length > 2 ? two : (parts[0] as string);
+  const nested = parts.slice(0, 2).join("/");
+  return nested in LAYERS && parts.length > 2 ? nested : (parts[0] as string);
 }
 
 function topOf(folder: string): string {

@@ -32,8 +32,8 @@ test("a title that no case has is a failure that says so", () => {
 });
 
 test("a random test runs its own seeds, or SEED", () => {
-  const [one, many] = IS_REPLAY ? [7, [7]] : [1, [1, 2, 3]];
-  assert.is(seedOf(1), one);
+  const [single, many] = IS_REPLAY ? [7, [7]] : [1, [1, 2, 3]];
+  assert.is(seedOf(1), single);
   assert.equal([...seedsFrom(1, 3)], many);
   assert.is(readConfigureGlobal()?.seed, IS_REPLAY ? 7 : undefined, "fast-check");
 });

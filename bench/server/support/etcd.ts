@@ -142,7 +142,8 @@ export async function startEtcd(members = 1): Promise<Etcd> {
 
 /** Returns the total usage of several servers. */
 export function sumOf(usages: readonly Usage[]): Usage {
-  const sum = (field: keyof Usage): number => usages.reduce((total, one) => total + one[field], 0);
+  const sum = (field: keyof Usage): number =>
+    usages.reduce((total, usage) => total + usage[field], 0);
   return { cpuUs: sum("cpuUs"), rss: sum("rss"), syncs: sum("syncs") };
 }
 

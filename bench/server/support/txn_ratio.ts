@@ -41,7 +41,7 @@ function ratiosOf(label: string, rounds: readonly Round[]): { rate: number[]; cp
   const rate = rounds.map(({ base, load }) => percent(load.perSecond, base.perSecond));
   const cpu = rounds.map(({ base, load }) => percent(base.serverCpuUs, load.serverCpuUs));
   const shown = (percents: readonly number[]): string =>
-    `${(medianOf(percents) / 100).toFixed(3)} of ${percents.map((one) => (one / 100).toFixed(3)).join(" ")}`;
+    `${(medianOf(percents) / 100).toFixed(3)} of ${percents.map((share) => (share / 100).toFixed(3)).join(" ")}`;
   console.log(`${label}: ${shown(rate)}; by the store's CPU time: ${shown(cpu)}`);
   return { rate, cpu };
 }

@@ -78,8 +78,8 @@ test("API V2: keyspaces, both kinds of keys and PD's state come back; damage is 
         { key: "session", value: "s", ttlSeconds: 9000 },
         { key: Uint8Array.of(0xff, 0), value: Uint8Array.of(0xfe) },
       ]);
-      await txn.transaction((one) => one.put("k", "old"));
-      await txn.transaction((one) => one.put("k", `txn of ${keyspace}`));
+      await txn.transaction((writer) => writer.put("k", "old"));
+      await txn.transaction((writer) => writer.put("k", `txn of ${keyspace}`));
       raw.close();
       await txn.close();
     }
@@ -180,10 +180,10 @@ test("API V1: raw keys beside transactional ones, and those of all column famili
     await ctl(node, "put", "hello", "world");
     const txn = await TxnClient.connect({ pdEndpoints: [node.ready.pd] });
     // Long values and short ones are stored in different column families.
-    await txn.transaction(async (one) => {
-      for (let i = 0; i < 300; i++) await one.put(`t${i}`, "v".repeat(i * 3));
+    await txn.transaction(async (writer) => {
+      for (let i = 0; i < 300; i++) await writer.put(`t${i}`, "v".repeat(i * 3));
     });
-    await txn.transaction((one) => one.delete("t7"));
+    await txn.transaction((writer) => writer.delete("t7"));
     await txn.close();
     const printed = await ctl(node, "backup", mixed);
     assert.match(printed, /^raw-default\.bin +- +1 /m);

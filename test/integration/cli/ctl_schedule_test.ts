@@ -147,7 +147,7 @@ test("help names the commands", async () => {
   ]) {
     assert.match(help, new RegExp(`^  ${name}`, "m"));
   }
-  const operator = command?.commands.find((one) => one.name() === "operator");
+  const operator = command?.commands.find((child) => child.name() === "operator");
   assert.match(operator?.helpInformation() ?? "", /transfer-leader, add-peer/);
 });
 

@@ -107,8 +107,8 @@ test("resolve-locks ends dead transactions and keeps living ones", async () => {
   const alive = await stage.ts();
   assert.equal((await stage.prewrite(alive, ["d3"], { lockTtl: 100_000 })).errors, []);
   const row = await within(LIMIT_MS, "the lock expires", async () => {
-    const [one] = JSON.parse((await ctl("--json", "resolve-locks")).out);
-    return one.resolved_locks > 0 && one;
+    const [report] = JSON.parse((await ctl("--json", "resolve-locks")).out);
+    return report.resolved_locks > 0 && report;
   });
   assert.equal([row.regions, row.resolved_locks, row.oldest_alive], [1, 2, `${alive}`]);
   const left = JSON.parse((await ctl("--json", "locks")).out);
@@ -126,8 +126,8 @@ test("/txn and `ctl txn` show who waits for whom, and how far reads and GC are",
   const waiting = stage.lock(waiter, "w", 10_000);
   const url = `http://${stage.node.ready.status}/txn`;
   const page = await within(LIMIT_MS, "a waiter", async () => {
-    const one = (await (await fetch(url)).json()) as Page;
-    return one.lock_waits.length === 1 && one;
+    const state = (await (await fetch(url)).json()) as Page;
+    return state.lock_waits.length === 1 && state;
   });
   assert.is(page.lock_waits[0]?.txn, `${waiter}`);
   assert.is(page.lock_waits[0]?.wait_for_txn, `${holder}`);
@@ -139,8 +139,8 @@ test("/txn and `ctl txn` show who waits for whom, and how far reads and GC are",
   assert.is(page.commands.running, 0);
   assert.ok(BigInt(page.max_ts) > 0n && BigInt(page.max_ts_limit) > BigInt(page.max_ts));
   const line = await within(LIMIT_MS, "a resolved timestamp", async () => {
-    const [one] = JSON.parse((await ctl("--json", "txn")).out);
-    return one.resolved_ts !== undefined && one;
+    const [report] = JSON.parse((await ctl("--json", "txn")).out);
+    return report.resolved_ts !== undefined && report;
   });
   assert.equal([line.store, line.lock_waits, line.detector], [1, 1, "leader"]);
   assert.is(line.gc_safe_point, "0");
@@ -162,8 +162,8 @@ test("API V2: keys are those of the keyspace, locks of all of it are resolved", 
     const txn = await client.begin({ pessimistic: true });
     await txn.lockKeys(["k"]);
     assert.match((await v2("mvcc", "k")).out, /^version +\d+ +\d+ +Put +v +20\S+$/m);
-    const [one, ...more] = JSON.parse((await v2("--json", "locks")).out);
-    assert.equal([one.key, one.primary, one.kind, more], ["k", "k", "pessimistic", []]);
+    const [lock, ...more] = JSON.parse((await v2("--json", "locks")).out);
+    assert.equal([lock.key, lock.primary, lock.kind, more], ["k", "k", "pessimistic", []]);
     const [row] = JSON.parse((await v2("--json", "resolve-locks")).out);
     assert.equal([row.resolved_locks, row.oldest_alive], [0, `${txn.startTs}`]);
     await txn.rollback();

@@ -59,7 +59,7 @@ test("three stores serve, PD knows them and keeps three replicas; SIGTERM ends a
   const { up, ready, runDir } = await startUp(args);
   assert.is(ready.data_dir, dir);
   assert.equal(
-    ready.stores.map((one) => [one.name, one.data_dir]),
+    ready.stores.map((store) => [store.name, store.data_dir]),
     [1, 2, 3].map((i) => [`store-${i}`, join(dir, `store-${i}`)]),
   );
   const pd = new PdClient({ endpoints: [ready.pd] });
@@ -70,11 +70,11 @@ test("three stores serve, PD knows them and keeps three replicas; SIGTERM ends a
   assert.is(config.ok && config.value.maxPeerCount, 3);
   const found = stores.ok ? stores.value : [];
   const zoneOf = (address: string): string =>
-    (found.find((one) => one.address === address)?.labels ?? [])
+    (found.find((store) => store.address === address)?.labels ?? [])
       .map(({ key, value }) => `${key}=${value}`)
       .join(",");
   assert.equal(
-    ready.stores.map((one) => zoneOf(one.store)),
+    ready.stores.map((entry) => zoneOf(entry.store)),
     ["zone=z1", "zone=z2,host=h2", "zone=z1"],
   );
   for (const { status } of ready.stores) {

@@ -57,13 +57,13 @@ test("what the caller changes after a call is not sent", () =>
   withCluster(async ({ client, cluster }) => {
     const bytes = (content: string): Uint8Array => new Uint8Array(Buffer.from(content));
     const given = ["a", "1", "b", "2", "c", "3", "x", "y"].map(bytes);
-    const [a, one, b, two, c, three, x, y] = given as [Uint8Array, ...Uint8Array[]] &
+    const [a, valueA, b, valueB, c, valueC, x, y] = given as [Uint8Array, ...Uint8Array[]] &
       Record<number, Uint8Array>;
     for (const key of ["x", "y"]) cluster.put(Buffer.from(key), Buffer.from("v"));
     const calls = [
-      client.put(a, one as Uint8Array),
-      client.batchPut([{ key: b as Uint8Array, value: two as Uint8Array }]),
-      client.compareAndSwap(c as Uint8Array, undefined, three as Uint8Array),
+      client.put(a, valueA as Uint8Array),
+      client.batchPut([{ key: b as Uint8Array, value: valueB as Uint8Array }]),
+      client.compareAndSwap(c as Uint8Array, undefined, valueC as Uint8Array),
       client.batchDelete([y as Uint8Array]),
     ];
     const scan = client.scan({ start: x as Uint8Array });

@@ -53,7 +53,7 @@ async function assertStore(address: string): Promise<void> {
   const stores = await raw.pd.getAllStores();
   raw.close();
   const txn = await TxnClient.connect({ pdEndpoints: [address] });
-  const write = txn.transaction((one) => one.put("k", "v"));
+  const write = txn.transaction((writer) => writer.put("k", "v"));
   assert.match(await rejection(write), /ApiVersionNotMatched: .*Use connect\(\)/);
   await txn.close();
   const store = stores.ok ? stores.value[0]?.address : undefined;

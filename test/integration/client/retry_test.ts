@@ -176,10 +176,10 @@ test("an address that belongs to another store now is resolved again", () =>
   withCluster(
     async ({ client, cluster, stores }) => {
       await client.put("a", "1");
-      const [one, two] = stores as [Store, Store];
-      const port = one.port;
-      one.stop();
-      two.stop();
+      const [first, second] = stores as [Store, Store];
+      const port = first.port;
+      first.stop();
+      second.stop();
       const swapped = [
         await ScriptedStore.start(2, cluster, port),
         await ScriptedStore.start(1, cluster),

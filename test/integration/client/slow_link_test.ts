@@ -88,7 +88,7 @@ test("messages are bounded by bytes, and so is what waits", () =>
       await Promise.all(["a", "b", "c", "d", "e"].map((key) => client.put(key, value)));
       assert.equal(store?.batchSizes, [2, 2, 1]);
       const puts = ["a", "b", "c", "d", "e", "f"].map((key) => client.put(key, value));
-      const ends = await Promise.all(puts.map((one) => rejection(one)));
+      const ends = await Promise.all(puts.map((put) => rejection(put)));
       assert.equal(ends.slice(0, 5), new Array(5).fill("resolved"));
       assert.match(
         ends[5] as string,

@@ -123,8 +123,8 @@ test("what GC has passed is an error, from PD at once, from the store without PD
     (): Promise<unknown> => txn.commit(),
     (): Promise<unknown> => locking.lockKeys(["gone"]),
   ];
-  for (const [i, one] of refused.entries()) {
-    const error = await failure(one());
+  for (const [i, call] of refused.entries()) {
+    const error = await failure(call());
     assert.instance(error, GcTooEarlyError, `${i}: ${error}`);
     assert.is(error.code, "RUTILE:Client:GcTooEarly");
     assert.not(isRetryable(error));

@@ -256,27 +256,29 @@ test("calls of one transaction lock one after the other", () =>
 test("a deadlock ends one of the two, with the chain", () =>
   run(async ({ connect }) => {
     const client = await connect();
-    const [one, two] = [
+    const [first, second] = [
       await client.begin({ pessimistic: true }),
       await client.begin({ pessimistic: true }),
     ];
-    await one.put("circle/a", "1");
-    await two.put("circle/b", "2");
-    const waiting = one.put("circle/b", "1");
+    await first.put("circle/a", "1");
+    await second.put("circle/b", "2");
+    const waiting = first.put("circle/b", "1");
     const error = (await failure(
       within(10_000, "a deadlock", async () => {
-        await two.put("circle/a", "2", { lockWaitMs: 5000 });
+        await second.put("circle/a", "2", { lockWaitMs: 5000 });
         return true;
       }),
     )) as DeadlockError;
     assert.instance(error, DeadlockError);
     assert.is(text(error.key), "circle/a");
-    assert.is(error.heldBy, one.startTs);
+    assert.is(error.heldBy, first.startTs);
     const edges = error.chain.map(({ txn, waitForTxn }) => [txn, waitForTxn]);
-    assert.ok(edges.some(([txn, waitForTxn]) => txn === one.startTs && waitForTxn === two.startTs));
-    await two.rollback();
+    assert.ok(
+      edges.some(([txn, waitForTxn]) => txn === first.startTs && waitForTxn === second.startTs),
+    );
+    await second.rollback();
     await waiting;
-    await one.commit();
+    await first.commit();
     assert.equal(await read(client, "circle/"), ["circle/a=1", "circle/b=1"]);
   }));
 

@@ -137,16 +137,16 @@ test("a large transaction over regions goes in requests of 16 KiB", () =>
 test("of two optimistic transactions that write a key the later commit fails", () =>
   run(async ({ connect }) => {
     const client = await connect();
-    const [one, two] = [await client.begin(), await client.begin()];
-    await one.put("conflict", "1");
-    await two.put("conflict", "2");
-    await one.commit();
-    const error = await failure(two.commit());
+    const [winner, loser] = [await client.begin(), await client.begin()];
+    await winner.put("conflict", "1");
+    await loser.put("conflict", "2");
+    await winner.commit();
+    const error = await failure(loser.commit());
     assert.instance(error, WriteConflictError);
     const { conflictTs, key } = error as WriteConflictError;
-    assert.equal([text(key), conflictTs], ["conflict", one.startTs]);
-    assert.is(two.state, "rolledBack");
-    assert.is((await failure(two.get("x"))).code, "RUTILE:Client:TxnFinished");
+    assert.equal([text(key), conflictTs], ["conflict", winner.startTs]);
+    assert.is(loser.state, "rolledBack");
+    assert.is((await failure(loser.get("x"))).code, "RUTILE:Client:TxnFinished");
     assert.is(text(await (await client.snapshot()).get("conflict")), "1");
   }));
 

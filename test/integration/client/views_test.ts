@@ -107,7 +107,7 @@ test("views of one transaction share its writes", async () => {
 test("increments add up, each caller gets its own sum", async () => {
   const other = await connect(started.cluster.pdEndpoints, PATIENT);
   const calls = Array.from({ length: 300 }, (_, i) => (i % 2 === 0 ? client : other));
-  const sums = await Promise.all(calls.map((one) => one.increment("hot")));
+  const sums = await Promise.all(calls.map((view) => view.increment("hot")));
   await other.close();
   assert.equal(
     sums.sort((a, b) => a - b),

@@ -13,7 +13,7 @@ const loaded = new LoadedCluster();
 test.after(() => loaded.stop());
 
 /** Stores other than `store` of three. */
-const others = (store: number): number[] => [0, 1, 2].filter((one) => one !== store);
+const others = (store: number): number[] => [0, 1, 2].filter((other) => other !== store);
 
 test("a leader that reaches no other store is replaced, and is no leader for its clients", async () => {
   await loaded.underLoad(async (cluster, load) => {

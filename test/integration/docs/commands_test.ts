@@ -40,7 +40,7 @@ function problemOf(words: readonly string[]): string | undefined {
     } else if (command.commands.length > 0) {
       const byDefault: unknown = Reflect.get(command, "_defaultCommandName");
       const names = [word, byDefault];
-      const next = command.commands.find((one) => names.includes(one.name()));
+      const next = command.commands.find((child) => names.includes(child.name()));
       const takesArguments = command.registeredArguments.length > 0;
       if (next === undefined && !takesArguments) return `${command.name()} has no command ${word}`;
       command = next ?? command;

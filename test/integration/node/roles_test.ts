@@ -113,11 +113,11 @@ test("a copied directory cannot run beside its original; labels reach PD", async
 
 test("a store of another cluster is refused with TiKV's words and exit code 1", async () => {
   const dir = tmpDir("roles");
-  const one = startPd(join(dir, "one"));
-  const store = startStore(dir, (await one.ready()).pd as string);
+  const firstPd = startPd(join(dir, "one"));
+  const store = startStore(dir, (await firstPd.ready()).pd as string);
   await store.ready();
   await store.stop();
-  await one.stop();
+  await firstPd.stop();
   const other = startPd(join(dir, "other"));
   const refused = startStore(dir, (await other.ready()).pd as string);
   assert.is((await refused.exited).code, 1);

@@ -143,7 +143,7 @@ for (const flag of PORT_FLAGS) {
   test(`a taken ${flag} is an error that names it; --port-retry takes the next`, async () => {
     const taken = await listen();
     const address = `127.0.0.1:${portOf(taken)}`;
-    const ports = ANY_PORTS.map((one, i) => (ANY_PORTS[i - 1] === flag ? address : one));
+    const ports = ANY_PORTS.map((arg, i) => (ANY_PORTS[i - 1] === flag ? address : arg));
     const refused = new Rutile(["start", "--memory", ...ports]);
     assert.is((await refused.exited).code, 1);
     assert.is(refused.stderrLines.length, 1, refused.stderr);

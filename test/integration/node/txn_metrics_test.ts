@@ -84,8 +84,8 @@ test("reads move keys read, scan details and the check of memory locks", async (
   await expectMoved(
     stage,
     async () => {
-      const one = await unary(rpc, "KvGet", { context, key: utf8("r1"), version });
-      assert.is(utf8Decode(one.value), "v");
+      const got = await unary(rpc, "KvGet", { context, key: utf8("r1"), version });
+      assert.is(utf8Decode(got.value), "v");
       const range = { startKey: utf8("r1"), endKey: utf8("r4"), version, limit: 10 };
       assert.is((await unary(rpc, "KvScan", { context, ...range })).pairs.length, 3);
     },
@@ -290,8 +290,8 @@ test("GC shows its safe point, versions of keys and deletes", async () => {
 test("resolved timestamps follow PD's clock", async () => {
   const now = await stage.ts();
   const page = await within(LIMIT_MS, "the resolved timestamp passes a moment", async () => {
-    const one = await stage.page();
-    return one.get("tikv_resolved_ts_min_resolved_ts") > Number(now) && one;
+    const scraped = await stage.page();
+    return scraped.get("tikv_resolved_ts_min_resolved_ts") > Number(now) && scraped;
   });
   assert.is(page.get('tikv_resolved_ts_region_resolve_status{type="resolved"}'), 1);
   assert.is(page.get("tikv_resolved_ts_zero_resolved_ts"), 0);
@@ -360,7 +360,7 @@ test("the slow log reports scan and time of commands and reads", async () => {
   const lines = stage.node.output().split("\n");
   for (const command of ["prewrite", "commit", "get", "scan", "acquire_pessimistic_lock"]) {
     const line = lines.find(
-      (one) => one.includes("slow command") && one.includes(`[command=${command}]`),
+      (logged) => logged.includes("slow command") && logged.includes(`[command=${command}]`),
     );
     assert.ok(line !== undefined, `${command}: ${lines.slice(-3).join("\n")}`);
     for (const field of ["total_ms", "process_ms", "write_scan", "processed_versions"]) {

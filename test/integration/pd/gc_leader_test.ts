@@ -101,7 +101,7 @@ async function atLeader<T>(
   const found = await pd.getRegion(keyFromRaw(utf8(key)));
   if (!found.ok || found.value?.leader === undefined) return undefined;
   const { confVer, id, leader, version } = found.value;
-  const store = cluster.stores.find((one) => one.id === BigInt(leader.storeId));
+  const store = cluster.stores.find((candidate) => candidate.id === BigInt(leader.storeId));
   const rpc = new Client(store?.address ?? "", credentials.createInsecure());
   const context = {
     regionId: id,

@@ -48,7 +48,9 @@ function errorOf({ header }: { header: pdpb.ResponseHeader | null }): string {
 async function stateOf(client: PdTestClient): Promise<[bigint, bigint, string[]]> {
   const { gcState } = await client.call("GetGCState", {});
   assert.ok(gcState);
-  const barriers = gcState.gcBarriers.map((one) => `${one.barrierId}@${toBigInt(one.barrierTs)}`);
+  const barriers = gcState.gcBarriers.map(
+    (barrier) => `${barrier.barrierId}@${toBigInt(barrier.barrierTs)}`,
+  );
   return [toBigInt(gcState.txnSafePoint), toBigInt(gcState.gcSafePoint), barriers];
 }
 

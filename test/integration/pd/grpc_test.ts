@@ -362,7 +362,7 @@ test("stores: put, get, list, heartbeat; unknown ones with the texts that client
     assert.ok(toBigInt(after.store?.lastHeartbeat ?? 0) > 0n);
     const { stores } = await client.call("GetAllStores", {});
     assert.equal(
-      stores.map((one) => one.address),
+      stores.map((listed) => listed.address),
       ["127.0.0.1:1", "127.0.0.1:7"],
     );
 
@@ -421,7 +421,7 @@ test("regions: by key, before a key, by id, scanned; none is a header without re
       [3n, 3n],
     );
     assert.equal(
-      scan.regions.map((one) => toBigInt(one.region?.id ?? 0)),
+      scan.regions.map((found) => toBigInt(found.region?.id ?? 0)),
       [2n, 4n],
     );
     const ended = await client.call("ScanRegions", { startKey: utf8("a"), endKey: utf8("b") });
@@ -437,7 +437,7 @@ test("BatchScanRegions: each region once, over ranges; wrong ranges and holes ar
       const response = await client.call("BatchScanRegions", request);
       const [type, message] = errorOf(response);
       if (type !== 0) return `${type} ${message}`;
-      return response.regions.map((one) => toBigInt(one.region?.id ?? 0)).join();
+      return response.regions.map((found) => toBigInt(found.region?.id ?? 0)).join();
     };
     assert.is(
       await scan([
@@ -573,7 +573,7 @@ test("keyspaces: DEFAULT with id 0 and ENABLED, no others", () =>
     assert.match(text, /keyspace does not exist/);
     const all = await client.callRaw("keyspacepb.Keyspace", "GetAllKeyspaces", { header });
     assert.equal(
-      all.keyspaces.map((one) => one.name),
+      all.keyspaces.map((listed) => listed.name),
       ["DEFAULT"],
     );
     const later = { header, startId: 1 };

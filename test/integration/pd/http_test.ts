@@ -111,15 +111,15 @@ test("stores and one store", () =>
   withCluster(async (pd) => {
     const stores = (await get(pd, "/pd/api/v1/stores")).json;
     assert.is(stores.count, 1);
-    const one = (await get(pd, "/pd/api/v1/store/1")).json;
-    assert.equal(one, stores.stores?.[0]);
-    assert.equal(one.store?.labels, [{ key: "zone", value: "z1" }]);
-    assert.is(one.store?.state_name, "Up");
-    assert.is(one.store?.status_address, "127.0.0.1:2");
-    assert.is(one.status?.capacity, "100GiB");
-    assert.is(one.status?.available, "512B");
-    assert.is(one.status?.region_count, 1);
-    assert.ok(!Number.isNaN(Date.parse(String(one.status?.last_heartbeat_ts))));
+    const single = (await get(pd, "/pd/api/v1/store/1")).json;
+    assert.equal(single, stores.stores?.[0]);
+    assert.equal(single.store?.labels, [{ key: "zone", value: "z1" }]);
+    assert.is(single.store?.state_name, "Up");
+    assert.is(single.store?.status_address, "127.0.0.1:2");
+    assert.is(single.status?.capacity, "100GiB");
+    assert.is(single.status?.available, "512B");
+    assert.is(single.status?.region_count, 1);
+    assert.ok(!Number.isNaN(Date.parse(String(single.status?.last_heartbeat_ts))));
     assert.is((await get(pd, "/pd/api/v1/stores?state=2")).json.count, 0);
     assert.is((await get(pd, "/pd/api/v1/stores?state=0")).json.count, 1);
   }));

@@ -120,7 +120,7 @@ test("a clean restart finds cluster, stores, regions and configuration", async (
   assert.ok((await client.call("IsBootstrapped", {})).bootstrapped);
   const { stores } = await client.call("GetAllStores", {});
   assert.equal(
-    stores.map((one) => one.address),
+    stores.map((listed) => listed.address),
     ["h:1", "h:9"],
   );
   assert.is(stores[0]?.labels[0]?.value, "z");

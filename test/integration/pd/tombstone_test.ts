@@ -50,8 +50,8 @@ test("a tombstone cannot register or report; its address is free; lists can leav
   const url = `http://${pd.pd.address}/pd/api/v1`;
   const stores = (await (await fetch(`${url}/stores`)).json()) as { count: number };
   assert.is(stores.count, 1);
-  const one = await (await fetch(`${url}/store/2`)).text();
-  assert.match(one, /"state_name":"Tombstone"/);
+  const single = await (await fetch(`${url}/store/2`)).text();
+  assert.match(single, /"state_name":"Tombstone"/);
   const newcomer = await client.call("PutStore", { store: testStore(3, "h:2") });
   assert.equal(errorOf(newcomer), [0, ""]);
   await pd.stop();

@@ -45,7 +45,9 @@ const idsOf = (regions: readonly metapb.IRegion[] | null | undefined): bigint[] 
 async function served(batch: BatchClient, ...requests: Parameters<BatchClient["call"]>) {
   let answers = await batch.call(...requests);
   const refused = (): (errorpb.IError | null | undefined)[] =>
-    answers.map((one) => (one.RawPut ?? one.RawGet)?.regionError).filter((error) => error != null);
+    answers
+      .map((answer) => (answer.RawPut ?? answer.RawGet)?.regionError)
+      .filter((error) => error != null);
   for (let i = 0; refused().length > 0 && i < 200; i++) answers = await batch.call(...requests);
   assert.equal(refused(), []);
   return answers;
@@ -88,7 +90,7 @@ test("SplitRegion: the parts serve, an old context learns them, PD is told", asy
     put(right, "y"),
     get(right, "z"),
   );
-  const values = answers.map((one) => Buffer.from(one.RawGet?.value ?? []).toString());
+  const values = answers.map((answer) => Buffer.from(answer.RawGet?.value ?? []).toString());
   assert.equal(values, ["value of a", "", "value of m", "", "value of z"]);
   const cold = fixture.server.counters.cold;
   await served(batch, put(left, "b"), put(middle, "o"), put(right, "zz"), get(middle, "n"));

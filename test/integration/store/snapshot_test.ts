@@ -44,7 +44,7 @@ function namesIn(folder: string): readonly string[] {
 
 /** Returns whether a file appears within a few seconds. */
 function appears(folder: string, name: RegExp): Promise<boolean> {
-  const isThere = (): boolean => namesIn(folder).some((one) => name.test(one));
+  const isThere = (): boolean => namesIn(folder).some((file) => name.test(file));
   return within(10_000, `${name}`, isThere).then(
     () => true,
     () => false,
@@ -54,7 +54,7 @@ function appears(folder: string, name: RegExp): Promise<boolean> {
 /** Value of a series of the store's metrics, 0 when there is none. */
 async function metric(cluster: Cluster, store: number, series: string): Promise<number> {
   const response = await fetch(`http://${cluster.stores[store]?.statusAddress}/metrics`);
-  const line = (await response.text()).split("\n").find((one) => one.startsWith(`${series} `));
+  const line = (await response.text()).split("\n").find((row) => row.startsWith(`${series} `));
   return Number(line?.slice(series.length + 1) ?? 0);
 }
 
@@ -72,9 +72,9 @@ if (!bindingPresent(binding) || binding === "memory") {
       const client = await cluster.client();
       await fill(client, "a", 200, 20);
       const away = ((await cluster.leaderOf("a0")) + 1) % 3;
-      const others = [0, 1, 2].filter((one) => one !== away);
+      const others = [0, 1, 2].filter((store) => store !== away);
       const sent = async (): Promise<number> => {
-        const counts = await Promise.all(others.map((one) => metric(cluster, one, SENT)));
+        const counts = await Promise.all(others.map((store) => metric(cluster, store, SENT)));
         return counts.reduce((sum, count) => sum + count, 0);
       };
       const before = await sent();

@@ -128,7 +128,7 @@ export class PdFakeCluster {
     const [region] = [...this.regions.values()];
     const keys = Array.from({ length: count - 1 }, (_, i) => Uint8Array.of((i + 1) >> 8, i + 1));
     await this.split(region as FakeRegion, keys);
-    for (const one of this.regions.values()) one.sizeMiB = sizeMiB;
+    for (const known of this.regions.values()) known.sizeMiB = sizeMiB;
     this.reportAll();
   }
 
@@ -228,9 +228,9 @@ export class PdFakeCluster {
     for (const store of this.stores.values()) this.storeHeartbeat(store);
     for (const region of this.regions.values()) this.tickRegion(region);
     const due = this.late.filter(({ atMs }) => atMs <= this.nowMs);
-    for (const one of due) {
-      this.late.splice(this.late.indexOf(one), 1);
-      one.run();
+    for (const delayed of due) {
+      this.late.splice(this.late.indexOf(delayed), 1);
+      delayed.run();
     }
     this.pd.tick();
   }

@@ -118,7 +118,7 @@ export class FakeRegion {
       if (role === undefined) return undefined;
       assert(isJoint || type === 0 || !leads, "a simple change does not demote the leader");
       if (known === undefined) peers.push({ ...peer, role });
-      else peers = peers.map((one) => (one.id === peer.id ? { ...one, role } : one));
+      else peers = peers.map((member) => (member.id === peer.id ? { ...member, role } : member));
     }
     return peers;
   }

@@ -164,7 +164,8 @@ export class ApplyModel {
         const to = this.keyIn(region) as string;
         batch.deleteRange("default", utf8(`z${key}`), utf8(`z${to}`));
         if (!applies) continue;
-        for (const one of [...this.data.keys()]) if (one >= key && one < to) this.data.delete(one);
+        for (const stored of [...this.data.keys()])
+          if (stored >= key && stored < to) this.data.delete(stored);
       } else if (dice < 3) {
         batch.delete("default", utf8(`z${key}`));
         if (applies) this.data.delete(key);
@@ -224,7 +225,7 @@ export class ApplyModel {
     const answer = splitAnswer(region, sorted, verOff === 0 && confOff === 0);
     const made = answer === "ok" ? this.cut(region, sorted, parts, rightDerive) : [];
     this.append(region, encodeAdmin(header, command), answer);
-    for (const one of made) this.add(one);
+    for (const part of made) this.add(part);
   }
 
   /** Cuts the region down to what it keeps; returns the others. */
@@ -240,7 +241,7 @@ export class ApplyModel {
       const from = rightDerive ? (keys[i - 1] ?? start) : key;
       const to = rightDerive ? key : (keys[i + 1] ?? end);
       const part = parts[i] as SplitPart;
-      const one = new ModelRegion(
+      const created = new ModelRegion(
         Number(part.newRegionId),
         from,
         to,
@@ -248,9 +249,9 @@ export class ApplyModel {
         region.version,
       );
       [...region.peers].forEach(([store, { role }], at) => {
-        one.peers.set(store, { id: Number(part.newPeerIds[at]), role });
+        created.peers.set(store, { id: Number(part.newPeerIds[at]), role });
       });
-      return one;
+      return created;
     });
     if (rightDerive) region.start = keys[keys.length - 1] as string;
     else region.end = keys[0] as string;

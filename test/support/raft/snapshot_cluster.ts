@@ -350,8 +350,8 @@ export class SnapshotCluster {
     return this.nodes
       .flatMap((node) => {
         if (node.store === undefined) return [`store ${node.id} down`];
-        return node.store.delegates().map((one) => {
-          const peer = one as Peer;
+        return node.store.delegates().map((delegate) => {
+          const peer = delegate as Peer;
           const { applied, term, isLeader, region } = peer;
           const { version, confVer } = region;
           const role = isLeader ? "leads" : "follows";

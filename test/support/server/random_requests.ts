@@ -265,13 +265,13 @@ export class RandomRequests {
 
   private range(kind: Kind) {
     const { prng } = this;
-    const [one, other] = [this.any(kind), this.any(kind)];
-    const startKey = prng.ratio(1, 4) ? "" : one;
-    const endKey = prng.ratio(1, 4) ? "" : other;
+    const [start, end] = [this.any(kind), this.any(kind)];
+    const startKey = prng.ratio(1, 4) ? "" : start;
+    const endKey = prng.ratio(1, 4) ? "" : end;
     const limit = prng.pick([0, 1, 5, 1000]);
     const options = { keyOnly: prng.ratio(1, 4), reverse: prng.ratio(1, 3), limit };
     return {
-      context: this.contextOf(one),
+      context: this.contextOf(start),
       startKey: bytes(startKey),
       endKey: bytes(endKey),
       ...options,

@@ -20,7 +20,7 @@ export class FakeTimers implements Timers {
     const waiting = { at: this.now + delayMs, callback };
     this.waiting.push(waiting);
     return () => {
-      this.waiting = this.waiting.filter((one) => one !== waiting);
+      this.waiting = this.waiting.filter((timer) => timer !== waiting);
     };
   }
 
@@ -29,7 +29,7 @@ export class FakeTimers implements Timers {
     const until = this.now + ms;
     for (let next = this.next(until); next !== undefined; next = this.next(until)) {
       this.move(next.at);
-      this.waiting = this.waiting.filter((one) => one !== next);
+      this.waiting = this.waiting.filter((timer) => timer !== next);
       this.fired++;
       next.callback();
     }
@@ -43,8 +43,8 @@ export class FakeTimers implements Timers {
 
   private next(until: number): Waiting | undefined {
     let first: Waiting | undefined;
-    for (const one of this.waiting) {
-      if (one.at <= until && (first === undefined || one.at < first.at)) first = one;
+    for (const timer of this.waiting) {
+      if (timer.at <= until && (first === undefined || timer.at < first.at)) first = timer;
     }
     return first;
   }

@@ -63,15 +63,15 @@ export class WallClock {
    */
   async observed(cluster: Cluster): Promise<number[]> {
     const stores = cluster.stores.map(({ statusAddress }) => statusAddress);
-    const addresses = [...cluster.pdEndpoints, ...stores.filter((one) => one !== null)];
+    const addresses = [...cluster.pdEndpoints, ...stores.filter((store) => store !== null)];
     let seen: (number | undefined)[] = [];
     await within(LIMIT_MS, `clocks off by ${this.seconds} s`, async () => {
       seen = await Promise.all(addresses.map(offsetAt));
-      const isNear = (one: number | undefined): boolean =>
-        one !== undefined && Math.abs(one - this.seconds) < COARSE_SECONDS;
+      const isNear = (offset: number | undefined): boolean =>
+        offset !== undefined && Math.abs(offset - this.seconds) < COARSE_SECONDS;
       return seen.length === cluster.stores.length + 1 && seen.every(isNear);
     });
-    return seen.map((one) => Math.round(one as number));
+    return seen.map((offset) => Math.round(offset as number));
   }
 
   /** Later processes have the machine's clock. */

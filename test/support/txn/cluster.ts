@@ -31,13 +31,13 @@ export class Wire {
   after: (command: CommandName, response: object) => void = () => {};
 
   sent(command: CommandName): number {
-    return this.log.filter((one) => one === command).length;
+    return this.log.filter((sent) => sent === command).length;
   }
 
   /** Returns the requests of a command. */
   of<C extends CommandName>(command: C): RequestOf<C>[] {
     return this.requests
-      .filter((one) => one.command === command)
+      .filter((request) => request.command === command)
       .map(({ request }) => request as RequestOf<C>);
   }
 

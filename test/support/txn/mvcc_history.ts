@@ -171,7 +171,7 @@ const lockArbitrary: fc.Arbitrary<Lock> = fc
 
 /** Keys in order, each with up to `versionsMax` versions and a lock, most of them. */
 export function historyArbitrary(versionsMax: number): fc.Arbitrary<KeyHistory[]> {
-  const one = fc.record({
+  const keyHistory = fc.record({
     userKey: fc.constantFrom(...USER_KEYS),
     raw: fc.uniqueArray(versionArbitrary, {
       maxLength: versionsMax,
@@ -180,7 +180,10 @@ export function historyArbitrary(versionsMax: number): fc.Arbitrary<KeyHistory[]
     lock: fc.option(lockArbitrary, { nil: undefined, freq: 1 }),
   });
   return fc
-    .uniqueArray(one, { maxLength: USER_KEYS.length, selector: ({ userKey }) => toHex(userKey) })
+    .uniqueArray(keyHistory, {
+      maxLength: USER_KEYS.length,
+      selector: ({ userKey }) => toHex(userKey),
+    })
     .map((keys) =>
       keys
         .map(({ userKey, raw, lock }) => {

@@ -83,9 +83,12 @@ test("a refusal names who and what is missing, and no key", () => {
 
 test("methods need what they touch; unknown ones need everything", () => {
   const key = utf8("k");
-  const one = [[key, utf8("k\0")]];
-  assert.equal(needOf("tikvpb.Tikv", "RawGet", { key }), { right: "read", keys: one });
-  assert.equal(needOf("tikvpb.Tikv", "KvCommit", { keys: [key] }), { right: "write", keys: one });
+  const ranges = [[key, utf8("k\0")]];
+  assert.equal(needOf("tikvpb.Tikv", "RawGet", { key }), { right: "read", keys: ranges });
+  assert.equal(needOf("tikvpb.Tikv", "KvCommit", { keys: [key] }), {
+    right: "write",
+    keys: ranges,
+  });
   const scan = { startKey: utf8("z"), endKey: utf8("a"), reverse: true };
   assert.equal(needOf("tikvpb.Tikv", "RawScan", scan), { right: "read", keys: [range("a", "z")] });
   const everything = { right: "admin", keys: [range("", "")] };
@@ -93,11 +96,11 @@ test("methods need what they touch; unknown ones need everything", () => {
   assert.equal(needOf("tikvpb.Tikv", "KvResolveLock", { keys: [] }), wholeRegion);
   assert.equal(needOf("tikvpb.Tikv", "BroadcastTxnStatus", {}), everything);
   const asked = { primaryKey: key };
-  assert.equal(needOf("tikvpb.Tikv", "KvCheckTxnStatus", asked), { right: "read", keys: one });
+  assert.equal(needOf("tikvpb.Tikv", "KvCheckTxnStatus", asked), { right: "read", keys: ranges });
   const rolledBack = { ...asked, rollbackIfNotExist: true };
   assert.equal(needOf("tikvpb.Tikv", "KvCheckTxnStatus", rolledBack), {
     right: "write",
-    keys: one,
+    keys: ranges,
   });
   assert.equal(needOf("tikvpb.Tikv", "constructor", {}), everything);
   assert.equal(needOf("pdpb.PD", "PutStore", {}), everything);

@@ -105,7 +105,7 @@ test("CSV: no cell is a formula, in no spreadsheet's locale", async () => {
   const text = (
     await write(
       "csv",
-      texts.map((one) => pair(one, one)),
+      texts.map((field) => pair(field, field)),
     )
   ).toString();
   for (const separator of [",", ";"]) {

@@ -74,16 +74,16 @@ test("a shared lock is the list of its holders; the oldest stands for all", () =
 
 test("shared locks as TiKV writes them: flags, no holder, the same in a list of two", () => {
   const inner = newLock({ type: LOCK_TYPE.pessimistic, primary: utf8("pk"), startTs: 9n, ttl: 3n });
-  const one = toHex(encodeLock(inner));
+  const shared = toHex(encodeLock(inner));
   const size = (hex: string): string => hex.length.toString(16).padStart(2, "0");
   const nobody = newLock({ type: LOCK_TYPE.shared, primary: utf8(""), startTs: 0n, ttl: 0n });
   for (const [hex, sharedBy] of [
     ["48", []],
     ["486800", []],
     ["486901", []],
-    [`486801${size(one)}${one}`, [inner]],
-    [`4869016801${size(one)}${one}`, [inner]],
-    [`486802${size(one)}${one}${size(one)}${one}`, [inner, inner]],
+    [`486801${size(shared)}${shared}`, [inner]],
+    [`4869016801${size(shared)}${shared}`, [inner]],
+    [`486802${size(shared)}${shared}${size(shared)}${shared}`, [inner, inner]],
   ] as const) {
     const lock = parseLock(fromHex(hex));
     assert.equal(lock.sharedBy, sharedBy, hex);
@@ -94,7 +94,7 @@ test("shared locks as TiKV writes them: flags, no holder, the same in a list of 
     "4868",
     "4869",
     "486801",
-    `486802${size(one)}${one}`,
+    `486802${size(shared)}${shared}`,
     "4868010248",
     "486801044868",
   ]) {

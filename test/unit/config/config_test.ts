@@ -407,7 +407,7 @@ test("one file serves all roles; each warns about what only the other one uses",
   const lines = (role: "start" | "store" | "pd"): string[] => {
     const loaded = loadConfig(role, file, []);
     assert.ok(loaded.ok);
-    return loaded.config.warnings.map((one) => formatProblem(one).replace(file, "F"));
+    return loaded.config.warnings.map((warning) => formatProblem(warning).replace(file, "F"));
   };
   const unused = "is used by another command, not by this one";
   assert.equal(lines("start"), []);

@@ -31,7 +31,9 @@ function load(text: string): TikvConfig {
 function problemsOf(text: string): string[] {
   const file = fileOf(text);
   const loaded = loadConfig("store", file, []);
-  return loaded.ok ? [] : loaded.problems.map((one) => formatProblem(one).replace(file, "f.toml"));
+  return loaded.ok
+    ? []
+    : loaded.problems.map((problem) => formatProblem(problem).replace(file, "f.toml"));
 }
 
 /** What TiKV v8.5 does with an empty file. */

@@ -66,8 +66,8 @@ test("a wrong value is one line: where, which key, what was given, what may be",
 function other({ defaultValue, parse }: Field<unknown>): unknown {
   if (typeof defaultValue === "boolean") return !defaultValue;
   const tries: TomlValue[] = [BigInt(Number(defaultValue) + 1), "17s", "17MiB"];
-  for (const one of tries) {
-    const parsed = parse(one);
+  for (const attempt of tries) {
+    const parsed = parse(attempt);
     if (parsed.ok) return parsed.value;
   }
   throw new Error("no other value");

@@ -204,10 +204,10 @@ slices("no read at or above the safe point changes, whatever the slices are", ()
       const isolation = "rc" as const;
       const point = { ts, isolation, bypassLocks: [], accessLocks: [], isReplicaRead: false };
       const getter = new PointGetter(engine.snapshot(), new Statistics(), point);
-      for (const one of history) {
-        const found = getter.get(one.key);
+      for (const ofKey of history) {
+        const found = getter.get(ofKey.key);
         const value = found && ("error" in found ? found.error.kind : `${found.commitTs}`);
-        const before = naiveRead(one, point);
+        const before = naiveRead(ofKey, point);
         const expected = before && ("error" in before ? before.error : `${before.commitTs}`);
         assert.is(value, expected, `seed ${seed}, safe point ${safePoint}, read at ${ts}`);
       }

@@ -219,11 +219,11 @@ test("point reads by kernel, each at its own timestamp, are the getter's", () =>
 });
 
 test("point reads with more values than a turn has room for", () => {
-  const history = historyOf(700, (i) => 1 + (i % 3), 0x50).map((one, i): KeyHistory => {
+  const history = historyOf(700, (i) => 1 + (i % 3), 0x50).map((ofKey, i): KeyHistory => {
     const secondaries = Array.from({ length: 100 }, (_, s) => userKey(s));
-    const fields = { type: 0x4c, primary: one.userKey, startTs: 5n, ttl: 1n } as const;
+    const fields = { type: 0x4c, primary: ofKey.userKey, startTs: 5n, ttl: 1n } as const;
     const lock = newLock({ ...fields, useAsyncCommit: true, secondaries });
-    return i % 2 === 0 ? { ...one, lock } : one;
+    return i % 2 === 0 ? { ...ofKey, lock } : ofKey;
   });
   const data = new Data(history);
   const items = history.map(({ key }) => ({ key, ts: 1000n }));
@@ -279,11 +279,11 @@ test("first reads of many keys: what a reader finds by itself, and all of them w
 });
 
 test("first reads that do not fit are left to the reader", () => {
-  const history = historyOf(900, (i) => i % 4, 0x50).map((one, i): KeyHistory => {
+  const history = historyOf(900, (i) => i % 4, 0x50).map((ofKey, i): KeyHistory => {
     const secondaries = Array.from({ length: 600 }, (_, s) => userKey(s));
-    const fields = { type: 0x50, primary: one.userKey, startTs: 5n, ttl: 1n } as const;
+    const fields = { type: 0x50, primary: ofKey.userKey, startTs: 5n, ttl: 1n } as const;
     const lock = newLock({ ...fields, useAsyncCommit: true, secondaries });
-    return i % 3 === 0 ? { ...one, lock } : one;
+    return i % 3 === 0 ? { ...ofKey, lock } : ofKey;
   });
   const data = new Data(history);
   const keys = history.map(({ key }) => key);
@@ -370,11 +370,11 @@ test("long rows of locks above the data are walked through", () => {
 });
 
 test("an entry larger than a block sends the rest of the range to the walks", () => {
-  const history = historyOf(40, () => 3, 0x50).map((one, i): KeyHistory => {
-    if (i !== 20) return one;
+  const history = historyOf(40, () => 3, 0x50).map((ofKey, i): KeyHistory => {
+    if (i !== 20) return ofKey;
     const secondaries = Array.from({ length: 10_000 }, (_, s) => userKey(s));
-    const fields = { type: 0x4c, primary: one.userKey, startTs: 5n, ttl: 1n } as const;
-    return { ...one, lock: newLock({ ...fields, useAsyncCommit: true, secondaries }) };
+    const fields = { type: 0x4c, primary: ofKey.userKey, startTs: 5n, ttl: 1n } as const;
+    return { ...ofKey, lock: newLock({ ...fields, useAsyncCommit: true, secondaries }) };
   });
   const data = new Data(history);
   for (const reverse of [false, true]) {

@@ -51,9 +51,9 @@ function naiveScan(
       compareBytes(key, lower) >= 0 && (upper.length === 0 || compareBytes(key, upper) < 0),
   );
   const rows: { key: Uint8Array; found: Expected }[] = [];
-  for (const one of reverse ? inside.reverse() : inside) {
+  for (const ofKey of reverse ? inside.reverse() : inside) {
     if (rows.length === limit) break;
-    let found = naiveRead(one, point);
+    let found = naiveRead(ofKey, point);
     if (keyOnly && found !== undefined) {
       // Without values nobody looks for them: a missing one is not noticed.
       if ("error" in found && found.error === "defaultNotFound") return { rows: [], error: "skip" };
@@ -61,7 +61,7 @@ function naiveScan(
     }
     if (found === undefined) continue;
     if ("error" in found && found.error !== "keyIsLocked") return { rows, error: found.error };
-    rows.push({ key: one.key, found });
+    rows.push({ key: ofKey.key, found });
   }
   return { rows, error: undefined };
 }
@@ -94,13 +94,17 @@ function checkSeed(seed: number): void {
     const order = history.map((_, index) => index);
     prng.shuffle(order);
     for (const index of order) {
-      const one = history[index] as KeyHistory;
-      assert.equal(seen(getter.get(one.key)), naiveRead(one, point), `get, ${at}, key ${index}`);
+      const ofKey = history[index] as KeyHistory;
+      assert.equal(
+        seen(getter.get(ofKey.key)),
+        naiveRead(ofKey, point),
+        `get, ${at}, key ${index}`,
+      );
     }
     const many = getter.getMany(history.map(({ key }) => key)).map(seen);
     assert.equal(
       many,
-      history.map((one) => naiveRead(one, point)),
+      history.map((ofKey) => naiveRead(ofKey, point)),
       `getMany, ${at}`,
     );
     getter.close();
@@ -135,8 +139,8 @@ test("the histories meet every outcome", () => {
     const prng = new Prng(BigInt(seed));
     const history = randomHistory(prng);
     const point = randomPoint(prng, history);
-    for (const one of history) {
-      const found = naiveRead(one, point);
+    for (const ofKey of history) {
+      const found = naiveRead(ofKey, point);
       const kind =
         found === undefined ? "nothing" : "error" in found ? found.error : `${found.commitTs > 0n}`;
       met.set(kind, (met.get(kind) ?? 0) + 1);

@@ -163,9 +163,12 @@ test("50000 random calls: the invariants hold, and what is saved is what there i
         const moved = advanceTxnSafePoint(before, target, minStart, now);
         if (moved.ok) state = moved.value.next;
         const alive = [...before.barriers, ...before.globalBarriers].filter(
-          (one) => !isExpired(one, now),
+          (barrier) => !isExpired(barrier, now),
         );
-        held = alive.reduce<bigint>((min, one) => (one.ts < min ? one.ts : min), target);
+        held = alive.reduce<bigint>(
+          (min, barrier) => (barrier.ts < min ? barrier.ts : min),
+          target,
+        );
         break;
       }
       case 1: {

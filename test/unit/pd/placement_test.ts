@@ -21,7 +21,7 @@ function rule(id: string, more: object = {}): Rule {
 }
 
 function setOf(...rules: readonly Rule[]) {
-  const made = ruleSet(new Map(rules.map((one) => [`${one.groupId}/${one.id}`, one])), []);
+  const made = ruleSet(new Map(rules.map((given) => [`${given.groupId}/${given.id}`, given])), []);
   if (!made.ok) throw new Error(made.error);
   return made.value;
 }

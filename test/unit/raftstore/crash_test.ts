@@ -62,7 +62,8 @@ test("a store alone: restart from every prefix of its batches", async () => {
   for (let kept = 1; kept <= batches.length; kept++) {
     const again = await restartFrom(batches, kept);
     const expected = new Map<string, string>();
-    for (const one of acknowledged) if (one.durable <= kept) expected.set(one.key, one.value);
+    for (const write of acknowledged)
+      if (write.durable <= kept) expected.set(write.key, write.value);
     for (const [key, value] of expected) {
       const found = await again.mustGet(key);
       assert.ok(

@@ -56,7 +56,7 @@ test("a region on one store grows to three, by snapshots", async () => {
   await fill(cluster, 20);
   await grow(cluster, 2, 12);
   await grow(cluster, 3, 13);
-  await cluster.until("all have all", () => cluster.stores.every((one) => hasAll(one, 20)));
+  await cluster.until("all have all", () => cluster.stores.every((store) => hasAll(store, 20)));
   const region = cluster.leaderOf(2)?.peer(2)?.region;
   assert.is(region?.confVer, 5);
   assert.equal(
@@ -97,7 +97,7 @@ test("a peer that was removed while it was away is told, and goes", async () => 
   const leader = await cluster.mustLead();
   const away = cluster.stores.find(({ id }) => id !== leader.id) as TestStore;
   const self = (away.peer(2) as Peer).self;
-  const others = cluster.stores.filter((one) => one !== away).map(({ id }) => id);
+  const others = cluster.stores.filter((store) => store !== away).map(({ id }) => id);
   cluster.partition(others);
   await cluster.mustAdmin(2, () => remove(self));
   cluster.heal();
@@ -135,7 +135,7 @@ test("a leader that is removed after a transfer goes too", async () => {
   const refused = cluster.admin(leader, 2, remove(self));
   await cluster.settle();
   assert.is(outcomes(refused), "other");
-  const next = cluster.stores.find((one) => one !== leader) as TestStore;
+  const next = cluster.stores.find((store) => store !== leader) as TestStore;
   await cluster.mustTransfer(2, next.id);
   await cluster.mustAdmin(2, () => remove(self));
   await cluster.until("it is gone", () => leader.peer(2) === undefined);
@@ -167,7 +167,7 @@ test("a region splits; both parts serve, on all stores, and after a restart", as
   await fill(cluster, 20);
   await split(cluster, 2, "k15", 100);
   await cluster.until("both parts are everywhere", () =>
-    cluster.stores.every((one) => one.peer(2) !== undefined && one.peer(100) !== undefined),
+    cluster.stores.every((store) => store.peer(2) !== undefined && store.peer(100) !== undefined),
   );
   const [left, right] = [100, 2].map((id) => cluster.store(1).peer(id)?.region);
   assert.equal(left?.endKey, utf8("k15"));
@@ -242,10 +242,10 @@ test("a follower far behind gets a snapshot instead of the log", async () => {
   await fill(cluster, 40);
   const peer = leader.peer(2) as Peer;
   const index = peer.applied - 1;
-  await cluster.mustAdmin(2, (one) => ({
+  await cluster.mustAdmin(2, (leading) => ({
     kind: "compactLog",
     index,
-    term: one.rawNode.termAt(index) as number,
+    term: leading.rawNode.termAt(index) as number,
   }));
   assert.is(peer.storage.firstIndex(), index + 1);
   away.open();

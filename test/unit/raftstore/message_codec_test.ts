@@ -142,11 +142,11 @@ test("random bytes never crash", () => {
 
 test("frames are cut at the number of messages and at the bytes", () => {
   const messages = Array.from({ length: 10 }, (_, i) => appendTo(1, 6 + i, 1, 100));
-  const one = framePlain([messages[0] as RaftMessage]).length;
+  const frameBytes = framePlain([messages[0] as RaftMessage]).length;
   const counts = (frames: readonly Frame[]) => frames.map((frame) => frame.messages.length);
   const byCount = framesOf(messages, { messagesMax: 4, bytesMax: 1 << 20 });
   assert.equal(counts(byCount), [4, 4, 2]);
-  const byBytes = framesOf(messages, { messagesMax: 99, bytesMax: 3 * one });
+  const byBytes = framesOf(messages, { messagesMax: 99, bytesMax: 3 * frameBytes });
   assert.equal(counts(byBytes), [3, 3, 3, 1]);
   const tiny = framesOf(messages, { messagesMax: 99, bytesMax: 1 });
   assert.is(tiny.length, 10, "a message above the bound has a frame for itself");

@@ -22,7 +22,7 @@ test("three stores elect one leader, and all of them hold what it acknowledges",
   for (const store of cluster.stores) {
     for (let i = 0; i < 20; i++) assert.is(store.get(`k${i}`), `v${i}`, `store ${store.id}`);
   }
-  assert.is(new Set(cluster.stores.map((one) => one.peer(2)?.term)).size, 1);
+  assert.is(new Set(cluster.stores.map((store) => store.peer(2)?.term)).size, 1);
   cluster.shutdown();
 });
 
@@ -33,7 +33,7 @@ test("writes of one turn are one entry of the log", async () => {
   const syncs = leader.syncs;
   const answers = Array.from({ length: 50 }, (_, i) => cluster.put(leader, `k${i}`, "v"));
   await cluster.settle();
-  assert.ok(answers.every((one) => outcomes(one) === "ok"));
+  assert.ok(answers.every((answer) => outcomes(answer) === "ok"));
   assert.is(leader.peer(2)?.rawNode.lastIndex, before + 1);
   assert.is(leader.syncs, syncs + 1);
   cluster.shutdown();
@@ -168,17 +168,20 @@ test("nothing is acknowledged before it is durable on a quorum", async () => {
   const cluster = await RaftCluster.open();
   await cluster.mustPut("a", "1");
   const leader = await cluster.mustLead();
-  const [one, two] = cluster.stores.filter((store) => store !== leader) as [TestStore, TestStore];
-  one.holdWrites = true;
-  two.holdWrites = true;
+  const [first, second] = cluster.stores.filter((store) => store !== leader) as [
+    TestStore,
+    TestStore,
+  ];
+  first.holdWrites = true;
+  second.holdWrites = true;
   const answers = cluster.put(leader, "a", "2");
   await cluster.settle();
   assert.is(outcomes(answers), "");
   assert.is(leader.get("a"), "1");
-  release(two);
+  release(second);
   await cluster.settle();
   assert.is(outcomes(answers), "ok");
-  release(one);
+  release(first);
   cluster.shutdown();
 });
 

@@ -20,10 +20,10 @@ const PREWRITE = new PrewriteFields();
 const COMMIT = new CommitFields();
 
 const shown = (value: unknown): string =>
-  JSON.stringify(value, (_key, one: unknown) => {
-    if (typeof one === "bigint") return `${one}`;
-    if (one instanceof Uint8Array) return Buffer.from(one).toJSON();
-    return one;
+  JSON.stringify(value, (_key, field: unknown) => {
+    if (typeof field === "bigint") return `${field}`;
+    if (field instanceof Uint8Array) return Buffer.from(field).toJSON();
+    return field;
   });
 
 /** What the parser makes of a request; undefined = it is not plain. */

@@ -198,9 +198,9 @@ test("a region that changes while a read waits is checked again", async () => {
     const [message] = regions.sent.slice(-1);
     // The peer's own check is left out: what is tested is that storage looks again.
     assert.ok(message?.kind === "read");
-    for (const one of regions.sent) {
-      if (one.kind === "read")
-        one.command.done({ ok: true, value: { readIndex: 7, verdict: EMPTY_BYTES } });
+    for (const sent of regions.sent) {
+      if (sent.kind === "read")
+        sent.command.done({ ok: true, value: { readIndex: 7, verdict: EMPTY_BYTES } });
     }
     const error = errorOf(await read);
     assert.is(error.kind === "epochNotMatch" && error.currentRegions[0]?.version, 2);
@@ -291,8 +291,8 @@ test("scans, ranges and keys end at the region's bounds", async () => {
     assert.is(sum.ok && sum.value.totalKvs, 2n);
     const outside = await storage.raw.put(ctx, "", pair("m", "1"), false);
     assert.is(errorOf(outside).kind, "keyNotInRegion");
-    const two = await storage.raw.batchGet(ctx, "", [utf8("a"), utf8("z")]);
-    assert.is(errorOf(two).kind, "keyNotInRegion");
+    const batch = await storage.raw.batchGet(ctx, "", [utf8("a"), utf8("z")]);
+    assert.is(errorOf(batch).kind, "keyNotInRegion");
     const range = await storage.raw.deleteRange(ctx, "", utf8("a"), utf8("n"));
     assert.is(errorOf(range).kind, "keyNotInRegion");
     assert.ok((await storage.raw.deleteRange(ctx, "", utf8("b"), utf8("m"))).ok);
@@ -439,8 +439,8 @@ test("SplitRegion hands encoded keys, ascending and once, to the peer; its answe
     const wanted = [utf8("k"), utf8("b"), utf8("k")];
     const raw = storage.regions.split(ctx, wanted, true);
     const txn = storage.regions.split(ctx, [utf8("k")], false);
-    const requests = regions.sent.flatMap((one) =>
-      one.kind === "splitRegion" ? [one.request] : [],
+    const requests = regions.sent.flatMap((message) =>
+      message.kind === "splitRegion" ? [message.request] : [],
     );
     assert.equal(requests[0]?.splitKeys, [utf8("b"), utf8("k")]);
     assert.equal([requests[0]?.version, requests[0]?.confVer], [1, 1]);
@@ -461,7 +461,9 @@ test("ReadIndex: by the leader's log, or by a follower's question", async () => 
     assert.equal(await storage.regions.readIndex(ctx), answer);
     regions.depose(left);
     assert.equal(await storage.regions.readIndex(ctx), answer);
-    const kinds = regions.sent.map((one) => one.kind === "read" && one.command.replicaRead);
+    const kinds = regions.sent.map(
+      (message) => message.kind === "read" && message.command.replicaRead,
+    );
     assert.equal(kinds, [false, true]);
     const stale = await storage.regions.readIndex({ ...ctx, version: 0 });
     assert.is(errorOf(stale).kind, "epochNotMatch");

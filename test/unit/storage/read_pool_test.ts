@@ -123,11 +123,11 @@ test("a result over the limit is refused, and so is one that exceeds the common 
     !single.ok && single.error.type === "key" && single.error.message,
     "scan result exceeds 1000 bytes, use a smaller limit",
   );
-  const two = await Promise.all(
+  const replies = await Promise.all(
     ["b", "c"].map((name) => pool.run(new Fake(name, 4, [], { clock, stepBytes: 240 }).open)),
   );
-  assert.is(two.filter((reply) => reply.ok).length, 1);
-  assert.is(reason(two.find((reply) => !reply.ok)), "memory quota exceeded");
+  assert.is(replies.filter((reply) => reply.ok).length, 1);
+  assert.is(reason(replies.find((reply) => !reply.ok)), "memory quota exceeded");
   // What was held is given back: the same pair, one after the other, fits.
   for (const name of ["d", "e"]) {
     const reply = await pool.run(new Fake(name, 4, [], { clock, stepBytes: 240 }).open);

@@ -123,7 +123,8 @@ function keyed(key: string, startTs: bigint): KeyedLock {
 
 function memoryOf(locks: readonly KeyedLock[]): MemoryLocks {
   return {
-    get: (key): Lock | undefined => locks.find((one) => Buffer.compare(one.key, key) === 0)?.lock,
+    get: (key): Lock | undefined =>
+      locks.find((entry) => Buffer.compare(entry.key, key) === 0)?.lock,
     range: (start, end) => locks.filter(({ key }) => keyInRange(key, start, end)),
   };
 }

@@ -68,9 +68,9 @@ test("bundles: set in part, read by group, replaced, deleted, and kept over a re
       (bundles as unknown as AnyJson[]).map(({ group_id }) => group_id),
       ["pd", "TiDB_DDL_51"],
     );
-    const one = await mustAsk(pd, "GET", "v1/config/placement-rule/TiDB_DDL_51");
-    assert.is(one.group_index, 40);
-    assert.equal(one.rules?.[0]?.label_constraints, tableBundle().rules[0]?.label_constraints);
+    const bundle = await mustAsk(pd, "GET", "v1/config/placement-rule/TiDB_DDL_51");
+    assert.is(bundle.group_index, 40);
+    assert.equal(bundle.rules?.[0]?.label_constraints, tableBundle().rules[0]?.label_constraints);
     const state = `v1/regions/replicated?startKey=${START}&endKey=${END}`;
     assert.is(await mustAsk(pd, "GET", state), "INPROGRESS", "one replica, three are wanted");
     const empty = { group_id: "TiDB_DDL_51", group_index: 0, group_override: false, rules: [] };

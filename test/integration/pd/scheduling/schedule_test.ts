@@ -107,17 +107,17 @@ test("a joint change over the wire: enter, leave, remove the learner", () =>
       ({ changePeers }) => changePeers?.[0]?.type === 2,
     );
     const id = Number(added.changePeers?.[0]?.peer.id);
-    const four = { id, storeId: 4, role: 1 };
+    const peer4 = { id, storeId: 4, role: 1 };
     const peers = voting([1, 2, 3]).peers;
-    const [one, two, three] = peers as [LedPeer, LedPeer, LedPeer];
-    await leader.report(voting([], { leader: 1, confVer: 6, peers: [...peers, four] }));
+    const [peer1, peer2, peer3] = peers as [LedPeer, LedPeer, LedPeer];
+    await leader.report(voting([], { leader: 1, confVer: 6, peers: [...peers, peer4] }));
     const moved = await leader.order(
       "the leader moves",
       (order) => order.transferLeader !== undefined,
     );
     const to = Number(moved.transferLeader?.[0]?.storeId);
     assert.ok(to === 2 || to === 3, "to one that votes before and after");
-    await leader.report(voting([], { leader: to, confVer: 6, peers: [...peers, four] }));
+    await leader.report(voting([], { leader: to, confVer: 6, peers: [...peers, peer4] }));
     const enter = await leader.order("enter", ({ changePeers }) => changePeers?.length === 2);
     assert.equal(
       enter.changePeers?.map(({ type, peer }) => [type, peer.storeId]),
@@ -126,15 +126,15 @@ test("a joint change over the wire: enter, leave, remove the learner", () =>
         [2, 1],
       ],
     );
-    const joint = [{ ...one, role: 3 }, two, three, { ...four, role: 2 }];
+    const joint = [{ ...peer1, role: 3 }, peer2, peer3, { ...peer4, role: 2 }];
     await leader.report(voting([], { leader: to, confVer: 8, peers: joint }));
     await leader.order("leave", ({ changePeers }) => changePeers?.length === 0);
-    const left = [{ ...one, role: 1 }, two, three, { ...four, role: 0 }];
+    const left = [{ ...peer1, role: 1 }, peer2, peer3, { ...peer4, role: 0 }];
     await leader.report(voting([], { leader: to, confVer: 10, peers: left }));
     const removed = await leader.order("remove", ({ changePeers }) => changePeers?.[0]?.type === 1);
     assert.is(removed.changePeers?.[0]?.peer.storeId, 1);
     await leader.report(
-      voting([], { leader: to, confVer: 11, peers: [two, three, { ...four, role: 0 }] }),
+      voting([], { leader: to, confVer: 11, peers: [peer2, peer3, { ...peer4, role: 0 }] }),
     );
     const shown = await http(pd, "GET", "operators/2");
     assert.is(shown.at("status"), "success");
@@ -204,7 +204,9 @@ test("ids for splits: a group for each region, none for an older epoch", () =>
       peers: voting([1, 2, 3]).peers,
     };
     const batch = await pd.client.call("AskBatchSplit", { region, splitCount: 3 });
-    const ids = batch.ids.flatMap((one) => [one.newRegionId, ...one.newPeerIds]).map(toBigInt);
+    const ids = batch.ids
+      .flatMap((split) => [split.newRegionId, ...split.newPeerIds])
+      .map(toBigInt);
     assert.is(ids.length, 12);
     assert.is(new Set(ids).size, 12, "all different");
     const single = await pd.client.call("AskSplit", { region });
@@ -426,8 +428,8 @@ test("metrics have PD's names", async () => {
 
 test("regions that lack something, and why nothing is done about it", () =>
   withStores(2, 3, async (pd, leader) => {
-    const [one, two] = voting([1, 2]).peers;
-    await leader.report(voting([1, 2], { pending: [two as never], down: [two as never] }));
+    const [first, second] = voting([1, 2]).peers;
+    await leader.report(voting([1, 2], { pending: [second as never], down: [second as never] }));
     const count = async (name: string): Promise<number> =>
       (await http(pd, "GET", `regions/check/${name}`)).at("count") as number;
     assert.is(await count("miss-peer"), 1);
@@ -446,7 +448,7 @@ test("regions that lack something, and why nothing is done about it", () =>
       unknown
     >;
     assert.is(stats.count, 1);
-    assert.equal(stats.store_leader_count, { [String(one?.storeId)]: 1 });
+    assert.equal(stats.store_leader_count, { [String(first?.storeId)]: 1 });
     assert.equal(stats.store_peer_count, { "1": 1, "2": 1 });
     assert.is((await http(pd, "GET", "regions/store/2")).at("count"), 1);
   }));

@@ -162,7 +162,9 @@ test("entries stay below raft-entry-max-size; one that cannot fails alone", asyn
         { RawBatchPut: { context: a, pairs } },
         put(a, "a8", value),
       );
-      const errors = answers.map((one) => (one.RawPut ?? one.RawBatchPut)?.regionError ?? null);
+      const errors = answers.map(
+        (answer) => (answer.RawPut ?? answer.RawBatchPut)?.regionError ?? null,
+      );
       assert.is(errors.filter((error) => error !== null).length, 1);
       assert.ok(errors[7]?.raftEntryTooLarge);
       assert.equal(entries(regions, 0), ["2: a1 a2 a3", "2: a4 a5 a6", "2: a7", "2: a8"]);

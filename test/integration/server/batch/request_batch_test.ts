@@ -137,9 +137,9 @@ async function compareAnswers(
 ): Promise<void> {
   const [together, alone] = await Promise.all(sides.map(({ batch }) => batch.call(...message)));
   for (const [i, request] of message.entries()) {
-    const [one, other] = [comparable(together?.[i]), comparable(alone?.[i])];
-    if (isDeepStrictEqual(one, other)) continue;
-    assert.is(shown(one), shown(other), `${what}, request ${i}: ${shown(request)}`);
+    const [batched, single] = [comparable(together?.[i]), comparable(alone?.[i])];
+    if (isDeepStrictEqual(batched, single)) continue;
+    assert.is(shown(batched), shown(single), `${what}, request ${i}: ${shown(request)}`);
     assert.unreachable(`${what}, request ${i}: long values differ: ${shown(request)}`);
   }
 }

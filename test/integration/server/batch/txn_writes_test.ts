@@ -33,14 +33,14 @@ async function stage(): Promise<Stage> {
   const served = await startServed();
   const client = served.connect();
   const { context } = served;
-  const one = (key: string, startTs: bigint): Prewrite => prewrite(context, key, startTs);
-  assert.equal((await unary(client, "KvPrewrite", one("locked", 300n))).errors, []);
-  assert.equal((await unary(client, "KvPrewrite", one("new", 300n))).errors, []);
+  const prewriteOf = (key: string, startTs: bigint): Prewrite => prewrite(context, key, startTs);
+  assert.equal((await unary(client, "KvPrewrite", prewriteOf("locked", 300n))).errors, []);
+  assert.equal((await unary(client, "KvPrewrite", prewriteOf("new", 300n))).errors, []);
   const decided = { startVersion: 300, commitVersion: 310 };
   await unary(client, "KvCommit", { context, keys: [utf8("new")], ...decided });
   // The first refusal has PD asked for max_ts.
   for (let done = false; !done; ) {
-    const onePc = { ...one("first", 400n), tryOnePc: true };
+    const onePc = { ...prewriteOf("first", 400n), tryOnePc: true };
     done = (await unary(client, "KvPrewrite", onePc)).regionError == null;
   }
   await unary(client, "KvGet", { context, key: utf8("new"), version: fromBigInt(READ_TS) });
@@ -80,7 +80,7 @@ function comparable(response: Response | null | undefined): string {
 }
 
 function prewrites(context: kvrpcpb.IContext): Prewrite[] {
-  const one = (key: string, fields: Prewrite = {}, startTs = 500n): Prewrite =>
+  const prewriteOf = (key: string, fields: Prewrite = {}, startTs = 500n): Prewrite =>
     prewrite(context, key, startTs, fields);
   const mutations = (...keys: string[]) => ({
     mutations: keys.map((key) => ({ op: Op.Put, key: utf8(key), value: utf8("x".repeat(300)) })),
@@ -88,28 +88,28 @@ function prewrites(context: kvrpcpb.IContext): Prewrite[] {
   const async = { useAsyncCommit: true, secondaries: [utf8("s")] };
   const stale = { ...context, regionEpoch: { confVer: 0, version: 0 } };
   return [
-    ...Array.from({ length: 20 }, (_, i) => one(`k${i}`, { tryOnePc: true })),
-    ...Array.from({ length: 5 }, (_, i) => one(`l${i}`)),
-    ...Array.from({ length: 5 }, (_, i) => one(`m${i}`, async)),
-    one("locked", { tryOnePc: true }),
-    one("new", { tryOnePc: true }, 305n),
-    one("many", { ...mutations("n1", "n2", "n3"), tryOnePc: true }),
-    one("twice", { ...mutations("o1", "o1"), tryOnePc: true }),
-    one("late", { tryOnePc: true, maxCommitTs: fromBigInt(600n) }),
-    one("insert", { mutations: [{ op: Op.Insert, key: utf8("new"), value: utf8("v") }] }),
-    one("check", { mutations: [{ op: Op.CheckNotExists, key: utf8("p1") }] }),
-    one("deleted", { mutations: [{ op: Op.Del, key: utf8("p2") }], tryOnePc: true }),
-    one("wrong", { mutations: [{ op: Op.Rollback, key: utf8("p3") }] }),
-    one("none", { mutations: [] }),
-    one("held", { forUpdateTs: 500, pessimisticActions: [1] }),
-    one("amended", { forUpdateTs: 500, pessimisticActions: [0] }),
-    one("actions", { forUpdateTs: 500 }),
-    one("limits", {
+    ...Array.from({ length: 20 }, (_, i) => prewriteOf(`k${i}`, { tryOnePc: true })),
+    ...Array.from({ length: 5 }, (_, i) => prewriteOf(`l${i}`)),
+    ...Array.from({ length: 5 }, (_, i) => prewriteOf(`m${i}`, async)),
+    prewriteOf("locked", { tryOnePc: true }),
+    prewriteOf("new", { tryOnePc: true }, 305n),
+    prewriteOf("many", { ...mutations("n1", "n2", "n3"), tryOnePc: true }),
+    prewriteOf("twice", { ...mutations("o1", "o1"), tryOnePc: true }),
+    prewriteOf("late", { tryOnePc: true, maxCommitTs: fromBigInt(600n) }),
+    prewriteOf("insert", { mutations: [{ op: Op.Insert, key: utf8("new"), value: utf8("v") }] }),
+    prewriteOf("check", { mutations: [{ op: Op.CheckNotExists, key: utf8("p1") }] }),
+    prewriteOf("deleted", { mutations: [{ op: Op.Del, key: utf8("p2") }], tryOnePc: true }),
+    prewriteOf("wrong", { mutations: [{ op: Op.Rollback, key: utf8("p3") }] }),
+    prewriteOf("none", { mutations: [] }),
+    prewriteOf("held", { forUpdateTs: 500, pessimisticActions: [1] }),
+    prewriteOf("amended", { forUpdateTs: 500, pessimisticActions: [0] }),
+    prewriteOf("actions", { forUpdateTs: 500 }),
+    prewriteOf("limits", {
       ...{ forUpdateTs: 500, pessimisticActions: [1] },
       forUpdateTsConstraints: [{ index: 0, expectedForUpdateTs: 9 }],
     }),
-    one("files", { txnFileChunks: [1] }),
-    one("asserted", {
+    prewriteOf("files", { txnFileChunks: [1] }),
+    prewriteOf("asserted", {
       mutations: [{ op: Op.Put, key: utf8("p4"), assertion: kvrpcpb.Assertion.Exist }],
       assertionLevel: kvrpcpb.AssertionLevel.Fast,
     }),
@@ -118,7 +118,7 @@ function prewrites(context: kvrpcpb.IContext): Prewrite[] {
     prewrite({ ...context, regionId: 77 }, "q3", 500n),
     prewrite({ ...context, apiVersion: kvrpcpb.APIVersion.V2 }, "q4", 500n),
     prewrite({ ...context, isRetryRequest: true }, "q5", 500n, { tryOnePc: true }),
-    { ...one("q6"), context: null },
+    { ...prewriteOf("q6"), context: null },
   ];
 }
 
@@ -135,18 +135,18 @@ async function contents({ client, served }: Stage): Promise<string[]> {
 }
 
 test("each prewrite and commit of a message is answered as alone, and leaves the same behind", async () => {
-  const [one, other] = [await stage(), await stage()];
-  const requests = prewrites(one.served.context);
+  const [single, grouped] = [await stage(), await stage()];
+  const requests = prewrites(single.served.context);
   const alone: string[] = [];
   for (const request of requests) {
-    alone.push(comparable(await unary(one.client, "KvPrewrite", request)));
+    alone.push(comparable(await unary(single.client, "KvPrewrite", request)));
   }
-  const batched = prewrites(other.served.context).map((Prewrite): Batched => ({ Prewrite }));
-  const together = await other.batch.call(...batched);
+  const batched = prewrites(grouped.served.context).map((Prewrite): Batched => ({ Prewrite }));
+  const together = await grouped.batch.call(...batched);
   for (const [i, want] of alone.entries()) {
     assert.is(comparable(together[i]?.Prewrite), want, `prewrite ${i}`);
   }
-  assert.equal(await contents(other), await contents(one));
+  assert.equal(await contents(grouped), await contents(single));
   const decidedShare = together.filter(({ Prewrite: answer }) => {
     return toBigInt(answer?.onePcCommitTs ?? 0) > READ_TS;
   }).length;
@@ -167,18 +167,18 @@ test("each prewrite and commit of a message is answered as alone, and leaves the
     ];
   };
   const committed: string[] = [];
-  for (const request of commits(one.served.context)) {
-    committed.push(comparable(await unary(one.client, "KvCommit", request)));
+  for (const request of commits(single.served.context)) {
+    committed.push(comparable(await unary(single.client, "KvCommit", request)));
   }
-  const answers = await other.batch.call(
-    ...commits(other.served.context).map((Commit): Batched => ({ Commit })),
+  const answers = await grouped.batch.call(
+    ...commits(grouped.served.context).map((Commit): Batched => ({ Commit })),
   );
   for (const [i, want] of committed.entries()) {
     assert.is(comparable(answers[i]?.Commit), want, `commit ${i}`);
   }
-  assert.equal(await contents(other), await contents(one));
-  await one.served.stop();
-  await other.served.stop();
+  assert.equal(await contents(grouped), await contents(single));
+  await single.served.stop();
+  await grouped.served.stop();
 });
 
 test("a damaged prewrite ends its stream; those of another stream are answered", async () => {

@@ -116,7 +116,7 @@ test("4,000 lying contexts over the wire, beside honest requests", async () => {
   const near = [-1n, 1n, 1n << 32n].map((by) => BigInt.asUintN(64, clusterId + by));
   const anyCluster = fc.oneof(fc.constantFrom(...near), fc.bigInt(1n, (1n << 64n) - 1n));
   const others = fc.sample(anyCluster, { numRuns: 100, seed: SEED });
-  for (const id of others.filter((one) => one !== clusterId)) {
+  for (const id of others.filter((otherId) => otherId !== clusterId)) {
     const lie = { ...context, clusterId: fromBigInt(id) };
     const code = await unary(client, "RawPut", { context: lie, key, value: utf8("lie") }).then(
       () => 0,

@@ -79,7 +79,9 @@ test("an answer in a BatchCommands stream", () =>
   overSlowLink(async (client, { context }) => {
     const batch = new BatchClient(client);
     const got = await Promise.race([
-      batch.call({ RawGet: { context, key: KEY } }).then(([one]) => one?.RawGet?.value.length),
+      batch
+        .call({ RawGet: { context, key: KEY } })
+        .then(([answer]) => answer?.RawGet?.value.length),
       batch.ended.then((error) => error?.message),
     ]);
     assert.is(got, VALUE_BYTES);

@@ -264,8 +264,8 @@ async function mustBeWell(what: string): Promise<void> {
   const key = newKey();
   const put = [{ op: Op.Put, key, value: utf8("v") }];
   const startVersion = fromBigInt(nextTs());
-  const one = { context, mutations: put, primaryLock: key, startVersion, lockTtl: 3000 };
-  const { onePcCommitTs } = await unary(client, "KvPrewrite", { ...one, tryOnePc: true });
+  const request = { context, mutations: put, primaryLock: key, startVersion, lockTtl: 3000 };
+  const { onePcCommitTs } = await unary(client, "KvPrewrite", { ...request, tryOnePc: true });
   assert.ok(toBigInt(onePcCommitTs) > toBigInt(startVersion), `${what}: 1PC goes on`);
 }
 

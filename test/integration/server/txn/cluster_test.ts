@@ -59,7 +59,7 @@ test.after(async () => {
 /** The connection to a store, and the context in which its peer is addressed. */
 function placeOf(region: Region, storeId: bigint | undefined) {
   const index = cluster.stores.findIndex(({ id }) => id === storeId);
-  const peer = region.peers.find((one) => one.storeId === storeId);
+  const peer = region.peers.find((candidate) => candidate.storeId === storeId);
   assert.ok(index >= 0 && peer !== undefined);
   const context: kvrpcpb.IContext = {
     regionId: fromBigInt(region.id),
@@ -254,11 +254,11 @@ for (const [name, last] of [
   test(`the store of the empty key finds a deadlock that a wait ${name} closes`, async () => {
     // The first connection between the stores takes its time, and what is lost is asked again.
     await within(LIMIT_MS, "a deadlock", async () => {
-      const [one, two] = [nextTs(), nextTs()];
-      assert.equal((await lockRequest(left, "dead-a", one, -1)).errors, []);
-      assert.equal((await lockRequest(right, "z-dead", two, -1)).errors, []);
-      const far = (): ReturnType<typeof lockRequest> => lockRequest(right, "z-dead", one, 900);
-      const near = (): ReturnType<typeof lockRequest> => lockRequest(left, "dead-a", two, 900);
+      const [firstTs, secondTs] = [nextTs(), nextTs()];
+      assert.equal((await lockRequest(left, "dead-a", firstTs, -1)).errors, []);
+      assert.equal((await lockRequest(right, "z-dead", secondTs, -1)).errors, []);
+      const far = (): ReturnType<typeof lockRequest> => lockRequest(right, "z-dead", firstTs, 900);
+      const near = (): ReturnType<typeof lockRequest> => lockRequest(left, "dead-a", secondTs, 900);
       const [first, second] = last === "left" ? [far, near] : [near, far];
       const waits = first();
       await within(LIMIT_MS, "the first waits", async () => {
@@ -267,12 +267,12 @@ for (const [name, last] of [
         return entries.length === 1;
       });
       const closing = await second();
-      await rollBack(left, "dead-a", one);
-      await rollBack(right, "z-dead", two);
+      await rollBack(left, "dead-a", firstTs);
+      await rollBack(right, "z-dead", secondTs);
       await waits;
       const { deadlock } = closing.errors[0] ?? { deadlock: null };
       if (deadlock === null) return false;
-      const [waiter, holder] = last === "left" ? [two, one] : [one, two];
+      const [waiter, holder] = last === "left" ? [secondTs, firstTs] : [firstTs, secondTs];
       assert.is(toBigInt(deadlock.lockTs), holder);
       assert.is(Buffer.from(deadlock.lockKey).toString(), last === "left" ? "dead-a" : "z-dead");
       const chain = deadlock.waitChain.map((edge) => [edge.txn, edge.waitForTxn].map(toBigInt));

@@ -21,8 +21,8 @@ test("crc32c has the published values, in one piece and in two", () => {
   assert.is(maskedCrc(0), 0xa282ead8);
   const bytes = payload(1000, 3);
   for (let cut = 0; cut <= 40; cut++) {
-    const two = crc32c(bytes, cut, 1000, crc32c(bytes, 0, cut));
-    assert.is(two, crc32c(bytes, 0, 1000), `cut at ${cut}`);
+    const continued = crc32c(bytes, cut, 1000, crc32c(bytes, 0, cut));
+    assert.is(continued, crc32c(bytes, 0, 1000), `cut at ${cut}`);
   }
 });
 

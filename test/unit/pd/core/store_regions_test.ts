@@ -53,7 +53,7 @@ test("a set of ids against a model: members, size, samples without repetition", 
     const sample = set.sample(prng, 10);
     assert.is(new Set(sample).size, sample.length, "no id twice");
     assert.is(sample.length, Math.min(10, model.size));
-    assert.ok(sample.every((one) => model.has(one) && set.has(one)));
+    assert.ok(sample.every((member) => model.has(member) && set.has(member)));
   }
 });
 
@@ -71,10 +71,10 @@ test("counts by role follow reports, evictions and changes of leader", () => {
     regionSizeMiB: 10,
     balanceSizeMiB: 11,
   });
-  const [one, two, three] = first.meta.peers as [PeerInfo, PeerInfo, PeerInfo];
-  const peers = [one, two, { ...three, role: PEER_ROLE.learner }];
+  const [follower, leader, learner] = first.meta.peers as [PeerInfo, PeerInfo, PeerInfo];
+  const peers = [follower, leader, { ...learner, role: PEER_ROLE.learner }];
   const meta = { ...first.meta, peers, confVer: 2 };
-  cluster.putRegion({ ...first, meta, leader: two, pendingPeers: [three] });
+  cluster.putRegion({ ...first, meta, leader, pendingPeers: [learner] });
   assert.is(cluster.storeLoad(1).leaderCount, 0);
   assert.is(cluster.storeLoad(2).leaderCount, 2);
   assert.is(cluster.storeLoad(3).learnerCount, 1);

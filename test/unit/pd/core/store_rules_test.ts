@@ -167,8 +167,8 @@ test("heartbeats of unknown and removed stores", () => {
 test("states by silence: Up, Disconnected after 20 s, Down after max-store-down-time", () => {
   const at = (ageMs: number, state = 0, silentBeforeMs?: number): string => {
     const known = { ...info(store(1, "h:1", { state })), seenMs: HOUR_MS - ageMs };
-    const one = silentBeforeMs === undefined ? known : { ...known, silentBeforeMs };
-    return storeStateName(one, HOUR_MS, 30 * MINUTE_MS);
+    const record = silentBeforeMs === undefined ? known : { ...known, silentBeforeMs };
+    return storeStateName(record, HOUR_MS, 30 * MINUTE_MS);
   };
   assert.is(at(20_000), "Up");
   assert.is(at(20_001), "Disconnected");

@@ -35,7 +35,8 @@ for (const seed of SEEDS) {
     await cluster.run(REST_MS - cluster.nowMs - 1000);
     assert.is(cluster.regions.size, REGIONS, "they rest after the split");
     assert.is(cluster.orders.filter(({ merge }) => merge !== undefined).length, 0);
-    const isSmall = (): boolean => [...cluster.regions.values()].some((one) => one.sizeMiB <= 54n);
+    const isSmall = (): boolean =>
+      [...cluster.regions.values()].some((region) => region.sizeMiB <= 54n);
     await cluster.until(2 * HOUR_MS, "no region is small", () => !isSmall());
     assert.ok(cluster.regions.size <= 1000 / 55, `${cluster.regions.size} regions`);
     await cluster.run(30 * MINUTE_MS);
@@ -46,7 +47,7 @@ for (const seed of SEEDS) {
     assert.ok(spread(cluster.peerCounts()) <= 4, `${[...cluster.peerCounts().values()]}`);
     assert.ok(spread(cluster.leaderCounts()) <= 4, `${[...cluster.leaderCounts().values()]}`);
     assert.is(cluster.pd.basic.regionCount, cluster.regions.size, "PD knows what there is");
-    const sizes = [...cluster.regions.values()].reduce((sum, one) => sum + one.sizeMiB, 0n);
+    const sizes = [...cluster.regions.values()].reduce((sum, region) => sum + region.sizeMiB, 0n);
     assert.is(sizes, 1000n);
     const held = [...cluster.stores.keys()].map((id) => cluster.pd.basic.storeLoad(id));
     assert.is(

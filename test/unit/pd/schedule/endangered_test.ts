@@ -37,9 +37,9 @@ test("after many losses the most endangered region gets the first free slot", ()
 test("a store of twice the weight gets twice the leaders, one of weight 0 none", () => {
   const fixture = new ScheduleFixture().stores(3);
   for (let id = 1; id <= 60; id++) fixture.region(id, { peers: "1 2 3", leader: (id % 3) + 1 });
-  const [one, two, three] = fixture.basic.getStores().map(({ meta }) => meta.id);
-  fixture.basic.setStoreWeight(one as never, { leader: 2, region: 1 });
-  fixture.basic.setStoreWeight(three as never, { leader: 0, region: 1 });
+  const [store1, store2, store3] = fixture.basic.getStores().map(({ meta }) => meta.id);
+  fixture.basic.setStoreWeight(store1 as never, { leader: 2, region: 1 });
+  fixture.basic.setStoreWeight(store3 as never, { leader: 0, region: 1 });
   for (let turn = 0; turn < 60; turn++) {
     fixture.now += 1000;
     fixture.stores(3);
@@ -51,7 +51,9 @@ test("a store of twice the weight gets twice the leaders, one of weight 0 none",
       });
     }
   }
-  const counts = [one, two, three].map((id) => fixture.basic.storeLoad(id as never).leaderCount);
+  const counts = [store1, store2, store3].map(
+    (id) => fixture.basic.storeLoad(id as never).leaderCount,
+  );
   assert.is(counts[2], 0, counts.join());
   const ratio = (counts[0] as number) / (counts[1] as number);
   assert.ok(ratio > 1.2 && ratio < 2.8, counts.join());

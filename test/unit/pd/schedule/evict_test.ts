@@ -38,8 +38,8 @@ test("evict-leader empties a store, and nothing brings a leader back until it en
   const [first, ...others] = leaders(fixture);
   assert.is(first, 0);
   assert.ok(Math.abs((others[0] as number) - (others[1] as number)) <= 1, others.join());
-  const [one] = fixture.basic.getStores();
-  assert.is(schedulers.removeStore(EVICT, one?.meta.id as never), undefined);
+  const [store] = fixture.basic.getStores();
+  assert.is(schedulers.removeStore(EVICT, store?.meta.id as never), undefined);
   assert.is(schedulers.get(EVICT), undefined, "it ends with its last store");
   run(fixture, 30);
   assert.equal(leaders(fixture), [3, 3, 3]);

@@ -312,17 +312,17 @@ test("people merge what the checker would not, but only neighbours that may be o
   const fixture = threeRegions({ regions: { 2: { sizeMiB: 90 } } });
   const info = { desc: "admin-merge-region", kind: "admin" } as const;
   const regions = [1, 2, 3].map((id) => fixture.basic.getRegion(id) as never);
-  const [one, two, three] = regions as [never, never, never];
+  const [region1, region2, region3] = regions as [never, never, never];
   const build = (from: never, to: never) => mergeRegionsOperator(fixture.context, from, to, info);
-  assert.equal(stepsOf(build(one, three)), ["region 3 is not a neighbour"]);
-  assert.equal(stepsOf(build(one, one)), ["region 1 is not a neighbour"]);
+  assert.equal(stepsOf(build(region1, region3)), ["region 3 is not a neighbour"]);
+  assert.equal(stepsOf(build(region1, region1)), ["region 1 is not a neighbour"]);
   fixture.placement = { ...NO_PLACEMENT, spansKeyspaces: () => true };
-  assert.equal(stepsOf(build(two, three)), ["region 3 belongs to another keyspace"]);
+  assert.equal(stepsOf(build(region2, region3)), ["region 3 belongs to another keyspace"]);
   fixture.placement = NO_PLACEMENT;
-  const built = build(two, three);
+  const built = build(region2, region3);
   assert.ok(built.ok && fixture.operators.add(built.value) === undefined);
   assert.is(fixture.operators.get(3)?.kind, "admin");
-  const second = build(one, two);
+  const second = build(region1, region2);
   assert.match(
     (second.ok && fixture.operators.add(second.value)) || "",
     /^region 2: the region has/,

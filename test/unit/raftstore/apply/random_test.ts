@@ -197,8 +197,12 @@ for (const seed of SEEDS) {
     let heard = 0;
     for (const [id, proposals] of replica.proposals) {
       const region = model.regions.get(id);
-      for (const one of proposals) {
-        assert.equal(kinds([one]), [region?.answers.get(one.index)], `${id}/${one.index}`);
+      for (const proposed of proposals) {
+        assert.equal(
+          kinds([proposed]),
+          [region?.answers.get(proposed.index)],
+          `${id}/${proposed.index}`,
+        );
         heard++;
       }
     }

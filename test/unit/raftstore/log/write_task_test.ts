@@ -48,14 +48,14 @@ function plainEntry(bytes: Uint8Array): unknown {
 
 test("a row is its entries and its raft state", () => {
   const records = [...writeRecords(encoded([row(2, 6, 2)]))];
-  const keys = records.map((one) => (one.kind === "put" ? toHex(one.key) : one.kind));
+  const keys = records.map((record) => (record.kind === "put" ? toHex(record.key) : record.kind));
   assert.equal(keys, [
     toHex(cfKey("raft", raftLogKey(2, 6n))),
     toHex(cfKey("raft", raftLogKey(2, 7n))),
     toHex(cfKey("raft", raftStateKey(2))),
   ]);
-  const [first, second, state] = records.map((one) =>
-    one.kind === "put" ? one.value : new Uint8Array(0),
+  const [first, second, state] = records.map((record) =>
+    record.kind === "put" ? record.value : new Uint8Array(0),
   ) as [Uint8Array, Uint8Array, Uint8Array];
   assert.equal([first, second].map(plainEntry), row(2, 6, 2).entries);
   const expected = { term: 7, vote: 3, commit: 6, lastIndex: 7 };
@@ -68,8 +68,8 @@ test("a snapshot cuts the old log and leaves its three states", () => {
     applyState: Uint8Array.of(2, 2),
     snapshotRaftState: Uint8Array.of(3, 3, 3),
   };
-  const one = { ...row(2, 9, 1), cutFrom: 6, cutTo: 9, snapshot };
-  const records = [...writeRecords(encoded([one]))];
+  const ready = { ...row(2, 9, 1), cutFrom: 6, cutTo: 9, snapshot };
+  const records = [...writeRecords(encoded([ready]))];
   assert.equal(
     records.map(({ kind }) => kind),
     ["delete", "delete", "delete", "put", "put", "put", "put", "put"],

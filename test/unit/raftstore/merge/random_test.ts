@@ -49,7 +49,7 @@ class Run {
   put(): void {
     const key = this.prng.pick(KEYS);
     // One write of a key at a time: then the order of writes is known.
-    if (this.open.some((one) => one.key === key && one.answers.length === 0)) return;
+    if (this.open.some((write) => write.key === key && write.answers.length === 0)) return;
     const id = this.cluster.regionOf(key);
     const leader = id === undefined ? undefined : this.cluster.leaderOf(id);
     if (id === undefined || leader === undefined) return;
@@ -114,9 +114,10 @@ class Run {
     const deaf = this.prng.range(1, 4);
     const leaders = this.leaders();
     const isOne = leaders.length > 0 && this.prng.ratio(1, 2);
-    const one = isOne ? this.prng.pick(leaders).regionId : undefined;
-    this.cluster.filter = (_, to, { regionId }) => to !== deaf || (one ?? regionId) !== regionId;
-    this.log.push(`store ${deaf} hears nothing of ${one ?? "all"}`);
+    const onlyRegion = isOne ? this.prng.pick(leaders).regionId : undefined;
+    this.cluster.filter = (_, to, { regionId }) =>
+      to !== deaf || (onlyRegion ?? regionId) !== regionId;
+    this.log.push(`store ${deaf} hears nothing of ${onlyRegion ?? "all"}`);
   }
 
   crash(): void {

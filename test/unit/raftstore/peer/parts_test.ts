@@ -191,7 +191,8 @@ test("what has nothing to write is durable when all before it is", () => {
     messages: [],
   });
   const queue = [ready(1, true), ready(2, false), ready(3, true), ready(4, false), ready(5, true)];
-  const numbers = (taken: readonly UnpersistedReady[]): number[] => taken.map((one) => one.number);
+  const numbers = (taken: readonly UnpersistedReady[]): number[] =>
+    taken.map((unpersisted) => unpersisted.number);
   assert.equal(numbers(takePersisted(queue, 1)), [1, 2]);
   assert.equal(numbers(takePersisted(queue, 2)), []);
   assert.equal(numbers(takePersisted(queue, 3)), [3, 4]);
@@ -209,8 +210,8 @@ async function storedLog(entries: readonly Entry[]): Promise<EntryStorage> {
     throw error;
   });
   const batch = new WriteBatchBuilder();
-  for (const one of entries) {
-    batch.put("raft", raftLogKey(2, BigInt(one.index)), encodeEntryForTest(one));
+  for (const stored of entries) {
+    batch.put("raft", raftLogKey(2, BigInt(stored.index)), encodeEntryForTest(stored));
   }
   await engine.write(batch, { sync: true });
   const lastIndex = entries[entries.length - 1]?.index ?? 5;

@@ -197,7 +197,7 @@ async function storm(cluster: RaftCluster, prng: Prng): Promise<readonly Write[]
   const ids = cluster.stores.map(({ id }) => id);
   for (let step = 0; step < STEPS; step++) {
     const dice = prng.below(20);
-    const one = prng.pick(ids);
+    const picked = prng.pick(ids);
     if (dice < 10) {
       for (const store of cluster.stores) {
         if (store.peer(2)?.isLeader !== true) continue;
@@ -206,15 +206,15 @@ async function storm(cluster: RaftCluster, prng: Prng): Promise<readonly Write[]
       }
       if (prng.ratio(1, 2)) await cluster.settle();
     } else if (dice < 13) {
-      const cut = prng.ratio(2, 3) ? (cluster.leaderOf(2)?.id ?? one) : one;
+      const cut = prng.ratio(2, 3) ? (cluster.leaderOf(2)?.id ?? picked) : picked;
       cluster.filter = (from) => from !== cut;
       if (prng.ratio(1, 2)) cluster.filter = (_from, to) => to !== cut;
     } else if (dice < 15) cluster.heal();
     else if (dice < 16) compact(cluster);
-    else if (dice < 17) changeMember(cluster, one, 100 + step, prng);
+    else if (dice < 17) changeMember(cluster, picked, 100 + step, prng);
     else if (dice < 18) {
-      cluster.store(one).live.shutdown();
-      await cluster.restart(one);
+      cluster.store(picked).live.shutdown();
+      await cluster.restart(picked);
     } else await cluster.tick(prng.range(1, 30));
   }
   return writes;

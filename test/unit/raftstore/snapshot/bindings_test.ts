@@ -226,7 +226,7 @@ if (harness === undefined) {
       await within(20_000, "it asks again", () => handleWaits > 1);
       assert.not(done);
     }
-    for (const one of held) one.close();
+    for (const snapshot of held) snapshot.close();
     await within(20_000, "the data are deleted", () => done);
     assert.equal(dataOf(store.engine), []);
     await close(store);

@@ -61,7 +61,7 @@ function forge(chunks: readonly Uint8Array[]): Uint8Array[] {
 }
 
 function replaced(chunks: readonly Uint8Array[], at: number, chunk: Uint8Array): Uint8Array[] {
-  return chunks.map((one, i) => (i === at ? chunk : one));
+  return chunks.map((kept, i) => (i === at ? chunk : kept));
 }
 
 test("a stream brings exactly the region's data, in chunks of at most 1 MiB", async () => {

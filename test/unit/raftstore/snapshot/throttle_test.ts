@@ -83,7 +83,7 @@ function span(startKey: string, endKey: string): KeySpan {
 }
 
 function text(spans: readonly KeySpan[]): string {
-  return spans.map((one) => `${utf8Text(one.startKey)}-${utf8Text(one.endKey)}`).join(" ");
+  return spans.map((range) => `${utf8Text(range.startKey)}-${utf8Text(range.endKey)}`).join(" ");
 }
 
 function utf8Text(bytes: Uint8Array): string {
@@ -111,17 +111,17 @@ test("jobs never run beside or before an earlier one that overlaps", () => {
     const spans: KeySpan[] = [];
     for (let i = 0; i < 20; i++) {
       const start = prng.below(200);
-      const one = {
+      const keys = {
         startKey: Uint8Array.of(start),
         endKey: prng.ratio(1, 10)
           ? new Uint8Array(0)
           : Uint8Array.of(Math.min(255, start + prng.range(1, 60))),
       };
-      spans.push(one);
-      jobs.add([one], (done) => {
+      spans.push(keys);
+      jobs.add([keys], (done) => {
         for (let before = 0; before < i; before++) {
           const earlier = spans[before] as KeySpan;
-          const blocks = !ended.has(before) && spansOverlap(earlier, one);
+          const blocks = !ended.has(before) && spansOverlap(earlier, keys);
           assert.not(blocks, `round ${round}: ${i} runs before ${before} ended`);
         }
         started.push(i);
@@ -134,11 +134,11 @@ test("jobs never run beside or before an earlier one that overlaps", () => {
 
     function endOne(): void {
       const running = [...finish.keys()];
-      const one = running[prng.below(Math.max(1, running.length))];
-      if (one === undefined) return;
-      const done = finish.get(one);
-      finish.delete(one);
-      ended.add(one);
+      const job = running[prng.below(Math.max(1, running.length))];
+      if (job === undefined) return;
+      const done = finish.get(job);
+      finish.delete(job);
+      ended.add(job);
       done?.();
     }
   }
@@ -148,9 +148,9 @@ test("jobs that touch nothing in common run side by side, up to the bound", () =
   const jobs = new RangeJobs(2);
   const running: string[] = [];
   const ends: (() => void)[] = [];
-  for (const one of [span("a", "b"), span("c", "d"), span("e", "f")]) {
-    jobs.add([one], (done) => {
-      running.push(toHex(one.startKey));
+  for (const range of [span("a", "b"), span("c", "d"), span("e", "f")]) {
+    jobs.add([range], (done) => {
+      running.push(toHex(range.startKey));
       ends.push(done);
     });
   }

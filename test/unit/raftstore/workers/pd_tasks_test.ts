@@ -128,7 +128,7 @@ test("a request without ids is answered", async () => {
 test("a bounded number of requests wait for ids at a time, and a stopped store answers them", async () => {
   const { tasks, sent } = make();
   const requests = Array.from({ length: 1025 }, () => splitRequest("f"));
-  for (const one of requests) tasks.askSplit(REGION, SELF, one);
+  for (const request of requests) tasks.askSplit(REGION, SELF, request);
   const last = requests[1024]?.answers[0];
   assert.is(last?.ok === false && last.error.kind, "serverIsBusy");
   tasks.stop();

@@ -15,7 +15,7 @@ for (const [name, version] of Object.entries(API_VERSION)) {
         const fixture = await startFixture({ storage: { apiVersion: version }, clock });
         const run = new ModelRun(fixture, clock, version);
         try {
-          for (const one of commands) await run.step(one);
+          for (const command of commands) await run.step(command);
         } finally {
           await fixture.store.stop();
           await fixture.engine.close();

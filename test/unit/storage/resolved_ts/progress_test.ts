@@ -54,11 +54,11 @@ test("never more than the largest promise for what is applied, never less than b
       const progress = new ReadProgress();
       const told: ReadState[] = [];
       let [applied, before] = [0, 0n];
-      for (const one of steps) {
-        if ("index" in one) {
-          told.push(state(one.index, one.ts));
-          progress.advance(2, state(one.index, one.ts));
-        } else applied += one.applied;
+      for (const next of steps) {
+        if ("index" in next) {
+          told.push(state(next.index, next.ts));
+          progress.advance(2, state(next.index, next.ts));
+        } else applied += next.applied;
         const safeTs = progress.safeTs(peer(applied));
         const allowed = told.filter(({ appliedIndex }) => appliedIndex <= applied);
         assert.ok(safeTs === 0n || allowed.some((known) => known.safeTs === safeTs));

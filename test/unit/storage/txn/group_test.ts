@@ -526,9 +526,9 @@ function someRequests(prng: Prng, round: number): Request[] {
 test("random requests: together and alone they answer and write the same", async () => {
   const seen = new Map<string, number>();
   for (const seed of seedsFrom(1, 30)) {
-    await withTxnRegions(async (one) => {
-      await withTxnRegions(async (other) => {
-        for (const setup of [one, other]) {
+    await withTxnRegions(async (sequential) => {
+      await withTxnRegions(async (grouped) => {
+        for (const setup of [sequential, grouped]) {
           await sync(setup);
           // max_ts is above all of them, so that the order of checks for it does not matter.
           mustOk(await setup.storage.txn.get(setup.ctx, enc("a"), 9000n, newDetails()));
@@ -536,13 +536,13 @@ test("random requests: together and alone they answer and write the same", async
         const prng = new Prng(BigInt(seed));
         for (let round = 0; round < 25; round++) {
           const requests = someRequests(prng, round);
-          const expected = await alone(one, one.ctx, requests);
-          const replies = await together(other, other.ctx, requests);
+          const expected = await alone(sequential, sequential.ctx, requests);
+          const replies = await together(grouped, grouped.ctx, requests);
           await settle();
           const context = `seed ${seed}, round ${round}`;
           assert.equal(replies.map(shown), expected.map(shown), context);
-          assert.equal(contentsOf(other.engine), contentsOf(one.engine), context);
-          assertIdle(other);
+          assert.equal(contentsOf(grouped.engine), contentsOf(sequential.engine), context);
+          assertIdle(grouped);
           for (const reply of replies) {
             const what = outcomeOf(reply);
             seen.set(what, (seen.get(what) ?? 0) + 1);

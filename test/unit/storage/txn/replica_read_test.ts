@@ -119,7 +119,7 @@ test("ReadIndex with ranges: max_ts of the leader rises, its memory lock is the 
       assert.equal(await ask(50n), { readIndex: 7n }, "without ranges nothing blocks");
       assert.is(leader.maxTs, 50n);
     }
-    const asked = regions.sent.filter((one) => one.kind === "read");
+    const asked = regions.sent.filter((message) => message.kind === "read");
     assert.is(asked.length, 8);
     pd.nextTs = composeTs(1_000_000n, 0n);
     storage.txn.maxTs.start();

@@ -23,7 +23,7 @@ function edge(txn: number, waitForTxn: number, keyHash = txn * 100 + waitForTxn)
 /** Adds edges at time 0; none closes a cycle. */
 function tableOf(...edges: readonly WaitForEntry[]): DetectTable {
   const table = new DetectTable(TTL);
-  for (const one of edges) assert.is(table.detect(0, one), undefined);
+  for (const wait of edges) assert.is(table.detect(0, wait), undefined);
   return table;
 }
 
@@ -107,7 +107,7 @@ test("TTL: an expired edge that comes back is checked anew", () => {
 
 test("bound: one edge too many is not registered, expired ones make room", () => {
   const table = new DetectTable(TTL, 2);
-  for (const one of [edge(1, 2), edge(3, 4), edge(5, 6)]) table.detect(0, one);
+  for (const wait of [edge(1, 2), edge(3, 4), edge(5, 6)]) table.detect(0, wait);
   assert.is(table.size, 2);
   table.detect(20_000, edge(5, 6));
   assert.is(table.size, 1);

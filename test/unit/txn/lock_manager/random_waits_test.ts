@@ -148,25 +148,25 @@ test("every wait ends once, when and how the model says, and takes its edge back
         }
         return texts;
       };
-      for (const one of steps) {
-        if (one.kind === "wait") {
-          const { key, startTs, force, timeoutMs } = one;
+      for (const next of steps) {
+        if (next.kind === "wait") {
+          const { key, startTs, force, timeoutMs } = next;
           const fields = { allowLockWithConflict: force, waitTimeoutMs: timeoutMs };
           const { token, effects } = manager.wait(now, waitFor(key, startTs, 5, fields));
           assert.equal(effects, []);
           const deadlineMs = now + (timeoutMs === 0 ? 1000 : Math.min(timeoutMs, 1000));
           model.add({ token, key, startTs, force, deadlineMs });
-        } else if (one.kind === "release") {
-          const effects = manager.release(now, [released(one.key, 5, 30)]);
-          assert.equal(end(effects), model.release(now, one.key));
-        } else if (one.kind === "cancel") {
-          const wait = model.waits[one.index];
+        } else if (next.kind === "release") {
+          const effects = manager.release(now, [released(next.key, 5, 30)]);
+          assert.equal(end(effects), model.release(now, next.key));
+        } else if (next.kind === "cancel") {
+          const wait = model.waits[next.index];
           if (wait === undefined) continue;
           manager.cancel(now, wait.token);
           model.remove(wait.token);
         } else {
           // Each millisecond by itself: so nothing is late, and order within one is all that is free.
-          for (const until = now + one.ms; now < until; ) {
+          for (const until = now + next.ms; now < until; ) {
             now++;
             const due = manager.nextDeadlineMs;
             const effects = due !== undefined && due <= now ? manager.tick(now) : [];
