@@ -136,6 +136,8 @@ export class Arena implements LinearMemory {
   /** Starts a turn. Turns must not nest: a second user would overwrite the bytes of the first. */
   enter(): void {
     assert(!this.inTurn, "the arena has one user at a time");
+    // Growing detaches the buffer, which leaves its views empty.
+    assert(this.u8.length > 0, "linear memory never grows");
     this.inTurn = true;
   }
 

@@ -90,7 +90,10 @@ function onPropose(raft: Raft, proposals: readonly Entry[]): StepError | null {
   )
     return "UncommittedTooLarge";
   raft.uncommittedBytes += bytes;
-  if (confIndex !== 0) raft.pendingConfIndex = confIndex;
+  if (confIndex !== 0) {
+    assert(raft.committedInTerm(), "members change only after a commit in the leader's term");
+    raft.pendingConfIndex = confIndex;
+  }
   appendOwn(raft, proposals);
   bcastAppend(raft);
   return null;

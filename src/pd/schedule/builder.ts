@@ -5,7 +5,7 @@
  * moves before its peer is demoted or removed. PURE.
  * Source: pd pkg/schedule/operator/builder.go; joint consensus: raft dissertation 4.3.
  */
-import { err, ok, type Result } from "../../base/index.js";
+import { assert, err, ok, type Result } from "../../base/index.js";
 import { PEER_ROLE } from "../../region/index.js";
 import { inJointState, isLearner, type RegionInfo } from "../core/index.js";
 import { type PeersDiff, peersDiff, type TargetPeer } from "./builder_diff.js";
@@ -138,6 +138,7 @@ function removePeer(
   state: BuildState,
   { storeId, id }: { storeId: number; id: number },
 ): void {
+  assert(storeId !== state.leader, "the leader moves before its peer is removed");
   const seenMs = cluster.basic.getStore(storeId)?.seenMs ?? cluster.nowMs();
   const isDownStore = cluster.nowMs() - seenMs > cluster.config.maxStoreDownTimeMs;
   state.steps.push({ kind: "remove_peer", storeId, peerId: id, isDownStore });

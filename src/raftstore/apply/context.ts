@@ -6,7 +6,7 @@
  * No save points are needed: exec functions check an entry first, and append records only when
  * nothing can fail any more.
  */
-import { MIB } from "../../base/index.js";
+import { assert, MIB } from "../../base/index.js";
 import { mergeRepresentations, type WriteBatch, WriteBatchBuilder } from "../../engine/index.js";
 import type { ApplyRes, ProposalDone } from "../fsm/messages.js";
 import type { ApplyMetrics } from "./metrics.js";
@@ -74,6 +74,10 @@ export class ApplyContext {
     const completion = this.completion;
     this.completion = newCompletion();
     if (this.touched.size === 0) {
+      assert(
+        this.data.length === 0 && this.states.count === 0,
+        "an entry's changes are written with its applied index",
+      );
       this.writer.follow(completion);
       return;
     }

@@ -187,10 +187,15 @@ class ApplyPoller implements PollHandler<ApplyFsm, ApplyMsg, Fsm, never> {
   private snapshot(fsm: ApplyFsm, { toPeerId }: SnapshotTask): void {
     const { delegate } = fsm;
     const { snapshots, notify, port } = this.system.deps;
+    const { appliedIndex } = delegate.applyState;
     fsm.waiting = true;
     this.ctx.afterWritten(() => {
       fsm.waiting = false;
       const { regionId, region, applyState, appliedTerm } = delegate;
+      assert(
+        applyState.appliedIndex === appliedIndex,
+        "a delegate rests until its snapshot is taken",
+      );
       const done = (result: GeneratedSnapshot): void => {
         notify(regionId, { kind: "snapshotGenerated", result });
       };

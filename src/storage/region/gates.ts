@@ -20,6 +20,12 @@ export class RegionGates {
     return this.regions.get(regionId)?.held !== undefined;
   }
 
+  /** Whether the gate is closed and no write is under way. */
+  isDrained(regionId: number): boolean {
+    const gate = this.regions.get(regionId);
+    return gate?.held !== undefined && gate.inFlight === 0;
+  }
+
   /** Calls `submit` when the region's gate, which is closed, opens. */
   hold(regionId: number, submit: () => void): void {
     const held = this.regions.get(regionId)?.held;

@@ -203,6 +203,7 @@ export class RaftKv implements KvEngine {
       const reply = await this.read(
         { ...header, replicaRead: false, staleRead: false },
         (peer): Reply<void> => {
+          assert(this.gates.isDrained(regionId), "no write is under way in an exclusive section");
           const batch = section(peer);
           if (batch !== undefined) written = this.writeExclusive(peer, header, batch);
           return DONE;

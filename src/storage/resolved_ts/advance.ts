@@ -15,7 +15,7 @@
  * Source: tikv components/resolved_ts/src/{advance,resolver}.rs, which follow locks by observing
  * applies and ask a quorum instead of relying on the lease.
  */
-import { type Clock, type Logger, type Timers, U64_MAX } from "../../base/index.js";
+import { assert, type Clock, type Logger, type Timers, U64_MAX } from "../../base/index.js";
 import { dataEndKey, dataKey, LOCK_TYPE, parseLock } from "../../codec/index.js";
 import type { Engine, Snapshot } from "../../engine/index.js";
 import { appliedIndexOf, type ReadDelegate } from "../../raftstore/index.js";
@@ -110,6 +110,8 @@ export class AdvanceTsWorker {
     infos: LeaderInfos,
   ): void {
     const { clock, concurrencyManager, engine, metrics, progress } = this.deps;
+    // U64_MAX means "newest" and raises nothing.
+    assert(ts <= concurrencyManager.maxTs || ts === U64_MAX, "max_ts is raised before a promise");
     const startedMs = clock.monotonicMs();
     const inMemory = concurrencyManager.globalMinLockTs();
     const limit = inMemory === undefined || inMemory > ts ? ts : inMemory - 1n;

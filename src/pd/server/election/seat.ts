@@ -5,7 +5,14 @@
  * serve at once. etcd's leases are not used, because etcd may end one before its holder expects it.
  */
 import { randomUUID } from "node:crypto";
-import { type Clock, equalBytes, errorMessage, TikvError, utf8 } from "../../../base/index.js";
+import {
+  assert,
+  type Clock,
+  equalBytes,
+  errorMessage,
+  TikvError,
+  utf8,
+} from "../../../base/index.js";
 import type { mvccpb } from "../../../pb/index.js";
 import { sleep, startTimer, type Timer } from "../../../timers/index.js";
 import type { EtcdLink, EtcdOp } from "./etcd_link.js";
@@ -33,6 +40,7 @@ export class Seat {
   private renewal: Timer | undefined;
   private leaving: Promise<void> | undefined;
   private writes = 0;
+  private isWriting = false;
   private readonly id = randomUUID();
   private readonly record: Uint8Array;
   private readonly leaseMs: number;
@@ -70,6 +78,16 @@ export class Seat {
    * have happened then, but not after the next leader has taken the seat.
    */
   async write(ops: readonly EtcdOp[]): Promise<void> {
+    assert(!this.isWriting, "saves take effect in order, one write at a time");
+    this.isWriting = true;
+    try {
+      await this.writeFenced(ops);
+    } finally {
+      this.isWriting = false;
+    }
+  }
+
+  private async writeFenced(ops: readonly EtcdOp[]): Promise<void> {
     const { clock, leaseMs, link } = this;
     const compare = [link.holds(FENCE_PATH, this.fence())];
     this.writes++;
