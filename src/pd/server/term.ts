@@ -15,9 +15,10 @@ import type { ClientPortServices } from "./front.js";
 import { type PdGc, pdGc } from "./gc_control.js";
 import { GcManager } from "./gc_manager.js";
 import { HeartbeatStreams } from "./grpc/hb_streams.js";
+import { keyspaceHandlers, keyspaceStreams } from "./grpc/keyspace.js";
 import { recoveryHandlers } from "./grpc/recovery.js";
+import { resourceGroupHandlers, resourceGroupStreams } from "./grpc/resource_groups.js";
 import { pdHandlers } from "./grpc/service.js";
-import { sharedServices } from "./grpc/shared_services.js";
 import { storeProbe } from "./grpc/store_probe.js";
 import { pdStreams } from "./grpc/streams.js";
 import { type Handlers, unaryService } from "./grpc/unary.js";
@@ -92,7 +93,7 @@ interface Parts extends SharedState {
 }
 
 function grpcServices(parts: Parts): ClientPortServices["grpc"] {
-  const { cluster, metrics, options, deps } = parts;
+  const { cluster, keyspaces, resources, metrics, options, deps } = parts;
   const { clock, logger } = deps;
   const pendingMax = options.limits.streamPendingMax;
   const times = { nowMs: () => clock.nowMs(), monotonicMs: () => clock.monotonicMs() };
@@ -100,10 +101,14 @@ function grpcServices(parts: Parts): ClientPortServices["grpc"] {
   const unary = <S extends ServiceName>(name: S, handlers: Handlers<S>) =>
     [name, unaryService(name, handlers, { clock, logger, metrics })] as const;
   const [pdName, pdUnary] = unary("pdpb.PD", pdHandlers(parts));
+  const [keyspace, lookUps] = unary("keyspacepb.Keyspace", keyspaceHandlers(cluster, keyspaces));
+  const groupHandlers = resourceGroupHandlers(resources);
+  const [group, groupMethods] = unary("resource_manager.ResourceManager", groupHandlers);
   return [
     [pdName, { ...pdUnary, ...streams }],
     unary("rutilepb.Recovery", recoveryHandlers(cluster)),
-    ...sharedServices({ ...parts, pendingMax }, unary),
+    [keyspace, { ...lookUps, ...keyspaceStreams(cluster, keyspaces) }],
+    [group, { ...groupMethods, ...resourceGroupStreams(resources, { metrics, pendingMax }) }],
     ...etcdServices({ ...parts, clusterId: cluster.id }, unary),
   ];
 }

@@ -1,17 +1,17 @@
 /**
  * Applies admin commands: checks the proposer's epoch, runs the exec function of the command, and
  * asserts that the epoch changed as the rules say. A refused command changes only the applied
- * index. Source: tikv raftstore/store/fsm/apply.rs exec_admin_cmd.
+ * index. Source: tikv raftstore/store/fsm/apply.rs exec_admin_cmd, exec_compact_log, exec_flashback.
  */
-import { assert, err } from "../../base/index.js";
+import { assert, err, ok } from "../../base/index.js";
+import { regionStateKey } from "../../codec/index.js";
 import { proposalInMergingMode, type Region, type RegionError } from "../../region/index.js";
 import type { LoggedAdmin } from "../log/cmd_codec.js";
+import { encodeRegionLocalState, PEER_STATE } from "../log/local_state.js";
 import { checkEpoch, EPOCH_RULES } from "../region/epoch.js";
 import { checkFlashback } from "../region/request_check.js";
-import type { ExecInput, ExecOutcome } from "./exec.js";
-import { execCompactLog } from "./exec_compact_log.js";
+import { type ExecInput, type ExecOutcome, refused } from "./exec.js";
 import { execConfChange } from "./exec_conf_change.js";
-import { execFlashback } from "./exec_flashback.js";
 import { execCommitMerge, execPrepareMerge, execRollbackMerge } from "./exec_merge.js";
 import { execSplit } from "./exec_split.js";
 
@@ -20,10 +20,10 @@ export function execAdmin(input: ExecInput): ExecOutcome {
   const { command, region, metrics } = input;
   const counts = metrics.admin[command.kind];
   counts.all++;
-  const refused = checkAdmin(input);
-  if (refused !== undefined) {
-    if (refused.kind === "epochNotMatch") metrics.epochNotMatch++;
-    return err(refused);
+  const refusal = checkAdmin(input);
+  if (refusal !== undefined) {
+    if (refusal.kind === "epochNotMatch") metrics.epochNotMatch++;
+    return err(refusal);
   }
   const recordsCount = input.states.count;
   const outcome = dispatch(input);
@@ -82,6 +82,43 @@ function dispatch(input: ExecInput): ExecOutcome {
     case "compactLog":
       return execCompactLog({ ...input, command });
   }
+}
+
+type CompactLog = Extract<LoggedAdmin, { readonly kind: "compactLog" }>;
+
+/**
+ * Truncates the log up to and including `index`; no effect if that was already done. Only the
+ * truncated state moves: the peer deletes the entries after this is written.
+ */
+function execCompactLog(input: ExecInput<CompactLog>): ExecOutcome {
+  const { index, term } = input.command;
+  if (term === 0) return refused("command format is outdated, please upgrade leader");
+  if (index <= input.truncatedIndex) return ok({ regions: [] });
+  assert(index < input.entry.index, "only applied entries are compacted");
+  return ok({
+    regions: [],
+    result: { kind: "compactLog", truncatedIndex: index, truncatedTerm: term },
+  });
+}
+
+type Flashback = Extract<
+  LoggedAdmin,
+  { readonly kind: "prepareFlashback" } | { readonly kind: "finishFlashback" }
+>;
+
+/**
+ * Applies the begin or the end of a flashback. They change the region's state and not its epoch, and
+ * may be repeated.
+ */
+function execFlashback({ command, region, states }: ExecInput<Flashback>): ExecOutcome {
+  const { flashbackStartTs: _ts, isInFlashback: _is, ...open } = region;
+  const after: Region =
+    command.kind === "finishFlashback"
+      ? open
+      : { ...open, isInFlashback: true, flashbackStartTs: command.startTs };
+  const state = { state: PEER_STATE.Normal, region: after };
+  states.put("raft", regionStateKey(region.id), encodeRegionLocalState(state));
+  return ok({ regions: [after], region: after, result: { kind: "flashback", region: after } });
 }
 
 function assertEpoch(command: LoggedAdmin, before: Region, after: Region): void {

@@ -2,22 +2,22 @@
  * All checkers on one region, in order: out of a joint state first, then a split where other
  * placement rules begin, then the replicas, by those rules or by `replication.*`, and last a merge.
  * A region that an operator works on is left alone. PURE.
- * Source: pd pkg/schedule/checker/checker_controller.go.
+ * Source: pd pkg/schedule/checker/{checker_controller,joint_state_checker,split_checker}.go.
  */
-import type { Id, RegionInfo } from "../../core/index.js";
+import { type Id, inJointState, type RegionInfo } from "../../core/index.js";
+import type { Built } from "../builder.js";
+import { leaveJointOperator, splitRegionOperator } from "../create_operator.js";
 import type { HotRegions } from "../hot_regions.js";
 import { SplitTimes } from "../merge/split_times.js";
 import type { ScheduleMetrics } from "../metrics.js";
 import type { Operator } from "../operator.js";
 import type { OperatorController } from "../operator_controller.js";
 import type { CheckContext } from "./context.js";
-import { checkJointState } from "./joint_state.js";
 import { checkLearners } from "./learner.js";
 import { checkMerge, type MergeContext } from "./merge.js";
 import { type CheckReason, CheckReasons } from "./reasons.js";
 import { checkReplicas } from "./replica.js";
 import { checkRules } from "./rule.js";
-import { checkBorders } from "./split.js";
 
 /** What all reasons have that name a limit. */
 const LIMIT = /\blimit\b/;
@@ -104,4 +104,34 @@ export class CheckerController {
     this.context.explain(region, "replica_checker", "replica-schedule-limit is reached");
     return undefined;
   }
+}
+
+/** Returns the operator that leaves the joint state, if the region is in one. */
+function checkJointState(context: CheckContext, region: RegionInfo): Operator | undefined {
+  if (!inJointState(region.meta.peers)) return undefined;
+  return reported(context, region, "joint_state_checker", leaveJointOperator(context, region));
+}
+
+/**
+ * Returns the operator that splits the region where other placement rules or labels begin inside of
+ * it, so that one set of rules applies to each part.
+ */
+function checkBorders(context: CheckContext, region: RegionInfo): Operator | undefined {
+  const borders = context.cluster.placement.bordersIn(region.meta);
+  if (borders.length === 0) return undefined;
+  const info = { desc: "rule-split-region", kind: "split" } as const;
+  const built = splitRegionOperator(context, region, borders, info);
+  return reported(context, region, "split_checker", built);
+}
+
+/** Counts what a checker has built, and notes the reason if that is no operator. */
+function reported(
+  context: CheckContext,
+  region: RegionInfo,
+  checker: string,
+  built: Built,
+): Operator | undefined {
+  context.metrics.checker(checker, built.ok ? "new-operator" : "create-operator-fail");
+  if (!built.ok) context.explain(region, checker, built.error);
+  return built.ok ? built.value : undefined;
 }

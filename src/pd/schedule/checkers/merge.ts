@@ -5,7 +5,8 @@
  * Beyond PD: a neighbour that has an operator, or whose stores cannot take the region now, is passed
  * over, so that the other one gets a chance.
  */
-import { MINUTE_MS } from "../../../base/index.js";
+import { MINUTE_MS, toHex } from "../../../base/index.js";
+import { decodeBytesAt } from "../../../codec/index.js";
 import { isHealthy, isRemoving, type RegionInfo, storePeer } from "../../core/index.js";
 import type { ScheduleConfig } from "../config.js";
 import { regionTarget } from "../filters.js";
@@ -13,7 +14,6 @@ import type { HotRegions } from "../hot_regions.js";
 import { keptApart, MERGE_LABEL, neighboursOf } from "../merge/borders.js";
 import { mergeRegionsOperator } from "../merge/create.js";
 import type { SplitTimes } from "../merge/split_times.js";
-import { tableOf } from "../merge/table.js";
 import type { Operator } from "../operator.js";
 import type { OperatorController } from "../operator_controller.js";
 import { isReplicated } from "../place.js";
@@ -27,6 +27,12 @@ const REGION_MAX = { size: 384, keys: 3_840_000 };
 const REGION_SPLIT = { size: 256, keys: 2_560_000 };
 /** A target is at most so many times as large as stores let regions grow. Source: pd. */
 const TARGET_TIMES = 4;
+
+const [TABLE, TXN_KEYSPACE] = [0x74, 0x78]; // "t", "x"
+/** Before the keys of a keyspace: "x" and its id. */
+const KEYSPACE_BYTES = 4;
+/** "t" and the id. */
+const TABLE_BYTES = 9;
 
 export interface MergeContext extends CheckContext {
   readonly operators: OperatorController;
@@ -174,4 +180,21 @@ export function checkMerge(context: MergeContext, region: RegionInfo): Operator 
   if (!built.ok) return stuck({ event: "create-operator-fail", reason: built.error });
   metrics.checker(NAME, "new-operator");
   return built.value;
+}
+
+/**
+ * Returns what the keys of one table of TiDB have in common, as text; "" for a key of no table.
+ * Source: pd pkg/codec/codec.go TableID.
+ */
+function tableOf(regionKey: Uint8Array): string {
+  let key: Uint8Array;
+  try {
+    key = decodeBytesAt(regionKey).value;
+  } catch {
+    // Raw keys without a keyspace are not encoded.
+    return "";
+  }
+  const at = key[0] === TXN_KEYSPACE ? KEYSPACE_BYTES : 0;
+  const isTable = key[at] === TABLE && key.length >= at + TABLE_BYTES;
+  return isTable ? toHex(key.subarray(0, at + TABLE_BYTES)) : "";
 }

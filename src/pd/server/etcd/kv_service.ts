@@ -1,6 +1,6 @@
 /**
  * etcdserverpb.KV on PD's port: where SQL nodes and GC leaders keep keys of their own. Changes and
- * answers are made in one synchronous step; answers leave when they are on disk (durable.ts).
+ * answers are made in one synchronous step; answers leave when they are on disk (services.ts).
  */
 import type { etcdserverpb } from "../../../pb/index.js";
 import type { EtcdStore } from "../../storage/index.js";

@@ -1,7 +1,7 @@
 /**
  * Leases: keys that end when their owner shows no sign of life. After a restart each lease begins its
  * time anew, as after a change of etcd's leader. Everything happens in memory at once; answers wait for
- * the disk (durable.ts).
+ * the disk (services.ts).
  * Source: etcd server/lease/lessor.go.
  */
 import { assert, type Clock, EMPTY_BYTES, MinHeap } from "../../../base/index.js";

@@ -1,4 +1,4 @@
-/** All services that show the keys of the etcd API: composition only. */
+/** All services that show the keys of the etcd API, put together so that nobody sees what is not on disk. */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { fromBigInt, fromSignedBigInt, type ServiceName } from "../../../pb/index.js";
 import type { EtcdStore } from "../../storage/index.js";
@@ -8,7 +8,6 @@ import type { Handlers } from "../grpc/unary.js";
 import type { Membership } from "../member.js";
 import type { Saves } from "../saves.js";
 import { EtcdChanges } from "./changes.js";
-import { durable } from "./durable.js";
 import { etcdKvHandlers } from "./kv_service.js";
 import { etcdLeaseHandlers } from "./lease_service.js";
 import type { Lessor } from "./lessor.js";
@@ -68,4 +67,23 @@ export function etcdServices(
       Watch: metaStorageWatch(clusterId, store, changes),
     }),
   ];
+}
+
+type AnyHandler = (request: unknown) => unknown;
+
+/**
+ * Returns handlers whose answers leave when everything that they may show is on disk. After a crash PD
+ * would not know the rest, and a client that goes on from a revision that was lost would miss the next
+ * change of that number.
+ */
+function durable<S extends ServiceName>(saves: Saves, handlers: Handlers<S>): Handlers<S> {
+  const wrapped = Object.entries(handlers).map(([method, handler]) => {
+    const answer = async (request: unknown): Promise<unknown> => {
+      const response = await (handler as AnyHandler)(request);
+      await saves.settled();
+      return response;
+    };
+    return [method, answer] as const;
+  });
+  return Object.fromEntries(wrapped) as Handlers<S>;
 }
