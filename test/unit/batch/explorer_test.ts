@@ -5,6 +5,7 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { Prng } from "../../../src/base/index.js";
 import { type HandleResult, KEEP_PROCESSING, stopAt } from "../../../src/batch/index.js";
 import {
   BatchFixture,
@@ -39,19 +40,8 @@ interface Expected {
   isClosed: boolean;
 }
 
-/** mulberry32: small, seeded, good enough to pick actions. */
-function randomOf(seed: number): (below: number) => number {
-  let state = seed >>> 0;
-  return (below) => {
-    state = (state + 0x6d2b79f5) >>> 0;
-    let t = Math.imul(state ^ (state >>> 15), state | 1);
-    t ^= t + Math.imul(t ^ (t >>> 7), t | 61);
-    return ((t ^ (t >>> 14)) >>> 0) % below;
-  };
-}
-
 class Explorer {
-  private readonly random: (below: number) => number;
+  private readonly prng: Prng;
   private readonly fixture: BatchFixture;
   private readonly model = new Map<TestFsm, Expected>();
   private readonly at: TestFsm[] = [];
@@ -61,11 +51,11 @@ class Explorer {
   private draining = false;
 
   constructor(seed: number, hot: boolean) {
-    this.random = randomOf(seed);
+    this.prng = new Prng(BigInt(seed));
     this.hot = hot;
     this.fixture = new BatchFixture({
-      maxBatchSize: 2 + this.random(hot ? 2 : 3),
-      messagesPerTick: 1 + this.random(3),
+      maxBatchSize: 2 + this.prng.below(hot ? 2 : 3),
+      messagesPerTick: 1 + this.prng.below(3),
       notifyCapacity: CAPACITY,
       rescheduleDurationMs: RESCHEDULE_ROUNDS,
     });
@@ -89,7 +79,7 @@ class Explorer {
   }
 
   private chance(of: number): boolean {
-    return this.random(of) === 0;
+    return this.prng.below(of) === 0;
   }
 
   private register(address: number): void {
@@ -121,11 +111,11 @@ class Explorer {
 
   /** One random action of the outside world, or of code that runs inside a round. */
   private act(): void {
-    const address = this.random(ADDRESSES);
+    const address = this.prng.below(ADDRESSES);
     const { router } = this.fixture.system;
     const fsm = this.at[address] as TestFsm;
     const expected = this.of(fsm);
-    const kind = this.random(this.hot ? 18 : 20);
+    const kind = this.prng.below(this.hot ? 18 : 20);
     if (kind < 15) this.send(address, kind < 11);
     else if (kind < 18) {
       assert.is(router.resume(address), !expected.isClosed);
@@ -169,7 +159,7 @@ class Explorer {
 
   private randomTurn(slot: TestSlot): HandleResult {
     const { fsm } = slot;
-    for (let take = this.random(4); take > 0; take--) takeOne(slot);
+    for (let take = this.prng.below(4); take > 0; take--) takeOne(slot);
     while (this.chance(4)) this.act();
     if (this.chance(this.hot ? 60 : 12)) fsm.priority = fsm.priority === "low" ? "normal" : "low";
     if (!this.hot && this.chance(30) && this.at[Number(fsm.name)] === fsm) {
@@ -177,7 +167,7 @@ class Explorer {
       this.onClosed(fsm);
       fsm.stopped = true;
     }
-    for (let take = this.random(3); take > 0; take--) takeOne(slot);
+    for (let take = this.prng.below(3); take > 0; take--) takeOne(slot);
     if (this.hot && Number(fsm.name) < HOT_FSMS) return KEEP_PROCESSING;
     if (slot.pending === 0) return this.chance(10) ? KEEP_PROCESSING : stopAt(0, this.chance(3));
     return this.chance(2) ? stopAt(slot.pending, this.chance(3)) : KEEP_PROCESSING;

@@ -2,12 +2,13 @@
 import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { fromHex, Prng, utf8 } from "../../../src/base/index.js";
+import { fromHex, utf8 } from "../../../src/base/index.js";
 import { Histogram } from "../../../src/copr/statistics/histogram.js";
 import { h1, h2, murmur3 } from "../../../src/copr/statistics/murmur3.js";
 import { isTaken, WeightedSample } from "../../../src/copr/statistics/sample.js";
 import { CmSketch, FmSketch } from "../../../src/copr/statistics/sketches.js";
 import { toBigInt } from "../../../src/pb/index.js";
+import { testPrng } from "../../support/seeds.js";
 
 const FILE = new URL("../../../../../test/compat/coprocessor.tsv", import.meta.url);
 const ROWS = readFileSync(FILE, "utf8")
@@ -65,7 +66,7 @@ test("a histogram keeps its buckets, and counts all rows and values", () => {
 });
 
 test("every item is as likely to be in a sample as the others", () => {
-  const prng = new Prng(7n);
+  const prng = testPrng(7);
   const taken = new Array<number>(10).fill(0);
   for (let round = 0; round < 2000; round++) {
     const sample = new WeightedSample<number>(3, prng);

@@ -23,6 +23,7 @@ import {
 } from "../../../src/raft/index.js";
 import { LogUnstable } from "../../../src/raft/log_unstable.js";
 import { decodeRound, encodeRound } from "../../../src/raft/read_only.js";
+import { testPrng } from "../../support/seeds.js";
 
 const BYTES = Uint8Array.of(1, 2, 3);
 
@@ -152,7 +153,7 @@ test("prng: one seed, one sequence; fair and in range", () => {
   assert.equal(draw(7n), draw(7n));
   assert.is.not(draw(7n).join(), draw(8n).join());
   assert.is.not(draw(7n).join(), draw(7n + (1n << 32n)).join());
-  const prng = new Prng(1n);
+  const prng = testPrng(1);
   const counts = [0, 0, 0];
   for (let i = 0; i < 3000; i++) {
     const value = prng.below(3);

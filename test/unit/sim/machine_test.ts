@@ -9,6 +9,7 @@ import { SimNetwork } from "../../sim/machine/network.js";
 import { setTraps } from "../../sim/machine/traps.js";
 import { optionsOf } from "../../sim/options.js";
 import { SimTrace } from "../../sim/trace.js";
+import { testPrng } from "../../support/seeds.js";
 
 const NOTHING = (): void => undefined;
 const WEIGHTS = { writeMeanUs: 100, syncMeanUs: 1_000 };
@@ -102,7 +103,7 @@ function network(change: Partial<ReturnType<typeof optionsOf>["network"]>): {
     reorderPerMille: 0,
     ...change,
   };
-  return { loop, net: new SimNetwork(loop, new Prng(3n), weights, new SimTrace()) };
+  return { loop, net: new SimNetwork(loop, testPrng(3), weights, new SimTrace()) };
 }
 
 const envelope = { from: "a", to: "b", kind: "x", bytes: "", atUs: 0 };

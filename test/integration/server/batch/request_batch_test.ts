@@ -9,6 +9,7 @@ import { Prng, utf8 } from "../../../../src/base/index.js";
 import { API_VERSION } from "../../../../src/codec/index.js";
 import { type KernelName, type Kernels, loadKernels } from "../../../../src/kernel/index.js";
 import { kvrpcpb, type tikvpb } from "../../../../src/pb/index.js";
+import { seedsFrom } from "../../../support/seeds.js";
 import { RandomRequests, type Regions } from "../../../support/server/random_requests.js";
 import { dumpEngine } from "../../../support/store/fixture.js";
 import {
@@ -19,7 +20,7 @@ import {
 } from "../../../support/store/tikv_server.js";
 import { within } from "../../../support/within.js";
 
-const SEEDS = process.env.SEED === undefined ? [1n, 2n] : [BigInt(process.env.SEED)];
+const SEEDS = [...seedsFrom(1, 2)].map(BigInt);
 const MESSAGES_PER_SEED = 60;
 const KEY_MAX_BYTES = 32;
 const ENTRY_MAX_BYTES = 20_000;
@@ -149,14 +150,8 @@ for (const seed of SEEDS) {
     ["V1", API_VERSION.V1],
     ["V1TTL", API_VERSION.V1TTL],
   ] as const) {
-    test(`stores that serve together and alone answer alike: ${name}, seed ${seed}`, async () => {
-      try {
-        await compare(seed, apiVersion);
-      } catch (error) {
-        console.error(`SEED=${seed}`);
-        throw error;
-      }
-    });
+    test(`stores that serve together and alone answer alike: ${name}, seed ${seed}`, () =>
+      compare(seed, apiVersion));
   }
 }
 

@@ -8,7 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MINUTE_MS } from "../../../../src/base/index.js";
 import { PdFakeCluster } from "../../../support/pd/fake_cluster.js";
-import { seedsFrom } from "../../../support/seeds.js";
+import { seedOf, seedsFrom } from "../../../support/seeds.js";
 
 const SEEDS = [...seedsFrom(1, 2)].map(BigInt);
 
@@ -178,7 +178,7 @@ test("leaders stay while regions split, then spread with no more moves than it t
 });
 
 test("a store that leaves gives up its regions as fast as the others take them", async () => {
-  const cluster = new PdFakeCluster({ seed: 3n });
+  const cluster = new PdFakeCluster({ seed: BigInt(seedOf(3)) });
   await cluster.bootstrap();
   await cluster.splitInto(40);
   for (let i = 0; i < 7; i++) await cluster.join();
@@ -198,7 +198,10 @@ test("a store that leaves gives up its regions as fast as the others take them",
 });
 
 test("without joint consensus the same end is reached by single changes", async () => {
-  const cluster = new PdFakeCluster({ seed: 9n, config: { enableJointConsensus: false } });
+  const cluster = new PdFakeCluster({
+    seed: BigInt(seedOf(9)),
+    config: { enableJointConsensus: false },
+  });
   await cluster.bootstrap();
   await cluster.splitInto(6);
   for (let i = 0; i < 3; i++) await cluster.join();
@@ -212,9 +215,10 @@ test("without joint consensus the same end is reached by single changes", async 
 });
 
 test("the same seed gives the same orders", async () => {
+  const seed = BigInt(seedOf(5));
   const runs = await Promise.all(
     [1, 2].map(async () => {
-      const cluster = await threeStores(5n, 12);
+      const cluster = await threeStores(seed, 12);
       await cluster.join();
       await cluster.run(10 * MINUTE_MS);
       return cluster.orders.map(({ regionId, confVer, version }) => [regionId, confVer, version]);

@@ -7,6 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import { type DeadlockFound, DetectTable, type WaitForEntry } from "../../../../src/txn/index.js";
+import { seedOf } from "../../../support/seeds.js";
 
 const TTL = 1000;
 
@@ -209,7 +210,7 @@ test("random edges, renewals and clean-ups: cycles are found when and only when 
         }
       }
     }),
-    { seed: 4, numRuns: 500 },
+    { seed: seedOf(4), numRuns: 500 },
   );
   assert.ok(cycles > 1000, `${cycles} cycles were met`);
 });

@@ -12,6 +12,7 @@ import {
   type LockWaitEffect,
   type WaitForEntry,
 } from "../../../../src/txn/index.js";
+import { seedOf } from "../../../support/seeds.js";
 import { released, told, waitFor } from "../../../support/txn/lock_waits.js";
 
 const DELAY = LOCK_MANAGER_DEFAULTS.wakeUpDelayMs;
@@ -178,7 +179,7 @@ test("every wait ends once, when and how the model says, and takes its edge back
         assert.is(manager.keys, new Set(model.waits.map(({ key }) => key)).size);
       }
     }),
-    { seed: 2, numRuns: 250 },
+    { seed: seedOf(2), numRuns: 250 },
   );
   for (const what of ["resume", "writeConflict", "keyIsLocked"]) {
     assert.ok((seen.get(what) ?? 0) > 100, `${what} was met ${seen.get(what)} times`);
