@@ -1,6 +1,6 @@
 /** Cases: multiGetArena. */
 import * as assert from "uvu/assert";
-import { utf8, utf8Decode } from "../../src/base/index.js";
+import { MIB, utf8, utf8Decode } from "../../src/base/index.js";
 import { type ArenaGet, type CfName, cfKey, type Engine } from "../../src/engine/index.js";
 import { apply, type EngineCase } from "./engine_case.js";
 
@@ -9,7 +9,7 @@ const KEY_TABLE = 1024;
 const VALUE_TABLE = 32 * 1024;
 const KEYS_AT = 64 * 1024;
 const SCRATCH = 256 * 1024;
-const OUT = 1024 * 1024;
+const OUT = MIB;
 
 /** One linear memory with the keys of a request in it; dirtied first. */
 export class Arena {

@@ -6,7 +6,7 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8, utf8Decode } from "../../../src/base/index.js";
+import { MIB, utf8, utf8Decode } from "../../../src/base/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../src/pb/index.js";
 import type { MetricsPage } from "../../support/metrics/page.js";
 import { BatchClient, unary } from "../../support/store/tikv_server.js";
@@ -252,7 +252,7 @@ test("quotas and what is remembered, with their capacities", async () => {
   const done = await stage.prewrite(startTs, ["q"], { tryOnePc: true, useAsyncCommit: false });
   assert.ok(toBigInt(done.onePcCommitTs) > startTs);
   const page = await stage.page();
-  assert.is(page.get('tikv_scheduler_memory_quota_size{type="capacity"}'), 256 * 1024 * 1024);
+  assert.is(page.get('tikv_scheduler_memory_quota_size{type="capacity"}'), 256 * MIB);
   assert.is(page.get('tikv_scheduler_memory_quota_size{type="in_use"}'), 0);
   assert.is(page.get('tikv_scheduler_txn_status_cache_size{type="allocated"}'), 100_000);
   assert.ok(page.get('tikv_scheduler_txn_status_cache_size{type="used"}') > 0);

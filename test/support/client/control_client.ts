@@ -1,12 +1,12 @@
 /** Checks that a well-behaved client is served while another client misbehaves. */
 import * as assert from "uvu/assert";
-import { utf8 } from "../../../src/base/index.js";
+import { MIB, utf8 } from "../../../src/base/index.js";
 import { type Served, unary } from "../store/tikv_server.js";
 import { within } from "../within.js";
 
 const ANSWERS_MIN = 3;
 /** Most growth of the test process, which holds both sides, during one attack. */
-const GROWTH_MAX_BYTES = 256 * 1024 * 1024;
+const GROWTH_MAX_BYTES = 256 * MIB;
 
 /**
  * Runs `attack` beside a client that reads in a loop on a connection of its own. Asserts that each

@@ -6,6 +6,7 @@
 import * as assert from "uvu/assert";
 import {
   EMPTY_BYTES,
+  MIB,
   NULL_LOGGER,
   NULL_METRICS,
   Prng,
@@ -219,7 +220,7 @@ export interface ClusterOptions {
   readonly kernels?: Kernels;
 }
 
-const KERNELS = loadKernels({ memoryBytes: 1024 * 1024 });
+const KERNELS = loadKernels({ memoryBytes: MIB });
 
 /** The first region: id 2, peer 10 + s on store s. */
 export function firstRegion(voters: number): Region {

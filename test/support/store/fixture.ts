@@ -1,6 +1,6 @@
 /** A store over a memory engine and a fake PD, for unit tests. */
 import type { Clock, Logger } from "../../../src/base/index.js";
-import { EMPTY_BYTES, NULL_LOGGER, NULL_METRICS, toHex } from "../../../src/base/index.js";
+import { EMPTY_BYTES, MIB, NULL_LOGGER, NULL_METRICS, toHex } from "../../../src/base/index.js";
 import { CF_NAMES, type Engine, openEngine } from "../../../src/engine/index.js";
 import { loadKernels } from "../../../src/kernel/index.js";
 import { RAFTSTORE_DEFAULTS, type RaftstoreOptions } from "../../../src/raftstore/index.js";
@@ -31,7 +31,7 @@ export function memoryEngine(): Promise<Engine> {
 }
 
 /** One set for the process, as a store has it. */
-const KERNELS = loadKernels({ memoryBytes: 1024 * 1024 });
+const KERNELS = loadKernels({ memoryBytes: MIB });
 
 export interface FixtureOptions {
   readonly storage?: Partial<StorageOptions>;

@@ -5,7 +5,7 @@
  */
 import { cpSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { utf8 } from "../../../src/base/index.js";
+import { MIB, utf8 } from "../../../src/base/index.js";
 import { type Engine, openEngine } from "../../../src/engine/index.js";
 import { FakePd } from "../pd/fake_pd.js";
 import { tmpDir } from "../tmp.js";
@@ -30,8 +30,8 @@ export function fixtureEngine(path: string, binding: Engine["binding"]): Promise
   return openEngine({
     path,
     binding,
-    blockCacheBytes: 1024 * 1024,
-    writeBufferBytes: 1024 * 1024,
+    blockCacheBytes: MIB,
+    writeBufferBytes: MIB,
     onFatal: (error) => {
       throw error;
     },

@@ -4,6 +4,7 @@ import {
   EMPTY_BYTES,
   type Logger,
   type MetricsRegistry,
+  MIB,
   NULL_LOGGER,
   NULL_METRICS,
 } from "../../../src/base/index.js";
@@ -33,7 +34,7 @@ import { FakeClock } from "../time/fake_clock.js";
 import { FakeTimers } from "../time/fake_timers.js";
 import { acquireRequest, encode, prewriteRequest, put as putMutation } from "./requests.js";
 
-const KERNELS = loadKernels({ memoryBytes: 1024 * 1024 });
+const KERNELS = loadKernels({ memoryBytes: MIB });
 
 /** Two regions, cut at the user key "m". */
 export interface TxnSetup {

@@ -1,6 +1,7 @@
 /** Whether an answer is on its way, and how many pairs to ask for. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { MIB } from "../../../src/base/index.js";
 import { AnswerSizes } from "../../../src/client/region/answer_sizes.js";
 import { Arrivals } from "../../../src/client/rpc/arrivals.js";
 
@@ -28,11 +29,11 @@ test("large pairs count at once, small ones by and by", () => {
   assert.is(sizes.fit(256), 256);
   sizes.note(256, 256 * 100);
   assert.is(sizes.fit(256), 256);
-  sizes.note(4, 4 * 1024 * 1024);
+  sizes.note(4, 4 * MIB);
   assert.is(sizes.fit(256), 4);
   sizes.note(4, 400);
   assert.is(sizes.fit(256), 8);
-  sizes.note(1, 64 * 1024 * 1024);
+  sizes.note(1, 64 * MIB);
   assert.is(sizes.fit(256), 1);
 });
 

@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { MIB } from "../../../src/base/index.js";
 import {
   checkPd,
   checkTikv,
@@ -339,7 +340,7 @@ test("files: empty, with a byte order mark, unreadable, a directory, huge, not U
   assert.match(lineOf(join(dir, "missing")), /^D\/missing: cannot be read: ENOENT/);
   mkdirSync(join(dir, "folder"));
   assert.is(lineOf(join(dir, "folder")), "D/folder: is a directory, expected a TOML file");
-  const huge = at("huge", Buffer.alloc(2 * 1024 * 1024, 0x23));
+  const huge = at("huge", Buffer.alloc(2 * MIB, 0x23));
   assert.is(lineOf(huge), "D/huge: is 2097152 bytes, a configuration has at most 1048576");
   const latin1 = Buffer.from('# Größe\n[server]\naddr = "h:1"', "latin1");
   const notUtf8 = "has a character that is not UTF-8; save the file as UTF-8";

@@ -2,6 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import {
+  MIB,
   NULL_LOGGER,
   NULL_METRICS,
   TikvError,
@@ -38,7 +39,7 @@ const OPTIONS: StoreOptions = {
   reserveSpaceBytes: 0,
 };
 
-const KERNELS = loadKernels({ memoryBytes: 1024 * 1024 });
+const KERNELS = loadKernels({ memoryBytes: MIB });
 
 /** Real timers that keep the process alive: here nothing else does. */
 const TIMERS: Timers = {

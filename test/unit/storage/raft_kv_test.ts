@@ -3,6 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import {
   EMPTY_BYTES,
+  MIB,
   NULL_LOGGER,
   NULL_METRICS,
   utf8,
@@ -25,7 +26,7 @@ import { memoryEngine } from "../../support/store/fixture.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
 import { FakeTimers } from "../../support/time/fake_timers.js";
 
-const KERNELS = loadKernels({ memoryBytes: 1024 * 1024 });
+const KERNELS = loadKernels({ memoryBytes: MIB });
 const KEY = utf8("k");
 const pair = (key: string, value: string, ttl = 0n) => ({
   key: utf8(key),

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { MIB } from "../../../src/base/index.js";
 import { Network, type Party } from "../../../src/testing/network.js";
 import { resetSocket } from "../../../src/testing/proxy/gate.js";
 import { ownerOf } from "../../../src/testing/proxy/socket_owner.js";
@@ -200,7 +201,7 @@ test("a sender feels a link that is cut: no more than a bound is held", async ()
   const socket = await dial();
   socket.resume();
   // Far more than the kernel's buffers and the proxy's bound together.
-  const chunk = Buffer.alloc(1024 * 1024);
+  const chunk = Buffer.alloc(MIB);
   const count = 64;
   for (let i = 0; i < count; i++) socket.write(chunk);
   await silence();

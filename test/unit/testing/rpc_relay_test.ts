@@ -4,7 +4,7 @@ import { connect, createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { Prng } from "../../../src/base/index.js";
+import { MIB, Prng } from "../../../src/base/index.js";
 import { frameOf } from "../../../src/net/index.js";
 import { Network } from "../../../src/testing/network.js";
 import { RpcRelay } from "../../../src/testing/proxy/rpc_relay.js";
@@ -17,7 +17,7 @@ const LIMIT_MS = 20_000;
 const BATCH = { ":method": "POST", ":path": "/tikvpb.Tikv/BatchCommands" };
 /** More than the windows hold, so that the relay has to wait; node warns of more than 10 listeners. */
 const ROUNDS = 15;
-const ROUND_BYTES = 8 * 1024 * 1024;
+const ROUND_BYTES = 8 * MIB;
 const FRAME = frameOf(new Uint8Array(64 * 1024));
 
 test("a store that reads slowly is waited for again and again, and no listener stays", async () => {

@@ -7,7 +7,7 @@
 import { createHash } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Prng, utf8 } from "../../../../src/base/index.js";
+import { MIB, Prng, utf8 } from "../../../../src/base/index.js";
 import { etcdserverpb } from "../../../../src/pb/index.js";
 import { type PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { type EtcdProcess, spawnEtcd } from "../../../support/pd/etcd_process.js";
@@ -60,7 +60,7 @@ const { EQUAL, GREATER, LESS, NOT_EQUAL } = CompareResult;
 const { CREATE, LEASE, MOD, VALUE, VERSION } = CompareTarget;
 
 /** The largest value of a put of one byte's key that etcd takes. */
-const VALUE_MAX = 1.5 * 1024 * 1024 - 24;
+const VALUE_MAX = 1.5 * MIB - 24;
 
 /** What is asked, on servers that hold a=1, b=2, c=1 at revision 4, and what etcd answers. */
 const CASES: readonly (readonly [string, EtcdRequest, string | RegExp])[] = [

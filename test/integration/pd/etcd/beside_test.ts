@@ -6,7 +6,7 @@
 import { type ServiceError, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8, utf8Decode } from "../../../../src/base/index.js";
+import { MIB, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { etcdserverpb, type MethodName, type ServiceName } from "../../../../src/pb/index.js";
 import { type PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { spawnEtcd } from "../../../support/pd/etcd_process.js";
@@ -151,7 +151,7 @@ test("watches", async () => {
 
 test("large events arrive in fragments, if the client takes them", async () => {
   await play(async (server) => {
-    const value = "x".repeat(1024 * 1024);
+    const value = "x".repeat(MIB);
     for (const key of ["a", "b", "c"]) await server.put(key, value);
     const watch = new EtcdWatch(server.client);
     watch.create("a", { rangeEnd: utf8("z"), startRevision: 2, fragment: true });

@@ -5,7 +5,7 @@
 import { type ServiceError, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8, utf8Decode } from "../../../../src/base/index.js";
+import { MIB, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { etcdserverpb, type mvccpb, toBigInt } from "../../../../src/pb/index.js";
 import { type PdTestClient, startTestPd, type TestPd } from "../../../support/pd/embedded.js";
 import { spawnPd } from "../../../support/pd/process.js";
@@ -116,7 +116,7 @@ test("refusals have etcd's statuses and texts", () =>
         "INVALID_ARGUMENT etcdserver: key is not provided",
       ],
       [
-        () => put(client, "big", "x".repeat(1.5 * 1024 * 1024)),
+        () => put(client, "big", "x".repeat(1.5 * MIB)),
         "INVALID_ARGUMENT etcdserver: request is too large",
       ],
       [

@@ -8,14 +8,13 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8 } from "../../../../src/base/index.js";
+import { MIB, utf8 } from "../../../../src/base/index.js";
 import { PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { EtcdWatch } from "../../../support/pd/etcd_watch.js";
 import { within } from "../../../support/within.js";
 
 const KV = "etcdserverpb.KV";
 const LEASE = "etcdserverpb.Lease";
-const MIB = 1024 * 1024;
 
 test("1,000 watches on one stream all get everything", async () => {
   const pd = await startTestPd();

@@ -7,7 +7,7 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8 } from "../../../../src/base/index.js";
+import { MIB, utf8 } from "../../../../src/base/index.js";
 import { kvrpcpb } from "../../../../src/pb/index.js";
 import { whileServed } from "../../../support/client/control_client.js";
 import {
@@ -23,7 +23,7 @@ import { REAL_CLOCK } from "../../../support/time/clocks.js";
 import { within } from "../../../support/within.js";
 
 const GET = "/tikvpb.Tikv/RawGet";
-const VALUE_BYTES = 1 << 20;
+const VALUE_BYTES = MIB;
 /** SETTINGS_INITIAL_WINDOW_SIZE = 0: the server may send no byte of a body. */
 const NO_WINDOW = Buffer.from([0, 4, 0, 0, 0, 0]);
 

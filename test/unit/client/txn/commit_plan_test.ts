@@ -1,7 +1,7 @@
 /** What a commit sends, and what replies to prewrites add up to. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8, utf8Decode } from "../../../../src/base/index.js";
+import { MIB, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { mapKey } from "../../../../src/client/arguments.js";
 import {
   choosePrimary,
@@ -76,8 +76,8 @@ test("no async commit while a key is only checked: all locks would stand without
 test("locks of larger transactions live longer, counted from the beginning", () => {
   assert.is(lockTtlMs(100, 0, 20_000), 3000);
   assert.is(lockTtlMs(100, 4500.5, 20_000), 7501);
-  assert.is(lockTtlMs(4 * 1024 * 1024, 0, 20_000), 12_000);
-  assert.is(lockTtlMs(100 * 1024 * 1024, 0, 20_000), 20_000);
+  assert.is(lockTtlMs(4 * MIB, 0, 20_000), 12_000);
+  assert.is(lockTtlMs(100 * MIB, 0, 20_000), 20_000);
 });
 
 test("stores may choose commit_ts two seconds ahead", () => {

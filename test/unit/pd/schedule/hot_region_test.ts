@@ -1,14 +1,13 @@
 /** Hot regions: what counts as hot, and how their load is spread until it is even. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Prng } from "../../../../src/base/index.js";
+import { KIB, Prng } from "../../../../src/base/index.js";
 import type { RegionInfo } from "../../../../src/pd/core/index.js";
 import { HotRegions } from "../../../../src/pd/schedule/hot_regions.js";
 import { ScheduleFixture } from "../../../support/pd/schedule.js";
 import { seedsFrom } from "../../../support/seeds.js";
 
 const MINUTE_MS = 60_000;
-const KIB = 1024;
 
 /** The region as its leader reports it after a minute of such a load. */
 function loaded(region: RegionInfo, flow: "read" | "write", kibPerSecond: number): RegionInfo {

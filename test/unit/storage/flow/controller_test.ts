@@ -16,7 +16,7 @@ const OPTIONS = {
   memtablesMax: 2,
   level0FilesMax: 20,
   pendingCompactionSoftBytes: 1024,
-  pendingCompactionHardBytes: 1024 * 1024,
+  pendingCompactionHardBytes: MIB,
 };
 const pressed = (pressure: Partial<EnginePressure>): EnginePressure => ({
   ...NO_PRESSURE,
@@ -95,7 +95,7 @@ test("pending compactions: a share of the writes by the logarithm, all at the ha
   controller.tick(pressed({ pendingCompactionBytes: 32 * 1024 }), 2000);
   assert.is(controller.refusedShare, 0.5, "half way by the logarithm");
   assert.is(refusals(), 500);
-  controller.tick(pressed({ pendingCompactionBytes: 1024 * 1024 }), 3000);
+  controller.tick(pressed({ pendingCompactionBytes: MIB }), 3000);
   assert.is(refusals(), 1000);
   controller.tick(NO_PRESSURE, 4000);
   assert.is(refusals(), 0);
