@@ -8,14 +8,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NULL_LOGGER, NULL_METRICS, ok, type Timers, utf8 } from "../../src/base/index.js";
 import {
-  dataKey,
-  encodeWrite,
-  keyAppendTs,
-  keyFromRaw,
-  newWrite,
-  WRITE_TYPE,
-} from "../../src/codec/index.js";
-import {
   type Engine,
   type EngineBinding,
   librocksdbPresent,
@@ -27,6 +19,7 @@ import { BoundedSnapshot } from "../../src/storage/region/kv_engine.js";
 import { TxnSnapshot } from "../../src/storage/txn/snapshot.js";
 import { FakeRegions } from "../../test/support/raft/fake_regions.js";
 import type { BenchContext, Report } from "../harness.js";
+import { putVersion } from "../server/support/versions.js";
 
 const VERSIONS = 8;
 const SAFE_POINT = 1_000_000n;
@@ -44,11 +37,10 @@ async function fill(engine: Engine, keys: number): Promise<void> {
   for (let from = 0; from < keys; from += BATCH_KEYS) {
     const batch = engine.newWriteBatch();
     for (let i = from; i < Math.min(keys, from + BATCH_KEYS); i++) {
-      const key = keyFromRaw(utf8(`key${String(i).padStart(12, "0")}`));
+      const key = utf8(`key${String(i).padStart(12, "0")}`);
       for (let version = 1; version <= VERSIONS; version++) {
-        const startTs = BigInt(version * 10);
-        const write = newWrite({ type: WRITE_TYPE.put, startTs, shortValue });
-        batch.put("write", dataKey(keyAppendTs(key, startTs + 1n)), encodeWrite(write));
+        const start = BigInt(version * 10);
+        putVersion(batch, key, shortValue, { start, commit: start + 1n });
       }
     }
     await engine.write(batch, { sync: false });

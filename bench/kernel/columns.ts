@@ -11,14 +11,11 @@ import {
   COLUMN_IS_BYTES,
   COLUMN_IS_SIGNED,
   columnsDecode,
-  type Kernels,
   loadKernels,
-  MVCC_ROW_BYTES,
-  MVCC_ROW_KEY_PTR,
-  MVCC_ROW_VALUE_PTR,
 } from "../../src/kernel/index.js";
 import { rowKey } from "../../test/support/copr/plans.js";
 import { newRow } from "../../test/support/copr/rows.js";
+import { placeRows, type StoredPair } from "../../test/support/scan_rows.js";
 import { type BenchContext, measureSync, type Report, type SyncCase } from "../harness.js";
 
 const SERIES = ["js", "wasm", "simd"] as const;
@@ -35,36 +32,25 @@ const SPECS = {
   ],
 } as const;
 
-/** Writes rows and their table into linear memory; returns its address. */
-function placeRows({ arena }: Kernels, count: number): number {
-  const { input, scratch, u32, u8 } = arena;
-  const table = scratch.reserve(count * MVCC_ROW_BYTES);
-  const place = (bytes: Uint8Array, row: number): void => {
-    const at = input.reserve(bytes.length, 1);
-    u8.set(bytes, at);
-    u32.set([at, bytes.length], row >>> 2);
-  };
-  for (let i = 0; i < count; i++) {
-    const row = newRow([
-      [1, Uint8Array.of(i & 127)],
-      [2, Uint8Array.of(i & 255, i & 15)],
-      [3, Uint8Array.of(i & 255, i >> 8, 1, 0)],
-      [4, utf8(`a text of 20 bytes ${i % 10}`)],
-    ]);
-    place(keyFromRaw(rowKey(i)), table + i * MVCC_ROW_BYTES + MVCC_ROW_KEY_PTR);
-    place(row, table + i * MVCC_ROW_BYTES + MVCC_ROW_VALUE_PTR);
-  }
-  return table;
+function rowAt(i: number): StoredPair {
+  const value = newRow([
+    [1, Uint8Array.of(i & 127)],
+    [2, Uint8Array.of(i & 255, i & 15)],
+    [3, Uint8Array.of(i & 255, i >> 8, 1, 0)],
+    [4, utf8(`a text of 20 bytes ${i % 10}`)],
+  ]);
+  return { key: keyFromRaw(rowKey(i)), value };
 }
 
 function* cases(): Generator<SyncCase> {
   const loaded = SERIES.map((build) => loadKernels({ build, memoryBytes: MEMORY_BYTES }));
   for (const [columns, specs] of Object.entries(SPECS)) {
     for (const rows of SIZES) {
+      const pairs = Array.from({ length: rows }, (_, i) => rowAt(i));
       for (const kernels of loaded) {
         const { arena } = kernels;
         for (const region of [arena.input, arena.output, arena.scratch]) region.reset();
-        const table = placeRows(kernels, rows);
+        const table = placeRows(arena, pairs);
         const places = arena.scratch.reserve(specs.length * COLUMN_BYTES);
         specs.forEach((spec, i) => {
           arena.u32.set(spec, (places + i * COLUMN_BYTES) >>> 2);

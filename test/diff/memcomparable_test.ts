@@ -21,14 +21,19 @@ const casesArbitrary = fc.record({
   desc: fc.constantFrom(0, 1),
 });
 
-function encodeAll(items: readonly Uint8Array[], placement: Placement, desc: number): string[] {
-  let bytes = 0;
-  for (const item of items) bytes += memcomparableLength(item.length);
+/** Runs a kernel over all items, whose results take `bytes`; returns the results in hex. */
+function convertAll(
+  kernel: "memcomparableEncode" | "memcomparableDecode",
+  items: readonly Uint8Array[],
+  bytes: number,
+  placement: Placement,
+  desc: number,
+): string[] {
   const seen = agree((functions, arena) => {
     const table = place(arena, items, placement.inputOffset);
     const outTable = arena.scratch.reserve(items.length * SLICE_BYTES);
     const result = drive(arena, items.length, bytes, placement, ({ first, count, out, outEnd }) =>
-      functions.memcomparableEncode(
+      functions[kernel](
         table + first * SLICE_BYTES,
         count,
         outTable + first * SLICE_BYTES,
@@ -42,25 +47,16 @@ function encodeAll(items: readonly Uint8Array[], placement: Placement, desc: num
   return (seen as { slices: string[] }).slices;
 }
 
+function encodeAll(items: readonly Uint8Array[], placement: Placement, desc: number): string[] {
+  let bytes = 0;
+  for (const item of items) bytes += memcomparableLength(item.length);
+  return convertAll("memcomparableEncode", items, bytes, placement, desc);
+}
+
 function decodeAll(items: readonly Uint8Array[], placement: Placement, desc: number): string[] {
   let bytes = 0;
   for (const item of items) bytes += Math.floor(item.length / 9) * 8;
-  const seen = agree((functions, arena) => {
-    const table = place(arena, items, placement.inputOffset);
-    const outTable = arena.scratch.reserve(items.length * SLICE_BYTES);
-    const result = drive(arena, items.length, bytes, placement, ({ first, count, out, outEnd }) =>
-      functions.memcomparableDecode(
-        table + first * SLICE_BYTES,
-        count,
-        outTable + first * SLICE_BYTES,
-        out,
-        outEnd,
-        desc,
-      ),
-    );
-    return { ...result, slices: slicesHex(arena, outTable, result.done) };
-  });
-  return (seen as { slices: string[] }).slices;
+  return convertAll("memcomparableDecode", items, bytes, placement, desc);
 }
 
 const ROOMY: Placement = { inputOffset: 3, outputOffset: 5, chunk: 10_000, shortage: -64 };

@@ -11,10 +11,15 @@ import type { Engine, WriteBatch } from "../../../src/engine/index.js";
 import type { KvPair } from "../../../test/support/copr/plans.js";
 import { KEYS_PER_BATCH, VERSION_TS } from "./data.js";
 
-/** Adds a version as a transaction committed long ago would have left it. */
-export function putVersion(batch: WriteBatch, key: Uint8Array, shortValue: Uint8Array): void {
-  const versioned = dataKey(keyAppendTs(keyFromRaw(key), VERSION_TS.commit));
-  const write = newWrite({ type: WRITE_TYPE.put, startTs: VERSION_TS.start, shortValue });
+/** Adds a version as a committed transaction would have left it; by default one of long ago. */
+export function putVersion(
+  batch: WriteBatch,
+  key: Uint8Array,
+  shortValue: Uint8Array,
+  ts: { readonly start: bigint; readonly commit: bigint } = VERSION_TS,
+): void {
+  const versioned = dataKey(keyAppendTs(keyFromRaw(key), ts.commit));
+  const write = newWrite({ type: WRITE_TYPE.put, startTs: ts.start, shortValue });
   batch.put("write", versioned, encodeWrite(write));
 }
 

@@ -2,14 +2,7 @@
 import { stat } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
 import { connect, type Socket } from "node:net";
-import {
-  Client,
-  credentials,
-  Server,
-  type ServiceDefinition,
-  type ServiceError,
-  status,
-} from "@grpc/grpc-js";
+import { Client, credentials, Server, type ServiceError, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_METRICS, TikvError } from "../../../src/base/index.js";
@@ -23,21 +16,9 @@ import {
   listenFront,
 } from "../../../src/net/index.js";
 import { LogLines } from "../../support/log_lines.js";
+import { bytesIdentity, ECHO, echoServer } from "../../support/server/echo.js";
 import { REAL_CLOCK } from "../../support/time/clocks.js";
 import { within } from "../../support/within.js";
-
-const bytesIdentity = (bytes: Buffer): Buffer => bytes;
-const ECHO = {
-  echo: {
-    path: "/test.Echo/Echo",
-    requestStream: false,
-    responseStream: false,
-    requestSerialize: bytesIdentity,
-    requestDeserialize: bytesIdentity,
-    responseSerialize: bytesIdentity,
-    responseDeserialize: bytesIdentity,
-  },
-} satisfies ServiceDefinition;
 
 interface Fixture {
   readonly front: Front;
@@ -51,12 +32,7 @@ async function startFront(
   headersTimeoutMs = 10_000,
 ): Promise<Fixture> {
   const logs = new LogLines();
-  const server = new Server();
-  server.addService(ECHO, {
-    echo: (call: { request: Buffer }, reply: (error: null, value: Buffer) => void) => {
-      reply(null, call.request);
-    },
-  });
+  const server = echoServer();
   const grpc = grpcInjector(server);
   const http = http1Injector(
     (request, response) => {

@@ -3,7 +3,7 @@ import { copyFileSync, writeFileSync } from "node:fs";
 import { get, type RequestOptions } from "node:https";
 import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { Client, Server, type ServiceDefinition } from "@grpc/grpc-js";
+import { Client } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_METRICS } from "../../../src/base/index.js";
@@ -24,21 +24,9 @@ import {
 } from "../../../src/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
 import { LogLines } from "../../support/log_lines.js";
+import { bytesIdentity, ECHO, echoServer } from "../../support/server/echo.js";
 import { REAL_CLOCK } from "../../support/time/clocks.js";
 import { within } from "../../support/within.js";
-
-const bytesIdentity = (bytes: Buffer): Buffer => bytes;
-const ECHO = {
-  echo: {
-    path: "/test.Echo/Echo",
-    requestStream: false,
-    responseStream: false,
-    requestSerialize: bytesIdentity,
-    requestDeserialize: bytesIdentity,
-    responseSerialize: bytesIdentity,
-    responseDeserialize: bytesIdentity,
-  },
-} satisfies ServiceDefinition;
 
 const authority = new TestAuthority();
 const serverFiles = authority.issue("server");
@@ -59,12 +47,7 @@ async function startFront(
   allowedNames: readonly string[] = [],
 ): Promise<Fixture> {
   const logs = new LogLines();
-  const server = new Server();
-  server.addService(ECHO, {
-    echo: (call: { request: Buffer }, reply: (error: null, value: Buffer) => void) => {
-      reply(null, call.request);
-    },
-  });
+  const server = echoServer();
   const grpc = grpcInjector(server);
   const http = http1Injector((request, response) => {
     response.end(`saw ${request.url}`);

@@ -8,7 +8,12 @@ import * as assert from "uvu/assert";
 import { TikvError, utf8 } from "../../../src/base/index.js";
 import { type Engine, type EngineOptions, openEngine } from "../../../src/engine/index.js";
 import { openDiskEngine } from "../../support/engine/harness.js";
-import { startTestPd, testRegion, testStore } from "../../support/pd/embedded.js";
+import {
+  startBootstrapped,
+  startTestPd,
+  testRegion,
+  testStore,
+} from "../../support/pd/embedded.js";
 import { tmpDir } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 
@@ -80,10 +85,8 @@ test("timestamps end with the window when it cannot be saved", async () => {
 
 async function damaged(key: string, value: Uint8Array): Promise<TikvError> {
   const dataDir = tmpDir("pd-damaged");
-  const first = await startTestPd({ options: { dataDir } });
+  const first = await startBootstrapped(dataDir, "h:1");
   const { clusterId } = first.pd;
-  const store = testStore(1, "h:1");
-  await first.client.call("Bootstrap", { store, region: testRegion(1) });
   await first.stop();
   const engine = await openDiskEngine("rocksdb", dataDir);
   const batch = engine.newWriteBatch();

@@ -1,5 +1,5 @@
 /** Every RPC of the embedded PD over real gRPC: answers, header errors, statuses and their texts. */
-import { type ServiceError, status } from "@grpc/grpc-js";
+import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
@@ -18,6 +18,7 @@ import {
   LARGE_ID,
   type PdTestClient,
   startTestPd,
+  statusOf,
   type TestPd,
   testRegion,
   testStore,
@@ -40,16 +41,6 @@ function withCluster(run: (pd: TestPd, client: PdTestClient) => Promise<void>): 
     await pd.client.call("Bootstrap", { store, region: testRegion(1) });
     await run(pd, pd.client);
   });
-}
-
-async function statusOf(call: Promise<unknown>): Promise<string> {
-  try {
-    await call;
-    return "OK";
-  } catch (error) {
-    const { code, details } = error as ServiceError;
-    return `${status[code]} ${details}`;
-  }
 }
 
 function errorOf(response: { header: pdpb.ResponseHeader | null }): [number, string] {

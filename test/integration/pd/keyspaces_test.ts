@@ -3,37 +3,14 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { keyspacepb, pdpb } from "../../../src/pb/index.js";
-import { startTestPd, type TestPd, testRegion, testStore } from "../../support/pd/embedded.js";
+import { type TestPd, withPdOnDisk } from "../../support/pd/embedded.js";
 import { type AnyJson, ask, mustAsk } from "../../support/pd/http.js";
-import { tmpDir } from "../../support/tmp.js";
-
-async function started(dataDir: string): Promise<TestPd> {
-  const pd = await startTestPd({ options: { dataDir } });
-  const store = testStore(1, "127.0.0.1:1");
-  await pd.client.call("Bootstrap", { store, region: testRegion(1) });
-  return pd;
-}
-
-async function withPd(run: (pd: TestPd, again: () => Promise<TestPd>) => Promise<void>) {
-  const dataDir = tmpDir("keyspaces");
-  let pd = await started(dataDir);
-  const again = async (): Promise<TestPd> => {
-    await pd.stop();
-    pd = await startTestPd({ options: { dataDir } });
-    return pd;
-  };
-  try {
-    await run(pd, again);
-  } finally {
-    await pd.stop();
-  }
-}
 
 const names = (list: AnyJson): unknown[] =>
   (list.keyspaces as unknown as AnyJson[]).map(({ id, name }) => [id, name]);
 
 test("made over HTTP, found over gRPC and after a restart", () =>
-  withPd(async (first, again) => {
+  withPdOnDisk(async (first, again) => {
     const config = { user_kind: "basic" };
     const made = await mustAsk(first, "POST", "v2/keyspaces", { name: "shop", config });
     assert.equal([made.id, made.name, made.state, made.config], [1, "shop", "ENABLED", config]);
@@ -71,7 +48,7 @@ test("made over HTTP, found over gRPC and after a restart", () =>
   }));
 
 test("config is patched under conditions; states go one way; DEFAULT stays enabled", () =>
-  withPd(async (pd) => {
+  withPdOnDisk(async (pd) => {
     await mustAsk(pd, "POST", "v2/keyspaces", { name: "shop", config: { a: "1", b: "2" } });
     const path = "v2/keyspaces/shop/config";
     const patch = { config: { a: null, c: "3" }, preconditions: { b: "2", c: null } };
@@ -111,7 +88,7 @@ async function ofStores({ client }: TestPd): Promise<number> {
 }
 
 test("a keyspace has safe points of its own; stores get the least until it is archived", () =>
-  withPd(async (first, again) => {
+  withPdOnDisk(async (first, again) => {
     await advance(first, NULL_KEYSPACE, 10);
     await mustAsk(first, "POST", "v2/keyspaces", OWN_GC);
     await advance(first, NULL_KEYSPACE, 50);
@@ -142,7 +119,7 @@ test("a keyspace has safe points of its own; stores get the least until it is ar
   }));
 
 test("a keyspace is held by its own barriers and SQL nodes, and by global barriers", () =>
-  withPd(async (pd) => {
+  withPdOnDisk(async (pd) => {
     await mustAsk(pd, "POST", "v2/keyspaces", OWN_GC);
     const barrier = { barrierId: "b", ttlSeconds: 100 };
     const keyspaceScope = { keyspaceId: 1 };
@@ -166,7 +143,7 @@ test("a keyspace is held by its own barriers and SQL nodes, and by global barrie
   }));
 
 test("WatchKeyspaces sends all, then each change", () =>
-  withPd(async (pd) => {
+  withPdOnDisk(async (pd) => {
     const { header } = pd.client;
     const watch = pd.client.answers("keyspacepb.Keyspace", "WatchKeyspaces", { header });
     const seen: string[] = [];

@@ -6,41 +6,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { fromBigInt, resource_manager as rm, toBigInt } from "../../../src/pb/index.js";
-import {
-  collect,
-  startTestPd,
-  type TestPd,
-  testRegion,
-  testStore,
-} from "../../support/pd/embedded.js";
+import { collect, type TestPd, testRegion, withPdOnDisk } from "../../support/pd/embedded.js";
 import { mustAsk } from "../../support/pd/http.js";
-import { tmpDir } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 
 const SERVICE = "resource_manager.ResourceManager";
 const keyspaceId = { value: 0xffff_ffff };
-
-async function started(dataDir: string): Promise<TestPd> {
-  const pd = await startTestPd({ options: { dataDir } });
-  const store = testStore(1, "127.0.0.1:1");
-  await pd.client.call("Bootstrap", { store, region: testRegion(1) });
-  return pd;
-}
-
-async function withPd(run: (pd: TestPd, again: () => Promise<TestPd>) => Promise<void>) {
-  const dataDir = tmpDir("groups");
-  let pd = await started(dataDir);
-  const again = async (): Promise<TestPd> => {
-    await pd.stop();
-    pd = await startTestPd({ options: { dataDir } });
-    return pd;
-  };
-  try {
-    await run(pd, again);
-  } finally {
-    await pd.stop();
-  }
-}
 
 function groupOf(name: string, fillRate: number, burstLimit = fillRate): rm.IResourceGroup {
   const settings = { fillRate, burstLimit };
@@ -48,7 +19,7 @@ function groupOf(name: string, fillRate: number, burstLimit = fillRate): rm.IRes
 }
 
 test("default is there; others are made, changed, deleted, and kept over a restart", () =>
-  withPd(async (first, again) => {
+  withPdOnDisk(async (first, again) => {
     const name = "default";
     const get = { resourceGroupName: name, keyspaceId, withRuStats: true };
     const { group } = await first.client.callRaw(SERVICE, "GetResourceGroup", get);
@@ -81,7 +52,7 @@ test("default is there; others are made, changed, deleted, and kept over a resta
   }));
 
 test("what a unit costs is where clients read it at their start", () =>
-  withPd(async (pd) => {
+  withPdOnDisk(async (pd) => {
     const key = utf8("resource_group/controller");
     const read = () => pd.client.callRaw("etcdserverpb.KV", "Range", { key });
     await within(10_000, "it is saved", async () => (await read()).kvs.length === 1);
@@ -90,7 +61,7 @@ test("what a unit costs is where clients read it at their start", () =>
   }));
 
 test("tokens: without limit for default, at the group's rate for others; use is summed up", () =>
-  withPd(async (pd) => {
+  withPdOnDisk(async (pd) => {
     await pd.client.callRaw(SERVICE, "AddResourceGroup", { group: groupOf("slow", 100) });
     const stream = pd.client.duplex(SERVICE, "AcquireTokenBuckets");
     const answers = collect(stream);
@@ -122,7 +93,7 @@ test("tokens: without limit for default, at the group's rate for others; use is 
   }));
 
 test("the external timestamp grows, never above now, and survives a restart", () =>
-  withPd(async (first, again) => {
+  withPdOnDisk(async (first, again) => {
     const now = await first.client.timestamp();
     const set = async (pd: TestPd, ts: bigint): Promise<string> => {
       const timestamp = fromBigInt(ts);
@@ -138,7 +109,7 @@ test("the external timestamp grows, never above now, and survives a restart", ()
   }));
 
 test("min-resolved-ts: not enabled until all leading stores report, then the least", () =>
-  withPd(async (pd) => {
+  withPdOnDisk(async (pd) => {
     const path = "v1/min-resolved-ts";
     const off = { min_resolved_ts: 0, persist_interval: "0s", stores_min_resolved_ts: null };
     assert.equal(await mustAsk(pd, "GET", path), off);
@@ -156,7 +127,7 @@ test("min-resolved-ts: not enabled until all leading stores report, then the lea
   }));
 
 test("global config: stored, loaded by name and whole, only below its own path", () =>
-  withPd(async (pd) => {
+  withPdOnDisk(async (pd) => {
     const item = { name: "enable_resource_metering", value: "true" };
     await pd.client.callRaw("pdpb.PD", "StoreGlobalConfig", { changes: [item] });
     const load = (request: object) => pd.client.callRaw("pdpb.PD", "LoadGlobalConfig", request);

@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { metapb, pdpb, toBigInt } from "../../../src/pb/index.js";
 import { engineKv, keyPath } from "../../../src/pd/storage/index.js";
 import { openDiskEngine } from "../../support/engine/harness.js";
-import { startTestPd, testRegion, testStore } from "../../support/pd/embedded.js";
+import { startBootstrapped, startTestPd, testStore } from "../../support/pd/embedded.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const TOMBSTONE = [pdpb.ErrorType.STORE_TOMBSTONE, "store is tombstone"];
@@ -16,10 +16,8 @@ function errorOf({ header }: { header: pdpb.ResponseHeader | null }): [number, s
 /** Returns the directory of a PD with store 1 Up and store 2, at h:2, a tombstone. */
 async function directoryWithTombstone(): Promise<string> {
   const dataDir = tmpDir("pd-tombstone");
-  const first = await startTestPd({ options: { dataDir } });
+  const first = await startBootstrapped(dataDir, "h:1");
   const { clusterId } = first.pd;
-  const store = testStore(1, "h:1");
-  await first.client.call("Bootstrap", { store, region: testRegion(1) });
   await first.stop();
   const engine = await openDiskEngine("rocksdb", dataDir);
   const value = metapb.Store.encode({

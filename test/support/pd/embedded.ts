@@ -5,6 +5,7 @@ import {
   type ClientReadableStream,
   credentials,
   type ServiceError,
+  status,
 } from "@grpc/grpc-js";
 import { LOGICAL_BITS, NULL_METRICS, u64FromParts } from "../../../src/base/index.js";
 import { openEngine } from "../../../src/engine/index.js";
@@ -30,6 +31,7 @@ import {
 } from "../../../src/pd/index.js";
 import { LogLines } from "../log_lines.js";
 import { REAL_CLOCK } from "../time/clocks.js";
+import { tmpDir } from "../tmp.js";
 
 export interface TestPd {
   readonly pd: Pd;
@@ -75,6 +77,31 @@ export async function startTestPd(given: TestPdOptions = {}): Promise<TestPd> {
     await pd.stop();
   };
   return { pd, port: Number(pd.address.split(":").at(-1)), logs, client, stop };
+}
+
+/** Runs `run` with a bootstrapped PD in a new directory; `again` restarts it there. */
+export async function withPdOnDisk(
+  run: (pd: TestPd, again: () => Promise<TestPd>) => Promise<void>,
+): Promise<void> {
+  const dataDir = tmpDir("pd");
+  let pd = await startBootstrapped(dataDir);
+  const again = async (): Promise<TestPd> => {
+    await pd.stop();
+    pd = await startTestPd({ options: { dataDir } });
+    return pd;
+  };
+  try {
+    await run(pd, again);
+  } finally {
+    await pd.stop();
+  }
+}
+
+/** Starts a PD in `dataDir` and bootstraps it with store 1, at `address`, and a region. */
+export async function startBootstrapped(dataDir: string, address = "127.0.0.1:1"): Promise<TestPd> {
+  const pd = await startTestPd({ options: { dataDir } });
+  await pd.client.call("Bootstrap", { store: testStore(1, address), region: testRegion(1) });
+  return pd;
 }
 
 type Request<S extends ServiceName, M extends MethodName<S>> =
@@ -190,6 +217,17 @@ export function collect<T>(stream: ClientDuplexStream<never, T> | ClientDuplexSt
     stream.on("error", (error: ServiceError) => resolve({ messages, error }));
     stream.on("end", () => resolve({ messages, error: undefined }));
   });
+}
+
+/** Returns "OK", or the status and details with which a call fails. */
+export async function statusOf(call: Promise<unknown>): Promise<string> {
+  try {
+    await call;
+    return "OK";
+  } catch (error) {
+    const { code, details } = error as ServiceError;
+    return `${status[code]} ${details}`;
+  }
 }
 
 /** Returns the 64-bit timestamp of an answer. */

@@ -1,13 +1,13 @@
-/**
- * etcd's KV service on PD's port: with a plain gRPC client, and with Debian's etcdctl.
- * @full
- */
-import { type ServiceError, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { etcdserverpb, type mvccpb, toBigInt } from "../../../../src/pb/index.js";
-import { type PdTestClient, startTestPd, type TestPd } from "../../../support/pd/embedded.js";
+import {
+  type PdTestClient,
+  startTestPd,
+  statusOf,
+  type TestPd,
+} from "../../../support/pd/embedded.js";
 import { spawnPd } from "../../../support/pd/process.js";
 import { runAsync } from "../../../support/process/run_async.js";
 import { hasProgram, requires } from "../../../support/requires.js";
@@ -40,16 +40,6 @@ async function range(
 }
 
 const text = ({ key, value }: mvccpb.KeyValue): string => `${utf8Decode(key)}=${utf8Decode(value)}`;
-
-async function statusOf(call: Promise<unknown>): Promise<string> {
-  try {
-    await call;
-    return "OK";
-  } catch (error) {
-    const { code, details } = error as ServiceError;
-    return `${status[code]} ${details}`;
-  }
-}
 
 test("revisions grow by one a change; keys know when they were made and changed", () =>
   withPd(async (client) => {
