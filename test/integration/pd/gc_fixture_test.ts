@@ -1,0 +1,80 @@
+/** The records under `gc/keyspace/`: a directory that has them opens, and PD still writes the same. */
+import { cpSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { utf8Decode } from "../../../src/base/index.js";
+import { toBigInt } from "../../../src/pb/index.js";
+import { TTL_NEVER } from "../../../src/pd/gc/index.js";
+import { engineKv } from "../../../src/pd/storage/index.js";
+import { openDiskEngine } from "../../support/engine/harness.js";
+import { startTestPd } from "../../support/pd/embedded.js";
+import { FIXTURE_CLOCK, writeKeyspaceGc } from "../../support/pd/make_gc_fixture.js";
+import { tmpDir } from "../../support/tmp.js";
+
+const FIXTURE = fileURLToPath(
+  new URL("../../../../../test/fixtures/pd_keyspace_gc", import.meta.url),
+);
+
+/** Keys, with ID for the cluster, and values. The hour of "backup" counts from the next second. */
+const RECORDS = [
+  ["/pd/ID/gc/keyspace/1/safe_point", "63eb89da4ed00ab"],
+  [
+    "/pd/ID/gc/keyspace/1/safe_point/service/backup",
+    '{"service_id":"backup","expired_at":1800003601,"safe_point":450000000000000301}',
+  ],
+  [
+    "/pd/ID/gc/keyspace/1/safe_point/service/feed",
+    '{"service_id":"feed","expired_at":9223372036854775807,"safe_point":450000000000000401}',
+  ],
+  ["/pd/ID/gc/keyspace/1/txn_safe_point", "450000000000000201"],
+];
+
+function copyOfFixture(): string {
+  const dataDir = tmpDir("pd-gc-fixture");
+  cpSync(FIXTURE, dataDir, { recursive: true });
+  return dataDir;
+}
+
+async function recordsIn(dataDir: string): Promise<string[][]> {
+  const engine = await openDiskEngine("rocksdb", dataDir);
+  const records: string[][] = [];
+  engineKv(engine).loadPrefix("/pd/", (key, value) => {
+    if (key.includes("/gc/keyspace/")) records.push([key.replace(/\d+/, "ID"), utf8Decode(value)]);
+  });
+  await engine.close();
+  return records;
+}
+
+test("a directory opens with the safe points and barriers of its keyspace", async () => {
+  const options = { dataDir: copyOfFixture() };
+  const pd = await startTestPd({ options, deps: { clock: FIXTURE_CLOCK } });
+  try {
+    const { gcState } = await pd.client.call("GetGCState", { keyspaceScope: { keyspaceId: 1 } });
+    assert.ok(gcState?.isKeyspaceLevelGc);
+    assert.is(toBigInt(gcState.gcSafePoint), 450_000_000_000_000_171n);
+    assert.is(toBigInt(gcState.txnSafePoint), 450_000_000_000_000_201n);
+    assert.equal(
+      gcState.gcBarriers.map(({ barrierId, barrierTs, ttlSeconds }) => [
+        barrierId,
+        toBigInt(barrierTs),
+        toBigInt(ttlSeconds),
+      ]),
+      [
+        ["backup", 450_000_000_000_000_301n, 3601n],
+        ["feed", 450_000_000_000_000_401n, TTL_NEVER],
+      ],
+    );
+  } finally {
+    await pd.stop();
+  }
+});
+
+test("PD writes the records of a keyspace as that directory has them", async () => {
+  assert.equal(await recordsIn(copyOfFixture()), RECORDS);
+  const dataDir = tmpDir("pd-gc-written");
+  await writeKeyspaceGc(dataDir);
+  assert.equal(await recordsIn(dataDir), RECORDS);
+});
+
+test.run();
