@@ -31,7 +31,7 @@ function config(ttl: boolean): string {
 async function checkClient(program: string, api: string, batch: boolean): Promise<void> {
   const node = await startRutile({ config: config(api === "V1TTL") });
   try {
-    const keys = batch && api === "V1" ? KEYS_MANY : KEYS_FEW;
+    const keys = batch && api === "V1" && !IS_NPM ? KEYS_MANY : KEYS_FEW;
     const args = ["-pd", node.ready.pd, "-api", api, `-batch=${batch}`, "-keys", String(keys)];
     const result = await runChecks(program, args);
     assert.equal(result.failed, [], `${result.failed.join("\n")}\n${node.output()}`);

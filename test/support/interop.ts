@@ -8,8 +8,13 @@ export const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 
 export const BINARIES = join(ROOT, "build/interop");
 
+/** Without inlining Go compiles a quarter faster. Benches need it, so it is on unless this says so. */
+const INLINE = process.env.RUTILE_GO_INLINE === "off" ? " -l" : "";
 /** Nobody debugs these programs, and the compiler may take more memory: a first build is minutes shorter. */
-const QUICK_GO = { GOFLAGS: "-buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w", GOGC: "600" };
+const QUICK_GO = {
+  GOFLAGS: `-buildvcs=false '-gcflags=all=-dwarf=false -c=1${INLINE}' -ldflags=-w`,
+  GOGC: "600",
+};
 
 /**
  * Runs a build in `folder` of test/interop, one at a time; throws with its output when it fails.
