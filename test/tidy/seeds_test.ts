@@ -13,8 +13,7 @@ function problemsOf(path: string, code: string): string[] {
 }
 
 test("no test has a seed that SEED cannot replace", () => {
-  // The tests of interop fill tables with fixed data, as a file of it would.
-  const files = filesBelow("test", "_test.ts").filter((path) => !path.startsWith("test/interop/"));
+  const files = filesBelow("test", "_test.ts");
   assert.is(files.flatMap((path) => problemsOf(path, codeOf(path))).join("\n"), "");
 });
 

@@ -10,9 +10,9 @@
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Prng } from "../../../src/base/index.js";
 import { ROOT } from "../../support/interop.js";
 import { startRutile, THREE_STORES } from "../../support/process/rutile_process.js";
+import { testPrng } from "../../support/seeds.js";
 import { checkTables, runScript } from "../../support/tidb/script.js";
 import { Tidb, tidbPresent } from "../../support/tidb/server.js";
 import { CREATE_TABLE, insertsOf, TRANSACTIONS } from "../../support/tidb/sysbench.js";
@@ -54,7 +54,7 @@ async function compareSuite(name: string, [tidb, oracle]: readonly [Tidb, Tidb])
 async function sysbenchAnswers(server: Tidb): Promise<unknown[]> {
   const client = await server.connect("root", "", "test");
   await client.run(CREATE_TABLE, ...insertsOf(SYSBENCH_ROWS));
-  const prng = new Prng(1n);
+  const prng = testPrng(1);
   const id = (): number => 1 + prng.below(SYSBENCH_ROWS);
   const statements = Object.values(TRANSACTIONS).flatMap((make) => [...make(id), ...make(id)]);
   const answers: unknown[] = [];
