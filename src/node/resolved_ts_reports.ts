@@ -1,6 +1,6 @@
 /**
- * Tells PD every second how far this store has resolved its timestamps, so that SQL nodes learn from PD
- * alone up to where all replicas answer stale reads.
+ * Tells PD how far this store has resolved its timestamps, so that SQL nodes learn from PD alone up to
+ * where all replicas answer stale reads.
  */
 import { EMPTY_BYTES } from "../base/index.js";
 import type { PdClient } from "../pd_client/index.js";
@@ -8,26 +8,41 @@ import type { RunningStore } from "../storage/index.js";
 import { startInterval } from "../timers/index.js";
 
 /** TiKV's server.report-min-resolved-ts-interval. */
-const REPORT_MS = 1000;
-/** Finding the minimum visits every region: for each so many regions, one report repeats the last value. */
-const REGIONS_PER_REPORT = 1000;
+const CHECK_MS = 1000;
+/**
+ * A value that PD has is sent again after so many checks, for a PD that has restarted. Sending it at
+ * each check would be the largest part of an idle store's work.
+ */
+const CHECKS_PER_REPEAT = 10;
+/** Finding the minimum visits every region: for each so many regions, one check keeps the last value. */
+const REGIONS_PER_CHECK = 1000;
 
 /** Starts the reports; returns how to stop them. */
-export function startResolvedTsReports(store: RunningStore, pd: PdClient): () => void {
+export function startResolvedTsReports(
+  store: RunningStore,
+  pd: Pick<PdClient, "reportMinResolvedTs">,
+  every = startInterval,
+): () => void {
   let isUnderWay = false;
   let ts = 0n;
-  let repeats = 0;
-  const timer = startInterval(() => {
-    if (repeats-- === 0) {
-      ts = store.storage.txn.safeTs(EMPTY_BYTES, EMPTY_BYTES);
-      repeats = Math.floor(store.regions().length / REGIONS_PER_REPORT);
-    }
-    if (isUnderWay || ts === 0n) return;
+  let checksUntilSearch = 0;
+  let acknowledgedTs = 0n;
+  let checksSinceReport = 0;
+  const report = async (sent: bigint): Promise<void> => {
     isUnderWay = true;
+    checksSinceReport = 0;
     // Without an answer PD keeps the last value, which stays true.
-    void pd.reportMinResolvedTs(store.storeId, ts).finally(() => {
-      isUnderWay = false;
-    });
-  }, REPORT_MS);
+    const reply = await pd.reportMinResolvedTs(store.storeId, sent);
+    acknowledgedTs = reply.ok ? sent : 0n;
+    isUnderWay = false;
+  };
+  const timer = every(() => {
+    if (checksUntilSearch-- === 0) {
+      ts = store.storage.txn.safeTs(EMPTY_BYTES, EMPTY_BYTES);
+      checksUntilSearch = Math.floor(store.regions().length / REGIONS_PER_CHECK);
+    }
+    const isDue = ++checksSinceReport >= CHECKS_PER_REPEAT || ts !== acknowledgedTs;
+    if (isDue && !isUnderWay && ts !== 0n) void report(ts);
+  }, CHECK_MS);
   return () => timer.stop();
 }
