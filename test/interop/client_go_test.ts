@@ -1,6 +1,6 @@
 /**
  * The unmodified Go client against one node: the current one on librocksdb, that of the TiDB 8.5 line on
- * npm rocksdb.
+ * npm rocksdb. Each meets both key modes and both ways of batching; together they have all four pairs.
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 1200
@@ -31,7 +31,7 @@ function config(ttl: boolean): string {
 async function checkClient(program: string, api: string, batch: boolean): Promise<void> {
   const node = await startRutile({ config: config(api === "V1TTL") });
   try {
-    const keys = batch && api === "V1" && !IS_NPM ? KEYS_MANY : KEYS_FEW;
+    const keys = batch && api === "V1" ? KEYS_MANY : KEYS_FEW;
     const args = ["-pd", node.ready.pd, "-api", api, `-batch=${batch}`, "-keys", String(keys)];
     const result = await runChecks(program, args);
     assert.equal(result.failed, [], `${result.failed.join("\n")}\n${node.output()}`);
@@ -84,10 +84,9 @@ const present =
 const program = present ? buildGo(CLIENT, "raw") : "";
 for (const batch of [true, false]) {
   const how = `batching ${batch ? "on" : "off"}`;
-  for (const api of ["V1", "V1TTL"]) {
-    const title = `client-go ${CLIENT}, ${api}, ${how}`;
-    (present ? test : test.skip)(title, () => checkClient(program, api, batch));
-  }
+  const api = batch === IS_NPM ? "V1TTL" : "V1";
+  const checks = `client-go ${CLIENT}, ${api}, ${how}`;
+  (present ? test : test.skip)(checks, () => checkClient(program, api, batch));
   const title = `client-go ${CLIENT} follows a store to another port, ${how}`;
   (present ? test : test.skip)(title, () => checkFollow(program, batch));
 }

@@ -21,7 +21,7 @@ const CHECKS = 12;
 const KEYS_MANY = 30_000;
 const KEYS_FEW = 3_000;
 const IS_NPM = BINDING === "rocksdb";
-/** Each client meets each binding and V1 with batching; client_go_test.ts has all combinations. */
+/** Each client meets each binding and V1 with batching; client_go_test.ts has the other modes. */
 const CLIENTS = [
   { name: "current", api: IS_NPM ? "V1" : "V1TTL", batch: true },
   { name: "tidb-8.5", api: "V1", batch: !IS_NPM },

@@ -4,6 +4,7 @@
  * @full
  * @timeout 120
  * @seconds 15
+ * @waits
  */
 import dns from "node:dns";
 import { createServer as createHttpServer } from "node:http";
