@@ -21,7 +21,6 @@ const REGIONS_PER_CHECK = 1000;
 export function startResolvedTsReports(
   store: RunningStore,
   pd: Pick<PdClient, "reportMinResolvedTs">,
-  every = startInterval,
 ): () => void {
   let isUnderWay = false;
   let ts = 0n;
@@ -36,7 +35,7 @@ export function startResolvedTsReports(
     acknowledgedTs = reply.ok ? sent : 0n;
     isUnderWay = false;
   };
-  const timer = every(() => {
+  const timer = startInterval(() => {
     if (checksUntilSearch-- === 0) {
       ts = store.storage.txn.safeTs(EMPTY_BYTES, EMPTY_BYTES);
       checksUntilSearch = Math.floor(store.regions().length / REGIONS_PER_CHECK);

@@ -1,11 +1,20 @@
 /** When a store tells PD its resolved timestamp. */
+import { mock } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
-import { test } from "uvu";
+import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { startResolvedTsReports } from "../../../src/node/resolved_ts_reports.js";
 
+const test = suite("reports of the resolved timestamp");
+let stop = () => {};
+
+test.before.each(() => mock.timers.enable({ apis: ["setTimeout"] }));
+test.after.each(() => {
+  stop();
+  mock.timers.reset();
+});
+
 function started() {
-  let check = () => {};
   const world = { ts: 0n, isPdUp: true };
   const sent: bigint[] = [];
   const store = { storeId: 1, regions: () => [], storage: { txn: { safeTs: () => world.ts } } };
@@ -13,15 +22,11 @@ function started() {
     sent.push(ts);
     return { ok: world.isPdUp } as never;
   };
-  startResolvedTsReports(store as never, { reportMinResolvedTs }, (callback, periodMs) => {
-    assert.is(periodMs, 1000);
-    check = callback;
-    return { stop() {}, unref() {} };
-  });
+  stop = startResolvedTsReports(store as never, { reportMinResolvedTs });
   /** Returns what was sent in the next seconds. */
   const sentIn = async (seconds: number) => {
     for (let i = 0; i < seconds; i++) {
-      check();
+      mock.timers.tick(1000);
       await settle();
     }
     return sent.splice(0);
@@ -46,6 +51,13 @@ test("a report that fails is repeated each second until PD has it", async () => 
   assert.equal(await sentIn(2), [5n, 5n]);
   world.isPdUp = true;
   assert.equal(await sentIn(3), [5n]);
+});
+
+test("nothing leaves after the stop", async () => {
+  const { sentIn, world } = started();
+  world.ts = 5n;
+  stop();
+  assert.equal(await sentIn(20), []);
 });
 
 test.run();
