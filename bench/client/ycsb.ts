@@ -115,7 +115,7 @@ export async function run({ mode }: BenchContext): Promise<Report[]> {
     console.log("client/ycsb: SKIP, needs go");
     return [];
   }
-  const program = buildYcsb();
+  const program = await buildYcsb();
   const isSmoke = mode === "smoke";
   const records = isSmoke ? LOAD_THREADS : RECORDS;
   const phases: [workload: string, threads: number, operations: number][] = [

@@ -2,12 +2,12 @@
 import { buildExpressions, buildGo, buildRust, buildTidb, buildYcsb } from "../support/interop.js";
 
 for (const checks of ["txn", "raw"] as const) {
-  for (const client of ["current", "tidb-8.5"] as const) buildGo(client, checks);
+  for (const client of ["current", "tidb-8.5"] as const) await buildGo(client, checks);
 }
-buildExpressions();
-buildGo("current", "pd");
-buildGo("current", "etcd");
-buildGo("current", "failover");
-buildRust();
-buildTidb();
-buildYcsb();
+await buildExpressions();
+await buildGo("current", "pd");
+await buildGo("current", "etcd");
+await buildGo("current", "failover");
+await buildRust();
+await buildTidb();
+await buildYcsb();

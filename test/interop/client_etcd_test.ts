@@ -12,7 +12,7 @@ import { startTestPd } from "../support/pd/embedded.js";
 import { hasProgram, requires } from "../support/requires.js";
 
 if (requires("go", () => hasProgram("go"))) {
-  const program = buildGo("current", "etcd");
+  const program = await buildGo("current", "etcd");
   test("sessions, mutexes and elections of go.etcd.io/etcd/client/v3/concurrency", async () => {
     const pd = await startTestPd();
     const result = await runChecks(program, ["-pd", pd.pd.address]);

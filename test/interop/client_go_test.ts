@@ -81,7 +81,7 @@ async function assertWasmServed(status: string): Promise<void> {
 const present =
   requires("go", () => hasProgram("go")) &&
   (BINDING !== "librocksdb" || requires("librocksdb", librocksdbLoads));
-const program = present ? buildGo(CLIENT, "raw") : "";
+const program = present ? await buildGo(CLIENT, "raw") : "";
 for (const batch of [true, false]) {
   const how = `batching ${batch ? "on" : "off"}`;
   const api = batch === IS_NPM ? "V1TTL" : "V1";

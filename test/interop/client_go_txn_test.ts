@@ -43,7 +43,7 @@ const present =
   requires("go", () => hasProgram("go")) &&
   (BINDING !== "librocksdb" || requires("librocksdb", librocksdbLoads));
 for (const { batch, name, stores } of CLIENTS) {
-  const program = present ? buildGo(name, "txn") : "";
+  const program = present ? await buildGo(name, "txn") : "";
   const title = `client-go ${name}, transactions, batching ${batch ? "on" : "off"}, ${stores} stores`;
   (present ? test : test.skip)(title, () => checkClient(program, stores, batch));
 }

@@ -14,7 +14,7 @@ import { hasProgram, requires } from "../support/requires.js";
 import { within } from "../support/within.js";
 
 const present = requires("cargo", () => hasProgram("cargo"));
-const program = present ? buildRust() : "";
+const program = present ? await buildRust() : "";
 
 /** As small as the client's own tests have them. */
 const TINY_REGIONS = `

@@ -19,7 +19,7 @@ const CHECKS = 6;
 const present =
   requires("cargo", () => hasProgram("cargo")) &&
   (BINDING !== "librocksdb" || requires("librocksdb", librocksdbLoads));
-const program = present ? buildRust() : "";
+const program = present ? await buildRust() : "";
 
 const CONFIG = `[engine]\nbinding = "${BINDING}"\n`;
 

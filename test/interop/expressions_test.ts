@@ -152,8 +152,8 @@ function askTidb(
 }
 
 const hasGo = requires("go", () => hasProgram("go"));
-(hasGo ? test : test.skip)("TiDB's own evaluator agrees", () => {
-  const program = buildExpressions();
+(hasGo ? test : test.skip)("TiDB's own evaluator agrees", async () => {
+  const program = await buildExpressions();
   for (const seed of seedsFrom(1, SEEDS)) {
     const plans = [...plansOf(seed, UNCHANGED)];
     const answers = askTidb(program, plans);

@@ -15,7 +15,7 @@ import { hasProgram, requires } from "../support/requires.js";
 const CHECKS = 8;
 
 const present = requires("go", () => hasProgram("go"));
-const program = present ? buildGo("current", "pd") : "";
+const program = present ? await buildGo("current", "pd") : "";
 
 (present ? test : test.skip)("pd/client, what a SQL node asks", async () => {
   const node = await startRutile({});

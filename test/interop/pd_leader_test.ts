@@ -19,9 +19,7 @@ const LIMIT_MS = 300_000;
 const present = tidbPresent() && requires("etcd", () => hasProgram("etcd"));
 
 (present ? test : test.skip)("TiDB and client-go outlive the leader of PD", async () => {
-  const program = buildGo("current", "failover");
-  // This process carries the PDs' traffic to etcd: while it is blocked, the leader loses its lease.
-  Tidb.build();
+  const program = await buildGo("current", "failover");
   const etcd = await spawnEtcd();
   const pds = await ElectedPds.start([etcd.address]);
   const pd = pds.endpoints.join();

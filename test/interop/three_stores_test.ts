@@ -21,7 +21,7 @@ const CHECKS = 12;
 const KEYS_MANY = 30_000;
 const KEYS_FEW = 3_000;
 const IS_NPM = BINDING === "rocksdb";
-/** Each client meets each binding and V1 with batching; client_go_test.ts has the other modes. */
+/** Each client meets each binding, and V1 with batching. The other modes are shared between them. */
 const CLIENTS = [
   { name: "current", api: IS_NPM ? "V1" : "V1TTL", batch: true },
   { name: "tidb-8.5", api: "V1", batch: !IS_NPM },
@@ -68,7 +68,7 @@ const present =
   requires("go", () => hasProgram("go")) &&
   (BINDING !== "librocksdb" || requires("librocksdb", librocksdbLoads));
 for (const { name, api, batch } of CLIENTS) {
-  const program = present ? buildGo(name, "raw") : "";
+  const program = present ? await buildGo(name, "raw") : "";
   const title = `client-go ${name}, ${api}, batching ${batch ? "on" : "off"}, three stores`;
   (present ? test : test.skip)(title, () => checkClient(program, api, batch));
 }

@@ -28,7 +28,7 @@ cert-allowed-cn = ["client", "server"]
 
 test("client-go reads and writes by TLS", async () => {
   if (!requires("go", () => hasProgram("go"))) return;
-  const program = buildGo("current", "raw");
+  const program = await buildGo("current", "raw");
   const node = await startRutile({ config });
   try {
     const tls = flags.flatMap((flag) => [`-${flag}`, paths[flag]]);

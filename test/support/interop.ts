@@ -1,8 +1,9 @@
 /** Runs a check program of test/interop, which prints "PASS name" or "FAIL name: reason" lines. */
-import { spawn, spawnSync } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 
 export const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 
@@ -16,18 +17,13 @@ const QUICK_GO = {
   GOGC: "600",
 };
 
-/**
- * Runs a build in `folder` of test/interop, one at a time; throws with its output when it fails.
- */
-function build(folder: string, command: string, args: readonly string[]): void {
+/** Runs a build in `folder` of test/interop, one at a time; rejects with its output when it fails. */
+async function build(folder: string, command: string, args: readonly string[]): Promise<void> {
   mkdirSync(BINARIES, { recursive: true });
-  const done = spawnSync("flock", [join(BINARIES, `.${basename(folder)}`), command, ...args], {
+  await promisify(execFile)("flock", [join(BINARIES, `.${basename(folder)}`), command, ...args], {
     cwd: join(ROOT, "test/interop", folder),
-    encoding: "utf8",
     env: { ...process.env, ...QUICK_GO },
   });
-  if (done.status !== 0)
-    throw new Error(`${command} ${args.join(" ")}\n${done.stdout}${done.stderr}`);
 }
 
 /** A line of the Go client. */
@@ -40,33 +36,39 @@ export type GoClient = "current" | "tidb-8.5";
 export type GoChecks = "etcd" | "failover" | "pd" | "raw" | "txn";
 
 /** Builds checks unless they are up to date; returns the path. */
-export function buildGo(client: GoClient, checks: GoChecks): string {
+export async function buildGo(client: GoClient, checks: GoChecks): Promise<string> {
   const program = join(BINARIES, `client_go_${checks}_${client}`);
   const line = client === "current" ? [] : ["-modfile=tidb85.mod", "-tags", "tidb85"];
-  build("go", "go", ["build", ...line, "-o", program, checks === "raw" ? "." : `./${checks}`]);
+  await build("go", "go", [
+    "build",
+    ...line,
+    "-o",
+    program,
+    checks === "raw" ? "." : `./${checks}`,
+  ]);
   return program;
 }
 
 /** Builds the program that evaluates expressions as TiDB does; returns the path. */
-export function buildExpressions(): string {
+export async function buildExpressions(): Promise<string> {
   const program = join(BINARIES, "expressions");
   // An old dependency reads private names of Go's runtime.
   const old = ["-modfile=expressions.mod", "-ldflags=-w -checklinkname=0"];
-  build("go", "go", ["build", ...old, "-o", program, "./expressions"]);
+  await build("go", "go", ["build", ...old, "-o", program, "./expressions"]);
   return program;
 }
 
 /** Builds the load generator of bench/client; returns the path. */
-export function buildYcsb(): string {
+export async function buildYcsb(): Promise<string> {
   const program = join(BINARIES, "ycsb");
-  build("../../bench/client/ycsb", "go", ["build", "-o", program, "."]);
+  await build("../../bench/client/ycsb", "go", ["build", "-o", program, "."]);
   return program;
 }
 
 /** Builds the checks with the Rust client, unless they are up to date; returns the path. */
-export function buildRust(): string {
+export async function buildRust(): Promise<string> {
   const target = join(BINARIES, "rust");
-  build("rust", "cargo", ["build", "--quiet", "--target-dir", target]);
+  await build("rust", "cargo", ["build", "--quiet", "--target-dir", target]);
   return join(target, "debug/rutile-interop");
 }
 
@@ -74,11 +76,11 @@ export function buildRust(): string {
  * Builds an unmodified TiDB, unless it is up to date; returns the path. The first build takes minutes.
  * The registry has no newer release that can be built from there alone: this one came before 5.1.
  */
-export function buildTidb(): string {
+export async function buildTidb(): Promise<string> {
   const program = join(BINARIES, "tidb-server");
   const server = "github.com/pingcap/tidb/tidb-server";
   // A library of it links to a function of Go's that newer Go versions protect.
-  build("tidb", "go", ["build", "-ldflags=-w -checklinkname=0", "-o", program, server]);
+  await build("tidb", "go", ["build", "-ldflags=-w -checklinkname=0", "-o", program, server]);
   return program;
 }
 

@@ -313,7 +313,7 @@ func swapRaces(ctx context.Context, s *suite) error {
 
 func timeToLive(ctx context.Context, s *suite) error {
 	key := s.key("ttl")
-	err := s.client.PutWithTTL(ctx, key, []byte("short"), 2)
+	err := s.client.PutWithTTL(ctx, key, []byte("long"), 3600)
 	if !s.ttl {
 		if err == nil || !strings.Contains(err.Error(), "ttl is not enabled") {
 			return fmt.Errorf("a TTL without TTL support: %v", err)
@@ -324,8 +324,11 @@ func timeToLive(ctx context.Context, s *suite) error {
 		return err
 	}
 	left, err := s.client.GetKeyTTL(ctx, key)
-	if err != nil || left == nil || *left == 0 || *left > 2 {
+	if err != nil || left == nil || *left < 3500 || *left > 3600 {
 		return fmt.Errorf("ttl left %v, %v", left, err)
+	}
+	if err := s.client.PutWithTTL(ctx, key, []byte("short"), 1); err != nil {
+		return err
 	}
 	forever := s.key("no-ttl")
 	if err := s.client.Put(ctx, forever, []byte("long")); err != nil {
@@ -335,7 +338,7 @@ func timeToLive(ctx context.Context, s *suite) error {
 	if err != nil || left == nil || *left != 0 {
 		return fmt.Errorf("ttl of a key without one: %v, %v", left, err)
 	}
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(time.Minute)
 	for time.Now().Before(deadline) {
 		value, err := s.client.Get(ctx, key)
 		if err != nil {

@@ -14,7 +14,7 @@ const START_LIMIT_MS = 900_000;
 const LOG_SHOWN_BYTES = 3000;
 
 /** The built server: to learn that it is up to date takes a second. */
-let program: string | undefined;
+let program: Promise<string> | undefined;
 
 export interface TidbOptions {
   /** Where PD listens; without it, TiDB keeps its data in `dataDir` by itself. */
@@ -62,12 +62,6 @@ export class Tidb {
     });
   }
 
-  /** Blocks the process for seconds: a test that relays traffic calls it before it starts to. */
-  static build(): string {
-    program ??= buildTidb();
-    return program;
-  }
-
   /** Resolves once it answers; rejects with the end of its log. */
   static async start({ pd, dataDir, newCollations = false, config = "" }: TidbOptions) {
     const folder = tmpDir("tidb");
@@ -91,7 +85,8 @@ export class Tidb {
     ];
     const configFile = join(folder, "tidb.toml");
     writeFileSync(configFile, lines.join("\n"));
-    const child = spawn(Tidb.build(), ["-config", configFile], {
+    program ??= buildTidb();
+    const child = spawn(await program, ["-config", configFile], {
       stdio: ["ignore", "pipe", "pipe"],
     });
     const log = createWriteStream(logFile);

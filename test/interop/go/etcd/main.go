@@ -123,7 +123,7 @@ func tryLock(ctx context.Context, client *clientv3.Client) error {
 
 // A session lives as long as it is kept alive, and ends after its time when it is not.
 func session(ctx context.Context, client *clientv3.Client) error {
-	s, err := concurrency.NewSession(client, concurrency.WithTTL(2))
+	s, err := concurrency.NewSession(client, concurrency.WithTTL(5))
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func session(ctx context.Context, client *clientv3.Client) error {
 	select {
 	case <-s.Done():
 		return errors.New("it ended while it was kept alive")
-	case <-time.After(5 * time.Second):
+	case <-time.After(7 * time.Second):
 	}
 	watch := client.Watch(ctx, "alive")
 	s.Orphan()

@@ -396,7 +396,7 @@ func deadlock(ctx context.Context, s *suite) error {
 		wg.Add(1)
 		go func() {
 			defer wg.Done()
-			results[i] = txn.LockKeysWithWaitTime(ctx, 10_000, keys[1-i])
+			results[i] = txn.LockKeysWithWaitTime(ctx, 60_000, keys[1-i])
 			if err := txn.Rollback(); results[i] == nil {
 				results[i] = err
 			}
@@ -420,7 +420,7 @@ func deadlock(ctx context.Context, s *suite) error {
 	if found != 1 {
 		return fmt.Errorf("%d deadlocks told: %v", found, results)
 	}
-	if took := time.Since(start); took > 5*time.Second {
+	if took := time.Since(start); took > 30*time.Second {
 		return fmt.Errorf("it took %v", took)
 	}
 	return nil

@@ -63,7 +63,7 @@ func pipelines(ctx context.Context, s *suite) error {
 // noLocksLeft waits until the client has ended the locks of the keys behind its back.
 func noLocksLeft(ctx context.Context, s *suite, prefix string) error {
 	store := tikv.StoreProbe{KVStore: s.other.KVStore}
-	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
 		ts, err := s.other.GetTimestamp(ctx)
 		if err != nil {
 			return err

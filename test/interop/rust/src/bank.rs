@@ -4,7 +4,7 @@ use std::io::stdin;
 
 use tikv_client::{RawClient, Result, TransactionClient};
 
-use crate::{check, same, Outcome};
+use crate::{check, patient, same, Outcome};
 
 const KEYS: u32 = 1024;
 const ACCOUNTS: u32 = 100;
@@ -57,7 +57,8 @@ async fn transfer(client: &RawClient) -> Result<Outcome> {
 }
 
 pub async fn run(pd: Vec<String>) -> bool {
-    let (raw, txn) = match (RawClient::new(pd.clone()).await, TransactionClient::new(pd).await) {
+    let raw = RawClient::new_with_config(pd.clone(), patient()).await;
+    let (raw, txn) = match (raw, TransactionClient::new_with_config(pd, patient()).await) {
         (Ok(raw), Ok(txn)) => (raw, txn),
         _ => {
             println!("FAIL open");

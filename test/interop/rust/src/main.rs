@@ -6,8 +6,9 @@ mod txn;
 use std::fmt::Debug;
 use std::future::Future;
 use std::process::exit;
+use std::time::Duration;
 
-use tikv_client::{ColumnFamily, Key, KvPair, RawClient, Result};
+use tikv_client::{ColumnFamily, Config, Key, KvPair, RawClient, Result};
 
 const ROWS: usize = 5000;
 
@@ -90,6 +91,11 @@ async fn check(name: &str, run: impl Future<Output = Result<Outcome>>) -> bool {
     outcome.is_ok()
 }
 
+/// By default the client gives a request two seconds, which a busy machine does not always meet.
+fn patient() -> Config {
+    Config::default().with_timeout(Duration::from_secs(30))
+}
+
 #[tokio::main]
 async fn main() {
     let mut pd: Vec<String> = std::env::args().skip(1).collect();
@@ -99,7 +105,7 @@ async fn main() {
     if pd.first().is_some_and(|first| first == "bank") {
         exit(i32::from(!bank::run(pd.split_off(1)).await));
     }
-    let client = match RawClient::new(pd).await {
+    let client = match RawClient::new_with_config(pd, patient()).await {
         Ok(client) => client,
         Err(error) => {
             println!("FAIL open: {error}");

@@ -6,7 +6,7 @@ use tikv_client::{
     CheckLevel, Error, Key, KvPair, Result, TimestampExt, TransactionClient, TransactionOptions,
 };
 
-use crate::{check, same, Outcome};
+use crate::{check, patient, same, Outcome};
 
 const ROWS: usize = 2000;
 
@@ -154,7 +154,7 @@ async fn collects(client: &TransactionClient) -> Result<Outcome> {
 
 /// Returns whether all checks passed.
 pub async fn run(pd: Vec<String>) -> bool {
-    let client = match TransactionClient::new(pd).await {
+    let client = match TransactionClient::new_with_config(pd, patient()).await {
         Ok(client) => client,
         Err(error) => {
             println!("FAIL open: {error}");
