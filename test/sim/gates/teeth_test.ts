@@ -30,18 +30,30 @@ test("at least 12 bugs of regions and 11 of transactions have a seed that finds 
   assert.ok(ofTxns.length >= TXN_BUGS_MIN, `${ofTxns.length}`);
 });
 
-const planted = BUGS.filter(({ name }) => found[name] !== undefined);
 const shard = process.env.SIM_SHARD;
-const mine = planted.filter((_, i) => shard === undefined || i % SHARDS === Number(shard));
-for (const bug of mine) {
-  const seed = found[bug.name]?.seed as number;
+const isMine = (_: unknown, i: number) => shard === undefined || i % SHARDS === Number(shard);
+const planted = BUGS.flatMap((bug) => {
+  const seed = found[bug.name]?.seed;
+  return seed === undefined ? [] : [{ bug, seed, workload: bug.workload ?? ("raw" as const) }];
+});
+
+for (const { bug, seed } of planted.filter(isMine)) {
   test(`${bug.name} is found by seed ${seed}`, async () => {
     const line = await runOne(seed, argumentsFor(bug));
     assert.ok(isFailure(line), "the bug is not found");
     assert.is.not(line.checker, "", line.failure);
-    if (seed < GATE_SEEDS[bug.workload ?? "raw"]) return;
-    const clean = await runOne(seed, bug.workload === undefined ? [] : [`--${bug.workload}`]);
-    assert.not.ok(isFailure(clean), "the seed fails without the bug too");
+  });
+}
+
+const beyondGates = new Map(
+  planted
+    .filter(({ seed, workload }) => seed >= GATE_SEEDS[workload])
+    .map((run) => [`seed ${run.seed} of ${run.workload}`, run]),
+);
+for (const [name, { seed, workload }] of [...beyondGates].filter(isMine)) {
+  test(`${name} passes without a bug`, async () => {
+    const line = await runOne(seed, workload === "raw" ? [] : [`--${workload}`]);
+    assert.is(isFailure(line) ? line.failure : "", "");
   });
 }
 
