@@ -1,76 +1,32 @@
 /**
- * Runs test files and ends with "N passed, N failed[, N skipped]". Files of SHARING folders share
- * processes, whose start takes longer than most of them; all others, and those with @seconds, @waits,
- * @exclusive or @alone, have one each.
+ * Runs test files and ends with "N passed, N failed[, N skipped]". runner/jobs.ts says what a
+ * file's head comment can ask for.
  *
- *   node build/js/test/run.js [filter…] [-t TITLE] [--quick]
+ *   node build/js/test/run.js [filter…] [-t TITLE] [--quick | --rest]
  *
  *   filter    a part of the path: "unit", "engine"; "!part" leaves out
  *   -t TITLE  runs the cases with TITLE in their title; fails when there is none
  *   --quick   what finds most faults in a few minutes, as the files' heads say; a file that a
  *             filter names runs whole
+ *   --rest    what --quick leaves out
  *
- * A file's head comment may say
- *   @variants NAME=a,b,c   run the file once for each value of an environment variable; --quick
- *                          takes the first
- *   @quick NAME=value      what --quick runs it with, in place of the variants
- *   @full                  --quick leaves it out
- *   @timeout SECONDS       limit of one run (default 120)
- *   @seconds SECONDS       about what it takes: the longest begin first, so that no lane ends alone
- *   @waits                 waits more than it computes: two of these share a core
- *   @registry              talks to the package registry, and so keeps NODE_EXTRA_CA_CERTS
- *   @alone                 measures or changes its process, so it needs its own
- *   @exclusive             nothing else runs beside it
  * A run that is over time ends with all processes that it has started.
  * Every *_test.ts ends in `.run()`; a file that executes no test fails.
  */
 import { spawn, spawnSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { dirname, join, relative } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs, stripVTControlCharacters } from "node:util";
+import { type Choice, type Job, jobsFor, joined } from "./runner/jobs.js";
+import { withSourcePositions } from "./runner/source_positions.js";
 
 const ROOT = dirname(fileURLToPath(import.meta.url));
-/** Head comments are not part of the build. */
-const SOURCES = join(ROOT, "../../../test");
-const TOGETHER = join(ROOT, "runner/together.js");
-const SHARING =
-  /^(unit|compat|golden|diff|tidy|integration\/(cli|client|net|pd|pd_client|server))\//;
-/** Files that share a process. */
-const TOGETHER_MAX = 16;
 const PRELOAD = new URL("./runner/preload.js", import.meta.url).href;
-const TIMEOUT_DEFAULT_SECONDS = 120;
 /** Modules, written by tsc, and what processes under test run, made from them by build:app. */
 const MODULES_BUILT = join(ROOT, "../.tsbuildinfo");
 const APP = join(ROOT, "../../app");
-
-/** What the command line asks for. */
-interface Choice {
-  readonly filters: readonly string[];
-  readonly title: string | undefined;
-  readonly quick: boolean;
-}
-
-interface Job {
-  /** What node runs: a program and its arguments. */
-  readonly line: readonly string[];
-  readonly name: string;
-  readonly env: Readonly<Record<string, string>>;
-  readonly timeoutMs: number;
-  /** About what it takes, s. */
-  readonly weight: number;
-  /** Cores that it keeps busy. */
-  readonly cores: number;
-  readonly exclusive: boolean;
-  readonly needsRegistry: boolean;
-  /** Runs only the cases with this in their title. */
-  readonly title: string | undefined;
-  /** The jobs that this one runs in one process; a single file has none. */
-  readonly members: readonly Job[];
-  /** Whether it may be one of those. */
-  readonly isLight: boolean;
-}
 
 interface Outcome {
   readonly job: Job;
@@ -79,87 +35,6 @@ interface Outcome {
   readonly skipped: number;
   readonly seconds: number;
   readonly output: string;
-}
-
-/** Returns the names of all tests; what is left in the build of a deleted one does not count. */
-function findTests(folder = SOURCES): string[] {
-  const found: string[] = [];
-  for (const entry of readdirSync(folder, { withFileTypes: true })) {
-    const path = join(folder, entry.name);
-    if (entry.isDirectory()) found.push(...findTests(path));
-    else if (entry.name.endsWith("_test.ts")) {
-      found.push(relative(SOURCES, path).replace(/\.ts$/, ""));
-    }
-  }
-  return found.sort();
-}
-
-/** Returns the environments of a file's runs, a value each, as its head says. */
-function variantsOf(head: string, quick: boolean): readonly [name: string, value: string][] {
-  const [, only, value] = /@quick (\w+)=(\S+)/.exec(head) ?? [];
-  if (quick && only !== undefined && value !== undefined) return [[only, value]];
-  const [, name, values] = /@variants (\w+)=(\S+)/.exec(head) ?? [];
-  if (name === undefined || values === undefined) return [];
-  const all = values.split(",").map((each): [string, string] => [name, each]);
-  return quick ? all.slice(0, 1) : all;
-}
-
-/** Returns the runs of a file that are asked for: none, one, or one for each variant. */
-function jobsOf(name: string, { filters, title, quick }: Choice): Job[] {
-  const isNamed = filters.some((part) => name.includes(part));
-  const isLeftOut = filters.some((part) => part.startsWith("!") && name.includes(part.slice(1)));
-  if (isLeftOut || (!isNamed && filters.some((part) => !part.startsWith("!")))) return [];
-  const head = readFileSync(join(SOURCES, `${name}.ts`), "utf8").slice(0, 2000);
-  const isQuick = quick && !isNamed;
-  if (isQuick && /@full\b/.test(head)) return [];
-  const timeout = Number(/@timeout (\d+)/.exec(head)?.[1] ?? TIMEOUT_DEFAULT_SECONDS);
-  const weight = Number(/@seconds (\d+)/.exec(head)?.[1] ?? 0);
-  const exclusive = /@exclusive\b/.test(head);
-  const needsRegistry = /@registry\b/.test(head);
-  const cores = /@waits\b/.test(head) ? 0.5 : 1;
-  const line = [join(ROOT, `${name}.js`)];
-  const isSmall = SHARING.test(name) && !/@(seconds|waits|exclusive|alone)\b/.test(head);
-  const isLight = isSmall && title === undefined && process.env.SEED === undefined;
-  const timeoutMs = timeout * 1000;
-  const base = {
-    line,
-    timeoutMs,
-    weight,
-    cores,
-    exclusive,
-    needsRegistry,
-    title,
-    isLight,
-    members: [],
-  };
-  const variants = variantsOf(head, isQuick);
-  if (variants.length === 0) return [{ ...base, name, env: {} }];
-  return variants.map(([variable, value]) => {
-    return { ...base, name: `${name} [${value}]`, env: { [variable]: value } };
-  });
-}
-
-/** Returns one job that runs all `members`, which have the same environment. */
-function together(members: readonly Job[]): Job {
-  const [first] = members as [Job];
-  if (members.length === 1) return first;
-  const line = [TOGETHER, ...members.flatMap((job) => job.line)];
-  const name = `${first.name} and ${members.length - 1} more`;
-  const timeoutMs = 3 * Math.max(...members.map((job) => job.timeoutMs));
-  return { ...first, name, line, members, timeoutMs, weight: members.length };
-}
-
-/** Returns the jobs with the light ones joined, folder by folder. */
-function joined(jobs: readonly Job[]): Job[] {
-  const lists: Job[][] = [];
-  const open = new Map<string, Job[]>();
-  for (const job of jobs) {
-    const kind = job.isLight ? `${job.name.split("/")[0]} ${JSON.stringify(job.env)}` : job.name;
-    const list = open.get(kind) ?? [];
-    if (list.push(job) === 1) lists.push(list);
-    open.set(kind, list.length < TOGETHER_MAX ? list : []);
-  }
-  return lists.map(together);
 }
 
 function countOf(output: string, label: string): number {
@@ -189,7 +64,7 @@ function run(job: Job): Promise<Outcome> {
   if (!job.needsRegistry) env.NODE_EXTRA_CA_CERTS = undefined;
   const preload = title === undefined && env.SEED === undefined ? [] : ["--import", PRELOAD];
   return new Promise((resolve) => {
-    const child = spawn(process.execPath, ["--enable-source-maps", ...preload, ...job.line], {
+    const child = spawn(process.execPath, [...preload, ...job.line], {
       env,
       stdio: ["ignore", "pipe", "pipe"],
       detached: true,
@@ -252,7 +127,7 @@ function report(outcome: Outcome): void {
   const mark = failed === 0 ? "ok  " : "FAIL";
   const skips = skipped > 0 ? `, ${skipped} skipped` : "";
   console.log(`${mark} ${job.name}: ${passed} passed${skips} (${seconds.toFixed(1)} s)`);
-  for (const line of output.split("\n")) {
+  for (const line of (failed > 0 ? withSourcePositions(output) : output).split("\n")) {
     if (failed > 0 || line.startsWith("SKIP ")) console.log(`     ${line}`);
   }
 }
@@ -291,16 +166,22 @@ function runAll(jobs: readonly Job[], cores: number): Promise<Outcome[]> {
 function choiceOf(args: readonly string[]): Choice {
   const { values, positionals } = parseArgs({
     args: [...args],
-    options: { title: { type: "string", short: "t" }, quick: { type: "boolean" } },
+    options: {
+      title: { type: "string", short: "t" },
+      quick: { type: "boolean" },
+      rest: { type: "boolean" },
+    },
     allowPositionals: true,
   });
-  return { filters: positionals, title: values.title, quick: values.quick === true };
+  // Both parts together are the whole.
+  const part = values.quick === values.rest ? "all" : values.quick === true ? "quick" : "rest";
+  return { filters: positionals, title: values.title, part };
 }
 
 /** Joins the modules again if only `tsc` ran after a change. */
 function renewApp(): void {
   if (existsSync(APP) && statSync(APP).mtimeMs >= statSync(MODULES_BUILT).mtimeMs) return;
-  const { status } = spawnSync(process.execPath, [join(SOURCES, "../src/build.mjs")], {
+  const { status } = spawnSync(process.execPath, [join(ROOT, "../../../src/build.mjs")], {
     stdio: "inherit",
   });
   if (status !== 0) process.exit(1);
@@ -315,7 +196,7 @@ async function main(): Promise<void> {
       process.exit(1);
     });
   }
-  const jobs = joined(findTests().flatMap((name) => jobsOf(name, choice)));
+  const jobs = joined(jobsFor(choice));
   const outcomes = [
     ...(await runAll(
       jobs.filter((job) => !job.exclusive),

@@ -1,4 +1,4 @@
-/** Runs test files in one process, one after the other: `node together.js FILE…`. See run.ts. */
+/** Runs test files in one process, one after the other: `node together.js FILE…`. See jobs.ts. */
 import { basename } from "node:path";
 import { run } from "uvu/run";
 

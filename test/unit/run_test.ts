@@ -1,9 +1,12 @@
-/** The test command: cases by title, seeds; it runs this file again. */
+/** The test command: cases by title, its two parts, seeds, stack traces; it runs this file again. */
 import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { readConfigureGlobal } from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { type Choice, jobsFor } from "../runner/jobs.js";
+import { withSourcePositions } from "../runner/source_positions.js";
 import { IS_REPLAY, seedOf, seedsFrom } from "../support/seeds.js";
 
 const RUN = fileURLToPath(new URL("../run.js", import.meta.url));
@@ -29,6 +32,27 @@ test("a part of their title chooses cases", () => {
 test("a title that no case has is a failure that says so", () => {
   const expected = [1, 'no case has "no such title" in its title', "0 passed, 0 failed"];
   assert.equal(run(["--title", "no such title"]), expected);
+});
+
+test("--quick and --rest together leave out no run", () => {
+  const runsOf = (part: Choice["part"]) =>
+    jobsFor({ filters: [], title: undefined, part }).map(({ line, env }) => {
+      return JSON.stringify([line, env]);
+    });
+  const [all, quick, rest] = [runsOf("all"), runsOf("quick"), runsOf("rest")];
+  assert.ok(quick.length < all.length && rest.length < all.length);
+  assert.equal(
+    all.filter((each) => !quick.includes(each) && !rest.includes(each)),
+    [],
+  );
+});
+
+test("a stack trace points at the line of the source", () => {
+  const trace = withSourcePositions(new Error("thrown here").stack as string);
+  const [, file, line] = /(\/\S+\.ts):(\d+):/.exec(trace) ?? [];
+  const lines = readFileSync(file as string, "utf8").split("\n");
+  assert.match(lines[Number(line) - 1] as string, 'new Error("thrown here")');
+  assert.is(withSourcePositions("at /no/map.js:1:2"), "at /no/map.js:1:2");
 });
 
 test("a random test runs its own seeds, or SEED", () => {
