@@ -206,7 +206,8 @@ test("a data directory that cannot be written is one clear error", () => {
 test("the loop's delay is without the pause between samples, and shows a stall", async () => {
   const metrics = new PromMetrics();
   metrics.addProcessMetrics();
-  await sleep(500);
+  // In parts: a stall of the machine then spoils one sample, not all.
+  for (let i = 0; i < 5; i++) await sleep(100);
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400);
   await sleep(200);
   const text = await metrics.scrape();
