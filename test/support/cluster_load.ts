@@ -86,7 +86,7 @@ export class ClusterLoad {
       this.loops.push(this.contend(await this.client(), i));
     }
     this.loops.push(this.append(await this.client()));
-    await this.back(OPERATION_MS * 10);
+    await this.back(REACHES_MS);
   }
 
   /** Lets the clients end by themselves. */

@@ -3,6 +3,7 @@
  * @timeout 300
  * @full
  */
+
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
@@ -12,8 +13,8 @@ import { openEtcd } from "../../../src/cli/data/backup/etcd.js";
 import { verifiedBackup, writeManifest } from "../../../src/cli/data/backup/manifest.js";
 import { RawClient, TxnClient } from "../../../src/client/index.js";
 import { composeTs, keyFromRaw } from "../../../src/codec/index.js";
-import { PdClient } from "../../../src/pd_client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
+import { patientPd } from "../../support/pd/patient.js";
 import { type RutileProcess, startRutile } from "../../support/process/rutile_process.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -83,7 +84,7 @@ test("API V2: keyspaces, both kinds of keys and PD's state come back; damage is 
       raw.close();
       await txn.close();
     }
-    const pd = new PdClient({ endpoints: [node.ready.pd] });
+    const pd = patientPd([node.ready.pd]);
     const etcd = await openEtcd(pd);
     const safePoint = "/tidb/store/gcworker/saved_safe_point";
     for (const key of ["/tidb/ddl/version", safePoint])

@@ -1,10 +1,11 @@
 /** `rutile ctl stores` tells what operators wait for between two steps of a rolling restart. */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MINUTE_MS } from "../../../src/base/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../support/pd/embedded.js";
-import { JumpingClock } from "../../support/time/clocks.js";
+import { StillClock } from "../../support/pd/still_clock.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const SECOND_MS = 1000;
@@ -18,7 +19,7 @@ const heartbeat = (pd: TestPd, storeId: number): Promise<unknown> =>
   pd.client.call("StoreHeartbeat", { stats: { storeId, startTime: 9 } });
 
 test("stores: Up, Disconnected after 20 s, Down after 30 minutes, Offline, Tombstone", async () => {
-  const clock = new JumpingClock();
+  const clock = new StillClock();
   const dataDir = tmpDir("ctl-stores");
   const pd = await startTestPd({ options: { dataDir }, deps: { clock } });
   await pd.client.call("Bootstrap", { store: testStore(1, "h:1"), region: testRegion(1) });

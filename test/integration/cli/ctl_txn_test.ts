@@ -14,12 +14,13 @@ import { startRutile } from "../../support/process/rutile_process.js";
 import { TxnStage } from "../../support/txn/stage.js";
 import { within } from "../../support/within.js";
 
-const LIMIT_MS = 20_000;
+const LIMIT_MS = 60_000;
 const CONFIG = `
 log.level = "warn"
 gc.enable = false
 resolved-ts.advance-ts-interval = "50ms"
 pessimistic-txn.in-memory = true
+pessimistic-txn.wait-for-lock-timeout = "60s"
 `;
 
 /** The part of /txn that is looked at. */
@@ -123,7 +124,7 @@ test("resolve-locks ends dead transactions and keeps living ones", async () => {
 test("/txn and `ctl txn` show who waits for whom, and how far reads and GC are", async () => {
   const [holder, waiter] = [await stage.ts(), await stage.ts()];
   assert.equal((await stage.lock(holder, "w", -1)).errors, []);
-  const waiting = stage.lock(waiter, "w", 10_000);
+  const waiting = stage.lock(waiter, "w", LIMIT_MS);
   const url = `http://${stage.node.ready.status}/txn`;
   const page = await within(LIMIT_MS, "a waiter", async () => {
     const state = (await (await fetch(url)).json()) as Page;

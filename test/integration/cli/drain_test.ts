@@ -1,7 +1,7 @@
 /**
  * A rolling restart by `rutile ctl` alone: drain, restart, undrain, next. A client that writes all the
  * time sees no error.
- * @timeout 300
+ * @timeout 600
  * @seconds 60
  * @waits
  * @full

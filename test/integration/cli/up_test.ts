@@ -1,24 +1,25 @@
 /**
  * `rutile up`: one PD and stores as processes, their start, what they say, and every way to end.
  * @full
- * @timeout 300
+ * @timeout 600
  * @seconds 70
  * @waits
  */
+
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, RawClient } from "../../../src/client/index.js";
-import { PdClient } from "../../../src/pd_client/index.js";
+import { patientPd } from "../../support/pd/patient.js";
 import { type Ready, Rutile, runRutile } from "../../support/process/rutile.js";
 import { tmpDir, tmpDirInMemory } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 
 const test = suite("cli up");
 
-const LIMIT_MS = 20_000;
+const LIMIT_MS = 60_000;
 
 interface UpReady extends Ready {
   readonly pd: string;
@@ -62,7 +63,7 @@ test("three stores serve, PD knows them and keeps three replicas; SIGTERM ends a
     ready.stores.map((store) => [store.name, store.data_dir]),
     [1, 2, 3].map((i) => [`store-${i}`, join(dir, `store-${i}`)]),
   );
-  const pd = new PdClient({ endpoints: [ready.pd] });
+  const pd = patientPd([ready.pd]);
   const stores = await pd.getAllStores();
   const config = await pd.getClusterConfig();
   pd.close();

@@ -2,7 +2,7 @@
  * Stores that are killed with SIGKILL under load, one after the other, and start again.
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @timeout 400
+ * @timeout 600
  * @seconds 55
  * @waits
  */

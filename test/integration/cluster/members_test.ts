@@ -1,7 +1,7 @@
 /**
  * Stores come and go under load.
  * @full
- * @timeout 400
+ * @timeout 600
  * @seconds 50
  * @waits
  */

@@ -7,18 +7,21 @@
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { underLoad } from "../../support/cluster_load.js";
+import { QUICK_BACK_MS, underLoad } from "../../support/cluster_load.js";
 import { within } from "../../support/within.js";
 
 const test = suite("merge");
 
 test("regions that were split are merged again; no write is lost", async () => {
-  const config = { "schedule.split-merge-interval": "10s" };
-  await underLoad({ config }, async (cluster, load) => {
+  await underLoad({}, async (cluster, load) => {
     const before = (await cluster.regions()).length;
     assert.ok(before > 1);
+    // Set at the start, it would let the regions merge before a slow load has begun.
+    const body = JSON.stringify({ "schedule.split-merge-interval": "10s" });
+    const url = `http://${cluster.pdEndpoints[0]}/pd/api/v1/config`;
+    assert.is((await fetch(url, { method: "POST", body })).status, 200);
     await within(90_000, "one region", async () => (await cluster.regions()).length === 1);
-    await load.back(20_000);
+    await load.back(QUICK_BACK_MS);
     await load.reaches(load.history.acknowledged + 100);
   });
 });

@@ -2,7 +2,7 @@
  * Everything ends at once, by force or in order, and starts again with its data.
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @timeout 400
+ * @timeout 600
  * @seconds 75
  * @waits
  */

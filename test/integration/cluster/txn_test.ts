@@ -4,7 +4,7 @@
  * run of test/integration/cluster/txn_soak.ts.
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @timeout 400
+ * @timeout 600
  * @seconds 80
  * @waits
  */

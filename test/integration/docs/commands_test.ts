@@ -4,6 +4,7 @@
  * @full
  * @seconds 10
  */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
@@ -19,6 +20,7 @@ import { TxnClient } from "../../../src/client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { blocksOf, PAGES } from "../../support/docs/pages.js";
 import { startRutile } from "../../support/process/rutile_process.js";
+import { within } from "../../support/within.js";
 import { ROOT } from "../../tidy/sources.js";
 
 const test = suite("commands of the manual");
@@ -106,6 +108,10 @@ test("operations: transactions and a lock look as the page says", async () => {
     for (const value of ["100", "70"]) {
       await client.transaction((txn) => txn.put("account/alice", value));
     }
+    await within(60_000, "a resolved timestamp", async () => {
+      const { out } = await runCtl("--pd", node.ready.pd, "--json", "txn");
+      return out.includes('"resolved_ts"');
+    });
     const holder = await client.begin({ pessimistic: true });
     await holder.lockKeys(["account/bob"]);
     await assertAnswers("docs/operations.md", node.ready.pd);

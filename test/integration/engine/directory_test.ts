@@ -15,7 +15,7 @@ import { within } from "../../support/within.js";
 
 const binding = bindingOfEnvironment();
 const root = tmpDir("directory");
-const WAIT_MS = 20_000;
+const WAIT_MS = 60_000;
 
 const open = (path: string, before: readonly string[] = []): ReturnType<typeof engineOutcome> =>
   engineOutcome(binding, ["open", path], before);

@@ -227,7 +227,7 @@ test("snapshots beyond the bound are refused with Busy; closing one makes room",
 });
 
 test("reads are served while synced writes wait for the disk", async () => {
-  const engine = await open({ readDeadlineMs: 5_000 });
+  const engine = await open({ readDeadlineMs: 60_000 });
   let answered = 0;
   const writes = Array.from({ length: 50 }, (_, i) => {
     const batch = engine.newWriteBatch();

@@ -1,6 +1,7 @@
 /**
  * Access rules in a running node: raw and transactional clients, PD, HTTP, and a token.
  * @full
+ * @timeout 240
  * @seconds 25
  * @waits
  */

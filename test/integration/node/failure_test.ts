@@ -94,7 +94,7 @@ async function endUnderLoad(end: (rutile: Rutile) => Promise<void>): Promise<voi
     }
   };
   const lanes = Array.from({ length: 16 }, (_, at) => lane(`lane${at}-`));
-  await within(10_000, "load is under way", () => answered.length > 100);
+  await within(60_000, "load is under way", () => answered.length > 100);
   await end(first);
   await Promise.all(lanes);
   raw.close();

@@ -23,7 +23,16 @@ const DISK_BYTES = 256 * MIB;
 
 /** The error of a client that gave up names the disk and the store, not an address. */
 async function clientSaysDisk(pd: string): Promise<void> {
-  const client = await RawClient.connect({ pdEndpoints: [pd], retryBudgetMs: 1000 });
+  // The short budget is for the put. A busy PD may use it up, so the region is looked up first.
+  const client = await within(60_000, "a client", () =>
+    RawClient.connect({ pdEndpoints: [pd], retryBudgetMs: 1000 }).catch(() => undefined),
+  );
+  await within(60_000, "a read", () =>
+    client.get("k").then(
+      () => true,
+      () => false,
+    ),
+  );
   const error = await client.put("k", "v").then(
     () => undefined,
     (reason: unknown) => reason,

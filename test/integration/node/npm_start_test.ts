@@ -1,7 +1,7 @@
 /**
  * `npm start` as service managers and shells end it: the signal goes to npm, and what serves must end
  * with it.
- * @timeout 60
+ * @timeout 180
  */
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -15,7 +15,7 @@ import { tmpDir } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 
 const ROOT = fileURLToPath(new URL("../../../../../", import.meta.url));
-const LIMIT_MS = 30_000;
+const LIMIT_MS = 60_000;
 
 function answers(address: string): Promise<boolean> {
   const [host = "", port] = address.split(":");

@@ -42,7 +42,7 @@ test("a store that starts before PD waits, says so, and serves once PD is there"
   const port = await freePort();
   const store = startStore(dir, `127.0.0.1:${port}`);
   await within(
-    15_000,
+    60_000,
     "the store says that it waits for PD",
     () => /\[WARN\].*127\.0\.0\.1/.test(store.stderr) || /\[WARN\].*pd/i.test(store.stderr),
   );
@@ -60,7 +60,7 @@ test("a store that starts before PD waits, says so, and serves once PD is there"
 
 test("a store that waits for PD stops on SIGTERM with 0", async () => {
   const store = startStore(tmpDir("roles"), `127.0.0.1:${await freePort()}`);
-  await within(15_000, "the store waits", () => /\[WARN\]/.test(store.stderr));
+  await within(60_000, "the store waits", () => /\[WARN\]/.test(store.stderr));
   assert.equal(await store.stop(), { code: 0, signal: null });
 });
 

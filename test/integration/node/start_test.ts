@@ -1,7 +1,7 @@
 /**
  * `rutile start` as a process: ready file and block, restart, ports, signals, bad directories.
  * @full
- * @timeout 240
+ * @timeout 300
  * @seconds 30
  * @waits
  */
@@ -180,8 +180,9 @@ test("a second signal exits at once", async () => {
   const rutile = new Rutile(["start", "--memory", "--log-file", log, ...ANY_PORTS]);
   await rutile.ready();
   // Two different ones, both there before the stop has had a turn; either may come first.
-  rutile.child.kill("SIGTERM");
-  rutile.child.kill("SIGINT");
+  // The process stands still meanwhile: it must not end between the two.
+  for (const signal of ["SIGSTOP", "SIGTERM", "SIGINT", "SIGCONT"] as const)
+    rutile.child.kill(signal);
   const exit = await rutile.exited;
   assert.is(exit.signal, null);
   assert.ok(exit.code === 130 || exit.code === 143, `exit code ${exit.code}`);

@@ -9,7 +9,7 @@ import * as assert from "uvu/assert";
 import { Cluster } from "../../../src/testing/index.js";
 import { within } from "../../support/within.js";
 
-const LIMIT_MS = 20_000;
+const LIMIT_MS = 60_000;
 /** PD's GC leader makes rounds as soon as the store is there. */
 const CONFIG = { "gc.run-interval": "100ms", "gc.life-time": "100ms", "gc.poll-interval": "10ms" };
 /** The start of PD and one store takes about 100. */

@@ -18,9 +18,10 @@ slow-log-threshold = "0s"
 log.level = "warn"
 gc.enable = false
 gc.poll-interval = "50ms"
+pessimistic-txn.wait-for-lock-timeout = "60s"
 resolved-ts.advance-ts-interval = "50ms"
 `;
-const LIMIT_MS = 20_000;
+const LIMIT_MS = 60_000;
 
 /** What samples have moved by, those that are named. */
 function moved(before: MetricsPage, after: MetricsPage, names: readonly string[]): object {
@@ -216,7 +217,7 @@ test("lock waits, wake-ups, deadlocks and locks in memory", async () => {
   const before = await stage.page();
   assert.equal((await stage.lock(first, "w1", -1)).errors, []);
   assert.equal((await stage.lock(second, "w2", -1)).errors, []);
-  const waiting = stage.lock(first, "w2", 10_000);
+  const waiting = stage.lock(first, "w2", LIMIT_MS);
   const held = await within(LIMIT_MS, "a waiter", async () => {
     const page = await stage.page();
     return page.get('tikv_lock_wait_queue_entries_gauge_vec{type="waiters"}') === 1 && page;
@@ -224,7 +225,7 @@ test("lock waits, wake-ups, deadlocks and locks in memory", async () => {
   assert.is(held.get('tikv_lock_wait_queue_entries_gauge_vec{type="keys"}'), 1);
   assert.ok(held.get("tikv_pessimistic_lock_memory_size") > 0);
   assert.is(held.get("tikv_lock_manager_detector_leader_heartbeat"), 1);
-  assert.ok((await stage.lock(second, "w1", 10_000)).errors[0]?.deadlock);
+  assert.ok((await stage.lock(second, "w1", LIMIT_MS)).errors[0]?.deadlock);
   await stage.unlock(second, "w2");
   await waiting;
   await stage.unlock(first, "w1");

@@ -1,9 +1,12 @@
 /**
  * The page in a browser, over a live cluster: every view, the keyboard, both color schemes, a phone, text
- * that would like to be more than text, a store that dies, and 10,000 regions. @timeout 180 @seconds 35
+ * that would like to be more than text, a store that dies, and 10,000 regions. @timeout 300 @seconds 35
  * @full
  */
+
 import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
@@ -13,6 +16,7 @@ import { regionsOf } from "../../support/page/regions.js";
 import { viewOf, withPage } from "../../support/page/served.js";
 import { Rutile } from "../../support/process/rutile.js";
 import { hasProgram, requires } from "../../support/requires.js";
+import { tmpDir } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 
 const VIEWS = [
@@ -84,7 +88,18 @@ async function start(context: Context): Promise<void> {
   const launching = chromium.launch({ executablePath: executablePath.trim(), args: FLAGS });
   const address = (await pd.ready()).pd as string;
   const ports = ["--addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0"];
-  const store = new Rutile(["store", "--memory", "--pd-endpoints", address, ...ports]);
+  // PD says Up for 20 s after a heartbeat; the default interval would use up half of that.
+  const config = join(tmpDir("page"), "store.toml");
+  writeFileSync(config, 'raftstore.pd-store-heartbeat-tick-interval = "1s"\n');
+  const store = new Rutile([
+    "store",
+    "--memory",
+    "--config",
+    config,
+    "--pd-endpoints",
+    address,
+    ...ports,
+  ]);
   Object.assign(context, { pd, store, address, problems: [] });
   const browser = await launching;
   Object.assign(context, { browser, page: await newPage(browser, context.problems) });

@@ -2,10 +2,11 @@
  * PD's own GC leader on three store processes: versions go on every replica, locks of dead clients are
  * resolved first, live transactions and barriers hold it, and an outside leader switches it off.
  * @full
- * @timeout 300
+ * @timeout 600
  * @seconds 35
  * @waits
  */
+
 import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -13,15 +14,16 @@ import { LOGICAL_BITS, utf8 } from "../../../src/base/index.js";
 import { TxnClient } from "../../../src/client/index.js";
 import { keyFromRaw } from "../../../src/codec/index.js";
 import { type errorpb, fromBigInt, kvrpcpb } from "../../../src/pb/index.js";
-import { type GcState, PdClient, type PdReply } from "../../../src/pd_client/index.js";
+import type { GcState, PdClient, PdReply } from "../../../src/pd_client/index.js";
 import { Cluster } from "../../../src/testing/index.js";
+import { patientPd } from "../../support/pd/patient.js";
 import { unary } from "../../support/store/tikv_server.js";
 import { within } from "../../support/within.js";
 
 const LIMIT_MS = 60_000;
 const CONFIG = {
   "gc.run-interval": "200ms",
-  // More than a busy machine takes from a timestamp to the request that bears it.
+  // A busy machine may take longer from a timestamp to the request that bears it: see `holding`.
   "gc.life-time": "3s",
   "gc.poll-interval": "100ms",
 };
@@ -39,7 +41,7 @@ async function withCluster(use: (parts: Parts) => Promise<void>): Promise<void> 
   try {
     await cluster.start();
     await cluster.ready();
-    pd = new PdClient({ endpoints: cluster.pdEndpoints });
+    pd = patientPd(cluster.pdEndpoints);
     client = await TxnClient.connect({ pdEndpoints: cluster.pdEndpoints });
     await use({ cluster, pd, client });
     assert.equal(cluster.deaths, []);
@@ -66,6 +68,18 @@ async function timestamp(pd: PdClient): Promise<bigint> {
 /** Waits until the GC safe point is at `ts` or above. */
 async function collectedUpTo(pd: PdClient, ts: bigint): Promise<void> {
   await within(LIMIT_MS, "the safe point moves", async () => (await stateOf(pd)).gcSafePoint >= ts);
+}
+
+/** Runs `work` behind a barrier, so that the safe point passes no timestamp that it takes. */
+async function holding<T>(pd: PdClient, work: () => Promise<T>): Promise<T> {
+  await within(
+    LIMIT_MS,
+    "a barrier",
+    async () => (await pd.setGcBarrier("work", await timestamp(pd), undefined)).ok,
+  );
+  const result = await work();
+  mustOk(await pd.deleteGcBarrier("work"));
+  return result;
 }
 
 interface Place {
@@ -169,26 +183,30 @@ async function get(client: TxnClient, key: string): Promise<string> {
 
 async function versionsGo(parts: Parts): Promise<void> {
   const { client, cluster, pd } = parts;
-  for (let i = 0; i < 20; i++) await put(client, "k", `v${i}`);
-  await put(client, "gone", "v");
-  await client.transaction(async (txn) => txn.delete("gone"));
+  await holding(pd, async () => {
+    for (let i = 0; i < 20; i++) await put(client, "k", `v${i}`);
+    await put(client, "gone", "v");
+    await client.transaction(async (txn) => txn.delete("gone"));
+  });
   await collectedUpTo(pd, await timestamp(pd));
   await within(
     LIMIT_MS,
     "one is left",
     async () => (await mvccOf(parts, "k")).writes?.length === 1,
   );
-  assert.is(await get(client, "k"), "v19");
-  assert.is(await get(client, "gone"), "none");
+  await holding(pd, async () => {
+    assert.is(await get(client, "k"), "v19");
+    assert.is(await get(client, "gone"), "none");
+  });
   for (const { statusAddress } of cluster.stores) {
     await within(LIMIT_MS, "each replica", async () => (await deletedBy(statusAddress)) >= 19);
   }
   await within(LIMIT_MS, "all go", async () => (await mvccOf(parts, "gone")).writes?.length === 0);
 }
 
-async function deadLocksAreResolved(parts: Parts): Promise<void> {
-  const { client, cluster, pd } = parts;
-  await cluster.splitAt(keyFromRaw(utf8("m")));
+/** Returns the start of the later of two dead transactions. */
+async function leaveDeadLocks(parts: Parts): Promise<bigint> {
+  const { client, pd } = parts;
   for (const key of ["a", "z", "b", "y"]) await put(client, key, `old ${key}`);
   // One has committed its primary and died, the other died before.
   const committed = { startTs: await timestamp(pd), primary: "a", ttlMs: 1 };
@@ -205,11 +223,19 @@ async function deadLocksAreResolved(parts: Parts): Promise<void> {
   assert.is(answer.error, null);
   const died = { startTs: await timestamp(pd), primary: "b", ttlMs: 1 };
   for (const key of ["b", "y"]) await lock(parts, key, died);
-  await collectedUpTo(pd, died.startTs);
+  return died.startTs;
+}
+
+async function deadLocksAreResolved(parts: Parts): Promise<void> {
+  const { client, cluster, pd } = parts;
+  await cluster.splitAt(keyFromRaw(utf8("m")));
+  await collectedUpTo(pd, await holding(pd, () => leaveDeadLocks(parts)));
   for (const key of ["a", "z", "b", "y"]) {
     assert.is((await mvccOf(parts, key)).lock, null, `the lock of ${key}`);
   }
-  const values = await Promise.all(["a", "z", "b", "y"].map((key) => get(client, key)));
+  const values = await holding(pd, () =>
+    Promise.all(["a", "z", "b", "y"].map((key) => get(client, key))),
+  );
   assert.equal(values, ["new a", "new z", "old b", "old y"]);
 }
 
@@ -221,15 +247,28 @@ test("versions go on all replicas; locks of dead clients are resolved first, as 
 
 async function liveTransactionsHold(parts: Parts): Promise<void> {
   const { pd } = parts;
-  const startTs = await timestamp(pd);
-  await lock(parts, "alive", { startTs, primary: "alive", ttlMs: 6000 });
+  const startTs = await holding(pd, async () => {
+    const ts = await timestamp(pd);
+    await lock(parts, "alive", { startTs: ts, primary: "alive", ttlMs: 3_600_000 });
+    return ts;
+  });
+  // This one outlives the life time, and then expires.
   const later = await timestamp(pd);
+  await lock(parts, "brief", { startTs: later, primary: "brief", ttlMs: 6000 });
   await within(LIMIT_MS, "held", async () => (await stateOf(pd)).gcSafePoint === startTs - 1n);
   assert.ok((await mvccOf(parts, "alive")).lock);
   const barrierTs = later + 5n;
   mustOk(await pd.setGcBarrier("backup", barrierTs, undefined));
+  const ended = await askLeader(parts, "alive", ({ context, rpc }) =>
+    unary(rpc, "KvBatchRollback", {
+      context,
+      keys: [utf8("alive")],
+      startVersion: fromBigInt(startTs),
+    }),
+  );
+  assert.is(ended.error, null);
   await collectedUpTo(pd, later);
-  assert.is((await mvccOf(parts, "alive")).lock, null, "it has expired meanwhile");
+  assert.is((await mvccOf(parts, "brief")).lock, null, "it has expired meanwhile");
   await within(LIMIT_MS, "barrier", async () => (await stateOf(pd)).gcSafePoint === barrierTs);
   mustOk(await pd.deleteGcBarrier("backup"));
   await collectedUpTo(pd, barrierTs + 1n);

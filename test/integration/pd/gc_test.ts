@@ -2,6 +2,7 @@
  * Safe points and barriers over gRPC and HTTP, and through kill -9.
  * @full
  */
+
 import { type ServiceError, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -16,6 +17,7 @@ import {
   testStore,
 } from "../../support/pd/embedded.js";
 import { spawnGcLeader, spawnPd } from "../../support/pd/process.js";
+import { StillClock } from "../../support/pd/still_clock.js";
 import { JumpingClock } from "../../support/time/clocks.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -60,38 +62,41 @@ async function leaderOf(pd: TestPd): Promise<string> {
 }
 
 test("a GC leader moves the txn safe point, then the GC safe point; barriers hold it", () =>
-  withCluster(async (client) => {
-    assert.equal(await stateOf(client), [0n, 0n, []]);
-    const set = await client.call("SetGCBarrier", {
-      barrierId: "backup",
-      barrierTs: fromBigInt(TS),
-      ttlSeconds: 3600,
-    });
-    assert.is(toBigInt(set.newBarrierInfo?.barrierTs ?? 0), TS);
-    const ttl = toBigInt(set.newBarrierInfo?.ttlSeconds ?? 0);
-    assert.ok(ttl >= 3600n && ttl <= 3601n, `${ttl}`);
-    const target = fromBigInt(TS + 5n);
-    const txn = await client.call("AdvanceTxnSafePoint", { target });
-    assert.equal([toBigInt(txn.oldTxnSafePoint), toBigInt(txn.newTxnSafePoint)], [0n, TS]);
-    assert.match(txn.blockerDescription, /BarrierID: backup/);
-    const tooFar = await client.call("AdvanceGCSafePoint", { target });
-    assert.match(errorOf(tooFar), /ErrGCSafePointExceedsTxnSafePoint/);
-    const gc = await client.call("AdvanceGCSafePoint", { target: fromBigInt(TS) });
-    assert.equal([toBigInt(gc.oldGcSafePoint), toBigInt(gc.newGcSafePoint)], [0n, TS]);
-    assert.equal(await stateOf(client), [TS, TS, [`backup@${TS}`]]);
-    const gone = await client.call("DeleteGCBarrier", { barrierId: "backup" });
-    assert.is(gone.deletedBarrierInfo?.barrierId, "backup");
-    const none = await client.call("DeleteGCBarrier", { barrierId: "backup" });
-    assert.is(none.deletedBarrierInfo, null);
-    const back = await client.call("AdvanceTxnSafePoint", { target: 1 });
-    assert.match(errorOf(back), /PD:gc:ErrDecreasingTxnSafePoint/);
-    const all = await client.call("GetAllKeyspacesGCStates", {});
-    assert.equal(
-      all.gcStates.map(({ keyspaceScope }) => keyspaceScope?.keyspaceId),
-      [0xffff_ffff, 0],
-    );
-    assert.is(toBigInt((await client.call("GetGCSafePoint", {})).safePoint), TS);
-  }));
+  withCluster(
+    async (client) => {
+      assert.equal(await stateOf(client), [0n, 0n, []]);
+      const set = await client.call("SetGCBarrier", {
+        barrierId: "backup",
+        barrierTs: fromBigInt(TS),
+        ttlSeconds: 3600,
+      });
+      assert.is(toBigInt(set.newBarrierInfo?.barrierTs ?? 0), TS);
+      const ttl = toBigInt(set.newBarrierInfo?.ttlSeconds ?? 0);
+      assert.ok(ttl >= 3600n && ttl <= 3601n, `${ttl}`);
+      const target = fromBigInt(TS + 5n);
+      const txn = await client.call("AdvanceTxnSafePoint", { target });
+      assert.equal([toBigInt(txn.oldTxnSafePoint), toBigInt(txn.newTxnSafePoint)], [0n, TS]);
+      assert.match(txn.blockerDescription, /BarrierID: backup/);
+      const tooFar = await client.call("AdvanceGCSafePoint", { target });
+      assert.match(errorOf(tooFar), /ErrGCSafePointExceedsTxnSafePoint/);
+      const gc = await client.call("AdvanceGCSafePoint", { target: fromBigInt(TS) });
+      assert.equal([toBigInt(gc.oldGcSafePoint), toBigInt(gc.newGcSafePoint)], [0n, TS]);
+      assert.equal(await stateOf(client), [TS, TS, [`backup@${TS}`]]);
+      const gone = await client.call("DeleteGCBarrier", { barrierId: "backup" });
+      assert.is(gone.deletedBarrierInfo?.barrierId, "backup");
+      const none = await client.call("DeleteGCBarrier", { barrierId: "backup" });
+      assert.is(none.deletedBarrierInfo, null);
+      const back = await client.call("AdvanceTxnSafePoint", { target: 1 });
+      assert.match(errorOf(back), /PD:gc:ErrDecreasingTxnSafePoint/);
+      const all = await client.call("GetAllKeyspacesGCStates", {});
+      assert.equal(
+        all.gcStates.map(({ keyspaceScope }) => keyspaceScope?.keyspaceId),
+        [0xffff_ffff, 0],
+      );
+      assert.is(toBigInt((await client.call("GetGCSafePoint", {})).safePoint), TS);
+    },
+    { deps: { clock: new StillClock() } },
+  ));
 
 test("keyspaces: DEFAULT reads the shared state, moves nothing; others do not exist", () =>
   withCluster(async (client) => {

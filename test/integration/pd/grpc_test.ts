@@ -277,6 +277,7 @@ test("Tso: counts respected, logical is the last of the block, strictly increasi
   withPd(async ({ client }) => {
     const stream = client.stream("Tso");
     const answers = collect(stream);
+    const begun = BigInt(Date.now());
     const counts = [1, 5, 128, 10_000, 1, 262_143, 3];
     for (const count of counts) stream.write({ header: client.header, count });
     stream.end();
@@ -295,7 +296,7 @@ test("Tso: counts respected, logical is the last of the block, strictly increasi
     }
     const now = BigInt(Date.now());
     const physical = last >> 18n;
-    assert.ok(physical > now - 5000n && physical < now + 5000n, "close to the clock");
+    assert.ok(physical > begun - 5000n && physical < now + 5000n, "close to the clock");
     const min = await client.call("GetMinTS", {});
     assert.ok(tsOf(min) > last);
   }));

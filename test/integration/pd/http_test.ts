@@ -1,4 +1,5 @@
 /** PD's HTTP API and what else arrives on its port. Field names are those that pd-ctl parses. */
+
 import { connect } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -15,6 +16,7 @@ import {
   testRegion,
   testStore,
 } from "../../support/pd/embedded.js";
+import { within } from "../../support/within.js";
 
 /** Parsed JSON, for tests that look into it. */
 type Any = { readonly [key: string]: Any } & { readonly [at: number]: Any } & Json;
@@ -228,8 +230,11 @@ test("garbage on the client port is closed while gRPC and HTTP go on", async () 
     });
   const attacks = [0x00, 0x16, 0x50, 0xff].map((first) => closed(Buffer.of(first, 0, 0, 0)));
   attacks.push(closed(Buffer.alloc(0)));
-  assert.ok((await pd.client.timestamp()) > 0n);
-  assert.is((await get(pd, "/pd/api/v1/version")).status, 200);
+  // On a busy machine these may be silent for 200 ms too, and must connect again.
+  const served = <T>(call: () => Promise<T>) =>
+    within(60_000, "an answer", () => call().catch(() => undefined));
+  assert.ok((await served(() => pd.client.timestamp())) > 0n);
+  assert.is((await served(() => get(pd, "/pd/api/v1/version"))).status, 200);
   await Promise.all(attacks);
   const lines = pd.logs.lines.filter((line) => line.message.startsWith("connection closed"));
   assert.is(lines.length, 1, "one line per peer and minute");

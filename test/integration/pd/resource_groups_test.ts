@@ -2,12 +2,21 @@
  * Resource groups, as TiDB lists, makes and uses them; timestamps and settings that SQL nodes share.
  * @full
  */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { fromBigInt, resource_manager as rm, toBigInt } from "../../../src/pb/index.js";
-import { collect, type TestPd, testRegion, withPdOnDisk } from "../../support/pd/embedded.js";
+import {
+  collect,
+  startTestPd,
+  type TestPd,
+  testRegion,
+  testStore,
+  withPdOnDisk,
+} from "../../support/pd/embedded.js";
 import { mustAsk } from "../../support/pd/http.js";
+import { StillClock } from "../../support/pd/still_clock.js";
 import { within } from "../../support/within.js";
 
 const SERVICE = "resource_manager.ResourceManager";
@@ -55,13 +64,16 @@ test("what a unit costs is where clients read it at their start", () =>
   withPdOnDisk(async (pd) => {
     const key = utf8("resource_group/controller");
     const read = () => pd.client.callRaw("etcdserverpb.KV", "Range", { key });
-    await within(10_000, "it is saved", async () => (await read()).kvs.length === 1);
+    await within(60_000, "it is saved", async () => (await read()).kvs.length === 1);
     const text = utf8Decode((await read()).kvs[0]?.value ?? new Uint8Array(0));
     assert.is(JSON.parse(text)["request-unit"]["write-base-cost"], 1);
   }));
 
-test("tokens: without limit for default, at the group's rate for others; use is summed up", () =>
-  withPdOnDisk(async (pd) => {
+test("tokens: without limit for default, at the group's rate for others; use is summed up", async () => {
+  // The bucket fills with the time between two requests.
+  const pd = await startTestPd({ deps: { clock: new StillClock() } });
+  try {
+    await pd.client.call("Bootstrap", { store: testStore(1, "h:1"), region: testRegion(1) });
     await pd.client.callRaw(SERVICE, "AddResourceGroup", { group: groupOf("slow", 100) });
     const stream = pd.client.duplex(SERVICE, "AcquireTokenBuckets");
     const answers = collect(stream);
@@ -90,7 +102,10 @@ test("tokens: without limit for default, at the group's rate for others; use is 
     const get = { resourceGroupName: "slow", keyspaceId, withRuStats: true };
     const { group } = await pd.client.callRaw(SERVICE, "GetResourceGroup", get);
     assert.is(group?.RUStats?.rRU, 4);
-  }));
+  } finally {
+    await pd.stop();
+  }
+});
 
 test("the external timestamp grows, never above now, and survives a restart", () =>
   withPdOnDisk(async (first, again) => {

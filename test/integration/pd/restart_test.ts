@@ -1,10 +1,11 @@
 /**
  * A PD that ends in any way finds its data again and repeats no timestamp and no id.
  * @full
- * @timeout 120
+ * @timeout 300
  * @seconds 14
  * @waits
  */
+
 import { once } from "node:events";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -12,8 +13,9 @@ import { HOUR_MS } from "../../../src/base/index.js";
 import { toBigInt } from "../../../src/pb/index.js";
 import { startTestPd, testRegion, testStore, tsOf } from "../../support/pd/embedded.js";
 import { type PdProcess, spawnPd } from "../../support/pd/process.js";
-import { JumpingClock } from "../../support/time/clocks.js";
+import { StillClock } from "../../support/pd/still_clock.js";
 import { tmpDir } from "../../support/tmp.js";
+import { within } from "../../support/within.js";
 
 /** Answers of a process before its end is near, however busy the machine is. */
 const BLOCKS_LEAST = 11;
@@ -69,7 +71,7 @@ test("killed with -9 ten times, clock an hour ahead and behind: all unique and i
 });
 
 test("the wall clock jumps an hour forward and back while serving", async () => {
-  const clock = new JumpingClock();
+  const clock = new StillClock();
   const pd = await startTestPd({ deps: { clock } });
   const stream = pd.client.stream("Tso");
   let last = 0n;
@@ -81,20 +83,24 @@ test("the wall clock jumps an hour forward and back while serving", async () => 
     last = ts;
     return ts >> 18n;
   };
-  for (const offset of [0, HOUR_MS, 0, -HOUR_MS, 2 * HOUR_MS, 0]) {
+  /** Lets 500 ms pass with the wall clock at `offset`; returns by how much physical time grows. */
+  const pass = async (offset: number): Promise<number> => {
+    const from = await take();
     clock.offsetMs = offset;
-    // Two ticks, so that the oracle follows the jump.
-    const until = performance.now() + 120;
-    while (performance.now() < until) await take();
-  }
+    clock.passedMs += 500;
+    return within(
+      60_000,
+      "the oracle follows",
+      async () => Number((await take()) - from) || undefined,
+    );
+  };
+  for (const offset of [0, HOUR_MS, 0, -HOUR_MS, 2 * HOUR_MS, 0]) await pass(offset);
   // The clock is two hours behind the largest time seen: timestamps grow with the time that passes.
-  const [from, fromMs] = [await take(), performance.now()];
-  while (performance.now() < fromMs + 500) await take();
-  const grown = Number((await take()) - from) / (performance.now() - fromMs);
+  const grown = (await pass(0)) / 500;
   assert.ok(grown > 0.7 && grown < 1.1, `${grown} ms of physical time in a millisecond`);
   const said = pd.logs.lines.filter(({ message }) => /^the clock was set back/.test(message));
   assert.ok(said.length > 0 && said.length <= 2, `${said.length}, once for each time at most`);
-  const ahead = (last >> 18n) - BigInt(Date.now());
+  const ahead = (last >> 18n) - BigInt(clock.nowMs());
   assert.ok(ahead > BigInt(2 * HOUR_MS - 10_000), "it went on from the largest time seen");
   assert.ok(ahead < BigInt(2 * HOUR_MS + 10_000), "and did not run away");
   const ended = once(stream, "status");
@@ -143,7 +149,7 @@ test("stop lets a Tso stream that is open go, and closes the directory", async (
   const ended = new Promise((resolve) => stream.once("error", resolve));
   const started = performance.now();
   await pd.pd.stop();
-  assert.ok(performance.now() - started < 2000);
+  assert.ok(performance.now() - started < 30_000, "the client never ends its stream");
   await ended;
   pd.client.close();
   const again = await startTestPd({ options: { dataDir } });

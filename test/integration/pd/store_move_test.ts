@@ -2,10 +2,10 @@
  * One store id at two addresses: a store that came back on another port is taken, a copied data
  * directory is refused. Stores here are servers that say who they are.
  */
+
 import { createServer, type Server } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { Clock } from "../../../src/base/index.js";
 import {
   type PdTestClient,
   startTestPd,
@@ -14,37 +14,27 @@ import {
   testStore,
 } from "../../support/pd/embedded.js";
 import { startFakeTikv } from "../../support/pd/fake_tikv.js";
-import { REAL_CLOCK } from "../../support/time/clocks.js";
+import { PATIENT_MS } from "../../support/pd/patient.js";
+import { StillClock } from "../../support/pd/still_clock.js";
 
 const NEW_ADDRESS = "127.0.0.1:2";
+/** For the probe that gets no answer. */
 const PROBE_TIMEOUT_MS = 200;
-
-/** A clock whose monotonic time the test moves. */
-class StridingClock implements Clock {
-  aheadMs = 0;
-
-  nowMs(): number {
-    return REAL_CLOCK.nowMs() + this.aheadMs;
-  }
-
-  monotonicMs(): number {
-    return REAL_CLOCK.monotonicMs() + this.aheadMs;
-  }
-}
 
 interface Fixture {
   readonly pd: TestPd;
   readonly client: PdTestClient;
-  readonly clock: StridingClock;
+  readonly clock: StillClock;
 }
 
 /** A PD whose store 1 registered at `address`. */
 async function withStoreAt(
   addressOf: (clusterId: bigint) => Promise<string>,
   run: (fixture: Fixture, address: string) => Promise<void>,
+  probeTimeoutMs = PATIENT_MS,
 ): Promise<void> {
-  const clock = new StridingClock();
-  const limits = { probeTimeoutMs: PROBE_TIMEOUT_MS };
+  const clock = new StillClock();
+  const limits = { probeTimeoutMs };
   const pd = await startTestPd({ limits, deps: { clock } });
   try {
     const address = await addressOf(pd.pd.clusterId);
@@ -92,7 +82,7 @@ test("a copy is refused while the store answers at its address, with a log line 
     return tikv.address;
   };
   await withStoreAt(alive, async ({ pd, client, clock }, old) => {
-    clock.aheadMs = 3_600_000;
+    clock.passedMs = 3_600_000;
     const text = await move(client);
     const expected = `duplicated store id: store 1 is alive at ${old} and cannot also be at ${NEW_ADDRESS}; `;
     assert.ok(text.startsWith(expected), text);
@@ -133,13 +123,17 @@ test("a silent old address counts as alive for 20 s after the last sign of life"
         resolve(`127.0.0.1:${(listening.address() as { port: number }).port}`);
       });
     });
-  await withStoreAt(silent, async ({ client, clock }) => {
-    assert.is(await heartbeat(client, 100), "ok");
-    clock.aheadMs = 19_000;
-    assert.match(await move(client), /^duplicated store id/);
-    clock.aheadMs = 21_000;
-    assert.is(await move(client), NEW_ADDRESS);
-  });
+  await withStoreAt(
+    silent,
+    async ({ client, clock }) => {
+      assert.is(await heartbeat(client, 100), "ok");
+      clock.passedMs = 19_000;
+      assert.match(await move(client), /^duplicated store id/);
+      clock.passedMs = 21_000;
+      assert.is(await move(client), NEW_ADDRESS);
+    },
+    PROBE_TIMEOUT_MS,
+  );
   server?.close();
 });
 

@@ -1,7 +1,7 @@
 /**
  * Hostile bytes on PD's client port: garbage, TLS, floods of HTTP/2 frames, bad gRPC framing. Each
  * is closed or answered with a code, and another client is served all the time.
- * @timeout 60
+ * @timeout 180
  * @full
  */
 import { connect } from "node:net";
@@ -61,15 +61,18 @@ test("TLS, random bytes and half a preface are closed and do no harm", async () 
 });
 
 test("a client may connect long before its first call, and one that acknowledges nothing is cut", async () => {
-  const early = await FrameClient.open(pd.port);
-  const silent = await FrameClient.open(pd.port, { silent: true });
+  // The wait below is longer than this PD waits for a first byte.
+  const strict = await startTestPd({ limits: { sniffTimeoutMs: 1000 } });
+  const early = await FrameClient.open(strict.port);
+  const silent = await FrameClient.open(strict.port, { silent: true });
   await new Promise((resolve) => setTimeout(resolve, 1500));
   await early.request(1, MEMBERS);
   await early.send(FRAME.DATA, FLAG.END_STREAM, 1, grpcMessage(new Uint8Array()));
   await within(2000, "an answer", () => early.of(FRAME.HEADERS, 1).length > 0);
   assert.ok(early.dataBytes > 0);
   early.destroy();
-  await within(15_000, "the end of the silent client", () => silent.closed);
+  await within(60_000, "the end of the silent client", () => silent.closed);
+  await strict.stop();
 });
 
 const streamId = (at: number): number => 1 + 2 * at;

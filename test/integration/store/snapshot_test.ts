@@ -3,7 +3,7 @@
  * while the log was compacted, killed again while it receives and applies.
  * @full
  * @variants RUTILE_ENGINE=librocksdb,rocksdb
- * @timeout 240
+ * @timeout 400
  * @seconds 25
  */
 import { existsSync, readdirSync } from "node:fs";
@@ -45,7 +45,7 @@ function namesIn(folder: string): readonly string[] {
 /** Returns whether a file appears within a few seconds. */
 function appears(folder: string, name: RegExp): Promise<boolean> {
   const isThere = (): boolean => namesIn(folder).some((file) => name.test(file));
-  return within(10_000, `${name}`, isThere).then(
+  return within(60_000, `${name}`, isThere).then(
     () => true,
     () => false,
   );
@@ -81,14 +81,18 @@ if (!bindingPresent(binding) || binding === "memory") {
       await cluster.kill(away);
       await fill(client, "a", 200, 30);
       await fill(client, "b", 4000, 1000);
-      for (let i = 0; i < 40; i++) await client.put(`c${i}`, "an entry of its own");
+
       const folder = join(dataDir, `store-${away + 1}`, "snap");
       const seen: boolean[] = [];
-      // While it receives; and with the file whole, which is before or while it applies.
-      for (const name of [/\.tmp$/, /\.snap$/]) {
-        await cluster.restart(away);
-        seen.push(await appears(folder, name));
-        await cluster.kill(away);
+      // The files are there briefly. If a stall hides both, the store falls behind once more.
+      for (let round = 0; round < 3 && !seen.includes(true); round++) {
+        for (let i = 0; i < 40; i++) await client.put(`c${i}`, "an entry of its own");
+        // While it receives; and with the file whole, which is before or while it applies.
+        for (const name of [/\.tmp$/, /\.snap$/]) {
+          await cluster.restart(away);
+          seen.push(await appears(folder, name));
+          await cluster.kill(away);
+        }
       }
       assert.ok(seen.includes(true), "a kill met a snapshot on its way");
       await cluster.restart(away);

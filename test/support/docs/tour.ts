@@ -7,6 +7,8 @@ import { ANY_PORTS, Rutile } from "../process/rutile.js";
 import { blocksOf, TOUR } from "./pages.js";
 
 const ENDPOINT = "127.0.0.1:2379";
+/** A busy machine may need more than the default 3 s. */
+const PATIENCE = "?connectTimeoutMs=60000";
 const COMMAND = "npx rutile ";
 
 /** Does what the page says, in its order; only ports differ. */
@@ -37,7 +39,7 @@ export async function takeTour(project: string): Promise<void> {
   };
 
   await serve(start, async (pd) => {
-    writeFileSync(join(project, "first.js"), program.replace(ENDPOINT, pd));
+    writeFileSync(join(project, "first.js"), program.replace(ENDPOINT, pd + PATIENCE));
     assert.is(run(process.execPath, ["first.js"]), "Ada\n1\n");
     writeFileSync(join(project, "first.test.js"), tested);
     run(process.execPath, ["--test", "first.test.js"]);
@@ -55,7 +57,7 @@ export async function takeTour(project: string): Promise<void> {
   const file = restart.map((word) => (word === "tls.toml" ? join(project, word) : word));
   await serve(file, async (pd) => {
     const plain = /^const client = .*\n/m;
-    const text = program.replace(plain, encrypted).replace(ENDPOINT, pd);
+    const text = program.replace(plain, encrypted).replace(ENDPOINT, pd + PATIENCE);
     writeFileSync(join(project, "first.js"), text);
     assert.is(run(process.execPath, ["first.js"]), "Ada\n2\n");
   });

@@ -1,4 +1,5 @@
 /** An embedded PD for tests, and a plain gRPC client of it. */
+
 import {
   Client,
   type ClientDuplexStream,
@@ -32,6 +33,7 @@ import {
 import { LogLines } from "../log_lines.js";
 import { REAL_CLOCK } from "../time/clocks.js";
 import { tmpDir } from "../tmp.js";
+import { PATIENT_MS } from "./patient.js";
 
 export interface TestPd {
   readonly pd: Pd;
@@ -57,7 +59,7 @@ export async function startTestPd(given: TestPdOptions = {}): Promise<TestPd> {
       port: 0,
       binding: memory ? "memory" : "rocksdb",
       ...given.options,
-      limits: { ...PD_LIMITS, shutdownGraceMs: 500, ...given.limits },
+      limits: { ...PD_LIMITS, shutdownGraceMs: 500, sniffTimeoutMs: PATIENT_MS, ...given.limits },
     },
     {
       openEngine,
@@ -136,7 +138,7 @@ export class PdTestClient {
         definition.requestSerialize,
         definition.responseDeserialize,
         request as object,
-        { deadline: Date.now() + 10_000 },
+        { deadline: Date.now() + PATIENT_MS },
         (error, response) => {
           if (error !== null) reject(error);
           else resolve(response as Response<S, M>);

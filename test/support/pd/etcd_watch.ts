@@ -5,7 +5,7 @@ import { type etcdserverpb, mvccpb } from "../../../src/pb/index.js";
 import { within } from "../within.js";
 import type { PdTestClient } from "./embedded.js";
 
-const LIMIT_MS = 20_000;
+const LIMIT_MS = 60_000;
 const { DELETE } = mvccpb.Event.EventType;
 
 const pairText = ({ createRevision, key, lease, modRevision, value, version }: mvccpb.KeyValue) =>

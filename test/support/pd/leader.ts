@@ -80,7 +80,7 @@ export class PdLeader {
 
   /** Resolves with the first order that `isIt`; takes it and all before it away. */
   async order(what: string, isIt: (order: RegionOrder) => boolean): Promise<RegionOrder> {
-    return within(10_000, what, () => {
+    return within(60_000, what, () => {
       const at = this.orders.findIndex(isIt);
       return at < 0 ? undefined : this.orders.splice(0, at + 1).at(-1);
     });

@@ -8,7 +8,7 @@ export interface Ran {
   readonly stderr: string;
 }
 
-const TIMEOUT_MS = 20_000;
+const TIMEOUT_MS = 60_000;
 
 /** Resolves when the program has ended; it is killed after `timeoutMs`. */
 export function runAsync(

@@ -1,7 +1,9 @@
 /** Real `rutile` processes on loopback: started, awaited by their ready file, always ended. */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { tmpDir } from "../tmp.js";
 import { within } from "../within.js";
@@ -85,11 +87,19 @@ export class Rutile {
    */
   async ready(): Promise<Ready> {
     try {
-      return await within(READY_LIMIT_MS, `ready file of pid ${this.child.pid}`, () => {
-        if (existsSync(this.readyFile)) return JSON.parse(readFileSync(this.readyFile, "utf8"));
-        if (this.exit !== undefined) throw new Error("ended before ready");
-        return undefined;
-      });
+      const ready: Ready = await within(
+        READY_LIMIT_MS,
+        `ready file of pid ${this.child.pid}`,
+        () => {
+          if (existsSync(this.readyFile)) return JSON.parse(readFileSync(this.readyFile, "utf8"));
+          if (this.exit !== undefined) throw new Error("ended before ready");
+          return undefined;
+        },
+      );
+      // What it printed ahead of that file may still be in the pipes; two turns include a poll.
+      await nextTurn();
+      await nextTurn();
+      return ready;
     } catch (error) {
       await this.kill();
       throw new Error(`${(error as Error).message}: ${this.stderr}`);

@@ -63,7 +63,7 @@ class Rising {
     ]);
     await store.ready();
     await pds.leader();
-    const client = await connect(pds.endpoints);
+    const client = await connect(pds.endpoints, { connectTimeoutMs: LIMIT_MS });
     const pd = new PdClient({ endpoints: pds.endpoints });
     const clusterId = await within(LIMIT_MS, "the cluster's id", () =>
       pd.clusterId().then((id) => id.ok && id.value),

@@ -50,7 +50,8 @@ class Transcript {
     for (const line of await watch.take(id, count)) this.lines.push(`watch ${id}: ${line}`);
   }
 
-  private async answer<S extends ServiceName, M extends MethodName<S>>(
+  /** Calls a method without a note: for an answer that may overtake that of another call. */
+  async answer<S extends ServiceName, M extends MethodName<S>>(
     service: S,
     method: M,
     request: Parameters<typeof this.client.callRaw<S, M>>[2],
@@ -180,7 +181,11 @@ test("leases", async () => {
     const keep = { requestPut: { key: utf8("b"), value: utf8("2"), ignoreLease: true } };
     await server.call(KV, "Txn", { success: [move, keep] });
     for (const ID of [7, 11, 99]) {
-      await server.call(LEASE, "LeaseTimeToLive", { ID, keys: true });
+      const answer = await server.client.callRaw(LEASE, "LeaseTimeToLive", { ID, keys: true });
+      // The seconds that have passed differ from server to server.
+      const used = Number(answer.grantedTTL) - Number(answer.TTL);
+      const TTL = Number(answer.TTL) > 0 && used > 0 && used < 60 ? "a little less" : answer.TTL;
+      server.lines.push(`LeaseTimeToLive: ${lineOf({ ...answer, TTL })}`);
     }
     const watch = new EtcdWatch(server.client);
     watch.create("", { rangeEnd: utf8("\0") });
@@ -226,12 +231,12 @@ test("locks", async () => {
       return kvs.map(({ key }) => utf8Decode(key)).join(" ");
     };
     await within(20_000, "the second waits", async () => (await keys()) === "lock/10 lock/11");
-    const third = server.call(LOCK, "Lock", { name, lease: -18 });
+    const third = server.answer(LOCK, "Lock", { name, lease: -18 });
     await within(20_000, "the third waits", async () => (await keys()).includes("lock/-12"));
     waiting.cancel();
     await within(20_000, "the second is gone", async () => !(await keys()).includes("lock/11"));
     await server.call(LOCK, "Unlock", { key: utf8("lock/10") });
-    await third;
+    server.lines.push(`Lock: ${await third}`);
     server.lines.push(await keys());
     await server.call(LOCK, "Unlock", { key: utf8("nothing") });
     await server.call(LOCK, "Unlock", {});
@@ -250,7 +255,7 @@ test("elections", async () => {
     observer.end({ name });
     await server.call(ELECTION, "Campaign", { name, lease: 16, value: utf8("one") });
     await within(20_000, "one leader", () => seen.length === 1);
-    const second = server.call(ELECTION, "Campaign", { name, lease: 17, value: utf8("two") });
+    const second = server.answer(ELECTION, "Campaign", { name, lease: 17, value: utf8("two") });
     const own = { name, lease: 16, key: utf8("sql/10") };
     const { kv } = await server.client.callRaw(ELECTION, "Leader", { name });
     const leader = { ...own, rev: kv?.createRevision ?? 0 };
@@ -269,7 +274,7 @@ test("elections", async () => {
     await server.call(ELECTION, "Resign", {});
     await server.call(ELECTION, "Resign", { leader: { ...own, rev: 1 } });
     await server.call(ELECTION, "Resign", { leader });
-    await second;
+    server.lines.push(`Campaign: ${await second}`);
     await within(20_000, "two leaders", () => seen.length === 3);
     server.lines.push(...seen);
     observer.cancel();

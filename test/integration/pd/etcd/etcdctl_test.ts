@@ -4,6 +4,7 @@
  * @full
  * @waits
  */
+
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { test } from "uvu";
@@ -11,6 +12,7 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import { startTestPd } from "../../../support/pd/embedded.js";
 import { spawnEtcd } from "../../../support/pd/etcd_process.js";
+import { PATIENT_ETCDCTL } from "../../../support/pd/patient.js";
 import { hasProgram, requires } from "../../../support/requires.js";
 import { tmpDir } from "../../../support/tmp.js";
 
@@ -29,7 +31,7 @@ type Ctl = (args: string, run?: Run) => Promise<string>;
 function ctlOf(endpoint: string): Ctl {
   return (args, { input = "", onOutput, until } = {}) =>
     new Promise((resolve, reject) => {
-      const all = [`--endpoints=${endpoint}`, ...args.split(" ")];
+      const all = [`--endpoints=${endpoint}`, ...PATIENT_ETCDCTL, ...args.split(" ")];
       const child = spawn("etcdctl", all, { env: { ...process.env, ETCDCTL_API: "3" } });
       const timer = setTimeout(() => child.kill("SIGKILL"), 60_000);
       let [output, errors, isEnough] = ["", "", false];

@@ -8,6 +8,7 @@ import {
   statusOf,
   type TestPd,
 } from "../../../support/pd/embedded.js";
+import { PATIENT_ETCDCTL } from "../../../support/pd/patient.js";
 import { spawnPd } from "../../../support/pd/process.js";
 import { runAsync } from "../../../support/process/run_async.js";
 import { hasProgram, requires } from "../../../support/requires.js";
@@ -208,7 +209,7 @@ if (requires("etcdctl", () => hasProgram("etcdctl"))) {
   test("Debian's etcdctl: put, get with its options, del, member list", () =>
     withPd(async (_client, pd) => {
       const ctl = async (...args: string[]): Promise<string> => {
-        const all = [`--endpoints=http://${pd.pd.address}`, ...args];
+        const all = [`--endpoints=http://${pd.pd.address}`, ...PATIENT_ETCDCTL, ...args];
         const env = { ...process.env, ETCDCTL_API: "3" };
         const done = await runAsync("etcdctl", all, env);
         assert.is(done.code, 0, `etcdctl ${args.join(" ")}: ${done.stderr}`);

@@ -1,10 +1,12 @@
 /** meta_storagepb.MetaStorage shows the keys of the etcd API; refusals are answers, as in PD. */
+
 import { type ServiceError, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../src/base/index.js";
 import { fromBigInt, type MethodName, meta_storagepb } from "../../../../src/pb/index.js";
 import { collect, type PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
+import { PATIENT_MS } from "../../../support/pd/patient.js";
 import { within } from "../../../support/within.js";
 
 const META = "meta_storagepb.MetaStorage";
@@ -78,9 +80,9 @@ test("a watch gets events from a revision on, and is told when that is compacted
       }
     });
     watch.end({ key: utf8("a"), startRevision: 3, prevKv: true });
-    await within(10_000, "the past", () => seen.length === 1);
+    await within(60_000, "the past", () => seen.length === 1);
     await client.callRaw(KV, "DeleteRange", { key: utf8("a") });
-    await within(10_000, "the present", () => seen.length === 2);
+    await within(60_000, "the present", () => seen.length === 2);
     assert.equal(seen, ["0 a=2 3 a=1 3", "1 a= 4 a=2 4"]);
     watch.cancel();
     await client.callRaw(KV, "Compact", { revision: 4 });
@@ -94,13 +96,13 @@ test("a watch gets events from a revision on, and is told when that is compacted
   }));
 
 test("health is watched until PD stops", async () => {
-  const pd = await startTestPd();
+  const pd = await startTestPd({ limits: { shutdownGraceMs: PATIENT_MS } });
   const stream = pd.client.duplex("grpc.health.v1.Health", "Watch");
   const states: unknown[] = [];
   stream.on("data", (message) => states.push(message.status));
   const over = collect(stream);
   stream.end({ service: "pdpb.PD" });
-  await within(10_000, "the first state", () => states.length === 1);
+  await within(60_000, "the first state", () => states.length === 1);
   const stopped = pd.pd.stop();
   assert.is((await over).error, undefined);
   assert.equal(states, [1, 2]);

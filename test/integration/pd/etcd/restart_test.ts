@@ -3,6 +3,7 @@
  * on with their keys, and nobody gets a history with a gap. @waits
  * @full
  */
+
 import { cpSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
@@ -13,6 +14,7 @@ import { type PdTestClient, startTestPd } from "../../../support/pd/embedded.js"
 import { EtcdWatch } from "../../../support/pd/etcd_watch.js";
 import { spawnPd } from "../../../support/pd/process.js";
 import { tmpDir } from "../../../support/tmp.js";
+import { within } from "../../../support/within.js";
 
 const KV = "etcdserverpb.KV";
 const LEASE = "etcdserverpb.Lease";
@@ -82,13 +84,20 @@ test("leases live on over kill -9 with their keys, and end when nobody renews th
   const first = await spawnPd(dataDir, 0);
   for (const [ID, TTL] of [
     [7, 600],
-    [-8, 2],
+
     [9, 600],
   ]) {
     await first.client.callRaw(LEASE, "LeaseGrant", { ID: ID ?? 0, TTL: TTL ?? 0 });
   }
   await put(first.client, "long", "1", 7);
-  await put(first.client, "short", "1", -8);
+  // On a busy machine the lease may end before it has its key.
+  await within(60_000, "a key with a short lease", async () => {
+    await first.client.callRaw(LEASE, "LeaseGrant", { ID: -8, TTL: 2 });
+    return put(first.client, "short", "1", -8).catch((error: Error) => {
+      assert.match(error.message, "requested lease not found");
+      return undefined;
+    });
+  });
   await put(first.client, "revoked", "1", 9);
   await first.client.callRaw(LEASE, "LeaseRevoke", { ID: 9 });
   const killed = new Promise((resolve) => first.process.once("exit", resolve));

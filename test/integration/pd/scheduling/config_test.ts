@@ -1,9 +1,10 @@
 /** The configuration through PD's HTTP API: changes for good and for a while, and what is shown. */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MINUTE_MS } from "../../../../src/base/index.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../../support/pd/embedded.js";
-import { JumpingClock } from "../../../support/time/clocks.js";
+import { StillClock } from "../../../support/pd/still_clock.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { within } from "../../../support/within.js";
 
@@ -26,8 +27,8 @@ const snapshots = async (pd: TestPd): Promise<unknown> =>
 const UPDATED = "200 The config is updated.";
 const KEY = "schedule.max-snapshot-count";
 
-async function withPd(run: (pd: TestPd, clock: JumpingClock) => Promise<void>): Promise<void> {
-  const clock = new JumpingClock();
+async function withPd(run: (pd: TestPd, clock: StillClock) => Promise<void>): Promise<void> {
+  const clock = new StillClock();
   const pd = await startTestPd({ deps: { clock } });
   try {
     await run(pd, clock);
@@ -110,7 +111,7 @@ test("stores ask in vain for splits while enable-tikv-split-region is off", () =
 
 test("a restart keeps temporary values for the rest of their time", async () => {
   const dataDir = tmpDir("pd-ttl");
-  const clock = new JumpingClock();
+  const clock = new StillClock();
   const start = (): Promise<TestPd> => startTestPd({ options: { dataDir }, deps: { clock } });
   const first = await start();
   assert.is(await post(first, { [KEY]: 3 }, "?ttlSecond=60"), UPDATED);

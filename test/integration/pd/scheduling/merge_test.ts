@@ -39,7 +39,7 @@ const set = (pd: TestPd, change: object) => mustAsk(pd, "POST", "v1/config", cha
 
 /** Waits until PD says why region 2 does not merge. */
 async function reason(pd: TestPd, expected: RegExp): Promise<void> {
-  await within(10_000, `${expected}`, async () => {
+  await within(60_000, `${expected}`, async () => {
     const all = (await mustAsk(pd, "GET", "v1/operators/reasons")) as unknown as AnyJson[];
     const found = all.find(({ region_id }) => Number(region_id) === 2);
     return expected.test(String(found?.reason));

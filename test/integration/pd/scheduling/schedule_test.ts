@@ -3,6 +3,7 @@
  * request, stores that leave, operators and their reasons over HTTP.
  * @full
  */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../src/base/index.js";
@@ -11,6 +12,7 @@ import { pdpb, toBigInt } from "../../../../src/pb/index.js";
 import { PD_DEFAULTS } from "../../../../src/pd/index.js";
 import { startTestPd, type TestPd } from "../../../support/pd/embedded.js";
 import { type LedPeer, type LedRegion, PdLeader, startStores } from "../../../support/pd/leader.js";
+import { StillClock } from "../../../support/pd/still_clock.js";
 import { tmpDirInMemory } from "../../../support/tmp.js";
 import { within } from "../../../support/within.js";
 
@@ -233,7 +235,8 @@ test("ids for splits: a group for each region, none for an older epoch", () =>
 
 test("the orders of one turn all leave, none has to be sent again", async () => {
   const metrics = new PromMetrics();
-  const pd = await startTestPd({ deps: { metrics } });
+  // PD repeats an order after 2 s of its clock.
+  const pd = await startTestPd({ deps: { metrics, clock: new StillClock() } });
   const leader = new PdLeader(pd);
   try {
     await startStores(pd, 6);
@@ -289,7 +292,11 @@ test("SplitRegions orders the split and waits until it shows; scatter follows", 
     await leader.report(voting([1, 2, 3]));
     await http(pd, "POST", "schedulers/all", { delay: 600 });
     const keys = [utf8("m")];
-    const answer = pd.client.call("SplitAndScatterRegions", { splitKeys: keys, group: "g" });
+    const answer = pd.client.call("SplitAndScatterRegions", {
+      splitKeys: keys,
+      group: "g",
+      retryLimit: 60,
+    });
     const order = await leader.order("split", ({ splitRegion }) => splitRegion !== undefined);
     assert.equal(order.splitRegion?.keys.map(utf8Decode), ["m"]);
     const peers = voting([1, 2, 3]).peers.map((peer) => ({ ...peer, id: peer.id + 100 }));
@@ -321,7 +328,7 @@ test("stores: offline, up again, refused, tombstone when empty, forgotten on req
     assert.is((await http(pd, "POST", "store/3/state?state=Up")).status, 200);
     assert.is(await state(3), "Up");
     assert.is((await http(pd, "DELETE", "store/4")).status, 200);
-    await within(15_000, "a tombstone", async () => (await state(4)) === "Tombstone");
+    await within(60_000, "a tombstone", async () => (await state(4)) === "Tombstone");
     assert.is((await http(pd, "DELETE", "store/4")).status, 410);
     const put = await pd.client.call("PutStore", {
       store: { id: 4, address: "127.0.0.1:20004", version: "8.5.0" },
@@ -404,8 +411,13 @@ test("metrics have PD's names", async () => {
     await startStores(pd, 2);
     await leader.report(voting([1], { confVer: 1 }));
     await leader.order("a learner", ({ changePeers }) => changePeers?.[0]?.type === 2);
+    // Otherwise the next patrol makes a second operator.
+    assert.is((await http(pd, "POST", "config", { "enable-make-up-replica": false })).status, 200);
     await http(pd, "DELETE", "operators/2");
-    const text = await (await fetch(`http://${pd.pd.address}/metrics`)).text();
+    const text = await within(60_000, "a turn of the scheduler", async () => {
+      const page = await (await fetch(`http://${pd.pd.address}/metrics`)).text();
+      return page.includes('type="balance-leader-scheduler",name="schedule"') && page;
+    });
     for (const line of [
       /^pd_schedule_operators_count\{type="make-up-replica",event="create"\} 1$/m,
       /^pd_schedule_operators_count\{type="make-up-replica",event="cancelled"\} 1$/m,
