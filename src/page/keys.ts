@@ -98,7 +98,8 @@ function shown(value: Uint8Array, bytes = VALUE_BYTES): { value: string; valueBy
   return { value: toHex(value.subarray(0, bytes)), valueBytes: value.length };
 }
 
-async function pageOf(pairs: AsyncIterable<KvPair>, limit: number): Promise<KeysJson> {
+/** Returns the first `limit` pairs, or fewer when their values are long. */
+export async function pageOf(pairs: AsyncIterable<KvPair>, limit: number): Promise<KeysJson> {
   const page: KeysJson["pairs"][number][] = [];
   let bytes = 0;
   for await (const { key, value } of pairs) {

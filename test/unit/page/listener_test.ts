@@ -3,10 +3,14 @@ import { createServer, type IncomingHttpHeaders, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { MIB } from "../../../src/base/index.js";
+import type { KvPair } from "../../../src/client/index.js";
 import type { KeyReader } from "../../../src/page/index.js";
+import { pageOf } from "../../../src/page/keys.js";
 import type { HeatJson, OverviewJson, RegionsJson } from "../../../src/page/web/types.js";
 import { regionsOf } from "../../support/page/regions.js";
 import { storeOf, viewOf, withPage } from "../../support/page/served.js";
+import { within } from "../../support/within.js";
 
 interface Reply {
   readonly status: number;
@@ -163,6 +167,35 @@ test("a store says itself whether it lives, whatever PD knows", async () => {
     server.closeAllConnections();
     server.close();
   }
+});
+
+test("64 requests run at a time; the next is refused until one has ended", () => {
+  const waiting: (() => void)[] = [];
+  const keys: KeyReader = {
+    list: () => new Promise((resolve) => waiting.push(() => resolve({ pairs: [] }))),
+    value: () => Promise.reject(new Error("not asked")),
+  };
+  const use = async (address: string): Promise<void> => {
+    const running = Array.from({ length: 64 }, () => api(address, "keys"));
+    await within(60_000, "all requests run", () => waiting.length === 64);
+    assert.is((await get(address, "/dashboard/api/regions")).status, 503);
+    waiting.pop()?.();
+    await Promise.race(running);
+    await api(address, "regions");
+    for (const answer of waiting) answer();
+    await Promise.all(running);
+  };
+  return withPage(viewOf({}), use, { keys });
+});
+
+test("a list of keys ends with the value that passes 1 MiB, and says where it goes on", async () => {
+  const value = new Uint8Array(MIB / 4);
+  async function* pairs(): AsyncGenerator<KvPair> {
+    for (let i = 0; i < 50; i++) yield { key: Uint8Array.of(i), value };
+  }
+  const page = await pageOf(pairs(), 200);
+  assert.equal([page.pairs.length, page.next], [5, "05"]);
+  assert.equal([page.pairs[0]?.value.length, page.pairs[0]?.valueBytes], [400, MIB / 4]);
 });
 
 test.run();

@@ -7,7 +7,6 @@ import type { ConfigJson, Settings } from "../types.js";
 type Setting = readonly [name: string, value: string];
 
 let config: ConfigJson | undefined;
-let part = "";
 
 /** Returns nested tables as one list of dotted names. */
 function flat(settings: Settings, prefix = ""): Setting[] {
@@ -32,21 +31,25 @@ export const SETTINGS: View = {
   draw(page) {
     if (config === undefined) return h("p", { class: "empty" }, "Asking PD and the stores …");
     const chosen = page.query.get("of") ?? "pd";
+    const typed = page.query.get("find") ?? "";
     const members = [
       ["pd", "PD"],
       ...config.stores.map(({ id }) => [String(id), `Store ${id}`]),
     ] as const;
     const links = members.map(([of = "", text = ""]) => ({
       text,
-      href: hrefOf("settings", { of }),
+      href: hrefOf("settings", { of, find: typed }),
       isChosen: of === chosen,
     }));
     const store = config.stores.find(({ id }) => String(id) === chosen);
     const shown = flat(chosen === "pd" ? config.pd : (store?.value ?? {}));
+    const part = typed.toLowerCase();
     const fitting = shown.filter((setting) => setting.join(" ").toLowerCase().includes(part));
     const oninput = (event: Event): void => {
-      part = (event.currentTarget as HTMLInputElement).value.toLowerCase();
+      page.query.set("find", (event.currentTarget as HTMLInputElement).value);
       page.draw();
+      // A letter is neither a step for the back button nor a reason to ask all stores again.
+      history.replaceState(null, "", hrefOf("settings", Object.fromEntries(page.query)));
     };
     return [
       h(
@@ -57,11 +60,16 @@ export const SETTINGS: View = {
           "label",
           {},
           "Containing",
-          h("input", { type: "search", oninput, placeholder: "gc, log …" }),
+          h("input", { type: "search", value: typed, oninput, placeholder: "gc, log …" }),
         ),
       ),
       store !== undefined && storeProblems([store]),
       table("Settings", COLUMNS, fitting, ([name]) => name, "No setting contains this."),
     ];
+  },
+  paint(content) {
+    // `update` keeps what was typed, but a link or the back button may name another filter.
+    const input = content.querySelector("input");
+    if (input !== null && input.value !== input.defaultValue) input.value = input.defaultValue;
   },
 };
