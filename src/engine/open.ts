@@ -12,6 +12,9 @@ import { openMemoryEngine } from "./memory/engine.js";
 import { openRocksdbEngine } from "./rocksdb/engine.js";
 import type { Engine, EngineBinding, EngineOptions } from "./types.js";
 
+/** The binding whose RocksDB this process has loaded; closing an engine does not unload it. */
+let loadedBinding: EngineBinding | undefined;
+
 /**
  * Returns an open engine. Creates the directory if it is missing.
  * Errs with TikvError: RUTILE:Engine:Locked, Corruption, Format, Unavailable or Io.
@@ -20,6 +23,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
   const binding = chooseBinding(options.binding);
   if (binding === "memory") return openMemoryEngine(options.onFatal);
   assert(options.path !== "", "an engine on disk has a directory");
+  claimProcess(binding);
   const onDisk = {
     ...options,
     onFatal: (error: Error) => options.onFatal(noSpaceError(options.path, error) ?? error),
@@ -42,5 +46,17 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
 /** Returns the binding that "auto" stands for on this machine. */
 function chooseBinding(binding: EngineOptions["binding"]): EngineBinding {
   if (binding !== "auto") return binding;
-  return librocksdbPresent() ? "librocksdb" : "rocksdb";
+  return loadedBinding ?? (librocksdbPresent() ? "librocksdb" : "rocksdb");
+}
+
+/** Refuses a second RocksDB. A program can ask for one: `rutile/testing` runs clusters in its process. */
+function claimProcess(binding: EngineBinding): void {
+  if (loadedBinding !== undefined && loadedBinding !== binding) {
+    const text =
+      `cannot open the binding ${binding}: this process has loaded ${loadedBinding}; ` +
+      "use one engine.binding in a process";
+    throw new TikvError("RUTILE:Engine:Unavailable", text);
+  }
+  // A library that is missing leaves the process free for the other.
+  if (binding === "rocksdb" || librocksdbPresent()) loadedBinding = binding;
 }
