@@ -1,4 +1,6 @@
 /** Access rules: what each right allows, and what a refusal says. */
+import { createHash } from "node:crypto";
+import { Metadata } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { AccessRules, accessInterceptor } from "../../../src/access/index.js";
@@ -6,7 +8,14 @@ import { httpNeed, needOf } from "../../../src/access/needs.js";
 import type { KeyRange, Subject } from "../../../src/access/rules.js";
 import { EMPTY_BYTES, utf8 } from "../../../src/base/index.js";
 import { formatProblem, loadConfig } from "../../../src/config/index.js";
-import { methodsOf, type ServiceName, serviceNames } from "../../../src/pb/index.js";
+import type { CallListener } from "../../../src/net/index.js";
+import {
+  kvrpcpb,
+  methodsOf,
+  type ServiceName,
+  serviceNames,
+  tikvpb,
+} from "../../../src/pb/index.js";
 
 const TOKEN = "ab".repeat(32);
 const TEXT = `[
@@ -150,6 +159,54 @@ test("a rule that says nothing clear is refused", () => {
     if (!result.ok)
       assert.match(formatProblem(result.problems[0] as never), /expected tables such as/);
   }
+});
+
+/** Sends bytes through the gate as the holder of a token; returns what the service gets. */
+function passed(name: string, bytes: Uint8Array): Buffer[] {
+  const tokenHash = createHash("sha256").update("secret").digest("hex");
+  const config = parsed(`[{ token-sha256 = "${tokenHash}", prefix = "t", allow = "read" }]`);
+  assert.ok(config.ok);
+  const gate = accessInterceptor(
+    new AccessRules(config.config.values["security.access-rules"], []),
+  );
+  const metadata = new Metadata();
+  metadata.set("authorization", "Bearer secret");
+  const call = {
+    start(listener: CallListener): void {
+      listener.onReceiveMetadata(metadata);
+      listener.onReceiveMessage(Buffer.from(bytes));
+    },
+    sendStatus: () => {},
+  };
+  const got: Buffer[] = [];
+  gate({ path: `/tikvpb.Tikv/${name}` } as never, call as never).start({
+    onReceiveMetadata: () => {},
+    onReceiveMessage: (message: Buffer) => got.push(message),
+  } as never);
+  return got;
+}
+
+test("a service gets the key that was checked, not the other one of a field that is there twice", () => {
+  const get = (key: string): Buffer =>
+    Buffer.from(kvrpcpb.RawGetRequest.encode({ key: utf8(key) }).finish());
+  assert.equal(passed("RawGet", Buffer.concat([get("other"), get("t1")])), [get("t1")]);
+  assert.equal(passed("RawGet", Buffer.concat([get("t1"), get("other")])), []);
+});
+
+test("a service gets the command that was checked, not the other one of a request with two", () => {
+  const batch = (request: tikvpb.BatchCommandsRequest.IRequest): Buffer =>
+    Buffer.from(
+      tikvpb.BatchCommandsRequest.encode({ requests: [request], requestIds: [7] }).finish(),
+    );
+  const { Request } = tikvpb.BatchCommandsRequest;
+  const RawGet = { key: utf8("t1") };
+  const both = Buffer.concat([
+    Request.encode({ Get: { key: utf8("other") } }).finish(),
+    Request.encode({ RawGet }).finish(),
+  ]);
+  const ids = tikvpb.BatchCommandsRequest.encode({ requestIds: [7] }).finish();
+  const message = Buffer.concat([Uint8Array.of(0x0a, both.length), both, ids]);
+  assert.equal(passed("BatchCommands", message), [batch({ RawGet })]);
 });
 
 test.run();

@@ -1,0 +1,130 @@
+/** An integer has one form, and a column from storage decodes only what is asked for. */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import * as int from "../../../src/copr/datum/integer.js";
+import type { Value } from "../../../src/copr/datum/value.js";
+import { TimeZone } from "../../../src/copr/datum/zone.js";
+import { EvaluationError } from "../../../src/copr/errors.js";
+import { buildExpr } from "../../../src/copr/expr/build.js";
+import { type Signature, signatureOf } from "../../../src/copr/expr/signature.js";
+import { fieldTypeOf, isUnsigned } from "../../../src/copr/field_type.js";
+import { tipb } from "../../../src/pb/tipb/index.js";
+import { columnExpr, testContext } from "../../support/copr/expressions.js";
+import { arraySource, INT, rowKey, runPlan, tableScan } from "../../support/copr/plans.js";
+import { RandomExpressions, type RandomPlan } from "../../support/copr/random_expressions.js";
+import { intCell, newRow } from "../../support/copr/rows.js";
+import { TIKV_FUNCTIONS } from "../../support/copr/signatures.js";
+import { testPrng } from "../../support/seeds.js";
+
+const EDGES = [0n, 1n << 31n, 1n << 32n, 1n << 53n, 1n << 63n, 1n << 64n].flatMap((edge) =>
+  [edge - 1n, edge, edge + 1n].flatMap((value) => [value, -value]),
+);
+const PLANS_PER_FUNCTION = 3;
+/** These keep the sign of an argument, which random plans do not give to the result as TiDB does. */
+const KEEPS_SIGN = /^(Greatest|Least|IntAnyValue|Truncate)/;
+
+/** The one form, found without the code under test. */
+const formOf = (value: bigint): int.Int =>
+  Number.isSafeInteger(Number(value)) ? Number(value) : value;
+
+/** Object.is also tells -0 from 0. */
+function isForm(value: Value, exact: bigint, what: string): void {
+  if (!Object.is(value, formOf(exact))) assert.unreachable(`${what}: ${typeof value} ${value}`);
+}
+
+test("arithmetic gives a number exactly when the result is safe", () => {
+  for (const a of EDGES) {
+    const x = formOf(a);
+    isForm(int.intOf(a), a, `${a}`);
+    isForm(int.intOfNumber(-Number(a)), BigInt(-Number(a)), `the double -(${a})`);
+    isForm(int.negate(x), -a, `-(${a})`);
+    isForm(int.asI64(x), BigInt.asIntN(64, a), `${a} as i64`);
+    isForm(int.asU64(x), BigInt.asUintN(64, a), `${a} as u64`);
+    for (const b of EDGES) {
+      const y = formOf(b);
+      isForm(int.add(x, y), a + b, `${a} + ${b}`);
+      isForm(int.subtract(x, y), a - b, `${a} - ${b}`);
+      isForm(int.multiply(x, y), a * b, `${a} * ${b}`);
+      if (b === 0n) continue;
+      isForm(int.quotient(x, y), a / b, `${a} / ${b}`);
+      isForm(int.remainder(x, y), a % b, `${a} % ${b}`);
+    }
+  }
+});
+
+test("bytes are read into the one form", () => {
+  const bytes = Buffer.alloc(8);
+  for (const edge of EDGES) {
+    const [signed, unsigned] = [BigInt.asIntN(64, edge), BigInt.asUintN(64, edge)];
+    bytes.writeBigUInt64LE(unsigned);
+    isForm(int.readIntLe(bytes, 0, 8, true), unsigned, `u64 ${unsigned}`);
+    isForm(int.readIntLe(bytes, 0, 8, false), signed, `i64 ${signed}`);
+    bytes.writeBigUInt64BE(unsigned);
+    isForm(int.readIntBe(bytes, 0, false), unsigned, `key ${unsigned}`);
+    isForm(int.readIntBe(bytes, 0, true), unsigned - (1n << 63n), `flipped key ${unsigned}`);
+  }
+});
+
+/** Returns the results of the rows that have one. */
+function resultsOf({ columns, expr, flags, rows }: RandomPlan): Value[] {
+  const types = columns.map(({ type }) => type);
+  return Array.from({ length: rows }, (_, row) => {
+    try {
+      const node = buildExpr(expr, types, testContext(flags, TimeZone.utc));
+      return node.evaluate({ columns, rows: [row] })[0] as Value;
+    } catch (error) {
+      if (error instanceof EvaluationError) return null;
+      throw error;
+    }
+  }).filter((value) => value !== null);
+}
+
+test("every function that returns integers returns the one form, in the range of its type", () => {
+  const signatures = TIKV_FUNCTIONS.map(({ number }) => signatureOf(number) as Signature).filter(
+    ({ args, result }) => result === "int" && !args.includes("vector"),
+  );
+  const random = new RandomExpressions(testPrng(1), signatures);
+  let bigints = 0;
+  for (const signature of signatures) {
+    for (let i = 0; i < PLANS_PER_FUNCTION; i++) {
+      const plan = random.plan(signature, 1);
+      const wrap = isUnsigned(fieldTypeOf(plan.expr.fieldType)) ? BigInt.asUintN : BigInt.asIntN;
+      for (const value of resultsOf(plan)) {
+        const exact = BigInt(value as int.Int);
+        isForm(value, KEEPS_SIGN.test(signature.name) ? exact : wrap(64, exact), signature.name);
+        if (typeof value === "bigint") bigints++;
+      }
+    }
+  }
+  assert.ok(bigints > 0, "the rows reach beyond 2^53");
+});
+
+test("a cell that nobody asks for is not decoded: its damage does not show", () => {
+  const noInteger = Uint8Array.of(1, 2, 3);
+  const pairs = [
+    {
+      key: rowKey(1),
+      value: newRow([
+        [1, intCell(0)],
+        [2, noInteger],
+      ]),
+    },
+    {
+      key: rowKey(2),
+      value: newRow([
+        [1, intCell(1)],
+        [2, intCell(7)],
+      ]),
+    },
+  ];
+  const firstIsTrue = {
+    tp: tipb.ExecType.TypeSelection,
+    selection: { conditions: [columnExpr(0, fieldTypeOf(INT))] },
+  };
+  const run = (...more: tipb.IExecutor[]) =>
+    runPlan([tableScan(2), ...more], [0, 1], arraySource(pairs));
+  assert.equal(run(firstIsTrue).rows, [["1", "7"]]);
+  assert.match(run().response.error?.msg ?? "", /an integer of 3 bytes/);
+});
+
+test.run();
