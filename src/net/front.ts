@@ -7,6 +7,7 @@
  */
 import { createServer, type Server, type Socket } from "node:net";
 import {
+  assert,
   type Clock,
   errorMessage,
   type Logger,
@@ -241,6 +242,7 @@ class FrontListener implements Front {
       this.refuse(socket, sniffed as Refusal);
       return;
     }
+    assert(socket.listenerCount("readable") === 0, "the front stops reading before the hand-over");
     socket.unshift(head);
     handler(socket);
   }

@@ -202,6 +202,10 @@ export class LocalCluster {
     );
     const others = [...this.children].filter((child) => !pds.includes(child));
     const ends = await Promise.all(others.map((child) => stopped(child, graceMs + STOP_MARGIN_MS)));
+    assert(
+      others.every(({ exit }) => exit !== undefined),
+      "the stores end before PD is stopped",
+    );
     for (const pd of pds) ends.push(await stopped(pd, PD_STOP_MS));
     if (this.runDir !== undefined) rmSync(this.runDir, { recursive: true, force: true });
     return ends.every(({ code, signal }) => code === 0 && signal === null);

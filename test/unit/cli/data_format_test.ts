@@ -213,4 +213,15 @@ test("binary: every damaged byte and every cut is noticed", async () => {
   assert.match(await refusal("binary", Buffer.concat([bytes, bytes])), /^something follows/);
 });
 
+test("a line without end is refused after 64 MiB, not read to the end of the file", async () => {
+  const chunk = Buffer.alloc(1 << 20, "a");
+  let given = 0;
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    while (++given < 80) yield chunk;
+  }
+  const batches = FORMATS.jsonl.decoder(NOW)(chunks())[Symbol.asyncIterator]();
+  const outcome = await batches.next().catch((error: Error) => error.message);
+  assert.equal([outcome, given], [`line 1: it is longer than ${64 << 20} bytes`, 65]);
+});
+
 test.run();

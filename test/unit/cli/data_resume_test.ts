@@ -1,5 +1,6 @@
 /** Exports and imports that stop midway go on there, and a file under its name is complete. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { type FileHandle, open as openFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -7,6 +8,7 @@ import { compareBytes, utf8 } from "../../../src/base/index.js";
 import { type ExportPlan, exportPairs } from "../../../src/cli/data/export.js";
 import { type DataPair, FORMAT_NAMES } from "../../../src/cli/data/format/index.js";
 import { importPairs } from "../../../src/cli/data/import.js";
+import { openOutput } from "../../../src/cli/data/part_file.js";
 import { Progress, progressText } from "../../../src/cli/data/progress.js";
 import { RegionShare } from "../../../src/cli/data/region_share.js";
 import type { Reader } from "../../../src/cli/data/sides.js";
@@ -185,6 +187,45 @@ test("progress: pairs, rate, and the share of Regions", () => {
     ["a", "b", "c", "e", "z"].map((key) => share.before(utf8(key))),
     [0, 0.25, 0.25, 0.5, 0.75],
   );
+});
+
+test("a batch keeps to the writer's bytes; a larger pair goes alone", async () => {
+  const batches: number[][] = [];
+  const queue = new WriteQueue({
+    most: { pairs: 100, bytes: 100, writes: 2 },
+    expired: 0,
+    write: async (pairs) => void batches.push(pairs.map(({ value }) => value.length)),
+  });
+  for (const [i, length] of [49, 49, 1, 500, 1].entries())
+    await queue.put({ key: Uint8Array.of(i), value: new Uint8Array(length), expires: 0 });
+  await queue.end();
+  assert.equal(batches, [[49, 49], [1], [500], [1]]);
+});
+
+test("bytes are synced before progress counts them, and before the file gets its name", async () => {
+  const path = join(tmpDir("export"), "a.bin");
+  const output = await openOutput<number>(path, "same", 0);
+  const probe = await openFile(`${path}.part`, "r");
+  const handles = Object.getPrototypeOf(probe) as FileHandle;
+  const { ino } = await probe.stat();
+  await probe.close();
+  const { datasync } = handles;
+  const syncs: unknown[] = [];
+  handles.datasync = async function (this: FileHandle): Promise<void> {
+    const file = await this.stat();
+    if (file.ino === ino)
+      syncs.push([file.size, existsSync(`${path}.part.json`), existsSync(path)]);
+  };
+  try {
+    await output.write(utf8("abc"), () => 1);
+    await output.finish(utf8("d"));
+  } finally {
+    handles.datasync = datasync;
+  }
+  assert.equal(syncs, [
+    [3, false, false],
+    [4, true, false],
+  ]);
 });
 
 test.run();

@@ -57,4 +57,21 @@ test("resets: a burst, then a rate; never more than the library bears", () => {
   assert.is(taken(new ResetBudget(1_000_000, 1_000_000, 0), 0), 500);
 });
 
+test("the limit stays between 64 KiB and 4 MiB, however fast or slow pings are answered", () => {
+  const credit = new SendCredit();
+  const settledAt = (answerMs: number): number => {
+    let sent = 0;
+    for (let round = 0; round < 20; round++) {
+      while (credit.take(1 << 30) > 0);
+      sent = credit.underWay;
+      credit.onPing();
+      credit.onAnswer(answerMs);
+    }
+    return sent;
+  };
+  const most = settledAt(0);
+  assert.ok(most >= 4096 * KIB && most < (4096 + 64) * KIB, `${most}`);
+  assert.is(settledAt(60_000), 64 * KIB);
+});
+
 test.run();

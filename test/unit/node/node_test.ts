@@ -1,6 +1,6 @@
 /** The parts of node/ that need no cluster: ports, stop order, metrics, ready file, checks. */
 
-import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, closeSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -214,6 +214,22 @@ test("the loop's delay is without the pause between samples, and shows a stall",
     Number(new RegExp(`^nodejs_eventloop_lag_${name}_seconds (.*)`, "m").exec(text)?.[1]);
   assert.ok(lag("min") < 0.09, `${lag("min")}`);
   assert.ok(lag("max") > 0.29, `${lag("max")}`);
+});
+
+test("a ready file is replaced as a whole: who has opened the old one reads all of it", () => {
+  const file = join(tmpDir("ready"), "ready.json");
+  writeFileSync(file, "old");
+  const reader = openSync(file, "r");
+  writeReadyFile(file, {
+    pd: "a:1",
+    store: null,
+    status: null,
+    listen: null,
+    data_dir: "",
+    engine: null,
+  });
+  assert.is(readFileSync(reader, "utf8"), "old");
+  closeSync(reader);
 });
 
 test.run();

@@ -8,6 +8,7 @@ import {
   methodsOf,
   pdpb,
   raft_cmdpb,
+  StrictReader,
   serviceNames,
   tikvpb,
 } from "../../../src/pb/index.js";
@@ -171,6 +172,18 @@ test("a message with every kind of field comes back as it was", () => {
   );
   assert.is(cmd.requests[0]?.cmdType, 3);
   assert.is(eraftpb.MessageType[3], "MsgAppend");
+});
+
+test("bytes of a decoded message are views into the input", () => {
+  const input = Buffer.from(kvrpcpb.RawGetRequest.encode({ key: Uint8Array.of(1) }).finish());
+  const keys = [input, new StrictReader(input)].map(
+    (from) => kvrpcpb.RawGetRequest.decode(from).key,
+  );
+  input.fill(9);
+  assert.equal(
+    keys.map((key) => [...key]),
+    [[9], [9]],
+  );
 });
 
 test.run();

@@ -19,6 +19,7 @@ import {
   RecordedEvents,
   settle,
 } from "../../support/raft/fake_raft_net.js";
+import { FakeSnapshots, FakeSource, snapshotTo } from "../../support/raft/fake_snapshots.js";
 import { appendTo } from "../../support/raft/messages.js";
 
 const KERNELS = loadKernels({ poison: true, memoryBytes: 8 << 20 });
@@ -32,6 +33,8 @@ function setUp(options: Partial<RaftTransportOptions> = {}, utilization = (): nu
   const events = new RecordedEvents();
   const counters = newRaftCounters();
   const frames: number[] = [];
+  const snapshots = new FakeSnapshots();
+  const channels: string[] = [];
   pd.stores.set(2, { address: "store2:1", removed: false });
   pd.stores.set(3, { address: "store3:1", removed: false });
   const client = new RaftClient(
@@ -39,9 +42,12 @@ function setUp(options: Partial<RaftTransportOptions> = {}, utilization = (): nu
     {
       codec: CODEC,
       events,
-      snapshots: { open: () => undefined },
+      snapshots,
       pd,
-      connect: net.connect,
+      connect: (address) => {
+        channels.push(address);
+        return net.connect(address);
+      },
       timers,
       utilization,
       logger: QUIET_LOGGER,
@@ -49,7 +55,7 @@ function setUp(options: Partial<RaftTransportOptions> = {}, utilization = (): nu
       observer: { onFrame: (messages) => frames.push(messages) },
     },
   );
-  return { client, net, timers, pd, events, counters, frames };
+  return { client, net, timers, pd, events, counters, frames, snapshots, channels };
 }
 
 /** Indexes of the first entries in what a stream got. */
@@ -377,6 +383,20 @@ test("close cuts streams and timers and reports nothing", async () => {
   assert.is(timers.pending, 0);
   assert.is(client.send(appendTo(1, 11, 1, 10)), "full");
   assert.equal(events.unreachable, []);
+});
+
+test("each snapshot has its own connection, beside that of the messages", async () => {
+  const { channels, client, net, snapshots } = await connected();
+  for (const region of [4, 5]) {
+    snapshots.sources.set(region, new FakeSource([Uint8Array.of(1)]));
+    client.send(snapshotTo(region, 100, 2));
+  }
+  await settle();
+  assert.equal(
+    net.streams.map(({ method }) => method),
+    ["BatchRaft", "Snapshot", "Snapshot"],
+  );
+  assert.equal(channels, ["store2:1", "store2:1", "store2:1"]);
 });
 
 test.run();

@@ -5,6 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { loadKernels } from "../../../src/kernel/index.js";
 import { PromMetrics } from "../../../src/node/metrics/registry.js";
+import { fromBigInt, tikvpb } from "../../../src/pb/index.js";
 import { MessageCodec, type RaftMessage } from "../../../src/raftstore/index.js";
 import { newRaftCounters, registerRaftMetrics } from "../../../src/server/raft/metrics.js";
 import { StoreResolver } from "../../../src/server/raft/resolve.js";
@@ -168,6 +169,24 @@ test("metrics have TiKV's names and the counters' values", async () => {
   ]) {
     assert.ok(text.includes(`\n${line}\n`), line);
   }
+});
+
+test("a message with a number of 2^53 is dropped and counted; its stream goes on", () => {
+  const { counters, events, open, runTurns } = setUp();
+  const call = open();
+  const [frame] = CODEC.encodeFrames([appendTo(1, 6, 1, 10)], [0], 1, LIMITS);
+  assert.ok(frame !== undefined);
+  const batch = tikvpb.BatchRaftMessage.decode(frame.bytes);
+  const msgs = batch.msgs.map((message) => ({ ...message, regionId: fromBigInt(1n << 53n) }));
+  call.emit("data", Buffer.from(tikvpb.BatchRaftMessage.encode({ msgs }).finish()));
+  call.send(appendTo(2, 6, 1, 10));
+  runTurns();
+  assert.is(counters.dropped.refused, 1);
+  assert.equal(
+    events.messages.map(({ regionId }) => regionId),
+    [2],
+  );
+  assert.equal(call.answers, []);
 });
 
 test.run();
