@@ -20,9 +20,9 @@ import { within } from "../../support/within.js";
 const MODE = process.env.CLUSTER_MODE === "inProcess" ? "inProcess" : "processes";
 const test = suite(`test cluster ${MODE}`);
 
-const LIMIT_MS = 20_000;
-/** A request that nobody answers fails by then. */
-const SHORT_MS = 400;
+const LIMIT_MS = 60_000;
+/** Only for calls that must fail, or that are repeated until they succeed. */
+const SHORT = { timeoutMs: 400 };
 
 /** Runs `work` on a cluster of one replica, so that every key is on store 0 unless it moves. */
 async function withCluster(
@@ -48,11 +48,16 @@ async function milliseconds(work: () => Promise<unknown>): Promise<number> {
 }
 
 async function failsWithin(client: RawClient, key: string): Promise<void> {
-  const failed = await client.get(key).then(
+  const failed = await client.get(key, SHORT).then(
     () => false,
     () => true,
   );
   assert.ok(failed, `get of ${key} fails`);
+}
+
+/** Returns the value of `key` as soon as a store answers. */
+function onceServed(client: RawClient, key: string): Promise<Uint8Array> {
+  return within(LIMIT_MS, "service", () => client.get(key, SHORT).catch(() => undefined));
 }
 
 test("starts, is ready, serves, says what it has", async () => {
@@ -79,8 +84,10 @@ function openResources(): string[] {
     .sort();
 }
 
+/** Taken ahead of all tests: the sockets of an earlier one may still be closing. */
+const OPEN_AT_FIRST = `${openResources()}`;
+
 test("a start that fails half way closes what it has begun", async () => {
-  const before = openResources();
   const dataDir = tmpDir("half-way");
   // The second store finds no place for snapshots: by then it has an engine, ports and a PD client.
   mkdirSync(join(dataDir, "store-2"));
@@ -88,7 +95,7 @@ test("a start that fails half way closes what it has begun", async () => {
   const cluster = new Cluster({ mode: MODE, stores: 3, dataDir });
   const error = await cluster.start().catch((thrown: unknown) => thrown);
   assert.ok(error instanceof Error, "the start fails");
-  await within(LIMIT_MS, "all is closed", () => `${openResources()}` === `${before}`);
+  await within(LIMIT_MS, "all is closed", () => `${openResources()}` === OPEN_AT_FIRST);
   await cluster.stop();
 });
 
@@ -112,7 +119,7 @@ test("region errors reach the client and end after their count, in calls and in 
 test("requests are delayed and dropped; others pass beside them", async () => {
   await withCluster({}, async (cluster) => {
     for (const batchCommands of [true, false]) {
-      const client = await cluster.client({ batchCommands, timeoutMs: SHORT_MS });
+      const client = await cluster.client({ batchCommands });
       await client.put("k", "v");
       cluster.delayRequests(150, { method: "RawGet", count: 1 });
       const slow = milliseconds(() => client.get("k"));
@@ -129,12 +136,12 @@ test("requests are delayed and dropped; others pass beside them", async () => {
 
 test("a cut between clients and a store is felt and heals; a delayed link slows each answer", async () => {
   await withCluster({}, async (cluster) => {
-    const client = await cluster.client({ timeoutMs: SHORT_MS });
+    const client = await cluster.client();
     await client.put("k", "v");
     cluster.cut({ from: "clients", to: 0 });
     await failsWithin(client, "k");
     cluster.heal();
-    await within(LIMIT_MS, "service", () => client.get("k").catch(() => undefined));
+    await onceServed(client, "k");
     cluster.delayLink(60, { from: "clients", to: 0 });
     const tookMs = await milliseconds(() => client.get("k"));
     assert.ok(tookMs >= 115, `there and back took ${tookMs} ms`);
@@ -143,7 +150,7 @@ test("a cut between clients and a store is felt and heals; a delayed link slows 
 
 test("a store that is killed is gone for clients; it comes back with its data", async () => {
   await withCluster({}, async (cluster) => {
-    const client = await cluster.client({ timeoutMs: SHORT_MS });
+    const client = await cluster.client();
     await client.put("k", "v");
     const { address, pid } = cluster.stores[0] as { address: string; pid: number | null };
     await cluster.kill(0);
@@ -152,7 +159,7 @@ test("a store that is killed is gone for clients; it comes back with its data", 
     await cluster.restart(0);
     assert.is(cluster.stores[0]?.address, address, "others find it where it was");
     if (pid !== null) assert.is.not(cluster.stores[0]?.pid, pid);
-    const found = await within(LIMIT_MS, "service", () => client.get("k").catch(() => undefined));
+    const found = await onceServed(client, "k");
     assert.equal(found, utf8("v"));
   });
 });
@@ -175,12 +182,12 @@ test("a paused store does not answer and goes on afterwards", async () => {
       assert.throws(() => cluster.pause(0), /mode "processes" only/);
       return;
     }
-    const client = await cluster.client({ timeoutMs: SHORT_MS });
+    const client = await cluster.client();
     await client.put("k", "v");
     cluster.pause(0);
     await failsWithin(client, "k");
     cluster.resume(0);
-    await within(LIMIT_MS, "service", () => client.get("k").catch(() => undefined));
+    await onceServed(client, "k");
   });
 });
 

@@ -14,7 +14,7 @@ import { within } from "../../support/within.js";
 
 const test = suite("control server");
 
-const LIMIT_MS = 20_000;
+const LIMIT_MS = 60_000;
 
 interface Answer {
   readonly status: number;

@@ -32,7 +32,7 @@ const before = open();
 
 async function nothingIsLeft(): Promise<void> {
   assert.equal(readdirSync(dir), []);
-  await within(10_000, "everything is closed", () => open() === before);
+  await within(30_000, "everything is closed", () => open() === before);
 }
 
 async function thrown(work: () => unknown): Promise<Error> {

@@ -19,7 +19,8 @@ test("three stores replicate by TLS, and requests fail on demand", async () => {
     assert.is(Buffer.from((await client.get("k")) ?? []).toString(), "v");
     assert.is(cluster.faultsHit, 1);
     await cluster.addStore();
-    const plain = RawClient.connect({ pdEndpoints: cluster.pdEndpoints, timeoutMs: 500 });
+    // The budget counts waits alone: it allows two attempts, however long they take.
+    const plain = RawClient.connect({ pdEndpoints: cluster.pdEndpoints, retryBudgetMs: 600 });
     await plain.then(
       () => assert.unreachable("connected without TLS"),
       (error: Error) => assert.match(error.message, /may expect TLS on this port/),
