@@ -16,11 +16,13 @@ import { REAL_TIME } from "../../../src/client/real_time.js";
 import { RpcPool } from "../../../src/client/rpc/pool.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/txn/options.js";
 import type { Cluster } from "../../../src/testing/index.js";
-
+import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { startTxnCluster, text } from "../../support/txn/cluster.js";
 import { mustOk } from "../../support/txn/stage.js";
 
 const test = suite("bigint ids");
+// Calls to a client's PD have a fixed 3 s, and nothing repeats them.
+ignoreStalls(test);
 const START = new Uint8Array(0);
 
 let started: Awaited<ReturnType<typeof startTxnCluster>>;

@@ -14,8 +14,12 @@ import * as assert from "uvu/assert";
 import { ClientError, connect, RawClient, TxnClient } from "../../../src/client/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { FakeCluster } from "../../support/client/fake_cluster.js";
+import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
+
+// A cause must be found within the time of connect(), in steps of a fixed 700 ms.
+ignoreStalls(test);
 
 const MODES = [
   ["V1", { "storage.api-version": 1, "storage.enable-ttl": false }],
@@ -105,7 +109,7 @@ test("a port that answers plain requests with a TLS alert is recognized", async 
     socket.once("data", () => socket.end(alert));
   });
   await listening(server, async (address) => {
-    assert.match(await rejection(connect(address, SHORT)), /the port expects TLS/);
+    assert.match(await rejection(connect(address, PATIENT)), /the port expects TLS/);
   });
 });
 

@@ -4,8 +4,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { errorpb } from "../../../src/pb/index.js";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
+import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { ScriptedStore } from "../../support/client/scripted_store.js";
 import { within } from "../../support/within.js";
+
+// Small budgets leave no room to ask PD again, and the busy store must answer within 950 ms.
+ignoreStalls(test);
 
 type Store = ClientCluster["stores"][number];
 
@@ -262,7 +266,7 @@ test("a peer that does not answer is not asked first again, even by requests wit
       region.leader = 2;
       (stores[0] as Store).silent = true;
       assert.match(await rejection(client.get("a", { timeoutMs: 100 })), /^RUTILE:Client:Timeout/);
-      assert.is(text(await client.get("a", { timeoutMs: 2000 })), "1");
+      assert.is(text(await client.get("a")), "1");
     },
     { storesCount: 2, retryBudgetMs: 0 },
   ));

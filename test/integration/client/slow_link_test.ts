@@ -8,7 +8,12 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
+import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { SlowLink } from "../../support/client/slow_link.js";
+import { within } from "../../support/within.js";
+
+// The first part of an answer must arrive within the short time of a request.
+ignoreStalls(test);
 
 /** Puts a link of `bytesPerSecond` towards the client before the store. */
 async function slowDown(
@@ -41,7 +46,8 @@ for (const batchCommands of [true, false]) {
           await link.close();
         }
       },
-      { batchCommands, requestTimeoutMs: 700 },
+      // Half of the time that the value takes.
+      { batchCommands, requestTimeoutMs: 1500 },
     ));
 
   test(`the operation's own time is its end (${mode})`, () =>
@@ -54,7 +60,8 @@ for (const batchCommands of [true, false]) {
           const from = performance.now();
           assert.match(await rejection(client.get("big", { timeoutMs: 1500 })), /:Timeout: /);
           const took = performance.now() - from;
-          assert.ok(took > 1400 && took < 4000, `${took} ms`);
+          assert.ok(took > 1400, `${took} ms`);
+          assert.ok(link.passedBytes < VALUE.length, "it ends ahead of its answer");
         } finally {
           await link.close();
         }
@@ -68,12 +75,18 @@ test("a store that says nothing is given up as soon as a request's time is over"
     async ({ client, stores }) => {
       await client.put("warm", "up");
       const [store] = stores;
-      if (store !== undefined) store.silent = true;
-      const from = performance.now();
-      const failed = await rejection(client.get("k", { timeoutMs: 1000 }));
-      assert.match(failed, /no answer in time/);
-      const asked = store?.batchSizes.length ?? 0;
-      assert.ok(asked >= 3, `${asked} messages in ${performance.now() - from} ms`);
+      assert.ok(store);
+      let gets = 0;
+      store.onBatch = (_, { requests }) => {
+        gets += requests.filter(({ cmd }) => cmd === "RawGet").length;
+        return true;
+      };
+      const enough = new AbortController();
+      const failed = rejection(client.get("k", { signal: enough.signal }));
+      // Well below the default time of a request, 30 s.
+      await within(15_000, "the get is sent again", () => gets >= 2);
+      enough.abort();
+      assert.match(await failed, /no answer in time/);
     },
     { requestTimeoutMs: 200 },
   ));

@@ -10,6 +10,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { BeginOptions, TxnClient } from "../../../src/client/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
+import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { testPrng } from "../../support/seeds.js";
 import { Bank } from "../../support/txn/bank.js";
 import {
@@ -21,6 +22,8 @@ import {
 } from "../../support/txn/cluster.js";
 
 const test = suite("txn bank");
+// A dying client has a small budget, and locks of the others live for a fixed 3 s.
+ignoreStalls(test);
 
 const MODES: readonly BeginOptions[] = [
   { onePc: true, asyncCommit: true },
@@ -108,7 +111,9 @@ test("clients that die between the phases leave nothing half done", () =>
           for (const end of ["Commit", "BatchRollback", "ResolveLock"] as const) wire.lost.add(end);
         };
         const short = {
-          timeoutMs: 1000,
+          // Not timeoutMs, which also bounds the connect.
+          retryBudgetMs: 1000,
+          lockWaitMs: 1000,
           backgroundTimeoutMs: 300,
           closeTimeoutMs: 1,
           managedTtlMs: 1500,

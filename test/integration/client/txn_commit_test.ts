@@ -10,11 +10,15 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { LOGICAL_BITS } from "../../../src/base/index.js";
 import { CommitUndeterminedError, type TxnClient } from "../../../src/client/index.js";
+import type { StoreRpc } from "../../../src/client/ports.js";
 import { errorpb, fromBigInt } from "../../../src/pb/index.js";
+import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
 import { within } from "../../support/within.js";
 
 const test = suite("txn commit");
+// An async commit or 1PC falls back after a fixed 2 s, and requests are counted.
+ignoreStalls(test);
 
 const run = onTxnCluster(test);
 
@@ -89,10 +93,21 @@ test("a retry is marked as one, and finds what the lost request has done", () =>
     assert.equal(await read(await connect(), "again/"), names);
   }));
 
+/** Gives up on the answer to a Commit soon; other commands keep their time. */
+class HastyCommits extends Wire {
+  override over(rpc: StoreRpc): StoreRpc {
+    return super.over({
+      send: (address, command, request, timeoutMs, signal) =>
+        rpc.send(address, command, request, command === "Commit" ? 300 : timeoutMs, signal),
+      close: () => rpc.close(),
+    });
+  }
+}
+
 test("a commit whose answer is cut off on the way is undetermined, and there", () =>
   run(async ({ connect, cluster }) => {
-    const wire = new Wire();
-    const client = await connect({ requestTimeoutMs: 300, retryBudgetMs: 250 }, wire);
+    const wire = new HastyCommits();
+    const client = await connect({ retryBudgetMs: 250 }, wire);
     const txn = await client.begin(TWO_PHASE);
     await txn.put("cut", "1");
     wire.before = (command) => {

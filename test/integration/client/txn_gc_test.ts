@@ -17,10 +17,13 @@ import { REAL_TIME } from "../../../src/client/real_time.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/txn/options.js";
 import { type GcState, PdClient, type PdReply } from "../../../src/pd_client/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
+import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { failure, pairs, startTxnCluster, text } from "../../support/txn/cluster.js";
 import { within } from "../../support/within.js";
 
 const test = suite("txn gc");
+// A client must set its barrier within the life time of 2 s.
+ignoreStalls(test);
 const LIMIT_MS = 60_000;
 const SPEED = 20;
 

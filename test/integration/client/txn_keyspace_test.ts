@@ -18,14 +18,22 @@ import { API_VERSION, keyFromRaw, keyspacePrefix } from "../../../src/codec/inde
 import { fromBigInt, kvrpcpb, methodInfo } from "../../../src/pb/index.js";
 import { callUnary, openChannel } from "../../../src/pd_client/index.js";
 import type { Cluster, ClusterRegion } from "../../../src/testing/index.js";
+import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { failure, onTxnCluster, pairs, text, Wire } from "../../support/txn/cluster.js";
 import { within } from "../../support/within.js";
 
 const test = suite("txn keyspace");
+// A small budget leaves no room to ask PD again.
+ignoreStalls(test);
 
 const V2 = { apiVersion: "V2" } as const;
 const run = onTxnCluster(test, {
-  config: { "storage.api-version": 2, "storage.enable-ttl": true },
+  config: {
+    "storage.api-version": 2,
+    "storage.enable-ttl": true,
+    // The first waiter of a deadlock must still wait when the second comes.
+    "pessimistic-txn.wait-for-lock-timeout": "30s",
+  },
 });
 
 /** Splits at a key of a keyspace, which the store encodes. */
@@ -127,7 +135,7 @@ async function lockForTidb(cluster: Cluster, key: string, startTs: bigint): Prom
 test("GC ends the locks of all keyspaces, and those of TiDB beside them", () =>
   run(async ({ connect, cluster }) => {
     const wire = new Wire();
-    const dying = await connect({ ...V2, managedTtlMs: 100 }, wire);
+    const dying = await connect({ ...V2, managedTtlMs: 100, retryBudgetMs: 250 }, wire);
     const txn = await dying.begin({ onePc: false, asyncCommit: false });
     await txn.put("gc/a", "1");
     await txn.put("gc/c", "1");
@@ -158,8 +166,8 @@ test("GC ends the locks of all keyspaces, and those of TiDB beside them", () =>
 
 test("a client of another API version is refused", () =>
   run(async ({ connect }) => {
-    const client = await connect({ apiVersion: "V1", timeoutMs: 3000 });
-    const error = await failure((await client.begin()).get("a"));
+    const client = await connect({ apiVersion: "V1" });
+    const error = await failure((await client.begin()).get("a", { timeoutMs: 3000 }));
     assert.ok(error.code?.startsWith("KV:") || error.code?.startsWith("RUTILE:"), error.message);
   }));
 

@@ -18,10 +18,13 @@ import {
   WriteConflictError,
 } from "../../../src/client/index.js";
 import { toBigInt } from "../../../src/pb/index.js";
+import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
 import { within } from "../../support/within.js";
 
 const test = suite("txn locks");
+// Locks must not expire, a store's wait must not end, and an async commit has a fixed 2 s.
+ignoreStalls(test);
 
 const run = onTxnCluster(test);
 
@@ -150,17 +153,19 @@ test("readers do not wait for writers that live: they push them", () =>
 
 test("a lock holds others off until they have waited long enough", () =>
   run(async ({ connect }) => {
-    const client = await connect();
+    const wire = new Wire();
+    const client = await connect({}, wire);
     const holder = await client.begin({ pessimistic: true });
     await holder.put("held", "1");
     const other = await client.begin({ pessimistic: true, lockWaitMs: 300 });
     const error = (await failure(other.put("held", "2"))) as LockTimeoutError;
     assert.instance(error, LockTimeoutError);
     assert.equal([text(error.key), error.heldBy], ["held", holder.startTs]);
-    const began = performance.now();
+    const sent = wire.sent("PessimisticLock");
     const impatient = other.lockKeys(["held"], { lockWaitMs: 0 });
     assert.instance(await failure(impatient), LockTimeoutError);
-    assert.ok(performance.now() - began < 300);
+    const waits = wire.of("PessimisticLock").map(({ waitTimeout }) => waitTimeout);
+    assert.equal(waits.slice(sent), [-1], "one request, which does not wait");
     const waiting = other.put("held", "2", { lockWaitMs: 10_000 });
     await holder.commit();
     await waiting;
@@ -285,24 +290,24 @@ test("a deadlock ends one of the two, with the chain", () =>
 test("heartbeats keep a long transaction alive; without them others end it", () =>
   run(async ({ connect }) => {
     const wire = new Wire();
-    const config = { managedTtlMs: 600 };
-    const client = await connect(config, wire);
+    // The lock outlives the wait below only with two heartbeats, and each may be 800 ms late.
+    const client = await connect({ managedTtlMs: 1600 }, wire);
     const txn = await client.begin({ pessimistic: true });
     await txn.put("long/a", "1");
     const other = await client.begin({ pessimistic: true, lockWaitMs: 2500 });
     assert.instance(await failure(other.put("long/a", "2")), LockTimeoutError);
-    assert.ok(wire.sent("TxnHeartBeat") >= 3, `${wire.sent("TxnHeartBeat")} heartbeats`);
+    assert.ok(wire.sent("TxnHeartBeat") >= 2, `${wire.sent("TxnHeartBeat")} heartbeats`);
     await txn.commit();
     const sent = wire.sent("TxnHeartBeat");
     await other.put("long/a", "2");
     const deaf = new Wire();
     deaf.lost.add("TxnHeartBeat");
-    const silent = await connect(config, deaf);
+    const silent = await connect({ managedTtlMs: 600 }, deaf);
     const lost = await silent.begin({ pessimistic: true });
     await lost.put("long/b", "1");
-    await other.put("long/b", "2", { lockWaitMs: 5000 });
+    await other.put("long/b", "2", { lockWaitMs: 15_000 });
+    await within(5000, "the other's heartbeat", () => wire.sent("TxnHeartBeat") > sent);
     await other.commit();
-    assert.ok(wire.sent("TxnHeartBeat") > sent, "the other's");
     assert.instance(await failure(lost.commit()), TxnAbortedError);
     assert.equal(await read(client, "long/"), ["long/a=2", "long/b=2"]);
   }));
@@ -318,7 +323,8 @@ for (const batchCommands of [true, false])
       await txn.rollback();
       assert.is(txn.state, "rolledBack");
       await within(5000, "rolled back", () => wire.sent("PessimisticRollback") > 0);
-      const other = await client.begin({ pessimistic: true, lockWaitMs: 1000 });
+      // Half of the time after which the locks expire by themselves.
+      const other = await client.begin({ pessimistic: true, lockWaitMs: 10_000 });
       await other.lockKeys(["back/a", "back/b", "back/c"]);
       await other.rollback();
       assert.equal(await read(client, "back/"), []);

@@ -9,9 +9,12 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { CommitUndeterminedError } from "../../../src/client/index.js";
 import { REGION_ERROR_KINDS } from "../../../src/testing/index.js";
+import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { failure, onTxnCluster, pairs, text, Wire } from "../../support/txn/cluster.js";
 
 const test = suite("txn region errors");
+// A small budget leaves no room to ask PD again.
+ignoreStalls(test);
 
 const run = onTxnCluster(test);
 

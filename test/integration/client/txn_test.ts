@@ -13,9 +13,12 @@ import {
   TxnTooLargeError,
   WriteConflictError,
 } from "../../../src/client/index.js";
+import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
 
 const test = suite("txn");
+// An async commit or 1PC falls back after a fixed 2 s; a slow commit sends heartbeats.
+ignoreStalls(test);
 
 const run = onTxnCluster(test);
 

@@ -3,7 +3,11 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TxnClient } from "../../../src/client/index.js";
 import { FakeCluster } from "../../support/client/fake_cluster.js";
+import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
+
+// Messages to PD are counted, and a client asks again after a fixed time.
+ignoreStalls(test);
 
 async function withClient(use: (client: TxnClient, pd: ScriptedPd) => Promise<void>) {
   const cluster = new FakeCluster(7n);

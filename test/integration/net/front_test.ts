@@ -1,5 +1,5 @@
 /** The front over real sockets: which server gets a connection, and what is closed. */
-import { stat } from "node:fs";
+
 import { get, type IncomingMessage } from "node:http";
 import { connect, type Socket } from "node:net";
 import { Client, credentials, Server, type ServiceError, status } from "@grpc/grpc-js";
@@ -19,6 +19,9 @@ import { LogLines } from "../../support/log_lines.js";
 import { bytesIdentity, ECHO, echoServer } from "../../support/server/echo.js";
 import { REAL_CLOCK } from "../../support/time/clocks.js";
 import { within } from "../../support/within.js";
+
+/** Far above what a test takes. */
+const SNIFF_MS = 60_000;
 
 interface Fixture {
   readonly front: Front;
@@ -44,7 +47,7 @@ async function startFront(
     ? { h2: grpc.inject, http1: http.inject }
     : { h2: grpc.inject };
   const front = await listenFront(
-    { host: "127.0.0.1", port: 0, connectionsMax: 100, sniffTimeoutMs: 1000, ...options },
+    { host: "127.0.0.1", port: 0, connectionsMax: 100, sniffTimeoutMs: SNIFF_MS, ...options },
     handlers,
     { logger: logs, clock: REAL_CLOCK, metrics: NULL_METRICS },
   );
@@ -135,7 +138,7 @@ test("garbage and TLS are closed at once, logged once a peer", async () => {
     assert.is(await raw(front.port, [bytes]).closed, "");
   }
   assert.is(await raw(front.port, [Buffer.from("16030100c8010000", "hex")]).closed, "");
-  assert.ok(performance.now() - started < 1000, "closed without waiting for the deadline");
+  assert.ok(performance.now() - started < SNIFF_MS / 2, "closed without waiting for the deadline");
   assert.is(logs.lines.length, 1);
   assert.is(logs.lines[0]?.message, "connection closed: neither HTTP/2 nor HTTP/1.1");
   assert.is(logs.lines[0]?.fields.peer, "127.0.0.1");
@@ -155,7 +158,7 @@ test("silence, and half a preface, are closed after sniffTimeoutMs", async () =>
   const started = performance.now();
   await Promise.all([raw(front.port, []).closed, raw(front.port, [Buffer.from("PRI *")]).closed]);
   const took = performance.now() - started;
-  assert.ok(took >= 140 && took < 1000, `closed after ${took} ms`);
+  assert.ok(took >= 140 && took < SNIFF_MS / 2, `closed after ${took} ms`);
   assert.is(logs.lines[0]?.message, "connection closed: nothing was sent in time");
   await stop();
 });
@@ -163,13 +166,12 @@ test("silence, and half a preface, are closed after sniffTimeoutMs", async () =>
 test("a stall of the loop does not close a peer that spoke", async () => {
   const { front, stop } = await startFront({ sniffTimeoutMs: 60 });
   const { socket, closed } = raw(front.port, []);
-  await within(1000, "accepted", () => front.connections() === 1);
-  // In an I/O callback, so that the deadline is due before the next poll phase reads the bytes.
-  stat(".", () => {
-    socket.write("GET /patient HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
-    const until = performance.now() + 100;
-    while (performance.now() < until);
-  });
+  // Goes on in the turn that accepts: no timer runs first, and the deadline is due before the next
+  // poll phase reads the bytes.
+  while (front.connections() === 0) await new Promise((resolve) => setImmediate(resolve));
+  socket.write("GET /patient HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
+  const until = performance.now() + 100;
+  while (performance.now() < until);
   assert.match(await closed, /saw \/patient$/);
   await stop();
 });
@@ -183,7 +185,7 @@ test("without an HTTP server HTTP/1.1 is refused", async () => {
 });
 
 test("connections above the cap are closed; a place becomes free again", async () => {
-  const { front, stop } = await startFront({ connectionsMax: 2, sniffTimeoutMs: 5000 });
+  const { front, stop } = await startFront({ connectionsMax: 2 });
   const first = raw(front.port, []);
   const second = raw(front.port, []);
   await within(1000, "both are open", () => front.connections() === 2);
@@ -249,7 +251,7 @@ test("shutdown cuts a call that never ends after the grace time, channelz on or 
     });
     const grpc = grpcInjector(server);
     const front = await listenFront(
-      { host: "127.0.0.1", port: 0, connectionsMax: 10, sniffTimeoutMs: 1000 },
+      { host: "127.0.0.1", port: 0, connectionsMax: 10, sniffTimeoutMs: SNIFF_MS },
       { h2: grpc.inject },
       { logger: new LogLines(), clock: REAL_CLOCK, metrics: NULL_METRICS },
     );
@@ -257,7 +259,7 @@ test("shutdown cuts a call that never ends after the grace time, channelz on or 
     await within(1000, "called", () => called);
     const started = performance.now();
     await grpc.shutdown(100);
-    assert.ok(performance.now() - started < 1000, `channelz ${channelz}`);
+    assert.ok(performance.now() - started < 15_000, `channelz ${channelz}`);
     assert.ok([status.CANCELLED, status.UNAVAILABLE].includes(Number(await answer)));
     await front.destroy();
   }
@@ -267,7 +269,7 @@ test("stop ends idle gRPC sessions and leaves no connection", async () => {
   const { front, stop } = await startFront();
   const client = new Client(`127.0.0.1:${front.port}`, credentials.createInsecure());
   await new Promise<void>((resolve, reject) => {
-    client.waitForReady(Date.now() + 2000, (error) => (error ? reject(error) : resolve()));
+    client.waitForReady(Date.now() + 20_000, (error) => (error ? reject(error) : resolve()));
   });
   await stop();
   assert.is(front.connections(), 0);

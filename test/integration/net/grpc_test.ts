@@ -22,7 +22,7 @@ test("a shutdown that begins while a reset connection is being torn down ends", 
   const server = new Server();
   server.addService(serviceDefinition("tikvpb.Tikv", []), {});
   const grpc = grpcInjector(server);
-  const options = { host: "127.0.0.1", port: 0, connectionsMax: 10, sniffTimeoutMs: 1000 };
+  const options = { host: "127.0.0.1", port: 0, connectionsMax: 10, sniffTimeoutMs: 60_000 };
   const deps = { logger: NULL_LOGGER, clock: CLOCK, metrics: NULL_METRICS };
   let stopping = false;
   let stopped = false;
@@ -57,7 +57,7 @@ test("a deadline that no timer reaches does not end the call at once", async () 
     },
   });
   const grpc = grpcInjector(server);
-  const options = { host: "127.0.0.1", port: 0, connectionsMax: 10, sniffTimeoutMs: 1000 };
+  const options = { host: "127.0.0.1", port: 0, connectionsMax: 10, sniffTimeoutMs: 60_000 };
   const deps = { logger: NULL_LOGGER, clock: CLOCK, metrics: NULL_METRICS };
   const front = await listenFront(options, { h2: grpc.inject }, deps);
   const client = connect(`http://127.0.0.1:${front.port}`);

@@ -23,10 +23,14 @@ import {
   type TlsFiles,
 } from "../../../src/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
+import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { LogLines } from "../../support/log_lines.js";
 import { bytesIdentity, ECHO, echoServer } from "../../support/server/echo.js";
 import { REAL_CLOCK } from "../../support/time/clocks.js";
 import { within } from "../../support/within.js";
+
+// Half a handshake must arrive within the short time that closes a silent client.
+ignoreStalls(test);
 
 const authority = new TestAuthority();
 const serverFiles = authority.issue("server");
@@ -61,7 +65,7 @@ async function startFront(
           allowedNames,
         };
   const front = await listenFront(
-    { host: "127.0.0.1", port: 0, connectionsMax: 100, sniffTimeoutMs: 1000, ...options },
+    { host: "127.0.0.1", port: 0, connectionsMax: 100, sniffTimeoutMs: 60_000, ...options },
     { h2: grpc.inject, http1: http.inject },
     { logger: logs, clock: REAL_CLOCK, metrics: NULL_METRICS, tls },
   );

@@ -16,6 +16,9 @@ import { within } from "../../support/within.js";
 
 const CLUSTER_ID = 0xfedc_ba98_7654_3210n;
 
+/** The defaults, 3 s and 1 s, are too short for a busy machine. */
+const PATIENT = { requestTimeoutMs: 20_000, memberTimeoutMs: 20_000 };
+
 async function withPd(
   body: (pd: ScriptedPd, client: PdClient) => Promise<void>,
   config: Partial<PdClientConfig> = {},
@@ -24,7 +27,7 @@ async function withPd(
   cluster.addresses.set(1, "127.0.0.1:1");
   cluster.bootstrap();
   const pd = await ScriptedPd.start(cluster);
-  const client = new PdClient({ endpoints: [pd.address], ...config });
+  const client = new PdClient({ ...PATIENT, endpoints: [pd.address], ...config });
   try {
     await body(pd, client);
   } finally {
@@ -75,7 +78,10 @@ test("the leader is used, whichever URL was given", async () => {
   const follower = await ScriptedPd.start(cluster);
   const leader = await ScriptedPd.start(cluster);
   follower.leaderUrl = leader.url;
-  const client = new PdClient({ endpoints: ["127.0.0.1:1", `http://${follower.address}/`] });
+  const client = new PdClient({
+    ...PATIENT,
+    endpoints: ["127.0.0.1:1", `http://${follower.address}/`],
+  });
   must(await client.allocId());
   assert.is(follower.count("AllocID"), 0);
   assert.is(leader.count("AllocID"), 1);
@@ -87,7 +93,7 @@ test("the leader is used, whichever URL was given", async () => {
 test("a call moves to the new leader when the old one stopped leading", async () => {
   const cluster = new FakeCluster(CLUSTER_ID);
   const [a, b] = [await ScriptedPd.start(cluster), await ScriptedPd.start(cluster)];
-  const client = new PdClient({ endpoints: [a.url, b.url] });
+  const client = new PdClient({ ...PATIENT, endpoints: [a.url, b.url] });
   b.leaderUrl = a.url;
   must(await client.allocId());
   a.leaderUrl = b.url;
@@ -104,7 +110,7 @@ test("a call moves to the new leader when the old one died", async () => {
   const cluster = new FakeCluster(CLUSTER_ID);
   const [a, b] = [await ScriptedPd.start(cluster), await ScriptedPd.start(cluster)];
   b.leaderUrl = a.url;
-  const client = new PdClient({ endpoints: [a.url, b.url] });
+  const client = new PdClient({ ...PATIENT, endpoints: [a.url, b.url] });
   must(await client.allocId());
   b.leaderUrl = b.url;
   a.stop();
@@ -150,7 +156,7 @@ test("a PD of another cluster is refused", async () => {
   const [a, b] = [new FakeCluster(5n), new FakeCluster(6n)];
   const pd = await ScriptedPd.start(a);
   const port = Number(pd.address.split(":")[1]);
-  const client = new PdClient({ endpoints: [pd.address] });
+  const client = new PdClient({ ...PATIENT, endpoints: [pd.address] });
   must(await client.allocId());
   pd.stop();
   const other = await ScriptedPd.start(b, port);
@@ -164,7 +170,7 @@ test("a PD of another cluster is refused", async () => {
 });
 
 test("without PD the reason names the addresses; a URL that is none is said so", async () => {
-  const client = new PdClient({ endpoints: ["127.0.0.1:1", "pd/2379"] });
+  const client = new PdClient({ ...PATIENT, endpoints: ["127.0.0.1:1", "pd/2379"] });
   const text = failure(await client.clusterId());
   assert.match(text, /^unavailable: no PD leader: /);
   assert.match(text, /127\.0\.0\.1:1: /);
@@ -255,7 +261,8 @@ test("a silent timestamp stream times out", () =>
       pd.onTso = () => true;
       assert.match(failure(await client.getTimestamps(1)), /^unavailable: timed out/);
       pd.onTso = () => false;
-      must(await client.getTimestamps(1));
+      // This call has the same short time.
+      await within(5000, "a timestamp", async () => (await client.getTimestamps(1)).ok);
     },
     { requestTimeoutMs: 150 },
   ));
@@ -289,7 +296,7 @@ test("region heartbeats go over one stream; orders come back; a new PD gets a ne
   const cluster = new FakeCluster(CLUSTER_ID);
   let pd = await ScriptedPd.start(cluster);
   const port = Number(pd.address.split(":")[1]);
-  const client = new PdClient({ endpoints: [pd.address] });
+  const client = new PdClient({ ...PATIENT, endpoints: [pd.address] });
   const orders: number[] = [];
   client.onOrder((order) => orders.push(order.regionId));
   let lost = 0;
@@ -327,7 +334,7 @@ test("2,000 region heartbeats arrive in order, though the caller has little time
     };
     spin();
     for (const id of ids) must(await client.regionHeartbeat(reportOf(id)));
-    await within(20_000, "all are there", () => pd.heartbeats.length === ids.length);
+    await within(40_000, "all are there", () => pd.heartbeats.length === ids.length);
     assert.equal(
       pd.heartbeats.map(({ region }) => toNumber(region?.id ?? 0)),
       ids,

@@ -48,8 +48,10 @@ async function served(batch: BatchClient, ...requests: Parameters<BatchClient["c
     answers
       .map((answer) => (answer.RawPut ?? answer.RawGet)?.regionError)
       .filter((error) => error != null);
-  for (let i = 0; refused().length > 0 && i < 200; i++) answers = await batch.call(...requests);
-  assert.equal(refused(), []);
+  await within(5000, "no command is refused", async () => {
+    if (refused().length > 0) answers = await batch.call(...requests);
+    return refused().length === 0;
+  });
   return answers;
 }
 

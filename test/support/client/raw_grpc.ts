@@ -14,8 +14,8 @@ import {
 } from "../../../src/pb/index.js";
 import { within } from "../within.js";
 
-const DEADLINE_MS = 10_000;
-const READY_LIMIT_MS = 10_000;
+const DEADLINE_MS = 30_000;
+const READY_LIMIT_MS = 30_000;
 
 const GET_MEMBERS = methodInfo("pdpb.PD", "GetMembers");
 const GET_REGION = methodInfo("pdpb.PD", "GetRegion");

@@ -9,6 +9,8 @@ export class SlowLink {
   private readonly sockets = new Set<Socket>();
   /** Connections that clients have made. */
   opened = 0;
+  /** Bytes that were sent on to clients. */
+  passedBytes = 0;
 
   private constructor(
     readonly bytesPerSecond: number,
@@ -63,6 +65,7 @@ export class SlowLink {
         const part: Buffer | null = far.read(Math.min(pieceBytes, far.readableLength));
         if (part === null) continue;
         near.write(part);
+        this.passedBytes += part.length;
       }
     }, PIECE_MS);
     near.once("close", () => clearInterval(timer));

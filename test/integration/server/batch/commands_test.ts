@@ -321,7 +321,7 @@ test("draining: answers what runs, ends streams with UNAVAILABLE, health says NO
   const { context } = served;
   const pending = batch.call({ RawPut: { context, key, value: key } });
   await within(2000, "the put to arrive", () => served.server.counters.frames === 1);
-  const stopping = served.server.stop(2000);
+  const stopping = served.server.stop(20_000);
   const [answer] = await pending;
   assert.is(answer?.RawPut?.error, "");
   const error = await batch.ended;

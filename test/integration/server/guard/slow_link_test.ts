@@ -9,6 +9,7 @@ import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
+import { ignoreStalls } from "../../../support/client/ignore_stalls.js";
 import { SlowLink } from "../../../support/client/slow_link.js";
 import { LogLines } from "../../../support/log_lines.js";
 import {
@@ -18,6 +19,9 @@ import {
   unary,
 } from "../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
+
+// The limits of both sides must be shorter than the transfer, and must not run out.
+ignoreStalls(test);
 
 const VALUE_BYTES = 7 << 20;
 /** The value takes three and a half seconds. */

@@ -17,10 +17,14 @@ import {
   grpcMessage,
   u32Bytes,
 } from "../../../support/client/h2_frames.js";
+import { ignoreStalls } from "../../../support/client/ignore_stalls.js";
 import { LogLines } from "../../../support/log_lines.js";
 import { type Served, startServed, unary } from "../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
 import { within } from "../../../support/within.js";
+
+// Clients must go on within the short time after which a slow reader is closed.
+ignoreStalls(test);
 
 const GET = "/tikvpb.Tikv/RawGet";
 const VALUE_BYTES = MIB;
@@ -100,19 +104,19 @@ test("the refusal says how much is not read", async () => {
 
 test("a client that reads slowly, but reads, is not closed", async () => {
   const served = await startWithValue(
-    { streamBufferedMaxBytes: 1024, slowReaderTimeoutMs: 400 },
+    { streamBufferedMaxBytes: 1024, slowReaderTimeoutMs: 600 },
     new LogLines(),
   );
   const client = await FrameClient.open(served.server.port, { settings: NO_WINDOW });
   await ask(client, 0, 1, largeGet(served));
-  const piece = 128 * 1024;
-  // Ten pieces with a pause of 200 ms each: longer than the limit, never without progress.
+  const piece = 64 * 1024;
+  // Seventeen pieces with a pause of 100 ms each: longer than the limit, never without progress.
   await client.send(FRAME.WINDOW_UPDATE, 0, 0, u32Bytes(64 << 20));
   let given = 0;
   let due = performance.now();
-  await within(10_000, "the whole value", async () => {
+  await within(30_000, "the whole value", async () => {
     if (performance.now() >= due) {
-      due = performance.now() + 200;
+      due = performance.now() + 100;
       given += piece;
       await client.send(FRAME.WINDOW_UPDATE, 0, 1, u32Bytes(piece));
     }

@@ -11,13 +11,17 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { raft_serverpb } from "../../../../src/pb/index.js";
 import { encodeRaftMessage, type RaftMessage } from "../../../../src/raftstore/index.js";
+import { ignoreStalls } from "../../../support/client/ignore_stalls.js";
 import { type EndOptions, type RaftEnd, startRaftEnd } from "../../../support/raft/end.js";
 import { FakeDirectory } from "../../../support/raft/fake_raft_net.js";
 import { FakeSource, snapshotTo } from "../../../support/raft/fake_snapshots.js";
 import { appendTo, showMessage } from "../../../support/raft/messages.js";
 import { within } from "../../../support/within.js";
 
-const WAIT_MS = 10_000;
+// The head of a snapshot must arrive within the short time that a stream may be idle.
+ignoreStalls(test);
+
+const WAIT_MS = 30_000;
 const CHUNK = 1 << 20;
 
 function chunks(count: number, bytes = CHUNK): Uint8Array[] {

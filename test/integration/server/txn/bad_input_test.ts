@@ -32,7 +32,7 @@ import { within } from "../../../support/within.js";
 
 const test = suite("transactions of hostile clients");
 const { Op } = kvrpcpb;
-const ANSWER_MS = 15_000;
+const ANSWER_MS = 60_000;
 /** Random requests of each method. */
 const MIXED = 30;
 

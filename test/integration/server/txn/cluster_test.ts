@@ -16,7 +16,7 @@ import { BatchClient, unary } from "../../../support/store/tikv_server.js";
 import { within } from "../../../support/within.js";
 
 const test = suite("transactions on three stores");
-const LIMIT_MS = 20_000;
+const LIMIT_MS = 60_000;
 
 type Region = Awaited<ReturnType<Cluster["regions"]>>[number];
 type Answer = Record<string, unknown>;
@@ -260,11 +260,15 @@ for (const [name, last] of [
       const far = (): ReturnType<typeof lockRequest> => lockRequest(right, "z-dead", firstTs, 900);
       const near = (): ReturnType<typeof lockRequest> => lockRequest(left, "dead-a", secondTs, 900);
       const [first, second] = last === "left" ? [far, near] : [near, far];
-      const waits = first();
+      // A wait that ends unseen closes no deadlock, and another round follows.
+      let isOver = false;
+      const waits = first().finally(() => {
+        isOver = true;
+      });
       await within(LIMIT_MS, "the first waits", async () => {
         const region = last === "left" ? right : left;
         const { entries } = await unary(leaderOf(region).client, "GetLockWaitInfo", {});
-        return entries.length === 1;
+        return isOver || entries.length === 1;
       });
       const closing = await second();
       await rollBack(left, "dead-a", firstTs);

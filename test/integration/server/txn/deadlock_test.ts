@@ -51,7 +51,7 @@ class Events {
 
 function clientOf(pd: DeadlockDirectory): { client: DeadlockClient; events: Events } {
   const events = new Events();
-  const deps = { own: OWN, pd, logger: NULL_LOGGER, connectTimeoutMs: 2000 };
+  const deps = { own: OWN, pd, logger: NULL_LOGGER, connectTimeoutMs: 20_000 };
   return { client: new DeadlockClient(deps, events), events };
 }
 

@@ -8,9 +8,12 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import { composeTs } from "../../../../src/codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../../src/pb/index.js";
+import { STORAGE_DEFAULTS } from "../../../../src/storage/index.js";
 import { BatchClient, startServed, unary } from "../../../support/store/tikv_server.js";
 
 const { Op } = kvrpcpb;
+/** The commits end the wait of the writer, not its time. */
+const WAIT_MS = 20_000;
 const [ONE, TWO, WRITER] = [1n, 2n, 3n].map((at) => composeTs(1000n + at, 0n)) as [
   bigint,
   bigint,
@@ -18,7 +21,8 @@ const [ONE, TWO, WRITER] = [1n, 2n, 3n].map((at) => composeTs(1000n + at, 0n)) a
 ];
 
 test("two transactions share a key; a writer gets it when both have committed", async () => {
-  const served = await startServed();
+  const txn = { ...STORAGE_DEFAULTS.txn, waitForLockTimeoutMs: WAIT_MS };
+  const served = await startServed({ storage: { txn } });
   const client = served.connect();
   const batch = new BatchClient(client);
   const { context } = served;
@@ -42,7 +46,7 @@ test("two transactions share a key; a writer gets it when both have committed", 
   const shown = (locks[0]?.sharedLockInfos ?? []).map((lock) => toBigInt(lock.lockVersion));
   assert.equal(shown, [ONE], "up to the version that was asked for");
 
-  const waiting = unary(client, "KvPessimisticLock", request(Op.PessimisticLock, WRITER, 900));
+  const waiting = unary(client, "KvPessimisticLock", request(Op.PessimisticLock, WRITER, WAIT_MS));
   const prewrite = (startTs: bigint) => ({
     ...{ ...request(Op.SharedLock, startTs, 0), pessimisticActions: [1] },
   });
