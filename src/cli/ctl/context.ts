@@ -76,8 +76,8 @@ export class CtlContext {
   async usePd<T>(work: (pd: PdClient) => Promise<T>): Promise<T> {
     const { PdClient } = await import("../../pd_client/index.js");
     const { pdEndpoints, timeout } = this.options;
-    const requestTimeoutMs = timeout * 1000;
-    const pd = new PdClient({ endpoints: pdEndpoints, requestTimeoutMs, tls: await this.tls() });
+    const limits = { requestTimeoutMs: timeout * 1000, memberTimeoutMs: timeout * 1000 };
+    const pd = new PdClient({ endpoints: pdEndpoints, ...limits, tls: await this.tls() });
     try {
       return await work(pd);
     } finally {

@@ -1,4 +1,7 @@
 /** `rutile ctl` against scripted PD and stores: what it prints, and its exit codes. */
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { pipeline } from "node:stream";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { bytesText, json, parseBytes, table } from "../../../src/cli/ctl/output.js";
@@ -102,13 +105,26 @@ test("tso takes a timestamp and explains one", () =>
   }));
 
 test("an error is one line with its code, and exit code 1", async () => {
-  const ran = await runCtl(...["--pd-endpoints", "127.0.0.1:1", "--timeout", "0.2", "get", "a"]);
+  const ran = await runCtl(...["--pd-endpoints", "127.0.0.1:1", "--timeout", "2", "get", "a"]);
   assert.is(ran.code, 1);
   assert.is(ran.error.split("\n").length, 1);
   assert.match(ran.error, /^error: .*127\.0\.0\.1:1.*\[RUTILE:Client:(PdUnavailable|Timeout)\]$/);
-  const pd = await runCtl(...["--pd-endpoints", "127.0.0.1:1", "--timeout", "0.2", "stores"]);
+  const pd = await runCtl(...["--pd-endpoints", "127.0.0.1:1", "stores"]);
   assert.match(pd.error, /^error: PD: no PD leader: 127\.0\.0\.1:1: /);
 });
+
+test("--timeout holds for the search for PD's leader too", () =>
+  withCluster(async ({ pd }) => {
+    const late = createServer((near) => {
+      const port = Number(pd.address.split(":")[1]);
+      setTimeout(() => pipeline(near, connect(port, "127.0.0.1"), near, () => {}), 1200);
+    });
+    await once(late.listen(0, "127.0.0.1"), "listening");
+    const address = `127.0.0.1:${(late.address() as AddressInfo).port}`;
+    const { error, code } = await runCtl("--pd-endpoints", address, "--timeout", "60", "tso");
+    late.close();
+    assert.equal([error, code], ["", 0]);
+  }));
 
 /** Arguments, and what is said of them. */
 const WRONG: readonly (readonly [string, string])[] = [
