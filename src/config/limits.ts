@@ -7,7 +7,12 @@ import { duration, int, size } from "./schema.js";
 
 export const LIMIT_FIELDS = {
   "limits.connections-max": int(10_000, 1, 1_000_000, "Open connections; more are closed at once."),
-  "limits.sniff-timeout": duration("1s", "10ms", "1m", "Time for the first bytes of a connection."),
+  "limits.sniff-timeout": duration(
+    "10s",
+    "10ms",
+    "1m",
+    "Time for the first bytes of a connection.",
+  ),
   "limits.header-list-size": size("16KiB", "1KiB", "1MiB", "Headers of one request."),
   "limits.receive-message-size": size(
     "0B",

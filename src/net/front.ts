@@ -32,8 +32,8 @@ export interface FrontOptions {
   readonly sniffTimeoutMs: number;
 }
 
-/** Default bounds of a front: 10,000 connections, one second of silence. */
-export const FRONT_DEFAULTS = { connectionsMax: 10_000, sniffTimeoutMs: 1000 } as const;
+/** Default bounds of a front. A client that pauses, or loses a packet, may be silent for seconds. */
+export const FRONT_DEFAULTS = { connectionsMax: 10_000, sniffTimeoutMs: 10_000 } as const;
 
 /**
  * Receive the sockets, and own them from then on. The first bytes are still unread in the socket.

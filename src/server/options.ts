@@ -1,6 +1,6 @@
 /** Options of the store's gRPC server, with TiKV's keys and defaults. */
 import { LIMITS, MIB } from "../base/index.js";
-import { LOOPBACK } from "../net/index.js";
+import { FRONT_DEFAULTS, LOOPBACK } from "../net/index.js";
 
 export interface ServerOptions {
   /** Host to bind (server.addr). */
@@ -57,8 +57,7 @@ export const SERVER_DEFAULTS: ServerOptions = {
   host: LOOPBACK,
   port: 20160,
   concurrentStreams: LIMITS.grpcConcurrentStreams,
-  connectionsMax: 10_000,
-  sniffTimeoutMs: 1000,
+  ...FRONT_DEFAULTS,
   keepaliveTimeMs: 10_000,
   keepaliveTimeoutMs: 3000,
   receiveMessageMaxBytes: -1,
