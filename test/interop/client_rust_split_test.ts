@@ -7,8 +7,8 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { PdClient } from "../../src/pd_client/index.js";
 import { buildRust, runChecks } from "../support/interop.js";
+import { patientPd } from "../support/pd/patient.js";
 import { startRutile, THREE_STORES } from "../support/process/rutile_process.js";
 import { hasProgram, requires } from "../support/requires.js";
 import { within } from "../support/within.js";
@@ -31,7 +31,7 @@ pd-store-heartbeat-tick-interval = "5s"
 const SPLIT_LEAST = 40;
 
 async function regionCount(pd: string): Promise<number> {
-  const client = new PdClient({ endpoints: [pd] });
+  const client = patientPd([pd]);
   const reply = await client.scanRegions(new Uint8Array(0), new Uint8Array(0), 10_000);
   client.close();
   return reply.ok ? reply.value.length : 0;

@@ -8,8 +8,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { backUp } from "../../../src/cli/data/backup/backup.js";
 import { Progress } from "../../../src/cli/data/progress.js";
-import { PdClient } from "../../../src/pd_client/index.js";
 import { Cluster } from "../../../src/testing/index.js";
+import { patientPd } from "../../support/pd/patient.js";
 import { tmpDir } from "../../support/tmp.js";
 
 class Killed extends Progress {
@@ -22,7 +22,7 @@ test("a backup that fails in a file has no manifest", async () => {
   const cluster = new Cluster({ mode: "inProcess", stores: 1, memory: true });
   await cluster.start();
   const { pdEndpoints } = cluster;
-  const pd = new PdClient({ endpoints: pdEndpoints });
+  const pd = patientPd(pdEndpoints);
   try {
     await (await cluster.client()).put("k", "v");
     const folder = tmpDir("backup");

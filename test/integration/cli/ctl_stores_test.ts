@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { MINUTE_MS } from "../../../src/base/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../support/pd/embedded.js";
-import { StillClock } from "../../support/pd/still_clock.js";
+import { StillClock } from "../../support/time/still_clock.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const SECOND_MS = 1000;

@@ -16,7 +16,7 @@ import { REAL_TIME } from "../../../src/client/real_time.js";
 import { RpcPool } from "../../../src/client/rpc/pool.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/txn/options.js";
 import type { Cluster } from "../../../src/testing/index.js";
-import { ignoreStalls } from "../../support/client/ignore_stalls.js";
+import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { startTxnCluster, text } from "../../support/txn/cluster.js";
 import { mustOk } from "../../support/txn/stage.js";
 

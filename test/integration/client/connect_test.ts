@@ -14,8 +14,8 @@ import * as assert from "uvu/assert";
 import { ClientError, connect, RawClient, TxnClient } from "../../../src/client/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { FakeCluster } from "../../support/client/fake_cluster.js";
-import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
+import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 
 // A cause must be found within the time of connect(), in steps of a fixed 700 ms.

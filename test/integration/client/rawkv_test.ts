@@ -3,7 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { encodeBytes } from "../../../src/codec/index.js";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
-import { ignoreStalls } from "../../support/client/ignore_stalls.js";
+import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 
 // Questions to PD are counted, and a client asks again after a fixed time.
 ignoreStalls(test);

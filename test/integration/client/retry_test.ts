@@ -4,8 +4,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { errorpb } from "../../../src/pb/index.js";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
-import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { ScriptedStore } from "../../support/client/scripted_store.js";
+import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { within } from "../../support/within.js";
 
 // Small budgets leave no room to ask PD again, and the busy store must answer within 950 ms.

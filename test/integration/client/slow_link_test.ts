@@ -8,8 +8,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
-import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { SlowLink } from "../../support/client/slow_link.js";
+import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { within } from "../../support/within.js";
 
 // The first part of an answer must arrive within the short time of a request.

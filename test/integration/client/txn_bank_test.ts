@@ -10,8 +10,8 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { BeginOptions, TxnClient } from "../../../src/client/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
-import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { testPrng } from "../../support/seeds.js";
+import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { Bank } from "../../support/txn/bank.js";
 import {
   splitAt,

@@ -12,7 +12,7 @@ import { LOGICAL_BITS } from "../../../src/base/index.js";
 import { CommitUndeterminedError, type TxnClient } from "../../../src/client/index.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
 import { errorpb, fromBigInt } from "../../../src/pb/index.js";
-import { ignoreStalls } from "../../support/client/ignore_stalls.js";
+import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
 import { within } from "../../support/within.js";
 

@@ -15,9 +15,10 @@ import type { ClientTime } from "../../../src/client/ports.js";
 import { publishedPd } from "../../../src/client/published_pd.js";
 import { REAL_TIME } from "../../../src/client/real_time.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/txn/options.js";
-import { type GcState, PdClient, type PdReply } from "../../../src/pd_client/index.js";
+import type { GcState, PdClient, PdReply } from "../../../src/pd_client/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
-import { ignoreStalls } from "../../support/client/ignore_stalls.js";
+import { patientPd } from "../../support/pd/patient.js";
+import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { failure, pairs, startTxnCluster, text } from "../../support/txn/cluster.js";
 import { within } from "../../support/within.js";
 
@@ -33,7 +34,7 @@ test.before(async () => {
   started = await startTxnCluster({
     config: { "gc.run-interval": "100ms", "gc.life-time": "2s", "gc.poll-interval": "50ms" },
   });
-  pd = new PdClient({ endpoints: started.cluster.pdEndpoints });
+  pd = patientPd(started.cluster.pdEndpoints);
 });
 test.after(async () => {
   pd.close();

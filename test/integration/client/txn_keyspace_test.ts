@@ -18,7 +18,7 @@ import { API_VERSION, keyFromRaw, keyspacePrefix } from "../../../src/codec/inde
 import { fromBigInt, kvrpcpb, methodInfo } from "../../../src/pb/index.js";
 import { callUnary, openChannel } from "../../../src/pd_client/index.js";
 import type { Cluster, ClusterRegion } from "../../../src/testing/index.js";
-import { ignoreStalls } from "../../support/client/ignore_stalls.js";
+import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { failure, onTxnCluster, pairs, text, Wire } from "../../support/txn/cluster.js";
 import { within } from "../../support/within.js";
 

@@ -18,7 +18,7 @@ import {
   WriteConflictError,
 } from "../../../src/client/index.js";
 import { toBigInt } from "../../../src/pb/index.js";
-import { ignoreStalls } from "../../support/client/ignore_stalls.js";
+import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
 import { within } from "../../support/within.js";
 

@@ -9,7 +9,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { CommitUndeterminedError } from "../../../src/client/index.js";
 import { REGION_ERROR_KINDS } from "../../../src/testing/index.js";
-import { ignoreStalls } from "../../support/client/ignore_stalls.js";
+import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { failure, onTxnCluster, pairs, text, Wire } from "../../support/txn/cluster.js";
 
 const test = suite("txn region errors");

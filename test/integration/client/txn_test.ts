@@ -13,7 +13,7 @@ import {
   TxnTooLargeError,
   WriteConflictError,
 } from "../../../src/client/index.js";
-import { ignoreStalls } from "../../support/client/ignore_stalls.js";
+import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
 
 const test = suite("txn");

@@ -3,8 +3,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TxnClient } from "../../../src/client/index.js";
 import { FakeCluster } from "../../support/client/fake_cluster.js";
-import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
+import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 
 // Messages to PD are counted, and a client asks again after a fixed time.
 ignoreStalls(test);

@@ -23,10 +23,10 @@ import {
   type TlsFiles,
 } from "../../../src/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
-import { ignoreStalls } from "../../support/client/ignore_stalls.js";
 import { LogLines } from "../../support/log_lines.js";
 import { bytesIdentity, ECHO, echoServer } from "../../support/server/echo.js";
 import { REAL_CLOCK } from "../../support/time/clocks.js";
+import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { within } from "../../support/within.js";
 
 // Half a handshake must arrive within the short time that closes a silent client.

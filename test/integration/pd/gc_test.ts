@@ -17,8 +17,8 @@ import {
   testStore,
 } from "../../support/pd/embedded.js";
 import { spawnGcLeader, spawnPd } from "../../support/pd/process.js";
-import { StillClock } from "../../support/pd/still_clock.js";
 import { JumpingClock } from "../../support/time/clocks.js";
+import { StillClock } from "../../support/time/still_clock.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const NEVER = fromSignedBigInt((1n << 63n) - 1n);

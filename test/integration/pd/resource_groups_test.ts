@@ -16,7 +16,7 @@ import {
   withPdOnDisk,
 } from "../../support/pd/embedded.js";
 import { mustAsk } from "../../support/pd/http.js";
-import { StillClock } from "../../support/pd/still_clock.js";
+import { StillClock } from "../../support/time/still_clock.js";
 import { within } from "../../support/within.js";
 
 const SERVICE = "resource_manager.ResourceManager";

@@ -13,7 +13,7 @@ import { HOUR_MS } from "../../../src/base/index.js";
 import { toBigInt } from "../../../src/pb/index.js";
 import { startTestPd, testRegion, testStore, tsOf } from "../../support/pd/embedded.js";
 import { type PdProcess, spawnPd } from "../../support/pd/process.js";
-import { StillClock } from "../../support/pd/still_clock.js";
+import { StillClock } from "../../support/time/still_clock.js";
 import { tmpDir } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 

@@ -15,7 +15,7 @@ import {
 } from "../../support/pd/embedded.js";
 import { startFakeTikv } from "../../support/pd/fake_tikv.js";
 import { PATIENT_MS } from "../../support/pd/patient.js";
-import { StillClock } from "../../support/pd/still_clock.js";
+import { StillClock } from "../../support/time/still_clock.js";
 
 const NEW_ADDRESS = "127.0.0.1:2";
 /** For the probe that gets no answer. */

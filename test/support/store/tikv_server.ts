@@ -93,7 +93,13 @@ export async function startServed(options: ServedOptions = {}): Promise<Served> 
   const fixture = await startFixture({ ...options, storage });
   const kernels = loadKernels({ poison: true, memoryBytes: 24 << 20, ...options.kernel });
   const server = await startTikvServer(
-    { ...SERVER_DEFAULTS, port: 0, enableRequestBatch, ...options.server },
+    {
+      ...SERVER_DEFAULTS,
+      port: 0,
+      keepaliveTimeoutMs: 60_000,
+      enableRequestBatch,
+      ...options.server,
+    },
     {
       storage: withTxn(fixture.store.storage, options.txn),
       logger: options.logger ?? { ...NULL_TEST_LOGGER },

@@ -3,8 +3,9 @@ import { Client, credentials } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
 import { fromBigInt, kvrpcpb } from "../../../src/pb/index.js";
-import { PdClient, type PdReply } from "../../../src/pd_client/index.js";
+import type { PdClient, PdReply } from "../../../src/pd_client/index.js";
 import { type MetricsPage, scrape } from "../metrics/page.js";
+import { patientPd } from "../pd/patient.js";
 import { type RutileProcess, startRutile } from "../process/rutile_process.js";
 import { unary } from "../store/tikv_server.js";
 
@@ -19,7 +20,7 @@ export class TxnStage {
 
   static async start(config: string): Promise<TxnStage> {
     const node = await startRutile({ config });
-    const pd = new PdClient({ endpoints: [node.ready.pd] });
+    const pd = patientPd([node.ready.pd]);
     const region = mustOk(await pd.getRegion(new Uint8Array(0)));
     assert.ok(region?.leader !== undefined);
     const { confVer, id, leader, version } = region;

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MINUTE_MS } from "../../../../src/base/index.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../../support/pd/embedded.js";
-import { StillClock } from "../../../support/pd/still_clock.js";
+import { StillClock } from "../../../support/time/still_clock.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { within } from "../../../support/within.js";
 

@@ -12,7 +12,7 @@ import { pdpb, toBigInt } from "../../../../src/pb/index.js";
 import { PD_DEFAULTS } from "../../../../src/pd/index.js";
 import { startTestPd, type TestPd } from "../../../support/pd/embedded.js";
 import { type LedPeer, type LedRegion, PdLeader, startStores } from "../../../support/pd/leader.js";
-import { StillClock } from "../../../support/pd/still_clock.js";
+import { StillClock } from "../../../support/time/still_clock.js";
 import { tmpDirInMemory } from "../../../support/tmp.js";
 import { within } from "../../../support/within.js";
 

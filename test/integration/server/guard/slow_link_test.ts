@@ -9,7 +9,6 @@ import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
-import { ignoreStalls } from "../../../support/client/ignore_stalls.js";
 import { SlowLink } from "../../../support/client/slow_link.js";
 import { LogLines } from "../../../support/log_lines.js";
 import {
@@ -19,6 +18,7 @@ import {
   unary,
 } from "../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
+import { ignoreStalls } from "../../../support/time/ignore_stalls.js";
 
 // The limits of both sides must be shorter than the transfer, and must not run out.
 ignoreStalls(test);

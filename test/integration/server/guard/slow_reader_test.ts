@@ -17,10 +17,10 @@ import {
   grpcMessage,
   u32Bytes,
 } from "../../../support/client/h2_frames.js";
-import { ignoreStalls } from "../../../support/client/ignore_stalls.js";
 import { LogLines } from "../../../support/log_lines.js";
 import { type Served, startServed, unary } from "../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
+import { ignoreStalls } from "../../../support/time/ignore_stalls.js";
 import { within } from "../../../support/within.js";
 
 // Clients must go on within the short time after which a slow reader is closed.

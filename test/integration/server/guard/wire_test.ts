@@ -11,9 +11,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import { kvrpcpb } from "../../../../src/pb/index.js";
-import { ignoreStalls } from "../../../support/client/ignore_stalls.js";
 import { type Served, startServed, unary } from "../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
+import { ignoreStalls } from "../../../support/time/ignore_stalls.js";
 import { within } from "../../../support/within.js";
 
 // A whole request must arrive within the short time that ends the others.

@@ -11,11 +11,11 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { raft_serverpb } from "../../../../src/pb/index.js";
 import { encodeRaftMessage, type RaftMessage } from "../../../../src/raftstore/index.js";
-import { ignoreStalls } from "../../../support/client/ignore_stalls.js";
 import { type EndOptions, type RaftEnd, startRaftEnd } from "../../../support/raft/end.js";
 import { FakeDirectory } from "../../../support/raft/fake_raft_net.js";
 import { FakeSource, snapshotTo } from "../../../support/raft/fake_snapshots.js";
 import { appendTo, showMessage } from "../../../support/raft/messages.js";
+import { ignoreStalls } from "../../../support/time/ignore_stalls.js";
 import { within } from "../../../support/within.js";
 
 // The head of a snapshot must arrive within the short time that a stream may be idle.

@@ -6,12 +6,12 @@ import { utf8 } from "../../../../src/base/index.js";
 import { EngineFaults, FaultEngine } from "../../../../src/engine/fault.js";
 import { loadKernels } from "../../../../src/kernel/index.js";
 import { MessageCodec, type RaftMessage } from "../../../../src/raftstore/index.js";
-import { ignoreStalls } from "../../../support/client/ignore_stalls.js";
 import { type RaftEnd, serveRaft, startRaftEnd } from "../../../support/raft/end.js";
 import { FakeDirectory } from "../../../support/raft/fake_raft_net.js";
 import { appendTo, showMessage } from "../../../support/raft/messages.js";
 import { memoryEngine } from "../../../support/store/fixture.js";
 import { startServed, unary } from "../../../support/store/tikv_server.js";
+import { ignoreStalls } from "../../../support/time/ignore_stalls.js";
 import { within } from "../../../support/within.js";
 
 // A connection that is late, or a late answer to its ping, loses the messages of a test.
