@@ -1,7 +1,7 @@
 /**
  * Turns test files into the processes that run them. Files of SHARING folders share processes, whose
  * start takes longer than most of them; all others, and those with @seconds, @waits, @exclusive or
- * @alone, have one each.
+ * @alone, have one each. A process loads one RocksDB, so files that share one open the binding "auto".
  *
  * A file's head comment may say
  *   @variants NAME=a,b,c   run the file once for each value of an environment variable; --quick

@@ -1,5 +1,5 @@
 /** Temporary directories that vanish with the test process. */
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -25,4 +25,9 @@ function make(parent: string, label: string): string {
   const path = mkdtempSync(join(parent, `rutile-${label}-`));
   made.push(path);
   return path;
+}
+
+/** Returns the names in a TMPDIR, but for the compile cache that all programs of Node 22 and newer share. */
+export function leftIn(dir: string): string[] {
+  return readdirSync(dir).filter((name) => name !== "node-compile-cache");
 }

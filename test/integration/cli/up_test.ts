@@ -14,7 +14,7 @@ import * as assert from "uvu/assert";
 import { connect, RawClient } from "../../../src/client/index.js";
 import { patientPd } from "../../support/pd/patient.js";
 import { type Ready, Rutile, runRutile } from "../../support/process/rutile.js";
-import { tmpDir, tmpDirInMemory } from "../../support/tmp.js";
+import { leftIn, tmpDir, tmpDirInMemory } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 
 const test = suite("cli up");
@@ -84,7 +84,7 @@ test("three stores serve, PD knows them and keeps three replicas; SIGTERM ends a
   await withClient(ready.pd, (client) => client.put("k", "v"));
   assert.match(up.stdout, /^Rutile \S+ is ready after [\d.]+ s\n {2}PD {6}127/);
   assert.equal(await up.stop(), { code: 0, signal: null });
-  assert.equal(readdirSync(runDir), [], "nothing is left behind");
+  assert.equal(leftIn(runDir), [], "nothing is left behind");
   assert.equal(
     ready.stores.filter(({ pid }) => isAlive(pid)),
     [],

@@ -8,7 +8,6 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, type TikvError } from "../../../src/base/index.js";
-import type { EngineBinding } from "../../../src/engine/index.js";
 import { RocksdbBridge } from "../../../src/engine/rocksdb/bridge.js";
 import {
   bindingOfEnvironment,
@@ -42,7 +41,7 @@ ifPresent(
     const code = await openDiskEngine(other, path).catch((error: TikvError) => error.code);
     assert.is(code, "RUTILE:Engine:Unavailable");
     assert.not(existsSync(path));
-    const engine = await openDiskEngine("auto" as EngineBinding, path);
+    const engine = await openDiskEngine("auto", path);
     await engine.close();
     assert.is(engine.binding, binding);
   },

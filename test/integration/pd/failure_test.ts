@@ -88,7 +88,7 @@ async function damaged(key: string, value: Uint8Array): Promise<TikvError> {
   const first = await startBootstrapped(dataDir, "h:1");
   const { clusterId } = first.pd;
   await first.stop();
-  const engine = await openDiskEngine("rocksdb", dataDir);
+  const engine = await openDiskEngine("auto", dataDir);
   const batch = engine.newWriteBatch();
   batch.put("default", utf8(key.replace("CLUSTER", String(clusterId))), value);
   await engine.write(batch, { sync: true });

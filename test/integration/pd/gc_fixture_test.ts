@@ -37,7 +37,7 @@ function copyOfFixture(): string {
 }
 
 async function recordsIn(dataDir: string): Promise<string[][]> {
-  const engine = await openDiskEngine("rocksdb", dataDir);
+  const engine = await openDiskEngine("auto", dataDir);
   const records: string[][] = [];
   engineKv(engine).loadPrefix("/pd/", (key, value) => {
     if (key.includes("/gc/keyspace/")) records.push([key.replace(/\d+/, "ID"), utf8Decode(value)]);

@@ -19,7 +19,7 @@ async function directoryWithTombstone(): Promise<string> {
   const first = await startBootstrapped(dataDir, "h:1");
   const { clusterId } = first.pd;
   await first.stop();
-  const engine = await openDiskEngine("rocksdb", dataDir);
+  const engine = await openDiskEngine("auto", dataDir);
   const value = metapb.Store.encode({
     ...testStore(2, "h:2"),
     state: metapb.StoreState.Tombstone,

@@ -7,13 +7,12 @@
  * @seconds 15
  * @waits
  */
-import { readdirSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { createServer } from "node:net";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster, ClusterError, type ClusterOptions } from "../../../src/testing/index.js";
-import { tmpDir } from "../../support/tmp.js";
+import { leftIn, tmpDir } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 
 const mode = process.env.CLUSTER_MODE === "inProcess" ? "inProcess" : "processes";
@@ -31,7 +30,7 @@ function open(): string {
 const before = open();
 
 async function nothingIsLeft(): Promise<void> {
-  assert.equal(readdirSync(dir), []);
+  assert.equal(leftIn(dir), []);
   await within(30_000, "everything is closed", () => open() === before);
 }
 

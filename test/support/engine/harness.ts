@@ -8,6 +8,7 @@ import {
   ENGINE_SUPPORTS,
   type Engine,
   type EngineBinding,
+  type EngineOptions,
   type EngineSupports,
   librocksdbPresent,
   MemoryDisk,
@@ -31,7 +32,7 @@ function unexpectedFatal(error: Error): void {
 
 /** Opens a directory with small caches, as tests do. */
 export function openDiskEngine(
-  binding: EngineBinding,
+  binding: EngineOptions["binding"],
   path: string,
   onFatal: (error: Error) => void = unexpectedFatal,
 ): Promise<Engine> {

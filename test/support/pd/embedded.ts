@@ -57,7 +57,7 @@ export async function startTestPd(given: TestPdOptions = {}): Promise<TestPd> {
     {
       ...PD_DEFAULTS,
       port: 0,
-      binding: memory ? "memory" : "rocksdb",
+      binding: memory ? "memory" : "auto",
       ...given.options,
       limits: { ...PD_LIMITS, shutdownGraceMs: 500, sniffTimeoutMs: PATIENT_MS, ...given.limits },
     },
