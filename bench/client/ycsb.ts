@@ -1,7 +1,8 @@
 /**
  * YCSB's workloads by go-ycsb, an ordinary client with ordinary concurrency: raw, by transactions, and on
  * etcd. `rutile start` or etcd has one core, the client the other. YCSB_THREADS=64, YCSB_WORKLOADS=a,c and
- * YCSB_SERIES=raw choose a part.
+ * YCSB_SERIES=raw choose a part. The series `txn` commits in one phase; `2pc`, which runs only when it is
+ * chosen, in two.
  */
 import { buildYcsb } from "../../test/support/interop.js";
 import { hasProgram } from "../../test/support/requires.js";
@@ -32,6 +33,7 @@ const SHARED = [
   "updateproportion=0",
   "requestdistribution=zipfian",
 ];
+const TWO_PHASES = ["tikv.type=txn", "tikv.one_pc=false", "tikv.async_commit=false"];
 const RECORDS = 100_000;
 const LOAD_THREADS = 64;
 
@@ -55,7 +57,8 @@ async function startServer(series: string): Promise<Server> {
     };
   }
   const node = startNode();
-  const properties = [`tikv.pd=${(await node.ready()).pd}`, `tikv.type=${series}`];
+  const kind = series === "2pc" ? TWO_PHASES : [`tikv.type=${series}`];
+  const properties = [`tikv.pd=${(await node.ready()).pd}`, ...kind];
   return {
     driver: "tikv",
     properties,
