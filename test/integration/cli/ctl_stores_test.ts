@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { MINUTE_MS } from "../../../src/base/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../support/pd/embedded.js";
-import { StillClock } from "../../support/time/still_clock.js";
+import { FakeClock } from "../../support/time/fake_clock.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const SECOND_MS = 1000;
@@ -19,7 +19,7 @@ const heartbeat = (pd: TestPd, storeId: number): Promise<unknown> =>
   pd.client.call("StoreHeartbeat", { stats: { storeId, startTime: 9 } });
 
 test("stores: Up, Disconnected after 20 s, Down after 30 minutes, Offline, Tombstone", async () => {
-  const clock = new StillClock();
+  const clock = new FakeClock(Date.now());
   const dataDir = tmpDir("ctl-stores");
   const pd = await startTestPd({ options: { dataDir }, deps: { clock } });
   await pd.client.call("Bootstrap", { store: testStore(1, "h:1"), region: testRegion(1) });
@@ -27,13 +27,13 @@ test("stores: Up, Disconnected after 20 s, Down after 30 minutes, Offline, Tombs
     await pd.client.call("PutStore", { store: testStore(id, `h:${id}`) });
   }
   assert.equal(await states(pd), ["Up", "Up", "Up", "Up", "Up"]);
-  clock.passedMs += 21 * SECOND_MS;
+  clock.advance(21 * SECOND_MS);
   for (const id of [1, 2, 3]) await heartbeat(pd, id);
   assert.equal(await states(pd), ["Up", "Up", "Up", "Disconnected", "Disconnected"]);
   clock.offsetMs = 60 * MINUTE_MS;
   assert.equal(await states(pd), ["Up", "Up", "Up", "Disconnected", "Disconnected"], "a jump");
   clock.offsetMs = 0;
-  clock.passedMs += 30 * MINUTE_MS;
+  clock.advance(30 * MINUTE_MS);
   for (const id of [1, 2, 3, 4]) await heartbeat(pd, id);
   assert.equal(await states(pd), ["Up", "Up", "Up", "Up", "Down"]);
   assert.is((await runCtl("--pd", pd.pd.address, "store", "delete", "1")).code, 0);

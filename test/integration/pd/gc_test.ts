@@ -18,7 +18,7 @@ import {
 } from "../../support/pd/embedded.js";
 import { spawnGcLeader, spawnPd } from "../../support/pd/process.js";
 import { JumpingClock } from "../../support/time/clocks.js";
-import { StillClock } from "../../support/time/still_clock.js";
+import { FakeClock } from "../../support/time/fake_clock.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const NEVER = fromSignedBigInt((1n << 63n) - 1n);
@@ -95,7 +95,7 @@ test("a GC leader moves the txn safe point, then the GC safe point; barriers hol
       );
       assert.is(toBigInt((await client.call("GetGCSafePoint", {})).safePoint), TS);
     },
-    { deps: { clock: new StillClock() } },
+    { deps: { clock: new FakeClock(Date.now()) } },
   ));
 
 test("keyspaces: DEFAULT reads the shared state, moves nothing; others do not exist", () =>

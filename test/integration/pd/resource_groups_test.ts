@@ -16,7 +16,7 @@ import {
   withPdOnDisk,
 } from "../../support/pd/embedded.js";
 import { mustAsk } from "../../support/pd/http.js";
-import { StillClock } from "../../support/time/still_clock.js";
+import { FakeClock } from "../../support/time/fake_clock.js";
 import { within } from "../../support/within.js";
 
 const SERVICE = "resource_manager.ResourceManager";
@@ -71,7 +71,7 @@ test("what a unit costs is where clients read it at their start", () =>
 
 test("tokens: without limit for default, at the group's rate for others; use is summed up", async () => {
   // The bucket fills with the time between two requests.
-  const pd = await startTestPd({ deps: { clock: new StillClock() } });
+  const pd = await startTestPd({ deps: { clock: new FakeClock(Date.now()) } });
   try {
     await pd.client.call("Bootstrap", { store: testStore(1, "h:1"), region: testRegion(1) });
     await pd.client.callRaw(SERVICE, "AddResourceGroup", { group: groupOf("slow", 100) });

@@ -13,7 +13,7 @@ import { HOUR_MS } from "../../../src/base/index.js";
 import { toBigInt } from "../../../src/pb/index.js";
 import { startTestPd, testRegion, testStore, tsOf } from "../../support/pd/embedded.js";
 import { type PdProcess, spawnPd } from "../../support/pd/process.js";
-import { StillClock } from "../../support/time/still_clock.js";
+import { FakeClock } from "../../support/time/fake_clock.js";
 import { tmpDir } from "../../support/tmp.js";
 import { within } from "../../support/within.js";
 
@@ -71,7 +71,7 @@ test("killed with -9 ten times, clock an hour ahead and behind: all unique and i
 });
 
 test("the wall clock jumps an hour forward and back while serving", async () => {
-  const clock = new StillClock();
+  const clock = new FakeClock(Date.now());
   const pd = await startTestPd({ deps: { clock } });
   const stream = pd.client.stream("Tso");
   let last = 0n;
@@ -87,7 +87,7 @@ test("the wall clock jumps an hour forward and back while serving", async () => 
   const pass = async (offset: number): Promise<number> => {
     const from = await take();
     clock.offsetMs = offset;
-    clock.passedMs += 500;
+    clock.advance(500);
     return within(
       60_000,
       "the oracle follows",

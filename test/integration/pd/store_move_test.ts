@@ -15,7 +15,7 @@ import {
 } from "../../support/pd/embedded.js";
 import { startFakeTikv } from "../../support/pd/fake_tikv.js";
 import { PATIENT_MS } from "../../support/pd/patient.js";
-import { StillClock } from "../../support/time/still_clock.js";
+import { FakeClock } from "../../support/time/fake_clock.js";
 
 const NEW_ADDRESS = "127.0.0.1:2";
 /** For the probe that gets no answer. */
@@ -24,7 +24,7 @@ const PROBE_TIMEOUT_MS = 200;
 interface Fixture {
   readonly pd: TestPd;
   readonly client: PdTestClient;
-  readonly clock: StillClock;
+  readonly clock: FakeClock;
 }
 
 /** A PD whose store 1 registered at `address`. */
@@ -33,7 +33,7 @@ async function withStoreAt(
   run: (fixture: Fixture, address: string) => Promise<void>,
   probeTimeoutMs = PATIENT_MS,
 ): Promise<void> {
-  const clock = new StillClock();
+  const clock = new FakeClock(Date.now());
   const limits = { probeTimeoutMs };
   const pd = await startTestPd({ limits, deps: { clock } });
   try {
@@ -82,7 +82,7 @@ test("a copy is refused while the store answers at its address, with a log line 
     return tikv.address;
   };
   await withStoreAt(alive, async ({ pd, client, clock }, old) => {
-    clock.passedMs = 3_600_000;
+    clock.advance(3_600_000);
     const text = await move(client);
     const expected = `duplicated store id: store 1 is alive at ${old} and cannot also be at ${NEW_ADDRESS}; `;
     assert.ok(text.startsWith(expected), text);
@@ -127,9 +127,9 @@ test("a silent old address counts as alive for 20 s after the last sign of life"
     silent,
     async ({ client, clock }) => {
       assert.is(await heartbeat(client, 100), "ok");
-      clock.passedMs = 19_000;
+      clock.advance(19_000);
       assert.match(await move(client), /^duplicated store id/);
-      clock.passedMs = 21_000;
+      clock.advance(2000);
       assert.is(await move(client), NEW_ADDRESS);
     },
     PROBE_TIMEOUT_MS,

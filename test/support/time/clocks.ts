@@ -6,18 +6,15 @@ export const REAL_CLOCK: Clock = {
   monotonicMs: () => performance.now(),
 };
 
-/** Real time plus offsets that the test changes: jumps of the wall clock, and time that passes. */
+/** Real time, with a wall clock that the test sets forward or back. */
 export class JumpingClock implements Clock {
-  /** Of the wall clock alone. */
   offsetMs = 0;
-  /** Of both clocks; only grows. */
-  passedMs = 0;
 
   nowMs(): number {
-    return Date.now() + this.offsetMs + this.passedMs;
+    return Date.now() + this.offsetMs;
   }
 
   monotonicMs(): number {
-    return performance.now() + this.passedMs;
+    return performance.now();
   }
 }

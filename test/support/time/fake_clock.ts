@@ -2,6 +2,8 @@
 import type { Clock } from "../../../src/base/index.js";
 
 export class FakeClock implements Clock {
+  /** Moves the wall clock alone. */
+  offsetMs = 0;
   private ms = 0;
 
   /** `startMs`: wall-clock milliseconds at the start. */
@@ -12,7 +14,7 @@ export class FakeClock implements Clock {
   }
 
   nowMs(): number {
-    return this.startMs + this.ms;
+    return this.startMs + this.offsetMs + this.ms;
   }
 
   monotonicMs(): number {

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MINUTE_MS } from "../../../../src/base/index.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../../support/pd/embedded.js";
-import { StillClock } from "../../../support/time/still_clock.js";
+import { FakeClock } from "../../../support/time/fake_clock.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { within } from "../../../support/within.js";
 
@@ -27,8 +27,8 @@ const snapshots = async (pd: TestPd): Promise<unknown> =>
 const UPDATED = "200 The config is updated.";
 const KEY = "schedule.max-snapshot-count";
 
-async function withPd(run: (pd: TestPd, clock: StillClock) => Promise<void>): Promise<void> {
-  const clock = new StillClock();
+async function withPd(run: (pd: TestPd, clock: FakeClock) => Promise<void>): Promise<void> {
+  const clock = new FakeClock(Date.now());
   const pd = await startTestPd({ deps: { clock } });
   try {
     await run(pd, clock);
@@ -45,9 +45,9 @@ test("ttlSecond: in effect and shown for that time, then the lasting value retur
     const held = `400 need to clean up TTL first for ${KEY}`;
     assert.is(await post(pd, { [KEY]: 5 }), held);
     clock.offsetMs = -10 * MINUTE_MS;
-    clock.passedMs += 59_000;
+    clock.advance(59_000);
     assert.is(await snapshots(pd), 3, "a wall clock that is set does not matter");
-    clock.passedMs += 1000;
+    clock.advance(1000);
     await within(2000, "the value returns", async () => (await snapshots(pd)) === 8);
     assert.is(await post(pd, { [KEY]: 5 }), UPDATED);
   }));
@@ -111,16 +111,16 @@ test("stores ask in vain for splits while enable-tikv-split-region is off", () =
 
 test("a restart keeps temporary values for the rest of their time", async () => {
   const dataDir = tmpDir("pd-ttl");
-  const clock = new StillClock();
+  const clock = new FakeClock(Date.now());
   const start = (): Promise<TestPd> => startTestPd({ options: { dataDir }, deps: { clock } });
   const first = await start();
   assert.is(await post(first, { [KEY]: 3 }, "?ttlSecond=60"), UPDATED);
   await first.stop();
-  clock.passedMs += MINUTE_MS / 2;
+  clock.advance(MINUTE_MS / 2);
   const second = await start();
   assert.is(await snapshots(second), 3);
   await second.stop();
-  clock.passedMs += MINUTE_MS / 2;
+  clock.advance(MINUTE_MS / 2);
   const third = await start();
   assert.is(await snapshots(third), 64);
   await third.stop();

@@ -12,7 +12,7 @@ import { pdpb, toBigInt } from "../../../../src/pb/index.js";
 import { PD_DEFAULTS } from "../../../../src/pd/index.js";
 import { startTestPd, type TestPd } from "../../../support/pd/embedded.js";
 import { type LedPeer, type LedRegion, PdLeader, startStores } from "../../../support/pd/leader.js";
-import { StillClock } from "../../../support/time/still_clock.js";
+import { FakeClock } from "../../../support/time/fake_clock.js";
 import { tmpDirInMemory } from "../../../support/tmp.js";
 import { within } from "../../../support/within.js";
 
@@ -236,7 +236,7 @@ test("ids for splits: a group for each region, none for an older epoch", () =>
 test("the orders of one turn all leave, none has to be sent again", async () => {
   const metrics = new PromMetrics();
   // PD repeats an order after 2 s of its clock.
-  const pd = await startTestPd({ deps: { metrics, clock: new StillClock() } });
+  const pd = await startTestPd({ deps: { metrics, clock: new FakeClock(Date.now()) } });
   const leader = new PdLeader(pd);
   try {
     await startStores(pd, 6);
