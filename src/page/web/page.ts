@@ -24,7 +24,7 @@ export interface View {
   /** Asks for what `draw` shows. */
   load?(page: Page): Promise<void>;
   draw(page: Page): Child;
-  /** Called after the document is up to date, for what attributes cannot say. */
+  /** Called after the document is up to date: paints canvases, sets the text of inputs. */
   paint?(content: HTMLElement): void;
 }
 
