@@ -27,6 +27,8 @@ const PRELOAD = new URL("./runner/preload.js", import.meta.url).href;
 /** Modules, written by tsc, and what processes under test run, made from them by build:app. */
 const MODULES_BUILT = join(ROOT, "../.tsbuildinfo");
 const APP = join(ROOT, "../../app");
+/** `eventually` gives up this long before a run is ended, and says what it waited for. */
+const LAST_WORDS_MS = 5000;
 
 interface Outcome {
   readonly job: Job;
@@ -59,6 +61,7 @@ function run(job: Job): Promise<Outcome> {
   const started = process.hrtime.bigint();
   const { title } = job;
   const env: NodeJS.ProcessEnv = { ...process.env, ...job.env, FORCE_COLOR: "0" };
+  env.RUTILE_TEST_LIMIT_MS = String(job.timeoutMs - LAST_WORDS_MS);
   if (title !== undefined) env.RUTILE_TEST_TITLE = title;
   // With it, every start of Node parses all certificates, which takes longer than many a test.
   if (!job.needsRegistry) env.NODE_EXTRA_CA_CERTS = undefined;

@@ -5,9 +5,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { eventually } from "../../test/support/eventually.js";
 import { ANY_STORE_PORTS, Rutile } from "../../test/support/process/rutile.js";
 import { tmpDir } from "../../test/support/tmp.js";
-import { within } from "../../test/support/within.js";
 import type { BenchContext, Report } from "../harness.js";
 import { figure } from "../server/support/loads.js";
 import { profilerFlags, usageOf } from "../server/support/processes.js";
@@ -23,7 +23,7 @@ const HEAP_FLAGS = [
 async function liveHeapOf(store: Rutile): Promise<number> {
   store.child.kill("SIGUSR2");
   return Number(
-    await within(60_000, "the live heap", () => /live heap (\d+)\n/.exec(store.stdout)?.[1]),
+    await eventually("the live heap", () => /live heap (\d+)\n/.exec(store.stdout)?.[1]),
   );
 }
 

@@ -4,12 +4,11 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PdClient } from "../../src/pd_client/index.js";
+import { eventually } from "../../test/support/eventually.js";
 import { MAIN } from "../../test/support/process/rutile.js";
-import { within } from "../../test/support/within.js";
 import { sumOf, type Usage } from "../server/support/etcd.js";
 import { type StoreAddress, usageOf } from "../server/support/processes.js";
 
-const START_MS = 60_000;
 const STORES = 3;
 
 /** Counters of a cluster, summed over all stores. */
@@ -94,14 +93,14 @@ export async function startCluster(extra: readonly string[] = []): Promise<Bench
     rmSync(directory, { recursive: true, force: true });
   };
   try {
-    await within(START_MS, "the cluster to be ready", () => existsSync(readyFile));
+    await eventually("the cluster to be ready", () => existsSync(readyFile));
     const info = JSON.parse(readFileSync(readyFile, "utf8")) as {
       pd: string;
       stores: ReadyStore[];
     };
     const client = new PdClient({ endpoints: [info.pd] });
     pd = client;
-    await within(START_MS, "three replicas", async () => (await locate(client)) !== undefined);
+    await eventually("three replicas", async () => (await locate(client)) !== undefined);
     return {
       leader: async () => (await locate(client)) as StoreAddress,
       stats: async () => clusterSum(await Promise.all(info.stores.map(usageOfStore))),

@@ -32,13 +32,12 @@ import {
   PEER_STATE,
 } from "../../src/raftstore/log/local_state.js";
 import type { Region } from "../../src/region/index.js";
+import { eventually } from "../../test/support/eventually.js";
 import { FakePd } from "../../test/support/pd/fake_pd.js";
 import { REAL_CLOCK } from "../../test/support/time/clocks.js";
-import { within } from "../../test/support/within.js";
 
 const CLUSTER_ID = 7n;
 const FRAME_LIMITS = { messagesMax: 256, bytesMax: 10 << 20 };
-const START_MS = 60_000;
 
 export interface StoresOptions {
   readonly stores: number;
@@ -211,7 +210,7 @@ export class BenchStores {
     for (let index = 0; index < this.options.regions; index++) {
       const serving = (): BenchStore | undefined =>
         this.all.find(({ store }) => serves(peerOf(store, index)));
-      this.leaders.push(await within(START_MS, `a leader of region ${index}`, serving));
+      this.leaders.push(await eventually(`a leader of region ${index}`, serving));
     }
   }
 

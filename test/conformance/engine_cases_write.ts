@@ -1,7 +1,7 @@
 /** Cases: batches, their atomicity and order, sizes, range deletion, reopening. */
 import * as assert from "uvu/assert";
 import { KIB, utf8 } from "../../src/base/index.js";
-import { within } from "../support/within.js";
+import { eventually } from "../support/eventually.js";
 import { apply, type EngineCase, getText, scanNow } from "./engine_case.js";
 
 const ORDER_ROUNDS = 3000;
@@ -110,7 +110,7 @@ export const WRITE_CASES: readonly EngineCase[] = [
         assert.equal(engine.stats().pressure, pressure);
         return;
       }
-      await within(5000, "a file in level 0", () => engine.stats().pressure.level0Files > 0);
+      await eventually("a file in level 0", () => engine.stats().pressure.level0Files > 0);
       await engine.compact();
       assert.is(engine.stats().pressure.level0Files, 0);
       assert.is(engine.stats().pressure.immutableMemtables, 0);

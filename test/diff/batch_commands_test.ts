@@ -1,7 +1,6 @@
 /**
  * batch_commands kernels: decode against protobufjs on real kvrpcpb messages, all builds against the
  * twin on valid and mutated frames, plan, collect and encode against plain code.
- * @timeout 120
  */
 import * as fc from "fast-check";
 import { test } from "uvu";

@@ -7,11 +7,11 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { eventually } from "../support/eventually.js";
 import { buildRust, runChecks } from "../support/interop.js";
 import { patientPd } from "../support/pd/patient.js";
 import { startRutile, THREE_STORES } from "../support/process/rutile_process.js";
 import { hasProgram, requires } from "../support/requires.js";
-import { within } from "../support/within.js";
 
 const present = requires("cargo", () => hasProgram("cargo"));
 const program = present ? await buildRust() : "";
@@ -43,7 +43,7 @@ async function regionCount(pd: string): Promise<number> {
   const hasSplit = async (): Promise<boolean> => (await regionCount(pd)) >= SPLIT_LEAST;
   try {
     const result = await runChecks(program, ["bank", pd], async () => {
-      await within(60_000, "the regions split", hasSplit);
+      await eventually("the regions split", hasSplit);
     });
     assert.equal(result.failed, [], `${result.failed.join("\n")}\n${up.output()}`);
     assert.equal(result.passed, ["split", "transfer"]);

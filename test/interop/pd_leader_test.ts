@@ -7,15 +7,14 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { eventually } from "../support/eventually.js";
 import { buildGo, runChecks } from "../support/interop.js";
 import { ElectedPds } from "../support/pd/elected.js";
 import { spawnEtcd } from "../support/pd/etcd_process.js";
 import { ANY_STORE_PORTS, Rutile } from "../support/process/rutile.js";
 import { hasProgram, requires } from "../support/requires.js";
 import { Tidb, tidbPresent } from "../support/tidb/server.js";
-import { within } from "../support/within.js";
 
-const LIMIT_MS = 300_000;
 const present = tidbPresent() && requires("etcd", () => hasProgram("etcd"));
 
 (present ? test : test.skip)("TiDB and client-go outlive the leader of PD", async () => {
@@ -28,7 +27,7 @@ const present = tidbPresent() && requires("etcd", () => hasProgram("etcd"));
     await store.ready();
     const tidb = await Tidb.start({ pd });
     const run = (sql: string) =>
-      within(LIMIT_MS, sql, async () => {
+      eventually(sql, async () => {
         const client = await tidb.connect("root", "", "test");
         return client
           .rows(sql)

@@ -8,7 +8,7 @@
  *                          takes the first
  *   @quick NAME=value      what --quick runs it with, in place of the variants
  *   @full                  --quick leaves it out
- *   @timeout SECONDS       limit of one run (default 120)
+ *   @timeout SECONDS       limit of one run (default 300)
  *   @seconds SECONDS       about what it takes: the longest begin first, so that no lane ends alone
  *   @waits                 waits more than it computes: two of these share a core
  *   @registry              talks to the package registry, and so keeps NODE_EXTRA_CA_CERTS
@@ -27,7 +27,7 @@ const SHARING =
   /^(unit|compat|golden|diff|tidy|integration\/(cli|client|net|pd|pd_client|server))\//;
 /** Files that share a process. */
 const TOGETHER_MAX = 16;
-const TIMEOUT_DEFAULT_SECONDS = 120;
+const TIMEOUT_DEFAULT_SECONDS = 300;
 
 /** What the command line asks for. */
 export interface Choice {
@@ -129,7 +129,7 @@ function together(members: readonly Job[]): Job {
   if (members.length === 1) return first;
   const line = [TOGETHER, ...members.flatMap((job) => job.line)];
   const name = `${first.name} and ${members.length - 1} more`;
-  const timeoutMs = 3 * Math.max(...members.map((job) => job.timeoutMs));
+  const timeoutMs = 2 * Math.max(...members.map((job) => job.timeoutMs));
   return { ...first, name, line, members, timeoutMs, weight: members.length };
 }
 

@@ -10,8 +10,8 @@ import type { RawClient } from "../../src/client/index.js";
 import { Cluster, type ClusterOptions } from "../../src/testing/index.js";
 import { checkLinearizability } from "../sim/checkers/linearizability.js";
 import { DONE, History, type Operation, type Outcome } from "../sim/history.js";
+import { eventually } from "./eventually.js";
 import { seedOf } from "./seeds.js";
-import { within } from "./within.js";
 
 export interface LoadOptions {
   readonly clients?: number;
@@ -132,7 +132,7 @@ export class ClusterLoad {
 
   /** Waits until so many operations on contended keys were answered. */
   async reaches(count: number): Promise<void> {
-    await within(REACHES_MS, `${count} operations`, () => this.history.acknowledged >= count);
+    await eventually(`${count} operations`, () => this.history.acknowledged >= count);
   }
 
   /** Asserts that nothing acknowledged is lost and that keys are linearizable. */
@@ -169,7 +169,7 @@ export class ClusterLoad {
     retries: { retryBudgetMs?: number } = { retryBudgetMs: 0 },
   ): Promise<RawClient> {
     const options = { timeoutMs: CONNECT_MS, ...retries, atomic: true };
-    const client = await within(CONNECT_MS, "a client's first answer of PD", () =>
+    const client = await eventually("a client's first answer of PD", () =>
       this.cluster.client(options).catch(() => undefined),
     );
     this.opened.push(client);

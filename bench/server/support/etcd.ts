@@ -9,8 +9,8 @@ import { connect } from "node:http2";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { eventually } from "../../../test/support/eventually.js";
 import { hasProgram } from "../../../test/support/requires.js";
-import { within } from "../../../test/support/within.js";
 import type { BenchContext } from "../../harness.js";
 import { ANY_CORE, LOADER_CORE, outputOf, pinned, SERVER_CORE, usageOf } from "./processes.js";
 
@@ -130,8 +130,8 @@ export async function startEtcd(members = 1): Promise<Etcd> {
     return all[texts.findIndex((text) => /^etcd_server_is_leader 1$/m.test(text))];
   };
   try {
-    await within(20_000, "etcd to serve", serves);
-    await within(20_000, "etcd to have a leader", async () => (await leader()) !== undefined);
+    await eventually("etcd to serve", serves);
+    await eventually("etcd to have a leader", async () => (await leader()) !== undefined);
   } catch (error) {
     await stop();
     throw error;

@@ -1,7 +1,6 @@
 /**
  * A backup that was interrupted goes on where it stopped, and ends as if it had not been.
  * @full
- * @timeout 300
  */
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -3,7 +3,6 @@
  *
  * @full
  * @seconds 10
- * @timeout 300
  */
 import { join } from "node:path";
 import { test } from "uvu";

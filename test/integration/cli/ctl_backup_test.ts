@@ -1,6 +1,5 @@
 /**
  * `rutile ctl` backup and restore: everything is deleted, PD included, and comes back in a new cluster.
- * @timeout 300
  * @full
  */
 

@@ -1,7 +1,6 @@
 /**
  * `rutile ctl` store, operator and raft against PD and stores that run.
  * @full
- * @timeout 300
  * @seconds 20
  * @waits
  */

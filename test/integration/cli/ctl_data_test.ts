@@ -1,7 +1,6 @@
 /**
  * `rutile ctl` export, import, and transactional get, put, delete, scan, against a node of API V2, which
  * has both kinds of keys.
- * @timeout 180
  * @full
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -1,7 +1,6 @@
 /**
  * An import and its dry run refuse what the stores refuse, to the byte, and name the line.
  * @full
- * @timeout 300
  * @seconds 10
  */
 import { once } from "node:events";

@@ -2,7 +2,6 @@
  * The key commands of `rutile ctl` find out whether a cluster has raw or transactional keys, in each
  * key mode, and take the right ones or name the flag.
  * @full
- * @timeout 300
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,7 +1,6 @@
 /**
  * `rutile ctl` for transactions against a node: versions of a key, locks and their end, the line of
  * each store's /txn.
- * @timeout 120
  * @full
  */
 import { test } from "uvu";
@@ -9,10 +8,10 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
 import { TxnClient } from "../../../src/client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
+import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS } from "../../support/process/rutile.js";
 import { startRutile } from "../../support/process/rutile_process.js";
 import { TxnStage } from "../../support/txn/stage.js";
-import { within } from "../../support/within.js";
 
 const LIMIT_MS = 60_000;
 const CONFIG = `
@@ -107,7 +106,7 @@ test("resolve-locks ends dead transactions and keeps living ones", async () => {
   assert.equal((await stage.prewrite(dead, ["d1", "d2"], expired)).errors, []);
   const alive = await stage.ts();
   assert.equal((await stage.prewrite(alive, ["d3"], { lockTtl: 100_000 })).errors, []);
-  const row = await within(LIMIT_MS, "the lock expires", async () => {
+  const row = await eventually("the lock expires", async () => {
     const [report] = JSON.parse((await ctl("--json", "resolve-locks")).out);
     return report.resolved_locks > 0 && report;
   });
@@ -126,7 +125,7 @@ test("/txn and `ctl txn` show who waits for whom, and how far reads and GC are",
   assert.equal((await stage.lock(holder, "w", -1)).errors, []);
   const waiting = stage.lock(waiter, "w", LIMIT_MS);
   const url = `http://${stage.node.ready.status}/txn`;
-  const page = await within(LIMIT_MS, "a waiter", async () => {
+  const page = await eventually("a waiter", async () => {
     const state = (await (await fetch(url)).json()) as Page;
     return state.lock_waits.length === 1 && state;
   });
@@ -139,7 +138,7 @@ test("/txn and `ctl txn` show who waits for whom, and how far reads and GC are",
   assert.equal(page.latches, { held: 0, waiting: 0 });
   assert.is(page.commands.running, 0);
   assert.ok(BigInt(page.max_ts) > 0n && BigInt(page.max_ts_limit) > BigInt(page.max_ts));
-  const line = await within(LIMIT_MS, "a resolved timestamp", async () => {
+  const line = await eventually("a resolved timestamp", async () => {
     const [report] = JSON.parse((await ctl("--json", "txn")).out);
     return report.resolved_ts !== undefined && report;
   });

@@ -1,7 +1,6 @@
 /**
  * An export gets the TTLs of its pairs with their scan, and asks for each only where a store does
  * not tell them.
- * @timeout 300
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -22,10 +22,10 @@ import {
 import { openEngine } from "../../../src/engine/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { QUICK } from "../../support/cluster_load.js";
+import { eventually } from "../../support/eventually.js";
 import { scrape } from "../../support/metrics/page.js";
 import { runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const dataDir = tmpDir("repair");
 const cluster = new Cluster({
@@ -39,7 +39,7 @@ const AHEAD = composeTs(BigInt(Date.now() + 3_600_000), 1n);
 
 /** Repeats a command until it succeeds: on a busy machine leaders come and go. */
 async function rows(...args: string[]): Promise<Record<string, unknown>[]> {
-  const { stdout } = await within(90_000, args.join(" "), () =>
+  const { stdout } = await eventually(args.join(" "), () =>
     ctl(...args).then((done) => done.code === 0 && done),
   );
   return [JSON.parse(stdout)].flat();
@@ -70,7 +70,7 @@ test("replicas agree, and show their rows, versions and log entries", async () =
   assert.equal(Object.values(counts ?? {}), ["mvcc.num_rows", "1", "1", "1"]);
   const versions = await rows("mvcc-scan", `${cluster.stores[1]?.id}`, "b");
   assert.equal([versions[0]?.key, versions[0]?.value], ["x", "value of x"]);
-  await within(60_000, "the last entry", async () => {
+  await eventually("the last entry", async () => {
     const [state] = await rows("raft", region);
     return (await rows("raft", region, "--index", `${state?.last}`))[0]?.type === "EntryNormal";
   });
@@ -84,7 +84,7 @@ test("replicas are compared while they are written", async () => {
     for (let i = 0; !isOver; i++) await client.put(`b${writer}`, `${i}`).catch(() => {});
   });
   try {
-    await within(90_000, "a check at the interval", async () => (await hashes(0, "matched")) >= 3);
+    await eventually("a check at the interval", async () => (await hashes(0, "matched")) >= 3);
     await rows("consistency-check");
   } finally {
     isOver = true;
@@ -110,15 +110,14 @@ test("a replica with other data is found", async () => {
   await engine.write(batch, { sync: true });
   await engine.close();
   await cluster.restart(2);
-  const { code, stdout } = await within(90_000, "a verdict", () =>
+  const { code, stdout } = await eventually("a verdict", () =>
     ctl("consistency-check").then(
       (done) => /equal/.test(done.stdout) && !/undecided/.test(done.stdout) && done,
     ),
   );
   assert.is(code, 1);
   assert.match(stdout, /"equal".*"DIFFERENT".*checksum: \w+ on store/s);
-  await within(
-    90_000,
+  await eventually(
     "a store's own alarm",
     async () => (await hashes(0, "mismatch")) + (await hashes(2, "mismatch")) > 0,
   );

@@ -10,8 +10,8 @@ import * as assert from "uvu/assert";
 import { utf8Decode } from "../../../src/base/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { QUICK } from "../../support/cluster_load.js";
+import { eventually } from "../../support/eventually.js";
 import { runRutile } from "../../support/process/rutile.js";
-import { within } from "../../support/within.js";
 
 const LIMIT_MS = 120_000;
 const cluster = new Cluster({ config: QUICK });
@@ -56,12 +56,12 @@ test("the loss is said first; then all keys are served again, and replicated", a
   await cluster.transferLeader((await cluster.regions())[0]?.id as bigint, 0);
   await client.put("a", "kept");
   await client.put("x", "lost");
-  await within(LIMIT_MS, "the replica leaves", async () => {
+  await eventually("the replica leaves", async () => {
     await post("operators", { name: "remove-peer", region_id: Number(id), store_id: idOf(0) });
     return (await fetch(`http://${cluster.stores[0]?.statusAddress}/region/${id}`)).status === 404;
   });
   for (const store of [1, 2]) await cluster.kill(store);
-  await within(LIMIT_MS, "PD misses them", async () => {
+  await eventually("PD misses them", async () => {
     const answer = await start({ stores: [idOf(1), idOf(2)], "dry-run": true, timeout: 0.001 });
     return answer.startsWith("200");
   });

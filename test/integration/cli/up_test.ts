@@ -12,14 +12,12 @@ import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, RawClient } from "../../../src/client/index.js";
+import { eventually } from "../../support/eventually.js";
 import { patientPd } from "../../support/pd/patient.js";
 import { type Ready, Rutile, runRutile } from "../../support/process/rutile.js";
 import { leftIn, tmpDir, tmpDirInMemory } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const test = suite("cli up");
-
-const LIMIT_MS = 60_000;
 
 interface UpReady extends Ready {
   readonly pd: string;
@@ -122,7 +120,7 @@ test("a store that dies is reported with its exit; the last one ends all with ex
   const [first, second] = ready.stores.map(({ pid }) => pid) as [number, number];
   process.kill(second, "SIGKILL");
   const told = `store-2 (pid ${second}) ended with signal SIGKILL`;
-  await within(LIMIT_MS, "word of the dead store", () => up.stderr.includes(told));
+  await eventually("word of the dead store", () => up.stderr.includes(told));
   assert.ok(isAlive(first), "the others go on");
   process.kill(first, "SIGKILL");
   assert.is((await up.exited).code, 1);
@@ -159,7 +157,7 @@ test("members end when up is killed", async () => {
   const members = pidsBelow(up.child.pid as number);
   assert.is(members.length, 2);
   await up.kill();
-  await within(LIMIT_MS, "the end of the members", () => !members.some(isAlive));
+  await eventually("the end of the members", () => !members.some(isAlive));
 });
 
 test("a stopped store does not hold up the stop; SIGINT ends as SIGTERM does", async () => {

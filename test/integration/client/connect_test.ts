@@ -2,7 +2,6 @@
  * connect() on real clusters of each key mode, and on addresses where no cluster is.
  *
  * @full
- * @timeout 120
  * @seconds 15
  * @waits
  */

@@ -6,7 +6,6 @@
  * @full
  * @seconds 10
  * @waits
- * @timeout 300
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

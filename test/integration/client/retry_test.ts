@@ -5,8 +5,8 @@ import * as assert from "uvu/assert";
 import type { errorpb } from "../../../src/pb/index.js";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
 import { ScriptedStore } from "../../support/client/scripted_store.js";
+import { eventually } from "../../support/eventually.js";
 import { ignoreStalls } from "../../support/time/ignore_stalls.js";
-import { within } from "../../support/within.js";
 
 // Small budgets leave no room to ask PD again, and the busy store must answer within 950 ms.
 ignoreStalls(test);
@@ -200,7 +200,7 @@ test("a cut stream fails nobody: what was under way is sent again", () =>
     await client.put("a", "1");
     store.silent = true;
     const waiting = Promise.all(Array.from({ length: 200 }, (_, i) => client.put(`k${i}`, "v")));
-    await within(5000, "the requests came", () => store.batchSizes.length >= 3);
+    await eventually("the requests came", () => store.batchSizes.length >= 3);
     store.silent = false;
     store.cutStreams();
     await waiting;
@@ -278,7 +278,7 @@ test("timeouts and aborts end an operation at once, and only that one", () =>
     const abort = new AbortController();
     const aborted = rejection(client.get("a", { signal: abort.signal }));
     const timed = rejection(client.get("a", { timeoutMs: 100 }));
-    await within(2000, "both were sent", () => (stores[0]?.batchSizes.length ?? 0) >= 2);
+    await eventually("both were sent", () => (stores[0]?.batchSizes.length ?? 0) >= 2);
     abort.abort();
     assert.match(await aborted, /^RUTILE:Client:Aborted/);
     assert.match(await timed, /^RUTILE:Client:Timeout/);
@@ -333,7 +333,7 @@ test("close ends what waits, and what comes after", () =>
     await client.put("a", "1");
     (stores[0] as Store).silent = true;
     const waiting = rejection(client.get("a"));
-    await within(2000, "it was sent", () => (stores[0]?.batchSizes.length ?? 0) >= 2);
+    await eventually("it was sent", () => (stores[0]?.batchSizes.length ?? 0) >= 2);
     client.close();
     assert.match(await waiting, /^RUTILE:Client:Closed/);
     assert.match(await rejection(client.get("a")), /^RUTILE:Client:Closed/);

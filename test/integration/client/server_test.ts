@@ -4,7 +4,6 @@
  *
  * @variants REQUEST_BATCH=on,off
  * @full
- * @timeout 120
  * @seconds 17
  */
 import { spawnSync } from "node:child_process";

@@ -9,8 +9,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
 import { SlowLink } from "../../support/client/slow_link.js";
+import { eventually } from "../../support/eventually.js";
 import { ignoreStalls } from "../../support/time/ignore_stalls.js";
-import { within } from "../../support/within.js";
 
 // The first part of an answer must arrive within the short time of a request.
 ignoreStalls(test);
@@ -84,7 +84,7 @@ test("a store that says nothing is given up as soon as a request's time is over"
       const enough = new AbortController();
       const failed = rejection(client.get("k", { signal: enough.signal }));
       // Well below the default time of a request, 30 s.
-      await within(15_000, "the get is sent again", () => gets >= 2);
+      await eventually("the get is sent again", () => gets >= 2);
       enough.abort();
       assert.match(await failed, /no answer in time/);
     },

@@ -13,9 +13,9 @@ import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.js";
 import { PdClient } from "../../../src/pd_client/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
+import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import type { Ready } from "../../support/process/rutile_process.js";
-import { within } from "../../support/within.js";
 
 const LIMIT_MS = 3000;
 
@@ -32,7 +32,7 @@ test("answers of stores and of PD count, and connecting goes on", async () => {
   const unary = await connect(address, { ...PATIENT, batchCommands: false });
   const pd = new PdClient({ endpoints: [address], requestTimeoutMs: LIMIT_MS });
   await Promise.all([batched.increment("n"), batched.get("k"), unary.get("k")]);
-  await within(60_000, "a timestamp", async () => (await pd.getTimestamps(1)).ok);
+  await eventually("a timestamp", async () => (await pd.getTimestamps(1)).ok);
 
   server.child.kill("SIGSTOP");
   const lost = await rejection(batched.compareAndSwap("lost", undefined, "1", { timeoutMs: 1000 }));

@@ -3,7 +3,6 @@
  * on three, with splits, leader transfers, clients that die in the middle and a store that ends.
  *
  * @full
- * @timeout 300
  * @seconds 40
  */
 import { suite } from "uvu";

@@ -3,7 +3,6 @@
  * closed. One real store; answers are lost or changed where a test says so.
  *
  * @variants REQUEST_BATCH=on,off
- * @timeout 180
  * @full
  */
 import { suite } from "uvu";
@@ -12,9 +11,9 @@ import { LOGICAL_BITS } from "../../../src/base/index.js";
 import { CommitUndeterminedError, type TxnClient } from "../../../src/client/index.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
 import { errorpb, fromBigInt } from "../../../src/pb/index.js";
+import { eventually } from "../../support/eventually.js";
 import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
-import { within } from "../../support/within.js";
 
 const test = suite("txn commit");
 // An async commit or 1PC falls back after a fixed 2 s, and requests are counted.
@@ -70,7 +69,7 @@ test("two phases: a prewrite that gets no answer has committed nothing", () =>
     const error = await failure(txn.commit());
     assert.not.instance(error, CommitUndeterminedError);
     assert.is(txn.state, "rolledBack");
-    await within(5000, "rolled back", () => wire.sent("BatchRollback") > 0);
+    await eventually("rolled back", () => wire.sent("BatchRollback") > 0);
     assert.equal(await read(await connect(), "unanswered"), []);
   }));
 
@@ -275,7 +274,7 @@ test("close() waits for the second half of commits, but not for ever", () =>
       await txn.commit();
       const began = performance.now();
       const closed = client.close().then(() => performance.now() - began);
-      await within(5000, "the secondary is on its way", () => held.length > 0);
+      await eventually("the secondary is on its way", () => held.length > 0);
       if (isSlow) assert.ok((await closed) >= 290);
       for (const release of held) release();
       await closed;

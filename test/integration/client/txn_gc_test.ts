@@ -19,10 +19,10 @@ import { TXN_CLIENT_DEFAULTS } from "../../../src/client/txn/options.js";
 import type { GcState, PdClient } from "../../../src/pd_client/index.js";
 import type { PdReply } from "../../../src/region/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
+import { eventually } from "../../support/eventually.js";
 import { patientPd } from "../../support/pd/patient.js";
 import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { failure, pairs, startTxnCluster, text } from "../../support/txn/cluster.js";
-import { within } from "../../support/within.js";
 
 const test = suite("txn gc");
 // A client must set its barrier within the life time of 2 s.
@@ -81,11 +81,10 @@ test("a living transaction and a snapshot keep what they see; GC follows when th
   await other.close();
   const later = await now();
   const isHeld = async (): Promise<boolean> => (await stateOf()).gcSafePoint === txn.startTs;
-  await within(LIMIT_MS, "GC comes as far as the transaction", isHeld);
+  await eventually("GC comes as far as the transaction", isHeld);
   const { barriers } = await stateOf();
   assert.is(barriers.length, 1, "one barrier for the client");
-  await within(
-    LIMIT_MS,
+  await eventually(
     "the life time passes",
     async () => (await now()) > later + (3000n << LOGICAL_BITS),
   );
@@ -96,7 +95,7 @@ test("a living transaction and a snapshot keep what they see; GC follows when th
   assert.is(text(await snapshot.get("k")), "old");
   await client.close();
   assert.equal((await stateOf()).barriers, []);
-  await within(LIMIT_MS, "GC goes on", async () => (await stateOf()).gcSafePoint > later);
+  await eventually("GC goes on", async () => (await stateOf()).gcSafePoint > later);
 });
 
 test("what GC has passed is an error, from PD at once, from the store without PD's help", async () => {
@@ -114,9 +113,9 @@ test("what GC has passed is an error, from PD at once, from the store without PD
   await txn.put("gone", "mine");
   const locking = await deaf.begin({ pessimistic: true });
   await put(client, "gone", "theirs");
-  await within(LIMIT_MS, "GC passes", async () => (await stateOf()).gcSafePoint > locking.startTs);
+  await eventually("GC passes", async () => (await stateOf()).gcSafePoint > locking.startTs);
   const snapshot = await deaf.snapshot(old);
-  await within(LIMIT_MS, "the store hears of it", async () => {
+  await eventually("the store hears of it", async () => {
     const outcome = await snapshot.get("gone").then(text, (error: Error) => error);
     return outcome instanceof GcTooEarlyError && outcome.gcSafePoint > locking.startTs;
   });

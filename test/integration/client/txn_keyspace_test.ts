@@ -18,9 +18,9 @@ import { API_VERSION, keyFromRaw, keyspacePrefix } from "../../../src/codec/inde
 import { fromBigInt, kvrpcpb, methodInfo } from "../../../src/pb/index.js";
 import { callUnary, openChannel } from "../../../src/pd_client/index.js";
 import type { Cluster, ClusterRegion } from "../../../src/testing/index.js";
+import { eventually } from "../../support/eventually.js";
 import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { failure, onTxnCluster, pairs, text, Wire } from "../../support/txn/cluster.js";
-import { within } from "../../support/within.js";
 
 const test = suite("txn keyspace");
 // A small budget leaves no room to ask PD again.
@@ -52,7 +52,7 @@ async function splitKeyspace(cluster: Cluster, key: Uint8Array): Promise<void> {
   const reply = await callUnary(channel, method, { context, splitKeys: [key] }, 10_000);
   channel.close();
   assert.ok(reply.ok && reply.value.regionError === null, "the split was refused");
-  await within(10_000, "PD knows", async () => (await cluster.regions()).length > regions.length);
+  await eventually("PD knows", async () => (await cluster.regions()).length > regions.length);
 }
 
 test("reads, writes and scans over regions", () =>
@@ -148,7 +148,7 @@ test("GC ends the locks of all keyspaces, and those of TiDB beside them", () =>
     let resolved = 0;
     const gc = await connectTxnAdmin({ pdEndpoints: cluster.pdEndpoints, ...V2 });
     try {
-      await within(20_000, "all locks have expired", async () => {
+      await eventually("all locks have expired", async () => {
         const safePoint = await client.timestamp();
         const { oldestAlive, resolvedLocks } = await gc.resolve(safePoint);
         resolved += resolvedLocks;

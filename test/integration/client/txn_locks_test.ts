@@ -3,7 +3,6 @@
  * deadlocks, heartbeats. One real store; clients lose requests where a test says so.
  *
  * @variants REQUEST_BATCH=on,off
- * @timeout 180
  * @seconds 20
  * @full
  */
@@ -18,9 +17,9 @@ import {
   WriteConflictError,
 } from "../../../src/client/index.js";
 import { toBigInt } from "../../../src/pb/index.js";
+import { eventually } from "../../support/eventually.js";
 import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
-import { within } from "../../support/within.js";
 
 const test = suite("txn locks");
 // Locks must not expire, a store's wait must not end, and an async commit has a fixed 2 s.
@@ -182,7 +181,7 @@ test("a lock may be waited for longer than a store waits", () =>
     await holder.put("woken", "1");
     const waiter = await other.begin({ pessimistic: true, lockWaitMs: 20_000 });
     const waiting = waiter.put("woken", "2");
-    await within(20_000, "several waits", () => wire.sent("PessimisticLock") > 3);
+    await eventually("several waits", () => wire.sent("PessimisticLock") > 3);
     await holder.commit();
     await waiting;
     await waiter.commit();
@@ -209,7 +208,7 @@ test("locks that are given back late do not take newer ones with them", () =>
       answers++;
     });
     release();
-    await within(5000, "given back", () => answers > 0);
+    await eventually("given back", () => answers > 0);
     const rival = await other.begin({ pessimistic: true, lockWaitMs: 0 });
     assert.instance(await failure(rival.lockKeys(["late/a"])), LockTimeoutError);
     await Promise.all([holder.rollback(), txn.rollback(), rival.rollback()]);
@@ -269,7 +268,7 @@ test("a deadlock ends one of the two, with the chain", () =>
     await second.put("circle/b", "2");
     const waiting = first.put("circle/b", "1");
     const error = (await failure(
-      within(10_000, "a deadlock", async () => {
+      eventually("a deadlock", async () => {
         await second.put("circle/a", "2", { lockWaitMs: 5000 });
         return true;
       }),
@@ -306,7 +305,7 @@ test("heartbeats keep a long transaction alive; without them others end it", () 
     const lost = await silent.begin({ pessimistic: true });
     await lost.put("long/b", "1");
     await other.put("long/b", "2", { lockWaitMs: 15_000 });
-    await within(5000, "the other's heartbeat", () => wire.sent("TxnHeartBeat") > sent);
+    await eventually("the other's heartbeat", () => wire.sent("TxnHeartBeat") > sent);
     await other.commit();
     assert.instance(await failure(lost.commit()), TxnAbortedError);
     assert.equal(await read(client, "long/"), ["long/a=2", "long/b=2"]);
@@ -322,7 +321,7 @@ for (const batchCommands of [true, false])
       await txn.lockKeys(["back/b", "back/c"]);
       await txn.rollback();
       assert.is(txn.state, "rolledBack");
-      await within(5000, "rolled back", () => wire.sent("PessimisticRollback") > 0);
+      await eventually("rolled back", () => wire.sent("PessimisticRollback") > 0);
       // Half of the time after which the locks expire by themselves.
       const other = await client.begin({ pessimistic: true, lockWaitMs: 10_000 });
       await other.lockKeys(["back/a", "back/b", "back/c"]);

@@ -2,7 +2,6 @@
  * TxnClient against one real store: reads, writes, conflicts, scans over regions, modes of commit.
  *
  * @variants REQUEST_BATCH=on,off
- * @timeout 120
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,8 +1,6 @@
 /**
  * Transactions whose keys need no write: inserted and deleted again, locked, read for update. Commit
  * checks them as it checks others, in each mode.
- *
- * @timeout 120
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";

@@ -3,7 +3,6 @@
  * raw pairs and transactions on one cluster of API V2.
  *
  * @full
- * @timeout 120
  * @seconds 10
  */
 import { test } from "uvu";

@@ -1,14 +1,13 @@
 /**
  * PD merges small regions of real stores under load.
  * @full
- * @timeout 300
  * @seconds 60
  * @waits
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { QUICK_BACK_MS, underLoad } from "../../support/cluster_load.js";
-import { within } from "../../support/within.js";
+import { eventually } from "../../support/eventually.js";
 
 const test = suite("merge");
 
@@ -20,7 +19,7 @@ test("regions that were split are merged again; no write is lost", async () => {
     const body = JSON.stringify({ "schedule.split-merge-interval": "10s" });
     const url = `http://${cluster.pdEndpoints[0]}/pd/api/v1/config`;
     assert.is((await fetch(url, { method: "POST", body })).status, 200);
-    await within(90_000, "one region", async () => (await cluster.regions()).length === 1);
+    await eventually("one region", async () => (await cluster.regions()).length === 1);
     await load.back(QUICK_BACK_MS);
     await load.reaches(load.history.acknowledged + 100);
   });

@@ -10,11 +10,10 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { LoadedCluster } from "../../support/cluster_load.js";
+import { eventually } from "../../support/eventually.js";
 import { ANY_STORE_PORTS, Rutile, runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
-const LIMIT_MS = 120_000;
 const dataDir = tmpDir("old-copy");
 const loaded = new LoadedCluster({ dataDir, config: { "engine.binding": "auto" } });
 
@@ -76,13 +75,13 @@ test("a store on an old copy is refused at each start, and its replacement gets 
       assert.match(store.stderr, `store ${id} was started on an old copy`);
       assert.not.match(store.stderr, /^\s+at /m);
     }
-    await within(LIMIT_MS, "the store is deleted", async () => {
+    await eventually("the store is deleted", async () => {
       const { code } = await runRutile([...pd, "store", "delete", id, "--force"]);
       return code === 0;
     });
     rmSync(join(dataDir, "store-2"), { recursive: true });
     await cluster.restart(1);
-    await within(LIMIT_MS, "three replicas without the old store", async () =>
+    await eventually("three replicas without the old store", async () =>
       (await cluster.regions()).every(
         ({ peers }) => peers.length === 3 && peers.every(({ storeId }) => `${storeId}` !== id),
       ),

@@ -8,11 +8,9 @@
  */
 import { suite } from "uvu";
 import { LoadedCluster, QUICK_BACK_MS } from "../../support/cluster_load.js";
-import { within } from "../../support/within.js";
+import { eventually } from "../../support/eventually.js";
 
 const test = suite("restart");
-/** They go on, however slow the machine is. */
-const WRITES_MS = 60_000;
 const loaded = new LoadedCluster();
 test.after(() => loaded.stop());
 
@@ -38,7 +36,7 @@ test("PD is killed and starts again; stores serve meanwhile", async () => {
   await loaded.underLoad(async (cluster, load) => {
     const before = load.acknowledged;
     await cluster.killPd();
-    await within(WRITES_MS, "writes without PD", () => load.acknowledged > before + 50);
+    await eventually("writes without PD", () => load.acknowledged > before + 50);
     await cluster.startPd();
     await load.back(QUICK_BACK_MS);
   });

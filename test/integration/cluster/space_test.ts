@@ -15,11 +15,10 @@ import { connect } from "../../../src/client/index.js";
 import { Cluster, type ClusterOptions } from "../../../src/testing/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { QUICK } from "../../support/cluster_load.js";
+import { eventually } from "../../support/eventually.js";
 import { storedBytes } from "../../support/store/stored_bytes.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
-const LIMIT_MS = 120_000;
 const KEYS = Array.from({ length: 100 }, (_, i) => `k${1000 + i}`);
 const VALUE_BYTES = 128 * 1024;
 const DATA_BYTES = KEYS.length * VALUE_BYTES;
@@ -79,24 +78,24 @@ test("transactional deletes: after GC the space comes back and the Regions merge
   };
   await withCluster({ config }, async ({ bytesOf, client, keys }) => {
     for (const key of KEYS) await client.transaction((t) => t.put(key, randomBytes(VALUE_BYTES)));
-    await within(LIMIT_MS, "several Regions, which count each key once", async () => {
+    await eventually("several Regions, which count each key once", async () => {
       const counts = await keys();
       return counts.length > 1 && counts.reduce((a, b) => a + b) === KEYS.length;
     });
     await client.transaction(async (t) => {
       for (const key of KEYS) await t.delete(key);
     });
-    await within(LIMIT_MS, "the space", () => bytesOf(0) < DATA_BYTES / 4);
-    await within(LIMIT_MS, "one empty Region", async () => (await keys()).join() === "0");
+    await eventually("the space", () => bytesOf(0) < DATA_BYTES / 4);
+    await eventually("one empty Region", async () => (await keys()).join() === "0");
   });
 });
 
 test("a store gives back the space of a replica that is removed", async () => {
   await withCluster({ stores: 2 }, async ({ bytesOf, client, cluster, ctl }) => {
     for (const key of KEYS) await client.put(key, randomBytes(VALUE_BYTES));
-    await within(LIMIT_MS, "two copies", () => Math.min(bytesOf(0), bytesOf(1)) >= DATA_BYTES);
+    await eventually("two copies", () => Math.min(bytesOf(0), bytesOf(1)) >= DATA_BYTES);
     assert.is((await ctl("config", "set", "replication.max-replicas=1")).code, 0);
-    await within(LIMIT_MS, "one copy", () => Math.min(bytesOf(0), bytesOf(1)) < DATA_BYTES / 4);
+    await eventually("one copy", () => Math.min(bytesOf(0), bytesOf(1)) < DATA_BYTES / 4);
     assert.is((await client.get("k1000"))?.length, VALUE_BYTES);
     assert.equal(cluster.deaths, []);
   });
@@ -111,7 +110,7 @@ test("ctl compact frees what the store would leave, and says what it cannot do",
     await client.deleteRange("k1001", "l");
     assert.ok(bytesOf(0) >= DATA_BYTES);
     // The log may not be truncated yet at the first attempt.
-    await within(LIMIT_MS, "the space", async () => {
+    await eventually("the space", async () => {
       const { code, out } = await ctl("compact");
       assert.equal([code, JSON.parse(out)[0].result], [0, "compacted"]);
       return bytesOf(0) < MIB;

@@ -2,7 +2,6 @@
  * The table of methods in docs/compatibility.md against a running node: a method is listed as served if and only
  * if the node does not answer UNIMPLEMENTED. Every method of every listed service is asked.
  * @full
- * @timeout 240
  * @seconds 25
  * @waits
  */

@@ -19,8 +19,8 @@ import { registerUp } from "../../../src/cli/up.js";
 import { TxnClient } from "../../../src/client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { blocksOf, PAGES } from "../../support/docs/pages.js";
+import { eventually } from "../../support/eventually.js";
 import { startRutile } from "../../support/process/rutile_process.js";
-import { within } from "../../support/within.js";
 import { ROOT } from "../../tidy/sources.js";
 
 const test = suite("commands of the manual");
@@ -109,7 +109,7 @@ test("operations: transactions and a lock look as the page says", async () => {
     for (const value of ["100", "70"]) {
       await client.transaction((txn) => txn.put("account/alice", value));
     }
-    await within(60_000, "a resolved timestamp", async () => {
+    await eventually("a resolved timestamp", async () => {
       const { out } = await runCtl("--pd", node.ready.pd, "--json", "txn");
       return out.includes('"resolved_ts"');
     });

@@ -2,7 +2,6 @@
  * Each RocksDB binding opens what the other wrote: written, flushed, merged, reopened, in both
  * directions, with equal hashes of all entries.
  * @full
- * @timeout 90
  */
 import { join } from "node:path";
 import { test } from "uvu";

@@ -4,7 +4,6 @@
  * was acknowledged is there; only the end of the newest log may be missing, never a middle.
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @timeout 180
  */
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

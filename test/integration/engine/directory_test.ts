@@ -9,13 +9,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { bindingOfEnvironment, bindingPresent } from "../../support/engine/harness.js";
 import { engineOutcome, startEngine } from "../../support/engine/process.js";
+import { eventually } from "../../support/eventually.js";
 import { hasProgram, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const binding = bindingOfEnvironment();
 const root = tmpDir("directory");
-const WAIT_MS = 60_000;
 
 const open = (path: string, before: readonly string[] = []): ReturnType<typeof engineOutcome> =>
   engineOutcome(binding, ["open", path], before);
@@ -24,7 +23,7 @@ function directoryTests(): void {
   test("a second process is refused with the directory and the pid; a killed one locks nothing", async () => {
     const path = join(root, "locked");
     const holder = startEngine(binding, ["hold", path]);
-    await within(WAIT_MS, "the holder has it open", () => holder.lines.length > 0);
+    await eventually("the holder has it open", () => holder.lines.length > 0);
     const refused = await open(path);
     assert.is(refused.code, "RUTILE:Engine:Locked");
     assert.match(refused.message ?? "", path);
@@ -36,7 +35,7 @@ function directoryTests(): void {
 
   test("a process that exits without closing ends with its own exit code", async () => {
     const holder = startEngine(binding, ["hold", join(root, "unclosed")]);
-    await within(WAIT_MS, "the holder has it open", () => holder.lines.length > 0);
+    await eventually("the holder has it open", () => holder.lines.length > 0);
     holder.child.stdin?.end();
     assert.equal(await holder.ended, { code: 0, signal: null }, holder.errors());
   });

@@ -2,7 +2,6 @@
  * An acknowledged synced write has reached fdatasync: a trace of the process shows a finished one
  * between any two acknowledgements. The same check must find fault with unsynced writes.
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @timeout 120
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -2,7 +2,6 @@
  * A disk that is full, or fills up, while a directory opens: the error says so and names the path, the
  * process goes on, and everything acknowledged is there once there is room.
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @timeout 60
  */
 import { cpSync } from "node:fs";
 import { join } from "node:path";

@@ -2,7 +2,6 @@
  * Blocks of a table that rot while the engine is open: every read gives what was written or says that
  * it cannot read. Never "no such key", never the end of a range that goes on, never another value.
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @timeout 60
  */
 
 import { closeSync, openSync, readdirSync, readFileSync, writeSync } from "node:fs";

@@ -7,8 +7,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_LOGGER, NULL_METRICS } from "../../../src/base/index.js";
 import { directRead, frameOf, grpcInjector, listenFront } from "../../../src/net/index.js";
+import { eventually } from "../../support/eventually.js";
 import { REAL_CLOCK } from "../../support/time/clocks.js";
-import { within } from "../../support/within.js";
 
 const frame = (text: string): Buffer => frameOf(Buffer.from(text));
 
@@ -52,7 +52,7 @@ async function exchange(chunks: readonly Buffer[], readsLate = false) {
       "grpc-encoding": "gzip",
     });
     const answered = once(call, "response");
-    const reader = await within(10_000, "the call arrives", () => served);
+    const reader = await eventually("the call arrives", () => served);
     for (const chunk of chunks) {
       await new Promise((resolve) => call.write(chunk, resolve));
       await new Promise((resolve) => client.ping(resolve));

@@ -15,10 +15,10 @@ import {
   http1Injector,
   listenFront,
 } from "../../../src/net/index.js";
+import { eventually } from "../../support/eventually.js";
 import { LogLines } from "../../support/log_lines.js";
 import { bytesIdentity, ECHO, echoServer } from "../../support/server/echo.js";
 import { REAL_CLOCK } from "../../support/time/clocks.js";
-import { within } from "../../support/within.js";
 
 /** Far above what a test takes. */
 const SNIFF_MS = 60_000;
@@ -188,11 +188,11 @@ test("connections above the cap are closed; a place becomes free again", async (
   const { front, stop } = await startFront({ connectionsMax: 2 });
   const first = raw(front.port, []);
   const second = raw(front.port, []);
-  await within(1000, "both are open", () => front.connections() === 2);
+  await eventually("both are open", () => front.connections() === 2);
   await raw(front.port, []).closed;
   assert.is(front.connections(), 2);
   first.socket.destroy();
-  await within(1000, "one left", () => front.connections() === 1);
+  await eventually("one left", () => front.connections() === 1);
   assert.is(await httpGet(front.port, "/place"), "saw /place");
   second.socket.destroy();
   await stop();
@@ -256,7 +256,7 @@ test("shutdown cuts a call that never ends after the grace time, channelz on or 
       { logger: new LogLines(), clock: REAL_CLOCK, metrics: NULL_METRICS },
     );
     const answer = echo(front.port, "waits").catch((error: ServiceError) => error.code);
-    await within(1000, "called", () => called);
+    await eventually("called", () => called);
     const started = performance.now();
     await grpc.shutdown(100);
     assert.ok(performance.now() - started < 15_000, `channelz ${channelz}`);

@@ -7,12 +7,11 @@ import * as assert from "uvu/assert";
 import { NULL_LOGGER, NULL_METRICS } from "../../../src/base/index.js";
 import { grpcInjector, listenFront } from "../../../src/net/index.js";
 import { serviceDefinition } from "../../../src/pb/index.js";
-import { within } from "../../support/within.js";
+import { eventually } from "../../support/eventually.js";
 
 const CLOCK = { nowMs: () => Date.now(), monotonicMs: () => performance.now() };
 /** Far above what the test may take: a stop that waits for it fails. */
 const GRACE_MS = 60_000;
-const LIMIT_MS = 5_000;
 const PREFACE = Buffer.concat([
   Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
   Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]),
@@ -42,8 +41,8 @@ test("a shutdown that begins while a reset connection is being torn down ends", 
   client.once("data", () => client.resetAndDestroy());
   client.write(PREFACE);
   try {
-    await within(LIMIT_MS, "the shutdown begins", () => stopping);
-    assert.ok(await within(LIMIT_MS, "the shutdown ends", () => stopped));
+    await eventually("the shutdown begins", () => stopping);
+    assert.ok(await eventually("the shutdown ends", () => stopped));
   } finally {
     await front.destroy();
   }

@@ -23,11 +23,11 @@ import {
   type TlsFiles,
 } from "../../../src/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
+import { eventually } from "../../support/eventually.js";
 import { LogLines } from "../../support/log_lines.js";
 import { bytesIdentity, ECHO, echoServer } from "../../support/server/echo.js";
 import { REAL_CLOCK } from "../../support/time/clocks.js";
 import { ignoreStalls } from "../../support/time/ignore_stalls.js";
-import { within } from "../../support/within.js";
 
 // Half a handshake must arrive within the short time that closes a silent client.
 ignoreStalls(test);
@@ -124,7 +124,7 @@ test("one port serves gRPC and HTTP/1.1 by TLS, and forgets closed connections",
     ]),
     ["over h2", "saw /a", large],
   );
-  await within(2000, "all are closed", () => front.connections() === 0);
+  await eventually("all are closed", () => front.connections() === 0);
   assert.equal(logs.lines, []);
   await stop();
 });
@@ -150,7 +150,7 @@ test("each refused client gets a reason, and so does the log", async () => {
   for (const [files, expected, reason] of cases) {
     logs.lines.length = 0;
     assert.match(await echo(address, clientTls(files), "no"), expected);
-    await within(1000, reason, () => reasons(logs).includes(reason));
+    await eventually(reason, () => reasons(logs).includes(reason));
     assert.is(logs.lines[0]?.fields.peer, "127.0.0.1");
   }
   assert.is(await echo(address, clientTls(clientFiles), "others are served"), "others are served");
@@ -218,7 +218,7 @@ test("silence after the handshake, garbage and half a handshake are closed", asy
   await talk("\x01\x02\x03");
   const half = connect(front.port, "127.0.0.1", () => half.write(Buffer.from("160301", "hex")));
   half.on("error", () => {});
-  await within(1000, "half a handshake is open", () => front.connections() === 1);
+  await eventually("half a handshake is open", () => front.connections() === 1);
   await stop();
   assert.is(front.connections(), 0);
 });

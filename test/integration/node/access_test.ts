@@ -1,7 +1,6 @@
 /**
  * Access rules in a running node: raw and transactional clients, PD, HTTP, and a token.
  * @full
- * @timeout 240
  * @seconds 25
  * @waits
  */
@@ -12,8 +11,8 @@ import { RawClient, type TlsOptions, TxnClient } from "../../../src/client/index
 import { askHttp } from "../../../src/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
 import { runCtl } from "../../support/client/ctl.js";
+import { eventually } from "../../support/eventually.js";
 import { type RutileProcess, startRutile } from "../../support/process/rutile_process.js";
-import { within } from "../../support/within.js";
 
 const authority = new TestAuthority();
 const server = authority.issue("server");
@@ -149,7 +148,7 @@ test("changes of the cluster and pages with keys need more", async () => {
   const page = (path: string, files: TlsOptions) => askHttp(status, path, {}, clientTls(files));
   assert.is((await page("/metrics", { ca: server.ca })).status, 200);
   for (const path of ["/live", "/status", "/ready"]) {
-    await within(60_000, path, async () => (await page(path, { ca: server.ca })).status === 200);
+    await eventually(path, async () => (await page(path, { ca: server.ca })).status === 200);
   }
   for (const path of ["/live", "/ready", "/health", "/version", "/pd/api/v2/ready"]) {
     assert.is((await askHttp(node.ready.pd, path, {}, clientTls(app))).status, 200, path);

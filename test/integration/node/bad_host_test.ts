@@ -2,7 +2,6 @@
  * A host that is not as it should be: addresses that cannot be used, a PD that has no address, few
  * files, configuration files that are wrong. A full disk: full_disk_test.ts.
  * @full
- * @timeout 120
  * @seconds 8
  * @waits
  */
@@ -12,9 +11,9 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
 import { openRaw } from "../../support/client/raw_grpc.js";
+import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, Rutile, runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const test = suite("bad host");
 
@@ -56,9 +55,7 @@ test("a PD whose name does not resolve is waited for, and named in the log", asy
   const ports = ["--addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0"];
   const dir = tmpDir("unresolved");
   const store = new Rutile(["store", "--data-dir", dir, "--pd-endpoints", pd, ...ports]);
-  await within(20_000, "the store waits", () =>
-    /\[WARN\].*no-host\.invalid:2379/.test(store.stderr),
-  );
+  await eventually("the store waits", () => /\[WARN\].*no-host\.invalid:2379/.test(store.stderr));
   assert.is((await store.stop()).code, 0);
 });
 

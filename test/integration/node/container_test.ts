@@ -10,9 +10,9 @@ import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.js";
 import { askHttp, socketAddress } from "../../../src/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
+import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const test = suite("container");
 
@@ -55,11 +55,11 @@ for (const files of [undefined, new TestAuthority().issue("server")]) {
       await rutile.printed(`--pd-endpoints ${pd.address}`);
       const ask = (path: string) =>
         askHttp(ready.pd as string, path, {}, files && clientTls(files));
-      await within(LIMIT_MS, "the page reads keys", async () => {
+      await eventually("the page reads keys", async () => {
         return (await ask("/dashboard/api/keys?kind=raw")).ok;
       });
       assert.ok((await ask("/dashboard/api/overview")).ok);
-      await within(LIMIT_MS, "a round of GC", async () =>
+      await eventually("a round of GC", async () =>
         /"gc_safe_point": ?"?[1-9]/.test((await ask("/pd/api/v1/gc/safepoint")).text),
       );
       assert.equal([pd.cut, store.cut, status.cut], [0, 0, 0]);

@@ -1,16 +1,15 @@
 /**
  * What ends a running process: a failed write, a bug; and what must not: a broken terminal.
  * @full
- * @timeout 240
  * @seconds 17
  * @waits
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { openRaw } from "../../support/client/raw_grpc.js";
+import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const test = suite("failure");
 
@@ -94,7 +93,7 @@ async function endUnderLoad(end: (rutile: Rutile) => Promise<void>): Promise<voi
     }
   };
   const lanes = Array.from({ length: 16 }, (_, at) => lane(`lane${at}-`));
-  await within(60_000, "load is under way", () => answered.length > 100);
+  await eventually("load is under way", () => answered.length > 100);
   await end(first);
   await Promise.all(lanes);
   raw.close();

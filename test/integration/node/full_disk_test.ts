@@ -2,7 +2,6 @@
  * A disk that is full at the start, fills up, and is emptied: what the process, its log and clients say,
  * and that nothing acknowledged is lost.
  * @full
- * @timeout 240
  * @seconds 12
  * @waits
  */
@@ -14,9 +13,9 @@ import { MIB } from "../../../src/base/index.js";
 import { ClientError, RawClient } from "../../../src/client/index.js";
 import { openRaw } from "../../support/client/raw_grpc.js";
 import { type SmallDisk, withSmallDisk } from "../../support/engine/small_disk.js";
+import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, Rutile, runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const test = suite("full disk");
 const DISK_BYTES = 256 * MIB;
@@ -24,10 +23,10 @@ const DISK_BYTES = 256 * MIB;
 /** The error of a client that gave up names the disk and the store, not an address. */
 async function clientSaysDisk(pd: string): Promise<void> {
   // The short budget is for the put. A busy PD may use it up, so the region is looked up first.
-  const client = await within(60_000, "a client", () =>
+  const client = await eventually("a client", () =>
     RawClient.connect({ pdEndpoints: [pd], retryBudgetMs: 1000 }).catch(() => undefined),
   );
-  await within(60_000, "a read", () =>
+  await eventually("a read", () =>
     client.get("k").then(
       () => true,
       () => false,
@@ -59,7 +58,7 @@ async function fillAndFree(disk: SmallDisk): Promise<void> {
       () => "",
       (error: Error) => error.message,
     );
-  const refusal = await within(5000, "a write to be refused", async () => {
+  const refusal = await eventually("a write to be refused", async () => {
     const answer = await put("probe");
     return answer === "" ? undefined : answer;
   });
@@ -69,7 +68,7 @@ async function fillAndFree(disk: SmallDisk): Promise<void> {
   assert.equal(await raw.get(Buffer.from("before99")), value, "reads go on");
   assert.is(await raw.get(Buffer.from("during0")), undefined, "what was refused is not there");
   disk.makeRoom();
-  await within(5000, "writes to be taken again", async () => (await put("after")) === "");
+  await eventually("writes to be taken again", async () => (await put("after")) === "");
   const told = rutile.stderr.match(/the disk is full: writes are refused/g) ?? [];
   assert.is(told.length, 1, "the log says so once");
   assert.equal(await raw.get(Buffer.from("after")), value);
@@ -79,7 +78,7 @@ async function fillAndFree(disk: SmallDisk): Promise<void> {
   const again = new Rutile(args);
   const ready = await again.ready();
   assert.match(ready.warning as string, /writes are refused: the disk of .* is full/);
-  await within(5000, "the block on the terminal", () => /WARNING +writes are/.test(again.stdout));
+  await eventually("the block on the terminal", () => /WARNING +writes are/.test(again.stdout));
   disk.makeRoom();
   const reopened = await openRaw(ready.pd as string);
   for (let i = 0; i < 100; i++) {

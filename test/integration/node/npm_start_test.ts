@@ -1,7 +1,6 @@
 /**
  * `npm start` as service managers and shells end it: the signal goes to npm, and what serves must end
  * with it.
- * @timeout 180
  */
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -10,12 +9,11 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, type Ready } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const ROOT = fileURLToPath(new URL("../../../../../", import.meta.url));
-const LIMIT_MS = 60_000;
 
 function answers(address: string): Promise<boolean> {
   const [host = "", port] = address.split(":");
@@ -47,7 +45,7 @@ test("SIGTERM of npm stops the node: exit code 0, and nobody listens any more", 
     npm.once("close", (code, signal) => resolve([code, signal])),
   );
   try {
-    const ready = await within(LIMIT_MS, "npm start serves", () => {
+    const ready = await eventually("npm start serves", () => {
       if (npm.exitCode !== null) throw new Error(`npm start ended: ${output}`);
       return existsSync(readyFile) && (JSON.parse(readFileSync(readyFile, "utf8")) as Ready);
     });

@@ -4,10 +4,10 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { eventually } from "../../support/eventually.js";
 import { Rutile } from "../../support/process/rutile.js";
 import { requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const CHILD_SERVER = new URL("../../../src/node/local/child.js", import.meta.url);
 const withProc = requires("/proc", () => existsSync("/proc/self/stat")) ? test : test.skip;
@@ -50,7 +50,7 @@ withProc(
     const [pid, group] = JSON.parse(printed.toString()) as [number, number];
     try {
       assert.is(group, pid);
-      await within(60_000, "the end of the child", () => hasEnded(pid));
+      await eventually("the end of the child", () => hasEnded(pid));
     } finally {
       if (!hasEnded(pid)) process.kill(pid, "SIGKILL");
     }

@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.js";
+import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, ANY_STORE_PORTS, Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const test = suite("restart");
 
@@ -70,7 +70,7 @@ test("a store that is removed exits 0, and again at each later start", async () 
     stores: { store: { id: number; address: string } }[];
   };
   const id = stores.find((each) => each.store.address === address)?.store.id;
-  await within(LIMIT_MS, "PD takes the removal", async () => {
+  await eventually("PD takes the removal", async () => {
     return (await fetch(`http://${pd}/pd/api/v1/store/${id}`, { method: "DELETE" })).ok;
   });
   for (const run of [() => store, () => new Rutile(args, { env })]) {

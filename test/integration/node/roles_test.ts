@@ -1,7 +1,6 @@
 /**
  * PD and stores as processes of their own: any order, waiting, coming back elsewhere, refusals.
  * @full
- * @timeout 240
  * @seconds 25
  * @waits
  */
@@ -11,9 +10,9 @@ import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { openRaw } from "../../support/client/raw_grpc.js";
+import { eventually } from "../../support/eventually.js";
 import { Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const test = suite("roles");
 const bytes = (text: string): Uint8Array => Buffer.from(text);
@@ -41,8 +40,7 @@ test("a store that starts before PD waits, says so, and serves once PD is there"
   const dir = tmpDir("roles");
   const port = await freePort();
   const store = startStore(dir, `127.0.0.1:${port}`);
-  await within(
-    60_000,
+  await eventually(
     "the store says that it waits for PD",
     () => /\[WARN\].*127\.0\.0\.1/.test(store.stderr) || /\[WARN\].*pd/i.test(store.stderr),
   );
@@ -60,7 +58,7 @@ test("a store that starts before PD waits, says so, and serves once PD is there"
 
 test("a store that waits for PD stops on SIGTERM with 0", async () => {
   const store = startStore(tmpDir("roles"), `127.0.0.1:${await freePort()}`);
-  await within(60_000, "the store waits", () => /\[WARN\]/.test(store.stderr));
+  await eventually("the store waits", () => /\[WARN\]/.test(store.stderr));
   assert.equal(await store.stop(), { code: 0, signal: null });
 });
 

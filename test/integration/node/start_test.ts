@@ -1,7 +1,6 @@
 /**
  * `rutile start` as a process: ready file and block, restart, ports, signals, bad directories.
  * @full
- * @timeout 300
  * @seconds 30
  * @waits
  */
@@ -12,9 +11,9 @@ import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { openRaw } from "../../support/client/raw_grpc.js";
+import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, Rutile, runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const test = suite("start");
 
@@ -113,7 +112,7 @@ test("a second start finds the data, on other ports PD reports the new address",
 test("the line that tells how to try it does what it says", async () => {
   const rutile = new Rutile(["start", "--memory", ...ANY_PORTS]);
   await rutile.ready();
-  const line = await within(5000, "the block", () => /rutile -- (ctl .*)$/m.exec(rutile.stdout));
+  const line = await eventually("the block", () => /rutile -- (ctl .*)$/m.exec(rutile.stdout));
   const [ctl, ...rest] = (line[1] as string).split(" ");
   const put = await runRutile([ctl as string, ...rest]);
   assert.equal([put.code, put.stderr], [0, ""]);

@@ -2,14 +2,12 @@
  * A cluster in one process that is stopped after any number of turns of the event loop since its
  * start began: it ends, and nothing stays open.
  * @full
- * @timeout 300
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster } from "../../../src/testing/index.js";
-import { within } from "../../support/within.js";
+import { eventually } from "../../support/eventually.js";
 
-const LIMIT_MS = 60_000;
 /** PD's GC leader makes rounds as soon as the store is there. */
 const CONFIG = { "gc.run-interval": "100ms", "gc.life-time": "100ms", "gc.poll-interval": "10ms" };
 /** The start of PD and one store takes about 100. */
@@ -40,9 +38,9 @@ test("a stop in the middle of a start ends it, and leaves nothing open", async (
     void starting.then((how) => {
       end = how;
     });
-    await within(LIMIT_MS, `the end of a start after ${turns} turns`, () => end !== undefined);
+    await eventually(`the end of a start after ${turns} turns`, () => end !== undefined);
     await cluster.stop();
-    await within(LIMIT_MS, `nothing open after ${turns} turns`, () => open() === "");
+    await eventually(`nothing open after ${turns} turns`, () => open() === "");
   }
   assert.is(open(), "");
 });

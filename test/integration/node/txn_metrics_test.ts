@@ -1,17 +1,16 @@
 /**
  * The metrics of transactions over HTTP: a command moves those that TiKV's dashboards chart, and by
  * the right amount. The slow log of the same process.
- * @timeout 120
  * @full
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8, utf8Decode } from "../../../src/base/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../src/pb/index.js";
+import { eventually } from "../../support/eventually.js";
 import type { MetricsPage } from "../../support/metrics/page.js";
 import { BatchClient, unary } from "../../support/store/tikv_server.js";
 import { mustOk, TxnStage } from "../../support/txn/stage.js";
-import { within } from "../../support/within.js";
 
 const CONFIG = `
 slow-log-threshold = "0s"
@@ -218,7 +217,7 @@ test("lock waits, wake-ups, deadlocks and locks in memory", async () => {
   assert.equal((await stage.lock(first, "w1", -1)).errors, []);
   assert.equal((await stage.lock(second, "w2", -1)).errors, []);
   const waiting = stage.lock(first, "w2", LIMIT_MS);
-  const held = await within(LIMIT_MS, "a waiter", async () => {
+  const held = await eventually("a waiter", async () => {
     const page = await stage.page();
     return page.get('tikv_lock_wait_queue_entries_gauge_vec{type="waiters"}') === 1 && page;
   });
@@ -270,7 +269,7 @@ test("GC shows its safe point, versions of keys and deletes", async () => {
   mustOk(await stage.pd.advanceTxnSafePoint(safePoint));
   mustOk(await stage.pd.advanceGcSafePoint(safePoint));
   const tasks = 'tikv_gcworker_gc_tasks_vec{task="gc"}';
-  const after = await within(LIMIT_MS, "a pass of GC", async () => {
+  const after = await eventually("a pass of GC", async () => {
     const page = await stage.page();
     return page.get(tasks) > before.get(tasks) && page;
   });
@@ -290,7 +289,7 @@ test("GC shows its safe point, versions of keys and deletes", async () => {
 
 test("resolved timestamps follow PD's clock", async () => {
   const now = await stage.ts();
-  const page = await within(LIMIT_MS, "the resolved timestamp passes a moment", async () => {
+  const page = await eventually("the resolved timestamp passes a moment", async () => {
     const scraped = await stage.page();
     return scraped.get("tikv_resolved_ts_min_resolved_ts") > Number(now) && scraped;
   });

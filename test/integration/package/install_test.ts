@@ -14,10 +14,10 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Container, composeServices, Image } from "../../support/docs/image.js";
 import { takeTour } from "../../support/docs/tour.js";
+import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { hasProgram, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../../../../..");
 const TARBALL_BYTES_MAX = 5_000_000;
@@ -169,7 +169,7 @@ if (registry) {
         const inner = name === "pd" ? "127.0.0.1:2379" : "127.0.0.1:20180";
         const check = service.check.map((word) => word.replace(inner, String(pd ?? status)));
         assert.not.equal(check, service.check, "the check asks the member's own port");
-        await within(120_000, `${name} is healthy`, () => image.exec(check) === "");
+        await eventually(`${name} is healthy`, () => image.exec(check) === "");
       }
       assertTakesPair(image, running[1] as Container);
     } finally {

@@ -12,12 +12,12 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../src/base/index.js";
 import { connect, RawClient } from "../../../src/client/index.js";
+import { eventually } from "../../support/eventually.js";
 import { regionsOf } from "../../support/page/regions.js";
 import { viewOf, withPage } from "../../support/page/served.js";
 import { Rutile } from "../../support/process/rutile.js";
 import { hasProgram, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const VIEWS = [
   ["overview", "Stores"],
@@ -111,7 +111,7 @@ async function start(context: Context): Promise<void> {
   const body = JSON.stringify({ name: "split-region", region_id: 2, policy: "usekey", keys });
   const ordered = await fetch(`http://${address}/pd/api/v1/operators`, { method: "POST", body });
   assert.is(ordered.status, 200, await ordered.text());
-  await within(30_000, "two regions", async () => {
+  await eventually("two regions", async () => {
     const answer = await fetch(`http://${address}/dashboard/api/regions`);
     return ((await answer.json()) as { total: number }).total === 2;
   });

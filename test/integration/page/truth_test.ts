@@ -15,9 +15,9 @@ import type {
   RegionsJson,
   ValueJson,
 } from "../../../src/page/web/types.js";
+import { eventually } from "../../support/eventually.js";
 import { Rutile, runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const LIMIT_MS = 120_000;
 const PATIENT = { connectTimeoutMs: LIMIT_MS, timeoutMs: LIMIT_MS };
@@ -30,7 +30,7 @@ const pd = info.pd as string;
 
 /** Asks until there is an answer: the page gives up on a stalled store sooner than a test may. */
 function api<T>(path: string): Promise<T> {
-  return within(LIMIT_MS, path, async () => {
+  return eventually(path, async () => {
     const answer = await fetch(`http://${pd}/dashboard/api/${path}`);
     return answer.ok ? ((await answer.json()) as T) : undefined;
   });
@@ -61,7 +61,7 @@ test("when up is ready, every Region has three voters", async () => {
 
 test("the terminal and the page give each store the same name and id", async () => {
   const { stores } = await api<OverviewJson>("overview");
-  await within(LIMIT_MS, "the block", () => up.stdout.includes("try it"));
+  await eventually("the block", () => up.stdout.includes("try it"));
   assert.is(stores.length, 3);
   for (const { address, id, name } of stores) {
     assert.match(up.stdout, new RegExp(`\n  ${name} ${address} .* id ${id}\n`));
@@ -101,7 +101,7 @@ test("data that is in no table file yet counts, and the heat map shows where it 
   await Promise.all(Array.from({ length: 100 }, (_, at) => client.put(`photo/${at}`, value)));
   await client.close();
   assert.match(await hottest("writtenBytes"), `72000000${hex("photo/")}`);
-  await within(LIMIT_MS, "every store reports the data", async () =>
+  await eventually("every store reports the data", async () =>
     (await api<OverviewJson>("overview")).stores.every(({ used }) => used > MIB),
   );
 });
@@ -119,7 +119,7 @@ test("without a majority, the page and ctl say which keys cannot be read", async
   const victims = info.stores.slice(1);
   for (const { pid } of victims) process.kill(pid, "SIGKILL");
   const ids = victims.map(({ id }) => id);
-  const { count, leaderless, unavailable } = await within(LIMIT_MS, "the outage", async () => {
+  const { count, leaderless, unavailable } = await eventually("the outage", async () => {
     const { regions } = await api<OverviewJson>("overview");
     return `${regions.unavailable?.stores}` === `${ids}` ? regions : undefined;
   });
@@ -144,7 +144,7 @@ test("up with too few of the directory's stores does not call itself ready", asy
   await up.stop();
   up = new Rutile([...UP, "--stores", "1"]);
   assert.match(((await up.ready()) as unknown as UpInfo).not_ready ?? "", "no majority");
-  await within(LIMIT_MS, "the block", () => up.stdout.includes("try it"));
+  await eventually("the block", () => up.stdout.includes("try it"));
   assert.match(up.stdout, /^Rutile \S+ runs, but its cluster is incomplete: keys cannot be read/);
 });
 

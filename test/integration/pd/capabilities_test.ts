@@ -4,10 +4,10 @@ import * as assert from "uvu/assert";
 import { BUILD_ID, understands, utf8 } from "../../../src/base/index.js";
 import { toSafeNumber } from "../../../src/pb/index.js";
 import { keyPath } from "../../../src/pd/storage/index.js";
+import { eventually } from "../../support/eventually.js";
 import { type TestPd, testStore, withPdOnDisk } from "../../support/pd/embedded.js";
 import { type AnyJson, ask, mustAsk } from "../../support/pd/http.js";
 import { PdLeader } from "../../support/pd/leader.js";
-import { within } from "../../support/within.js";
 
 const OLDEST = "";
 
@@ -44,7 +44,7 @@ test("a store that is silent or being removed holds a capability back; a tombsto
     const pd = await again();
     assert.equal(await merge(pd, "merge"), [false, 2]);
     await mustAsk(pd, "DELETE", "v1/store/2?force=true");
-    await within(60_000, "store 2 no longer counts", async () => (await merge(pd)).length === 1);
+    await eventually("store 2 no longer counts", async () => (await merge(pd)).length === 1);
     const { store } = await mustAsk(pd, "GET", "v1/store/2");
     assert.is(store?.state_name, "Tombstone");
   }));
@@ -79,7 +79,7 @@ test("PD orders no merge beside an old store, by itself or on request, and says 
     const both = { confVer: 1, version: 2, leader: 1 };
     await leader.report({ ...both, id: 2, peers: [{ id: 3, storeId: 1 }], endKey: utf8("m") });
     await leader.report({ ...both, id: 6, peers: [{ id: 7, storeId: 1 }], startKey: utf8("m") });
-    await within(60_000, "the checker says why", async () => {
+    await eventually("the checker says why", async () => {
       const all = (await mustAsk(pd, "GET", "v1/operators/reasons")) as unknown as AnyJson[];
       return all.some(({ reason }) => String(reason).includes(why));
     });

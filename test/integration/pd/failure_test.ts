@@ -8,6 +8,7 @@ import * as assert from "uvu/assert";
 import { TikvError, utf8 } from "../../../src/base/index.js";
 import { type Engine, type EngineOptions, openEngine } from "../../../src/engine/index.js";
 import { openDiskEngine } from "../../support/engine/harness.js";
+import { eventually } from "../../support/eventually.js";
 import {
   startBootstrapped,
   startTestPd,
@@ -15,7 +16,6 @@ import {
   testStore,
 } from "../../support/pd/embedded.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 /** Opens a memory engine whose writes fail from the moment that `broken.now` is set. */
 function breakable(broken: { now: boolean }): (options: EngineOptions) => Promise<Engine> {
@@ -74,10 +74,10 @@ test("timestamps end with the window when it cannot be saved", async () => {
   });
   assert.ok((await pd.client.timestamp()) > 0n);
   broken.now = true;
-  await within(3000, "the save failed", () => fatal === 1);
+  await eventually("the save failed", () => fatal === 1);
   const last = (await pd.client.timestamp()) >> 18n;
   const failedMs = performance.now();
-  await within(1000, "some ticks", () => performance.now() - failedMs > 200);
+  await eventually("some ticks", () => performance.now() - failedMs > 200);
   const again = (await pd.client.timestamp()) >> 18n;
   assert.is(again, last, "physical time stands still below the saved end");
   await pd.stop();

@@ -17,11 +17,10 @@ import { type errorpb, fromBigInt, kvrpcpb } from "../../../src/pb/index.js";
 import type { GcState, PdClient } from "../../../src/pd_client/index.js";
 import type { PdReply } from "../../../src/region/index.js";
 import { Cluster } from "../../../src/testing/index.js";
+import { eventually } from "../../support/eventually.js";
 import { patientPd } from "../../support/pd/patient.js";
 import { unary } from "../../support/store/tikv_server.js";
-import { within } from "../../support/within.js";
 
-const LIMIT_MS = 60_000;
 const CONFIG = {
   "gc.run-interval": "200ms",
   // A busy machine may take longer from a timestamp to the request that bears it: see `holding`.
@@ -68,13 +67,12 @@ async function timestamp(pd: PdClient): Promise<bigint> {
 
 /** Waits until the GC safe point is at `ts` or above. */
 async function collectedUpTo(pd: PdClient, ts: bigint): Promise<void> {
-  await within(LIMIT_MS, "the safe point moves", async () => (await stateOf(pd)).gcSafePoint >= ts);
+  await eventually("the safe point moves", async () => (await stateOf(pd)).gcSafePoint >= ts);
 }
 
 /** Runs `work` behind a barrier, so that the safe point passes no timestamp that it takes. */
 async function holding<T>(pd: PdClient, work: () => Promise<T>): Promise<T> {
-  await within(
-    LIMIT_MS,
+  await eventually(
     "a barrier",
     async () => (await pd.setGcBarrier("work", await timestamp(pd), undefined)).ok,
   );
@@ -101,7 +99,7 @@ async function askLeader<T extends Answer>(
   key: string,
   ask: (place: Place) => Promise<T>,
 ): Promise<T> {
-  return within(LIMIT_MS, `an answer of the leader of ${key}`, async () => {
+  return eventually(`an answer of the leader of ${key}`, async () => {
     const answer = await atLeader(parts, key, ask);
     return (answer?.regionError ?? null) === null ? answer : undefined;
   }) as Promise<T>;
@@ -190,19 +188,15 @@ async function versionsGo(parts: Parts): Promise<void> {
     await client.transaction(async (txn) => txn.delete("gone"));
   });
   await collectedUpTo(pd, await timestamp(pd));
-  await within(
-    LIMIT_MS,
-    "one is left",
-    async () => (await mvccOf(parts, "k")).writes?.length === 1,
-  );
+  await eventually("one is left", async () => (await mvccOf(parts, "k")).writes?.length === 1);
   await holding(pd, async () => {
     assert.is(await get(client, "k"), "v19");
     assert.is(await get(client, "gone"), "none");
   });
   for (const { statusAddress } of cluster.stores) {
-    await within(LIMIT_MS, "each replica", async () => (await deletedBy(statusAddress)) >= 19);
+    await eventually("each replica", async () => (await deletedBy(statusAddress)) >= 19);
   }
-  await within(LIMIT_MS, "all go", async () => (await mvccOf(parts, "gone")).writes?.length === 0);
+  await eventually("all go", async () => (await mvccOf(parts, "gone")).writes?.length === 0);
 }
 
 /** Returns the start of the later of two dead transactions. */
@@ -256,7 +250,7 @@ async function liveTransactionsHold(parts: Parts): Promise<void> {
   // This one outlives the life time, and then expires.
   const later = await timestamp(pd);
   await lock(parts, "brief", { startTs: later, primary: "brief", ttlMs: 6000 });
-  await within(LIMIT_MS, "held", async () => (await stateOf(pd)).gcSafePoint === startTs - 1n);
+  await eventually("held", async () => (await stateOf(pd)).gcSafePoint === startTs - 1n);
   assert.ok((await mvccOf(parts, "alive")).lock);
   const barrierTs = later + 5n;
   mustOk(await pd.setGcBarrier("backup", barrierTs, undefined));
@@ -270,7 +264,7 @@ async function liveTransactionsHold(parts: Parts): Promise<void> {
   assert.is(ended.error, null);
   await collectedUpTo(pd, later);
   assert.is((await mvccOf(parts, "brief")).lock, null, "it has expired meanwhile");
-  await within(LIMIT_MS, "barrier", async () => (await stateOf(pd)).gcSafePoint === barrierTs);
+  await eventually("barrier", async () => (await stateOf(pd)).gcSafePoint === barrierTs);
   mustOk(await pd.deleteGcBarrier("backup"));
   await collectedUpTo(pd, barrierTs + 1n);
 }
@@ -283,14 +277,10 @@ async function outsideLeaderSwitchesOff({ cluster, pd }: Parts): Promise<void> {
   const before = await stateOf(pd);
   await cluster.killPd();
   await cluster.startPd();
-  await within(LIMIT_MS, "PD is back", async () => (await pd.getGcState()).ok);
+  await eventually("PD is back", async () => (await pd.getGcState()).ok);
   const asked = await timestamp(pd);
   // Long enough for many rounds: the life time has to pass in timestamps.
-  await within(
-    LIMIT_MS,
-    "3 s",
-    async () => (await timestamp(pd)) > asked + (3000n << LOGICAL_BITS),
-  );
+  await eventually("3 s", async () => (await timestamp(pd)) > asked + (3000n << LOGICAL_BITS));
   assert.equal(await stateOf(pd), before);
 }
 

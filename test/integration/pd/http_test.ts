@@ -8,6 +8,7 @@ import { PromMetrics } from "../../../src/node/metrics/registry.js";
 import { fromBigInt } from "../../../src/pb/index.js";
 import { durationText, sizeText } from "../../../src/pd/server/http/answers.js";
 import { type Json, jsonText } from "../../../src/pd/server/http/json.js";
+import { eventually } from "../../support/eventually.js";
 import {
   collect,
   LARGE_ID,
@@ -16,7 +17,6 @@ import {
   testRegion,
   testStore,
 } from "../../support/pd/embedded.js";
-import { within } from "../../support/within.js";
 
 /** Parsed JSON, for tests that look into it. */
 type Any = { readonly [key: string]: Any } & { readonly [at: number]: Any } & Json;
@@ -232,7 +232,7 @@ test("garbage on the client port is closed while gRPC and HTTP go on", async () 
   attacks.push(closed(Buffer.alloc(0)));
   // On a busy machine these may be silent for 200 ms too, and must connect again.
   const served = <T>(call: () => Promise<T>) =>
-    within(60_000, "an answer", () => call().catch(() => undefined));
+    eventually("an answer", () => call().catch(() => undefined));
   assert.ok((await served(() => pd.client.timestamp())) > 0n);
   assert.is((await served(() => get(pd, "/pd/api/v1/version"))).status, 200);
   await Promise.all(attacks);

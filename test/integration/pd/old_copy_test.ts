@@ -14,6 +14,7 @@ import { toHex, utf8 } from "../../../src/base/index.js";
 import { connect } from "../../../src/client/index.js";
 import { keyFromRaw } from "../../../src/codec/index.js";
 import { fromBigInt, toBigInt } from "../../../src/pb/index.js";
+import { eventually } from "../../support/eventually.js";
 import { PdTestClient, startTestPd, type TestPd } from "../../support/pd/embedded.js";
 import { spawnEtcd } from "../../support/pd/etcd_process.js";
 import { EtcdWatch } from "../../support/pd/etcd_watch.js";
@@ -23,7 +24,6 @@ import { ANY_PORTS, ANY_STORE_PORTS, Rutile, runRutile } from "../../support/pro
 import { hasProgram, requires } from "../../support/requires.js";
 import { REAL_CLOCK } from "../../support/time/clocks.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const LIMIT_MS = 120_000;
 const HOUR_MS = 3_600_000;
@@ -70,7 +70,7 @@ async function regionsAfter(
 ): Promise<number[]> {
   const pd = patientPd([address]);
   const all = new Uint8Array(0);
-  return within(LIMIT_MS, `${count} regions`, async () => {
+  return eventually(`${count} regions`, async () => {
     const found = await pd.scanRegions(all, all, 0);
     if (!found.ok || found.value.some(({ leader }) => leader === undefined)) return undefined;
     const ids = found.value.map(({ id }) => id);
@@ -114,7 +114,7 @@ test("a PD from its copy, with a clock that is behind, repeats no number of the 
     await pd.client.call("UpdateGCSafePoint", { safePoint: fromBigInt(ts) });
     const id = toBigInt((await pd.client.call("AllocID", { count: 5_000_000 })).id);
     const keyspace = await create(pd, "shop");
-    await within(LIMIT_MS, "the store is told", async () => (await recall(pd)).includes("shop"));
+    await eventually("the store is told", async () => (await recall(pd)).includes("shop"));
     for (let i = 0; i < 5; i++) await put(pd);
     return { id, keyspace, safePoint: ts, ts: await pd.client.timestamp(), rev: await put(pd) };
   });
@@ -122,7 +122,7 @@ test("a PD from its copy, with a clock that is behind, repeats no number of the 
   for (const life of [1, 2]) {
     putBack();
     await withPd(pdDir, 0, async (pd) => {
-      await within(LIMIT_MS, "PD has asked the store", () =>
+      await eventually("PD has asked the store", () =>
         pd.logs.lines.some(({ message }) => message.includes("old copy")),
       );
       const ts = await pd.client.timestamp();
@@ -136,7 +136,7 @@ test("a PD from its copy, with a clock that is behind, repeats no number of the 
       assert.is(toBigInt((await pd.client.call("GetGCSafePoint", {})).safePoint), lost.safePoint);
       assert.is(await create(pd, `other${life}`), lost.keyspace + life);
       assert.is(await create(pd, "shop"), lost.keyspace);
-      await within(LIMIT_MS, "the store is told", async () =>
+      await eventually("the store is told", async () =>
         (await recall(pd)).includes(`other${life}`),
       );
       Object.assign(lost, { id, rev, ts });

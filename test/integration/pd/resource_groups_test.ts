@@ -7,6 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { fromBigInt, resource_manager as rm, toBigInt } from "../../../src/pb/index.js";
+import { eventually } from "../../support/eventually.js";
 import {
   collect,
   startTestPd,
@@ -17,7 +18,6 @@ import {
 } from "../../support/pd/embedded.js";
 import { mustAsk } from "../../support/pd/http.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
-import { within } from "../../support/within.js";
 
 const SERVICE = "resource_manager.ResourceManager";
 const keyspaceId = { value: 0xffff_ffff };
@@ -64,7 +64,7 @@ test("what a unit costs is where clients read it at their start", () =>
   withPdOnDisk(async (pd) => {
     const key = utf8("resource_group/controller");
     const read = () => pd.client.callRaw("etcdserverpb.KV", "Range", { key });
-    await within(60_000, "it is saved", async () => (await read()).kvs.length === 1);
+    await eventually("it is saved", async () => (await read()).kvs.length === 1);
     const text = utf8Decode((await read()).kvs[0]?.value ?? new Uint8Array(0));
     assert.is(JSON.parse(text)["request-unit"]["write-base-cost"], 1);
   }));

@@ -1,7 +1,6 @@
 /**
  * A PD that ends in any way finds its data again and repeats no timestamp and no id.
  * @full
- * @timeout 300
  * @seconds 14
  * @waits
  */
@@ -11,11 +10,11 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { HOUR_MS } from "../../../src/base/index.js";
 import { toBigInt } from "../../../src/pb/index.js";
+import { eventually } from "../../support/eventually.js";
 import { startTestPd, testRegion, testStore, tsOf } from "../../support/pd/embedded.js";
 import { type PdProcess, spawnPd } from "../../support/pd/process.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 /** Answers of a process before its end is near, however busy the machine is. */
 const BLOCKS_LEAST = 11;
@@ -88,11 +87,7 @@ test("the wall clock jumps an hour forward and back while serving", async () => 
     const from = await take();
     clock.offsetMs = offset;
     clock.advance(500);
-    return within(
-      60_000,
-      "the oracle follows",
-      async () => Number((await take()) - from) || undefined,
-    );
+    return eventually("the oracle follows", async () => Number((await take()) - from) || undefined);
   };
   for (const offset of [0, HOUR_MS, 0, -HOUR_MS, 2 * HOUR_MS, 0]) await pass(offset);
   // The clock is two hours behind the largest time seen: timestamps grow with the time that passes.

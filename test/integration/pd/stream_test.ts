@@ -4,6 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { PromMetrics } from "../../../src/node/metrics/registry.js";
 import { pdpb } from "../../../src/pb/index.js";
+import { eventually } from "../../support/eventually.js";
 import {
   PdTestClient,
   startTestPd,
@@ -12,7 +13,6 @@ import {
   testStore,
   tsOf,
 } from "../../support/pd/embedded.js";
-import { within } from "../../support/within.js";
 
 const FLOOD = 10_000;
 
@@ -57,10 +57,10 @@ test("a Tso client that does not read is not read from; then it gets every answe
   const pd = await startTestPd({ deps: { metrics } });
   const { session, call } = rawTso(pd, FLOOD);
   let seen = 0;
-  await within(20_000, "the stream stands still", async () => {
+  await eventually("the stream stands still", async () => {
     const before = seen;
     const until = performance.now() + 300;
-    await within(5000, "300 ms", () => performance.now() > until);
+    await eventually("300 ms", () => performance.now() > until);
     seen = await requestsSeen(metrics);
     return seen > 0 && seen === before;
   });

@@ -1,7 +1,6 @@
 /**
  * Hostile bytes on PD's client port: garbage, TLS, floods of HTTP/2 frames, bad gRPC framing. Each
  * is closed or answered with a code, and another client is served all the time.
- * @timeout 180
  * @full
  */
 import { connect } from "node:net";
@@ -18,8 +17,8 @@ import {
   requestHeaders,
   u32Bytes,
 } from "../../support/client/h2_frames.js";
+import { eventually } from "../../support/eventually.js";
 import { startTestPd, type TestPd } from "../../support/pd/embedded.js";
-import { within } from "../../support/within.js";
 
 const MEMBERS = "/pdpb.PD/GetMembers";
 const TSO = "/pdpb.PD/Tso";
@@ -38,7 +37,7 @@ async function isServed(): Promise<void> {
 }
 
 const ended = (client: FrameClient): Promise<boolean> =>
-  within(5000, "the end of the connection", () => {
+  eventually("the end of the connection", () => {
     return client.closed || client.goawayCode() !== undefined;
   });
 
@@ -68,10 +67,10 @@ test("a client may connect long before its first call, and one that acknowledges
   await new Promise((resolve) => setTimeout(resolve, 1500));
   await early.request(1, MEMBERS);
   await early.send(FRAME.DATA, FLAG.END_STREAM, 1, grpcMessage(new Uint8Array()));
-  await within(2000, "an answer", () => early.of(FRAME.HEADERS, 1).length > 0);
+  await eventually("an answer", () => early.of(FRAME.HEADERS, 1).length > 0);
   assert.ok(early.dataBytes > 0);
   early.destroy();
-  await within(60_000, "the end of the silent client", () => silent.closed);
+  await eventually("the end of the silent client", () => silent.closed);
   await strict.stop();
 });
 
@@ -133,7 +132,7 @@ test("a message of 4 GiB by its length, and one that is no protobuf", async () =
     const client = await FrameClient.open(pd.port);
     await client.request(1, MEMBERS);
     await client.send(FRAME.DATA, FLAG.END_STREAM, 1, body);
-    await within(2000, "a status", () => client.of(FRAME.HEADERS, 1).length > 0);
+    await eventually("a status", () => client.of(FRAME.HEADERS, 1).length > 0);
     assert.is(client.dataBytes, 0, "no response message");
     client.destroy();
   }

@@ -9,7 +9,7 @@ import type { PdPort, SchedulePort } from "../../../src/raftstore/index.js";
 import type { PdReply, RegionReport } from "../../../src/region/index.js";
 import { FakeCluster } from "../../support/client/fake_cluster.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
-import { within } from "../../support/within.js";
+import { eventually } from "../../support/eventually.js";
 
 const CLUSTER_ID = 0xfedc_ba98_7654_3210n;
 
@@ -157,7 +157,7 @@ test("a PD of another cluster is refused", async () => {
   must(await client.allocId());
   pd.stop();
   const other = await ScriptedPd.start(b, port);
-  const kinds = await within(5000, "the other PD answers", async () => {
+  const kinds = await eventually("the other PD answers", async () => {
     const reply = await client.allocId();
     return reply.ok || reply.error.kind !== "unavailable" ? failure(reply) : undefined;
   });
@@ -259,7 +259,7 @@ test("a silent timestamp stream times out", () =>
       assert.match(failure(await client.getTimestamps(1)), /^unavailable: timed out/);
       pd.onTso = () => false;
       // This call has the same short time.
-      await within(5000, "a timestamp", async () => (await client.getTimestamps(1)).ok);
+      await eventually("a timestamp", async () => (await client.getTimestamps(1)).ok);
     },
     { requestTimeoutMs: 150 },
   ));
@@ -300,14 +300,14 @@ test("region heartbeats go over one stream; orders come back; a new PD gets a ne
   client.onReportsLost(() => lost++);
   const report = reportOf(2);
   must(await client.regionHeartbeat(report));
-  await within(2000, "PD's order", () => orders.length === 1);
+  await eventually("PD's order", () => orders.length === 1);
   assert.is(toBigInt(pd.heartbeats[0]?.leader?.storeId ?? 0), 1n);
   assert.is(toBigInt(pd.heartbeats[0]?.header?.clusterId ?? 0), CLUSTER_ID);
   assert.is(lost, 0);
   pd.stop();
-  await within(2000, "the store hears that its reports are lost", () => lost > 0);
+  await eventually("the store hears that its reports are lost", () => lost > 0);
   pd = await ScriptedPd.start(cluster, port);
-  await within(5000, "a heartbeat at the new PD", async () => {
+  await eventually("a heartbeat at the new PD", async () => {
     await client.regionHeartbeat(report);
     return pd.heartbeats.length > 0;
   });
@@ -331,7 +331,7 @@ test("2,000 region heartbeats arrive in order, though the caller has little time
     };
     spin();
     for (const id of ids) must(await client.regionHeartbeat(reportOf(id)));
-    await within(40_000, "all are there", () => pd.heartbeats.length === ids.length);
+    await eventually("all are there", () => pd.heartbeats.length === ids.length);
     assert.equal(
       pd.heartbeats.map(({ region }) => toNumber(region?.id ?? 0)),
       ids,

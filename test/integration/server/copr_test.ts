@@ -42,6 +42,7 @@ import {
   WHOLE_INDEX,
 } from "../../support/copr/plans.js";
 import { bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
+import { eventually } from "../../support/eventually.js";
 import { LogLines } from "../../support/log_lines.js";
 import {
   concurrencyManagerOf,
@@ -52,7 +53,6 @@ import {
 import { REAL_CLOCK } from "../../support/time/clocks.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const DAG = 103;
 const ANALYZE = 104;
@@ -476,7 +476,7 @@ test("a lookup reads the rows of Regions that are led here, and leaves the other
     ask(served, { ...lookUpRequest(), context: index, ...more });
   /** A read renews the lease of its Region. */
   const touch = (context: kvrpcpb.IContext, key: Uint8Array) =>
-    within(5000, "a leader", async () => {
+    eventually("a leader", async () => {
       const { regionError } = await unary(served.connect(), "KvGet", { context, key, version: 1 });
       return regionError === null;
     });
@@ -552,7 +552,7 @@ test("in a keyspace, queries, lookups, statistics and checksums read its keys al
   const page = await askFor(ALL, { pagingSize: 50 });
   const last = within7(rowKey(handlesOf(page).length));
   assert.is(hex(page.range?.end), hex(nextKey(last)));
-  await within(20_000, "a lookup under the lease", async () => {
+  await eventually("a lookup under the lease", async () => {
     return lookedUp(await askFor(WHOLE_INDEX, { data: lookUpRequest().data }))[0][0] === 7001;
   });
 

@@ -10,11 +10,11 @@ import { utf8 } from "../../../src/base/index.js";
 import { kvrpcpb } from "../../../src/pb/index.js";
 import { type StorageOptions, spareThreads } from "../../../src/storage/index.js";
 import { bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
+import { eventually } from "../../support/eventually.js";
 import { MetricValues } from "../../support/metrics/values.js";
 import { requires } from "../../support/requires.js";
 import { BatchClient, type Served, startServed, unary } from "../../support/store/tikv_server.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const COUNT = 3000;
 const AT_ONCE = { readThreadAfterMs: 0 };
@@ -50,7 +50,7 @@ async function withData<T>(
       startVersion: 5,
     });
     await unary(client, "KvCommit", { context, keys, startVersion: 5, commitVersion: 6 });
-    await within(60_000, "a thread is ready", async () => {
+    await eventually("a thread is ready", async () => {
       await unary(client, "RawChecksum", { context, ranges: [RAW] });
       return storage === NEVER || metrics.byName.has("rutile_long_reads_total moved");
     });
@@ -123,8 +123,7 @@ for (const [where, options] of Object.entries({ "on the loop": NEVER, "in a thre
         () => {},
       );
       const holds = (count: number) =>
-        within(
-          60_000,
+        eventually(
           `${count} snapshots`,
           () => served.fixture.engine.stats().snapshotsOpen === count,
         );

@@ -12,11 +12,11 @@ import {
   type metapb,
   toBigInt,
 } from "../../../src/pb/index.js";
+import { eventually } from "../../support/eventually.js";
 import { FakePd } from "../../support/pd/fake_pd.js";
 import { memoryEngine } from "../../support/store/fixture.js";
 import { BatchClient, type Served, startServed, unary } from "../../support/store/tikv_server.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
-import { within } from "../../support/within.js";
 
 const CLOCK_STEP_MS = 60_000;
 
@@ -48,7 +48,7 @@ async function served(batch: BatchClient, ...requests: Parameters<BatchClient["c
     answers
       .map((answer) => (answer.RawPut ?? answer.RawGet)?.regionError)
       .filter((error) => error != null);
-  await within(5000, "no command is refused", async () => {
+  await eventually("no command is refused", async () => {
     if (refused().length > 0) answers = await batch.call(...requests);
     return refused().length === 0;
   });
@@ -106,7 +106,7 @@ test("SplitRegion: the parts serve, an old context learns them, PD is told", asy
   }
   const outside = (await batch.call(get(left, "m")))[0]?.RawGet?.regionError;
   assert.ok(outside?.keyNotInRegion);
-  await within(5000, "PD hears of the parts", () => {
+  await eventually("PD hears of the parts", () => {
     const known = new Set(fixture.fixture.pd.regionHeartbeats.map(({ region }) => region.id));
     return known.size === 3;
   });

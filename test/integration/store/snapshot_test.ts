@@ -14,10 +14,9 @@ import { utf8 } from "../../../src/base/index.js";
 import type { RawClient } from "../../../src/client/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { bindingOfEnvironment, bindingPresent } from "../../support/engine/harness.js";
+import { eventually } from "../../support/eventually.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
-const LIMIT_MS = 60_000;
 const binding = bindingOfEnvironment();
 const CONFIG = {
   "engine.binding": binding,
@@ -45,7 +44,7 @@ function namesIn(folder: string): readonly string[] {
 /** Returns whether a file appears within a few seconds. */
 function appears(folder: string, name: RegExp): Promise<boolean> {
   const isThere = (): boolean => namesIn(folder).some((file) => name.test(file));
-  return within(60_000, `${name}`, isThere).then(
+  return eventually(`${name}`, isThere).then(
     () => true,
     () => false,
   );
@@ -113,7 +112,7 @@ if (!bindingPresent(binding) || binding === "memory") {
       for await (const _pair of client.scan()) scanned++;
       assert.is(scanned, 200 + 4000 + 40);
       assert.ok((await sent()) > before, "a snapshot was sent");
-      await within(LIMIT_MS, "no file is left", () => namesIn(folder).length === 0);
+      await eventually("no file is left", () => namesIn(folder).length === 0);
       assert.equal(cluster.deaths, []);
     } finally {
       await cluster.stop();

@@ -15,17 +15,16 @@ import { dataKey, keyFromRaw } from "../../../src/codec/index.js";
 import { librocksdbPresent, openEngine } from "../../../src/engine/index.js";
 import { REPLICATION_DEFAULTS } from "../../../src/raftstore/index.js";
 import { API_VERSION, type StorageOptions } from "../../../src/storage/index.js";
+import { eventually } from "../../support/eventually.js";
 import { FakePd } from "../../support/pd/fake_pd.js";
 import { requires } from "../../support/requires.js";
 import { type Fixture, startFixture } from "../../support/store/fixture.js";
 import { storedBytes } from "../../support/store/stored_bytes.js";
 import { JumpingClock } from "../../support/time/clocks.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const binding = process.env.ENGINE === "librocksdb" ? "librocksdb" : "rocksdb";
 const present = binding === "rocksdb" || requires("librocksdb", librocksdbPresent);
-const LIMIT_MS = 120_000;
 const COUNT = 400;
 const VALUE_BYTES = 32 * 1024;
 /** What may stay: a compaction that frees less than a MiB is not worth it. */
@@ -93,16 +92,12 @@ class Store {
 
   async shrinksTo(bytes: number): Promise<void> {
     const { engine } = this.fixture;
-    await within(
-      LIMIT_MS,
-      `table files of ${bytes} bytes`,
-      () => engine.stats().sizeBytes <= bytes,
-    );
+    await eventually(`table files of ${bytes} bytes`, () => engine.stats().sizeBytes <= bytes);
   }
 
   /** Waits for a heartbeat; periodic ones are a minute apart, and sleeping Regions skip them. */
   async reports(keys: number, bytesMax: number): Promise<void> {
-    await within(LIMIT_MS, `a report of ${keys} keys`, () => {
+    await eventually(`a report of ${keys} keys`, () => {
       const last = this.pd.regionHeartbeats.at(-1);
       return last?.approximateKeys === keys && last.approximateSize <= bytesMax;
     });
@@ -176,7 +171,7 @@ storeTest("data that never left the write-ahead log", {}, async (store) => {
   await store.start(50, 128 * MIB);
   await store.put(numbers(COUNT));
   await store.deleteAll();
-  await within(LIMIT_MS, "a small directory", () => storedBytes(store.path) <= 8 * MIB);
+  await eventually("a small directory", () => storedBytes(store.path) <= 8 * MIB);
 });
 
 storeTest("UnsafeDestroyRange, in a Region that sleeps", {}, async (store) => {
@@ -188,7 +183,7 @@ storeTest("UnsafeDestroyRange, in a Region that sleeps", {}, async (store) => {
   await engine.write(batch, { sync: false });
   await store.put([0]);
   await engine.compact();
-  await within(LIMIT_MS, "the Region sleeps", () =>
+  await eventually("the Region sleeps", () =>
     JSON.stringify(running.regionMeta(store.fixture.ctx.regionId)).includes('"Idle"'),
   );
   const { batches } = engine.stats();

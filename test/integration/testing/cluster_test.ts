@@ -3,7 +3,6 @@
  * nothing else.
  * @full
  * @variants CLUSTER_MODE=processes,inProcess
- * @timeout 300
  * @seconds 40
  * @waits
  */
@@ -14,14 +13,13 @@ import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../src/base/index.js";
 import type { RawClient } from "../../../src/client/index.js";
 import { Cluster, ClusterError, type ClusterOptions } from "../../../src/testing/index.js";
+import { eventually } from "../../support/eventually.js";
 import { boundaryAt, KEY_MODES } from "../../support/key_modes.js";
 import { tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const MODE = process.env.CLUSTER_MODE === "inProcess" ? "inProcess" : "processes";
 const test = suite(`test cluster ${MODE}`);
 
-const LIMIT_MS = 60_000;
 /** Only for calls that must fail, or that are repeated until they succeed. */
 const SHORT = { timeoutMs: 400 };
 
@@ -58,7 +56,7 @@ async function failsWithin(client: RawClient, key: string): Promise<void> {
 
 /** Returns the value of `key` as soon as a store answers. */
 function onceServed(client: RawClient, key: string): Promise<Uint8Array> {
-  return within(LIMIT_MS, "service", () => client.get(key, SHORT).catch(() => undefined));
+  return eventually("service", () => client.get(key, SHORT).catch(() => undefined));
 }
 
 test("in API V2 a key of a split is the key that the cluster's client writes", async () => {
@@ -108,7 +106,7 @@ test("a start that fails half way closes what it has begun", async () => {
   const cluster = new Cluster({ mode: MODE, stores: 3, dataDir });
   const error = await cluster.start().catch((thrown: unknown) => thrown);
   assert.ok(error instanceof Error, "the start fails");
-  await within(LIMIT_MS, "all is closed", () => `${openResources()}` === OPEN_AT_FIRST);
+  await eventually("all is closed", () => `${openResources()}` === OPEN_AT_FIRST);
   await cluster.stop();
 });
 

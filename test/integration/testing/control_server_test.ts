@@ -1,7 +1,6 @@
 /**
  * The control server: the verbs of a cluster over HTTP, as a program in another language uses them.
  * @full
- * @timeout 300
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
@@ -9,8 +8,8 @@ import { RawClient } from "../../../src/client/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { VERBS } from "../../../src/testing/verbs.js";
 import { blocksOf, sectionOf } from "../../support/docs/pages.js";
+import { eventually } from "../../support/eventually.js";
 import { Rutile } from "../../support/process/rutile.js";
-import { within } from "../../support/within.js";
 
 const test = suite("control server");
 
@@ -167,9 +166,7 @@ test("rutile up --test-api serves it for processes", async () => {
   await post(ready.test_api, "pause", { store: 0 });
   assert.is(await client.get("k", { timeoutMs: 300 }).catch(() => "failed"), "failed");
   await post(ready.test_api, "resume", { store: 0 });
-  await within(LIMIT_MS, "service", () =>
-    client.get("k", { timeoutMs: 1000 }).catch(() => undefined),
-  );
+  await eventually("service", () => client.get("k", { timeoutMs: 1000 }).catch(() => undefined));
   client.close();
   assert.equal(await up.stop(), { code: 0, signal: null });
 });

@@ -3,7 +3,6 @@
  * not start, was stopped on the way or twice. Typing errors in what it is told are refused by name.
  * @full
  * @variants CLUSTER_MODE=processes,inProcess
- * @timeout 120
  * @seconds 15
  * @waits
  */
@@ -12,8 +11,8 @@ import { createServer } from "node:net";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster, ClusterError, type ClusterOptions } from "../../../src/testing/index.js";
+import { eventually } from "../../support/eventually.js";
 import { leftIn, tmpDir } from "../../support/tmp.js";
-import { within } from "../../support/within.js";
 
 const mode = process.env.CLUSTER_MODE === "inProcess" ? "inProcess" : "processes";
 const test = suite(`leftovers ${mode}`);
@@ -31,7 +30,7 @@ const before = open();
 
 async function nothingIsLeft(): Promise<void> {
   assert.equal(leftIn(dir), []);
-  await within(30_000, "everything is closed", () => open() === before);
+  await eventually("everything is closed", () => open() === before);
 }
 
 async function thrown(work: () => unknown): Promise<Error> {

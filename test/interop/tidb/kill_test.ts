@@ -10,16 +10,15 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster } from "../../../src/testing/index.js";
 import { QUICK } from "../../support/cluster_load.js";
+import { eventually } from "../../support/eventually.js";
 import { seedOf } from "../../support/seeds.js";
 import { OrderLoad } from "../../support/tidb/order_load.js";
 import { underLaws } from "../../support/tidb/relay/checked.js";
 import type { Relay } from "../../support/tidb/relay/relay.js";
 import { checkTables } from "../../support/tidb/script.js";
 import { Tidb, tidbPresent } from "../../support/tidb/server.js";
-import { within } from "../../support/within.js";
 
 const TRANSACTIONS = 40;
-const LIMIT_MS = 420_000;
 
 async function orderWhileStoresDie(relay: Relay): Promise<void> {
   const seed = seedOf(1);
@@ -32,7 +31,7 @@ async function orderWhileStoresDie(relay: Relay): Promise<void> {
     await load.start();
     const progress = async (): Promise<void> => {
       const aim = load.committed + TRANSACTIONS;
-      await within(LIMIT_MS, `${aim} transactions`, () => load.committed >= aim);
+      await eventually(`${aim} transactions`, () => load.committed >= aim);
     };
     await progress();
     for (const store of [0, 1]) {

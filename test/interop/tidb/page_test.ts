@@ -1,7 +1,6 @@
 /**
  * The statements of the page about SQL answer as it says. A comment `-- → a b` promises a row.
  * @full
- * @timeout 300
  * @seconds 20
  * @waits
  */

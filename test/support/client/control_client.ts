@@ -1,8 +1,8 @@
 /** Checks that a well-behaved client is served while another client misbehaves. */
 import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../src/base/index.js";
+import { eventually } from "../eventually.js";
 import { type Served, unary } from "../store/tikv_server.js";
-import { within } from "../within.js";
 
 const ANSWERS_MIN = 3;
 /** Most growth of the test process, which holds both sides, during one attack. */
@@ -32,7 +32,7 @@ export async function whileServed<T>(served: Served, attack: () => Promise<T>): 
   try {
     const result = await attack();
     const after = answers;
-    await within(5000, "the control client is served", () => {
+    await eventually("the control client is served", () => {
       return failure !== undefined || answers >= Math.max(ANSWERS_MIN, after + 1);
     });
     return result;

@@ -12,10 +12,9 @@ import {
   serializer,
   type tikvpb,
 } from "../../../src/pb/index.js";
-import { within } from "../within.js";
+import { eventually } from "../eventually.js";
 
 const DEADLINE_MS = 30_000;
-const READY_LIMIT_MS = 30_000;
 
 const GET_MEMBERS = methodInfo("pdpb.PD", "GetMembers");
 const GET_REGION = methodInfo("pdpb.PD", "GetRegion");
@@ -60,7 +59,7 @@ export async function openRaw(pdAddress: string): Promise<RawConnection> {
   const clusterId = header?.clusterId;
   const asked = { header: clusterId === undefined ? {} : { clusterId } };
   // PD learns the leader from the first region heartbeat.
-  const located = await within(READY_LIMIT_MS, "PD knows the region's leader", async () => {
+  const located = await eventually("PD knows the region's leader", async () => {
     const found = await unary(pd, GET_REGION, { ...asked, regionKey: new Uint8Array(0) });
     return found.leader === null || found.region === null ? undefined : found;
   });

@@ -17,14 +17,13 @@ import {
 import { basename, delimiter, join } from "node:path";
 import * as assert from "uvu/assert";
 import { textOf } from "../../tidy/sources.js";
+import { eventually } from "../eventually.js";
 import type { Ready } from "../process/rutile.js";
 import { tmpDir } from "../tmp.js";
-import { within } from "../within.js";
 
 const NOBODY = 65_534;
 const IS_ROOT = process.getuid?.() === 0;
 const USER = IS_ROOT ? { uid: NOBODY, gid: NOBODY } : {};
-const LIMIT_MS = 120_000;
 
 type Variables = Record<string, string>;
 
@@ -158,11 +157,7 @@ export class Image {
     child.stderr.on("data", (chunk: Buffer) => {
       log += chunk.toString();
     });
-    await within(
-      LIMIT_MS,
-      `${name} is ready`,
-      () => existsSync(readyFile) || child.exitCode !== null,
-    );
+    await eventually(`${name} is ready`, () => existsSync(readyFile) || child.exitCode !== null);
     assert.is(child.exitCode, null, log);
     assert.not.match(log, "rutile: warning");
     const ready: Ready = JSON.parse(readFileSync(readyFile, "utf8"));

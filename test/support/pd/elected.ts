@@ -1,10 +1,8 @@
 /** Several PDs as processes on one etcd. Each reaches it through relays of its own, which can be cut. */
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import { eventually } from "../eventually.js";
 import { Rutile } from "../process/rutile.js";
-import { within } from "../within.js";
 import { PdTestClient } from "./embedded.js";
-
-const LIMIT_MS = 60_000;
 
 export class ElectedPd {
   /** host:port; it changes with each start. */
@@ -98,7 +96,7 @@ export class ElectedPds {
         () => undefined,
       );
     try {
-      return await within(LIMIT_MS, "a leader of PD", async () => {
+      return await eventually("a leader of PD", async () => {
         const names = await Promise.all(clients.map(leaderOf));
         return members.find(({ name }) => names.every((named) => named === name));
       });

@@ -2,10 +2,9 @@
 import type { ClientDuplexStream } from "@grpc/grpc-js";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { type etcdserverpb, mvccpb } from "../../../src/pb/index.js";
-import { within } from "../within.js";
+import { eventually } from "../eventually.js";
 import type { PdTestClient } from "./embedded.js";
 
-const LIMIT_MS = 60_000;
 const { DELETE } = mvccpb.Event.EventType;
 
 const pairText = ({ createRevision, key, lease, modRevision, value, version }: mvccpb.KeyValue) =>
@@ -49,7 +48,7 @@ export class EtcdWatch {
   /** Resolves with the next `count` lines of a watch: events and what happened to it. */
   async take(watchId: number, count: number): Promise<string[]> {
     const found = (): string[] => this.lines.get(watchId) ?? [];
-    await within(LIMIT_MS, `${count} lines of watch ${watchId}`, () => found().length >= count);
+    await eventually(`${count} lines of watch ${watchId}`, () => found().length >= count);
     return found().splice(0, count);
   }
 

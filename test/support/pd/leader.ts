@@ -8,7 +8,7 @@ import { BUILD_ID } from "../../../src/base/index.js";
 import { fromBigInt, type metapb, type pdpb, toBigInt } from "../../../src/pb/index.js";
 import { regionOrder } from "../../../src/pd_client/order.js";
 import type { RegionOrder } from "../../../src/region/index.js";
-import { within } from "../within.js";
+import { eventually } from "../eventually.js";
 import type { TestPd } from "./embedded.js";
 
 export interface LedPeer {
@@ -68,7 +68,7 @@ export class PdLeader {
       interval: { startTimestamp: 60, endTimestamp: 120 },
       term: 6,
     });
-    await within(5000, "PD took the region", async () => {
+    await eventually("PD took the region", async () => {
       const got = await this.pd.client.call("GetRegionByID", { regionId: region.id });
       const known = got.region?.regionEpoch ?? null;
       return (
@@ -82,7 +82,7 @@ export class PdLeader {
 
   /** Resolves with the first order that `isIt`; takes it and all before it away. */
   async order(what: string, isIt: (order: RegionOrder) => boolean): Promise<RegionOrder> {
-    return within(60_000, what, () => {
+    return eventually(what, () => {
       const at = this.orders.findIndex(isIt);
       return at < 0 ? undefined : this.orders.splice(0, at + 1).at(-1);
     });

@@ -1,8 +1,8 @@
 /** A PD or a store as an operator has it: a program, a file, a directory and addresses that outlast restarts. */
 import { writeFileSync } from "node:fs";
 import * as assert from "uvu/assert";
+import { eventually } from "../eventually.js";
 import { type Exit, MAIN, Rutile } from "../process/rutile.js";
-import { within } from "../within.js";
 
 /** Every wait of a procedure. It only ends a test that has failed, so it is generous. */
 export const LIMIT_MS = 180_000;
@@ -96,7 +96,7 @@ export class Host {
   /** Starts a process that must refuse to serve, and exit with `code`. Returns what it says. */
   async refusal(code = 1): Promise<string> {
     const process = this.spawn();
-    await within(LIMIT_MS, `${this.name} refuses to start`, () => !this.isRunning);
+    await eventually(`${this.name} refuses to start`, () => !this.isRunning);
     assert.is((await process.exited).code, code, this.log);
     assert.not.match(this.log, /^\s+at .*\.[jt]s:\d+/m, "a refusal is no crash");
     return this.log;
@@ -123,7 +123,7 @@ export class Host {
   }
 
   async logs(line: RegExp): Promise<void> {
-    await within(LIMIT_MS, `${line} in the log of ${this.name}`, () => line.test(this.log));
+    await eventually(`${line} in the log of ${this.name}`, () => line.test(this.log));
   }
 
   private async end(signal: NodeJS.Signals): Promise<Exit | undefined> {

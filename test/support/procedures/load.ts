@@ -8,7 +8,7 @@ import { concatBytes, utf8 } from "../../../src/base/index.js";
 import { type Client, connect, type TextForm } from "../../../src/client/index.js";
 import { keyFromRaw, keyspacePrefix } from "../../../src/codec/index.js";
 import { sleep } from "../../../src/timers/index.js";
-import { within } from "../within.js";
+import { eventually } from "../eventually.js";
 import { LIMIT_MS } from "./host.js";
 
 export type Kind = "raw" | "txn";
@@ -161,7 +161,7 @@ export class Load {
   /** Waits until every writer has made `steps` more steps. */
   async goesOn(steps = 3): Promise<void> {
     const before = this.writers.map(({ done }) => done);
-    await within(LIMIT_MS, "writes go on", () =>
+    await eventually("writes go on", () =>
       this.writers.every(({ done }, at) => done > (before[at] as number) + steps),
     );
   }

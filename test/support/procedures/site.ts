@@ -8,9 +8,9 @@ import { PEER_ROLE } from "../../../src/region/index.js";
 import { sleep } from "../../../src/timers/index.js";
 import { type Ran, runCtl } from "../client/ctl.js";
 import { blocksOf } from "../docs/pages.js";
+import { eventually } from "../eventually.js";
 import { tmpDir } from "../tmp.js";
-import { within } from "../within.js";
-import { Host, LIMIT_MS, type Program, type Settings, THIS_PROGRAM } from "./host.js";
+import { Host, type Program, type Settings, THIS_PROGRAM } from "./host.js";
 import { connectPatiently, LETTERS, Load, MODES, type Mode } from "./load.js";
 
 export type Row = Readonly<Record<string, unknown>>;
@@ -58,7 +58,7 @@ export async function until<T>(
     await sleep(POLL_MS);
     return undefined;
   };
-  return within(LIMIT_MS, what, attempt).catch((error: Error) => {
+  return eventually(what, attempt).catch((error: Error) => {
     throw new Error(`${error.message} ${last}`);
   }) as Promise<NonNullable<Exclude<T, false>>>;
 }

@@ -5,12 +5,10 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { eventually } from "../eventually.js";
 import { tmpDir } from "../tmp.js";
-import { within } from "../within.js";
 
 export const MAIN = fileURLToPath(new URL("../../../../app/src/cli/main.js", import.meta.url));
-/** Four processes start on a machine that has much else to do. */
-const READY_LIMIT_MS = 120_000;
 
 /** What --ready-file holds. */
 export interface Ready {
@@ -87,15 +85,11 @@ export class Rutile {
    */
   async ready(): Promise<Ready> {
     try {
-      const ready: Ready = await within(
-        READY_LIMIT_MS,
-        `ready file of pid ${this.child.pid}`,
-        () => {
-          if (existsSync(this.readyFile)) return JSON.parse(readFileSync(this.readyFile, "utf8"));
-          if (this.exit !== undefined) throw new Error("ended before ready");
-          return undefined;
-        },
-      );
+      const ready: Ready = await eventually(`ready file of pid ${this.child.pid}`, () => {
+        if (existsSync(this.readyFile)) return JSON.parse(readFileSync(this.readyFile, "utf8"));
+        if (this.exit !== undefined) throw new Error("ended before ready");
+        return undefined;
+      });
       // What it printed ahead of that file may still be in the pipes; two turns include a poll.
       await nextTurn();
       await nextTurn();
@@ -108,7 +102,7 @@ export class Rutile {
 
   /** Waits until the process has printed `text`: what it prints may come after its ready file. */
   async printed(text: string): Promise<void> {
-    await within(READY_LIMIT_MS, `"${text}" in ${this.stdout}`, () => this.stdout.includes(text));
+    await eventually(`"${text}" in ${this.stdout}`, () => this.stdout.includes(text));
   }
 
   /** Sends SIGTERM and waits for the end. */

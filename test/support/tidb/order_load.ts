@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { Prng } from "../../../src/base/index.js";
-import { within } from "../within.js";
+import { eventually } from "../eventually.js";
 import type { SqlClient, SqlRow } from "./client.js";
 import type { Tidb } from "./server.js";
 
@@ -14,8 +14,6 @@ const DISTRICTS = 3;
 const ITEMS = 30;
 const LINES_MAX = 5;
 const CLIENTS = 4;
-/** A login fails too when TiDB gives up on a store. */
-const LOGIN_MS = 180_000;
 
 const SCHEMA = [
   "create table warehouse (w int primary key, ytd decimal(12, 2))",
@@ -121,7 +119,7 @@ export class OrderLoad {
         this.failed++;
         client.close();
         const login = () => this.tidb.connect("root", "", "shop").catch(() => undefined);
-        client = await within(LOGIN_MS, "a new connection", login);
+        client = await eventually("a new connection", login);
       }
     }
   }

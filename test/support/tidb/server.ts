@@ -3,14 +3,12 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
+import { eventually } from "../eventually.js";
 import { buildTidb } from "../interop.js";
 import { hasProgram, requires } from "../requires.js";
 import { tmpDir } from "../tmp.js";
-import { within } from "../within.js";
 import { SqlClient } from "./client.js";
 
-/** Creating the system tables takes some hundred statements: seconds, or minutes on a busy machine. */
-const START_LIMIT_MS = 900_000;
 const LOG_SHOWN_BYTES = 3000;
 
 /** The built server: to learn that it is up to date takes a second. */
@@ -97,7 +95,7 @@ export class Tidb {
     child.stderr.pipe(log, { end: false });
     const tidb = new Tidb(child, socket, logFile);
     try {
-      await within(START_LIMIT_MS, "TiDB's socket", () => {
+      await eventually("TiDB's socket", () => {
         if (tidb.isOver) throw new Error("TiDB ended");
         return isListening(socket);
       });

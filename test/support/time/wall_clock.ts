@@ -5,8 +5,8 @@
 import { existsSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Cluster } from "../../../src/testing/index.js";
+import { eventually } from "../eventually.js";
 import { tmpDir } from "../tmp.js";
-import { within } from "../within.js";
 
 const LIBRARIES = [
   "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1",
@@ -18,7 +18,6 @@ export const FAKETIME: string | undefined = LIBRARIES.find(existsSync);
 
 /** Headers tell whole seconds, and node caches them for one. */
 const COARSE_SECONDS = 2.5;
-const LIMIT_MS = 30_000;
 
 /** Returns by how many seconds the wall clock of an HTTP server is off; undefined: no answer. */
 async function offsetAt(address: string): Promise<number | undefined> {
@@ -65,7 +64,7 @@ export class WallClock {
     const stores = cluster.stores.map(({ statusAddress }) => statusAddress);
     const addresses = [...cluster.pdEndpoints, ...stores.filter((store) => store !== null)];
     let seen: (number | undefined)[] = [];
-    await within(LIMIT_MS, `clocks off by ${this.seconds} s`, async () => {
+    await eventually(`clocks off by ${this.seconds} s`, async () => {
       seen = await Promise.all(addresses.map(offsetAt));
       const isNear = (offset: number | undefined): boolean =>
         offset !== undefined && Math.abs(offset - this.seconds) < COARSE_SECONDS;

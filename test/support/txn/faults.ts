@@ -2,10 +2,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Prng } from "../../../src/base/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
+import { eventually } from "../eventually.js";
 import type { WallClock } from "../time/wall_clock.js";
-import { within } from "../within.js";
 
-const LIMIT_MS = 60_000;
 /** Operations that have to be answered after each step. */
 const PROGRESS = 25;
 const LOST_SHARE = 0.1;
@@ -113,14 +112,14 @@ export class TxnFaults {
   private async progress(): Promise<void> {
     const { load } = this.deps;
     const target = load.acknowledged + PROGRESS;
-    await within(LIMIT_MS, `${target} operations`, () => load.acknowledged >= target);
+    await eventually(`${target} operations`, () => load.acknowledged >= target);
   }
 
   /** Raw operations go on without PD, so after its restart it may not have heard of a leader yet. */
   private async leader(): Promise<number> {
     const { cluster, keys, prng } = this.deps;
     const key = prng.pick(keys);
-    const found = await within(LIMIT_MS, "a leader that PD knows", () =>
+    const found = await eventually("a leader that PD knows", () =>
       cluster.leaderOf(key).then(
         (store) => ({ store }),
         () => undefined,
@@ -194,7 +193,7 @@ export class TxnFaults {
       source_region_id: Number(source.id),
       target_region_id: Number(regions[regions.indexOf(source) - 1]?.id),
     });
-    await within(LIMIT_MS, `region ${source.id} is merged`, async () => {
+    await eventually(`region ${source.id} is merged`, async () => {
       // PD refuses while either region has an operator, this one too.
       const url = `http://${cluster.pdEndpoints[0]}/pd/api/v1/operators`;
       await (await fetch(url, { method: "POST", body })).arrayBuffer();

@@ -14,14 +14,13 @@ import { OneTxn } from "../../sim/txn/client.js";
 import { TXN_KEYS } from "../../sim/txn/keys.js";
 import { type TxnHost, TxnShared, TxnWorker } from "../../sim/txn/worker.js";
 import { QUICK } from "../cluster_load.js";
+import { eventually } from "../eventually.js";
 import type { WallClock } from "../time/wall_clock.js";
-import { within } from "../within.js";
 import { TxnFaults } from "./faults.js";
 
 const CLIENTS = 6;
 const THINK_MEAN_US = 5_000;
 const OPERATION_MS = 10_000;
-const LIMIT_MS = 120_000;
 const LOCK_WAIT_MS = 2000;
 /** A store that is paused or cut off is given up after it; others have their leaders by then. */
 const REQUEST_MS = 3000;
@@ -127,7 +126,7 @@ export class TxnLoad {
       workers.push(new TxnWorker({ number, host: HOST, access, prng, thinkUs, shared }));
     }
     const first = workers[0] as TxnWorker;
-    await within(LIMIT_MS, "the first balances", () => first.once(() => first.open()));
+    await eventually("the first balances", () => first.once(() => first.open()));
     for (const worker of workers) worker.start();
   }
 
@@ -135,12 +134,12 @@ export class TxnLoad {
   async finish(): Promise<void> {
     const { workers } = this;
     for (const worker of workers) worker.stop();
-    await within(LIMIT_MS, "the last transactions", () => workers.every(({ isIdle }) => isIdle));
+    await eventually("the last transactions", () => workers.every(({ isIdle }) => isIdle));
     await this.cluster.ready();
     const first = workers[0] as TxnWorker;
-    const finals = await within(LIMIT_MS, "all lists", () => first.once(() => first.listRead()));
+    const finals = await eventually("all lists", () => first.once(() => first.listRead()));
     for (const read of ["bankRead", "counterRead", "registerGet"] as const) {
-      await within(LIMIT_MS, read, () => first.once(() => first[read]()));
+      await eventually(read, () => first.once(() => first[read]()));
     }
     this.shared.check(finals);
   }

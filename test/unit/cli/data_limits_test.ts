@@ -1,6 +1,5 @@
 /**
  * Files without end are refused at a stated limit, in a process with little memory.
- * @timeout 240
  * @seconds 5
  */
 import { execFile } from "node:child_process";

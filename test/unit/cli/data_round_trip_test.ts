@@ -1,6 +1,5 @@
 /**
  * Whatever is exported can be imported: random pairs, and pairs at every limit, in all formats.
- * @timeout 240
  * @seconds 6
  */
 import { gzipSync } from "node:zlib";

@@ -1,7 +1,6 @@
 /**
  * Point reads and scans in both directions against a naive reader, over random histories.
  * @quick SEED=0..400
- * @timeout 120
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -6,7 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KIB } from "../../../src/base/index.js";
 import { GrpcLink, LINK_DEFAULTS, type LinkOptions } from "../../../src/net/grpc_link.js";
-import { within } from "../../support/within.js";
+import { eventually } from "../../support/eventually.js";
 
 const HOUR_MS = 3_600_000;
 
@@ -87,7 +87,7 @@ test("an unanswered ping has the keepalive timeout, or the slow reader's behind 
   };
   const kept = [sessionOf(true, 1, HOUR_MS), sessionOf(false, HOUR_MS, 1)];
   const ended = [sessionOf(false, 20, HOUR_MS), sessionOf(true, HOUR_MS, 20)];
-  await within(60_000, "two connections end", () => ended.every(({ destroyed }) => destroyed));
+  await eventually("two connections end", () => ended.every(({ destroyed }) => destroyed));
   assert.equal(
     kept.map(({ destroyed }) => destroyed),
     [false, false],

@@ -8,9 +8,9 @@ import type { KvPair } from "../../../src/client/index.js";
 import type { KeyReader } from "../../../src/page/index.js";
 import { pageOf } from "../../../src/page/keys.js";
 import type { HeatJson, OverviewJson, RegionsJson } from "../../../src/page/web/types.js";
+import { eventually } from "../../support/eventually.js";
 import { regionsOf } from "../../support/page/regions.js";
 import { storeOf, viewOf, withPage } from "../../support/page/served.js";
-import { within } from "../../support/within.js";
 
 interface Reply {
   readonly status: number;
@@ -162,7 +162,7 @@ test("64 requests run at a time; the next is refused until one has ended", () =>
   };
   const use = async (address: string): Promise<void> => {
     const running = Array.from({ length: 64 }, () => api(address, "keys"));
-    await within(60_000, "all requests run", () => waiting.length === 64);
+    await eventually("all requests run", () => waiting.length === 64);
     assert.is((await get(address, "/dashboard/api/regions")).status, 503);
     waiting.pop()?.();
     await Promise.race(running);

@@ -26,11 +26,11 @@ import {
 } from "../../../src/raftstore/index.js";
 import { loadRegions } from "../../../src/raftstore/store/loader.js";
 import { NO_MARKS, type Region } from "../../../src/region/index.js";
+import { eventually } from "../../support/eventually.js";
 import { FakePd } from "../../support/pd/fake_pd.js";
 import { dumpEngine } from "../../support/store/fixture.js";
 import { loneParts } from "../../support/store/parts.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
-import { within } from "../../support/within.js";
 
 const OPTIONS: StoreOptions = {
   ...RAFTSTORE_DEFAULTS,
@@ -263,10 +263,10 @@ test("an absent PD is waited for, with one log line per interval", async () => {
   const logger = { ...NULL_LOGGER, warn: (message: string) => lines.push(message) };
   const engine = memory();
   const opening = open(engine, pd, {}, { clock, logger });
-  await within(1000, "several attempts", () => pd.calls.length > 5);
+  await eventually("several attempts", () => pd.calls.length > 5);
   assert.is(lines.length, 1);
   clock.advance(5000);
-  await within(1000, "the next line", () => lines.length === 2);
+  await eventually("the next line", () => lines.length === 2);
   pd.failure = undefined;
   await opening;
   assert.is(loadRegions(engine).normal.length, 1);
@@ -277,7 +277,7 @@ test("a stop while PD is absent ends the start", async () => {
   pd.failure = { kind: "unavailable", message: "connection refused" };
   const abort = new AbortController();
   const opening = open(memory(), pd, {}, { signal: abort.signal });
-  await within(1000, "an attempt", () => pd.calls.length > 0);
+  await eventually("an attempt", () => pd.calls.length > 0);
   abort.abort(new Stopped());
   const error = await opening.catch((thrown: unknown) => thrown);
   assert.instance(error, Stopped);

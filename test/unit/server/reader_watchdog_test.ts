@@ -2,7 +2,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KIB } from "../../../src/base/index.js";
 import { ReaderWatchdog } from "../../../src/server/guard/reader_watchdog.js";
-import { within } from "../../support/within.js";
+import { eventually } from "../../support/eventually.js";
 
 interface Reader {
   readonly name: string;
@@ -39,7 +39,7 @@ test("a reader that takes 64 KiB by each deadline stays, a slower one is ended",
     watchdog.watch(slow);
     const { looks } = state;
     state.nowMs += 10;
-    await within(5000, "both to be looked at", () => state.looks > looks);
+    await eventually("both to be looked at", () => state.looks > looks);
     assert.equal(state.ended, round < 3 ? [] : ["slow"], `round ${round}`);
   }
   assert.is(watchdog.size, 1);
@@ -56,7 +56,7 @@ test("a reader that is forgotten is not ended", async () => {
   watchdog.watch(slow);
   watchdog.forget(gone);
   state.nowMs = 10;
-  await within(5000, "the other to be ended", () => state.ended.length > 0);
+  await eventually("the other to be ended", () => state.ended.length > 0);
   assert.equal(state.ended, ["slow"]);
   assert.is(watchdog.size, 0);
   watchdog.stop();

@@ -2,9 +2,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
+import { eventually } from "../../support/eventually.js";
 import { FakePd } from "../../support/pd/fake_pd.js";
 import { startFixture } from "../../support/store/fixture.js";
-import { within } from "../../support/within.js";
 
 const pair = (key: string, value: string) => ({ key: utf8(key), value: utf8(value), ttl: 0n });
 
@@ -16,7 +16,7 @@ test("a first start serves raw commands and tells PD", async () => {
   });
   const got = await store.storage.raw.get(ctx, "", utf8("a"));
   assert.is(got.ok && got.value !== undefined && utf8Decode(got.value), "1");
-  await within(1000, "both heartbeats", () => pd.regionHeartbeats.length > 0);
+  await eventually("both heartbeats", () => pd.regionHeartbeats.length > 0);
   assert.is(pd.storeHeartbeats[0]?.regionCount, 1);
   await store.stop();
 });
@@ -68,7 +68,7 @@ test("a region without a quorum does not hold up the stop; what waits is answere
   const { store, ctx, engine, pd } = await startFixture();
   const put = () => store.storage.raw.put(ctx, "", pair("a", "1"), false);
   assert.ok((await put()).ok);
-  await within(5000, "PD knows the region", () => pd.regionHeartbeats.length > 0);
+  await eventually("PD knows the region", () => pd.regionHeartbeats.length > 0);
   const [region] = store.regions();
   assert.ok(region);
   // A second voter on a store that does not exist: from now on nothing is committed.
@@ -76,7 +76,7 @@ test("a region without a quorum does not hold up the stop; what waits is answere
   const peer = { id: 900, storeId: 9, role: 0 } as const;
   const targetPeer = peers[0];
   pd.order({ regionId, confVer, version, targetPeer, changePeers: [{ type: 0, peer }] });
-  await within(5000, "the new member", () => store.regions()[0]?.peers.length === 2);
+  await eventually("the new member", () => store.regions()[0]?.peers.length === 2);
   const write = put();
   const read = store.storage.raw.get({ ...ctx, replicaRead: true }, "", utf8("a"));
   await store.stop();

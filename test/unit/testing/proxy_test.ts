@@ -8,11 +8,10 @@ import { Network, type Party } from "../../../src/testing/network.js";
 import { resetSocket } from "../../../src/testing/proxy/pipe.js";
 import { ownerOf } from "../../../src/testing/proxy/socket_owner.js";
 import { TcpProxy } from "../../../src/testing/proxy/tcp.js";
-import { within } from "../../support/within.js";
+import { eventually } from "../../support/eventually.js";
 
 const test = suite("testing proxy");
 
-const LIMIT_MS = 5000;
 /** Long enough that an unheld byte would be there. */
 const SILENCE_MS = 100;
 
@@ -88,9 +87,9 @@ test("a sound link passes bytes both ways, and the end of a connection", async (
   const socket = await dial();
   const heard = listen(socket);
   socket.write("abc");
-  await within(LIMIT_MS, "the echo", () => heard.text() === "abc");
+  await eventually("the echo", () => heard.text() === "abc");
   socket.end();
-  await within(LIMIT_MS, "the end at both", () => heard.closed() && sockets[0]?.destroyed);
+  await eventually("the end at both", () => heard.closed() && sockets[0]?.destroyed);
   await close();
 });
 
@@ -99,7 +98,7 @@ test("a cut link holds bytes and ends; what was sent arrives in order once it is
   const socket = await dial();
   const heard = listen(socket);
   socket.write("a");
-  await within(LIMIT_MS, "the echo", () => heard.text() === "a");
+  await eventually("the echo", () => heard.text() === "a");
   network.link(1, 0).set({ cut: true });
   socket.write("b");
   await silence();
@@ -108,8 +107,8 @@ test("a cut link holds bytes and ends; what was sent arrives in order once it is
   await silence();
   assert.not(sockets[0]?.destroyed);
   network.heal();
-  await within(LIMIT_MS, "the rest", () => Buffer.concat(received).toString() === "abc");
-  await within(LIMIT_MS, "the end", () => sockets[0]?.destroyed);
+  await eventually("the rest", () => Buffer.concat(received).toString() === "abc");
+  await eventually("the end", () => sockets[0]?.destroyed);
   await close();
 });
 
@@ -119,11 +118,11 @@ test("a cut in one direction leaves the other as it is", async () => {
   const socket = await dial();
   const heard = listen(socket);
   socket.write("abc");
-  await within(LIMIT_MS, "arrival", () => Buffer.concat(received).toString() === "abc");
+  await eventually("arrival", () => Buffer.concat(received).toString() === "abc");
   await silence();
   assert.is(heard.text(), "");
   network.link(0, 1).set({ cut: false });
-  await within(LIMIT_MS, "the echo", () => heard.text() === "abc");
+  await eventually("the echo", () => heard.text() === "abc");
   await close();
 });
 
@@ -133,7 +132,7 @@ test("a link between others is no concern of this one", async () => {
   const socket = await dial();
   const heard = listen(socket);
   socket.write("abc");
-  await within(LIMIT_MS, "the echo", () => heard.text() === "abc");
+  await eventually("the echo", () => heard.text() === "abc");
   await close();
 });
 
@@ -145,7 +144,7 @@ test("delay holds each byte for its time and keeps their order", async () => {
   const started = performance.now();
   socket.write("a");
   setTimeout(() => socket.write("b"), 20);
-  await within(LIMIT_MS, "both", () => heard.text() === "ab");
+  await eventually("both", () => heard.text() === "ab");
   const tookMs = performance.now() - started;
   assert.ok(tookMs >= 95, `took ${tookMs} ms`);
   await close();
@@ -155,11 +154,11 @@ test("a refusing link resets new connections, and so does a member that is gone"
   const { close, dial, network, proxy } = await world();
   network.link(1, 0).set({ refuse: true });
   const refused = await dial();
-  await within(LIMIT_MS, "the reset", () => refused.destroyed);
+  await eventually("the reset", () => refused.destroyed);
   network.heal();
   proxy.aim(undefined);
   const gone = await dial();
-  await within(LIMIT_MS, "the reset", () => gone.destroyed);
+  await eventually("the reset", () => gone.destroyed);
   await close();
 });
 
@@ -168,12 +167,12 @@ test("reset ends the open connections of one source only", async () => {
   const socket = await dial();
   const heard = listen(socket);
   socket.write("a");
-  await within(LIMIT_MS, "the echo", () => heard.text() === "a");
+  await eventually("the echo", () => heard.text() === "a");
   proxy.reset(2);
   await silence();
   assert.not(heard.closed());
   proxy.reset(1);
-  await within(LIMIT_MS, "the reset at both", () => heard.closed() && sockets[0]?.destroyed);
+  await eventually("the reset at both", () => heard.closed() && sockets[0]?.destroyed);
   await close();
 });
 
@@ -190,7 +189,7 @@ test("a connection whose end is on its way is closed by a reset, not left open f
   await once(server, "listening");
   const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
   socket.on("error", () => undefined).resume();
-  await within(LIMIT_MS, "the end at both", () => accepted[0]?.closed && socket.closed);
+  await eventually("the end at both", () => accepted[0]?.closed && socket.closed);
   assert.equal(errors, []);
   await new Promise((resolve) => server.close(resolve));
 });
@@ -208,7 +207,7 @@ test("a sender feels a link that is cut: no more than a bound is held", async ()
   assert.ok(socket.writableLength > (count / 2) * chunk.length, `${socket.writableLength} wait`);
   network.heal();
   const total = (): number => received.reduce((sum, bytes) => sum + bytes.length, 0);
-  await within(LIMIT_MS, "all bytes", () => total() === count * chunk.length);
+  await eventually("all bytes", () => total() === count * chunk.length);
   await close();
 });
 

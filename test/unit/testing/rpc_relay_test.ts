@@ -9,11 +9,10 @@ import { frameOf } from "../../../src/net/index.js";
 import { Network } from "../../../src/testing/network.js";
 import { RpcRelay } from "../../../src/testing/proxy/rpc_relay.js";
 import { RpcFaults } from "../../../src/testing/rpc_faults.js";
-import { within } from "../../support/within.js";
+import { eventually } from "../../support/eventually.js";
 
 const test = suite("testing rpc relay");
 
-const LIMIT_MS = 20_000;
 const BATCH = { ":method": "POST", ":path": "/tikvpb.Tikv/BatchCommands" };
 /** More than the windows hold, so that the relay has to wait; node warns of more than 10 listeners. */
 const ROUNDS = 15;
@@ -52,10 +51,10 @@ test("a store that reads slowly is waited for again and again, and no listener s
       const before = received;
       stream?.pause();
       // It begins to wait for a store that does not read.
-      await within(LIMIT_MS, "a full window", () => request.writableNeedDrain);
-      await within(LIMIT_MS, "the store's stream", () => stream !== undefined);
+      await eventually("a full window", () => request.writableNeedDrain);
+      await eventually("the store's stream", () => stream !== undefined);
       stream?.resume();
-      await within(LIMIT_MS, "all of the round", () => received === sent && received > before);
+      await eventually("all of the round", () => received === sent && received > before);
     }
     assert.equal(warnings, []);
   } finally {

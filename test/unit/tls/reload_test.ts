@@ -7,8 +7,8 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { Certificates } from "../../../src/tls/index.js";
 import { TestAuthority } from "../../support/certificates.js";
+import { eventually } from "../../support/eventually.js";
 import { LogLines } from "../../support/log_lines.js";
-import { within } from "../../support/within.js";
 
 const test = suite("reload");
 
@@ -49,7 +49,7 @@ for (const closed of ["file", "folder"] as const) {
     });
     assert.is(errors().length, 1);
     assert.match(errors()[0] as string, "this user may not read it");
-    await within(30_000, "the new certificate", () => certificates.current() !== old);
+    await eventually("the new certificate", () => certificates.current() !== old);
     assert.is(certificates.current().texts.cert, readFileSync(files.cert, "utf8"));
   });
 }

@@ -14,12 +14,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../src/base/index.js";
 import { toBigInt } from "../../../../src/pb/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { type ElectedPd, ElectedPds } from "../../../support/pd/elected.js";
 import { collect, PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { EtcdWatch } from "../../../support/pd/etcd_watch.js";
 import { type Ready, Rutile, runRutile } from "../../../support/process/rutile.js";
 import { tmpDir } from "../../../support/tmp.js";
-import { within } from "../../../support/within.js";
 
 const ANY_PORT = ["--client-urls", "127.0.0.1:0"];
 const etcd = await startTestPd();
@@ -149,8 +149,7 @@ test("a name is one member's; a leader that stops hands over, and can be forgott
   );
   assert.match((await ctl("member", "leader", "transfer", leader.name)).stderr, "none answers");
   assert.is((await ctl("member", "delete", leader.name)).code, 0);
-  await within(
-    30_000,
+  await eventually(
     "a shorter list",
     async () => !(await ctl("members")).stdout.includes(leader.name),
   );
@@ -199,7 +198,7 @@ test("without etcd a PD says that it waits, and stops when it is told to", async
     "--etcd-endpoints",
     `127.0.0.1:${(deaf.address() as AddressInfo).port}`,
   ]);
-  await within(60_000, "its log line", () => pd.stderr.includes("pd waits for etcd"));
+  await eventually("its log line", () => pd.stderr.includes("pd waits for etcd"));
   assert.is((await pd.stop()).code, 0);
 });
 
@@ -231,7 +230,7 @@ test("up --pds 3 --tls outlives its first PD", async () => {
       tls.key,
     ];
     const succeeds = (...args: string[]) =>
-      within(60_000, args.join(" "), () =>
+      eventually(args.join(" "), () =>
         runRutile([...flags, ...args]).then((done) => done.code === 0 && done),
       );
     await succeeds("put", "--txn", "k", "kept");

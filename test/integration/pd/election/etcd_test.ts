@@ -12,13 +12,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../../src/base/index.js";
 import { TestAuthority } from "../../../support/certificates.js";
+import { eventually } from "../../../support/eventually.js";
 import { type EtcdProcess, spawnEtcd } from "../../../support/pd/etcd_process.js";
 import { Rutile, runRutile } from "../../../support/process/rutile.js";
 import { hasProgram, requires } from "../../../support/requires.js";
 import { tmpDir } from "../../../support/tmp.js";
-import { within } from "../../../support/within.js";
 
-const LIMIT_MS = 120_000;
 const ANY_PEER = ["--listen-peer-urls", "http://127.0.0.1:0"];
 const hasEtcd = requires("etcd", () => hasProgram("etcd") && hasProgram("etcdctl"));
 const running: { stop(): Promise<unknown> }[] = [];
@@ -48,7 +47,7 @@ function startPd(endpoint: string, config = ""): Rutile {
 }
 
 const logs = (pd: Rutile, line: RegExp) =>
-  within(LIMIT_MS, `${line} in the log`, () => line.test(pd.stderr));
+  eventually(`${line} in the log`, () => line.test(pd.stderr));
 
 const etcdctl = ({ address }: EtcdProcess, line: string) =>
   promisify(execFile)("etcdctl", [
@@ -60,13 +59,13 @@ const etcdctl = ({ address }: EtcdProcess, line: string) =>
 async function saves(pd: Rutile): Promise<void> {
   const url = `http://${(await pd.ready()).pd}/pd/api/v1/config`;
   const change = { method: "POST", body: `{"leader-schedule-limit": ${++changes}}` };
-  await within(LIMIT_MS, "a saved change", async () => (await fetch(url, change)).ok);
+  await eventually("a saved change", async () => (await fetch(url, change)).ok);
 }
 
 async function metric(pd: Rutile, name: string): Promise<number> {
   const url = `http://${(await pd.ready()).pd}/metrics`;
   const line = new RegExp(`^${name}\\{endpoint="[^"]+"\\} (\\S+)$`, "m");
-  return within(LIMIT_MS, name, async () => {
+  return eventually(name, async () => {
     return Number(line.exec(await (await fetch(url)).text())?.[1]) || undefined;
   });
 }
@@ -137,18 +136,14 @@ test("PD warns before etcd is full, and serves again after the steps that it nam
   const fill = () => etcd.client.callRaw("etcdserverpb.KV", "Put", filler);
   const status = () => etcd.client.callRaw("etcdserverpb.Maintenance", "Status", {});
   for (let i = 0; i < 16; i++) await fill();
-  await within(
-    LIMIT_MS,
-    "half of the quota",
-    async () => Number((await status()).dbSize) > 2 * MIB,
-  );
+  await eventually("half of the quota", async () => Number((await status()).dbSize) > 2 * MIB);
   const pd = startPd(etcd.address);
   await logs(pd, /etcd nears its quota.*auto-compaction-retention/);
   await saves(pd);
   assert.is(await metric(pd, "pd_etcd_quota_bytes"), 4 * MIB);
   assert.ok((await metric(pd, "pd_etcd_db_size_bytes")) > 2 * MIB);
 
-  await within(LIMIT_MS, "a full etcd", () =>
+  await eventually("a full etcd", () =>
     fill().then(
       () => false,
       () => true,

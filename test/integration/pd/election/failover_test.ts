@@ -12,12 +12,12 @@ import * as assert from "uvu/assert";
 import { connect } from "../../../../src/client/index.js";
 import { toBigInt } from "../../../../src/pb/index.js";
 import { PdClient } from "../../../../src/pd_client/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { type ElectedPd, ElectedPds } from "../../../support/pd/elected.js";
 import { PdTestClient } from "../../../support/pd/embedded.js";
 import { spawnEtcdCluster } from "../../../support/pd/etcd_process.js";
 import { ANY_STORE_PORTS, Rutile } from "../../../support/process/rutile.js";
 import { hasProgram, requires } from "../../../support/requires.js";
-import { within } from "../../../support/within.js";
 
 const ROUNDS = Number(process.env.FAILOVERS ?? 3);
 const LIMIT_MS = 60_000;
@@ -65,7 +65,7 @@ class Rising {
     await pds.leader();
     const client = await connect(pds.endpoints, { connectTimeoutMs: LIMIT_MS });
     const pd = new PdClient({ endpoints: pds.endpoints });
-    const clusterId = await within(LIMIT_MS, "the cluster's id", () =>
+    const clusterId = await eventually("the cluster's id", () =>
       pd.clusterId().then((id) => id.ok && id.value),
     );
     const direct = new Map<string, PdTestClient>();
@@ -106,11 +106,7 @@ class Rising {
     ];
     const goesOn = async (): Promise<void> => {
       const [aim, sinceMs] = [commits + 3, performance.now()];
-      await within(
-        LIMIT_MS,
-        "transactions and timestamps",
-        () => commits >= aim && servedMs > sinceMs,
-      );
+      await eventually("transactions and timestamps", () => commits >= aim && servedMs > sinceMs);
     };
     try {
       for (let round = 0; round < ROUNDS; round++) {
@@ -126,11 +122,11 @@ class Rising {
       }
       await etcds[0]?.stop();
       await goesOn();
-      await within(LIMIT_MS, "the store's report", () =>
+      await eventually("the store's report", () =>
         pd.getRegion(new Uint8Array()).then((found) => found.ok && found.value?.leader),
       );
       const acknowledged = commits;
-      const sum = await within(LIMIT_MS, "the sum", () =>
+      const sum = await eventually("the sum", () =>
         client.json.transaction((txn) => txn.get("n")).catch(() => undefined),
       );
       assert.ok(Number(sum) >= acknowledged, `${sum} of ${acknowledged}`);

@@ -11,11 +11,11 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ERROR_CODES } from "../../../../src/base/index.js";
 import { connect } from "../../../../src/client/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { spawnEtcd } from "../../../support/pd/etcd_process.js";
 import { ANY_STORE_PORTS, Rutile, runRutile } from "../../../support/process/rutile.js";
 import { hasProgram, requires } from "../../../support/requires.js";
 import { tmpDir } from "../../../support/tmp.js";
-import { within } from "../../../support/within.js";
 
 const LIMIT_MS = 120_000;
 const LOST = /has lost the data of cluster \d+;.*ctl pd recover.*--move-to-etcd/;
@@ -28,7 +28,7 @@ function start(...args: string[]): Rutile {
 }
 
 const logs = (member: Rutile, line: RegExp) =>
-  within(LIMIT_MS, `${line} in the log`, () => line.test(member.stderr));
+  eventually(`${line} in the log`, () => line.test(member.stderr));
 
 function startStore(dir: string, pd: string): Rutile {
   const config = join(dir, "store.toml");
@@ -111,10 +111,10 @@ test("no PD founds a cluster in an emptied etcd, and pd recover brings the old o
   await recover(join(dir, "pd-2"), store);
   const move = () => runRutile(["pd", ...noted, ...onEtcd, "--move-to-etcd"]);
   assert.match((await move()).stdout, /[1-9]\d* records copied/);
-  await within(LIMIT_MS, "the store in PD's list", async () =>
+  await eventually("the store in PD's list", async () =>
     (await (await fetch(`http://${pd}/pd/api/v1/stores`)).text()).includes("127.0.0.1"),
   );
-  await within(LIMIT_MS, "the old pair", () =>
+  await eventually("the old pair", () =>
     read(pd).then(
       (v) => v === "kept",
       () => false,
@@ -155,7 +155,7 @@ test("a store outlasts a PD of another cluster, and a damaged PD advises pd reco
   await foreign.stop();
   await recover(join(dir, "new"), store);
   await start(...pdIn("new", pd)).ready();
-  await within(LIMIT_MS, "the old pair", () =>
+  await eventually("the old pair", () =>
     read(pd).then(
       (v) => v === "kept",
       () => false,

@@ -4,12 +4,11 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toBigInt } from "../../../../src/pb/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { type ElectedPd, ElectedPds } from "../../../support/pd/elected.js";
 import { PdTestClient, startTestPd, testRegion, testStore } from "../../../support/pd/embedded.js";
 import { tmpDir } from "../../../support/tmp.js";
-import { within } from "../../../support/within.js";
 
-const LIMIT_MS = 120_000;
 const WELL = ["200", "200", '200 {"health":"true"}', "200"];
 const VERBOSE = "/pd/api/v2/ready?verbose";
 
@@ -22,7 +21,7 @@ const probe = (address: string): Promise<string[]> =>
   Promise.all(["/live", "/ready", "/health", "/pd/api/v2/ready"].map((path) => ask(address, path)));
 
 const isWell = (address: string) =>
-  within(LIMIT_MS, `${address} is well`, async () => `${await probe(address)}` === `${WELL}`);
+  eventually(`${address} is well`, async () => `${await probe(address)}` === `${WELL}`);
 
 async function bootstrap(address: string): Promise<void> {
   const asking = new PdTestClient(address, 0n);
@@ -54,7 +53,7 @@ test("a follower answers for itself, and without etcd it lives but is not ready"
   writeFileSync(file, "lease = 6\n");
   const pds = await ElectedPds.start([etcd.pd.address], 2, ["--config", file]);
   try {
-    await within(LIMIT_MS, "a first Region", async () =>
+    await eventually("a first Region", async () =>
       bootstrap((await pds.leader()).address).then(
         () => true,
         () => false,
@@ -64,12 +63,12 @@ test("a follower answers for itself, and without etcd it lives but is not ready"
     const follower = pds.members.find((member) => member !== leader) as ElectedPd;
     for (const { address } of pds.members) {
       await isWell(address);
-      await within(LIMIT_MS, "it knows of the first Region", async () =>
+      await eventually("it knows of the first Region", async () =>
         (await ask(address, VERBOSE)).includes('"is_bootstrapped":true'),
       );
     }
     follower.cut(true);
-    const answers = await within(LIMIT_MS, "the follower says that it is cut off", async () => {
+    const answers = await eventually("the follower says that it is cut off", async () => {
       const all = await probe(follower.address);
       return all.slice(1).every((answer) => /^50.*etcd/.test(answer)) ? all : undefined;
     });

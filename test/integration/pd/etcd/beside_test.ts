@@ -8,12 +8,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { etcdserverpb, type MethodName, type ServiceName } from "../../../../src/pb/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { type PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { spawnEtcd } from "../../../support/pd/etcd_process.js";
 import { lineOf } from "../../../support/pd/etcd_requests.js";
 import { EtcdWatch } from "../../../support/pd/etcd_watch.js";
 import { hasProgram, requires } from "../../../support/requires.js";
-import { within } from "../../../support/within.js";
 
 const KV = "etcdserverpb.KV";
 const LEASE = "etcdserverpb.Lease";
@@ -198,13 +198,13 @@ test("leases", async () => {
       const { leases } = await server.client.callRaw(LEASE, "LeaseLeases", {});
       return leases.map(({ ID }) => String(ID)).join(" ");
     };
-    await within(20_000, "two leases end", async () => (await ids()) === "11");
+    await eventually("two leases end", async () => (await ids()) === "11");
     const alive = server.client.duplex(LEASE, "LeaseKeepAlive");
     const answers: string[] = [];
     alive.on("data", (answer) => answers.push(lineOf(answer)));
     alive.on("error", () => {});
     for (const ID of [11, -8]) alive.write({ ID });
-    await within(20_000, "two answers", () => answers.length === 2);
+    await eventually("two answers", () => answers.length === 2);
     server.lines.push(...answers);
     alive.end();
     watch.close();
@@ -230,11 +230,11 @@ test("locks", async () => {
       const { kvs } = await server.client.callRaw(KV, "Range", range);
       return kvs.map(({ key }) => utf8Decode(key)).join(" ");
     };
-    await within(20_000, "the second waits", async () => (await keys()) === "lock/10 lock/11");
+    await eventually("the second waits", async () => (await keys()) === "lock/10 lock/11");
     const third = server.answer(LOCK, "Lock", { name, lease: -18 });
-    await within(20_000, "the third waits", async () => (await keys()).includes("lock/-12"));
+    await eventually("the third waits", async () => (await keys()).includes("lock/-12"));
     waiting.cancel();
-    await within(20_000, "the second is gone", async () => !(await keys()).includes("lock/11"));
+    await eventually("the second is gone", async () => !(await keys()).includes("lock/11"));
     await server.call(LOCK, "Unlock", { key: utf8("lock/10") });
     server.lines.push(`Lock: ${await third}`);
     server.lines.push(await keys());
@@ -254,12 +254,12 @@ test("elections", async () => {
     observer.on("error", () => {});
     observer.end({ name });
     await server.call(ELECTION, "Campaign", { name, lease: 16, value: utf8("one") });
-    await within(20_000, "one leader", () => seen.length === 1);
+    await eventually("one leader", () => seen.length === 1);
     const second = server.answer(ELECTION, "Campaign", { name, lease: 17, value: utf8("two") });
     const own = { name, lease: 16, key: utf8("sql/10") };
     const { kv } = await server.client.callRaw(ELECTION, "Leader", { name });
     const leader = { ...own, rev: kv?.createRevision ?? 0 };
-    await within(20_000, "the second waits", async () => {
+    await eventually("the second waits", async () => {
       const { count } = await server.client.callRaw(KV, "Range", {
         key: utf8("sql/"),
         rangeEnd: utf8("sql0"),
@@ -270,12 +270,12 @@ test("elections", async () => {
     await server.call(ELECTION, "Proclaim", { leader: { ...own, rev: 1 }, value: utf8("x") });
     await server.call(ELECTION, "Proclaim", { value: utf8("x") });
     await server.call(ELECTION, "Leader", { name });
-    await within(20_000, "a new value", () => seen.length === 2);
+    await eventually("a new value", () => seen.length === 2);
     await server.call(ELECTION, "Resign", {});
     await server.call(ELECTION, "Resign", { leader: { ...own, rev: 1 } });
     await server.call(ELECTION, "Resign", { leader });
     server.lines.push(`Campaign: ${await second}`);
-    await within(20_000, "two leaders", () => seen.length === 3);
+    await eventually("two leaders", () => seen.length === 3);
     server.lines.push(...seen);
     observer.cancel();
   });

@@ -9,9 +9,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../../src/base/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { EtcdWatch } from "../../../support/pd/etcd_watch.js";
-import { within } from "../../../support/within.js";
 
 const KV = "etcdserverpb.KV";
 const LEASE = "etcdserverpb.Lease";
@@ -58,7 +58,7 @@ test("40 clients that do not read 15 MiB each cost no memory, and lose nothing",
     assert.match(lines?.at(-1)?.slice(-20) ?? "", / 2,301,300,0$/);
     await pd.client.callRaw(KV, "Compact", { revision: 301 });
     second?.readOn();
-    await within(60_000, "the end of a slow watch", async () => {
+    await eventually("the end of a slow watch", async () => {
       const [line = ""] = (await second?.take(0, 1)) ?? [];
       return line === "canceled, compacted 301";
     });
@@ -81,7 +81,7 @@ test("10,000 leases are granted, renewed and listed, and end", async () => {
   alive.on("data", ({ ID, TTL }) => Number(TTL) === 600 && renewed.add(Number(ID)));
   alive.on("error", () => {});
   for (let ID = 20; ID <= 10_000; ID += 20) alive.write({ ID });
-  await within(60_000, "500 are renewed", () => renewed.size === 500);
+  await eventually("500 are renewed", () => renewed.size === 500);
   alive.end();
   assert.is((await client.callRaw(LEASE, "LeaseLeases", {})).leases.length, 10_000);
   await client.callRaw(KV, "Put", { key: utf8("k"), lease: 10_000 });

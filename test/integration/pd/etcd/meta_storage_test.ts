@@ -5,9 +5,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../src/base/index.js";
 import { fromBigInt, type MethodName, meta_storagepb } from "../../../../src/pb/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { collect, type PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { PATIENT_MS } from "../../../support/pd/patient.js";
-import { within } from "../../../support/within.js";
 
 const META = "meta_storagepb.MetaStorage";
 const KV = "etcdserverpb.KV";
@@ -80,9 +80,9 @@ test("a watch gets events from a revision on, and is told when that is compacted
       }
     });
     watch.end({ key: utf8("a"), startRevision: 3, prevKv: true });
-    await within(60_000, "the past", () => seen.length === 1);
+    await eventually("the past", () => seen.length === 1);
     await client.callRaw(KV, "DeleteRange", { key: utf8("a") });
-    await within(60_000, "the present", () => seen.length === 2);
+    await eventually("the present", () => seen.length === 2);
     assert.equal(seen, ["0 a=2 3 a=1 3", "1 a= 4 a=2 4"]);
     watch.cancel();
     await client.callRaw(KV, "Compact", { revision: 4 });
@@ -102,7 +102,7 @@ test("health is watched until PD stops", async () => {
   stream.on("data", (message) => states.push(message.status));
   const over = collect(stream);
   stream.end({ service: "pdpb.PD" });
-  await within(60_000, "the first state", () => states.length === 1);
+  await eventually("the first state", () => states.length === 1);
   const stopped = pd.pd.stop();
   assert.is((await over).error, undefined);
   assert.equal(states, [1, 2]);

@@ -10,11 +10,11 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../src/base/index.js";
 import { toBigInt } from "../../../../src/pb/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { type PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { EtcdWatch } from "../../../support/pd/etcd_watch.js";
 import { spawnPd } from "../../../support/pd/process.js";
 import { tmpDir } from "../../../support/tmp.js";
-import { within } from "../../../support/within.js";
 
 const KV = "etcdserverpb.KV";
 const LEASE = "etcdserverpb.Lease";
@@ -91,7 +91,7 @@ test("leases live on over kill -9 with their keys, and end when nobody renews th
   }
   await put(first.client, "long", "1", 7);
   // On a busy machine the lease may end before it has its key.
-  await within(60_000, "a key with a short lease", async () => {
+  await eventually("a key with a short lease", async () => {
     await first.client.callRaw(LEASE, "LeaseGrant", { ID: -8, TTL: 2 });
     return put(first.client, "short", "1", -8).catch((error: Error) => {
       assert.match(error.message, "requested lease not found");

@@ -3,10 +3,10 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MINUTE_MS } from "../../../../src/base/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../../support/pd/embedded.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 import { tmpDir } from "../../../support/tmp.js";
-import { within } from "../../../support/within.js";
 
 const PATH = "/pd/api/v1/config";
 
@@ -48,7 +48,7 @@ test("ttlSecond: in effect and shown for that time, then the lasting value retur
     clock.advance(59_000);
     assert.is(await snapshots(pd), 3, "a wall clock that is set does not matter");
     clock.advance(1000);
-    await within(2000, "the value returns", async () => (await snapshots(pd)) === 8);
+    await eventually("the value returns", async () => (await snapshots(pd)) === 8);
     assert.is(await post(pd, { [KEY]: 5 }), UPDATED);
   }));
 

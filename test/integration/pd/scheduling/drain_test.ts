@@ -2,10 +2,10 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { runCtl } from "../../../support/client/ctl.js";
+import { eventually } from "../../../support/eventually.js";
 import { startTestPd } from "../../../support/pd/embedded.js";
 import { mustAsk } from "../../../support/pd/http.js";
 import { PdLeader, startStores } from "../../../support/pd/leader.js";
-import { within } from "../../../support/within.js";
 
 test("a store that is being removed counts for a majority only while it runs", async () => {
   const pd = await startTestPd();
@@ -21,7 +21,7 @@ test("a store that is being removed counts for a majority only while it runs", a
     const peers = [1, 2, 3].map((storeId) => ({ id: 100 + storeId, storeId }));
     await leader.report({ id: 2, confVer: 3, version: 1, peers, leader: 2 });
     await mustAsk(pd, "DELETE", "v1/store/3");
-    await within(60_000, "the reason", async () => {
+    await eventually("the reason", async () => {
       const { code, error } = await drain("1");
       assert.is(code, 1);
       return /would lose its majority; store 3 does not answer/.test(error);

@@ -7,10 +7,10 @@ import * as assert from "uvu/assert";
 import { toHex } from "../../../../src/base/index.js";
 import { encodeBytes, keyspacePrefix } from "../../../../src/codec/index.js";
 import { PromMetrics } from "../../../../src/node/metrics/registry.js";
+import { eventually } from "../../../support/eventually.js";
 import { startTestPd, type TestPd } from "../../../support/pd/embedded.js";
 import { type AnyJson, ask, mustAsk } from "../../../support/pd/http.js";
 import { type LedRegion, PdLeader, startStores } from "../../../support/pd/leader.js";
-import { within } from "../../../support/within.js";
 
 /** Where the two regions meet: the keys of keyspace 7 begin there. */
 const BORDER = encodeBytes(keyspacePrefix("txn", 7));
@@ -39,7 +39,7 @@ const set = (pd: TestPd, change: object) => mustAsk(pd, "POST", "v1/config", cha
 
 /** Waits until PD says why region 2 does not merge. */
 async function reason(pd: TestPd, expected: RegExp): Promise<void> {
-  await within(60_000, `${expected}`, async () => {
+  await eventually(`${expected}`, async () => {
     const all = (await mustAsk(pd, "GET", "v1/operators/reasons")) as unknown as AnyJson[];
     const found = all.find(({ region_id }) => Number(region_id) === 2);
     return expected.test(String(found?.reason));

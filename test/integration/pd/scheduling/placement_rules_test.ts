@@ -4,11 +4,11 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { eventually } from "../../../support/eventually.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../../support/pd/embedded.js";
 import { type AnyJson, ask, mustAsk } from "../../../support/pd/http.js";
 import { PdLeader, startStores } from "../../../support/pd/leader.js";
 import { tmpDir } from "../../../support/tmp.js";
-import { within } from "../../../support/within.js";
 
 async function bootstrapped(dataDir?: string): Promise<TestPd> {
   const pd = await startTestPd(dataDir === undefined ? {} : { options: { dataDir } });
@@ -177,7 +177,7 @@ test("the scheduler obeys: a rule moves a replica, a label stops that", async ()
     const zones = { key: "zone", op: "in", values: ["z1", "z2", "z4"] };
     const rule = { id: "default", role: "voter", count: 3, label_constraints: [zones], ...keys };
     await mustAsk(pd, "POST", "v1/config/rule", { group_id: "pd", ...rule });
-    await within(20_000, "the label is the reason", async () => {
+    await eventually("the label is the reason", async () => {
       const reasons = await mustAsk(pd, "GET", "v1/operators/reasons");
       return JSON.stringify(reasons).includes("schedule=deny");
     });

@@ -10,11 +10,11 @@ import { utf8, utf8Decode } from "../../../../src/base/index.js";
 import { PromMetrics } from "../../../../src/node/metrics/registry.js";
 import { pdpb, toBigInt } from "../../../../src/pb/index.js";
 import { PD_DEFAULTS } from "../../../../src/pd/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { startTestPd, type TestPd } from "../../../support/pd/embedded.js";
 import { type LedPeer, type LedRegion, PdLeader, startStores } from "../../../support/pd/leader.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 import { tmpDirInMemory } from "../../../support/tmp.js";
-import { within } from "../../../support/within.js";
 
 interface Reply {
   readonly status: number;
@@ -149,7 +149,7 @@ test("an operator ends when the region changed by more than its steps", () =>
     await http(pd, "POST", "schedulers/all", { delay: 600 });
     await http(pd, "POST", "operators", { name: "remove-peer", region_id: 2, store_id: 3 });
     await leader.report(voting([1, 2, 3], { confVer: 7 }));
-    const reason = await within(5000, "cancelled", async () => {
+    const reason = await eventually("cancelled", async () => {
       const shown = await http(pd, "GET", "operators/2");
       return shown.at("status") === "cancelled" ? String(shown.at("reason")) : undefined;
     });
@@ -253,7 +253,7 @@ test("the orders of one turn all leave, none has to be sent again", async () => 
     const pushed = /region_heartbeat\{type="push",status="push"\} (\d+)/.exec(text)?.[1];
     assert.ok(Number(pushed) > 30, `${pushed} orders`);
     assert.not.match(text, /status="full"/);
-    await within(5000, "the orders", () => leader.orders.length === Number(pushed));
+    await eventually("the orders", () => leader.orders.length === Number(pushed));
   } finally {
     leader.end();
     await pd.stop();
@@ -330,7 +330,7 @@ test("stores: offline, up again, refused, tombstone when empty, forgotten on req
     assert.is((await http(pd, "POST", "store/3/state?state=Up")).status, 200);
     assert.is(await state(3), "Up");
     assert.is((await http(pd, "DELETE", "store/4")).status, 200);
-    await within(60_000, "a tombstone", async () => (await state(4)) === "Tombstone");
+    await eventually("a tombstone", async () => (await state(4)) === "Tombstone");
     assert.is((await http(pd, "DELETE", "store/4")).status, 410);
     const put = await pd.client.call("PutStore", {
       store: { id: 4, address: "127.0.0.1:20004", version: "8.5.0" },
@@ -416,7 +416,7 @@ test("metrics have PD's names", async () => {
     // Otherwise the next patrol makes a second operator.
     assert.is((await http(pd, "POST", "config", { "enable-make-up-replica": false })).status, 200);
     await http(pd, "DELETE", "operators/2");
-    const text = await within(60_000, "a turn of the scheduler", async () => {
+    const text = await eventually("a turn of the scheduler", async () => {
       const page = await (await fetch(`http://${pd.pd.address}/metrics`)).text();
       return page.includes('type="balance-leader-scheduler",name="schedule"') && page;
     });
@@ -451,7 +451,7 @@ test("regions that lack something, and why nothing is done about it", () =>
     assert.is(await count("down-peer"), 1);
     assert.is(await count("pending-peer"), 1);
     assert.is((await http(pd, "GET", "regions/check/nonsense")).status, 404);
-    const why = await within(5000, "a reason", async () => {
+    const why = await eventually("a reason", async () => {
       const reasons = await http(pd, "GET", "operators/reasons");
       return reasons.at("length") === 1 ? reasons : undefined;
     });

@@ -7,9 +7,9 @@ import * as assert from "uvu/assert";
 import { concatBytes, utf8 } from "../../../../src/base/index.js";
 import { BATCH_HOT_KEYS_MAX } from "../../../../src/kernel/index.js";
 import { fromBigInt, kvrpcpb, tikvpb, toBigInt, toNumber } from "../../../../src/pb/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { ENABLE_REQUEST_BATCH } from "../../../support/server/request_batch.js";
 import { BatchClient, startServed, unary } from "../../../support/store/tikv_server.js";
-import { within } from "../../../support/within.js";
 
 const key = utf8("k");
 const big = fromBigInt;
@@ -29,7 +29,7 @@ test("empty message, unknown command, request without a command, ids of all size
   const ids = [7n, (1n << 64n) - 1n, 1n << 53n, 0n];
   const get = { RawGet: { context, key } };
   batch.sendBytes(frame([get, {}, get, { Empty: { testId: big(5n) } }], ids));
-  await within(2000, "four answers", () => batch.answers.size === 4);
+  await eventually("four answers", () => batch.answers.size === 4);
   assert.is(batch.answers.get(7n)?.RawGet?.notFound, true);
   assert.equal({ ...batch.answers.get((1n << 64n) - 1n) }, {}, "no cmd in, no cmd out");
   assert.is(batch.answers.get(1n << 53n)?.RawGet?.notFound, true);
@@ -37,10 +37,10 @@ test("empty message, unknown command, request without a command, ids of all size
   // Field 99 of the oneof does not exist: 0x9a 0x06 is its tag, length-delimited.
   const unknown = concatBytes(Uint8Array.of(0x0a, 3, 0x9a, 0x06, 0x00), Uint8Array.of(0x12, 1, 9));
   batch.sendBytes(unknown);
-  await within(2000, "the unknown command", () => batch.answers.has(9n));
+  await eventually("the unknown command", () => batch.answers.has(9n));
   assert.equal({ ...batch.answers.get(9n) }, {});
   batch.sendBytes(frame([get, get], [1n, 1n]));
-  await within(2000, "duplicate ids", () => {
+  await eventually("duplicate ids", () => {
     const all = batch.messages.flatMap(({ requestIds }) => requestIds.map(toBigInt));
     return all.filter((id) => id === 1n).length === 2;
   });
@@ -218,14 +218,14 @@ test("a client that disconnects in the middle: its writes finish, nothing leaks"
       RawPut: { context, key: utf8(`r${round}-${i}`), value: key },
     }));
     void batch.call(...requests, { RawScan: { context, limit: 10 } });
-    await within(2000, "the frame to arrive", () => served.server.counters.frames > round);
+    await eventually("the frame to arrive", () => served.server.counters.frames > round);
     if (round % 2 === 0) batch.stream.cancel();
     else client.close();
     batch.stream.cancel();
     await batch.ended;
   }
-  await within(2000, "everything to be answered", () => served.server.counters.inflight === 0);
-  await within(2000, "all streams to close", () => served.server.counters.streams === 0);
+  await eventually("everything to be answered", () => served.server.counters.inflight === 0);
+  await eventually("all streams to close", () => served.server.counters.streams === 0);
   const witness = served.connect();
   const scan = await unary(witness, "RawScan", { context, limit: 2000, keyOnly: true });
   assert.is(scan.kvs.length, 20 * 64, "each frame that was decoded was written");
@@ -266,7 +266,7 @@ test("a reader that never reads is closed; others are served meanwhile", async (
   slow.stream.pause();
   const gets = Array.from({ length: 64 }, () => ({ RawGet: { context, key } }));
   for (let i = 0; i < 4; i++) void slow.call(...gets);
-  await within(5000, "the slow stream to be closed", () => served.server.counters.streams === 1);
+  await eventually("the slow stream to be closed", () => served.server.counters.streams === 1);
   const [answer] = await honest.call({ RawGet: { context, key } });
   assert.is(answer?.RawGet?.value.length, 64 << 10);
   slow.stream.resume();
@@ -324,7 +324,7 @@ test("draining: answers what runs, ends streams with UNAVAILABLE, health says NO
   const batch = new BatchClient(client);
   const { context } = served;
   const pending = batch.call({ RawPut: { context, key, value: key } });
-  await within(2000, "the put to arrive", () => served.server.counters.frames === 1);
+  await eventually("the put to arrive", () => served.server.counters.frames === 1);
   const stopping = served.server.stop(20_000);
   const [answer] = await pending;
   assert.is(answer?.RawPut?.error, "");
@@ -349,7 +349,7 @@ test("a body that names the wrong type of a field is skipped as unknown, as prot
   batch.sendBytes(
     concatBytes(Uint8Array.of(0x0a, request.length), request, Uint8Array.of(0x12, 1, 3)),
   );
-  await within(2000, "the answer", () => batch.answers.has(3n));
+  await eventually("the answer", () => batch.answers.has(3n));
   assert.is(batch.answers.get(3n)?.RawGet?.notFound, true);
   await served.stop();
 });

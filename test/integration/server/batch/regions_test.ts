@@ -12,13 +12,13 @@ import { errorpb, type kvrpcpb } from "../../../../src/pb/index.js";
 import { SERVER_DEFAULTS, startTikvServer } from "../../../../src/server/index.js";
 import { STORAGE_DEFAULTS, type StorageOptions } from "../../../../src/storage/index.js";
 import { RaftStorage } from "../../../../src/storage/storage.js";
+import { eventually } from "../../../support/eventually.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";
 import { type FakePeer, FakeRegions } from "../../../support/raft/fake_regions.js";
 import { memoryEngine } from "../../../support/store/fixture.js";
 import { BatchClient, unary } from "../../../support/store/tikv_server.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 import { FakeTimers } from "../../../support/time/fake_timers.js";
-import { within } from "../../../support/within.js";
 
 interface Setup {
   readonly regions: FakeRegions;
@@ -133,10 +133,10 @@ test("a region that loses its leader fails its own commands only", async () => {
     const [a, z] = [contextOf(left), contextOf(right)];
     regions.holds = true;
     const call = batch.call(put(a, "a1"), put(z, "z1"), put(a, "a2"), put(z, "z2"));
-    await within(2000, "both entries are submitted", () => regions.sent.length === 2);
+    await eventually("both entries are submitted", () => regions.sent.length === 2);
     regions.depose(right);
     regions.deliver(1);
-    await within(2000, "the left region answers alone", () => batch.answers.size === 2);
+    await eventually("the left region answers alone", () => batch.answers.size === 2);
     regions.deliver();
     const answers = await call;
     const errors = answers.map((answer) => answer.RawPut?.regionError);

@@ -9,6 +9,7 @@ import { Prng, utf8 } from "../../../../src/base/index.js";
 import { API_VERSION } from "../../../../src/codec/index.js";
 import { type KernelName, type Kernels, loadKernels } from "../../../../src/kernel/index.js";
 import { kvrpcpb, type tikvpb } from "../../../../src/pb/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { seedsFrom } from "../../../support/seeds.js";
 import { RandomRequests, type Regions } from "../../../support/server/random_requests.js";
 import { dumpEngine } from "../../../support/store/fixture.js";
@@ -18,7 +19,6 @@ import {
   startServed,
   unary,
 } from "../../../support/store/tikv_server.js";
-import { within } from "../../../support/within.js";
 
 const SEEDS = [...seedsFrom(1, 2)].map(BigInt);
 const MESSAGES_PER_SEED = 60;
@@ -72,7 +72,7 @@ async function start(enableRequestBatch: boolean, apiVersion: 0 | 1): Promise<Si
     [left, "b"],
     [right, "y"],
   ] as const) {
-    await within(10_000, `region of ${key}`, () => isReady(batch, context, utf8(key)));
+    await eventually(`region of ${key}`, () => isReady(batch, context, utf8(key)));
   }
   return { served, kernels, batch, regions: { border: BORDER, contexts: [left, right] } };
 }

@@ -2,7 +2,6 @@
  * Request bodies that are no good protobuf, as unary calls and inside BatchCommands: refused with
  * INVALID_ARGUMENT, or read as the specification says; other streams are served.
  * @variants REQUEST_BATCH=on,off
- * @timeout 60
  */
 import type { Client, ServiceError } from "@grpc/grpc-js";
 import { test } from "uvu";

@@ -3,7 +3,6 @@
  * closing of its connection, while another client is served and memory stays bounded.
  * @alone
  * @full
- * @timeout 300
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -20,9 +19,9 @@ import {
   requestHeaders,
   u32Bytes,
 } from "../../../support/client/h2_frames.js";
+import { eventually } from "../../../support/eventually.js";
 import { type Served, startServed, unary } from "../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
-import { within } from "../../../support/within.js";
 
 const GET = "/tikvpb.Tikv/RawGet";
 const BATCH = "/tikvpb.Tikv/BatchCommands";
@@ -202,14 +201,14 @@ for (const [name, attack, codes] of FATAL) {
     await whileServed(served, async () => {
       const client = await FrameClient.open(served.server.port);
       await attack(client, getMessage(served));
-      await within(5000, "the connection to be ended", () => {
+      await eventually("the connection to be ended", () => {
         return client.closed || client.goawayCode() !== undefined;
       });
       const code = client.goawayCode();
       assert.ok(code === undefined || codes.includes(code), `GOAWAY with ${code}`);
       client.destroy();
     });
-    await within(2000, "no request of it is left", () => served.server.counters.inflight === 0);
+    await eventually("no request of it is left", () => served.server.counters.inflight === 0);
   });
 }
 
@@ -228,7 +227,7 @@ test("PING flood whose answers are never read", async () => {
       await Promise.race([writing, tick()]);
     }
     client.pause(false);
-    await within(5000, "the connection to be closed", () => client.closed);
+    await eventually("the connection to be closed", () => client.closed);
   });
 });
 
@@ -249,7 +248,7 @@ test("a frame of an unknown type is skipped, as HTTP/2 says", async () => {
   await client.send(0x77, 0xff, 0x7fff_ffff, Buffer.alloc(100, 1));
   await client.request(1, GET);
   await client.send(FRAME.DATA, FLAG.END_STREAM, 1, getMessage(served));
-  await within(2000, "the answer", () => client.dataBytes > 0);
+  await eventually("the answer", () => client.dataBytes > 0);
   client.destroy();
 });
 
@@ -262,11 +261,11 @@ test("before SETTINGS are agreed the 1,025th stream is refused, the others stay"
     const client = await FrameClient.open(served.server.port, { silent: true });
     await client.write(streams(1025));
     const last = streamId(1024);
-    await within(5000, "a refusal", () => client.resetCode(last) !== undefined);
+    await eventually("a refusal", () => client.resetCode(last) !== undefined);
     assert.is(client.resetCode(last), H2_ERROR.REFUSED_STREAM);
     assert.is(client.of(FRAME.RST_STREAM).length, 1);
     await client.send(FRAME.DATA, FLAG.END_STREAM, 1, getMessage(served));
-    await within(2000, "an answer on the first stream", () => client.dataBytes > 0);
+    await eventually("an answer on the first stream", () => client.dataBytes > 0);
     client.destroy();
   });
 });
@@ -274,9 +273,9 @@ test("before SETTINGS are agreed the 1,025th stream is refused, the others stay"
 test("a client that ignores the agreed limit of streams loses its connection", async () => {
   await whileServed(served, async () => {
     const client = await FrameClient.open(served.server.port);
-    await within(2000, "SETTINGS", () => client.of(FRAME.SETTINGS).length > 1);
+    await eventually("SETTINGS", () => client.of(FRAME.SETTINGS).length > 1);
     await client.write(streams(1025));
-    await within(5000, "the end", () => client.closed || client.goawayCode() !== undefined);
+    await eventually("the end", () => client.closed || client.goawayCode() !== undefined);
   });
 });
 
@@ -290,7 +289,7 @@ test("10,000 headers are refused with their stream", async () => {
     const type = at === 0 ? FRAME.HEADERS : FRAME.CONTINUATION;
     await client.send(type, last, 1, block.subarray(at, at + size));
   }
-  await within(5000, "the refusal", () => {
+  await eventually("the refusal", () => {
     return client.closed || client.goawayCode() !== undefined || client.resetCode(1) !== undefined;
   });
   if (client.resetCode(1) !== undefined) assert.is(client.resetCode(1), H2_ERROR.ENHANCE_YOUR_CALM);
@@ -310,7 +309,7 @@ test("half a message, then RST_STREAM: 500 times on one connection", async () =>
     const last = streamId(1000);
     await client.request(last, GET);
     await client.send(FRAME.DATA, FLAG.END_STREAM, last, get);
-    await within(2000, "a whole request is still answered", () => client.dataBytes > 0);
+    await eventually("a whole request is still answered", () => client.dataBytes > 0);
     client.destroy();
   });
 });
@@ -318,7 +317,7 @@ test("half a message, then RST_STREAM: 500 times on one connection", async () =>
 test("a client that answers no PING is closed after grpc-keepalive-timeout", async () => {
   const strict = await startServed({ server: { keepaliveTimeMs: 50, keepaliveTimeoutMs: 50 } });
   const dead = await FrameClient.open(strict.server.port, { silent: true });
-  await within(5000, "the connection to be closed", () => dead.closed);
+  await eventually("the connection to be closed", () => dead.closed);
   assert.is(dead.of(FRAME.PING).length, 1);
   await strict.stop();
 });
@@ -327,7 +326,7 @@ test("1,000 connections that end in a GOAWAY leave nothing behind", async () => 
   const attack = async (): Promise<void> => {
     const client = await FrameClient.open(served.server.port);
     await client.send(FRAME.WINDOW_UPDATE, 0, 0, u32Bytes(0x7fff_ffff));
-    await within(5000, "GOAWAY", () => client.closed || client.goawayCode() !== undefined);
+    await eventually("GOAWAY", () => client.closed || client.goawayCode() !== undefined);
     client.destroy();
   };
   const rounds = async (count: number): Promise<void> => {
@@ -365,7 +364,7 @@ test("clients killed in the middle of batch streams, 200 times", async () => {
     }
   });
   const { counters } = served.server;
-  await within(5000, "nothing to be left", () => counters.inflight + counters.streams === 0);
+  await eventually("nothing to be left", () => counters.inflight + counters.streams === 0);
   await tick();
   process.off("unhandledRejection", note);
   assert.equal(rejected, []);

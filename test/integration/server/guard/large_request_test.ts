@@ -3,7 +3,6 @@
  * whose memory is measured, while the bytes arrive.
  * @alone
  * @full
- * @timeout 300
  */
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";

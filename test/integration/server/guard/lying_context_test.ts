@@ -1,7 +1,6 @@
 /**
  * Random lies about cluster, region, store, peer, epoch, term and API version, each context with
  * at least one: through the storage and over the wire no write of them is accepted.
- * @timeout 60
  */
 import fc from "fast-check";
 import { test } from "uvu";

@@ -18,6 +18,7 @@ import {
   H2_ERROR,
   u32Bytes,
 } from "../../../support/client/h2_frames.js";
+import { eventually } from "../../../support/eventually.js";
 import { startTestPd } from "../../../support/pd/embedded.js";
 import {
   BatchClient,
@@ -27,7 +28,6 @@ import {
 } from "../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
 import { FakeTxnStorage } from "../../../support/txn/fake_txn_storage.js";
-import { within } from "../../../support/within.js";
 
 const CALLS = 1600;
 const AT_ONCE = 800;
@@ -125,7 +125,7 @@ test("PD: a stream of timestamps beside calls that are given up", async () => {
     await Promise.all(ended);
     const before = answers;
     innocent.write(bytes);
-    await within(5000, "a timestamp", () => failure !== undefined || answers > before);
+    await eventually("a timestamp", () => failure !== undefined || answers > before);
     assert.is(failure, undefined);
   }
   innocent.cancel();
@@ -149,12 +149,12 @@ test("a client that resets without end while one call runs: the call is answered
       await ask(stream);
       await client.send(FRAME.RST_STREAM, 0, stream, cancel);
     }
-    await within(5000, "word to open no more calls", () => client.goawayCode() !== undefined);
+    await eventually("word to open no more calls", () => client.goawayCode() !== undefined);
     assert.is(client.goawayCode(), 0);
     release();
-    await within(5000, "the answer", () => client.dataBytes > 0);
+    await eventually("the answer", () => client.dataBytes > 0);
     assert.is(client.resetCode(1), undefined);
-    await within(5000, "the end of the connection", () => client.closed);
+    await eventually("the end of the connection", () => client.closed);
   });
   await served.stop();
 });

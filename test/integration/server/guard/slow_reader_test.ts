@@ -2,7 +2,6 @@
  * Clients that ask for much and read little: what waits for them is bounded, they are closed, and
  * one that reads slowly is not.
  * @variants REQUEST_BATCH=on,off
- * @timeout 90
  * @full
  */
 import { test } from "uvu";
@@ -17,11 +16,11 @@ import {
   grpcMessage,
   u32Bytes,
 } from "../../../support/client/h2_frames.js";
+import { eventually } from "../../../support/eventually.js";
 import { LogLines } from "../../../support/log_lines.js";
 import { type Served, startServed, unary } from "../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
 import { ignoreStalls } from "../../../support/time/ignore_stalls.js";
-import { within } from "../../../support/within.js";
 
 // Clients must go on within the short time after which a slow reader is closed.
 ignoreStalls(test);
@@ -64,14 +63,14 @@ test("a client with a window of zero: refused above the bound, closed when it ta
   await whileServed(served, async () => {
     const client = await FrameClient.open(served.server.port, { settings: NO_WINDOW });
     await ask(client, 0, 9, largeGet(served));
-    await within(5000, "nine answers to begin", () => client.of(FRAME.HEADERS).length === 9);
+    await eventually("nine answers to begin", () => client.of(FRAME.HEADERS).length === 9);
     await ask(client, 9, 100, largeGet(served));
     // A refusal is a response of one header block that also ends its stream.
     const refused = (): number =>
       client.of(FRAME.HEADERS).filter(({ flags }) => (flags & FLAG.END_STREAM) !== 0).length;
-    await within(5000, "the others to be refused", () => refused() >= 100);
+    await eventually("the others to be refused", () => refused() >= 100);
     assert.is(client.dataBytes, 0);
-    await within(5000, "the connection to be closed", () => client.closed);
+    await eventually("the connection to be closed", () => client.closed);
   });
   const closed = logs.lines.filter(({ message }) => message.includes("does not read responses"));
   assert.is(closed.length, 1);
@@ -114,7 +113,7 @@ test("a client that reads slowly, but reads, is not closed", async () => {
   await client.send(FRAME.WINDOW_UPDATE, 0, 0, u32Bytes(64 << 20));
   let given = 0;
   let due = performance.now();
-  await within(30_000, "the whole value", async () => {
+  await eventually("the whole value", async () => {
     if (performance.now() >= due) {
       due = performance.now() + 100;
       given += piece;

@@ -1,7 +1,6 @@
 /**
  * Hostile HTTP/2 and gRPC framing on the store's port: each input gets a code and a text (or is
  * closed), and a client on another connection is served all the time.
- * @timeout 90
  */
 import { type ClientHttp2Session, connect } from "node:http2";
 import { connect as connectTcp } from "node:net";
@@ -11,10 +10,10 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import { kvrpcpb } from "../../../../src/pb/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { type Served, startServed, unary } from "../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
 import { ignoreStalls } from "../../../support/time/ignore_stalls.js";
-import { within } from "../../../support/within.js";
 
 // A whole request must arrive within the short time that ends the others.
 ignoreStalls(test);
@@ -207,7 +206,7 @@ test("a flood of resets closes its connection; others are served", async () => {
     }
     await new Promise((resolve) => setImmediate(resolve));
   }
-  await within(2000, "the flooding connection to be closed", () => closed);
+  await eventually("the flooding connection to be closed", () => closed);
   await isServed(served, client);
   await served.stop();
 });

@@ -1,4 +1,4 @@
-/** Snapshots between stores over real gRPC on loopback. @timeout 60 */
+/** Snapshots between stores over real gRPC on loopback. */
 import {
   Client,
   type ClientWritableStream,
@@ -11,17 +11,16 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { raft_serverpb } from "../../../../src/pb/index.js";
 import { encodeRaftMessage, type RaftMessage } from "../../../../src/raftstore/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { type EndOptions, type RaftEnd, startRaftEnd } from "../../../support/raft/end.js";
 import { FakeDirectory } from "../../../support/raft/fake_raft_net.js";
 import { FakeSource, snapshotTo } from "../../../support/raft/fake_snapshots.js";
 import { appendTo, showMessage } from "../../../support/raft/messages.js";
 import { ignoreStalls } from "../../../support/time/ignore_stalls.js";
-import { within } from "../../../support/within.js";
 
 // The head of a snapshot must arrive within the short time that a stream may be idle.
 ignoreStalls(test);
 
-const WAIT_MS = 30_000;
 const CHUNK = 1 << 20;
 
 function chunks(count: number, bytes = CHUNK): Uint8Array[] {
@@ -34,7 +33,7 @@ async function pair(transport: EndOptions["transport"] = {}): Promise<[RaftEnd, 
 }
 
 async function ended({ events }: RaftEnd, count = 1): Promise<readonly string[]> {
-  await within(WAIT_MS, "the sender hears the end", () => events.snapshots.length >= count);
+  await eventually("the sender hears the end", () => events.snapshots.length >= count);
   return events.snapshots;
 }
 
@@ -124,7 +123,7 @@ test("a limit of sends: one more fails at once, a free place serves the next", a
   sender.raft.transport.send(snapshotTo(4, 100, 2));
   sender.raft.transport.send(snapshotTo(5, 100, 2));
   assert.equal(sender.events.snapshots, ["5/52 failed"]);
-  await within(WAIT_MS, "the first has begun", () => receiver.snapshots.sinks.length === 1);
+  await eventually("the first has begun", () => receiver.snapshots.sinks.length === 1);
   go();
   go();
   assert.equal(await ended(sender, 2), ["5/52 failed", "4/42 sent"]);
@@ -155,11 +154,11 @@ test("chunks wait for the source's rate limit and for the receiver's disk", asyn
   };
   sender.raft.transport.send(snapshotTo(4, 100, 2));
   for (let chunk = 0; chunk < 3; chunk++) {
-    await within(WAIT_MS, "the sender asks", () => waiting.length >= 1);
+    await eventually("the sender asks", () => waiting.length >= 1);
     assert.is(receiver.snapshots.sinks[0]?.chunks.length ?? 0, chunk);
     waiting.shift()?.();
     // Both ask now: the sender for the next chunk, the receiver for this one.
-    await within(WAIT_MS, "both ask", () => waiting.length === 2);
+    await eventually("both ask", () => waiting.length === 2);
     assert.is(receiver.snapshots.sinks[0]?.chunks.length, chunk);
     waiting.pop()?.();
     assert.is(receiver.snapshots.sinks[0]?.chunks.length, chunk + 1);
@@ -180,13 +179,9 @@ test("a sender that is cut half way: what came is given up", async () => {
     sink.expected = 9;
   };
   sender.raft.transport.send(snapshotTo(4, 100, 2));
-  await within(
-    WAIT_MS,
-    "three chunks came",
-    () => receiver.snapshots.sinks[0]?.chunks.length === 3,
-  );
+  await eventually("three chunks came", () => receiver.snapshots.sinks[0]?.chunks.length === 3);
   sender.stop();
-  await within(WAIT_MS, "the sink is aborted", () => receiver.snapshots.sinks[0]?.isAborted);
+  await eventually("the sink is aborted", () => receiver.snapshots.sinks[0]?.isAborted);
   assert.equal(receiver.events.messages, []);
   assert.is(receiver.raft.counters.snapshots.receiveFailed, 1);
   assert.equal(sender.events.snapshots, [], "a store that stops reports nothing");
@@ -200,7 +195,7 @@ test("a receiver that goes away half way: reported as failed, once", async () =>
   });
   sender.snapshots.sources.set(4, source);
   sender.raft.transport.send(snapshotTo(4, 100, 2));
-  await within(WAIT_MS, "chunks came", () => receiver.snapshots.sinks[0]?.chunks.length === 2);
+  await eventually("chunks came", () => receiver.snapshots.sinks[0]?.chunks.length === 2);
   receiver.stop();
   assert.equal(await ended(sender), ["4/42 failed"]);
   assert.ok(source.isClosed);
@@ -219,7 +214,7 @@ test("a damaged chunk and a snapshot that does not check: DATA_LOSS, nothing app
     };
     sender.snapshots.sources.set(region, new FakeSource(chunks(2)));
     sender.raft.transport.send(snapshotTo(region, 100, 2));
-    await within(WAIT_MS, field, () => sender.events.snapshots.length === region - 3);
+    await eventually(field, () => sender.events.snapshots.length === region - 3);
     assert.ok(receiver.snapshots.sinks.at(-1)?.isAborted, field);
     const raw = rawSnapshot(receiver.server.address);
     raw.send(headOf(snapshotTo(region, 100, 2)));
@@ -285,7 +280,7 @@ test("large snapshots beside raft messages: heartbeats are not held up behind th
     const before = receiver.events.messages.length;
     sender.raft.transport.send(appendTo(1, 6, 1, 10));
     sender.raft.transport.flush();
-    await within(WAIT_MS, "a message arrives", () => receiver.events.messages.length > before);
+    await eventually("a message arrives", () => receiver.events.messages.length > before);
     if (!receiver.snapshots.sinks[0]?.isFinished) behind++;
   }
   assert.ok(behind > 0, "messages arrived while the snapshot was on its way");

@@ -1,4 +1,4 @@
-/** Raft messages between stores over real gRPC on loopback. @timeout 60 */
+/** Raft messages between stores over real gRPC on loopback. */
 import { Client, credentials, Metadata, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -6,13 +6,13 @@ import { utf8 } from "../../../../src/base/index.js";
 import { EngineFaults, FaultEngine } from "../../../../src/engine/fault.js";
 import { loadKernels } from "../../../../src/kernel/index.js";
 import { MessageCodec, type RaftMessage } from "../../../../src/raftstore/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { type RaftEnd, serveRaft, startRaftEnd } from "../../../support/raft/end.js";
 import { FakeDirectory } from "../../../support/raft/fake_raft_net.js";
 import { appendTo, showMessage } from "../../../support/raft/messages.js";
 import { memoryEngine } from "../../../support/store/fixture.js";
 import { startServed, unary } from "../../../support/store/tikv_server.js";
 import { ignoreStalls } from "../../../support/time/ignore_stalls.js";
-import { within } from "../../../support/within.js";
 
 // A connection that is late, or a late answer to its ping, loses the messages of a test.
 ignoreStalls(test);
@@ -28,7 +28,7 @@ function indexesOf({ events }: RaftEnd, regionId: number): number[] {
 /** Sends `message` again and again, each flushed, until `end` has one more of its region. */
 async function untilArrives(from: RaftEnd, end: RaftEnd, message: RaftMessage): Promise<void> {
   const before = end.events.messages.length;
-  await within(WAIT_MS, "a message arrives", () => {
+  await eventually("a message arrives", () => {
     from.raft.transport.send(message);
     from.raft.transport.flush();
     return end.events.messages.length > before;
@@ -84,8 +84,8 @@ test("messages arrive whole and in order, in both directions, many a frame", asy
     receiver.raft.transport.flush();
     await new Promise((resolve) => setImmediate(resolve));
   }
-  await within(WAIT_MS, "all arrive", () => receiver.events.messages.length === sent.length);
-  await within(WAIT_MS, "the answers arrive", () => sender.events.messages.length === 50);
+  await eventually("all arrive", () => receiver.events.messages.length === sent.length);
+  await eventually("the answers arrive", () => sender.events.messages.length === 50);
   assert.is(showMessage(receiver.events.messages), showMessage(sent));
   assert.ok(sender.raft.counters.frames < sent.length / 4, `${sender.raft.counters.frames} frames`);
   assert.is(receiver.raft.counters.received, sent.length);
@@ -101,7 +101,7 @@ test("a message as large as raft allows, and larger than the arena", async () =>
     sender.raft.transport.send(appendTo(1, 10 + i, 1, size));
     sender.raft.transport.flush();
   }
-  await within(WAIT_MS, "all arrive", () => receiver.events.messages.length === 3);
+  await eventually("all arrive", () => receiver.events.messages.length === 3);
   const sizes = receiver.events.messages.map(({ message }) => message?.entries[0]?.data.length);
   assert.equal(sizes, [1 << 20, 8 << 20, 12 << 20]);
   sender.stop();
@@ -115,9 +115,9 @@ test("a peer that restarts is found again; what was lost meanwhile is reported",
   await untilArrives(sender, receiver, appendTo(1, 6, 1, 10));
   const port = Number(receiver.server.address.split(":")[1]);
   receiver.stop();
-  await within(WAIT_MS, "the loss is reported", () => sender.events.stores.includes(2));
+  await eventually("the loss is reported", () => sender.events.stores.includes(2));
   for (let i = 0; i < 5; i++) sender.raft.transport.send(appendTo(1, 10 + i, 1, 10));
-  await within(WAIT_MS, "messages are reported", () => sender.events.unreachable.length >= 5);
+  await eventually("messages are reported", () => sender.events.unreachable.length >= 5);
   const again = await startRaftEnd(2, pd, { port });
   await untilArrives(sender, again, appendTo(1, 20, 1, 10));
   sender.stop();
@@ -132,7 +132,7 @@ test("an address that belongs to another store now: refused, asked of PD again",
   const right = pd.stores.get(2);
   pd.stores.set(2, { address: stranger.server.address, removed: false });
   sender.raft.transport.send(appendTo(1, 6, 1, 10));
-  await within(WAIT_MS, "the wrong store refuses", () => sender.events.stores.includes(2));
+  await eventually("the wrong store refuses", () => sender.events.stores.includes(2));
   assert.is(stranger.raft.counters.dropped.mismatch_store_id, 1);
   assert.equal(stranger.events.messages, []);
   assert.ok(right !== undefined);
@@ -146,7 +146,7 @@ test("a store of another cluster is refused, in PD's words", async () => {
   const receiver = await startRaftEnd(2, pd);
   const stranger = await startRaftEnd(1, pd, { clusterId: 8n });
   stranger.raft.transport.send(appendTo(1, 6, 1, 10));
-  await within(WAIT_MS, "it is refused", () => stranger.events.stores.includes(2));
+  await eventually("it is refused", () => stranger.events.stores.includes(2));
   assert.ok(receiver.raft.counters.dropped.mismatch_cluster > 0);
   assert.equal(receiver.events.messages, []);
   const end = await rawStream(receiver.server.address, "BatchRaft", [], { source_cluster_id: "8" });
@@ -164,7 +164,7 @@ test("a store without BatchRaft gets single messages", async () => {
   const before = receiver.events.messages.length;
   for (let i = 0; i < 20; i++) sender.raft.transport.send(appendTo(2, 100 + i, 1, 10));
   sender.raft.transport.flush();
-  await within(WAIT_MS, "all arrive", () => indexesOf(receiver, 2).length === 20);
+  await eventually("all arrive", () => indexesOf(receiver, 2).length === 20);
   assert.equal(
     indexesOf(receiver, 2),
     Array.from({ length: 20 }, (_, i) => 100 + i),
@@ -227,7 +227,7 @@ test("a store that does not read: the queue fills up, memory does not", async ()
   const never = await serveRaft({ BatchRaft: () => {} });
   pd.stores.set(2, { address: never.address, removed: false });
   let queued = 0;
-  await within(WAIT_MS, "the queue is full", () => {
+  await eventually("the queue is full", () => {
     for (let i = 0; i < 16; i++) {
       if (sender.raft.transport.send(appendTo(1, 6, 1, 256 << 10)) === "full") return true;
       queued++;
@@ -249,9 +249,9 @@ test("through the store's own server, and not without a transport", async () => 
   pd.stores.set(2, { address: served.server.address, removed: false });
   for (let i = 0; i < 20; i++) sender.raft.transport.send(appendTo(1, 10 + i, 1, 10));
   sender.raft.transport.flush();
-  await within(WAIT_MS, "all arrive", () => indexesOf(receiver, 1).length === 20);
+  await eventually("all arrive", () => indexesOf(receiver, 1).length === 20);
   await served.stop();
-  await within(WAIT_MS, "its stop ends the stream", () => sender.events.stores.includes(2));
+  await eventually("its stop ends the stream", () => sender.events.stores.includes(2));
   const bare = await startServed();
   for (const method of ["BatchRaft", "Raft", "Snapshot"]) {
     assert.is((await rawStream(bare.server.address, method, [])).code, status.UNIMPLEMENTED);
@@ -275,13 +275,13 @@ test("a store that stops takes raft messages until its last request is answered"
   const { context } = served;
   const request = { context, key: utf8("k"), value: utf8("v") };
   const answer = unary(served.connect(), "RawPut", request);
-  await within(WAIT_MS, "the write waits", () => faults.writes > before);
+  await eventually("the write waits", () => faults.writes > before);
   const stopped = served.server.stop(WAIT_MS);
   await untilArrives(sender, receiver, appendTo(1, 7, 1, 10));
   assert.equal(sender.events.stores, [], "the stream is still there");
   faults.releaseWrites();
   assert.is((await answer).error, "");
-  await within(WAIT_MS, "then the stream ends", () => sender.events.stores.includes(2));
+  await eventually("then the stream ends", () => sender.events.stores.includes(2));
   await stopped;
   await served.stop();
   sender.stop();

@@ -19,6 +19,7 @@ import {
   toBigInt,
 } from "../../../../src/pb/index.js";
 import type { RaftStorage } from "../../../../src/storage/storage.js";
+import { eventually } from "../../../support/eventually.js";
 import { LogLines } from "../../../support/log_lines.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";
 import { testPrng } from "../../../support/seeds.js";
@@ -28,11 +29,9 @@ import {
   startServed,
   unary,
 } from "../../../support/store/tikv_server.js";
-import { within } from "../../../support/within.js";
 
 const test = suite("transactions of hostile clients");
 const { Op } = kvrpcpb;
-const ANSWER_MS = 60_000;
 /** Random requests of each method. */
 const MIXED = 30;
 
@@ -219,7 +218,7 @@ async function send(method: string, command: string, fields: Fields, what: strin
       throw new Error(`${method}, ${what}: status ${code} ${details}`);
     },
   );
-  await Promise.race([all, within(ANSWER_MS, `${method}, ${what}`, () => isAnswered)]);
+  await Promise.race([all, eventually(`${method}, ${what}`, () => isAnswered)]);
   await all;
 }
 
@@ -245,7 +244,7 @@ async function mustBeWell(what: string): Promise<void> {
   // What is asked to be deleted, in whatever bounds, is.
   if (what === "KvDeleteRange") await writeGuards();
   const { txn } = storage();
-  await within(ANSWER_MS, `${what}: all have ended`, () => txn.running === 0);
+  await eventually(`${what}: all have ended`, () => txn.running === 0);
   assert.is(txn.concurrencyManager.size, 0, `${what}: memory locks`);
   assert.is(txn.lockWaits().length, 0, `${what}: waits`);
   const ahead = composeTs(BigInt(Date.now() + 120_000), 0n);

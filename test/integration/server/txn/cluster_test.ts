@@ -3,7 +3,6 @@
  * comes to the wrong place, replica reads, and a deadlock whose edges meet on another store.
  * @variants REQUEST_BATCH=on,off
  * @full
- * @timeout 180
  */
 import { Client, credentials } from "@grpc/grpc-js";
 import { suite } from "uvu";
@@ -12,11 +11,10 @@ import { LOGICAL_BITS, utf8 } from "../../../../src/base/index.js";
 import { composeTs, keyFromRaw } from "../../../../src/codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../../src/pb/index.js";
 import { Cluster } from "../../../../src/testing/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { BatchClient, unary } from "../../../support/store/tikv_server.js";
-import { within } from "../../../support/within.js";
 
 const test = suite("transactions on three stores");
-const LIMIT_MS = 60_000;
 
 type Region = Awaited<ReturnType<Cluster["regions"]>>[number];
 type Answer = Record<string, unknown>;
@@ -36,7 +34,7 @@ test.before(async () => {
   await cluster.start();
   await cluster.ready();
   await cluster.splitAt(keyFromRaw(utf8("m")));
-  await within(LIMIT_MS, "both halves, on two stores", async () => {
+  await eventually("both halves, on two stores", async () => {
     const regions = await cluster.regions();
     if (regions.length !== 2) return false;
     [left, right] = regions as [Region, Region];
@@ -216,7 +214,7 @@ test("ReadIndex of a follower: the leader's index; its start_ts and ranges reach
   const at = { primaryLock: utf8("index"), startVersion: fromBigInt(startTs), lockTtl: 3000 };
   const request = { context: place.context, mutations, ...at, useAsyncCommit: true };
   let minCommitTs = 0n;
-  await within(LIMIT_MS, "max_ts is synced", async () => {
+  await eventually("max_ts is synced", async () => {
     const got = await unary(place.client, "KvPrewrite", request);
     assert.equal(got.errors, []);
     minCommitTs = toBigInt(got.minCommitTs);
@@ -253,7 +251,7 @@ for (const [name, last] of [
 ] as const) {
   test(`the store of the empty key finds a deadlock that a wait ${name} closes`, async () => {
     // The first connection between the stores takes its time, and what is lost is asked again.
-    await within(LIMIT_MS, "a deadlock", async () => {
+    await eventually("a deadlock", async () => {
       const [firstTs, secondTs] = [nextTs(), nextTs()];
       assert.equal((await lockRequest(left, "dead-a", firstTs, -1)).errors, []);
       assert.equal((await lockRequest(right, "z-dead", secondTs, -1)).errors, []);
@@ -265,7 +263,7 @@ for (const [name, last] of [
       const waits = first().finally(() => {
         isOver = true;
       });
-      await within(LIMIT_MS, "the first waits", async () => {
+      await eventually("the first waits", async () => {
         const region = last === "left" ? right : left;
         const { entries } = await unary(leaderOf(region).client, "GetLockWaitInfo", {});
         return isOver || entries.length === 1;

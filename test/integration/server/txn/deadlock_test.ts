@@ -5,11 +5,10 @@ import { EMPTY_BYTES, err, NULL_LOGGER, ok, utf8 } from "../../../../src/base/in
 import { type deadlock, methodDefinition, methodInfo, toBigInt } from "../../../../src/pb/index.js";
 import { DeadlockClient, type DeadlockDirectory } from "../../../../src/server/deadlock/client.js";
 import type { DeadlockFound, DeadlockRequest, WaitForEntry } from "../../../../src/txn/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { type Served, startServed } from "../../../support/store/tikv_server.js";
 import { FakeTxnStorage } from "../../../support/txn/fake_txn_storage.js";
-import { within } from "../../../support/within.js";
 
-const LIMIT_MS = 5000;
 const OWN = { storeId: 2, clusterId: 9n };
 const HASH = 0xffff_ffff_ffff_fff1n;
 
@@ -62,7 +61,7 @@ async function leader(): Promise<{ storage: FakeTxnStorage; served: Served }> {
 }
 
 const until = (what: string, condition: () => boolean): Promise<true> =>
-  within(LIMIT_MS, what, condition) as Promise<true>;
+  eventually(what, condition) as Promise<true>;
 
 test("edges travel to the leader, and the deadlock that it finds comes back", async () => {
   const { storage, served } = await leader();

@@ -10,6 +10,7 @@ import { fromBigInt, kvrpcpb, type tikvpb } from "../../../../src/pb/index.js";
 import { tipb } from "../../../../src/pb/tipb/index.js";
 import type { PdReply } from "../../../../src/region/index.js";
 import { indexScan, WHOLE_INDEX } from "../../../support/copr/plans.js";
+import { eventually } from "../../../support/eventually.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";
 import { memoryEngine } from "../../../support/store/fixture.js";
 import {
@@ -18,7 +19,6 @@ import {
   startServed,
   unary,
 } from "../../../support/store/tikv_server.js";
-import { within } from "../../../support/within.js";
 
 const SAFE_POINT = 35n;
 const POLL_MS = 10;
@@ -135,7 +135,7 @@ test("reads, prewrites and locks are refused, also when the store has started ag
   pd.safePoint = SAFE_POINT;
   const isRefused = async (): Promise<boolean> =>
     (await unary(served.connect(), "KvGet", read)).error !== null;
-  await within(10_000, "the store learns of it", isRefused);
+  await eventually("the store learns of it", isRefused);
   await refusesAll(served, 60n);
   await served.stop();
   // PD is not heard before the first request.

@@ -1,6 +1,5 @@
 /**
  * Small regions in a closed loop on virtual time: they merge until none is small, and then nothing moves.
- * @timeout 300
  * @seconds 10
  * @full
  */

@@ -2,7 +2,6 @@
  * PD and fake stores through an hour of faults on virtual time: no invariant of a region breaks (the
  * fake stores assert them), and afterwards the cluster comes to rest, whole.
  * @full
- * @timeout 300
  * @seconds 10
  */
 import { test } from "uvu";

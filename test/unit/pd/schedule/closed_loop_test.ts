@@ -1,6 +1,5 @@
 /**
  * PD and fake stores in a closed loop on virtual time: what the cluster comes to without a human.
- * @timeout 300
  * @seconds 20
  * @full
  */

@@ -3,7 +3,6 @@
  * equal answers. And after a crash between any two engine writes, data, regions and applied indexes
  * agree, and the rest of the logs leads to the same end.
  * @quick SEED=1..3
- * @timeout 120
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

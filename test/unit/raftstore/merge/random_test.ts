@@ -3,7 +3,6 @@
  * a seed. On no store regions overlap. At the end all stores have the same regions, and each key has
  * the value that was acknowledged last, or one whose outcome nobody learned since.
  * @quick SEED=1..6
- * @timeout 240
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -2,7 +2,6 @@
  * Snapshots between engines of each binding, through real files: the data, and the handles that a
  * binding has only a bounded number of.
  * @variants RUTILE_ENGINE=memory,librocksdb,rocksdb
- * @timeout 120
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -21,10 +20,10 @@ import {
 } from "../../../../src/raftstore/index.js";
 import { BUSY_RETRY_MS } from "../../../../src/raftstore/snapshot/delete_range.js";
 import { harnessOfEnvironment } from "../../../support/engine/harness.js";
+import { eventually } from "../../../support/eventually.js";
 import { dataOf, regionOf, snapshotMessage } from "../../../support/raft/snapshot_store.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
 import { tmpDir } from "../../../support/tmp.js";
-import { within } from "../../../support/within.js";
 
 const harness = harnessOfEnvironment();
 
@@ -150,7 +149,7 @@ if (harness === undefined) {
     assert.is(dataOf(to.engine).length, expected.length + 2 * 3 * 200);
     assert.equal(dataOf(to.engine, REGION), expected);
     to.snapshots.release(KEY);
-    await within(5000, "the file is gone", () => readdirSync(to.folder).length === 0);
+    await eventually("the file is gone", () => readdirSync(to.folder).length === 0);
     for (const store of [from, to]) {
       assert.is(handles(store.engine), 0);
       await close(store);
@@ -223,11 +222,11 @@ if (harness === undefined) {
       done = true;
     });
     if (Number.isFinite(max)) {
-      await within(20_000, "it asks again", () => handleWaits > 1);
+      await eventually("it asks again", () => handleWaits > 1);
       assert.not(done);
     }
     for (const snapshot of held) snapshot.close();
-    await within(20_000, "the data are deleted", () => done);
+    await eventually("the data are deleted", () => done);
     assert.equal(dataOf(store.engine), []);
     await close(store);
   });

@@ -1,7 +1,6 @@
 /**
  * A crash after every event (engine write, file operation, turn) of receiving, applying and
  * deleting, and then a restart: the end is always the same.
- * @timeout 120
  * @full
  */
 import { test } from "uvu";

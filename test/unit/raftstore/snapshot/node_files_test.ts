@@ -6,8 +6,8 @@ import * as assert from "uvu/assert";
 import { concatBytes, utf8 } from "../../../../src/base/index.js";
 import { parseSnapFileName, snapFileName } from "../../../../src/raftstore/snapshot/files.js";
 import { NodeSnapFiles } from "../../../../src/raftstore/snapshot/node_files.js";
+import { eventually } from "../../../support/eventually.js";
 import { tmpDir } from "../../../support/tmp.js";
-import { within } from "../../../support/within.js";
 
 const NAME = "rev_1_2_3.snap";
 
@@ -62,11 +62,11 @@ test("what was given up vanishes, also in the middle of a write", async () => {
   writer.append(new Uint8Array(20_000_000), () => {
     calls++;
   });
-  await within(5000, "the temporary file is there", () => readdirSync(path).length === 1);
+  await eventually("the temporary file is there", () => readdirSync(path).length === 1);
   const before = calls;
   writer.discard();
   writer.discard();
-  await within(5000, "the temporary file is gone", () => readdirSync(path).length === 0);
+  await eventually("the temporary file is gone", () => readdirSync(path).length === 0);
   assert.is(calls, before, "no callback after a discard");
   const untouched = files.create(NAME);
   untouched.discard();
@@ -100,7 +100,7 @@ test("a removed snapshot may come again at once", async () => {
     assert.is(readFileSync(join(path, NAME)).toString(), `round ${round}`);
     if (round < 19) files.remove(NAME);
   }
-  await within(5000, "removed files are gone", () => readdirSync(path).length === 1);
+  await eventually("removed files are gone", () => readdirSync(path).length === 1);
   files.remove("rev_9_9_9.snap");
 });
 

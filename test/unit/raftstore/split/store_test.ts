@@ -5,6 +5,7 @@ import { keyInRange, toHex, utf8 } from "../../../../src/base/index.js";
 import { REAL_CLOCK } from "../../../../src/node/process/real_clock.js";
 import { REPLICATION_DEFAULTS } from "../../../../src/raftstore/index.js";
 import type { Region } from "../../../../src/region/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";
 import {
   contextOf,
@@ -12,7 +13,6 @@ import {
   memoryEngine,
   startFixture,
 } from "../../../support/store/fixture.js";
-import { within } from "../../../support/within.js";
 
 const FAST = {
   ...REPLICATION_DEFAULTS,
@@ -88,13 +88,13 @@ test("by size, while writes go on; the store opens again", async () => {
   for (const key of KEYS) await put(store, key, `${key}${"v".repeat(90)}`);
   const sizeOf = (region: Region): number =>
     KEYS.filter((key) => keyInRange(utf8(key), region.startKey, region.endKey)).length * 105;
-  await within(5000, "regions of at most the maximum", () =>
+  await eventually("regions of at most the maximum", () =>
     tiled(store).every((region) => sizeOf(region) <= FAST.regionMaxSizeBytes),
   );
   const regions = tiled(store);
   assert.ok(regions.length >= 4 && regions.length <= 8, `${regions.length} regions`);
   await keysAreThere(store);
-  await within(2000, "PD hears of every region", () =>
+  await eventually("PD hears of every region", () =>
     regions.every(({ id, version }) =>
       pd.regionHeartbeats.some(({ region }) => region.id === id && region.version === version),
     ),
@@ -120,7 +120,7 @@ test("by number of keys", async () => {
   };
   const { store, engine } = await startFixture({ clock: REAL_CLOCK, raftstore: { replication } });
   for (const key of KEYS.slice(0, 400)) await put(store, key, "v".repeat(20));
-  await within(5000, "several regions", () => tiled(store).length >= 3);
+  await eventually("several regions", () => tiled(store).length >= 3);
   await store.stop();
   await engine.close();
 });
@@ -141,11 +141,11 @@ test("by order of PD, at a key and in the middle", async () => {
       splitRegion: { keys: keys.map(utf8) },
     });
   order(region, "key1010");
-  await within(2000, "the split", () => tiled(store).length === 2);
+  await eventually("the split", () => tiled(store).length === 2);
   order(region, "key1020");
   const right = regionOf(store, "key1099");
   order(right);
-  const regions = await within(2000, "the region is halved", () => {
+  const regions = await eventually("the region is halved", () => {
     const found = tiled(store);
     return found.length >= 3 && found;
   });

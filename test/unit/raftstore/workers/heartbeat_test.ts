@@ -3,17 +3,17 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type TikvError, utf8 } from "../../../../src/base/index.js";
 import { REPLICATION_DEFAULTS } from "../../../../src/raftstore/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";
 import { startFixture } from "../../../support/store/fixture.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
-import { within } from "../../../support/within.js";
 
 test("the first heartbeats carry size, flow, interval and start time", async () => {
   const clock = new FakeClock();
   const pd = new FakePd();
   const deps = { statFs: () => ({ capacity: 1000, available: 700 }) };
   const { store, ctx, engine } = await startFixture({ clock, pd, deps, dataDir: "/data" });
-  await within(1000, "the region heartbeat", () => pd.regionHeartbeats.length === 1);
+  await eventually("the region heartbeat", () => pd.regionHeartbeats.length === 1);
   const [region] = pd.regionHeartbeats;
   assert.is(region?.leaderPeerId, 3);
   assert.is(region?.term, 6n);
@@ -36,15 +36,15 @@ test("a store that stood still for 10 s says once that it is busy", async () => 
   const raftstore = { replication, pdStoreHeartbeatTickIntervalMs: 20 };
   const { store, engine } = await startFixture({ clock, pd, raftstore });
   const busy = (): boolean[] => pd.storeHeartbeats.map(({ isBusy }) => isBusy);
-  await within(2000, "a heartbeat", () => busy().length > 0);
+  await eventually("a heartbeat", () => busy().length > 0);
   clock.advance(9999);
   const before = busy().length;
-  await within(2000, "three heartbeats", () => busy().length > before + 2);
+  await eventually("three heartbeats", () => busy().length > before + 2);
   assert.not(busy().includes(true));
   clock.advance(10_000);
-  await within(2000, "a busy one", () => busy().includes(true));
+  await eventually("a busy one", () => busy().includes(true));
   const at = busy().length;
-  await within(2000, "the next", () => busy().length > at + 1);
+  await eventually("the next", () => busy().length > at + 1);
   assert.is(busy().filter((isBusy) => isBusy).length, 1);
   await store.stop();
   await engine.close();
@@ -65,7 +65,7 @@ test("a store whose heartbeat and registration are refused ends with PD's words"
       },
     },
   });
-  await within(1000, "the refusal", () => fatal.length === 1);
+  await eventually("the refusal", () => fatal.length === 1);
   assert.is(fatal[0]?.code, "RUTILE:Store:Refused");
   assert.is(fatal[0]?.message, failure.message);
   await store.stop();

@@ -4,6 +4,7 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import type { Engine, WriteBatch, WriteOptions } from "../../../../src/engine/index.js";
 import type { RunningStore } from "../../../../src/storage/index.js";
+import { eventually } from "../../../support/eventually.js";
 import {
   dumpEngine,
   type Fixture,
@@ -11,7 +12,6 @@ import {
   startFixture,
 } from "../../../support/store/fixture.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
-import { within } from "../../../support/within.js";
 
 const pair = (key: string, value: string, ttl: bigint) => ({
   key: utf8(key),
@@ -173,7 +173,7 @@ test("mode 1: the pass gets its moment under steady writes", async () => {
       const pass = runPass(store).then(() => {
         passed = true;
       });
-      await within(5000, "the end of the pass", () => passed).finally(() => {
+      await eventually("the end of the pass", () => passed).finally(() => {
         running = false;
       });
       await Promise.all([...writers, pass]);
@@ -213,7 +213,7 @@ test("the pass runs by itself after the interval", async () => {
   });
   await fixture.store.storage.raw.put(fixture.ctx, "", pair("k", "v", 1n), false);
   clock.advance(1000);
-  await within(2000, "the expired key is removed", () => dataCount(fixture) === 0);
+  await eventually("the expired key is removed", () => dataCount(fixture) === 0);
   await fixture.store.stop();
   await fixture.engine.close();
 });
