@@ -30,7 +30,7 @@ import {
   initialApplyState,
   initialRaftState,
   PEER_STATE,
-} from "../../src/raftstore/log/local_state.js";
+} from "../../src/raftstore/types/local_state.js";
 import type { Region } from "../../src/region/index.js";
 import { eventually } from "../../test/support/eventually.js";
 import { FakePd } from "../../test/support/pd/fake_pd.js";

@@ -1,6 +1,6 @@
 /**
  * Settings of one batch system. TiKV's keys: store-… and apply-… in [raftstore]; the folder that
- * owns a batch system maps them (raftstore/options.ts). Defaults are TiKV v8.5's.
+ * owns a batch system maps them (raftstore/types/options.ts). Defaults are TiKV v8.5's.
  */
 import { assert } from "../base/index.js";
 

@@ -21,6 +21,7 @@ import {
 import type { CfName, Engine, Snapshot } from "../engine/index.js";
 import type { Region } from "../region/index.js";
 import { checkKeyModeSwitch } from "./key_mode.js";
+import { gcSafePointRecord } from "./shared/gc_safe_point.js";
 import {
   encodeRaftApplyState,
   encodeRaftLocalState,
@@ -32,8 +33,7 @@ import {
   PEER_STATE,
   readStoreIdent,
   type StoreIdent,
-} from "./log/local_state.js";
-import { gcSafePointRecord } from "./store/gc_safe_point.js";
+} from "./types/local_state.js";
 
 const SYNC = { sync: true } as const;
 

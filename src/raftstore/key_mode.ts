@@ -6,7 +6,7 @@
 import { TikvError } from "../base/index.js";
 import { API_VERSION } from "../codec/index.js";
 import type { Engine, Snapshot } from "../engine/index.js";
-import { DATA_CFS } from "./snapshot/format.js";
+import { DATA_CFS } from "./types/snapshot.js";
 
 /** By API version: the mode's name, and the flags that choose it. */
 const MODES: readonly string[] = [

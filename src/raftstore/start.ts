@@ -14,11 +14,11 @@ import {
   clearPrepareBootstrapKey,
   prepareBootstrapCluster,
 } from "./bootstrap.js";
-import { readPreparedRegion, type StoreIdent } from "./log/local_state.js";
-import { PdRetry, pdError } from "./retry.js";
-import { oldCopyError, readStoreMemory, StoreMarks } from "./store/marks.js";
+import { oldCopyError, readStoreMemory, StoreMarks } from "./shared/marks.js";
 import { Store, type StoreDeps, type StoreOptions } from "./store.js";
+import { readPreparedRegion, type StoreIdent } from "./types/local_state.js";
 import { MarkReports } from "./workers/marks.js";
+import { PdRetry, pdError } from "./workers/retry.js";
 
 export interface OpenDeps extends StoreDeps {
   /** Aborts the waits for PD. */

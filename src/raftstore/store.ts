@@ -17,42 +17,42 @@ import {
 import { BatchMetrics, immediateRunner, type RouteResult, type Runner } from "../batch/index.js";
 import type { Kernels } from "../kernel/index.js";
 import type { Region, RegionError, StoreInfo } from "../region/index.js";
+import { ApplySystem } from "./apply/fsm.js";
 import { ApplyMetrics, bindApplyMetrics } from "./apply/metrics.js";
-import type { WriteCommand } from "./commands.js";
-import { DiskMonitor, type StatFs } from "./disk.js";
-import { ApplySystem } from "./fsm/apply.js";
-import type { OnMark, PeerMsg } from "./fsm/messages.js";
 import { newRaftSystem, type RaftSystem } from "./fsm/raft.js";
 import { HibernatedPeers } from "./hibernate/hibernated_peers.js";
-import type { EnginePort } from "./log/engine_port.js";
-import type { StoreIdent } from "./log/local_state.js";
 import { RoundWriter } from "./log/write_task.js";
-import { bindRaftstoreMetrics, RaftstoreMetrics } from "./metrics.js";
-import type { RaftstoreOptions } from "./options.js";
-import type { PdPort, SchedulePort } from "./pd_port.js";
 import type { PeerContext, StorageHooks } from "./peer/context.js";
 import { bindRaftMetrics, RaftMetrics } from "./peer/metrics.js";
 import type { Peer } from "./peer/peer.js";
 import type { ReadDelegate, RegionRouter } from "./peer/read_delegate.js";
 import { RecoveryWorker } from "./recovery/worker.js";
-import { pdError } from "./retry.js";
+import { GcSafePoint } from "./shared/gc_safe_point.js";
+import { oldCopyError, StoreMarks } from "./shared/marks.js";
+import { StoreMeta } from "./shared/meta.js";
+import { bindRaftstoreMetrics, RaftstoreMetrics } from "./shared/metrics.js";
 import type { SnapFiles } from "./snapshot/files.js";
 import { RegionSnapshots } from "./snapshot/manager.js";
 import { bindSnapshotMetrics } from "./snapshot/metrics.js";
-import type { SnapshotManager } from "./snapshot/types.js";
-import { GcSafePoint } from "./store/gc_safe_point.js";
-import { oldCopyError, StoreMarks } from "./store/marks.js";
-import { StoreMeta } from "./store/meta.js";
 import { StorePeers } from "./store/peers.js";
 import { RaftRouter } from "./store/router.js";
 import { StoreReports } from "./store/stats.js";
 import { Ticker } from "./store/ticker.js";
+import type { WriteCommand } from "./types/commands.js";
+import type { EnginePort } from "./types/engine_port.js";
+import type { StoreIdent } from "./types/local_state.js";
+import type { OnMark, PeerMsg } from "./types/messages.js";
+import type { RaftstoreOptions } from "./types/options.js";
+import type { PdPort, SchedulePort } from "./types/pd_port.js";
+import type { SnapshotManager } from "./types/snapshot.js";
 import type { RaftEvents, Transport } from "./wire/transport.js";
 import { StoreCapabilities } from "./workers/capabilities.js";
+import { DiskMonitor, type StatFs } from "./workers/disk.js";
 import { Heartbeats } from "./workers/heartbeats.js";
 import { MarkReports } from "./workers/marks.js";
 import { bindPdTaskMetrics, PdTasks } from "./workers/pd_tasks.js";
 import { RaftLogGc } from "./workers/raftlog_gc.js";
+import { pdError } from "./workers/retry.js";
 import { bindSplitCheckMetrics, SplitCheckWorker } from "./workers/split_check.js";
 
 export interface StoreDeps {
@@ -184,12 +184,7 @@ export class Store implements RegionRouter {
     this.capabilities.start();
     const { pd, timers } = this.deps;
     if (pd.recovery === undefined) return;
-    const worker = new RecoveryWorker({
-      pd: pd.recovery,
-      timers,
-      ctx: this.ctx,
-      peers: this.peers,
-    });
+    const worker = new RecoveryWorker({ pd: pd.recovery, timers, ctx: this.ctx });
     pd.recovery.onRunning(() => worker.join());
   }
 

@@ -1,7 +1,7 @@
 /**
  * What PD and the stores remember for each other, so that each notices when the other one starts on an
  * old copy of its data. PURE: values and their protobuf. The rules are in pd/id/roll_call.ts and
- * raftstore/store/marks.ts.
+ * raftstore/shared/marks.ts.
  */
 import { fromBigInt, type rutilepb, toBigInt } from "../pb/index.js";
 import { idFromPb } from "./proto.js";

@@ -26,6 +26,7 @@ const PURE = [
   "src/raftstore/log/",
   "src/raftstore/peer/",
   "src/raftstore/region/",
+  "src/raftstore/shared/",
   "src/raftstore/split/",
   "src/raftstore/store/",
   "src/raftstore/wire/",

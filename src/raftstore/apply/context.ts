@@ -8,7 +8,7 @@
  */
 import { assert, MIB } from "../../base/index.js";
 import { mergeRepresentations, type WriteBatch, WriteBatchBuilder } from "../../engine/index.js";
-import type { ApplyRes, ProposalDone } from "../fsm/messages.js";
+import type { ApplyRes, ProposalDone } from "../types/messages.js";
 import type { ApplyMetrics } from "./metrics.js";
 import { type ApplyWriter, type Completion, newCompletion, type ProposalResult } from "./writer.js";
 

@@ -2,7 +2,7 @@
  * The state machine of one region on this store: turns committed entries into records of a write
  * batch, answers to proposals and results for the peer. Every replica applies the same entries and
  * must reach the same state, so decisions depend only on region, entry and apply state.
- * Not here: the admin commands (exec_*.ts), rounds and messages (fsm/apply.ts). Hot path.
+ * Not here: the admin commands (exec_*.ts), rounds and messages (apply/fsm.ts). Hot path.
  * Source: tikv raftstore/store/fsm/apply.rs ApplyDelegate.
  */
 import { assert, err, ok } from "../../base/index.js";
@@ -16,14 +16,6 @@ import {
   type RegionError,
   STALE,
 } from "../../region/index.js";
-import type {
-  ApplyRegistration,
-  ApplyRes,
-  ApplyTask,
-  ExecResult,
-  Proposal,
-  ProposalDone,
-} from "../fsm/messages.js";
 import {
   type Command,
   type CommandHeader,
@@ -32,13 +24,24 @@ import {
   type LoggedAdmin,
   PROPOSAL_CONTEXT,
 } from "../log/cmd_codec.js";
-import { encodeRaftApplyState, type MergeState, type RaftApplyState } from "../log/local_state.js";
-import { abandonedAnswer } from "../peer/proposal.js";
 import { checkFlashback } from "../region/request_check.js";
+import {
+  encodeRaftApplyState,
+  type MergeState,
+  type RaftApplyState,
+} from "../types/local_state.js";
+import type {
+  ApplyRegistration,
+  ApplyRes,
+  ApplyTask,
+  ExecResult,
+  Proposal,
+  ProposalDone,
+} from "../types/messages.js";
 import type { ApplyContext } from "./context.js";
 import type { DelegateDeps } from "./exec.js";
 import { checkAdmin, execAdmin } from "./exec_admin.js";
-import { PendingCommands } from "./pending_commands.js";
+import { abandonedAnswer, PendingCommands } from "./pending_commands.js";
 import type { ProposalResult } from "./writer.js";
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };

@@ -6,10 +6,10 @@ import { err, type Result } from "../../base/index.js";
 import type { WriteBatch } from "../../engine/index.js";
 import type { Entry } from "../../raft/index.js";
 import { type Region, type RegionError, refusal } from "../../region/index.js";
-import type { ExecResult } from "../fsm/messages.js";
 import type { CommandHeader, LoggedAdmin } from "../log/cmd_codec.js";
-import type { MergeState } from "../log/local_state.js";
-import type { PendingCreates } from "../store/pending_create.js";
+import type { PendingCreates } from "../shared/pending_create.js";
+import type { MergeState } from "../types/local_state.js";
+import type { ExecResult } from "../types/messages.js";
 import type { ApplyMetrics } from "./metrics.js";
 
 /** What every delegate of a store needs. */

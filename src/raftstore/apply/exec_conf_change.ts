@@ -11,8 +11,8 @@ import { regionStateKey } from "../../codec/index.js";
 import { ConfChangeType } from "../../raft/index.js";
 import { PEER_ROLE, type PeerChange, type PeerInfo, type Region } from "../../region/index.js";
 import type { LoggedAdmin } from "../log/cmd_codec.js";
-import { encodeRegionLocalState, PEER_STATE } from "../log/local_state.js";
 import { isJoint } from "../region/conf_state.js";
+import { encodeRegionLocalState, PEER_STATE } from "../types/local_state.js";
 import { type ExecInput, type ExecOutcome, refused } from "./exec.js";
 
 type ChangePeer = Extract<LoggedAdmin, { readonly kind: "changePeer" }>;

@@ -12,7 +12,7 @@ import {
   PEER_STATE,
   type RegionLocalState,
   takenOverBy,
-} from "../log/local_state.js";
+} from "../types/local_state.js";
 import { type ExecInput, type ExecOutcome, refused } from "./exec.js";
 
 type Prepare = Extract<LoggedAdmin, { readonly kind: "prepareMerge" }>;

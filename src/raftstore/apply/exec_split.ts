@@ -12,9 +12,9 @@ import {
   type Region,
   type RegionError,
 } from "../../region/index.js";
-import type { SplitPart } from "../commands.js";
 import type { LoggedAdmin } from "../log/cmd_codec.js";
-import { encodeRegionLocalState, PEER_STATE, putInitialStates } from "../log/local_state.js";
+import type { SplitPart } from "../types/commands.js";
+import { encodeRegionLocalState, PEER_STATE, putInitialStates } from "../types/local_state.js";
 import { type ExecInput, type ExecOutcome, refused } from "./exec.js";
 
 type Split = Extract<LoggedAdmin, { readonly kind: "split" }>;

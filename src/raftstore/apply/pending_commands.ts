@@ -4,8 +4,30 @@
  * limit on proposals. Hot path.
  * Source: tikv raftstore/store/fsm/apply.rs PendingCmdQueue.
  */
-import { assert } from "../../base/index.js";
-import type { Proposal } from "../fsm/messages.js";
+
+import { assert, err } from "../../base/index.js";
+import { STALE, undetermined } from "../../region/index.js";
+import type { Proposal, ProposalDone } from "../types/messages.js";
+
+/** Index and term of a log entry. */
+export interface LogPosition {
+  readonly index: number;
+  readonly term: number;
+}
+
+/**
+ * Returns the answer to a proposal whose entry is not applied here, because the peer or the store
+ * stops or a snapshot replaced the log. `committed` is an entry known to be committed: no entry of
+ * an older term can follow it. The outcome of every other proposal is unknown.
+ */
+export function abandonedAnswer(
+  { index, term }: LogPosition,
+  committed: LogPosition,
+  why: string,
+): Parameters<ProposalDone>[0] {
+  const isReplaced = term < committed.term && index > committed.index;
+  return err(isReplaced ? STALE : undetermined(why));
+}
 
 /** Removed elements after which the array is shortened. */
 const SHRINK_AT = 1024;

@@ -7,8 +7,8 @@
  * Bounded: above APPLY_PENDING_BYTES_MAX, delegates stop applying entries until writes are done.
  */
 import { assert, type Clock } from "../../base/index.js";
-import type { ApplyRes, Notify, ProposalDone } from "../fsm/messages.js";
-import type { EnginePort } from "../log/engine_port.js";
+import type { EnginePort } from "../types/engine_port.js";
+import type { ApplyRes, Notify, ProposalDone } from "../types/messages.js";
 import type { ApplyMetrics } from "./metrics.js";
 
 /** Most bytes submitted and not yet written. A guess: a few dozen rounds of a busy store. */

@@ -8,18 +8,18 @@ import type { Fsm, Priority, Slot } from "../../batch/index.js";
 import { raftLogKey } from "../../codec/index.js";
 import { maybeHibernate, wakeFor } from "../hibernate/agree.js";
 import { onCatchUp, onOverlapped } from "../merge/source.js";
-import { onApplied, onSnapshotApplied, registrationOf } from "../peer/applied.js";
 import type { PeerContext } from "../peer/context.js";
 import { destroyWhenApplied, onApplyDestroyed, onMerged } from "../peer/destroy.js";
-import { handleReady, onPersisted, onSourceGone } from "../peer/handle_ready.js";
-import { onRaftMessage, retryHeldSnapshot } from "../peer/message.js";
 import type { Peer } from "../peer/peer.js";
-import { addWrite, proposeAdmin, proposeMark, proposeWrites } from "../peer/propose.js";
 import { answerReads, askReads } from "../peer/reads.js";
-import { onOrder, onSplitChecked, onSplitRequest } from "../peer/split.js";
-import { onTick } from "../peer/tick.js";
 import { onRecoveryOrder } from "../recovery/orders.js";
-import type { PeerMsg } from "./messages.js";
+import type { PeerMsg } from "../types/messages.js";
+import { onApplied, onSnapshotApplied, registrationOf } from "./applied.js";
+import { handleReady, onPersisted, onSourceGone } from "./handle_ready.js";
+import { onRaftMessage, retryHeldSnapshot } from "./message.js";
+import { addWrite, proposeAdmin, proposeMark, proposeWrites } from "./propose.js";
+import { onOrder, onSplitChecked, onSplitRequest } from "./split.js";
+import { onTick } from "./tick.js";
 
 /** One peer behind its mailbox. */
 export class PeerFsm implements Fsm {
@@ -32,7 +32,7 @@ export class PeerFsm implements Fsm {
 /** Polls one peer. */
 export function handlePeer(slot: Slot<PeerFsm, PeerMsg>, ctx: PeerContext): void {
   const { peer } = slot.fsm;
-  peer.turnMs = ctx.clock.monotonicMs();
+  peer.time.beginPoll(ctx.clock.monotonicMs());
   for (let message = slot.receive(); message !== undefined; message = slot.receive()) {
     if (peer.isHibernating) wakeFor(peer, ctx, message);
     handleMessage(peer, ctx, message);
@@ -55,7 +55,7 @@ function handleMessage(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
       return;
     case "read":
       peer.hibernation.onUsed();
-      peer.turnReads.push(message.command);
+      peer.reads.arrived.push(message.command);
       return;
     case "admin":
       proposeAdmin(peer, ctx, message.request);

@@ -16,7 +16,7 @@ import {
 import { CLOSING, regionNotFound } from "../../region/index.js";
 import { answerAll, answerMessage } from "../peer/answer.js";
 import type { PeerContext } from "../peer/context.js";
-import type { PeerMsg, StoreMsg } from "./messages.js";
+import type { PeerMsg, StoreMsg } from "../types/messages.js";
 import { handlePeer, type PeerFsm } from "./peer.js";
 import { handleStore, StoreFsm } from "./store.js";
 

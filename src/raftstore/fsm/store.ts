@@ -1,18 +1,18 @@
 /**
  * The store as the control FSM of the raft batch system: handles messages for regions without a
  * peer here, and events that concern all peers. Message dispatch only; the rules are in
- * raftstore/peer/create.ts.
+ * raftstore/fsm/create.ts.
  * Source: tikv raftstore/store/fsm/store.rs StoreFsmDelegate.
  */
 import { unreachable } from "../../base/index.js";
 import type { Fsm, Priority, Slot } from "../../batch/index.js";
 import type { Region } from "../../region/index.js";
-import { readRegionLocalState } from "../log/local_state.js";
 import type { PeerContext } from "../peer/context.js";
-import { claimCreate, judgeUnknown } from "../peer/create.js";
-import { asksVote } from "../peer/message.js";
+import { readRegionLocalState } from "../types/local_state.js";
+import type { StoreMsg } from "../types/messages.js";
 import { EXTRA_MESSAGE, emptyMessage, type RaftMessage } from "../wire/message.js";
-import type { StoreMsg } from "./messages.js";
+import { claimCreate, judgeUnknown } from "./create.js";
+import { asksVote } from "./message.js";
 
 /** The one control FSM. */
 export class StoreFsm implements Fsm {

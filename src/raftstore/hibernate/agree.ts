@@ -7,11 +7,11 @@
  * Source: tikv raftstore/store/hibernate_state.rs, fsm/peer.rs on_raft_base_tick.
  */
 import { Role } from "../../raft/index.js";
-import type { PeerMsg } from "../fsm/messages.js";
-import type { ReplicationOptions } from "../options.js";
 import type { PeerContext } from "../peer/context.js";
 import type { Peer } from "../peer/peer.js";
 import { messageBase } from "../peer/send.js";
+import type { PeerMsg } from "../types/messages.js";
+import type { ReplicationOptions } from "../types/options.js";
 import { EXTRA_MESSAGE, type ExtraMessageKind, type RaftMessage } from "../wire/message.js";
 import { COMPACTED_ENTRIES_MIN } from "../workers/raftlog_gc.js";
 import { partnersOf, silenceTicks } from "./hibernated_peers.js";
@@ -41,9 +41,9 @@ function isAtRest(peer: Peer): boolean {
     peer.applied === peer.rawNode.lastIndex &&
     peer.storage.appliedTerm === peer.rawNode.term &&
     !peer.rawNode.hasReady() &&
-    peer.unpersisted.length + peer.reads.length + peer.turnReads.length === 0 &&
+    peer.ready.unpersisted.length + peer.reads.length + peer.reads.arrived.length === 0 &&
     peer.writes.isEmpty &&
-    peer.removal === undefined &&
+    !peer.lifecycle.isMarked &&
     peer.merge.takenBy === undefined &&
     !peer.isHandingOver &&
     peer.region.isInFlashback !== true
@@ -112,7 +112,7 @@ function answerLeader(peer: Peer, ctx: PeerContext, index: number): void {
 
 export function onHibernateRequest(peer: Peer, { extraIndex, fromPeer }: RaftMessage): void {
   if (fromPeer.id !== peer.rawNode.leader) return;
-  peer.noteLeader();
+  peer.leaderContact.onHeard(peer.time.ticks);
   peer.hibernation.askedIndex = extraIndex;
 }
 
@@ -129,7 +129,7 @@ export function wakeFor(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
   const missedTicks = ctx.hibernated.remove(peer);
   const why = message.kind === "wake" ? message.why : undefined;
   if (peer.isLeader) {
-    peer.forgetSilence();
+    peer.followers.forgetSilence(peer.time.pollMs);
     peer.hibernation.idleTicks = why === "alarm" ? idleTicksMin(ctx.options) : 0;
     return;
   }

@@ -3,11 +3,13 @@
  * of all their regions, two stores exchange one pulse a tick. When the pulses of a store stop, the
  * peers that rely on it wake. Not here: when a region hibernates (agree.ts).
  */
+
 import { assert } from "../../base/index.js";
 import type { PeerInfo } from "../../region/index.js";
-import type { Notify } from "../fsm/messages.js";
-import type { ReplicationOptions } from "../options.js";
+import type { HibernatedTable } from "../peer/context.js";
 import type { Peer } from "../peer/peer.js";
+import type { Notify } from "../types/messages.js";
+import type { ReplicationOptions } from "../types/options.js";
 import { EXTRA_MESSAGE, emptyMessage } from "../wire/message.js";
 import type { Transport } from "../wire/transport.js";
 
@@ -28,7 +30,7 @@ export function partnersOf({ isLeader, leader, peerId, region }: Peer): readonly
   return region.peers.filter(({ id }) => (isLeader ? id !== peerId : id === leader?.id));
 }
 
-export class HibernatedPeers {
+export class HibernatedPeers implements HibernatedTable {
   private ticks = 0;
   private readonly links = new Map<number, Link>();
   /** Every hibernating peer, by the tick at which it wakes. */

@@ -39,7 +39,7 @@ import {
   peerToPb,
   type Region,
 } from "../../region/index.js";
-import type { AdminCommand, SplitPart } from "../commands.js";
+import type { AdminCommand, SplitPart } from "../types/commands.js";
 import { epochSize, peerSize, writePeer } from "../wire/encode.js";
 import { mergeFromPb, mergeToPb } from "./merge_codec.js";
 

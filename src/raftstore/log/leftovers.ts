@@ -6,9 +6,13 @@
 import { beforeSnapshotKey, dataRange } from "../../codec/index.js";
 import type { Engine } from "../../engine/index.js";
 import { type KeySpan, type Region, spansWithin } from "../../region/index.js";
-import { DATA_CFS } from "../snapshot/format.js";
-import type { EnginePort } from "./engine_port.js";
-import { decodeRegionLocalState, encodeRegionLocalState, PEER_STATE } from "./local_state.js";
+import type { EnginePort } from "../types/engine_port.js";
+import {
+  decodeRegionLocalState,
+  encodeRegionLocalState,
+  PEER_STATE,
+} from "../types/local_state.js";
+import { DATA_CFS } from "../types/snapshot.js";
 
 /** Call it before the states of the snapshot are submitted; their sync makes the note durable too. */
 export function noteBeforeSnapshot(port: EnginePort, region: Region): void {

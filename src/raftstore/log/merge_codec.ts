@@ -3,7 +3,7 @@ import { assert } from "../../base/index.js";
 import { eraftpb, omitZero, raft_cmdpb, toNumber, type Wire64 } from "../../pb/index.js";
 import { type Entry, entryFromWire, entryToWire } from "../../raft/index.js";
 import { regionFromPb, regionToPb } from "../../region/index.js";
-import type { AdminCommand } from "../commands.js";
+import type { AdminCommand } from "../types/commands.js";
 
 export type MergeCommand = Extract<
   AdminCommand,

@@ -16,10 +16,7 @@ import {
   type Storage,
 } from "../../raft/index.js";
 import type { Region } from "../../region/index.js";
-import type { ReadyWrite } from "../peer/ready.js";
 import { confStateOf } from "../region/conf_state.js";
-import type { GeneratedSnapshot, SnapshotTask } from "../snapshot/types.js";
-import { EntryStorage } from "./entry_storage.js";
 import {
   decodeRaftLocalState,
   encodeRaftApplyState,
@@ -33,7 +30,10 @@ import {
   type RaftLocalState,
   readRaftApplyState,
   readRaftLocalState,
-} from "./local_state.js";
+} from "../types/local_state.js";
+import type { GeneratedSnapshot, SnapshotTask } from "../types/snapshot.js";
+import { EntryStorage } from "./entry_storage.js";
+import type { ReadyWrite } from "./ready.js";
 import type { SnapshotStates, WriteRow } from "./write_task.js";
 
 /** The apply state of a peer that a message has just created. */

@@ -1,7 +1,7 @@
 /**
  * Persists the Readies of one poll round in a single synced engine write: they are laid out as
  * tables in linear memory, from which the `readyBatch` kernel builds one write batch. Hot path. Not
- * here: which parts of a Ready must be written (raftstore/peer/ready.ts).
+ * here: which parts of a Ready must be written (raftstore/log/ready.ts).
  * Source: tikv raftstore/store/async_io/write.rs.
  *
  * A round that does not fit into linear memory is built by the kernel's JavaScript twin in separate
@@ -44,9 +44,9 @@ import {
   WRITE_BATCH_HEADER,
 } from "../../kernel/index.js";
 import type { Entry } from "../../raft/index.js";
-import type { Notify } from "../fsm/messages.js";
-import type { EnginePort } from "./engine_port.js";
-import type { RaftLocalState } from "./local_state.js";
+import type { EnginePort } from "../types/engine_port.js";
+import type { RaftLocalState } from "../types/local_state.js";
+import type { Notify } from "../types/messages.js";
 
 /** The encoded states that a received snapshot requires. */
 export interface SnapshotStates {

@@ -1,10 +1,10 @@
 /** What a leader checks and adds when it proposes a step of a merge; see prepare.ts for the rules. */
 import { assert, type Result } from "../../base/index.js";
 import type { RegionError } from "../../region/index.js";
-import type { AdminCommand } from "../commands.js";
 import type { LoggedAdmin } from "../log/cmd_codec.js";
 import type { PeerContext } from "../peer/context.js";
 import type { Peer } from "../peer/peer.js";
+import type { AdminCommand } from "../types/commands.js";
 import { checkNeighbours, checkTarget, minIndexOf } from "./prepare.js";
 
 type MergeStep = Extract<AdminCommand, { readonly kind: "prepareMerge" | "commitMerge" }>;

@@ -10,14 +10,14 @@
 import { assert } from "../../base/index.js";
 import type { Entry } from "../../raft/index.js";
 import { PEER_ROLE, type PeerInfo, type Region } from "../../region/index.js";
-import type { AdminCommand } from "../commands.js";
-import type { Overlapping } from "../fsm/messages.js";
-import { type MergeState, PEER_STATE, readRegionLocalState } from "../log/local_state.js";
 import type { PeerContext } from "../peer/context.js";
 import { destroyWhenApplied, stopServing } from "../peer/destroy.js";
 import type { Peer } from "../peer/peer.js";
 import { askMembers, messageBase } from "../peer/send.js";
 import { isEpochStale } from "../region/epoch.js";
+import type { AdminCommand } from "../types/commands.js";
+import { type MergeState, PEER_STATE, readRegionLocalState } from "../types/local_state.js";
+import type { Overlapping } from "../types/messages.js";
 import { EXTRA_MESSAGE } from "../wire/message.js";
 
 /**
@@ -147,7 +147,7 @@ export function onOverlapped(peer: Peer, ctx: PeerContext, by: Overlapping): voi
  */
 export function onCatchUp(peer: Peer, ctx: PeerContext): void {
   const request = ctx.meta.catchUps.get(peer.regionId);
-  if (request === undefined || !peer.isActive || peer.incoming !== undefined) return;
+  if (request === undefined || !peer.isActive || peer.snapshot.incoming !== undefined) return;
   peer.rawNode.takeCommitted(request.entries, request.commit);
   endIfCaughtUp(peer, ctx);
 }

@@ -1,9 +1,9 @@
 /** The peer of a region that takes over its neighbour, by its log or by a snapshot. */
 import { assert } from "../../base/index.js";
 import { coversRange, type Region } from "../../region/index.js";
-import type { ExecResult } from "../fsm/messages.js";
 import type { PeerContext, PeerTable } from "../peer/context.js";
 import type { Peer } from "../peer/peer.js";
+import type { ExecResult } from "../types/messages.js";
 
 /** Takes over keys and sizes of the source, whose peer here has stopped. */
 export function takeOver(
@@ -34,7 +34,8 @@ export function isReplaceable(
   mergesMax = MERGES_MAX,
 ): boolean {
   const source = peers.get(sourceId);
-  if (source?.isActive !== true || source.incoming !== undefined || mergesMax === 0) return false;
+  if (source?.isActive !== true || source.snapshot.incoming !== undefined || mergesMax === 0)
+    return false;
   if (region.version <= source.region.version) return false;
   const { prepared, takenBy } = source.merge;
   const target = takenBy ?? prepared?.target;

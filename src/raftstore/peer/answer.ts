@@ -7,10 +7,10 @@
 import { err } from "../../base/index.js";
 import { Role } from "../../raft/index.js";
 import { cutOff, type RegionError } from "../../region/index.js";
-import type { CommandResult } from "../commands.js";
-import type { PeerMsg, Proposal } from "../fsm/messages.js";
+import { abandonedAnswer, type LogPosition } from "../apply/pending_commands.js";
+import type { CommandResult } from "../types/commands.js";
+import type { PeerMsg, Proposal } from "../types/messages.js";
 import type { Peer } from "./peer.js";
-import { abandonedAnswer, type LogPosition } from "./proposal.js";
 
 /**
  * Answers every command that waits in a peer exactly once, with `error`. Proposals that are in the
@@ -19,7 +19,7 @@ import { abandonedAnswer, type LogPosition } from "./proposal.js";
 export function answerAll(peer: Peer, error: RegionError): void {
   const result: CommandResult<never> = err(error);
   for (const { done } of peer.writes.take()) done(result);
-  for (const { done } of peer.turnReads.splice(0)) done(result);
+  for (const { done } of peer.reads.arrived.splice(0)) done(result);
   abandon(peer.proposals.drain(), committedOf(peer), error.message);
   for (const { reads } of peer.reads.drain()) for (const { done } of reads) done(result);
   // Refuse held commands as stale: no new region is known that could be their answer.

@@ -4,19 +4,18 @@
  */
 import type { Clock, Logger, Prng } from "../../base/index.js";
 import type { Region } from "../../region/index.js";
-import type { WriteCommand } from "../commands.js";
-import type { DiskMonitor } from "../disk.js";
-import type { ApplySystem } from "../fsm/apply.js";
-import type { Notify } from "../fsm/messages.js";
-import type { HibernatedPeers } from "../hibernate/hibernated_peers.js";
-import type { EnginePort } from "../log/engine_port.js";
+import type { ApplySystem } from "../apply/fsm.js";
 import type { RoundWriter } from "../log/write_task.js";
-import type { ReplicationOptions } from "../options.js";
+import type { StoreMeta } from "../shared/meta.js";
 import type { RegionSnapshots } from "../snapshot/manager.js";
-import type { StoreMeta } from "../store/meta.js";
+import type { WriteCommand } from "../types/commands.js";
+import type { EnginePort } from "../types/engine_port.js";
+import type { Notify } from "../types/messages.js";
+import type { ReplicationOptions } from "../types/options.js";
 import type { RaftMessage } from "../wire/message.js";
 import type { RaftEvents, Transport } from "../wire/transport.js";
 import type { StoreCapabilities } from "../workers/capabilities.js";
+import type { DiskMonitor } from "../workers/disk.js";
 import type { Heartbeats } from "../workers/heartbeats.js";
 import type { PdTasks } from "../workers/pd_tasks.js";
 import type { RaftLogGc } from "../workers/raftlog_gc.js";
@@ -40,12 +39,21 @@ export interface PeerTable {
   /** Whether the store is stopping and refuses commands. */
   readonly isStopped: boolean;
   get(regionId: number): Peer | undefined;
+  all(): Iterable<Peer>;
   onViewChanged(peer: Peer): void;
   onStoreUnreachable(storeId: number): void;
   createSplitPeer(ctx: PeerContext, region: Region, campaign: boolean): void;
   createRecovered(ctx: PeerContext, region: Region): void;
   createByMessage(ctx: PeerContext, message: RaftMessage): void;
   close(peer: Peer): void;
+}
+
+/** The peers of this store that hibernate; hibernate/hibernated_peers.ts implements it. */
+export interface HibernatedTable {
+  add(peer: Peer, ticks: number): void;
+  remove(peer: Peer): number;
+  onPulse(storeId: number): void;
+  tick(transport: Transport): void;
 }
 
 export interface PeerContext {
@@ -60,7 +68,7 @@ export interface PeerContext {
   readonly capabilities: Pick<StoreCapabilities, "allows" | "heldBack">;
   readonly meta: StoreMeta;
   readonly peers: PeerTable;
-  readonly hibernated: HibernatedPeers;
+  readonly hibernated: HibernatedTable;
   /** Routes to other peers of this store. */
   readonly router: Pick<RaftEvents, "onRaftMessage"> & { readonly notify: Notify };
   /** Routes to peers on other stores. */

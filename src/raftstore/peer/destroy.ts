@@ -20,7 +20,7 @@ import {
   PEER_STATE,
   putInitialStates,
   takenOverBy,
-} from "../log/local_state.js";
+} from "../types/local_state.js";
 import type { RaftMessage } from "../wire/message.js";
 import { answerAll } from "./answer.js";
 import type { PeerContext } from "./context.js";
@@ -33,8 +33,8 @@ const MAX_INDEX = 2n ** 63n;
  */
 export function startDestroy(peer: Peer, ctx: PeerContext): void {
   if (!peer.isActive) return;
-  peer.removal ??= { redeliver: undefined };
-  if (peer.incoming !== undefined) return;
+  peer.lifecycle.markForRemoval();
+  if (peer.snapshot.incoming !== undefined) return;
   // The peer of a split will soon replace this one; a tombstone would overwrite its state.
   if (ctx.meta.creates.isSplitting(peer.regionId)) return;
   stopServing(peer, ctx);
@@ -49,15 +49,18 @@ export function destroyWhenApplied(
   ctx: PeerContext,
   redeliver: RaftMessage | undefined,
 ): void {
-  peer.removal = { redeliver: redeliver ?? peer.removal?.redeliver };
+  peer.lifecycle.markForRemoval(redeliver);
   if (peer.isCaughtUp) startDestroy(peer, ctx);
 }
 
 /** Answers what waits and stops the delegate; `onApplyDestroyed` follows. */
 export function stopServing(peer: Peer, ctx: PeerContext): void {
   assert(peer.isActive, "a peer stops serving once");
-  assert(peer.incoming === undefined, "a peer is not destroyed while it applies a snapshot");
-  peer.phase = "destroying";
+  assert(
+    peer.snapshot.incoming === undefined,
+    "a peer is not destroyed while it applies a snapshot",
+  );
+  peer.lifecycle.stop();
   peer.publish();
   answerAll(peer, regionNotFound(peer.regionId));
   ctx.peers.onViewChanged(peer);
@@ -68,7 +71,9 @@ export function stopServing(peer: Peer, ctx: PeerContext): void {
 /** Continues after the delegate has stopped, when nothing writes the region's data any more. */
 export function onApplyDestroyed(peer: Peer, ctx: PeerContext): void {
   assert(!peer.isActive, "a peer stops serving before its tombstone is written");
-  const { heirs = [], merge, region, regionId, removal } = peer;
+  const { merge, region, regionId } = peer;
+  const { heirs = [] } = peer.recovery;
+  const { redeliver } = peer.lifecycle;
   const { meta, peers, port, router } = ctx;
   if (merge.isEnding) {
     // The data goes to the merge's target, which also writes the tombstone: "merged" follows.
@@ -103,7 +108,7 @@ export function onApplyDestroyed(peer: Peer, ctx: PeerContext): void {
     notifyReplacement(ctx, regionId);
     deleteData(ctx, region.id, spans, () => {
       meta.cleaning.delete(regionId);
-      if (removal?.redeliver !== undefined) router.onRaftMessage(removal.redeliver);
+      if (redeliver !== undefined) router.onRaftMessage(redeliver);
     });
   });
 }

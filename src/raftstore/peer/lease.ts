@@ -25,6 +25,7 @@ export class PeerLease {
   private starts: Start[] = [];
   private newestRound = 0;
   private confirmed = 0;
+  private servedTerm = 0;
   private untilMs = Number.NEGATIVE_INFINITY;
 
   /** `maxMs`: raft-store-max-leader-lease, below the election timeout by a tick or more. */
@@ -59,6 +60,13 @@ export class PeerLease {
     if (this.starts.length === 0) this.starts = [];
     if (startMs === undefined || !renews) return;
     this.untilMs = Math.max(this.untilMs, startMs + this.maxMs);
+  }
+
+  /** Returns true once in each term: the leader then starts the round that gives it its first lease. */
+  beginsTerm(term: number): boolean {
+    if (this.servedTerm === term) return false;
+    this.servedTerm = term;
+    return true;
   }
 
   /** Ends the lease immediately and forgets all rounds; a new term numbers its own. */

@@ -1,47 +1,33 @@
 /**
  * A replica of a region on this store: its Raft node, the commands that wait for the log, and what
- * requests see of it. This file holds state and small steps; the work of a poll round is in
- * propose.ts, handle_ready.ts, applied.ts and message.ts. Only its own poll rounds change a peer.
+ * requests see of it. Its state is divided into parts, each of which keeps its own invariants. This
+ * class answers the questions that concern several parts; the work of a poll round is in
+ * raftstore/fsm. Only its own poll rounds change a peer.
  * Source: tikv raftstore/store/peer.rs.
  */
 import { assert, type Clock, type Prng, u64FromParts } from "../../base/index.js";
-import { type HardState, type Message, RAFT_DEFAULTS, RawNode, Role } from "../../raft/index.js";
-import type { KeySpan, PeerInfo, Region } from "../../region/index.js";
-import type { ReadCommand } from "../commands.js";
-import { HibernateState } from "../hibernate/state.js";
+import { RAFT_DEFAULTS, RawNode, Role } from "../../raft/index.js";
+import type { PeerInfo, Region } from "../../region/index.js";
 import type { PeerStorage } from "../log/peer_storage.js";
-import { MergeProgress } from "../merge/progress.js";
-import type { ReplicationOptions } from "../options.js";
-import type { SnapKey } from "../snapshot/types.js";
+import { ReadyProgress } from "../log/ready.js";
 import { SplitController } from "../split/controller.js";
-import { FlowCounter } from "../store/flow.js";
-import type { RaftMessage } from "../wire/message.js";
-import { StalePeerCheck } from "../workers/stale_peer.js";
+import type { ReplicationOptions } from "../types/options.js";
 import { EpochBarrier } from "./epoch_barrier.js";
-import { pendingPeers } from "./health.js";
+import { FlowCounter } from "./flow.js";
+import { Followers, LeaderContact, pendingPeers } from "./health.js";
+import { HibernateState } from "./hibernate_state.js";
 import { PeerLease } from "./lease.js";
+import { Lifecycle, RecoveryState } from "./lifecycle.js";
+import { MergeProgress } from "./merge_progress.js";
 import { ProposalQueue, WriteBuffer } from "./proposal.js";
 import type { ReadDelegate } from "./read_delegate.js";
 import { ReadQueue } from "./read_queue.js";
-import type { UnpersistedReady } from "./ready.js";
+import { SnapshotIntake } from "./snapshot_intake.js";
+import { StalePeerCheck } from "./stale_peer.js";
+import { PeerTime } from "./time.js";
 
 /** Most bytes that an entry needs in addition to its command: header and framing of cmd_codec. */
 const ENTRY_FRAME_BYTES = 1024;
-
-/** A snapshot that Raft has accepted and whose data is not applied yet. */
-export interface IncomingSnapshot {
-  readonly key: SnapKey;
-  readonly region: Region;
-  /** Regions that were merged into this one and whose peers must be gone before it is applied. */
-  readonly sourceIds: Set<number>;
-  /** Ranges whose data it replaces besides its own. */
-  readonly replaced: KeySpan[];
-}
-
-export type PeerPhase =
-  | "active"
-  /** The peer ignores messages; it waits for its delegate to stop, then for its deletion. */
-  | "destroying";
 
 export interface PeerDeps {
   readonly options: ReplicationOptions;
@@ -56,83 +42,41 @@ export class Peer implements ReadDelegate {
   readonly peerId: number;
   readonly storage: PeerStorage;
   readonly rawNode: RawNode;
-  readonly proposals = new ProposalQueue();
-  readonly barrier = new EpochBarrier();
+
+  // The way of a write.
   readonly writes = new WriteBuffer();
+  readonly barrier = new EpochBarrier();
+  readonly proposals = new ProposalQueue();
+  readonly ready: ReadyProgress;
+
+  // The way of a read.
   readonly reads: ReadQueue;
   readonly lease: PeerLease;
+
+  // The other members, and what PD is told.
+  readonly followers = new Followers();
+  readonly leaderContact = new LeaderContact();
+  readonly stale: StalePeerCheck;
   readonly regionFlow = new FlowCounter();
   readonly storeFlow = new FlowCounter();
+
+  // What changes the region, or the peer as a whole.
+  readonly time = new PeerTime();
   readonly hibernation = new HibernateState();
   readonly split: SplitController;
   readonly merge: MergeProgress;
-  readonly stale: StalePeerCheck;
-  /** Consecutive log gc ticks without a compaction. */
-  skippedGcTicks = 0;
-  /** Reads that arrived in this poll. */
-  turnReads: ReadCommand[] = [];
-  /** Readies that are not durable yet. */
-  readonly unpersisted: UnpersistedReady[] = [];
-  /** The hard state of the newest Ready that had one. */
-  hardState: HardState;
-  /** Index of the last entry handed to the delegate; TiKV's last_applying_idx. */
-  lastApplyingIndex: number;
-  /** Index of the newest committed split; until it is applied, the lease must not be used. */
-  splitIndex = 0;
-  phase: PeerPhase = "active";
-  /** Set by unsafe recovery: the peer takes no ticks, commands or messages of other peers. */
-  isFrozen = false;
-  /** Orders of an unsafe recovery in the mailbox. */
-  recoveryOrders = 0;
-  /** New regions that keep this peer's data when it is destroyed. */
-  heirs: readonly Region[] | undefined;
-  incoming: IncomingSnapshot | undefined;
-  /** A snapshot message that waits until the delegate has caught up. */
-  heldSnapshot: RaftMessage | undefined;
-  /** A TimeoutNow that waits until this peer has applied enough to campaign. */
-  heldTakeover: { readonly message: Message; readonly untilTick: number } | undefined;
-  /**
-   * Set when this peer must be destroyed once its delegate has caught up; `redeliver` is delivered
-   * again afterwards.
-   */
-  removal: { readonly redeliver: RaftMessage | undefined } | undefined;
-  /**
-   * Whether the leader sent a message since the last stale-state check. It is not enough that a
-   * leader is known: a learner never campaigns, so it remembers its last leader forever, and would
-   * never find out that it was removed.
-   */
-  leaderHeard = false;
-  /**
-   * Followers reported to PD as pending, because they need or apply a snapshot. PD is notified
-   * when they have caught up.
-   */
-  reportedPending: readonly number[] = [];
-  /** Followers whose last answer to this leader said that they apply a snapshot. */
-  private applying: Set<number> | undefined;
-  /** The tick in which the leader last sent a message. */
-  private leaderTick = 0;
-  /** Ticks since the start, without those of hibernation. */
-  ticks = 0;
-  /** Whether a tick is in the mailbox. */
-  tickPending = false;
-  /** Monotonic time at the start of this poll, ms; heartbeat rounds of this poll started later. */
-  turnMs = 0;
-  /**
-   * The newest term in which this leader has applied an entry of its own and started a round for
-   * its lease.
-   */
-  servedTerm = 0;
-  /** When this leader last received a message from each peer, monotonic ms. */
-  private heardMs: Map<number, number> | undefined;
-  private listensSinceMs = 0;
-  /** Last index of the log when this peer was elected. */
-  private ledFromIndex = 0;
+  readonly snapshot = new SnapshotIntake();
+  readonly recovery = new RecoveryState();
+  readonly lifecycle = new Lifecycle();
+
   /**
    * Senders that are not in the region; an uninitialised peer needs them, as it knows no members
    * yet.
    */
   private addresses: Map<number, PeerInfo> | undefined;
   private readonly clock: Clock;
+
+  // What requests see; `publish` updates it.
   private _self: PeerInfo;
   private _term = 0n;
   private _leader: PeerInfo | undefined;
@@ -157,8 +101,10 @@ export class Peer implements ReadDelegate {
     this.split = new SplitController(options);
     this.merge = new MergeProgress(storage.region);
     this.stale = new StalePeerCheck(options);
-    this.hardState = storage.initialState().hardState;
-    this.lastApplyingIndex = storage.applyState.appliedIndex;
+    this.ready = new ReadyProgress(
+      storage.initialState().hardState,
+      storage.applyState.appliedIndex,
+    );
     this.rawNode = new RawNode(
       {
         id: this.peerId,
@@ -199,7 +145,7 @@ export class Peer implements ReadDelegate {
   }
 
   get isActive(): boolean {
-    return this.phase === "active";
+    return this.lifecycle.isActive;
   }
 
   get isHibernating(): boolean {
@@ -217,7 +163,7 @@ export class Peer implements ReadDelegate {
 
   /** Whether everything that was handed to the delegate is applied. */
   get isCaughtUp(): boolean {
-    return this.applied === this.lastApplyingIndex;
+    return this.applied === this.ready.lastApplyingIndex;
   }
 
   /** Approximate bytes of the log that is kept: by the mean size of what was appended. */
@@ -226,7 +172,7 @@ export class Peer implements ReadDelegate {
   }
 
   get isSplitting(): boolean {
-    return this.splitIndex > this.applied;
+    return this.ready.splitIndex > this.applied;
   }
 
   /** Whether a merge is committed or prepared: another region may own the keys already. */
@@ -244,11 +190,11 @@ export class Peer implements ReadDelegate {
    * had only what was committed when it was elected.
    */
   get snapshotIndex(): number {
-    return Math.max(this.ledFromIndex, this.storage.sentSnapshotIndex);
+    return Math.max(this.followers.ledFromIndex, this.storage.sentSnapshotIndex);
   }
 
   get dataReady(): boolean {
-    return this.isActive && this.storage.isInitialized && this.incoming === undefined;
+    return this.isActive && this.storage.isInitialized && this.snapshot.incoming === undefined;
   }
 
   canReadLocally(): boolean {
@@ -291,45 +237,24 @@ export class Peer implements ReadDelegate {
     // The silence of a peer that joins counts from now, however long this peer has led.
     for (const { id } of region.peers) {
       if (this.region.peers.some((member) => member.id === id)) continue;
-      this.noteHeard(id);
+      this.followers.noteHeard(id, this.time.pollMs);
     }
     this.storage.setRegion(region);
     if (own !== undefined) this._self = own;
   }
 
-  onElected(): void {
-    this.forgetSilence();
-    this.applying = undefined;
-    this.ledFromIndex = this.rawNode.lastIndex;
-  }
-
-  /** Counts the silence of the followers from now: nobody expected messages of them so far. */
-  forgetSilence(): void {
-    this.heardMs = undefined;
-    this.listensSinceMs = this.turnMs;
-  }
-
   /** Returns how long ago this leader last received a message from a peer, ms. */
   silentMs(peerId: number): number {
     if (peerId === this.peerId || this.isHibernating) return 0;
-    return this.clock.monotonicMs() - (this.heardMs?.get(peerId) ?? this.listensSinceMs);
-  }
-
-  /** Notes whether a follower of this leader applies a snapshot (snapshot/applying.ts). */
-  noteApplying(peerId: number, isApplying: boolean): void {
-    if (isApplying) {
-      this.applying ??= new Set();
-      this.applying.add(peerId);
-    } else {
-      this.applying?.delete(peerId);
-    }
+    return this.clock.monotonicMs() - this.followers.silentSinceMs(peerId);
   }
 
   /** Returns the followers of this leader that need a snapshot, or still apply one. */
   pendingPeers(): readonly PeerInfo[] {
     const match = new Map(this.rawNode.status().progress.map(({ id, match }) => [id, match]));
     const { truncatedIndex } = this.storage.applyState;
-    const usable = (id: number): number => (this.applying?.has(id) ? 0 : (match.get(id) ?? 0));
+    const usable = (id: number): number =>
+      this.followers.isApplying(id) ? 0 : (match.get(id) ?? 0);
     return pendingPeers(this.region, this._self, usable, truncatedIndex);
   }
 
@@ -337,35 +262,27 @@ export class Peer implements ReadDelegate {
    * Returns true once for each follower that was reported to PD as pending and has caught up since.
    */
   takeCaughtUp(peerId: number): boolean {
-    if (!this.reportedPending.includes(peerId)) return false;
+    if (!this.followers.wasReported(peerId)) return false;
     if (this.pendingPeers().some(({ id }) => id === peerId)) return false;
-    this.reportedPending = this.reportedPending.filter((id) => id !== peerId);
+    this.followers.onCaughtUp(peerId);
     return true;
-  }
-
-  /** Notes a message of the leader. */
-  noteLeader(): void {
-    this.leaderHeard = true;
-    this.leaderTick = this.ticks;
   }
 
   /** Whether no leader was heard for longer than elections take. */
   isLeaderless({ raftElectionTimeoutTicks }: ReplicationOptions): boolean {
-    return !this._isLeader && this.ticks - this.leaderTick > 3 * raftElectionTimeoutTicks;
+    return (
+      !this._isLeader &&
+      this.time.ticks - this.leaderContact.lastTick > 3 * raftElectionTimeoutTicks
+    );
   }
 
   /** Remembers the address of a sender, and when it was heard. */
   noteSender(peer: PeerInfo): void {
-    if (this._isLeader) this.noteHeard(peer.id);
+    if (this._isLeader) this.followers.noteHeard(peer.id, this.time.pollMs);
     this.addresses ??= new Map();
     // Members are found in the region. Others are few: candidates heard before the first snapshot.
     if (this.addresses.size >= 16 && !this.addresses.has(peer.id)) this.addresses.clear();
     this.addresses.set(peer.id, peer);
-  }
-
-  private noteHeard(peerId: number): void {
-    this.heardMs ??= new Map();
-    this.heardMs.set(peerId, this.turnMs);
   }
 
   /** Returns the address of a peer of the group, if it is known. */
@@ -376,7 +293,7 @@ export class Peer implements ReadDelegate {
   /** Updates the role, term and leader that requests see; returns whether any of them changed. */
   publish(): boolean {
     const { term, role, leader } = this.rawNode;
-    const isLeader = role === Role.Leader && this.isActive && !this.isFrozen;
+    const isLeader = role === Role.Leader && this.isActive && !this.recovery.isFrozen;
     const known = leader === 0 || (leader === this.peerId && !isLeader) ? 0 : leader;
     const changed =
       Number(this._term) !== term ||

@@ -2,30 +2,9 @@
  * Queues of a peer: writes that are not proposed yet, and proposals that are not committed yet.
  * Pure.
  */
-import { assert, err } from "../../base/index.js";
-import { STALE, undetermined } from "../../region/index.js";
-import type { WriteCommand } from "../commands.js";
-import type { Proposal, ProposalDone } from "../fsm/messages.js";
-
-/** Index and term of a log entry. */
-export interface LogPosition {
-  readonly index: number;
-  readonly term: number;
-}
-
-/**
- * Returns the answer to a proposal whose entry is not applied here, because the peer or the store
- * stops or a snapshot replaced the log. `committed` is an entry known to be committed: no entry of
- * an older term can follow it. The outcome of every other proposal is unknown.
- */
-export function abandonedAnswer(
-  { index, term }: LogPosition,
-  committed: LogPosition,
-  why: string,
-): Parameters<ProposalDone>[0] {
-  const isReplaced = term < committed.term && index > committed.index;
-  return err(isReplaced ? STALE : undetermined(why));
-}
+import { assert } from "../../base/index.js";
+import type { WriteCommand } from "../types/commands.js";
+import type { Proposal } from "../types/messages.js";
 
 function isAfter(proposal: Proposal, term: number, index: number): boolean {
   return proposal.term > term || (proposal.term === term && proposal.index > index);

@@ -5,12 +5,12 @@
  */
 import type { RouteResult } from "../../batch/index.js";
 import type { PeerInfo, RegionError } from "../../region/index.js";
-import type { WriteCommand } from "../commands.js";
-import type { OnMark, PeerMsg } from "../fsm/messages.js";
 import type { PeerView } from "../region/request_check.js";
-import type { FlowCounter } from "../store/flow.js";
-import type { GcSafePoint } from "../store/gc_safe_point.js";
+import type { GcSafePoint } from "../shared/gc_safe_point.js";
+import type { WriteCommand } from "../types/commands.js";
+import type { OnMark, PeerMsg } from "../types/messages.js";
 import type { StoreCapabilities } from "../workers/capabilities.js";
+import type { FlowCounter } from "./flow.js";
 
 export interface ReadDelegate extends PeerView {
   /** The id of `region` as a Number. */

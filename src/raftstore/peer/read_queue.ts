@@ -4,7 +4,7 @@
  * Source: tikv raftstore/store/read_queue.rs.
  */
 import { assert, concatBytes, EMPTY_BYTES, getU64Be, putU64Be } from "../../base/index.js";
-import type { ReadCommand } from "../commands.js";
+import type { ReadCommand } from "../types/commands.js";
 
 /** Most reads of a peer that wait; further ones are answered ServerIsBusy. */
 export const READS_WAITING_MAX = 4096;
@@ -36,6 +36,8 @@ export interface ReadGroup {
 }
 
 export class ReadQueue {
+  /** Reads that arrived in this poll. They are checked, and then answered or added, at its end. */
+  readonly arrived: ReadCommand[] = [];
   /**
    * Distinguishes this incarnation of the peer from earlier ones, whose answers may still arrive.
    */

@@ -11,11 +11,11 @@ import {
   STALE,
   serverIsBusy,
 } from "../../region/index.js";
-import type { ReadCommand } from "../commands.js";
 import { checkEpoch } from "../region/epoch.js";
+import type { ReadCommand } from "../types/commands.js";
+import { checkCommand, stepError } from "./command_check.js";
 import type { PeerContext } from "./context.js";
 import type { Peer } from "./peer.js";
-import { checkCommand, stepError } from "./propose.js";
 import { READS_WAITING_MAX } from "./read_queue.js";
 
 /** Ticks after which a read index request is repeated; 4 ticks, as in TiKV. */
@@ -23,9 +23,9 @@ const READ_RETRY_TICKS = 4;
 
 /** Answers this poll's reads, or asks for a read index for them. */
 export function askReads(peer: Peer, ctx: PeerContext): void {
-  if (peer.turnReads.length === 0) return;
+  if (peer.reads.arrived.length === 0) return;
   const asked: ReadCommand[] = [];
-  for (const command of peer.turnReads.splice(0)) {
+  for (const command of peer.reads.arrived.splice(0)) {
     const problem = checkRead(peer, ctx, command, asked.length);
     if (problem !== undefined) command.done(err(problem));
     else if (peer.canReadLocally()) {
@@ -50,7 +50,7 @@ function askIndex(
   check?: Uint8Array,
 ): void {
   ctx.metrics.proposals.read_index += asked.length;
-  const group = peer.reads.add(asked, peer.ticks, check);
+  const group = peer.reads.add(asked, peer.time.ticks, check);
   const problem = peer.rawNode.readIndex(group.context);
   if (problem === null) return;
   peer.reads.cancel(group);
@@ -103,8 +103,8 @@ export function dropReads(peer: Peer): void {
 
 /** Repeats read index requests that got no answer; a message may have been lost. */
 export function retryReads(peer: Peer): void {
-  for (const group of peer.reads.overdue(peer.ticks, READ_RETRY_TICKS)) {
-    group.askedTick = peer.ticks;
+  for (const group of peer.reads.overdue(peer.time.ticks, READ_RETRY_TICKS)) {
+    group.askedTick = peer.time.ticks;
     peer.rawNode.readIndex(group.context);
   }
 }

@@ -51,7 +51,7 @@ export function sendMessages(peer: Peer, ctx: PeerContext, messages: readonly Me
 
 function sendOne(peer: Peer, ctx: PeerContext, toPeer: PeerInfo, message: Message): boolean {
   const { region } = peer;
-  if (peer.incoming !== undefined) markApplying(message);
+  if (peer.snapshot.incoming !== undefined) markApplying(message);
   const range = mayCreatePeer(message)
     ? { startKey: region.startKey, endKey: region.endKey }
     : undefined;

@@ -1,26 +1,26 @@
 /** Carries out the orders of an unsafe recovery; src/pd/recovery/README.md says what they are for. */
 import { coversRange, type Region } from "../../region/index.js";
-import type { RecoveryOrder } from "../fsm/messages.js";
-import { putInitialStates } from "../log/local_state.js";
 import type { PeerContext } from "../peer/context.js";
 import { destroyWhenApplied } from "../peer/destroy.js";
 import type { Peer } from "../peer/peer.js";
+import { putInitialStates } from "../types/local_state.js";
+import type { RecoveryOrder } from "../types/messages.js";
 import { tailOf } from "./tail.js";
 
 export function onRecoveryOrder(peer: Peer, ctx: PeerContext, order: RecoveryOrder): void {
-  peer.recoveryOrders--;
+  peer.recovery.onOrderReceived();
   if (!peer.isActive) return;
   if (order.kind === "freeze") {
     ctx.logger.warn("peer is frozen for unsafe recovery", { region_id: peer.regionId });
-    peer.isFrozen = true;
+    peer.recovery.freeze();
     return;
   }
   // After a restart the peer may have moved on from what PD knows.
-  if (!peer.isFrozen) return;
+  if (!peer.recovery.isFrozen) return;
   if (order.kind === "commit") {
     peer.rawNode.takeCommitted([], tailOf(peer, ctx.peers).commitIndex);
   } else if (peer.isCaughtUp && order.heirs.every((heir) => coversRange(peer.region, heir))) {
-    peer.heirs = order.heirs;
+    peer.recovery.replaceBy(order.heirs);
     destroyWhenApplied(peer, ctx, undefined);
   }
 }

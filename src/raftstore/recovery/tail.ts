@@ -38,7 +38,7 @@ function removes(command: LoggedAdmin | undefined, { peerId }: Peer): boolean {
 
 /** Whether the source here has prepared this merge, or the entries in the command lead it there. */
 function canFollow(source: Peer | undefined, { commit, entries }: CommitMerge): boolean {
-  if (source?.isFrozen !== true || !source.dataReady) return false;
+  if (source?.recovery.isFrozen !== true || !source.dataReady) return false;
   const { committed, lastIndex } = source.rawNode;
   if (committed >= commit) return source.merge.prepared?.commit === commit;
   const shared = entries.find(({ index }) => index === committed);

@@ -1,11 +1,10 @@
 /** A store's part in an unsafe recovery: it reports its replicas to PD and hands out PD's orders. */
 import type { Timers } from "../../base/index.js";
 import type { RecoveryPlan, RecoveryReport, ReplicaReport } from "../../region/index.js";
-import type { RecoveryOrder } from "../fsm/messages.js";
-import type { RecoveryPort } from "../pd_port.js";
-import type { PeerContext } from "../peer/context.js";
+import type { PeerContext, PeerTable } from "../peer/context.js";
 import type { Peer } from "../peer/peer.js";
-import type { StorePeers } from "../store/peers.js";
+import type { RecoveryOrder } from "../types/messages.js";
+import type { RecoveryPort } from "../types/pd_port.js";
 import { createEmpty } from "./orders.js";
 import { tailOf } from "./tail.js";
 
@@ -15,24 +14,25 @@ export interface RecoveryWorkerDeps {
   readonly pd: RecoveryPort;
   readonly timers: Timers;
   readonly ctx: PeerContext;
-  readonly peers: StorePeers;
 }
 
 /** Whether a report shows what the peer will stay: it is not between two states. */
 function isSettled(peer: Peer): boolean {
-  if (!peer.isActive || peer.incoming !== undefined || peer.recoveryOrders > 0) return false;
+  if (!peer.isActive || peer.snapshot.incoming !== undefined || peer.recovery.hasOrders)
+    return false;
   return (
-    !peer.isFrozen || (peer.applied === peer.rawNode.committed && peer.unpersisted.length === 0)
+    !peer.recovery.isFrozen ||
+    (peer.applied === peer.rawNode.committed && peer.ready.unpersisted.length === 0)
   );
 }
 
-function reportOf(peer: Peer, peers: StorePeers): ReplicaReport {
-  const { applied, isFrozen, rawNode, region, storage } = peer;
+function reportOf(peer: Peer, peers: PeerTable): ReplicaReport {
+  const { applied, rawNode, recovery, region, storage } = peer;
   const { commitIndex, hasCommitMerge, lastIndex } = tailOf(peer, peers);
   return {
     region,
     isServing: peer.isLeader && storage.appliedTerm === rawNode.term && !peer.isMerging,
-    isFrozen,
+    isFrozen: recovery.isFrozen,
     lastTerm: rawNode.termAt(lastIndex) ?? 0,
     lastIndex,
     appliedIndex: applied,
@@ -56,7 +56,8 @@ export class RecoveryWorker {
   }
 
   private async poll(): Promise<void> {
-    const { pd, peers, timers } = this.deps;
+    const { ctx, pd, timers } = this.deps;
+    const { peers } = ctx;
     if (peers.isStopped) return;
     const reply = await pd.report(this.report());
     if (peers.isStopped) return;
@@ -69,8 +70,7 @@ export class RecoveryWorker {
   }
 
   private report(): RecoveryReport {
-    const { ctx, peers } = this.deps;
-    const { meta, storeId } = ctx;
+    const { meta, peers, storeId } = this.deps.ctx;
     const all = [...peers.all()];
     // A region has its keys before it has a peer: PD must not consider them lost.
     const isWhole =
@@ -91,7 +91,7 @@ export class RecoveryWorker {
     const { peers, router } = this.deps.ctx;
     const peer = peers.get(regionId);
     if (peer === undefined) return;
-    peer.recoveryOrders++;
+    peer.recovery.onOrderSent();
     router.notify(regionId, { kind: "recovery", order });
   }
 }

@@ -15,13 +15,13 @@ import {
 } from "../../codec/index.js";
 import type { WriteBatch } from "../../engine/index.js";
 import { type KeySpan, mergeSpans } from "../../region/index.js";
-import type { EnginePort } from "../log/engine_port.js";
-import { encodeRegionLocalState, PEER_STATE } from "../log/local_state.js";
+import type { EnginePort } from "../types/engine_port.js";
+import { encodeRegionLocalState, PEER_STATE } from "../types/local_state.js";
+import type { ApplySnapshotTask } from "../types/snapshot.js";
 import { deleteSpan } from "./delete_range.js";
 import type { SnapFileReader } from "./files.js";
 import { CHUNK_MAX_BYTES } from "./format.js";
 import { chunkLength, StreamReader } from "./stream_reader.js";
-import type { ApplySnapshotTask } from "./types.js";
 
 export interface ApplyDeps {
   readonly port: EnginePort;

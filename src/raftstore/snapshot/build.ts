@@ -2,16 +2,12 @@
  * Reads the chunks of one outgoing snapshot from an engine snapshot, one per call. Holds the engine
  * snapshot and a few hundred KiB of entries, but no file.
  */
+
 import { assert } from "../../base/index.js";
 import { dataRange } from "../../codec/index.js";
 import type { Snapshot as EngineSnapshot, Entries, Iter } from "../../engine/index.js";
-import {
-  CHUNK_TARGET_BYTES,
-  DATA_CFS,
-  isLongEntry,
-  type StreamHead,
-  StreamWriter,
-} from "./format.js";
+import { DATA_CFS } from "../types/snapshot.js";
+import { CHUNK_TARGET_BYTES, isLongEntry, type StreamHead, StreamWriter } from "./format.js";
 
 /** Most entries in one read; 2,048 small ones take a few ms with the slower binding. */
 const READ_ENTRIES = 2048;

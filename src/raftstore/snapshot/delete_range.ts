@@ -7,8 +7,8 @@ import { nextKey, type Timers } from "../../base/index.js";
 import { dataRange } from "../../codec/index.js";
 import { ENGINE_SUPPORTS, type Snapshot } from "../../engine/index.js";
 import type { KeySpan } from "../../region/index.js";
-import type { EnginePort } from "../log/engine_port.js";
-import { DATA_CFS } from "./format.js";
+import type { EnginePort } from "../types/engine_port.js";
+import { DATA_CFS } from "../types/snapshot.js";
 
 /** Most keys in one slice; below the npm binding's limit for one atomic batch. */
 const SLICE_KEYS = 2048;

@@ -6,7 +6,7 @@
  * fails only one snapshot, not the store.
  */
 import { assert, concatBytes, type Timers } from "../../base/index.js";
-import type { SnapKey } from "./types.js";
+import type { SnapKey } from "../types/snapshot.js";
 
 const NAME = /^rev_(\d{1,16})_(\d{1,16})_(\d{1,16})\.snap$/;
 

@@ -22,10 +22,9 @@
  * Here: layout and writing. Reading and checking: stream_reader.ts.
  */
 import { assert, EMPTY_BYTES, MIB } from "../../base/index.js";
-import type { CfName } from "../../engine/index.js";
 import type { Region } from "../../region/index.js";
+import type { SnapKey } from "../types/snapshot.js";
 import { xxh64 } from "./hash.js";
-import type { SnapKey } from "./types.js";
 
 /** Bytes 52 53 4e 50, "RSNP". */
 export const CHUNK_MAGIC = 0x504e_5352;
@@ -48,13 +47,6 @@ export const VALUE_MAX_BYTES = 512 * MIB;
 // PERSISTED: do not renumber.
 export const CHUNK_KIND = { Head: 0, Entries: 1, Long: 2, Part: 3, End: 4 } as const;
 export type ChunkKind = (typeof CHUNK_KIND)[keyof typeof CHUNK_KIND];
-
-/**
- * The CFs of a region's data, in stream order; the cf byte of a chunk is an index into this list.
- * PERSISTED.
- */
-export const DATA_CFS = ["default", "lock", "write"] as const satisfies readonly CfName[];
-export type DataCf = (typeof DATA_CFS)[number];
 
 /** Identifies the region and the state of it that a stream contains. */
 export interface StreamHead {

@@ -5,19 +5,9 @@
  */
 import { assert, type Clock, type Logger, TikvError, type Timers } from "../../base/index.js";
 import type { KeySpan, Region } from "../../region/index.js";
-import type { EnginePort } from "../log/engine_port.js";
-import type { ReplicationOptions } from "../options.js";
-import type { GcSafePoint } from "../store/gc_safe_point.js";
-import type { RaftMessage } from "../wire/message.js";
-import { applySnapshot, spansOf } from "./apply.js";
-import { deleteSpan } from "./delete_range.js";
-import { parseSnapFileName, type SnapFiles, snapFileName } from "./files.js";
-import { SnapshotMetrics } from "./metrics.js";
-import { RangeJobs } from "./range_jobs.js";
-import { SnapshotReceiver } from "./receive.js";
-import { OutgoingSnapshots } from "./send.js";
-import { decodeSnapshotData } from "./snapshot_data.js";
-import { Throttle } from "./throttle.js";
+import type { GcSafePoint } from "../shared/gc_safe_point.js";
+import type { EnginePort } from "../types/engine_port.js";
+import type { ReplicationOptions } from "../types/options.js";
 import type {
   AppliedSnapshot,
   ApplySnapshotTask,
@@ -28,7 +18,17 @@ import type {
   SnapshotSink,
   SnapshotSource,
   SnapshotStats,
-} from "./types.js";
+} from "../types/snapshot.js";
+import type { RaftMessage } from "../wire/message.js";
+import { applySnapshot, spansOf } from "./apply.js";
+import { deleteSpan } from "./delete_range.js";
+import { parseSnapFileName, type SnapFiles, snapFileName } from "./files.js";
+import { SnapshotMetrics } from "./metrics.js";
+import { RangeJobs } from "./range_jobs.js";
+import { SnapshotReceiver } from "./receive.js";
+import { OutgoingSnapshots } from "./send.js";
+import { decodeSnapshotData } from "./snapshot_data.js";
+import { Throttle } from "./throttle.js";
 
 export type SnapshotOptions = Pick<
   ReplicationOptions,

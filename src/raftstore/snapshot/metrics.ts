@@ -1,6 +1,6 @@
 /** Metrics of snapshots under TiKV's names, copied from plain counters at scrape time. */
 import { type Histogram, type MetricsRegistry, totalOf } from "../../base/index.js";
-import type { SnapshotStats } from "./types.js";
+import type { SnapshotStats } from "../types/snapshot.js";
 
 /** Counters that the manager increments. */
 export class SnapshotMetrics {

@@ -3,11 +3,11 @@
  * end. Not here: limits, and which snapshots are accepted (manager.ts).
  */
 import { assert, MIB } from "../../base/index.js";
+import type { SnapshotSink } from "../types/snapshot.js";
 import type { SnapFileWriter } from "./files.js";
 import type { StreamHead } from "./format.js";
 import { StreamReader } from "./stream_reader.js";
 import type { Throttle } from "./throttle.js";
-import type { SnapshotSink } from "./types.js";
 
 /**
  * Most bytes of chunks that wait for the disk. A sender that awaits `ready` never has more than one

@@ -6,15 +6,20 @@
 import { type Clock, errorMessage, type Logger, type Timers } from "../../base/index.js";
 import { dataRange } from "../../codec/index.js";
 import type { Region } from "../../region/index.js";
-import type { EnginePort } from "../log/engine_port.js";
-import type { ReplicationOptions } from "../options.js";
-import type { GcSafePoint } from "../store/gc_safe_point.js";
+import type { GcSafePoint } from "../shared/gc_safe_point.js";
+import type { EnginePort } from "../types/engine_port.js";
+import type { ReplicationOptions } from "../types/options.js";
+import type {
+  GeneratedSnapshot,
+  GenerateRequest,
+  SnapKey,
+  SnapshotSource,
+} from "../types/snapshot.js";
+import { DATA_CFS } from "../types/snapshot.js";
 import { RegionReader } from "./build.js";
-import { DATA_CFS } from "./format.js";
 import type { SnapshotMetrics } from "./metrics.js";
 import { encodeSnapshotData } from "./snapshot_data.js";
 import { Throttle } from "./throttle.js";
-import type { GeneratedSnapshot, GenerateRequest, SnapKey, SnapshotSource } from "./types.js";
 
 /** Time after which an outgoing snapshot that nobody reads is closed. */
 export const SOURCE_IDLE_MAX_MS = 60_000;

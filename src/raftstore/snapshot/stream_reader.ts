@@ -3,15 +3,15 @@
  * is applied. Input is untrusted: anything but a valid stream of the expected region results in a
  * text that says what is wrong, never in an exception.
  */
+
 import { compareBytes, concatBytes, EMPTY_BYTES, equalBytes } from "../../base/index.js";
+import { DATA_CFS, type DataCf } from "../types/snapshot.js";
 import {
   CHUNK_HEADER_BYTES,
   CHUNK_KIND,
   CHUNK_MAGIC,
   CHUNK_MAX_BYTES,
   CHUNK_TRAILER_BYTES,
-  DATA_CFS,
-  type DataCf,
   FORMAT_VERSION,
   headPayload,
   KEY_MAX_BYTES,

@@ -8,7 +8,7 @@
  * it. So the cost of counting stays in proportion to the deletes.
  */
 import { MIB } from "../../base/index.js";
-import type { ApplyRes, Deleted, SplitCheckResult } from "../fsm/messages.js";
+import type { ApplyRes, Deleted, SplitCheckResult } from "../types/messages.js";
 import type { Approximate } from "./approximate.js";
 
 export interface SplitControllerOptions {

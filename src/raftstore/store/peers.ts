@@ -1,24 +1,24 @@
 /**
  * The peers of one store: loads them from disk, creates them for splits and messages, closes them.
  * Their mailboxes belong to the raft batch system.
- * Not here: which messages create a peer (raftstore/peer/create.ts), poll rounds (raftstore/fsm).
+ * Not here: which messages create a peer (raftstore/fsm/create.ts), poll rounds (raftstore/fsm).
  * Source: tikv raftstore/store/fsm/store.rs.
  */
 import { assert, redact } from "../../base/index.js";
 import { regionStateKey } from "../../codec/index.js";
 import type { PeerInfo, Region } from "../../region/index.js";
 import { gapsBetween, spansWithin } from "../../region/index.js";
+import { uninitializedRegion } from "../fsm/create.js";
 import { PeerFsm } from "../fsm/peer.js";
 import { holdsData, leftoverSpans } from "../log/leftovers.js";
-import { encodeRegionLocalState, PEER_STATE } from "../log/local_state.js";
+import { isOnlyVoter, loadRegions } from "../log/loader.js";
 import { PeerStorage } from "../log/peer_storage.js";
 import type { PeerContext, PeerTable, StorageHooks } from "../peer/context.js";
-import { uninitializedRegion } from "../peer/create.js";
 import { finishDestroy } from "../peer/destroy.js";
 import { Peer } from "../peer/peer.js";
-import type { SnapshotTask } from "../snapshot/types.js";
+import { encodeRegionLocalState, PEER_STATE } from "../types/local_state.js";
+import type { SnapshotTask } from "../types/snapshot.js";
 import type { RaftMessage } from "../wire/message.js";
-import { isOnlyVoter, loadRegions } from "./loader.js";
 import type { RaftRouter } from "./router.js";
 
 /** Invariant: exactly the regions of `fsms` have a mailbox. */
@@ -202,8 +202,7 @@ export class StorePeers implements PeerTable {
   /** Sends a tick to each peer that is awake and has handled its last one. */
   tick(): void {
     for (const { peer } of this.fsms.values()) {
-      if (peer.tickPending || peer.isHibernating) continue;
-      peer.tickPending = true;
+      if (peer.isHibernating || !peer.time.reserveTick()) continue;
       this.router.notify(peer.regionId, { kind: "tick" });
     }
   }

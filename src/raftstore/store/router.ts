@@ -9,10 +9,10 @@
  */
 import { assert } from "../../base/index.js";
 import type { Router } from "../../batch/index.js";
-import type { Notify, PeerMsg, StoreMsg } from "../fsm/messages.js";
 import type { PeerFsm } from "../fsm/peer.js";
 import type { StoreFsm } from "../fsm/store.js";
 import type { RaftMetrics } from "../peer/metrics.js";
+import type { Notify, PeerMsg, StoreMsg } from "../types/messages.js";
 import { EXTRA_MESSAGE, type RaftMessage } from "../wire/message.js";
 import type { RaftEvents } from "../wire/transport.js";
 

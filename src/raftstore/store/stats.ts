@@ -5,12 +5,12 @@
 
 import type { Engine } from "../../engine/index.js";
 import type { RegionReport, StoreInfo, StoreStats, TimeInterval } from "../../region/index.js";
-import type { DiskMonitor } from "../disk.js";
-import type { RaftstoreGauges } from "../metrics.js";
 import { downPeers } from "../peer/health.js";
 import type { Peer } from "../peer/peer.js";
+import type { RaftstoreGauges } from "../shared/metrics.js";
 import type { RegionSnapshots } from "../snapshot/manager.js";
 import { approximate } from "../split/approximate.js";
+import type { DiskMonitor } from "../workers/disk.js";
 import type { HeartbeatReports } from "../workers/heartbeats.js";
 import type { StorePeers } from "./peers.js";
 import type { Ticker } from "./ticker.js";
@@ -116,7 +116,7 @@ export class StoreReports implements HeartbeatReports {
     peer.hibernation.reportedIndex =
       peer.isHibernating && peer.regionFlow.isEmpty ? peer.applied : 0;
     const pending = peer.pendingPeers();
-    peer.reportedPending = pending.map(({ id }) => id);
+    peer.followers.onReported(pending);
     const { maxPeerDownDurationMs } = this.options;
     return {
       region,

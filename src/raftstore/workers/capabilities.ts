@@ -15,7 +15,7 @@ import {
   type Timers,
 } from "../../base/index.js";
 import type { CapabilityState, PdFailure } from "../../region/index.js";
-import type { SchedulePort } from "../pd_port.js";
+import type { SchedulePort } from "../types/pd_port.js";
 
 export interface StoreCapabilityDeps {
   readonly pd: Pick<SchedulePort, "agreeOnCapabilities">;

@@ -20,9 +20,9 @@ import {
   type Timers,
 } from "../../base/index.js";
 import type { PdFailure, RegionReport, StoreStats, TimeInterval } from "../../region/index.js";
-import type { RaftstoreMetrics } from "../metrics.js";
-import type { PdPort, SchedulePort } from "../pd_port.js";
-import { pdError } from "../retry.js";
+import type { RaftstoreMetrics } from "../shared/metrics.js";
+import type { PdPort, SchedulePort } from "../types/pd_port.js";
+import { pdError } from "./retry.js";
 
 export interface HeartbeatOptions {
   /** pd-store-heartbeat-tick-interval and pd-heartbeat-tick-interval, ms. */

@@ -1,5 +1,5 @@
 /**
- * Reports to PD what this store remembers (store/marks.ts) and keeps PD's marks: with a new generation
+ * Reports to PD what this store remembers (shared/marks.ts) and keeps PD's marks: with a new generation
  * once per store heartbeat, soon after a region has changed, and when the store stops. A lost report is not
  * repeated, as the next one follows.
  */
@@ -16,8 +16,8 @@ import {
   type StoreInfo,
   type StoreMemory,
 } from "../../region/index.js";
-import type { PdPort } from "../pd_port.js";
-import type { StoreMarks } from "../store/marks.js";
+import type { StoreMarks } from "../shared/marks.js";
+import type { PdPort } from "../types/pd_port.js";
 
 export interface MarkReportDeps {
   readonly pd: Pick<PdPort, "exchangeMarks">;

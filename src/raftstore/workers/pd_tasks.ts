@@ -15,10 +15,10 @@ import {
   type SplitIds,
   serverIsBusy,
 } from "../../region/index.js";
-import type { SplitPart, SplitRequest } from "../commands.js";
-import type { Notify } from "../fsm/messages.js";
-import type { SchedulePort } from "../pd_port.js";
 import { isEpochStale } from "../region/epoch.js";
+import type { SplitPart, SplitRequest } from "../types/commands.js";
+import type { Notify } from "../types/messages.js";
+import type { SchedulePort } from "../types/pd_port.js";
 import { emptyMessage } from "../wire/message.js";
 import type { StoreCapabilities } from "./capabilities.js";
 import type { MarkReports } from "./marks.js";

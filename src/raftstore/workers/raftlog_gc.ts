@@ -9,9 +9,9 @@
  */
 import { assert, type Timers } from "../../base/index.js";
 import { parseRaftLogKey, raftLogKey, raftLogRange } from "../../codec/index.js";
-import type { EnginePort } from "../log/engine_port.js";
-import type { ReplicationOptions } from "../options.js";
 import { BUSY_RETRY_MS, takeSnapshot } from "../snapshot/delete_range.js";
+import type { EnginePort } from "../types/engine_port.js";
+import type { ReplicationOptions } from "../types/options.js";
 
 export type RaftLogGcOptions = Pick<
   ReplicationOptions,

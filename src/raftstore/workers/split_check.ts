@@ -10,11 +10,11 @@
 import { err, type MetricsRegistry, MIB, type Timers, totalOf } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import { CLOSING, type Region, refusal, serverIsBusy } from "../../region/index.js";
-import type { SplitRequest } from "../commands.js";
-import type { Notify } from "../fsm/messages.js";
 import { type Approximate, approximate, type Estimate } from "../split/approximate.js";
 import { type ScanResult, type SplitOptions, SplitScan } from "../split/check.js";
 import type { SizeBasis } from "../split/controller.js";
+import type { SplitRequest } from "../types/commands.js";
+import type { Notify } from "../types/messages.js";
 
 export interface SplitCheckDeps {
   readonly engine: Engine;

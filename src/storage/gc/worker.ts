@@ -12,7 +12,7 @@
  * Why while a snapshot is applied: a region whose data is being replaced is skipped, and the peer
  * says so before the new data is submitted.
  *
- * Why while clients read: the store's safe point (raftstore/store/gc_safe_point.ts) is raised
+ * Why while clients read: the store's safe point (raftstore/shared/gc_safe_point.ts) is raised
  * before the first delete of a pass, and reads below it are refused.
  *
  * The progress of a pass is not persisted: after a restart the first pass starts from the

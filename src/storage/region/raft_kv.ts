@@ -58,7 +58,7 @@ export interface RaftKvDeps {
   /** For reads; writes go through the router. */
   readonly engine: Engine;
   readonly router: RegionRouter;
-  /** Whether a write must be refused because the disk is full; see raftstore/disk.ts. */
+  /** Whether a write must be refused because the disk is full; see raftstore/workers/disk.ts. */
   readonly disk: { refuses(frees: boolean): boolean };
   readonly quota: WriteQuota;
   readonly flow: FlowLimiter;

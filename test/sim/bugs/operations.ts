@@ -29,7 +29,7 @@ export const OPERATION_BUGS: readonly Bug[] = [
   {
     name: "split_takes_any_id",
     what: "a store splits a region with an id that it has seen",
-    file: "src/raftstore/store/marks.ts",
+    file: "src/raftstore/shared/marks.ts",
     edits: [{ find: "suspects.size === 0", replace: "true" }],
   },
   {
@@ -52,13 +52,13 @@ export const OPERATION_BUGS: readonly Bug[] = [
   {
     name: "lost_log_unnoticed",
     what: "a replica that has forgotten entries goes on",
-    file: "src/raftstore/peer/message.ts",
+    file: "src/raftstore/fsm/message.ts",
     edits: [{ find: "provesLostLog(peer, raft)", replace: "false" }],
   },
   {
     name: "merge_beside_old_store",
     what: "a leader proposes what an old store cannot read",
-    file: "src/raftstore/peer/propose.ts",
+    file: "src/raftstore/fsm/propose.ts",
     edits: [{ find: "if (heldBack !== undefined)", replace: "if (false)" }],
   },
   {

@@ -64,7 +64,7 @@ export const RAFTSTORE_BUGS: readonly Bug[] = [
   {
     name: "snapshot_overlaps",
     what: "a snapshot is taken though its keys belong to another region of the store",
-    file: "src/raftstore/peer/message.ts",
+    file: "src/raftstore/fsm/message.ts",
     edits: [{ find: "if (overlapping.length > 0 ||", replace: "if (" }],
   },
   {

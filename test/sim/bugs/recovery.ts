@@ -17,7 +17,7 @@ export const RECOVERY_BUGS: readonly Bug[] = [
     edits: [
       {
         find: "meta.unowned(region)",
-        replace: "(peer.heirs?.length ? [region] : meta.unowned(region))",
+        replace: "(peer.recovery.heirs?.length ? [region] : meta.unowned(region))",
       },
     ],
     workload: "lose",

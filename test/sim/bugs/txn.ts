@@ -122,7 +122,7 @@ export const TXN_BUGS: readonly Bug[] = [
   {
     name: "kept_locks_behind_prewrites",
     what: "locks kept in memory are written behind prewrites of the same turn that replace them",
-    file: "src/raftstore/peer/propose.ts",
+    file: "src/raftstore/fsm/propose.ts",
     workload: "txn",
     edits: [
       {

@@ -1,7 +1,7 @@
 /** A store's interface to PD: every call crosses the simulated network and may get no answer. */
 import { err, ok, toHex } from "../../../src/base/index.js";
 import type { PdPort, SchedulePort } from "../../../src/raftstore/index.js";
-import type { RecoveryPort } from "../../../src/raftstore/pd_port.js";
+import type { RecoveryPort } from "../../../src/raftstore/types/pd_port.js";
 import type {
   KnownRegion,
   PdReply,

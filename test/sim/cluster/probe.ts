@@ -4,12 +4,12 @@ import { dataRange } from "../../../src/codec/index.js";
 import { type CfName, cfKey, cfUpperBound } from "../../../src/engine/index.js";
 import { TreeCursor } from "../../../src/engine/memory/tree.js";
 import { type Entry, Role } from "../../../src/raft/index.js";
+import type { Peer } from "../../../src/raftstore/peer/peer.js";
 import {
   PEER_STATE,
   readRaftApplyState,
   readRegionLocalState,
-} from "../../../src/raftstore/log/local_state.js";
-import type { Peer } from "../../../src/raftstore/peer/peer.js";
+} from "../../../src/raftstore/types/local_state.js";
 import type { Region } from "../../../src/region/index.js";
 import type { SimDisk, SimEngine } from "../machine/disk.js";
 import type { SimHost } from "../machine/host.js";

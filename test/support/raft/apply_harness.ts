@@ -6,15 +6,8 @@ import { NULL_METRICS } from "../../../src/base/index.js";
 import { BATCH_CONFIG_DEFAULT, type BatchConfig, BatchMetrics } from "../../../src/batch/index.js";
 import { type Engine, openMemoryEngine, WriteBatchBuilder } from "../../../src/engine/index.js";
 import { type Entry, EntryType, encodeConfChange } from "../../../src/raft/index.js";
+import { ApplySystem } from "../../../src/raftstore/apply/fsm.js";
 import { ApplyMetrics, bindApplyMetrics } from "../../../src/raftstore/apply/metrics.js";
-import { ApplySystem } from "../../../src/raftstore/fsm/apply.js";
-import type {
-  ApplyRegistration,
-  ApplyRes,
-  CatchUp,
-  PeerMsg,
-  ProposalDone,
-} from "../../../src/raftstore/fsm/messages.js";
 import {
   type CommandHeader,
   commandHeader,
@@ -23,9 +16,19 @@ import {
   encodeWrites,
   type LoggedAdmin,
 } from "../../../src/raftstore/log/cmd_codec.js";
-import { initialApplyState, type RaftApplyState } from "../../../src/raftstore/log/local_state.js";
-import type { GenerateRequest } from "../../../src/raftstore/snapshot/types.js";
-import { PendingCreates } from "../../../src/raftstore/store/pending_create.js";
+import { PendingCreates } from "../../../src/raftstore/shared/pending_create.js";
+import {
+  initialApplyState,
+  type RaftApplyState,
+} from "../../../src/raftstore/types/local_state.js";
+import type {
+  ApplyRegistration,
+  ApplyRes,
+  CatchUp,
+  PeerMsg,
+  ProposalDone,
+} from "../../../src/raftstore/types/messages.js";
+import type { GenerateRequest } from "../../../src/raftstore/types/snapshot.js";
 import type { PeerInfo, Region } from "../../../src/region/index.js";
 import { FakeClock } from "../time/fake_clock.js";
 

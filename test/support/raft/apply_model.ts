@@ -5,7 +5,6 @@
 import { type Prng, utf8 } from "../../../src/base/index.js";
 import { WriteBatchBuilder } from "../../../src/engine/index.js";
 import { type Entry, EntryType, encodeConfChange } from "../../../src/raft/index.js";
-import type { SplitPart } from "../../../src/raftstore/commands.js";
 import {
   type CommandHeader,
   confChange,
@@ -13,6 +12,7 @@ import {
   encodeWrites,
   type LoggedAdmin,
 } from "../../../src/raftstore/log/cmd_codec.js";
+import type { SplitPart } from "../../../src/raftstore/types/commands.js";
 import type { PeerChange, Region } from "../../../src/region/index.js";
 
 type Role = "V" | "L" | "I" | "D";

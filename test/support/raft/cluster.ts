@@ -49,7 +49,7 @@ import {
   initialApplyState,
   initialRaftState,
   PEER_STATE,
-} from "../../../src/raftstore/log/local_state.js";
+} from "../../../src/raftstore/types/local_state.js";
 import type { Region } from "../../../src/region/index.js";
 import { FakePd } from "../pd/fake_pd.js";
 import { FakeClock } from "../time/fake_clock.js";

@@ -14,7 +14,7 @@ import {
   type RegionRouter,
   type WriteCommand,
 } from "../../../src/raftstore/index.js";
-import { FlowCounter } from "../../../src/raftstore/store/flow.js";
+import { FlowCounter } from "../../../src/raftstore/peer/flow.js";
 import type { PeerInfo, Region, RegionError } from "../../../src/region/index.js";
 import type { RequestContext } from "../../../src/storage/index.js";
 

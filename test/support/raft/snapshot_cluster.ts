@@ -29,6 +29,7 @@ import {
   type StoreOptions,
   type Transport,
 } from "../../../src/raftstore/index.js";
+import type { Peer } from "../../../src/raftstore/peer/peer.js";
 import {
   encodeRaftApplyState,
   encodeRaftLocalState,
@@ -38,8 +39,7 @@ import {
   initialRaftState,
   PEER_STATE,
   readRegionLocalState,
-} from "../../../src/raftstore/log/local_state.js";
-import type { Peer } from "../../../src/raftstore/peer/peer.js";
+} from "../../../src/raftstore/types/local_state.js";
 import type { PeerInfo, Region, RegionError, StoreInfo } from "../../../src/region/index.js";
 import { SimLoop } from "../../sim/machine/loop.js";
 import { FakePd } from "../pd/fake_pd.js";

@@ -23,7 +23,7 @@ import {
   type SnapKey,
   type SnapshotOptions,
 } from "../../../src/raftstore/index.js";
-import { DATA_CFS, type DataCf } from "../../../src/raftstore/snapshot/format.js";
+import { DATA_CFS, type DataCf } from "../../../src/raftstore/types/snapshot.js";
 import type { Region } from "../../../src/region/index.js";
 import { SimLoop } from "../../sim/machine/loop.js";
 

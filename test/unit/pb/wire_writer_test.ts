@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { bytesSize, eraftpb, fieldSize, raft_serverpb, WireWriter } from "../../../src/pb/index.js";
-import { encodeRaftApplyState } from "../../../src/raftstore/log/local_state.js";
+import { encodeRaftApplyState } from "../../../src/raftstore/types/local_state.js";
 
 const U53 = fc.oneof(
   fc.nat(300),

@@ -24,7 +24,7 @@ import {
   type Store,
   type StoreOptions,
 } from "../../../src/raftstore/index.js";
-import { loadRegions } from "../../../src/raftstore/store/loader.js";
+import { loadRegions } from "../../../src/raftstore/log/loader.js";
 import { NO_MARKS, type Region } from "../../../src/region/index.js";
 import { eventually } from "../../support/eventually.js";
 import { FakePd } from "../../support/pd/fake_pd.js";

@@ -1,7 +1,7 @@
 /** What a store says about its disk: a line a change, and a warning while writes are refused. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { DiskMonitor } from "../../../src/raftstore/disk.js";
+import { DiskMonitor } from "../../../src/raftstore/workers/disk.js";
 import { LogLines } from "../../support/log_lines.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
 

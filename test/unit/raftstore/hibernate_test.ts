@@ -30,7 +30,7 @@ async function asleep(given: ClusterOptions = {}): Promise<RaftCluster> {
 
 test("sleeping peers get no ticks, and their stores send only pulses", async () => {
   const cluster = await asleep();
-  const ticks = () => [1, 2, 3].map((id) => peerOn(cluster, id).ticks);
+  const ticks = () => [1, 2, 3].map((id) => peerOn(cluster, id).time.ticks);
   const before = ticks();
   const sent: string[] = [];
   cluster.filter = (_from, _to, { extra }) => sent.push(extra) > 0;

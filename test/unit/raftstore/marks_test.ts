@@ -9,7 +9,7 @@ import {
   type PdPort,
   readStoreMemory,
 } from "../../../src/raftstore/index.js";
-import { StoreMarks } from "../../../src/raftstore/store/marks.js";
+import { StoreMarks } from "../../../src/raftstore/shared/marks.js";
 import { NO_MARKS } from "../../../src/region/index.js";
 import { RaftCluster } from "../../support/raft/cluster.js";
 import { memoryEngine } from "../../support/store/fixture.js";

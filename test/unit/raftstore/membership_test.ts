@@ -13,7 +13,7 @@ import {
   readRaftApplyState,
   readRaftLocalState,
   readRegionLocalState,
-} from "../../../src/raftstore/log/local_state.js";
+} from "../../../src/raftstore/types/local_state.js";
 import type { PeerInfo } from "../../../src/region/index.js";
 import { outcomes, RaftCluster, type TestStore } from "../../support/raft/cluster.js";
 

@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ok } from "../../../src/base/index.js";
-import type { RecoveryPort } from "../../../src/raftstore/pd_port.js";
+import type { RecoveryPort } from "../../../src/raftstore/types/pd_port.js";
 import type { RecoveryPlan, ReplicaReport } from "../../../src/region/index.js";
 import { outcomes, RaftCluster } from "../../support/raft/cluster.js";
 

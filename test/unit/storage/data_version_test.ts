@@ -3,7 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES } from "../../../src/base/index.js";
 import { applyStateKey } from "../../../src/codec/index.js";
-import { encodeRaftApplyState } from "../../../src/raftstore/log/local_state.js";
+import { encodeRaftApplyState } from "../../../src/raftstore/types/local_state.js";
 import { BoundedSnapshot } from "../../../src/storage/region/kv_engine.js";
 import { FakeRegions } from "../../support/raft/fake_regions.js";
 import { memoryEngine } from "../../support/store/fixture.js";

@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../../src/base/index.js";
-import { readRaftApplyState } from "../../../../src/raftstore/log/local_state.js";
+import { readRaftApplyState } from "../../../../src/raftstore/types/local_state.js";
 import {
   ApplyHarness,
   kinds,

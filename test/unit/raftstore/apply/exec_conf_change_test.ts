@@ -5,12 +5,12 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { changePeers } from "../../../../src/raftstore/apply/exec_conf_change.js";
+import { confStateOf } from "../../../../src/raftstore/region/conf_state.js";
 import {
   PEER_STATE,
   readRaftApplyState,
   readRegionLocalState,
-} from "../../../../src/raftstore/log/local_state.js";
-import { confStateOf } from "../../../../src/raftstore/region/conf_state.js";
+} from "../../../../src/raftstore/types/local_state.js";
 import type { PeerChange, PeerInfo, Region } from "../../../../src/region/index.js";
 import {
   ApplyHarness,

@@ -4,15 +4,15 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import { regionStateKey } from "../../../../src/codec/index.js";
 import { splitRegion } from "../../../../src/raftstore/apply/exec_split.js";
-import type { SplitPart } from "../../../../src/raftstore/commands.js";
-import type { ExecResult } from "../../../../src/raftstore/fsm/messages.js";
+import type { SplitPart } from "../../../../src/raftstore/types/commands.js";
 import {
   encodeRegionLocalState,
   initialApplyState,
   PEER_STATE,
   readRaftApplyState,
   readRegionLocalState,
-} from "../../../../src/raftstore/log/local_state.js";
+} from "../../../../src/raftstore/types/local_state.js";
+import type { ExecResult } from "../../../../src/raftstore/types/messages.js";
 import type { Region } from "../../../../src/region/index.js";
 import {
   ApplyHarness,

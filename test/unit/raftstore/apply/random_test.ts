@@ -22,7 +22,7 @@ import {
   PEER_STATE,
   type RegionLocalState,
   readRaftApplyState,
-} from "../../../../src/raftstore/log/local_state.js";
+} from "../../../../src/raftstore/types/local_state.js";
 import type { Region } from "../../../../src/region/index.js";
 import {
   ApplyHarness,

@@ -8,12 +8,12 @@ import { cfKey, writeRecords } from "../../../../src/engine/index.js";
 import { loadKernels } from "../../../../src/kernel/index.js";
 import { decodeEntry } from "../../../../src/raft/index.js";
 import type { PeerMsg } from "../../../../src/raftstore/index.js";
-import { decodeRaftLocalState } from "../../../../src/raftstore/log/local_state.js";
 import {
   encodeRound,
   RoundWriter,
   type WriteRow,
 } from "../../../../src/raftstore/log/write_task.js";
+import { decodeRaftLocalState } from "../../../../src/raftstore/types/local_state.js";
 
 function row(regionId: number, first: number, count: number, bytes = 20): WriteRow {
   const entries = Array.from({ length: count }, (_, i) => ({

@@ -196,7 +196,9 @@ class Run {
       await cluster.until("all stores agree", isAtRest, 300);
     } catch (error) {
       const texts = cluster.stores.map((store) => {
-        const ids = [...store.live.allPeers()].map(({ phase, regionId }) => `${regionId} ${phase}`);
+        const ids = [...store.live.allPeers()].map(
+          ({ isActive, regionId }) => `${regionId}${isActive ? "" : " (destroying)"}`,
+        );
         return `store ${store.id}: ${ids.join(", ")}\n${regionsOf(store)}`;
       });
       throw new Error(`${(error as Error).message}\n${texts.join("\n")}`);

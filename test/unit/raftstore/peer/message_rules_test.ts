@@ -3,16 +3,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8 } from "../../../../src/base/index.js";
 import { MessageType, newMessage } from "../../../../src/raft/index.js";
+import { claimCreate, isFirstMessage, judgeUnknown } from "../../../../src/raftstore/fsm/create.js";
+import { judgeMessage } from "../../../../src/raftstore/fsm/message.js";
 import type { RaftMessage } from "../../../../src/raftstore/index.js";
-import { PEER_STATE, type RegionLocalState } from "../../../../src/raftstore/log/local_state.js";
-import {
-  claimCreate,
-  isFirstMessage,
-  judgeUnknown,
-} from "../../../../src/raftstore/peer/create.js";
-import { judgeMessage } from "../../../../src/raftstore/peer/message.js";
 import { mayCreatePeer } from "../../../../src/raftstore/peer/send.js";
-import { StoreMeta } from "../../../../src/raftstore/store/meta.js";
+import { StoreMeta } from "../../../../src/raftstore/shared/meta.js";
+import { PEER_STATE, type RegionLocalState } from "../../../../src/raftstore/types/local_state.js";
 import type { Region } from "../../../../src/region/index.js";
 
 const OWN_STORE = 1;

@@ -13,11 +13,11 @@ import {
   ENTRY_CACHE_MAX_BYTES,
   EntryStorage,
 } from "../../../../src/raftstore/log/entry_storage.js";
+import { takePersisted, type UnpersistedReady } from "../../../../src/raftstore/log/ready.js";
 import { EpochBarrier, HELD_MAX } from "../../../../src/raftstore/peer/epoch_barrier.js";
 import { PeerLease } from "../../../../src/raftstore/peer/lease.js";
 import { ProposalQueue, WriteBuffer } from "../../../../src/raftstore/peer/proposal.js";
 import { ReadQueue } from "../../../../src/raftstore/peer/read_queue.js";
-import { takePersisted, type UnpersistedReady } from "../../../../src/raftstore/peer/ready.js";
 import { type Entry, EntryType, encodeEntryForTest } from "../../../support/raft/entries.js";
 
 const HEADER: RequestHeader = {

@@ -10,7 +10,7 @@ import {
   checkSplit,
   checkSplitKeys,
   type LeaderView,
-} from "../../../../src/raftstore/peer/propose_admin.js";
+} from "../../../../src/raftstore/fsm/propose_admin.js";
 import {
   PEER_ROLE,
   type PeerChange,

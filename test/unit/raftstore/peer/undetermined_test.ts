@@ -8,8 +8,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng } from "../../../../src/base/index.js";
 import { ConfChangeType, MessageType } from "../../../../src/raft/index.js";
+import { abandonedAnswer } from "../../../../src/raftstore/apply/pending_commands.js";
 import type { CommandResult, Peer } from "../../../../src/raftstore/index.js";
-import { abandonedAnswer } from "../../../../src/raftstore/peer/proposal.js";
 import { outcomes, RaftCluster, type TestStore } from "../../../support/raft/cluster.js";
 import { IS_REPLAY, seedsFrom } from "../../../support/seeds.js";
 

@@ -12,7 +12,7 @@ import {
   snapshotRaftStateKey,
 } from "../../../../src/codec/index.js";
 import type { Peer } from "../../../../src/raftstore/index.js";
-import { encodeRegionLocalState, PEER_STATE } from "../../../../src/raftstore/log/local_state.js";
+import { encodeRegionLocalState, PEER_STATE } from "../../../../src/raftstore/types/local_state.js";
 import {
   headerOf,
   peerOn,

@@ -11,7 +11,7 @@ import {
   encodeRegionLocalState,
   PEER_STATE,
   readRegionLocalState,
-} from "../../../../src/raftstore/log/local_state.js";
+} from "../../../../src/raftstore/types/local_state.js";
 import {
   chunksOf,
   dataOf,

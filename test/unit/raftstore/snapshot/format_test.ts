@@ -1,4 +1,5 @@
 /** The stream of a region's data: round trips, and every kind of damage is found. */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8 } from "../../../../src/base/index.js";
@@ -6,7 +7,6 @@ import {
   CHUNK_HEADER_BYTES,
   CHUNK_MAX_BYTES,
   CHUNK_TRAILER_BYTES,
-  DATA_CFS,
 } from "../../../../src/raftstore/snapshot/format.js";
 import { xxh64 } from "../../../../src/raftstore/snapshot/hash.js";
 import {
@@ -14,6 +14,7 @@ import {
   encodeSnapshotData,
 } from "../../../../src/raftstore/snapshot/snapshot_data.js";
 import { StreamReader } from "../../../../src/raftstore/snapshot/stream_reader.js";
+import { DATA_CFS } from "../../../../src/raftstore/types/snapshot.js";
 import {
   chunksOf,
   fillRandom,

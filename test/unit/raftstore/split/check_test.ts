@@ -5,8 +5,6 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import { dataKey, keyAppendTs, keyFromRaw } from "../../../../src/codec/index.js";
 import { type Engine, openMemoryEngine } from "../../../../src/engine/index.js";
-import type { SplitRequest } from "../../../../src/raftstore/commands.js";
-import type { PeerMsg } from "../../../../src/raftstore/fsm/messages.js";
 import { approximate } from "../../../../src/raftstore/split/approximate.js";
 import {
   type ScanResult,
@@ -15,6 +13,8 @@ import {
   withoutTimestamp,
 } from "../../../../src/raftstore/split/check.js";
 import { SplitController } from "../../../../src/raftstore/split/controller.js";
+import type { SplitRequest } from "../../../../src/raftstore/types/commands.js";
+import type { PeerMsg } from "../../../../src/raftstore/types/messages.js";
 import { SplitCheckWorker } from "../../../../src/raftstore/workers/split_check.js";
 import { testRegion } from "../../../support/raft/apply_harness.js";
 import { FakeTimers } from "../../../support/time/fake_timers.js";

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_LOGGER, type TikvError } from "../../../../src/base/index.js";
-import { RaftstoreMetrics } from "../../../../src/raftstore/metrics.js";
+import { RaftstoreMetrics } from "../../../../src/raftstore/shared/metrics.js";
 import { Heartbeats } from "../../../../src/raftstore/workers/heartbeats.js";
 import type { RegionReport } from "../../../../src/region/index.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";

@@ -2,10 +2,10 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { err, NULL_LOGGER, ok, utf8 } from "../../../../src/base/index.js";
-import type { SplitRequest } from "../../../../src/raftstore/commands.js";
-import type { PeerMsg } from "../../../../src/raftstore/fsm/messages.js";
+import { messageOfOrder } from "../../../../src/raftstore/fsm/pd_order.js";
 import { downPeers, pendingPeers } from "../../../../src/raftstore/peer/health.js";
-import { messageOfOrder } from "../../../../src/raftstore/store/pd_order.js";
+import type { SplitRequest } from "../../../../src/raftstore/types/commands.js";
+import type { PeerMsg } from "../../../../src/raftstore/types/messages.js";
 import { PdTasks } from "../../../../src/raftstore/workers/pd_tasks.js";
 import type {
   KnownRegion,

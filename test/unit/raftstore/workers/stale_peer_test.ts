@@ -5,7 +5,7 @@ import {
   StalePeerCheck,
   type StaleState,
   type StaleView,
-} from "../../../../src/raftstore/workers/stale_peer.js";
+} from "../../../../src/raftstore/peer/stale_peer.js";
 import { regionOf } from "../../../support/raft/snapshot_store.js";
 
 const OPTIONS = { abnormalLeaderMissingDurationMs: 600, maxLeaderMissingDurationMs: 7200 };

@@ -16,7 +16,7 @@ import type { ReadDelegate } from "../../../../src/raftstore/index.js";
 import {
   encodeRaftApplyState,
   initialApplyState,
-} from "../../../../src/raftstore/log/local_state.js";
+} from "../../../../src/raftstore/types/local_state.js";
 import { AdvanceTsWorker } from "../../../../src/storage/resolved_ts/advance.js";
 import type { LeaderInfo } from "../../../../src/storage/resolved_ts/leaders.js";
 import { ResolvedTsMetrics } from "../../../../src/storage/resolved_ts/metrics.js";

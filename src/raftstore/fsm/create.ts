@@ -6,17 +6,17 @@
 import { EMPTY_BYTES } from "../../base/index.js";
 import { MessageType } from "../../raft/index.js";
 import type { Region } from "../../region/index.js";
+import type { DropReason } from "../peer/metrics.js";
+import { mayCreatePeer } from "../peer/send.js";
+import type { StoreMeta } from "../shared/meta.js";
 import {
   PEER_STATE,
   RAFT_INIT_LOG_INDEX,
   RAFT_INIT_LOG_TERM,
   type RegionLocalState,
-} from "../log/local_state.js";
-import type { StoreMeta } from "../store/meta.js";
+} from "../types/local_state.js";
 import { EXTRA_MESSAGE, type RaftMessage } from "../wire/message.js";
 import { asksVote, isEpochBehind } from "./message.js";
-import type { DropReason } from "./metrics.js";
-import { mayCreatePeer } from "./send.js";
 
 export type CreateVerdict =
   | { readonly kind: "create" }

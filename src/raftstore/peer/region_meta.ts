@@ -4,7 +4,7 @@
  * Source: tikv raftstore/store/region_meta.rs.
  */
 import { PEER_ROLE_NAMES } from "../../region/index.js";
-import type { Peer } from "../peer/peer.js";
+import type { Peer } from "./peer.js";
 
 const PROGRESS_NAMES = ["Probe", "Replicate", "Snapshot"] as const;
 
@@ -34,7 +34,7 @@ function mergeStateOf({ merge: { prepared } }: Peer): Record<string, unknown> | 
 
 /** Returns the JSON value of one region, from the current state of its peer here. */
 export function regionMeta(peer: Peer): Record<string, unknown> {
-  const { applied, hardState, rawNode, region, storage } = peer;
+  const { applied, rawNode, ready, region, storage } = peer;
   const { commitIndex, commitTerm, truncatedIndex, truncatedTerm } = storage.applyState;
   return {
     group_state: peer.isHibernating ? "Idle" : "Ordered",
@@ -42,7 +42,7 @@ export function regionMeta(peer: Peer): Record<string, unknown> {
       id: peer.peerId,
       hard_state: {
         term: rawNode.term,
-        vote: hardState.vote,
+        vote: ready.hardState.vote,
         commit: rawNode.committed,
       },
       soft_state: {

@@ -7,20 +7,20 @@ import { unreachable } from "../../base/index.js";
 import { Role } from "../../raft/index.js";
 import { PEER_ROLE } from "../../region/index.js";
 import { checkMerge } from "../merge/source.js";
+import { answerOrphans } from "../peer/answer.js";
+import type { PeerContext } from "../peer/context.js";
+import { startDestroy } from "../peer/destroy.js";
+import type { Peer } from "../peer/peer.js";
+import { retryReads } from "../peer/reads.js";
+import { askMembers } from "../peer/send.js";
 import { compactIndexOf } from "../workers/raftlog_gc.js";
-import { answerOrphans } from "./answer.js";
-import type { PeerContext } from "./context.js";
-import { startDestroy } from "./destroy.js";
-import type { Peer } from "./peer.js";
 import { proposeAdmin } from "./propose.js";
-import { retryReads } from "./reads.js";
-import { askMembers } from "./send.js";
 
 /** Called every raft-base-tick-interval. */
 export function onTick(peer: Peer, ctx: PeerContext): void {
-  peer.tickPending = false;
-  if (!peer.isActive || peer.isHibernating || peer.isFrozen) return;
-  peer.ticks++;
+  peer.time.onTickReceived();
+  if (!peer.isActive || peer.isHibernating || peer.recovery.isFrozen) return;
+  peer.time.advance();
   peer.hibernation.onTick(peer.rawNode.lastIndex);
   peer.rawNode.tick();
   retryReads(peer);
@@ -30,7 +30,7 @@ export function onTick(peer: Peer, ctx: PeerContext): void {
   if (isDue(peer, ctx, options.mergeCheckTickIntervalMs)) checkMerge(peer, ctx);
   if (isDue(peer, ctx, options.splitRegionCheckTickIntervalMs)) checkSplit(peer, ctx);
   if (isDue(peer, ctx, options.peerStaleStateCheckIntervalMs)) checkStale(peer, ctx);
-  if (peer.removal !== undefined && peer.isCaughtUp) startDestroy(peer, ctx);
+  if (peer.lifecycle.isMarked && peer.isCaughtUp) startDestroy(peer, ctx);
 }
 
 /**
@@ -40,7 +40,7 @@ export function onTick(peer: Peer, ctx: PeerContext): void {
 function isDue(peer: Peer, { options }: PeerContext, intervalMs: number): boolean {
   if (intervalMs === 0) return false;
   const period = Math.max(1, Math.round(intervalMs / options.raftBaseTickIntervalMs));
-  return (peer.ticks + peer.regionId) % period === 0;
+  return (peer.time.ticks + peer.regionId) % period === 0;
 }
 
 function leads(peer: Peer): boolean {
@@ -63,15 +63,12 @@ function compactLog(peer: Peer, ctx: PeerContext): void {
       persistedIndex: persisted,
       matched: progress.map(({ match }) => match),
       sizeBytes: peer.logBytes,
-      skippedTicks: peer.skippedGcTicks,
+      skippedTicks: peer.time.skippedGcTicks,
     },
     ctx.options,
   );
-  if (index === undefined) {
-    peer.skippedGcTicks++;
-    return;
-  }
-  peer.skippedGcTicks = 0;
+  peer.time.onGcTick(index !== undefined);
+  if (index === undefined) return;
   const term = peer.rawNode.termAt(index);
   if (term === undefined) return;
   const { region, peerId, self } = peer;
@@ -88,13 +85,12 @@ function checkSplit(peer: Peer, ctx: PeerContext): void {
 
 function checkStale(peer: Peer, ctx: PeerContext): void {
   const { rawNode, storage, self, region, stale } = peer;
-  const state = stale.onTick(peer.turnMs, {
+  const state = stale.onTick(peer.time.pollMs, {
     isLeader: rawNode.role === Role.Leader,
-    hasLeader: peer.leaderHeard,
+    hasLeader: peer.leaderContact.takeHeard(),
     isInitialized: storage.isInitialized,
     isLearner: self.role === PEER_ROLE.learner,
   });
-  peer.leaderHeard = false;
   switch (state) {
     case "valid":
       break;

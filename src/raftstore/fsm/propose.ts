@@ -4,10 +4,10 @@
  * answered exactly once.
  * Source: tikv raftstore/store/fsm/peer.rs pre_propose_raft_command, propose_raft_command.
  */
+
 import { type Capability, EMPTY_BYTES, err, ok } from "../../base/index.js";
-import { ProgressState, type Proposed, type StepError } from "../../raft/index.js";
+import { ProgressState, type Proposed } from "../../raft/index.js";
 import {
-  CLOSING,
   diskFull,
   epochNotMatch,
   notLeader,
@@ -16,12 +16,9 @@ import {
   type RegionError,
   raftEntryTooLarge,
   refusal,
-  regionNotFound,
   STALE,
   serverIsBusy,
 } from "../../region/index.js";
-import type { AdminCommand, AdminRequest, AdminResult, Done, WriteCommand } from "../commands.js";
-import type { ProposalDone } from "../fsm/messages.js";
 import {
   commandHeader,
   confChange,
@@ -31,15 +28,19 @@ import {
   PROPOSAL_CONTEXT,
 } from "../log/cmd_codec.js";
 import { checkMergeCommand, withMinIndex } from "../merge/propose.js";
-import { checkEpoch, type EpochCommand } from "../region/epoch.js";
-import {
-  checkFlashback,
-  checkPeer,
-  type RequestHeader,
-  type ServedBy,
-} from "../region/request_check.js";
-import type { PeerContext } from "./context.js";
-import type { Peer } from "./peer.js";
+import { checkCommand, stepError } from "../peer/command_check.js";
+import type { PeerContext } from "../peer/context.js";
+import type { Peer } from "../peer/peer.js";
+import type { EpochCommand } from "../region/epoch.js";
+import { checkFlashback, type RequestHeader } from "../region/request_check.js";
+import type {
+  AdminCommand,
+  AdminRequest,
+  AdminResult,
+  Done,
+  WriteCommand,
+} from "../types/commands.js";
+import type { ProposalDone } from "../types/messages.js";
 import { checkAppliedTerm, checkConfChange, checkSplit, type LeaderView } from "./propose_admin.js";
 
 /**
@@ -47,24 +48,6 @@ import { checkAppliedTerm, checkConfChange, checkSplit, type LeaderView } from "
  * their size.
  */
 const PROPOSALS_MAX = 65_536;
-
-/** Checks a command's header against this peer; returns the first error in TiKV's order. */
-export function checkCommand(
-  peer: Peer,
-  ctx: PeerContext,
-  header: RequestHeader,
-  kind: EpochCommand,
-  by: ServedBy,
-): RegionError | undefined {
-  // A store that is stopping must not start commands whose outcome nobody would learn.
-  if (ctx.peers.isStopped) return CLOSING;
-  if (!peer.isActive || peer.isFrozen) return regionNotFound(peer.regionId);
-  const problem = checkPeer(header, ctx.storeId, peer, by);
-  if (problem !== undefined) return problem;
-  if (!peer.dataReady) return refusal("peer is handling snapshot");
-  if (header.term !== 0n && peer.term > header.term + 1n) return STALE;
-  return checkEpoch(kind, header, peer.region);
-}
 
 /** Adds a write to this poll's entry; proposes the entry first if it is full. */
 export function addWrite(peer: Peer, ctx: PeerContext, command: WriteCommand): void {
@@ -171,31 +154,6 @@ function onProposed(
   const error = proposed.ok ? notLeader(peer) : stepError(peer, proposed.error);
   done(err(error));
   return undefined;
-}
-
-/** Returns the region error for a refusal by Raft. */
-export function stepError(peer: Peer, error: StepError): RegionError {
-  switch (error) {
-    case "EntryTooLarge":
-      return raftEntryTooLarge(peer.region.id, 0);
-    case "UncommittedTooLarge":
-      return serverIsBusy("raft log is full");
-    case "TooManyReads":
-      return serverIsBusy("too many reads");
-    case "ConfChangePending":
-      return refusal("there is a pending conf change, try later");
-    case "ConfChangeInvalid":
-      return refusal("the conf change does not fit the members");
-    case "LeaderTransferring":
-      // The next leader is not known yet.
-      return notLeader({ ...viewOf(peer), leader: undefined });
-    default:
-      return notLeader(peer);
-  }
-}
-
-function viewOf({ region, peerId, term, isLeader, leader }: Peer) {
-  return { region, peerId, term, isLeader, leader };
 }
 
 const ADMIN_PROPOSAL = {

@@ -1,6 +1,6 @@
 /** Options of raftstore: TiKV's [server], [raftstore] and [storage] keys that a store needs. */
-import { BUILD_ID, MIB } from "../base/index.js";
-import { BATCH_CONFIG_DEFAULT, type BatchConfig } from "../batch/index.js";
+import { BUILD_ID, MIB } from "../../base/index.js";
+import { BATCH_CONFIG_DEFAULT, type BatchConfig } from "../../batch/index.js";
 
 /** How regions replicate, split and shrink their logs: TiKV's keys, camel case. Sizes in bytes. */
 export interface ReplicationOptions {

@@ -18,8 +18,8 @@ import {
 } from "../../region/index.js";
 import { changePeers } from "../apply/exec_conf_change.js";
 import { splitRegion } from "../apply/exec_split.js";
-import type { SplitPart } from "../commands.js";
 import { confStateOf } from "../region/conf_state.js";
+import type { SplitPart } from "../types/commands.js";
 
 /** A leader's view of its group. */
 export interface LeaderView {

@@ -1,20 +1,20 @@
 /**
  * Handles a peer's Readies in a poll round: sends messages, writes entries and states, hands
  * committed entries to the delegate; and continues when the writes are durable. The required order
- * is described in ready.ts and raft/raw_node.ts.
+ * is described in log/ready.ts and raft/raw_node.ts.
  * Source: tikv raftstore/store/peer.rs handle_raft_ready_append, on_persist_ready.
  */
 import { assert } from "../../base/index.js";
 import { type Entry, type Ready, Role } from "../../raft/index.js";
-import type { Proposal } from "../fsm/messages.js";
 import { hasContext, PROPOSAL_CONTEXT } from "../log/cmd_codec.js";
 import { noteBeforeSnapshot } from "../log/leftovers.js";
+import { takePersisted, unpersistedOf } from "../log/ready.js";
 import { replaceSources } from "../merge/target.js";
-import type { PeerContext } from "./context.js";
-import type { Peer } from "./peer.js";
-import { dropReads } from "./reads.js";
-import { takePersisted, unpersistedOf } from "./ready.js";
-import { sendMessages } from "./send.js";
+import type { PeerContext } from "../peer/context.js";
+import type { Peer } from "../peer/peer.js";
+import { dropReads } from "../peer/reads.js";
+import { sendMessages } from "../peer/send.js";
+import type { Proposal } from "../types/messages.js";
 
 /** Handles all Readies of a peer, or leaves them to Raft while too many writes are under way. */
 export function handleReady(peer: Peer, ctx: PeerContext): void {
@@ -33,7 +33,7 @@ export function handleReady(peer: Peer, ctx: PeerContext): void {
 }
 
 function handleOne(peer: Peer, ctx: PeerContext, ready: Ready): void {
-  if (ready.hardState !== null) peer.hardState = ready.hardState;
+  peer.ready.onReady(ready);
   if (ready.softState !== null) onRoleChanged(peer, ctx);
   peer.barrier.enterTerm(peer.rawNode.term);
   // Before the messages are sent: a heartbeat round that they start counts from the start of this
@@ -48,7 +48,8 @@ function handleOne(peer: Peer, ctx: PeerContext, ready: Ready): void {
 /** Handles a change of leader or role; the old leader will not answer pending reads any more. */
 function onRoleChanged(peer: Peer, ctx: PeerContext): void {
   dropReads(peer);
-  if (peer.rawNode.role === Role.Leader) peer.onElected();
+  if (peer.rawNode.role === Role.Leader)
+    peer.followers.onElected(peer.rawNode.lastIndex, peer.time.pollMs);
   else dropGenerated(peer, ctx);
   peer.lease.expire();
   ctx.heartbeats.regionChanged(peer.regionId);
@@ -63,13 +64,13 @@ function dropGenerated({ regionId, storage }: Peer, ctx: PeerContext): void {
 }
 
 function persist(peer: Peer, ctx: PeerContext, ready: Ready): void {
-  const part = unpersistedOf(ready, peer.hardState);
-  if (part.write === undefined && peer.unpersisted.length === 0) {
+  const part = unpersistedOf(ready, peer.ready.hardState);
+  if (part.write === undefined && peer.ready.unpersisted.length === 0) {
     sendMessages(peer, ctx, part.messages);
     peer.rawNode.onPersisted(part.number);
     return;
   }
-  peer.unpersisted.push(part);
+  peer.ready.unpersisted.push(part);
   if (part.write === undefined) return;
   const { snapshot, entries } = part.write;
   if (entries.length > 0) ctx.metrics.ready.append++;
@@ -78,7 +79,7 @@ function persist(peer: Peer, ctx: PeerContext, ready: Ready): void {
     ctx.metrics.ready.snapshot++;
     if (peer.storage.isInitialized) noteBeforeSnapshot(ctx.port, peer.region);
   }
-  const row = peer.storage.writeRow(part.write, peer.incoming?.region);
+  const row = peer.storage.writeRow(part.write, peer.snapshot.incoming?.region);
   ctx.writer.addReady(row, peer.incarnation, part.number);
 }
 
@@ -86,13 +87,11 @@ function persist(peer: Peer, ctx: PeerContext, ready: Ready): void {
 function applyCommitted(peer: Peer, ctx: PeerContext, entries: readonly Entry[]): void {
   const last = entries[entries.length - 1] as Entry;
   assert(
-    (entries[0] as Entry).index === peer.lastApplyingIndex + 1,
-    "entries are handed out in order",
+    peer.snapshot.incoming === undefined,
+    "no entry is applied while a snapshot replaces the data",
   );
-  assert(peer.incoming === undefined, "no entry is applied while a snapshot replaces the data");
-  peer.lastApplyingIndex = last.index;
   for (const entry of entries) {
-    if (hasContext(entry, PROPOSAL_CONTEXT.Split)) peer.splitIndex = entry.index;
+    peer.ready.onHandedOut(entry);
     if (hasContext(entry, PROPOSAL_CONTEXT.PrepareMerge)) peer.merge.preparedIndex = entry.index;
   }
   ctx.metrics.ready.commit++;
@@ -126,7 +125,7 @@ function notifyCommitted(proposals: readonly Proposal[], entries: readonly Entry
 function renewLease(peer: Peer): void {
   const { rawNode, lease } = peer;
   if (rawNode.role !== Role.Leader) return;
-  lease.onRound(rawNode.round, peer.turnMs);
+  lease.onRound(rawNode.round, peer.time.pollMs);
   lease.onConfirmed(rawNode.confirmedRound, !peer.isHandingOver && !rawNode.leaseSuspect);
 }
 
@@ -135,7 +134,7 @@ function renewLease(peer: Peer): void {
  * waited for them and notifies Raft.
  */
 export function onPersisted(peer: Peer, ctx: PeerContext, written: number): void {
-  const durable = takePersisted(peer.unpersisted, written);
+  const durable = takePersisted(peer.ready.unpersisted, written);
   const last = durable[durable.length - 1];
   if (last === undefined) return;
   for (const { write, messages } of durable) {
@@ -153,9 +152,9 @@ export function onPersisted(peer: Peer, ctx: PeerContext, written: number): void
  * durable.
  */
 function startApplyingSnapshot(peer: Peer, ctx: PeerContext): void {
-  const { incoming, region: before } = peer;
+  const { incoming } = peer.snapshot;
   assert(incoming !== undefined, "a stored snapshot was accepted before");
-  const { startKey, endKey } = before;
+  const { startKey, endKey } = peer.region;
   ctx.logGc.forget(peer.regionId);
   if (peer.storage.isInitialized) incoming.replaced.push({ startKey, endKey });
   replaceSources(peer, ctx, incoming.sourceIds);
@@ -164,12 +163,12 @@ function startApplyingSnapshot(peer: Peer, ctx: PeerContext): void {
 
 /** Notes that the peer of a merged region is gone; a snapshot may have waited for that. */
 export function onSourceGone(peer: Peer, ctx: PeerContext, sourceId: number): void {
-  if (peer.incoming?.sourceIds.delete(sourceId) === true) applyIfFree(peer, ctx);
+  if (peer.snapshot.incoming?.sourceIds.delete(sourceId) === true) applyIfFree(peer, ctx);
 }
 
 /** Applies the accepted snapshot once no other region's peer writes to its keys. */
 function applyIfFree(peer: Peer, ctx: PeerContext): void {
-  const { incoming } = peer;
+  const { incoming } = peer.snapshot;
   if (incoming === undefined || incoming.sourceIds.size > 0) return;
   const { key, region, replaced } = incoming;
   peer.setRegion(region);

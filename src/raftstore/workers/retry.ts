@@ -3,8 +3,8 @@
  * store. No backoff or jitter: one store asks only a few times a second, and only at start.
  */
 
-import { type Clock, type Logger, TikvError, type Timers } from "../base/index.js";
-import type { PdFailure, PdReply } from "../region/index.js";
+import { type Clock, type Logger, TikvError, type Timers } from "../../base/index.js";
+import type { PdFailure, PdReply } from "../../region/index.js";
 
 export interface RetryDeps {
   readonly clock: Clock;

@@ -9,15 +9,15 @@ import type { PeerInfo, Region, RegionEpoch } from "../../region/index.js";
 import { onHibernateRequest, onHibernateResponse } from "../hibernate/agree.js";
 import { checkTaken } from "../merge/source.js";
 import { isReplaceable } from "../merge/target.js";
+import type { PeerContext } from "../peer/context.js";
+import { destroyWhenApplied } from "../peer/destroy.js";
+import type { DropReason } from "../peer/metrics.js";
+import type { Peer } from "../peer/peer.js";
+import { judgedContext } from "../peer/read_queue.js";
+import { messageBase } from "../peer/send.js";
 import { isMarkedApplying, reportsApplying } from "../snapshot/applying.js";
-import type { SnapKey } from "../snapshot/types.js";
+import type { SnapKey } from "../types/snapshot.js";
 import { EXTRA_MESSAGE, type RaftMessage } from "../wire/message.js";
-import type { PeerContext } from "./context.js";
-import { destroyWhenApplied } from "./destroy.js";
-import type { DropReason } from "./metrics.js";
-import type { Peer } from "./peer.js";
-import { judgedContext } from "./read_queue.js";
-import { messageBase } from "./send.js";
 
 /** Returns whether `epoch` is older than `other` in any field. */
 export function isEpochBehind(epoch: RegionEpoch, other: RegionEpoch): boolean {
@@ -69,7 +69,7 @@ export function judgeMessage(
 
 /** Handles a message from another peer. */
 export function onRaftMessage(peer: Peer, ctx: PeerContext, message: RaftMessage): void {
-  if (!peer.isActive || peer.isFrozen) {
+  if (!peer.isActive || peer.recovery.isFrozen) {
     drop(ctx, "region_tombstone_peer");
     return;
   }
@@ -147,10 +147,10 @@ function onTaken(peer: Peer, ctx: PeerContext, message: RaftMessage): void {
   if (raft.type === MessageType.ReadIndex && leads && peer.isHandingOver) return;
   const asked = raft.type === MessageType.ReadIndex && leads;
   peer.rawNode.step(asked ? judged(raft, ctx) : raft);
-  if (raft.from === peer.rawNode.leader) peer.noteLeader();
+  if (raft.from === peer.rawNode.leader) peer.leaderContact.onHeard(peer.time.ticks);
   if (raft.type === MessageType.TimeoutNow) holdTakeover(peer, ctx, raft);
   if (!leads || raft.term !== peer.rawNode.term || !reportsApplying(raft)) return;
-  peer.noteApplying(raft.from, isMarkedApplying(raft));
+  peer.followers.noteApplying(raft.from, isMarkedApplying(raft));
   // PD waits until a new replica has its data; the next heartbeat may be a minute away.
   if (peer.takeCaughtUp(raft.from)) ctx.heartbeats.regionChanged(peer.regionId);
 }
@@ -162,16 +162,14 @@ function onTaken(peer: Peer, ctx: PeerContext, message: RaftMessage): void {
  */
 function holdTakeover(peer: Peer, ctx: PeerContext, message: Message): void {
   if (message.term !== peer.rawNode.term) return;
-  peer.heldTakeover = { message, untilTick: peer.ticks + ctx.options.raftElectionTimeoutTicks - 1 };
+  const untilTick = peer.time.ticks + ctx.options.raftElectionTimeoutTicks - 1;
+  peer.leaderContact.holdTakeover(message, untilTick);
 }
 
 /** Repeats a held order to campaign, after this peer has applied more. */
 export function retryTakeover(peer: Peer): void {
-  const held = peer.heldTakeover;
-  if (held === undefined) return;
-  const isOver = held.message.term !== peer.rawNode.term || peer.ticks >= held.untilTick;
-  if (isOver || peer.isFrozen) peer.heldTakeover = undefined;
-  else peer.rawNode.step(held.message);
+  const held = peer.leaderContact.takeoverAt(peer.rawNode.term, peer.time.ticks);
+  if (held !== undefined && !peer.recovery.isFrozen) peer.rawNode.step(held);
 }
 
 function onExtra(peer: Peer, ctx: PeerContext, message: RaftMessage): void {
@@ -211,7 +209,7 @@ function onSnapshotMessage(peer: Peer, ctx: PeerContext, message: RaftMessage): 
   const raft = message.message as Message;
   const snapshot = raft.snapshot as Snapshot | null;
   if (snapshot === null) return;
-  if (peer.incoming !== undefined) {
+  if (peer.snapshot.incoming !== undefined) {
     drop(ctx, "applying_snap");
     return;
   }
@@ -244,15 +242,14 @@ function onSnapshotMessage(peer: Peer, ctx: PeerContext, message: RaftMessage): 
     return;
   }
   if (!peer.isCaughtUp) {
-    const before = peer.heldSnapshot;
-    peer.heldSnapshot = message;
+    const before = peer.snapshot.hold(message);
     if (before !== undefined) releaseOlder(ctx, before, key);
     return;
   }
-  peer.incoming = { key, region, sourceIds: new Set(others), replaced: [] };
+  peer.snapshot.accept({ key, region, sourceIds: new Set(others), replaced: [] });
   peer.rawNode.step(raft);
   if (!peer.rawNode.awaitsSnapshot) {
-    peer.incoming = undefined;
+    peer.snapshot.finish();
     ctx.snapshots.release(key);
     return;
   }
@@ -273,8 +270,7 @@ function releaseOlder(ctx: PeerContext, { message, regionId }: RaftMessage, newe
 
 /** Handles a held snapshot message once the delegate has caught up. */
 export function retryHeldSnapshot(peer: Peer, ctx: PeerContext): void {
-  const held = peer.heldSnapshot;
-  if (held === undefined || !peer.isActive || !peer.isCaughtUp) return;
-  peer.heldSnapshot = undefined;
-  onSnapshotMessage(peer, ctx, held);
+  if (!peer.isActive || !peer.isCaughtUp) return;
+  const held = peer.snapshot.takeHeld();
+  if (held !== undefined) onSnapshotMessage(peer, ctx, held);
 }

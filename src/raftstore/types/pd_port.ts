@@ -17,7 +17,7 @@ import type {
   StoreAddress,
   StoreInfo,
   StoreStats,
-} from "../region/index.js";
+} from "../../region/index.js";
 
 /** What a store needs from PD for the scheduling of regions. */
 export interface SchedulePort {

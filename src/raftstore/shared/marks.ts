@@ -18,9 +18,9 @@ import {
   storeMemoryFromPb,
   storeMemoryToPb,
 } from "../../region/index.js";
-import type { EnginePort } from "../log/engine_port.js";
-import { readRegionLocalState } from "../log/local_state.js";
-import { loadRegions } from "./loader.js";
+import { loadRegions } from "../log/loader.js";
+import type { EnginePort } from "../types/engine_port.js";
+import { readRegionLocalState } from "../types/local_state.js";
 
 /** Returns the record on disk. Throws KV:Engine:Codec if it is damaged. */
 function readRecord(reader: Pick<Snapshot, "get">): StoreMemory {

@@ -4,7 +4,7 @@
  * Source: tikv components/server/src/common.rs (disk status), components/tikv_util/src/sys/disk.rs.
  */
 import { statfsSync } from "node:fs";
-import type { Clock, Logger } from "../base/index.js";
+import type { Clock, Logger } from "../../base/index.js";
 
 export interface DiskSpace {
   readonly capacity: number;

@@ -5,6 +5,7 @@
 import type { DataChanges } from "../../engine/index.js";
 import type { Entry } from "../../raft/index.js";
 import type { Region, RegionOrder } from "../../region/index.js";
+import type { RaftMessage } from "../wire/message.js";
 import type {
   AdminRequest,
   AdminResult,
@@ -12,10 +13,9 @@ import type {
   ReadCommand,
   SplitRequest,
   WriteCommand,
-} from "../commands.js";
-import type { MergeState, RaftApplyState } from "../log/local_state.js";
-import type { AppliedSnapshot, GeneratedSnapshot, SnapshotTask } from "../snapshot/types.js";
-import type { RaftMessage } from "../wire/message.js";
+} from "./commands.js";
+import type { MergeState, RaftApplyState } from "./local_state.js";
+import type { AppliedSnapshot, GeneratedSnapshot, SnapshotTask } from "./snapshot.js";
 
 /** To a peer FSM. */
 export type PeerMsg =
@@ -182,7 +182,7 @@ export type ExecResult =
       readonly index: number;
       /**
        * All regions in key order, including the parent in its new state. The new ones are claimed
-       * (raftstore/store/pending_create.ts) until their peers are registered and `releaseSplit` is
+       * (raftstore/shared/pending_create.ts) until their peers are registered and `releaseSplit` is
        * called.
        */
       readonly regions: readonly Region[];

@@ -3,10 +3,10 @@
  * once through `done`, from inside a poll round or before the call returns. Bytes in the log:
  * raftstore/log/cmd_codec.ts.
  */
-import type { Result } from "../base/index.js";
-import type { Entry } from "../raft/index.js";
-import type { PeerChange, PeerInfo, Region, RegionError } from "../region/index.js";
-import type { RequestHeader } from "./region/request_check.js";
+import type { Result } from "../../base/index.js";
+import type { Entry } from "../../raft/index.js";
+import type { PeerChange, PeerInfo, Region, RegionError } from "../../region/index.js";
+import type { RequestHeader } from "../region/request_check.js";
 
 /** Ok, or why a command was not executed or may not have been. */
 export type CommandResult<T> = Result<T, RegionError>;

@@ -10,10 +10,17 @@
  *             region state Applying → durable → manager.apply: delete range, ingest, state Normal
  *             → peer: "snapshotApplied"
  */
-import type { Snapshot as EngineSnapshot } from "../../engine/index.js";
+import type { CfName, Snapshot as EngineSnapshot } from "../../engine/index.js";
 import type { ConfState, Snapshot as RaftSnapshot } from "../../raft/index.js";
 import type { Region } from "../../region/index.js";
 import type { RaftMessage } from "../wire/message.js";
+
+/**
+ * The CFs of a region's data, in stream order; the cf byte of a chunk is an index into this list.
+ * PERSISTED.
+ */
+export const DATA_CFS = ["default", "lock", "write"] as const satisfies readonly CfName[];
+export type DataCf = (typeof DATA_CFS)[number];
 
 /** Names one snapshot of a region. */
 export interface SnapKey {

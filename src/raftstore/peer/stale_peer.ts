@@ -5,7 +5,7 @@
  * Source: tikv raftstore/store/peer.rs check_stale_state, store/worker/pd.rs handle_validate_peer.
  */
 import type { PeerInfo, Region } from "../../region/index.js";
-import type { ReplicationOptions } from "../options.js";
+import type { ReplicationOptions } from "../types/options.js";
 
 export type StaleState =
   | "valid"

@@ -6,18 +6,18 @@
 import { assert, unreachable } from "../../base/index.js";
 import { confChangeOfEntry, Role } from "../../raft/index.js";
 import type { PeerInfo, Region } from "../../region/index.js";
-import type { ApplyRegistration, ApplyRes, ExecResult } from "../fsm/messages.js";
 import { checkMerge, endIfCaughtUp, onCatchUp } from "../merge/source.js";
 import { takeOver } from "../merge/target.js";
+import { abandon } from "../peer/answer.js";
+import type { PeerContext } from "../peer/context.js";
+import { startDestroy } from "../peer/destroy.js";
+import type { Peer } from "../peer/peer.js";
+import { answerReads } from "../peer/reads.js";
+import { sendApplied } from "../peer/send.js";
 import { isEpochStale } from "../region/epoch.js";
-import type { AppliedSnapshot } from "../snapshot/types.js";
-import { abandon } from "./answer.js";
-import type { PeerContext } from "./context.js";
-import { startDestroy } from "./destroy.js";
+import type { ApplyRegistration, ApplyRes, ExecResult } from "../types/messages.js";
+import type { AppliedSnapshot } from "../types/snapshot.js";
 import { retryTakeover, sendTombstone } from "./message.js";
-import type { Peer } from "./peer.js";
-import { answerReads } from "./reads.js";
-import { sendApplied } from "./send.js";
 
 /** Returns the state from which the peer's delegate starts. */
 export function registrationOf(peer: Peer): ApplyRegistration {
@@ -49,7 +49,7 @@ export function onApplied(peer: Peer, ctx: PeerContext, result: ApplyRes): void 
   retryTakeover(peer);
   answerReads(peer);
   endIfCaughtUp(peer, ctx);
-  if (peer.removal !== undefined && peer.isCaughtUp) startDestroy(peer, ctx);
+  if (peer.lifecycle.isMarked && peer.isCaughtUp) startDestroy(peer, ctx);
 }
 
 /**
@@ -68,9 +68,7 @@ function cacheLimit(peer: Peer, applied: number): number {
 function renewFirstLease(peer: Peer): void {
   const { rawNode, storage } = peer;
   if (rawNode.role !== Role.Leader || storage.appliedTerm !== rawNode.term) return;
-  if (peer.servedTerm === rawNode.term) return;
-  peer.servedTerm = rawNode.term;
-  rawNode.readIndex(peer.reads.unusedContext());
+  if (peer.lease.beginsTerm(rawNode.term)) rawNode.readIndex(peer.reads.unusedContext());
 }
 
 function onExecuted(peer: Peer, ctx: PeerContext, exec: ExecResult): void {
@@ -183,13 +181,13 @@ function onLogCompacted(
 
 /** Restarts the delegate from a snapshot whose data is now in the engine. */
 export function onSnapshotApplied(peer: Peer, ctx: PeerContext, { key }: AppliedSnapshot): void {
-  const { incoming } = peer;
+  const { incoming } = peer.snapshot;
   assert(incoming?.key.index === key.index, "the accepted snapshot is the one applied");
-  peer.incoming = undefined;
+  peer.snapshot.finish();
   ctx.meta.setSpans(peer.regionId, [peer.region]);
   ctx.meta.creates.releaseMessage(peer.regionId, peer.peerId);
   ctx.snapshots.release(key);
-  peer.lastApplyingIndex = key.index;
+  peer.ready.onSnapshotApplied(key.index);
   peer.split.onReplaced();
   // The snapshot may contain what this peer proposed when it was leader.
   const covered = peer.proposals.takeUpTo(key.term, key.index);
@@ -202,5 +200,5 @@ export function onSnapshotApplied(peer: Peer, ctx: PeerContext, { key }: Applied
   ctx.peers.onViewChanged(peer);
   answerReads(peer);
   onCatchUp(peer, ctx);
-  if (peer.removal !== undefined) startDestroy(peer, ctx);
+  if (peer.lifecycle.isMarked) startDestroy(peer, ctx);
 }

@@ -8,6 +8,7 @@
  */
 import { assert } from "../../base/index.js";
 import type { Entry, HardState, Message, Ready, Snapshot } from "../../raft/index.js";
+import { hasContext, PROPOSAL_CONTEXT } from "./cmd_codec.js";
 
 /** The part of a Ready that must be written. */
 export interface ReadyWrite {
@@ -53,4 +54,47 @@ export function takePersisted(queue: UnpersistedReady[], written: number): Unper
     count++;
   }
   return queue.splice(0, count);
+}
+
+/** How far a peer's Readies have got on their ways to the disk and to the delegate. */
+export class ReadyProgress {
+  /** Readies that are not durable yet. */
+  readonly unpersisted: UnpersistedReady[] = [];
+  private _splitIndex = 0;
+
+  constructor(
+    private _hardState: HardState,
+    private _lastApplyingIndex: number,
+  ) {}
+
+  /** The hard state of the newest Ready that had one. */
+  get hardState(): HardState {
+    return this._hardState;
+  }
+
+  /** Index of the last entry handed to the delegate; TiKV's last_applying_idx. */
+  get lastApplyingIndex(): number {
+    return this._lastApplyingIndex;
+  }
+
+  /** Index of the newest committed split; until it is applied, the lease must not be used. */
+  get splitIndex(): number {
+    return this._splitIndex;
+  }
+
+  onReady({ hardState }: Ready): void {
+    if (hardState !== null) this._hardState = hardState;
+  }
+
+  /** Notes a committed entry that goes to the delegate. */
+  onHandedOut(entry: Entry): void {
+    assert(entry.index === this._lastApplyingIndex + 1, "entries are handed out in order");
+    this._lastApplyingIndex = entry.index;
+    if (hasContext(entry, PROPOSAL_CONTEXT.Split)) this._splitIndex = entry.index;
+  }
+
+  /** The delegate starts again from a snapshot at `index`. */
+  onSnapshotApplied(index: number): void {
+    this._lastApplyingIndex = index;
+  }
 }

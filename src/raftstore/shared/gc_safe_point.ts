@@ -15,7 +15,7 @@
  */
 import { decodeU64, encodeU64, GC_SAFE_POINT_KEY } from "../../codec/index.js";
 import type { Snapshot } from "../../engine/index.js";
-import type { EnginePort } from "../log/engine_port.js";
+import type { EnginePort } from "../types/engine_port.js";
 
 export class GcSafePoint {
   private current: bigint;

@@ -1,6 +1,6 @@
 /** What a peer knows about merges of its region with others. Pure. */
 import type { Region, RegionEpoch } from "../../region/index.js";
-import type { MergeState } from "../log/local_state.js";
+import type { MergeState } from "../types/local_state.js";
 
 export class MergeProgress {
   /** Index of the newest committed PrepareMerge; until it is applied, the lease must not be used. */

@@ -1,11 +1,11 @@
 /** Turns split requests and PD's orders into admin commands of the region. */
 import { err } from "../../base/index.js";
 import { notLeader, type RegionOrder, refusal } from "../../region/index.js";
-import type { SplitRequest } from "../commands.js";
-import type { SplitCheckResult } from "../fsm/messages.js";
-import { messageOfOrder } from "../store/pd_order.js";
-import type { PeerContext } from "./context.js";
-import type { Peer } from "./peer.js";
+import type { PeerContext } from "../peer/context.js";
+import type { Peer } from "../peer/peer.js";
+import type { SplitRequest } from "../types/commands.js";
+import type { SplitCheckResult } from "../types/messages.js";
+import { messageOfOrder } from "./pd_order.js";
 import { proposeAdmin } from "./propose.js";
 import { checkSplitKeys } from "./propose_admin.js";
 

@@ -24,18 +24,18 @@ import {
 } from "../../batch/index.js";
 import type { Entry } from "../../raft/index.js";
 import { type Region, undetermined } from "../../region/index.js";
-import { APPLY_BATCH_BYTES_MAX, ApplyContext } from "../apply/context.js";
-import { ApplyDelegate } from "../apply/delegate.js";
-import type { DelegateDeps } from "../apply/exec.js";
-import type { ApplyMetrics } from "../apply/metrics.js";
-import { ApplyWriter } from "../apply/writer.js";
-import type { EnginePort } from "../log/engine_port.js";
-import { PEER_STATE, readRegionLocalState } from "../log/local_state.js";
 import { confStateOf } from "../region/conf_state.js";
+import type { PendingCreates } from "../shared/pending_create.js";
 import { takeSnapshot } from "../snapshot/delete_range.js";
-import type { GeneratedSnapshot, SnapshotManager, SnapshotTask } from "../snapshot/types.js";
-import type { PendingCreates } from "../store/pending_create.js";
-import type { ApplyMsg, ApplyRegistration, CatchUp, Notify, OnMark } from "./messages.js";
+import type { EnginePort } from "../types/engine_port.js";
+import { PEER_STATE, readRegionLocalState } from "../types/local_state.js";
+import type { ApplyMsg, ApplyRegistration, CatchUp, Notify, OnMark } from "../types/messages.js";
+import type { GeneratedSnapshot, SnapshotManager, SnapshotTask } from "../types/snapshot.js";
+import { APPLY_BATCH_BYTES_MAX, ApplyContext } from "./context.js";
+import { ApplyDelegate } from "./delegate.js";
+import type { DelegateDeps } from "./exec.js";
+import type { ApplyMetrics } from "./metrics.js";
+import { ApplyWriter } from "./writer.js";
 
 export interface ApplySystemDeps {
   readonly storeId: number;

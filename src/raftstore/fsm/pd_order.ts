@@ -4,8 +4,8 @@
  * Source: tikv raftstore/store/worker/pd.rs schedule_heartbeat_receiver.
  */
 import type { PeerInfo, Region, RegionOrder } from "../../region/index.js";
-import type { AdminCommand, AdminResult, Done } from "../commands.js";
-import type { PeerMsg } from "../fsm/messages.js";
+import type { AdminCommand, AdminResult, Done } from "../types/commands.js";
+import type { PeerMsg } from "../types/messages.js";
 
 /** A message that carries out an order. */
 export type OrderMsg = Extract<PeerMsg, { readonly kind: "admin" | "splitRegion" }>;

@@ -13,8 +13,8 @@ import type { Engine } from "../../engine/index.js";
 import { EntryType } from "../../raft/index.js";
 import type { Region } from "../../region/index.js";
 import { highestIdOf, spansOverlap } from "../../region/index.js";
-import { decodeRegionLocalState, type MergeState, PEER_STATE } from "../log/local_state.js";
-import type { PeerStorage } from "../log/peer_storage.js";
+import { decodeRegionLocalState, type MergeState, PEER_STATE } from "../types/local_state.js";
+import type { PeerStorage } from "./peer_storage.js";
 
 export interface LoadedRegions {
   readonly normal: readonly Region[];

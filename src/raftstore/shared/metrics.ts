@@ -1,6 +1,6 @@
 /** Metrics of raftstore under TiKV's names, copied from plain counters at scrape time. */
-import { type MetricsRegistry, totalOf } from "../base/index.js";
-import type { RegionError } from "../region/index.js";
+import { type MetricsRegistry, totalOf } from "../../base/index.js";
+import type { RegionError } from "../../region/index.js";
 
 /** Labels of tikv_raftstore_raft_invalid_proposal_total. */
 const INVALID_PROPOSAL = {

@@ -6,7 +6,7 @@
  */
 import type { Region } from "../../region/index.js";
 import { gapsBetween, type KeySpan, spansOverlap, spansWithin } from "../../region/index.js";
-import type { CatchUp } from "../fsm/messages.js";
+import type { CatchUp } from "../types/messages.js";
 import type { RaftMessage } from "../wire/message.js";
 import { PendingCreates } from "./pending_create.js";
 

@@ -1,0 +1,78 @@
+/**
+ * Inside the large folders of src, imports go down too. A room is a subfolder with all that is below
+ * it. Rooms of one layer do not import each other, so no two rooms can depend on each other.
+ */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { filesBelow, type Import, importsOf } from "./sources.js";
+
+/** Stands for the files at the top of a folder that no layer names. They may import each other. */
+const TOP = "*";
+
+/**
+ * The layers of each folder, lowest first. To add a room, put its name into the lowest layer that is
+ * above everything it imports. A file at the top of a folder is named like a room, with its ending.
+ */
+const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
+  raftstore: [
+    ["region", "wire"],
+    ["types"],
+    ["log", "split"],
+    ["shared"],
+    ["snapshot"],
+    ["apply", "workers"],
+    ["peer"],
+    ["merge", "hibernate", "recovery"],
+    ["fsm"],
+    ["store"],
+    [TOP],
+  ],
+};
+
+interface Place {
+  readonly folder: string;
+  readonly room: string;
+  /** -1 for a room that has no layer. */
+  readonly layer: number;
+}
+
+function placeOf(path: string): Place {
+  const [, folder = "", name = ""] = path.split("/");
+  const layers = LAYERS[folder] ?? [];
+  const room = name.endsWith(".ts") && !layers.flat().includes(name) ? TOP : name;
+  return { folder, room, layer: layers.findIndex((rooms) => rooms.includes(room)) };
+}
+
+function problemOf({ from, specifier, target }: Import): string | undefined {
+  if (target === undefined) return undefined;
+  const [upper, lower] = [placeOf(from), placeOf(target)];
+  if (upper.folder !== lower.folder || upper.room === lower.room) return undefined;
+  if (lower.layer < upper.layer) return undefined;
+  const why = lower.room === TOP ? "the files at the top are" : `${lower.room} is`;
+  return `${from} imports ${specifier}: ${why} not below ${upper.room}`;
+}
+
+for (const [folder, layers] of Object.entries(LAYERS)) {
+  const files = filesBelow(`src/${folder}`, ".ts");
+
+  test(`the layers of ${folder} name each of its rooms once`, () => {
+    const rooms = new Set(files.map((path) => placeOf(path).room));
+    assert.equal(layers.flat().sort(), [...rooms].sort(), "see LAYERS in test/tidy/rooms_test.ts");
+  });
+
+  test(`imports inside ${folder} go down`, () => {
+    const problems = files.flatMap(importsOf).flatMap((edge) => problemOf(edge) ?? []);
+    assert.is(problems.join("\n"), "", "see LAYERS in test/tidy/rooms_test.ts");
+  });
+}
+
+test("the rule notices an import upward, and one within a layer", () => {
+  const problem = (from: string, to: string): string | undefined =>
+    problemOf({ from: `src/raftstore/${from}`, target: `src/raftstore/${to}`, specifier: to });
+  assert.match(problem("log/a.ts", "peer/b.ts") ?? "", /peer is not below log/);
+  assert.match(problem("merge/a.ts", "hibernate/b.ts") ?? "", /not below/);
+  assert.match(problem("store/a.ts", "start.ts") ?? "", /the top/);
+  assert.is(problem("peer/a.ts", "log/b.ts"), undefined);
+});
+
+test.run();
