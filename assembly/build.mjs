@@ -13,26 +13,25 @@ import { buildIfChanged } from "../src/build_stamp.mjs";
 
 const ASSEMBLY = dirname(fileURLToPath(import.meta.url));
 const ROOT = dirname(ASSEMBLY);
-const ENTRIES = { debug: "index.ts", release: "index.ts", simd: "index.simd.ts" };
+const TARGETS = ["debug", "release"];
 
 const compiler = dirname(createRequire(import.meta.url).resolve("assemblyscript/package.json"));
 
 /** Compiles a target; resolves with the exit code. */
 function compile(target) {
-  const args = [join(compiler, "bin/asc.js"), `assembly/${ENTRIES[target]}`, "--target", target];
+  const args = [join(compiler, "bin/asc.js"), "assembly/index.ts", "--target", target];
   const child = spawn(process.execPath, args, { cwd: ROOT, stdio: "inherit" });
   return new Promise((resolve, reject) => child.on("error", reject).on("close", resolve));
 }
 
-const targets = Object.keys(ENTRIES);
 const sources = readdirSync(ASSEMBLY).filter((name) => /\.(ts|mjs)$/.test(name));
 const inputs = [
   ...sources.sort().map((name) => join(ASSEMBLY, name)),
   join(ROOT, "asconfig.json"),
   join(compiler, "package.json"),
 ];
-const outputs = targets.map((target) => `${target}.wasm`);
+const outputs = TARGETS.map((target) => `${target}.wasm`);
 await buildIfChanged({ folder: join(ROOT, "build/wasm"), inputs, outputs }, async () => {
-  const codes = await Promise.all(targets.map(compile));
+  const codes = await Promise.all(TARGETS.map(compile));
   if (codes.some((code) => code !== 0)) process.exit(1);
 });

@@ -5,8 +5,7 @@
 
 /**
  * From this length on memory.copy is at least as fast. A put of a 100-byte value takes 21 ns with
- * 96 here and 23 ns with 256; one of 64 bytes 19 and 20 ns (Node 20, best of 600). Vectors save
- * about 1 ns a put.
+ * 96 here and 23 ns with 256; one of 64 bytes 19 and 20 ns (Node 20, best of 600).
  */
 const BULK_COPY_BYTES: usize = 96;
 
@@ -16,19 +15,6 @@ export function copyBytes(to: usize, from: usize, length: usize): usize {
   if (length >= BULK_COPY_BYTES) {
     memory.copy(to, from, length);
     return end;
-  }
-  if (ASC_FEATURE_SIMD) {
-    if (length >= 16) {
-      const last = end - 16;
-      const lastVector = v128.load(from + length - 16);
-      while (to < last) {
-        v128.store(to, v128.load(from));
-        to += 16;
-        from += 16;
-      }
-      v128.store(last, lastVector);
-      return end;
-    }
   }
   if (length >= 8) {
     // The last word overlaps the one before it, so no byte loop is needed.

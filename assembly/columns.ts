@@ -2,7 +2,7 @@
  * Turns the rows that a version scan found into columns: from rows in the new format, from the keys of
  * rows, and from index entries whose columns are numbers. Rows of any other form stop the call; the
  * caller then reads them one by one. Layouts: columns_abi.ts, mvcc_abi.ts. Hot path. Twin:
- * src/kernel/js/columns.ts. Source: tikv tidb_query_datatype/src/codec (the formats).
+ * test/diff/twins/columns.ts. Source: tikv tidb_query_datatype/src/codec (the formats).
  */
 import { CORRUPT, OUT_FULL } from "./abi";
 import { setErrItem, setNeeded, setOutEnd } from "./arena";

@@ -1,7 +1,7 @@
 /**
  * CRC-64/XZ (polynomial 0x42f0e1eba9ea3693, reflected, inverted in and out) eight bytes at a time,
  * and the checksum of key-value pairs for RawChecksum and the coprocessor. Hot path. Twin:
- * src/kernel/js/crc.ts.
+ * test/diff/twins/crc.ts.
  */
 import { CRC_RESULT_BYTES_OFFSET } from "./abi";
 import { sliceLength, slicePtr, sliceRow } from "./block";

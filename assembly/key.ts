@@ -1,6 +1,6 @@
 /**
  * Versioned keys in batches: prefix · memcomparable(user key) · big-endian NOT(ts), so that newer
- * versions sort first. Hot path. Twin: src/kernel/js/key.ts.
+ * versions sort first. Hot path. Twin: test/diff/twins/key.ts.
  * Source: tikv txn_types/src/types.rs (append_ts, split_on_ts_for).
  */
 import { CORRUPT, OUT_FULL, TS_BYTES } from "./abi";

@@ -1,7 +1,7 @@
 /**
  * Memcomparable bytes in batches: groups of 8 bytes padded with 0, each followed by a marker
  * 0xff - padding; the last group always has padding. Descending inverts every byte. Hot path.
- * Twin: src/kernel/js/memcomparable.ts. Source: tikv codec/src/byte.rs (the format).
+ * Twin: test/diff/twins/memcomparable.ts. Source: tikv codec/src/byte.rs (the format).
  *
  * Vectors are slower here, because 16-byte stores straddle the 9-byte groups: two groups at a time
  * with a shuffle take 6.8 instead of 5.2 ns for a key of 24 bytes, and 60 instead of 47 ns for 256

@@ -1,6 +1,6 @@
 /**
  * Parses lock records (the format is in src/codec/lock.ts) and decides whether one blocks a reader.
- * `parseLock` returns its results in registers, like parseWrite. Twin: src/kernel/js/mvcc_lock.ts.
+ * `parseLock` returns its results in registers, like parseWrite. Twin: test/diff/twins/mvcc_lock.ts.
  * Source: tikv txn_types/src/lock.rs check_ts_conflict.
  */
 import { loadU64Be } from "./bytes";

@@ -1,7 +1,7 @@
 /**
  * Finds the version of each key that a reader sees, from blocks of raw engine entries of the write
  * and lock CFs, for ranges (mvccScan) and for lists of keys (mvccPoint); layouts in mvcc_abi.ts.
- * Hot path. Twin: src/kernel/js/mvcc_scan.ts. Not here: reading entries into memory (src/engine),
+ * Hot path. Twin: test/diff/twins/mvcc_scan.ts. Not here: reading entries into memory (src/engine),
  * the answer to the client (src/mvcc). Source: tikv src/storage/mvcc/reader (the rules).
  *
  * Neither call keeps state. Versions that are too new, locks and rollbacks decide nothing, so a

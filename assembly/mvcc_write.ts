@@ -1,7 +1,7 @@
 /**
  * Parses write records; the format is in src/codec/write.ts. `parseWrite` returns its results in
  * registers, which carry nothing from one kernel call to the next. Twin:
- * src/kernel/js/mvcc_write.ts. Hot path.
+ * test/diff/twins/mvcc_write.ts. Hot path.
  */
 import { loadU64Be } from "./bytes";
 

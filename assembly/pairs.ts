@@ -1,6 +1,6 @@
 /**
  * Rows of a version scan (mvcc_abi.ts) become the field `pairs` of kvrpcpb.ScanResponse: keys are
- * decoded into their place, values are copied once. Hot path. Twin: src/kernel/js/pairs.ts.
+ * decoded into their place, values are copied once. Hot path. Twin: test/diff/twins/pairs.ts.
  */
 import {
   CORRUPT,

@@ -1,6 +1,6 @@
 /**
  * Encodes and decodes raft log entries (eraftpb.Entry); layouts in raft_abi.ts. Hot path. Twin:
- * src/kernel/js/raft_entry.ts. Not here: messages between stores (raftstore/wire/codec.ts).
+ * test/diff/twins/raft_entry.ts. Not here: messages between stores (raftstore/wire/codec.ts).
  */
 import { CORRUPT, OUT_FULL } from "./abi";
 import { setErrItem, setNeeded, setOutEnd } from "./arena";

@@ -1,6 +1,6 @@
 /**
  * Builds one WriteBatch of raft logs and states from the Readies of a poll round, and groups the
- * round's messages by target store; layouts in raft_abi.ts. Hot path. Twin: src/kernel/js/ready.ts.
+ * round's messages by target store; layouts in raft_abi.ts. Hot path. Twin: test/diff/twins/ready.ts.
  * Not here: the content of Readies (src/raft), encoding messages.
  */
 import {

@@ -1,6 +1,6 @@
 /**
  * Builds RocksDB WriteBatch representations from a table of changes, whose keys and values can be
- * anywhere in memory; layouts in abi.ts. Hot path. Twin: src/kernel/js/write_batch.ts; the reader
+ * anywhere in memory; layouts in abi.ts. Hot path. Twin: test/diff/twins/write_batch.ts; the reader
  * and the builder for single changes are src/engine/write_batch.ts.
  */
 import {

@@ -20,6 +20,7 @@ import type { ReadDelegate } from "../../src/raftstore/index.js";
 import { RangePairs } from "../../src/storage/read/ranges.js";
 import { BoundedSnapshot } from "../../src/storage/region/kv_engine.js";
 import { TxnSnapshot } from "../../src/storage/txn/snapshot.js";
+import { TWINS } from "../../test/diff/twins/index.js";
 import { indexEntry, type KvPair, rowKey, WHOLE_INDEX } from "../../test/support/copr/plans.js";
 import { intCell, newRow } from "../../test/support/copr/rows.js";
 import type { BenchContext, Report } from "../harness.js";
@@ -163,7 +164,7 @@ function runJob(engine: Engine, kernels: Kernels, { begin, range }: Job): Uint8A
   return response;
 }
 
-const SERIES = { twins: loadKernels({ build: "js" }), kernels: loadKernels() } as const;
+const SERIES = { twins: loadKernels({ backend: TWINS }), kernels: loadKernels() } as const;
 
 /** Bench entry. */
 export async function run(context: BenchContext): Promise<Report[]> {

@@ -27,6 +27,7 @@ import {
 import type { ReadDelegate } from "../../src/raftstore/index.js";
 import { BoundedSnapshot } from "../../src/storage/region/kv_engine.js";
 import { TxnSnapshot } from "../../src/storage/txn/snapshot.js";
+import { TWINS } from "../../test/diff/twins/index.js";
 import { type BenchContext, type Report, randomBytes, seededU32 } from "../harness.js";
 import { withDiskEngine } from "./disk_engine.js";
 import { measureRounds, type RoundCase } from "./rounds.js";
@@ -51,7 +52,7 @@ const POINT: ReadPoint = {
 
 const openers = {
   walk: openVersionScan,
-  "kernel js": openKernelScan(loadKernels({ build: "js" }), openVersionScan),
+  "kernel js": openKernelScan(loadKernels({ backend: TWINS }), openVersionScan),
   kernel: openKernelScan(loadKernels(), openVersionScan),
 } as const;
 

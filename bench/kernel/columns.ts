@@ -11,14 +11,13 @@ import {
   COLUMN_IS_BYTES,
   COLUMN_IS_SIGNED,
   columnsDecode,
-  loadKernels,
 } from "../../src/kernel/index.js";
 import { rowKey } from "../../test/support/copr/plans.js";
 import { newRow } from "../../test/support/copr/rows.js";
 import { placeRows, type StoredPair } from "../../test/support/scan_rows.js";
 import { type BenchContext, measureSync, type Report, type SyncCase } from "../harness.js";
+import { bothSides } from "./support.js";
 
-const SERIES = ["js", "wasm", "simd"] as const;
 const MEMORY_BYTES = 16 << 20;
 const SIZES = [16, 256, 1024];
 const SPECS = {
@@ -43,7 +42,7 @@ function rowAt(i: number): StoredPair {
 }
 
 function* cases(): Generator<SyncCase> {
-  const loaded = SERIES.map((build) => loadKernels({ build, memoryBytes: MEMORY_BYTES }));
+  const loaded = bothSides(MEMORY_BYTES);
   for (const [columns, specs] of Object.entries(SPECS)) {
     for (const rows of SIZES) {
       const pairs = Array.from({ length: rows }, (_, i) => rowAt(i));
@@ -59,7 +58,7 @@ function* cases(): Generator<SyncCase> {
         yield {
           name: "columns",
           params: { columns, rows },
-          series: kernels.build,
+          series: kernels.impl,
           items: rows,
           call: () => void columnsDecode(kernels, table, rows, places, specs.length, start, end),
           result: () => arena.u8.slice(start, arena.outEnd),

@@ -7,7 +7,6 @@
 import { encodeLock, encodeWrite, keyFromRaw, newLock, newWrite } from "../../src/codec/index.js";
 import {
   type Kernels,
-  loadKernels,
   MVCC_FLAG_LOCKS_END,
   MVCC_FLAG_REVERSE,
   MVCC_FLAG_WRITES_END,
@@ -42,8 +41,8 @@ import {
   type SyncCase,
   seededU32,
 } from "../harness.js";
+import { bothSides } from "./support.js";
 
-const SERIES = ["js", "wasm", "simd"] as const;
 const MEMORY_BYTES = 16 << 20;
 const ENTRIES = 1024;
 const TS = 440_000_000_000_000_000n;
@@ -137,7 +136,7 @@ function* rangeCases(loaded: readonly Kernels[]): Generator<SyncCase> {
       yield {
         name: "mvcc_scan range",
         params: { keys, versions, read, locks, order: reverse ? "reverse" : "forward" },
-        series: kernels.build,
+        series: kernels.impl,
         items: keys * versions,
         call: () => mvccScan(kernels, params),
         result: () => rowsOf(kernels, params, param(arena, params, MVCC_ROWS_DONE)),
@@ -155,7 +154,7 @@ function* pointCases(loaded: readonly Kernels[]): Generator<SyncCase> {
       yield {
         name: "mvcc_scan points",
         params: { keys, versions: shape.versions, read: shape.read, locks: "none", order: "-" },
-        series: kernels.build,
+        series: kernels.impl,
         items: keys,
         call: () => mvccPoint(kernels, params),
         result: () => rowsOf(kernels, params, keys),
@@ -171,6 +170,6 @@ function rowsOf({ arena }: Kernels, params: number, count: number): Uint8Array {
 
 /** Bench entry. */
 export function run(context: BenchContext): Report[] {
-  const loaded = SERIES.map((build) => loadKernels({ build, memoryBytes: MEMORY_BYTES }));
+  const loaded = bothSides(MEMORY_BYTES);
   return [...measureSync(context, rangeCases(loaded)), ...measureSync(context, pointCases(loaded))];
 }

@@ -1,16 +1,16 @@
 /**
  * The rows of all kernel benches: 1, 16, 256 and 4,096 items, unless a bench chooses others; the
- * series js, wasm and simd; and three ways of including copies:
+ * series js and wasm; and three ways of including copies:
  *   none    input and output stay in linear memory; js is the twin, which uses the same layout
  *   frame   one `set` of all input bytes before, one copy of all output bytes after, as in production
  *   items   every item is a JavaScript array before and after; js is plain code for single items
  */
 import { concatBytes } from "../../src/base/index.js";
 import { type Kernels, loadKernels } from "../../src/kernel/index.js";
+import { TWINS } from "../../test/diff/twins/index.js";
 import { type BenchContext, measureSync, type Report, type SyncCase } from "../harness.js";
 
 const SIZES = [1, 16, 256, 4096];
-const SERIES = ["js", "wasm", "simd"] as const;
 const MEMORY_BYTES = 16 << 20;
 
 /** A kernel call whose input lies in linear memory. */
@@ -32,16 +32,21 @@ export interface KernelWork {
   plain(): readonly Uint8Array[];
 }
 
+/** Returns the twins and the WebAssembly, each with a memory of its own. */
+export function bothSides(memoryBytes: number): Kernels[] {
+  return [loadKernels({ backend: TWINS, memoryBytes }), loadKernels({ memoryBytes })];
+}
+
 function* cases(
   name: string,
   work: (items: number) => KernelWork,
   sizes: readonly number[],
 ): Generator<SyncCase> {
-  const loaded = SERIES.map((build) => loadKernels({ build, memoryBytes: MEMORY_BYTES }));
+  const loaded = bothSides(MEMORY_BYTES);
   for (const items of sizes) {
     const { place, copied, plain } = work(items);
     for (const kernels of loaded) {
-      const common = { name, series: kernels.build, items };
+      const common = { name, series: kernels.impl, items };
       resetRegions(kernels);
       const { call, output, input, inputAt } = place(kernels);
       const { u8 } = kernels.arena;
@@ -62,7 +67,7 @@ function* cases(
         ...common,
         params: { items, copies: "items" },
         call() {
-          if (kernels.build === "js") {
+          if (kernels.impl === "js") {
             results = plain();
             return;
           }

@@ -109,7 +109,7 @@ export async function run(context: BenchContext): Promise<Report[]> {
   }
   const job = { binding: benchBinding(), keys: keysOf(context), versions: true };
   return withStore([job], (ours) =>
-    withStore([job, "", program], async (older) => {
+    withStore([job, {}, program], async (older) => {
       const reports: Report[] = [];
       const wanted = process.env.RUTILE_BASE_LOADS ?? "";
       const chosen = SERIES.filter(({ name }) => name.startsWith(wanted));

@@ -5,6 +5,8 @@
  * the rounds' ratios. Also measures the transport alone (echo), the JavaScript twins and the npm
  * binding.
  */
+
+import { ON_TWINS_ENV } from "../../test/diff/twins/index.js";
 import type { BenchContext, Report } from "../harness.js";
 import type { MultiGet } from "./support/job.js";
 import { figure, keysOf, loadOnce, loadRounds, medianOf, type Series } from "./support/loads.js";
@@ -75,9 +77,9 @@ export async function run(context: BenchContext): Promise<Report[]> {
     }
     return [base, load, ...small, ratio] as Report[];
   });
-  const js = { ...BATCH_128, series: "128, KERNEL=js" };
+  const js = { ...BATCH_128, series: "128, twins" };
   reports.push(
-    await withStore([{ binding, keys }, "js"], (store) => loadRounds(context, js, store)),
+    await withStore([{ binding, keys }, ON_TWINS_ENV], (store) => loadRounds(context, js, store)),
   );
   const npm = { ...BATCH_128, series: "128, npm binding" };
   reports.push(

@@ -88,8 +88,8 @@ export const ERROR_CODES = {
     remedy: "Do what the message says; rutile cert makes a set that fits together.",
   },
   "RUTILE:Kernel:Unavailable": {
-    cause: "A WebAssembly kernel cannot be loaded, or KERNEL names none.",
-    remedy: "Run npm run asbuild, or set KERNEL=js.",
+    cause: "The WebAssembly kernels cannot be loaded, or KERNEL has an unknown value.",
+    remedy: "Start Node without --jitless, and unset KERNEL. In a checkout, run npm run asbuild.",
   },
   "RUTILE:Log:File": {
     cause: "The log file cannot be opened.",

@@ -4,18 +4,12 @@
  * calls decode, plan, collect, encode, in this order. Hot path.
  */
 import { assert } from "../base/index.js";
-import { BATCH_PARAM_BYTES, BATCH_PARAM_FRAME_COUNT } from "./abi.js";
-import { type Kernels, pick } from "./kernels.js";
+import { BATCH_PARAM_BYTES } from "./abi.js";
+import type { Kernels } from "./kernels.js";
 
-/** Frames from which wasm serves; set by bench/kernel/batch_commands.ts. */
-const BATCH_COMMANDS_WASM_MIN_FRAMES = 0;
-
-function isWorthWasm(kernels: Kernels, params: number): boolean {
-  const { scratch, u32 } = kernels.arena;
+function checkParams({ arena }: Kernels, params: number): void {
   assert((params & 3) === 0, "the params are aligned");
-  assert(params + BATCH_PARAM_BYTES <= scratch.end, "the params are inside the arena");
-  const frames = u32[(params + BATCH_PARAM_FRAME_COUNT) >>> 2] as number;
-  return frames >= BATCH_COMMANDS_WASM_MIN_FRAMES;
+  assert(params + BATCH_PARAM_BYTES <= arena.scratch.end, "the params are inside the arena");
 }
 
 /**
@@ -24,8 +18,9 @@ function isWorthWasm(kernels: Kernels, params: number): boolean {
  * means that a single frame exceeds the tables.
  */
 export function batchCommandsDecode(kernels: Kernels, params: number): number {
-  const impl = pick(kernels, "batchCommandsDecode", isWorthWasm(kernels, params));
-  return impl.batchCommandsDecode(params);
+  checkParams(kernels, params);
+  kernels.calls.batchCommandsDecode++;
+  return kernels.functions.batchCommandsDecode(params);
 }
 
 /**
@@ -33,14 +28,16 @@ export function batchCommandsDecode(kernels: Kernels, params: number): number {
  * contexts.
  */
 export function batchCommandsPlan(kernels: Kernels, params: number): number {
-  const impl = pick(kernels, "batchCommandsPlan", isWorthWasm(kernels, params));
-  return impl.batchCommandsPlan(params);
+  checkParams(kernels, params);
+  kernels.calls.batchCommandsPlan++;
+  return kernels.functions.batchCommandsPlan(params);
 }
 
 /** Appends response rows for gets that are done; returns the first get that was not used. */
 export function batchCommandsCollect(kernels: Kernels, params: number): number {
-  const impl = pick(kernels, "batchCommandsCollect", isWorthWasm(kernels, params));
-  return impl.batchCommandsCollect(params);
+  checkParams(kernels, params);
+  kernels.calls.batchCommandsCollect++;
+  return kernels.functions.batchCommandsCollect(params);
 }
 
 /**
@@ -48,6 +45,7 @@ export function batchCommandsCollect(kernels: Kernels, params: number): number {
  * messages, then call again.
  */
 export function batchCommandsEncode(kernels: Kernels, params: number): number {
-  const impl = pick(kernels, "batchCommandsEncode", isWorthWasm(kernels, params));
-  return impl.batchCommandsEncode(params);
+  checkParams(kernels, params);
+  kernels.calls.batchCommandsEncode++;
+  return kernels.functions.batchCommandsEncode(params);
 }

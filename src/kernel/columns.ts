@@ -3,10 +3,7 @@
  * assembly/columns_abi.ts. Hot path. Not here: what columns a plan reads (src/copr).
  */
 import { assert } from "../base/index.js";
-import { checkPlaces, type Kernels, pick } from "./kernels.js";
-
-/** Fewest rows for which wasm beats the twin in linear memory: bench/kernel/columns.ts. */
-const COLUMNS_WASM_MIN_ROWS = 1;
+import { checkPlaces, type Kernels } from "./kernels.js";
 
 /**
  * Fills `columnCount` columns with the values of `count` rows in `[out, outEnd)`. Returns count; OUT_FULL
@@ -24,6 +21,6 @@ export function columnsDecode(
 ): number {
   checkPlaces(kernels, rows | columns, out, outEnd);
   assert(count > 0, "a column has rows");
-  const functions = pick(kernels, "columnsDecode", count >= COLUMNS_WASM_MIN_ROWS);
-  return functions.columnsDecode(rows, count, columns, columnCount, out, outEnd);
+  kernels.calls.columnsDecode++;
+  return kernels.functions.columnsDecode(rows, count, columns, columnCount, out, outEnd);
 }

@@ -104,16 +104,10 @@ export const KERNEL_NAMES = [
   "writeBatchBuild",
 ] as const satisfies readonly KernelName[];
 
-/** The implementation that served a call; the debug build counts as wasm. */
-export const KERNEL_IMPLS = ["js", "wasm", "simd"] as const;
-export type KernelImpl = (typeof KERNEL_IMPLS)[number];
-
-/** kernel_calls_total{kernel,impl} as plain numbers. */
-export type KernelCalls = Readonly<Record<KernelName, Record<KernelImpl, number>>>;
+/** kernel_calls_total{kernel} as plain numbers. */
+export type KernelCalls = Record<KernelName, number>;
 
 /** Returns counters at zero. */
 export function newKernelCalls(): KernelCalls {
-  const calls = {} as Record<KernelName, Record<KernelImpl, number>>;
-  for (const name of KERNEL_NAMES) calls[name] = { js: 0, wasm: 0, simd: 0 };
-  return calls;
+  return Object.fromEntries(KERNEL_NAMES.map((name) => [name, 0])) as KernelCalls;
 }

@@ -16,26 +16,30 @@ export {
 export { readSlices, writeSlices } from "./block.js";
 export { columnsDecode } from "./columns.js";
 export { crc64Pairs, type PairsChecksum } from "./crc.js";
+export { crc64 } from "./crc_single.js";
 export {
-  KERNEL_IMPLS,
   KERNEL_NAMES,
   type KernelCalls,
   type KernelFunctions,
-  type KernelImpl,
   type KernelName,
 } from "./functions.js";
-export { crc64 } from "./js/crc.js";
+export type { Kernels } from "./kernels.js";
+export { type KeyPrefix, keyAppendTs, keySplitTs } from "./key.js";
+export {
+  chooseBuild,
+  DEFAULT_BACKEND,
+  type KernelBackend,
+  type KernelOptions,
+  loadKernels,
+} from "./loader.js";
+export { memcomparableDecode, memcomparableEncode } from "./memcomparable.js";
 export {
   memcomparableDecodedLength,
   memcomparableDecodeInto,
   memcomparableEncodeInto,
   memcomparableLength,
   memcomparableScan,
-} from "./js/memcomparable.js";
-export type { KernelBuild, Kernels } from "./kernels.js";
-export { type KeyPrefix, keyAppendTs, keySplitTs } from "./key.js";
-export { chooseBuild, type KernelModule, type KernelOptions, loadKernels } from "./loader.js";
-export { memcomparableDecode, memcomparableEncode } from "./memcomparable.js";
+} from "./memcomparable_single.js";
 export { mvccPoint, mvccScan } from "./mvcc_scan.js";
 export { pairsEncode } from "./pairs.js";
 export {

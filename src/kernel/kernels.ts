@@ -1,38 +1,19 @@
 /**
- * The kernels of one thread, and the choice between WebAssembly and twin for each call. Façades
- * (one file per kernel in this folder) validate arguments, choose and call; no other code calls
- * `wasm` or `js`.
+ * The kernels of one thread. A façade (one file for each kernel in this folder) checks the
+ * arguments, counts the call and makes it; no other code of the product calls `functions`.
  */
 import { assert } from "../base/index.js";
 import type { Arena } from "./arena.js";
-import type { KernelCalls, KernelFunctions, KernelImpl, KernelName } from "./functions.js";
+import type { KernelCalls, KernelFunctions } from "./functions.js";
 
-/** Values of KERNEL: twins only, or one of the three wasm builds. */
-export type KernelBuild = "js" | "debug" | "wasm" | "simd";
+/** The label `impl` of kernel_calls_total. It is "js" only where a test or bench runs the twins. */
+export type KernelImpl = "wasm" | "js";
 
 export interface Kernels {
-  readonly build: KernelBuild;
-  /** Label of calls that `wasm` serves. */
   readonly impl: KernelImpl;
   readonly arena: Arena;
-  readonly js: KernelFunctions;
-  /** Undefined when the build is "js". */
-  readonly wasm: KernelFunctions | undefined;
+  readonly functions: KernelFunctions;
   readonly calls: KernelCalls;
-}
-
-/**
- * Returns the implementation for a call of kernel `name`, and counts the call. `worthWasm` is false
- * if there are so few items that the twin is faster, according to the benchmark.
- */
-export function pick(kernels: Kernels, name: KernelName, worthWasm: boolean): KernelFunctions {
-  const { wasm } = kernels;
-  if (wasm === undefined || !worthWasm) {
-    kernels.calls[name].js++;
-    return kernels.js;
-  }
-  kernels.calls[name][kernels.impl]++;
-  return wasm;
 }
 
 /** Asserts what kernels trust: aligned tables, and an output area inside the arena. */

@@ -1,15 +1,7 @@
 /** Façade of the versioned-key kernels; strings and timestamps lie in linear memory. Hot path. */
 import { assert } from "../base/index.js";
 import { KEY_PREFIX_MAX } from "./abi.js";
-import { checkPlaces, type Kernels, pick } from "./kernels.js";
-
-/**
- * Fewest items for which wasm beats the twin in linear memory. Measured in ns a call, twin and SIMD
- * build, one build a process, best of 300, Node 20, x86-64:
- * append 159 and 56 for 1 item, 2051 and 157 for 16; split 21 and 25 for 1, 69 and 44 for 2.
- */
-const KEY_APPEND_WASM_MIN_ITEMS = 1;
-const KEY_SPLIT_WASM_MIN_ITEMS = 2;
+import { checkPlaces, type Kernels } from "./kernels.js";
 
 /** Bytes to put in front of every key. */
 export interface KeyPrefix {
@@ -37,7 +29,8 @@ export function keyAppendTs(
 ): number {
   checkPlaces(kernels, table | tsTable | outTable, out, outEnd);
   assert(prefix.length <= KEY_PREFIX_MAX, "a key prefix is short");
-  return pick(kernels, "keyAppendTs", count >= KEY_APPEND_WASM_MIN_ITEMS).keyAppendTs(
+  kernels.calls.keyAppendTs++;
+  return kernels.functions.keyAppendTs(
     table,
     tsTable,
     count,
@@ -64,11 +57,6 @@ export function keySplitTs(
   tsTable: number,
 ): number {
   assert(((table | tsTable | outTable) & 3) === 0, "tables are aligned");
-  return pick(kernels, "keySplitTs", count >= KEY_SPLIT_WASM_MIN_ITEMS).keySplitTs(
-    table,
-    count,
-    prefixLength,
-    outTable,
-    tsTable,
-  );
+  kernels.calls.keySplitTs++;
+  return kernels.functions.keySplitTs(table, count, prefixLength, outTable, tsTable);
 }

@@ -1,12 +1,5 @@
 /** Façade of the memcomparable kernels: batches of byte strings inside linear memory. Hot path. */
-import { checkPlaces, type Kernels, pick } from "./kernels.js";
-
-/**
- * Fewest items for which wasm beats the twin in linear memory. Measured in ns a call, twin and SIMD
- * build, one build a process, best of 300, Node 20, x86-64:
- * encode 169 and 15 for 1 item, 2314 and 98 for 16; decode 150 and 28, 2459 and 134.
- */
-const MEMCOMPARABLE_WASM_MIN_ITEMS = 1;
+import { checkPlaces, type Kernels } from "./kernels.js";
 
 /**
  * Encodes the `count` strings of slice table `table` into `[out, outEnd)`, one after the other, and
@@ -24,8 +17,8 @@ export function memcomparableEncode(
   desc: boolean,
 ): number {
   checkPlaces(kernels, table | outTable, out, outEnd);
-  const chosen = pick(kernels, "memcomparableEncode", count >= MEMCOMPARABLE_WASM_MIN_ITEMS);
-  return chosen.memcomparableEncode(table, count, outTable, out, outEnd, desc ? 1 : 0);
+  kernels.calls.memcomparableEncode++;
+  return kernels.functions.memcomparableEncode(table, count, outTable, out, outEnd, desc ? 1 : 0);
 }
 
 /**
@@ -43,6 +36,6 @@ export function memcomparableDecode(
   desc: boolean,
 ): number {
   checkPlaces(kernels, table | outTable, out, outEnd);
-  const chosen = pick(kernels, "memcomparableDecode", count >= MEMCOMPARABLE_WASM_MIN_ITEMS);
-  return chosen.memcomparableDecode(table, count, outTable, out, outEnd, desc ? 1 : 0);
+  kernels.calls.memcomparableDecode++;
+  return kernels.functions.memcomparableDecode(table, count, outTable, out, outEnd, desc ? 1 : 0);
 }

@@ -14,18 +14,8 @@ import {
   MVCC_ROWS,
   MVCC_ROWS_CAPACITY,
   MVCC_WRITES,
-  MVCC_WRITES_COUNT,
 } from "./abi.js";
-import { type Kernels, pick } from "./kernels.js";
-
-/**
- * Fewest entries (mvccScan) or items (mvccPoint) for which wasm beats the twin in linear memory.
- * bench/kernel/mvcc_scan.ts, ns an entry, twin and SIMD build, busy 2-core machine, Node 20: range of
- * 1,024 entries 422 and 52 with 1 version a key, 269 and 28 with 2, 155 and 10 with 8, 109 and 6 with
- * 64; one key of one version 849 and 111. Points, ns a key: 331 and 109 for 1, 315 and 35 for 128.
- */
-const MVCC_SCAN_WASM_MIN_ENTRIES = 1;
-const MVCC_POINT_WASM_MIN_ITEMS = 1;
+import type { Kernels } from "./kernels.js";
 
 /** Asserts what the kernels trust. */
 function check(kernels: Kernels, params: number): void {
@@ -53,8 +43,8 @@ function check(kernels: Kernels, params: number): void {
  */
 export function mvccScan(kernels: Kernels, params: number): number {
   check(kernels, params);
-  const entries = kernels.arena.u32[(params + MVCC_WRITES_COUNT) >> 2] as number;
-  return pick(kernels, "mvccScan", entries >= MVCC_SCAN_WASM_MIN_ENTRIES).mvccScan(params);
+  kernels.calls.mvccScan++;
+  return kernels.functions.mvccScan(params);
 }
 
 /**
@@ -67,5 +57,6 @@ export function mvccPoint(kernels: Kernels, params: number): number {
   const { u32 } = kernels.arena;
   const items = u32[(params + MVCC_ITEMS_COUNT) >> 2] as number;
   assert(items <= (u32[(params + MVCC_ROWS_CAPACITY) >> 2] as number), "each item has a row");
-  return pick(kernels, "mvccPoint", items >= MVCC_POINT_WASM_MIN_ITEMS).mvccPoint(params);
+  kernels.calls.mvccPoint++;
+  return kernels.functions.mvccPoint(params);
 }

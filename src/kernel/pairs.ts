@@ -1,5 +1,5 @@
 /** Façade of the pairs kernel: rows of a version scan become the pairs of a response. Hot path. */
-import { checkPlaces, type Kernels, pick } from "./kernels.js";
+import { checkPlaces, type Kernels } from "./kernels.js";
 
 /**
  * Returns the field `pairs` of a ScanResponse with `count` rows, as a view of the unused scratch
@@ -9,6 +9,7 @@ export function pairsEncode(kernels: Kernels, rows: number, count: number): Uint
   const { arena } = kernels;
   const { next, end } = arena.scratch;
   checkPlaces(kernels, rows, next, end);
-  const done = pick(kernels, "pairsEncode", true).pairsEncode(rows, count, next, end);
+  kernels.calls.pairsEncode++;
+  const done = kernels.functions.pairsEncode(rows, count, next, end);
   return done === count ? arena.u8.subarray(next, arena.outEnd) : undefined;
 }

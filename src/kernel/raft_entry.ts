@@ -2,14 +2,7 @@
  * Façade of the raft_entry kernels, which encode and decode raft log entries. Layouts:
  * assembly/raft_abi.ts. Hot path. Bytes of decoded rows are views into the frame.
  */
-import { checkPlaces, type Kernels, pick } from "./kernels.js";
-
-/**
- * Fewest items for which wasm beats the twin in linear memory. bench/kernel/raft_entry.ts, entries
- * of 256 bytes, ns an entry, twin and SIMD build, busy 2-core machine, Node 20: encode 367 and 141
- * for 1, 314 and 54 for 64.
- */
-const RAFT_ENTRY_WASM_MIN_ITEMS = 1;
+import { checkPlaces, type Kernels } from "./kernels.js";
 
 /**
  * Encodes `count` ENTRY rows one after the other at `out`; `outTable` gets their slices. Returns
@@ -25,8 +18,8 @@ export function raftEntryEncode(
   outEnd: number,
 ): number {
   checkPlaces(kernels, rows | outTable, out, outEnd);
-  const impl = pick(kernels, "raftEntryEncode", count >= RAFT_ENTRY_WASM_MIN_ITEMS);
-  return impl.raftEntryEncode(rows, count, outTable, out, outEnd);
+  kernels.calls.raftEntryEncode++;
+  return kernels.functions.raftEntryEncode(rows, count, outTable, out, outEnd);
 }
 
 /** Decodes the entries of a slice table. Returns count, or CORRUPT with `arena.errItem`. */
@@ -37,6 +30,6 @@ export function raftEntryDecode(
   rows: number,
 ): number {
   checkPlaces(kernels, table | rows, 0, 0);
-  const impl = pick(kernels, "raftEntryDecode", count >= RAFT_ENTRY_WASM_MIN_ITEMS);
-  return impl.raftEntryDecode(table, count, rows);
+  kernels.calls.raftEntryDecode++;
+  return kernels.functions.raftEntryDecode(table, count, rows);
 }

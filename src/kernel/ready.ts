@@ -3,14 +3,7 @@
  * group the round's messages by target store. Layouts: assembly/raft_abi.ts. Hot path.
  */
 import { assert } from "../base/index.js";
-import { checkPlaces, type Kernels, pick } from "./kernels.js";
-
-/**
- * Fewest items for which wasm beats the twin in linear memory. bench/kernel/ready.ts, batch and
- * groups together, ns a peer, twin and SIMD build, busy 2-core machine, Node 20: 1910 and 1046 for
- * 1 peer, 1423 and 198 for 16, 1287 and 110 for 256, 1145 and 159 for 1,024.
- */
-const READY_WASM_MIN_ITEMS = 1;
+import { checkPlaces, type Kernels } from "./kernels.js";
 
 /**
  * Builds one WriteBatch representation at `out` from `count` READY rows. Returns the number of rows
@@ -27,8 +20,8 @@ export function readyBatch(
   outEnd: number,
 ): number {
   checkPlaces(kernels, rows | entries, out, outEnd);
-  const impl = pick(kernels, "readyBatch", count >= READY_WASM_MIN_ITEMS);
-  return impl.readyBatch(rows, count, entries, out, outEnd);
+  kernels.calls.readyBatch++;
+  return kernels.functions.readyBatch(rows, count, entries, out, outEnd);
 }
 
 /**
@@ -45,6 +38,6 @@ export function readyGroup(
   order: number,
 ): number {
   assert(((targets | offsets | order) & 3) === 0, "tables are aligned");
-  const impl = pick(kernels, "readyGroup", count >= READY_WASM_MIN_ITEMS);
-  return impl.readyGroup(targets, count, stores, offsets, order);
+  kernels.calls.readyGroup++;
+  return kernels.functions.readyGroup(targets, count, stores, offsets, order);
 }

@@ -13,16 +13,8 @@ import {
   WRITE_ROW_VALUE_PTR,
 } from "./abi.js";
 import type { LinearMemory } from "./arena.js";
-import { type Kernels, pick } from "./kernels.js";
+import type { Kernels } from "./kernels.js";
 import type { KeyPrefix } from "./key.js";
-
-/**
- * Fewest items for which wasm beats the twin in linear memory. Measured in ns a call, twin and SIMD
- * build, one build a process, best of 300, Node 20, x86-64: 169 and 46 for 1 put of 16 and 100
- * bytes, 3261 and 384 for 16. For single changes from JavaScript arrays, the builder in
- * engine/write_batch.ts avoids the copy into linear memory.
- */
-const WRITE_BATCH_WASM_MIN_ITEMS = 1;
 
 /**
  * Fills row `item` of a table of changes. `op` is a WRITE_BATCH_ tag; pointers are addresses in
@@ -70,14 +62,8 @@ export function writeBatchBuild(
     "a key prefix does not end in 0xff",
   );
   assert(out <= outEnd && outEnd <= arena.scratch.end, "the output is inside the arena");
-  return pick(kernels, "writeBatchBuild", count >= WRITE_BATCH_WASM_MIN_ITEMS).writeBatchBuild(
-    rows,
-    count,
-    prefix.ptr,
-    prefix.length,
-    out,
-    outEnd,
-  );
+  kernels.calls.writeBatchBuild++;
+  return kernels.functions.writeBatchBuild(rows, count, prefix.ptr, prefix.length, out, outEnd);
 }
 
 assert(WRITE_ROW_SUFFIX_MAX >= 9, "an expiry and the flags of API V2 fit into the suffix");

@@ -8,7 +8,7 @@ import {
   type MetricsRegistry,
   snakeCase,
 } from "../base/index.js";
-import { KERNEL_IMPLS, KERNEL_NAMES, type Kernels } from "../kernel/index.js";
+import { KERNEL_NAMES, type Kernels } from "../kernel/index.js";
 
 /** Counters of the batch path, since the start. */
 export interface BatchCounters {
@@ -109,11 +109,13 @@ function registerKernels(registry: MetricsRegistry, kernels: Kernels): void {
     help: "Kernel calls by implementation.",
     labelNames: ["kernel", "impl"],
   });
-  const copies = KERNEL_NAMES.flatMap((kernel) =>
-    KERNEL_IMPLS.map((impl) => ({ kernel, impl, copy: growth(counter, { kernel, impl }) })),
-  );
+  const { impl, calls } = kernels;
+  const copies = KERNEL_NAMES.map((kernel) => ({
+    kernel,
+    copy: growth(counter, { kernel, impl }),
+  }));
   registry.onCollect(() => {
-    for (const { kernel, impl, copy } of copies) copy(kernels.calls[kernel][impl]);
+    for (const { kernel, copy } of copies) copy(calls[kernel]);
   });
 }
 

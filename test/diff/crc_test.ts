@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { concatBytes, utf8 } from "../../src/base/index.js";
 import { crc64, crc64Pairs, loadKernels, PAGE_BYTES } from "../../src/kernel/index.js";
 import { agree, bytesArbitrary, forAll, place } from "./support.js";
+import { TWINS } from "./twins/index.js";
 
 const CHECK = 0x995dc9bbdf1939fan;
 
@@ -80,15 +81,15 @@ test("many pairs, and none", () => {
 });
 
 test("the façade returns the sum, gives scratch back, and says when there is none", () => {
-  for (const build of ["js", "simd"] as const) {
-    const kernels = loadKernels({ build, memoryBytes: 8 * PAGE_BYTES });
+  for (const options of [{ backend: TWINS }, {}]) {
+    const kernels = loadKernels({ ...options, memoryBytes: 8 * PAGE_BYTES });
     const keys = place(kernels.arena, [utf8("1234")], 0);
     const values = place(kernels.arena, [utf8("56789")], 0);
     const before = kernels.arena.scratch.next;
-    assert.equal(crc64Pairs(kernels, keys, values, 1), { checksum: CHECK, bytes: 9 }, build);
-    assert.is(kernels.arena.scratch.next, before, build);
+    assert.equal(crc64Pairs(kernels, keys, values, 1), { checksum: CHECK, bytes: 9 }, kernels.impl);
+    assert.is(kernels.arena.scratch.next, before, kernels.impl);
     kernels.arena.scratch.reserve(kernels.arena.scratch.free - 8, 1);
-    assert.is(crc64Pairs(kernels, keys, values, 1), undefined, build);
+    assert.is(crc64Pairs(kernels, keys, values, 1), undefined, kernels.impl);
   }
 });
 

@@ -1,4 +1,4 @@
-/** memcomparable kernels: debug, release and SIMD against the twin; the twin against its inverse. */
+/** memcomparable kernels: all builds against the twin; the twin against its inverse. */
 import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,5 +1,5 @@
 /**
- * What every differential test of a kernel shares: the four implementations, dirty memory, and
+ * What every differential test of a kernel shares: the three implementations, dirty memory, and
  * inputs that vary contents, lengths, alignment, chunking and the room for output.
  */
 import * as fc from "fast-check";
@@ -14,27 +14,24 @@ import {
   SLICE_BYTES,
 } from "../../src/kernel/index.js";
 import { seedOf } from "../support/seeds.js";
+import { TWINS } from "./twins/index.js";
 
 const DIRT = 0xcc;
 const MEMORY_BYTES = 16 * PAGE_BYTES;
 const SEED = seedOf(20_240_817);
 
-/** The twin, then the three builds that must agree with it. */
-export const TWIN: Kernels = loadKernels({ build: "js", memoryBytes: MEMORY_BYTES });
-export const WASM_BUILDS: readonly Kernels[] = (["debug", "wasm", "simd"] as const).map((build) =>
-  loadKernels({ build, memoryBytes: MEMORY_BYTES }),
-);
-
-/** Returns the raw functions, without the façade's choice of implementation. */
-export function functionsOf(kernels: Kernels): KernelFunctions {
-  return kernels.wasm ?? kernels.js;
-}
+/** The twin, then the builds that must agree with it. */
+const TWIN = loadKernels({ backend: TWINS, memoryBytes: MEMORY_BYTES });
+const WASM_BUILDS = (["debug", "release"] as const).map((build) => ({
+  build,
+  kernels: loadKernels({ build, memoryBytes: MEMORY_BYTES }),
+}));
 
 /** Runs `run` on all implementations over dirty memory; each must observe what the twin does. */
 export function agree(run: (functions: KernelFunctions, arena: Arena) => unknown): unknown {
   const expected = onDirtyMemory(TWIN, run);
-  for (const kernels of WASM_BUILDS) {
-    assert.equal(onDirtyMemory(kernels, run), expected, `build ${kernels.build}`);
+  for (const { build, kernels } of WASM_BUILDS) {
+    assert.equal(onDirtyMemory(kernels, run), expected, `build ${build}`);
   }
   return expected;
 }
@@ -48,7 +45,7 @@ function onDirtyMemory(
     region.reset();
     arena.u8.fill(DIRT, region.start, region.end);
   }
-  return run(functionsOf(kernels), arena);
+  return run(kernels.functions, arena);
 }
 
 /** Checks a property over `arbitrary` with a fixed seed. */

@@ -62,7 +62,7 @@ async function checkFollow(program: string, batch: boolean): Promise<void> {
   assert.is(await node.stop(), 0, node.output());
 }
 
-/** The batch path's kernels ran in WebAssembly under this client's load, and not as twins. */
+/** The batch path's kernels ran in WebAssembly under this client's load. */
 async function assertWasmServed(status: string): Promise<void> {
   const metrics = await (await fetch(`http://${status}/metrics`)).text();
   const calls = (kernel: string): number => {
@@ -71,7 +71,7 @@ async function assertWasmServed(status: string): Promise<void> {
     );
     let sum = 0;
     for (const [, labels, count] of rows) {
-      if (/impl="(wasm|simd)"/.test(labels as string)) sum += Number(count);
+      if (/impl="wasm"/.test(labels as string)) sum += Number(count);
     }
     return sum;
   };

@@ -29,7 +29,7 @@ const FLAT_FOLDERS = new Set(["src/raft", "src/pd/schedule", "assembly"]);
 const PUBLISHED = /^src\/(client|testing)\//;
 
 test("file names are snake_case", () => {
-  const wrong = SOURCES.filter((path) => !/^[a-z0-9_]+(\.simd)?\.ts$/.test(basename(path)));
+  const wrong = SOURCES.filter((path) => !/^[a-z0-9_]+\.ts$/.test(basename(path)));
   assert.is(wrong.join("\n"), "");
 });
 
@@ -70,7 +70,7 @@ test("every kernel has its façade, twin, differential test and bench", () => {
   const missing = kernels.flatMap((name) =>
     [
       `src/kernel/${name}.ts`,
-      `src/kernel/js/${name}.ts`,
+      `test/diff/twins/${name}.ts`,
       `test/diff/${name}_test.ts`,
       `bench/kernel/${name}.ts`,
     ].filter((path) => !existsSync(join(ROOT, path))),

@@ -170,20 +170,18 @@ export interface StoreProcess {
 }
 
 /**
- * Starts a store process. `kernel`: a value for KERNEL; `program`: the store program of another
- * build.
+ * Starts a store process. `env`: further variables; `program`: the store program of another build.
  */
 async function startStoreProcess(
   {
     core = SERVER_CORE,
     ...options
   }: Pick<StoreJob, "binding" | "keys"> & Partial<StoreJob & { core: string }>,
-  kernel = "",
+  env = {},
   program = script("store"),
 ): Promise<StoreProcess> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-bench-"));
   const job: StoreJob = { ...STORE_DEFAULTS, path: join(directory, "db"), ...options };
-  const env = kernel === "" ? {} : { KERNEL: kernel };
   const args = [...profilerFlags(), program, JSON.stringify(job)];
   const child = new Child(pinned(core, process.execPath, args, env), directory);
   return { child, address: await child.read<StoreAddress>() };

@@ -4,8 +4,8 @@
  * here: which parts of a Ready must be written (raftstore/log/ready.ts).
  * Source: tikv raftstore/store/async_io/write.rs.
  *
- * A round that does not fit into linear memory is built by the kernel's JavaScript twin in separate
- * memory, with the same bytes and still as one write.
+ * A round that does not fit into linear memory is built by a second instance of the kernels with a
+ * larger memory, with the same bytes and still as one write.
  */
 import { assert, type Clock, EMPTY_BYTES, type Histogram } from "../../base/index.js";
 import {
@@ -114,12 +114,12 @@ function fits({ arena }: Kernels, { input, tables, output }: Sizes): boolean {
   return input <= arena.input.free && tables <= arena.scratch.free && output <= arena.output.free;
 }
 
-/** Returns JavaScript kernels with enough memory for a round of these sizes. */
+/** Returns kernels with enough memory for a round of these sizes. */
 function largeKernels({ input, tables, output }: Sizes): Kernels {
   const bytes = 3 * Math.max(input, tables, output) + 4 * PAGE_BYTES;
   const memoryBytes = Math.ceil(bytes / PAGE_BYTES) * PAGE_BYTES;
   const third = 1 / 3;
-  return loadKernels({ build: "js", memoryBytes, inputShare: third, outputShare: third });
+  return loadKernels({ memoryBytes, inputShare: third, outputShare: third });
 }
 
 class TableWriter {

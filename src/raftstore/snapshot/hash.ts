@@ -28,15 +28,14 @@ function loadHasher(): Hasher {
   return new WebAssembly.Instance(module).exports;
 }
 
-const hasher = loadHasher();
-let memory = new Uint8Array(hasher.mem.buffer);
+/** Loaded on first use, so that a Node without WebAssembly gets as far as the message that says so. */
+let hasher: Hasher | undefined;
 
 /** Returns XXH64 of `bytes`; `seed` is the hash of the previous chunk. */
 export function xxh64(bytes: Uint8Array, seed: bigint): bigint {
-  if (bytes.length > memory.length) {
-    hasher.mem.grow(Math.ceil((bytes.length - memory.length) / PAGE_BYTES));
-    memory = new Uint8Array(hasher.mem.buffer);
-  }
-  memory.set(bytes);
+  hasher ??= loadHasher();
+  const missing = bytes.length - hasher.mem.buffer.byteLength;
+  if (missing > 0) hasher.mem.grow(Math.ceil(missing / PAGE_BYTES));
+  new Uint8Array(hasher.mem.buffer).set(bytes);
   return BigInt.asUintN(64, hasher.xxh64(0, bytes.length, seed));
 }

@@ -1,6 +1,6 @@
 /**
- * Computes the CRC of pairs by kernel. Pairs are copied into linear memory in groups that fit; the
- * JS twin does a pair that is too large by itself. It enters the arena, so it must not be
+ * Computes the CRC of pairs by kernel. Pairs are copied into linear memory in groups that fit; a
+ * pair that is too large is summed in JavaScript. It enters the arena, so it must not be
  * called inside a scope of the arena (storage/read_pool.ts runs checksums in turns of their own).
  */
 import { assert } from "../../base/index.js";

@@ -9,6 +9,7 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { ON_TWINS_ENV } from "../../diff/twins/index.js";
 import { flagsOf } from "../draw/draw.js";
 import { PROCEDURES } from "../options.js";
 import { DRAWN_GATE, type FleetLine, hashOf, isFailure, runRange } from "./fleet.js";
@@ -35,7 +36,7 @@ test("a seed with several PDs again, alone and on the twins of the kernels: the 
   const run = runs.findLast(({ line }) => !isFailure(line) && line.cluster.includes("PDs"));
   assert.ok(run);
   const seed = Number(run.line.seed);
-  const again = await runRange(seed, seed + 1, { args: run.args, env: { KERNEL: "js" } });
+  const again = await runRange(seed, seed + 1, { args: run.args, env: ON_TWINS_ENV });
   assert.equal(again.map(hashOf), [hashOf(run.line)]);
 });
 

@@ -11,6 +11,7 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { ON_TWINS_ENV } from "../../diff/twins/index.js";
 import { FAULT_KINDS } from "../options.js";
 import { type FleetLine, GATE_SEEDS, hashOf, isFailure, runRange, seedShare } from "./fleet.js";
 
@@ -63,8 +64,7 @@ test("some seeds again, in other processes: the same hashes", async () => {
 });
 
 test("some on the twins of the kernels: the same hashes", async () => {
-  const env = { KERNEL: "js" };
-  for (const line of await runRange(share.from, share.againTo(ON_TWINS), { env })) {
+  for (const line of await runRange(share.from, share.againTo(ON_TWINS), { env: ON_TWINS_ENV })) {
     assert.is(hashOf(line), hashes.get(line.seed), `seed ${line.seed}`);
   }
 });

@@ -35,6 +35,7 @@ import type { ReadDelegate } from "../../../src/raftstore/index.js";
 import { RangePairs } from "../../../src/storage/read/ranges.js";
 import { BoundedSnapshot } from "../../../src/storage/region/kv_engine.js";
 import { TxnSnapshot } from "../../../src/storage/txn/snapshot.js";
+import { TWINS } from "../../diff/twins/index.js";
 import { columnExpr, functionExpr, parseExpression } from "../../support/copr/expressions.js";
 import { rowKey } from "../../support/copr/plans.js";
 import { newRow } from "../../support/copr/rows.js";
@@ -382,9 +383,7 @@ async function withEngine(rows: readonly Row[], use: (engine: Engine) => void): 
   }
 }
 
-const KERNELS: readonly Kernels[] = (["js", "simd"] as const).map((build) =>
-  loadKernels({ build }),
-);
+const KERNELS: readonly Kernels[] = [loadKernels({ backend: TWINS }), loadKernels()];
 
 test("queries over decoded rows see what those over single rows see", async () => {
   const seen = { decoded: 0 };
@@ -397,9 +396,9 @@ test("queries over decoded rows see what those over single rows see", async () =
         for (const query of queries) {
           const expected = answer(engine, query, openVersionScan);
           for (const kernels of KERNELS) {
-            const before = kernels.calls.columnsDecode[kernels.impl];
+            const before = kernels.calls.columnsDecode;
             assert.equal(answer(engine, query, openKernelScan(kernels, openVersionScan)), expected);
-            seen.decoded += kernels.calls.columnsDecode[kernels.impl] - before;
+            seen.decoded += kernels.calls.columnsDecode - before;
           }
         }
       }),

@@ -1,5 +1,9 @@
 /** Builds, their exports, the choice between them, and the arena's rules. */
-import { readFileSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TikvError } from "../../../src/base/index.js";
@@ -8,7 +12,6 @@ import {
   chooseBuild,
   HEADER_PTR,
   KERNEL_NAMES,
-  keySplitTs,
   linearMemory,
   loadKernels,
   memcomparableEncode,
@@ -16,6 +19,8 @@ import {
   readSlices,
   writeSlices,
 } from "../../../src/kernel/index.js";
+import { ON_TWINS_ENV, TWINS } from "../../diff/twins/index.js";
+import { ANY_PORTS } from "../../support/process/rutile.js";
 
 const SMALL = 8 * PAGE_BYTES;
 const WASM_FOLDER = new URL("../../../../wasm/", import.meta.url);
@@ -34,7 +39,7 @@ function isUnavailable(error: unknown): boolean {
   return error instanceof TikvError && error.code === "RUTILE:Kernel:Unavailable";
 }
 
-for (const file of ["debug.wasm", "release.wasm", "simd.wasm"]) {
+for (const file of ["debug.wasm", "release.wasm"]) {
   test(`${file} imports nothing and exports what is listed`, () => {
     const module = new WebAssembly.Module(readFileSync(new URL(file, WASM_FOLDER)));
     assert.equal(WebAssembly.Module.imports(module), []);
@@ -43,9 +48,13 @@ for (const file of ["debug.wasm", "release.wasm", "simd.wasm"]) {
   });
 }
 
-for (const build of ["js", "debug", "wasm", "simd"] as const) {
-  test(`build ${build}: memory has its final size and the façade counts calls`, () => {
-    const kernels = loadKernels({ build, memoryBytes: SMALL });
+for (const [name, options] of [
+  ["twins", { backend: TWINS }],
+  ["debug", { build: "debug" }],
+  ["release", { build: "release" }],
+] as const) {
+  test(`${name}: memory has its final size and the façade counts calls`, () => {
+    const kernels = loadKernels({ ...options, memoryBytes: SMALL });
     const { arena } = kernels;
     assert.is(arena.u8.length, SMALL);
     arena.enter();
@@ -56,31 +65,52 @@ for (const build of ["js", "debug", "wasm", "simd"] as const) {
     assert.is(arena.outEnd, start + 27);
     assert.is(readSlices(arena, outTable, 2)[0]?.join(), "1,0,0,0,0,0,0,0,248");
     arena.leave();
-    const { js, wasm, simd } = kernels.calls.memcomparableEncode;
-    assert.is(js + wasm + simd, 1);
-    assert.is(kernels.calls.memcomparableEncode[kernels.impl], 1);
-    assert.is(kernels.impl, build === "debug" ? "wasm" : build);
+    assert.is(kernels.calls.memcomparableEncode, 1);
+    assert.is(kernels.impl, name === "twins" ? "js" : "wasm");
   });
 }
 
-test("below its threshold a façade runs the twin, and counts it", () => {
-  const kernels = loadKernels({ build: "wasm", memoryBytes: SMALL });
-  const { arena } = kernels;
-  const table = writeSlices(arena, arena.input, [new Uint8Array(9), new Uint8Array(9)]);
-  const out = arena.scratch.reserve(32);
-  assert.is(keySplitTs(kernels, table, 1, 1, out, out + 16), 1);
-  assert.equal(kernels.calls.keySplitTs, { js: 1, wasm: 0, simd: 0 });
-  assert.is(keySplitTs(kernels, table, 2, 1, out, out + 16), 2);
-  assert.equal(kernels.calls.keySplitTs, { js: 1, wasm: 1, simd: 0 });
+test("every value of KERNEL but debug selects the release build; a wrong name is refused", () => {
+  for (const name of ["", "js", "wasm", "simd"]) assert.is(chooseBuild(name), "release", name);
+  assert.is(chooseBuild("debug"), "debug");
+  for (const name of ["native", "constructor"]) {
+    assert.throws(() => chooseBuild(name), isUnavailable);
+  }
 });
 
-test("KERNEL forces a build; a wrong name is refused", () => {
-  assert.is(chooseBuild("js"), "js");
-  assert.is(chooseBuild("wasm"), "wasm");
-  assert.is(chooseBuild("debug"), "debug");
-  assert.is(chooseBuild("simd"), "simd");
-  assert.is(chooseBuild(""), "simd");
-  assert.throws(() => chooseBuild("native"), isUnavailable);
+test("a process runs the twins in all its threads if a test asks for it, and only then", () => {
+  const kernel = new URL("../../../src/kernel/index.js", import.meta.url);
+  const folder = mkdtempSync(join(tmpdir(), "rutile-kernel-"));
+  const program = join(folder, "program.mjs");
+  writeFileSync(
+    program,
+    `import { isMainThread, Worker } from "node:worker_threads";
+    import { loadKernels } from "${kernel}";
+    console.log(loadKernels().impl);
+    if (isMainThread) new Worker(new URL(import.meta.url));`,
+  );
+  const implsWith = (env: object): string =>
+    execFileSync(process.execPath, [program], { env: { ...process.env, ...env } }).toString();
+  try {
+    assert.is(implsWith(ON_TWINS_ENV), "js\njs\n");
+    assert.is(implsWith({ KERNEL: "js" }), "wasm\nwasm\n");
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+});
+
+test("a store on a Node without WebAssembly says so and ends", () => {
+  const main = fileURLToPath(new URL("../../../../app/src/cli/main.js", import.meta.url));
+  const folder = mkdtempSync(join(tmpdir(), "rutile-kernel-"));
+  try {
+    const args = ["--jitless", main, "start", "--data-dir", folder, ...ANY_PORTS];
+    const { status, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
+    assert.match(stderr, /a store needs WebAssembly.*without --jitless/);
+    assert.not.match(stderr, /^\s+at /m, "no stack trace");
+    assert.is(status, 1);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
 });
 
 test("an oversize or broken memory size is a bug", () => {
@@ -90,7 +120,7 @@ test("an oversize or broken memory size is a bug", () => {
 });
 
 test("turns do not nest", () => {
-  const { arena } = loadKernels({ build: "js", memoryBytes: SMALL });
+  const { arena } = loadKernels({ memoryBytes: SMALL });
   arena.enter();
   assert.throws(() => arena.enter(), /one user at a time/);
   arena.leave();
@@ -98,7 +128,7 @@ test("turns do not nest", () => {
 });
 
 test("regions are disjoint, aligned, above the header and below the slack", () => {
-  const { arena } = loadKernels({ build: "js", memoryBytes: SMALL });
+  const { arena } = loadKernels({ memoryBytes: SMALL });
   assert.ok(arena.input.start > HEADER_PTR);
   assert.is(arena.input.end, arena.output.start);
   assert.is(arena.output.end, arena.scratch.start);
@@ -107,7 +137,7 @@ test("regions are disjoint, aligned, above the header and below the slack", () =
 });
 
 test("a full region says so and changes nothing", () => {
-  const { input } = loadKernels({ build: "js", memoryBytes: SMALL }).arena;
+  const { input } = loadKernels({ memoryBytes: SMALL }).arena;
   assert.is(input.reserve(3, 1), input.start);
   assert.is(input.reserve(8), input.start + 8, "aligned to 8");
   const before = input.next;
@@ -121,7 +151,7 @@ test("a full region says so and changes nothing", () => {
 });
 
 test("a debug turn poisons what it used", () => {
-  const { arena } = loadKernels({ build: "js", memoryBytes: SMALL, poison: true });
+  const { arena } = loadKernels({ memoryBytes: SMALL, poison: true });
   arena.enter();
   const at = arena.input.reserve(100);
   arena.u8.fill(1, at, at + 100);

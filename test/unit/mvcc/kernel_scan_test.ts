@@ -38,6 +38,7 @@ import { EncodedRows, encodePairs } from "../../../src/server/pairs_wire.js";
 import { BoundedSnapshot } from "../../../src/storage/region/kv_engine.js";
 import { TxnSnapshot } from "../../../src/storage/txn/snapshot.js";
 import { forAll } from "../../diff/support.js";
+import { TWINS } from "../../diff/twins/index.js";
 import {
   historyArbitrary,
   type KeyHistory,
@@ -49,7 +50,7 @@ import {
 /** Ample room and little of it, wasm and twin; poison shows reads of a turn that is over. */
 const KERNELS: readonly Kernels[] = [
   loadKernels({ memoryBytes: 4 << 20, poison: true }),
-  loadKernels({ memoryBytes: 1 << 20, poison: true, build: "js" }),
+  loadKernels({ memoryBytes: 1 << 20, poison: true, backend: TWINS }),
 ];
 
 const WHOLE_REGION = { region: { startKey: EMPTY_BYTES, endKey: EMPTY_BYTES } };

@@ -16,7 +16,7 @@ import { decodeFramePlain, raftMessageToWire } from "../../support/raft/wire.js"
 import { seedOf } from "../../support/seeds.js";
 
 const SEED = seedOf(20_240_901);
-const KERNELS = loadKernels({ build: "js", memoryBytes: 16 * PAGE_BYTES });
+const KERNELS = loadKernels({ memoryBytes: 16 * PAGE_BYTES });
 const CODEC = new MessageCodec(KERNELS);
 const LIMITS = { messagesMax: 256, bytesMax: 1 << 20 };
 
@@ -158,9 +158,9 @@ test("messages may be larger than the arena, and more than one call groups", () 
   assert.ok(again(framesOf(large)) === showMessage(large));
   const many = Array.from({ length: 10_000 }, (_, i) => appendTo(1 + (i % 7), i, 0, 0));
   const targets = many.map((_, i) => i % 3);
-  const before = KERNELS.calls.readyGroup.js;
+  const before = KERNELS.calls.readyGroup;
   const frames = CODEC.encodeFrames(many, targets, 3, LIMITS);
-  assert.is(KERNELS.calls.readyGroup.js - before, 3);
+  assert.is(KERNELS.calls.readyGroup - before, 3);
   for (const target of [0, 1, 2]) {
     const own = frames.filter((frame) => frame.target === target);
     const decoded = CODEC.decodeFrames(own.map(({ bytes }) => bytes)).flat();

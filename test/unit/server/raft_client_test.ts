@@ -84,15 +84,13 @@ test("send does not send; flush sends one frame to each store, grouped by one ke
   const [toStore2, toStore3] = net.streams;
   assert.ok(toStore2 !== undefined && toStore3 !== undefined);
   toStore3.written.length = 0;
-  const before = { ...KERNELS.calls.readyGroup };
+  const before = KERNELS.calls.readyGroup;
   for (let i = 0; i < 10; i++) client.send(appendTo(i + 1, 100 + i, 1, 10, 2 + (i % 2)));
   assert.is(toStore2.written.length + toStore3.written.length, 0);
   client.flush();
   assert.equal(received(toStore2.written), [[100, 102, 104, 106, 108]]);
   assert.equal(received(toStore3.written), [[101, 103, 105, 107, 109]]);
-  const after = KERNELS.calls.readyGroup;
-  const calls = after.js + after.wasm + after.simd;
-  assert.is(calls - (before.js + before.wasm + before.simd), 1);
+  assert.is(KERNELS.calls.readyGroup - before, 1);
 });
 
 test("messages that come before there is a connection go out with it", async () => {

@@ -13,7 +13,7 @@ import { type RaftCall, RaftServer } from "../../../src/server/raft/server.js";
 import { FakeDirectory, QUIET_LOGGER, RecordedEvents } from "../../support/raft/fake_raft_net.js";
 import { appendTo } from "../../support/raft/messages.js";
 
-const KERNELS = loadKernels({ build: "js", memoryBytes: 8 << 20 });
+const KERNELS = loadKernels({ memoryBytes: 8 << 20 });
 const CODEC = new MessageCodec(KERNELS);
 const LIMITS = { messagesMax: 256, bytesMax: 64 << 20 };
 

@@ -294,7 +294,7 @@ test("health feedback: as a command, and on messages once a second", async () =>
 });
 
 test("under load the WASM kernels serve, and most requests are hot", async () => {
-  const served = await startServed({ kernel: { build: "simd" }, enableRequestBatch: true });
+  const served = await startServed({ enableRequestBatch: true });
   const batches = [0, 1].map(() => new BatchClient(served.connect()));
   const { context } = served;
   await Promise.all(
@@ -310,8 +310,7 @@ test("under load the WASM kernels serve, and most requests are hot", async () =>
   const { calls } = served.kernels;
   const names = ["Decode", "Plan", "Collect", "Encode"] as const;
   for (const name of names) {
-    assert.ok(calls[`batchCommands${name}`].simd > 0, name);
-    assert.is(calls[`batchCommands${name}`].js, 0, name);
+    assert.ok(calls[`batchCommands${name}`] > 0, name);
   }
   const { gets, writes, cold, requests } = served.server.counters;
   assert.equal([gets, writes, cold, requests], [200, 200, 0, 400]);

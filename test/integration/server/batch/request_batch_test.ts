@@ -121,7 +121,7 @@ async function compare(seed: bigint, apiVersion: 0 | 1): Promise<void> {
     assert.ok(together.length > 0);
     assert.equal(together, alone);
     const [usedTogether, usedAlone] = sides.map(({ kernels: { calls } }) =>
-      FAST.filter((name) => Object.values(calls[name]).some((count) => count > 0)),
+      FAST.filter((name) => calls[name] > 0),
     );
     const isTxn = apiVersion === API_VERSION.V1;
     assert.equal(usedTogether, isTxn ? FAST : FAST.slice(0, 3));

@@ -179,7 +179,7 @@ test("hostile frames end their stream with a status; others go on", async () => 
   const pd = new FakeDirectory();
   const sender = await startRaftEnd(1, pd);
   const receiver = await startRaftEnd(2, pd);
-  const codec = new MessageCodec(loadKernels({ build: "js", memoryBytes: 4 << 20 }));
+  const codec = new MessageCodec(loadKernels({ memoryBytes: 4 << 20 }));
   const limits = { messagesMax: 99, bytesMax: 1 << 20 };
   const [good] = codec.encodeFrames([appendTo(9, 6, 1, 10)], [0], 1, limits);
   assert.ok(good !== undefined);

@@ -9,6 +9,7 @@ import { utf8, utf8Decode } from "../../../../src/base/index.js";
 import { API_VERSION } from "../../../../src/codec/index.js";
 import { crc64 } from "../../../../src/kernel/index.js";
 import { fromBigInt, type kvrpcpb, type tikvpb, toBigInt } from "../../../../src/pb/index.js";
+import { TWINS } from "../../../diff/twins/index.js";
 import { ENABLE_REQUEST_BATCH } from "../../../support/server/request_batch.js";
 import {
   BatchClient,
@@ -61,9 +62,12 @@ const k = utf8;
 const texts = (pairs: unknown): string[] =>
   (pairs as kvrpcpb.KvPair[]).map(({ key, value }) => `${utf8Decode(key)}=${utf8Decode(value)}`);
 
-for (const build of ["js", "simd"] as const) {
-  test(`put, get, delete, batches, scans and ranges answer alike in both ways (${build})`, async () => {
-    const served = await startServed({ kernel: { build } });
+for (const [impl, kernel] of [
+  ["js", { backend: TWINS }],
+  ["wasm", {}],
+] as const) {
+  test(`put, get, delete, batches, scans and ranges answer alike in both ways (${impl})`, async () => {
+    const served = await startServed({ kernel });
     for (const [way, call] of ways(served, served.connect())) {
       assert.equal({ ...(await call("RawPut", { key: k("a"), value: k("1") })) }, {}, way);
       await call("RawPut", { key: k("empty"), value: k("") });
@@ -108,8 +112,8 @@ for (const build of ["js", "simd"] as const) {
     const { gets, writes } = served.server.counters;
     assert.is(gets > 0, ENABLE_REQUEST_BATCH, "the hot path served gets");
     assert.is(writes > 0, ENABLE_REQUEST_BATCH, "the hot path served writes");
-    const impl = build === "js" ? "js" : "simd";
-    assert.ok(served.kernels.calls.batchCommandsEncode[impl] > 0, "the kernel that was asked for");
+    assert.is(served.kernels.impl, impl);
+    assert.ok(served.kernels.calls.batchCommandsEncode > 0);
     await served.stop();
   });
 }

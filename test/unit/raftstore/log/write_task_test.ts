@@ -1,11 +1,11 @@
-/** @variants KERNEL=js,debug,simd */
+/** @variants KERNEL=debug,wasm */
 /** A round's rows as one write batch: its records, the twin's bytes, rounds that are too large. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, toHex } from "../../../../src/base/index.js";
 import { raftLogKey, raftStateKey, regionStateKey } from "../../../../src/codec/index.js";
 import { cfKey, writeRecords } from "../../../../src/engine/index.js";
-import { loadKernels } from "../../../../src/kernel/index.js";
+import { type KernelOptions, loadKernels } from "../../../../src/kernel/index.js";
 import { decodeEntry } from "../../../../src/raft/index.js";
 import type { PeerMsg } from "../../../../src/raftstore/index.js";
 import {
@@ -14,6 +14,7 @@ import {
   type WriteRow,
 } from "../../../../src/raftstore/log/write_task.js";
 import { decodeRaftLocalState } from "../../../../src/raftstore/types/local_state.js";
+import { TWINS } from "../../../diff/twins/index.js";
 
 function row(regionId: number, first: number, count: number, bytes = 20): WriteRow {
   const entries = Array.from({ length: count }, (_, i) => ({
@@ -28,8 +29,12 @@ function row(regionId: number, first: number, count: number, bytes = 20): WriteR
   return { regionId, cutFrom: first, cutTo: first, entries, raftState, snapshot: undefined };
 }
 
-function encoded(rows: readonly WriteRow[], memoryBytes = MIB, build?: "js"): Uint8Array {
-  const kernels = loadKernels(build === undefined ? { memoryBytes } : { memoryBytes, build });
+function encoded(
+  rows: readonly WriteRow[],
+  memoryBytes = MIB,
+  options: KernelOptions = {},
+): Uint8Array {
+  const kernels = loadKernels({ ...options, memoryBytes });
   let bytes: Uint8Array | undefined;
   encodeRound(kernels, rows, (view) => {
     bytes = view.slice();
@@ -83,7 +88,7 @@ test("a snapshot cuts the old log and leaves its three states", () => {
 test("the twin makes the same bytes, and so does a round that does not fit", () => {
   const rows = [row(2, 6, 100), row(300, 2 ** 40, 50, 333), row(2 ** 45, 77, 3, 0)];
   const bytes = encoded(rows);
-  assert.ok(Buffer.compare(encoded(rows, MIB, "js"), bytes) === 0);
+  assert.ok(Buffer.compare(encoded(rows, MIB, { backend: TWINS }), bytes) === 0);
   const large = [row(2, 6, 8, 200_000), row(3, 6, 1, MIB)];
   assert.ok(Buffer.compare(encoded(large), encoded(large, 64 * MIB)) === 0);
 });

@@ -2,7 +2,7 @@
  * Twin of assembly/batch_commands_plan.ts and its specification: sorts the commands of a turn into
  * gets, writes and those for the slow path, and turns values into response rows.
  */
-import { U32_MAX } from "../../base/index.js";
+import { U32_MAX } from "../../../src/base/index.js";
 import {
   BATCH_COMMAND_BYTES,
   BATCH_COMMAND_CMD,
@@ -87,8 +87,8 @@ import {
   WRITE_ROW_SUFFIX_LENGTH,
   WRITE_ROW_VALUE_LENGTH,
   WRITE_ROW_VALUE_PTR,
-} from "../abi.js";
-import type { LinearMemory } from "../arena.js";
+} from "../../../src/kernel/abi.js";
+import type { LinearMemory } from "../../../src/kernel/arena.js";
 import { byteAt, copyBytes, put, putByte, putU32Be, u32Be, use, word } from "./linear.js";
 
 /** Length of the expiry time after a V1TTL value. */

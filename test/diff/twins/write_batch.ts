@@ -1,5 +1,5 @@
 /** Twin of assembly/write_batch.ts: a WriteBatch representation from a table of changes. */
-import { compareBytes } from "../../base/index.js";
+import { compareBytes } from "../../../src/base/index.js";
 import {
   CORRUPT,
   HEADER_ERR_ITEM,
@@ -19,8 +19,8 @@ import {
   WRITE_ROW_SUFFIX_MAX,
   WRITE_ROW_VALUE_LENGTH,
   WRITE_ROW_VALUE_PTR,
-} from "../abi.js";
-import type { LinearMemory } from "../arena.js";
+} from "../../../src/kernel/abi.js";
+import type { LinearMemory } from "../../../src/kernel/arena.js";
 
 /** Bytes of `value` as a varint. */
 function varintLength(value: number): number {

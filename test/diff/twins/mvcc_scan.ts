@@ -77,8 +77,8 @@ import {
   SLICE_ABSENT,
   SLICE_BYTES,
   TS_BYTES,
-} from "../abi.js";
-import type { LinearMemory } from "../arena.js";
+} from "../../../src/kernel/abi.js";
+import type { LinearMemory } from "../../../src/kernel/arena.js";
 import { byteAt, copyBytes, put, putByte, putU32Be, use, word } from "./linear.js";
 import {
   judgeLock,

@@ -36,8 +36,8 @@ import {
   MVCC_ROW_VALUE_LENGTH,
   MVCC_ROW_VALUE_PTR,
   OUT_FULL,
-} from "../abi.js";
-import { alignUp, type LinearMemory } from "../arena.js";
+} from "../../../src/kernel/abi.js";
+import { alignUp, type LinearMemory } from "../../../src/kernel/arena.js";
 import { byteAt, copyBytes, put, putByte, u32Be, use, word } from "./linear.js";
 
 const TWO_32 = 2 ** 32;

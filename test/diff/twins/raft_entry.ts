@@ -17,8 +17,8 @@ import {
   HEADER_OUT_END,
   OUT_FULL,
   SLICE_BYTES,
-} from "../abi.js";
-import type { LinearMemory } from "../arena.js";
+} from "../../../src/kernel/abi.js";
+import type { LinearMemory } from "../../../src/kernel/arena.js";
 import { copyBytes, fill, put, putByte, use, word } from "./linear.js";
 import {
   high,

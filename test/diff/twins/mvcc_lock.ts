@@ -2,7 +2,7 @@
  * Twin of assembly/mvcc_lock.ts: lock records, and whether one blocks a reader.
  * Source: tikv txn_types/src/lock.rs check_ts_conflict.
  */
-import { U32_MAX } from "../../base/index.js";
+import { U32_MAX } from "../../../src/base/index.js";
 import {
   MVCC_ACCESS,
   MVCC_ACCESS_COUNT,
@@ -12,9 +12,9 @@ import {
   MVCC_FLAGS,
   MVCC_ISOLATION_MASK,
   MVCC_SI,
-} from "../abi.js";
+} from "../../../src/kernel/abi.js";
+import { memcomparableLength } from "../../../src/kernel/memcomparable_single.js";
 import { byteAt, word } from "./linear.js";
-import { memcomparableLength } from "./memcomparable.js";
 import { found, isGreater, loadPairBe, readVar, setPair, type U64Pair } from "./mvcc_write.js";
 
 const PUT = 0x50;

@@ -3,7 +3,7 @@
  * messages to tables of contexts, commands and sub rows.
  */
 
-import { U32_MAX, utf8 } from "../../base/index.js";
+import { U32_MAX, utf8 } from "../../../src/base/index.js";
 import {
   BATCH_COMMAND_BODY_LENGTH,
   BATCH_COMMAND_BODY_PTR,
@@ -62,8 +62,8 @@ import {
   BATCH_STATUS_TOO_MANY,
   BATCH_SUB_BYTES,
   CMD_EMPTY,
-} from "../abi.js";
-import type { LinearMemory } from "../arena.js";
+} from "../../../src/kernel/abi.js";
+import type { LinearMemory } from "../../../src/kernel/arena.js";
 import { byteAt, fill, put, use, word } from "./linear.js";
 import { high, low, pos, readLength, readTag, readVarint, seek, skipField } from "./protobuf.js";
 

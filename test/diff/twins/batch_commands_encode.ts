@@ -37,8 +37,8 @@ import {
   HEADER_NEEDED,
   SLICE_ABSENT,
   SLICE_BYTES,
-} from "../abi.js";
-import type { LinearMemory } from "../arena.js";
+} from "../../../src/kernel/abi.js";
+import type { LinearMemory } from "../../../src/kernel/arena.js";
 import { copyBytes, fill, put, putByte, use, word } from "./linear.js";
 import { varintSize, writeVarint, writeVarint64 } from "./protobuf.js";
 

@@ -1,6 +1,14 @@
-/** Binds all twins to one memory, which gives them the signatures of the WebAssembly exports. */
-import type { LinearMemory } from "../arena.js";
-import type { KernelFunctions } from "../functions.js";
+/**
+ * The twins: each kernel once more in TypeScript, with the same arguments, results and layouts. They
+ * are the specification that the differential tests hold the WebAssembly to, and the JavaScript
+ * that the benches compare it with. They are no part of the product.
+ */
+import {
+  type KernelBackend,
+  type KernelFunctions,
+  type LinearMemory,
+  linearMemory,
+} from "../../../src/kernel/index.js";
 import {
   batchCommandsCollect,
   batchCommandsDecode,
@@ -17,8 +25,22 @@ import { raftEntryDecode, raftEntryEncode } from "./raft_entry.js";
 import { readyBatch, readyGroup } from "./ready.js";
 import { writeBatchBuild } from "./write_batch.js";
 
-/** Returns the twins, bound to `memory`. */
-export function bindTwins(memory: LinearMemory): KernelFunctions {
+/** For `loadKernels({ backend: TWINS })`. */
+export const TWINS: KernelBackend = {
+  impl: "js",
+  instantiate(memoryBytes) {
+    const memory = linearMemory(new ArrayBuffer(memoryBytes));
+    return { memory, functions: bindTwins(memory) };
+  },
+};
+
+/** Variables with which a Node process, threads included, runs the twins in place of WebAssembly. */
+export const ON_TWINS_ENV = {
+  NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ""} --import=${new URL("preload.js", import.meta.url)}`,
+};
+
+/** Binds all twins to one memory, which gives them the signatures of the WebAssembly exports. */
+function bindTwins(memory: LinearMemory): KernelFunctions {
   return {
     batchCommandsDecode: batchCommandsDecode.bind(undefined, memory),
     batchCommandsPlan: batchCommandsPlan.bind(undefined, memory),

@@ -13,14 +13,14 @@ import {
   PAIR_TAG,
   PAIR_TAG_KEY,
   PAIR_TAG_VALUE,
-} from "../abi.js";
-import type { LinearMemory } from "../arena.js";
-import { copyBytes, put, putByte, use, word } from "./linear.js";
+} from "../../../src/kernel/abi.js";
+import type { LinearMemory } from "../../../src/kernel/arena.js";
 import {
   memcomparableDecodedLength,
   memcomparableDecodeInto,
   memcomparableScan,
-} from "./memcomparable.js";
+} from "../../../src/kernel/memcomparable_single.js";
+import { copyBytes, put, putByte, use, word } from "./linear.js";
 import { varintSize, writeVarint } from "./protobuf.js";
 
 function fieldBytes(length: number): number {

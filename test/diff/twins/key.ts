@@ -9,9 +9,12 @@ import {
   HEADER_OUT_END,
   OUT_FULL,
   TS_BYTES,
-} from "../abi.js";
-import type { LinearMemory } from "../arena.js";
-import { memcomparableEncodeInto, memcomparableLength } from "./memcomparable.js";
+} from "../../../src/kernel/abi.js";
+import type { LinearMemory } from "../../../src/kernel/arena.js";
+import {
+  memcomparableEncodeInto,
+  memcomparableLength,
+} from "../../../src/kernel/memcomparable_single.js";
 
 /** Twin of the kernel of this name. */
 export function keyAppendTs(
