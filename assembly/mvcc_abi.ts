@@ -129,6 +129,14 @@ export const MVCC_CONFLICT_WRITE = 5;
 export const MVCC_MORE = 6;
 /** As MVCC_MORE, and the last record says that the data are at start ts, many versions below. */
 export const MVCC_JUMP = 7;
+/**
+ * A Put that expires after the read's timestamp, or at any time if that is the largest one. The value
+ * is its write record; with commit ts 0, its lock record.
+ */
+export const MVCC_EXPIRING = 8;
+
+/** First byte of a lock or write record of a Put that expires; a u64 follows. PERSISTED. */
+export const MVCC_EXPIRING_PUT = 0x45;
 
 /*
  * Item of mvccPoint, 24 bytes: +0 key · +4 length · +8 first entry · +12 entries, with

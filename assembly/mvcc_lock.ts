@@ -14,7 +14,7 @@ import {
   MVCC_ISOLATION_MASK,
   MVCC_SI,
 } from "./mvcc_abi";
-import { readVar, varValue } from "./mvcc_write";
+import { readType, readVar, recordType, varValue } from "./mvcc_write";
 
 const PUT: u32 = 0x50;
 const DELETE: u32 = 0x44;
@@ -110,14 +110,16 @@ function readField(tag: u32, at: usize, end: usize): usize {
 export function parseLock(at: usize, length: usize): bool {
   const end = at + length;
   if (length == 0) return false;
-  const type = <u32>load<u8>(at);
+  at = readType(at, end);
+  if (at == 0) return false;
+  const type = recordType;
   if (type == SHARED) {
     // A shared lock blocks no reader, so its list need not be parsed.
     lockType = type;
     return true;
   }
   if (type != PUT && type != DELETE && type != LOCK && type != PESSIMISTIC) return false;
-  at = readCompact(at + 1, end);
+  at = readCompact(at, end);
   if (at == 0) return false;
   primary = compact;
   primaryLength = compactLength;

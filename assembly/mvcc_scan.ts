@@ -24,6 +24,7 @@ import {
   MVCC_DEFAULTS,
   MVCC_DEFAULTS_DONE,
   MVCC_ERR_CF,
+  MVCC_EXPIRING,
   MVCC_FLAG_KEY_ONLY,
   MVCC_FLAG_LOCKS_END,
   MVCC_FLAG_REVERSE,
@@ -92,6 +93,7 @@ import {
   parseLock,
 } from "./mvcc_lock";
 import {
+  expiresTs,
   lastChangeTs,
   lastChangeVersions,
   parseWrite,
@@ -169,6 +171,14 @@ function compareBytes(a: usize, aLength: usize, b: usize, bLength: usize): i32 {
   return <i32>aLength - <i32>bLength;
 }
 
+/** Returns the outcome of the Put that was parsed last from a record, and that expires. */
+function checkExpiry(record: usize, length: u32, readTs: u64): i32 {
+  if (expiresTs <= readTs && readTs != u64.MAX_VALUE) return MVCC_NONE;
+  value = record;
+  valueLength = length;
+  return MVCC_EXPIRING;
+}
+
 /**
  * Checks one version. Returns an outcome, or UNDECIDED if the reader skips the version. A fenced
  * version, or a lock without data below it, ends the walk with MVCC_NONE.
@@ -191,7 +201,8 @@ function checkVersion(row: usize, readTs: u64, isolation: u32): i32 {
     value = writeShort;
     valueLength = writeShortLength;
     startTs = writeStartTs;
-    return MVCC_VALUE;
+    if (expiresTs == 0) return MVCC_VALUE;
+    return checkExpiry(record, load<u32>(row, ENTRY_ROW_VALUE_LENGTH), readTs);
   }
   if (writeType == WRITE_DELETE) return MVCC_NONE;
   if (lastChangeTs == 0 && lastChangeVersions != 0) return MVCC_NONE;
@@ -264,6 +275,7 @@ function readLock(
   if (judgement == LOCK_IS_READ) {
     value = lockShort;
     valueLength = lockShortLength;
+    if (expiresTs != 0) return checkExpiry(record, <u32>recordLength, readTs);
     return lockPuts() ? MVCC_VALUE : MVCC_NONE;
   }
   value = record;
@@ -301,7 +313,7 @@ function putRow(params: usize, outcome: i32, key: usize, length: usize): bool {
       outcome = MVCC_DEFAULT;
       at = defaultsDone++;
     }
-  } else if (outcome != MVCC_LOCKED && outcome != MVCC_CONFLICT_LOCK) {
+  } else if (outcome != MVCC_LOCKED && outcome != MVCC_CONFLICT_LOCK && outcome != MVCC_EXPIRING) {
     at = 0;
     bytes = 0;
     if (outcome != MVCC_CONFLICT_WRITE) {

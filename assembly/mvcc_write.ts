@@ -4,6 +4,7 @@
  * test/diff/twins/mvcc_write.ts. Hot path.
  */
 import { loadU64Be } from "./bytes";
+import { MVCC_EXPIRING_PUT } from "./mvcc_abi";
 
 export const WRITE_PUT: u32 = 0x50;
 export const WRITE_DELETE: u32 = 0x44;
@@ -20,6 +21,8 @@ export let writeFence: u64 = 0;
 /** (0, 0) = unknown. */
 export let lastChangeTs: u64 = 0;
 export let lastChangeVersions: u64 = 0;
+/** Of the write or lock record parsed last; 0 = never. */
+export let expiresTs: u64 = 0;
 /** The number that `readVar` read. */
 export let varValue: u64 = 0;
 
@@ -40,6 +43,25 @@ export function readVar(at: usize, end: usize): usize {
   return 0;
 }
 
+/** The type that `readType` read. */
+export let recordType: u32 = 0;
+
+// @ts-ignore: decorator
+@inline
+/**
+ * Reads the type of a write or lock record that is not empty into recordType and expiresTs. Returns
+ * the address after it, 0 if cut.
+ */
+export function readType(at: usize, end: usize): usize {
+  recordType = <u32>load<u8>(at);
+  expiresTs = 0;
+  if (recordType != <u32>MVCC_EXPIRING_PUT) return at + 1;
+  if (end - at < 9) return 0;
+  recordType = WRITE_PUT;
+  expiresTs = loadU64Be(at + 1);
+  return at + 9;
+}
+
 /**
  * Parses a record up to its first unknown tag. Returns false if it is truncated or its type is
  * unknown.
@@ -47,11 +69,12 @@ export function readVar(at: usize, end: usize): usize {
 export function parseWrite(at: usize, length: usize): bool {
   const end = at + length;
   if (length == 0) return false;
-  const type = <u32>load<u8>(at);
+  at = readType(at, end);
+  const type = recordType;
   const known =
     type == WRITE_PUT || type == WRITE_DELETE || type == WRITE_LOCK || type == WRITE_ROLLBACK;
-  if (!known) return false;
-  at = readVar(at + 1, end);
+  if (!known || at == 0) return false;
+  at = readVar(at, end);
   if (at == 0) return false;
   writeType = type;
   writeStartTs = varValue;

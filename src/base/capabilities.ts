@@ -20,6 +20,8 @@ export const CAPABILITIES = {
   merge: { isLasting: true },
   /** Lock records with several holders. */
   "shared-lock": { isLasting: true },
+  /** Lock and write records of transactional values that expire. */
+  "txn-expiry": { isLasting: true },
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;
@@ -27,7 +29,7 @@ export type Capability = keyof typeof CAPABILITIES;
 export const OWN_CAPABILITIES = Object.keys(CAPABILITIES) as readonly Capability[];
 
 /**
- * The version of this program and what it understands, such as "rutile-0.2.0+hibernate.merge". A
+ * The version of this program and what it understands, such as "rutile-0.3.0+hibernate.merge". A
  * store registers with it as its `git_hash`. Every PD, also the oldest, keeps that field and replaces
  * it at each registration, so it is true whichever member is upgraded first or goes back.
  */

@@ -17,10 +17,10 @@ export function isGiven<T>(option: T | null | undefined): option is T {
   return option !== undefined && option !== null;
 }
 
-/** For calls that write transactional pairs, or begin or end such writes. */
+/** For calls of transactions that could be taken to set the expiry of the pairs that they write. */
 export const NO_EXPIRY: OptionRule = ({ ttlSeconds }) =>
   ttlSeconds
-    ? "ttlSeconds: the pairs of a transaction cannot expire; leave it out, or write raw pairs"
+    ? "ttlSeconds: this call sets no expiry by that option; give it to each put or insert"
     : undefined;
 
 /** For calls that always read values. */

@@ -16,6 +16,7 @@ export {
   rangeModeOf,
   ttlEnabled,
 } from "./api_version.js";
+export { hasExpired } from "./expiry.js";
 export * from "./key.js";
 export * from "./keys.js";
 export {

@@ -7,12 +7,15 @@
  *   a async commit (varu64 n, n compact bytes) · r rollback_ts (varu64 n, n u64) ·
  *   l last_change (u64, varu64) · s txn_source varu64 · F locked with conflict · g generation u64
  *
+ * A Put that expires has a longer type: see expiry.ts.
+ *
  * A shared lock is a list of its holders' locks, in any order:
  *
  *   H · i flags(1), if there are any · h varu64 n, n compact bytes, each a record as above
  */
 import { assert, EMPTY_BYTES } from "../base/index.js";
 import { codecError } from "./error.js";
+import { beginRecord, EXPIRING_PUT } from "./expiry.js";
 import { RecordReader } from "./record_reader.js";
 import { RecordWriter } from "./record_writer.js";
 
@@ -61,6 +64,8 @@ export interface Lock {
   readonly txnSource: bigint;
   readonly isLockedWithConflict: boolean;
   readonly generation: bigint;
+  /** Of a Put: when its value expires, once it is committed. 0n = never. */
+  readonly expiresTs: bigint;
   /**
    * Only in a shared lock: the locks of its holders. Its other fields are those of the oldest one.
    */
@@ -87,6 +92,7 @@ export function newLock(
     txnSource: 0n,
     isLockedWithConflict: false,
     generation: 0n,
+    expiresTs: 0n,
     useOnePc: false,
     ...fields,
   };
@@ -114,7 +120,7 @@ const LOCK_TYPES: ReadonlySet<number> = new Set(Object.values(LOCK_TYPE));
 export function encodeLock(lock: Lock): Uint8Array {
   if (lock.type === LOCK_TYPE.shared) return encodeShared(lock);
   const { shortValue, secondaries, rollbackTs, lastChange } = lock;
-  const out = new RecordWriter().byte(lock.type).compactBytes(lock.primary);
+  const out = beginRecord(lock.type, lock.expiresTs).compactBytes(lock.primary);
   out.varU64(lock.startTs).varU64(lock.ttl);
   if (shortValue !== undefined) {
     assert(shortValue.length <= SHORT_VALUE_MAX_BYTES, "a value in a record is short");
@@ -195,7 +201,9 @@ function readHolder(reader: RecordReader): Lock {
  */
 export function parseLock(record: Uint8Array): Lock {
   const reader = new RecordReader(record);
-  const type = reader.byte();
+  const first = reader.byte();
+  const type = first === EXPIRING_PUT ? LOCK_TYPE.put : first;
+  const expiresTs = first === EXPIRING_PUT ? reader.u64() : 0n;
   if (!LOCK_TYPES.has(type)) throw codecError("KV:Codec:Io", `a lock of unknown type ${type}`);
   if (type === LOCK_TYPE.shared) return readShared(reader);
   const primary = reader.compactBytes();
@@ -207,6 +215,7 @@ export function parseLock(record: Uint8Array): Lock {
     startTs,
     ttl,
   });
+  fields.expiresTs = expiresTs;
   while (!reader.ended && readField(reader, fields));
   return fields;
 }

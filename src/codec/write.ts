@@ -5,9 +5,12 @@
  *
  *   type(1) · varu64 start_ts · v short value (u8 length) · R overlapped rollback ·
  *   F gc_fence u64 · l last_change (u64, varu64) · S txn_source varu64
+ *
+ * A Put that expires has a longer type: see expiry.ts.
  */
 import { assert } from "../base/index.js";
 import { codecError } from "./error.js";
+import { beginRecord, EXPIRING_PUT } from "./expiry.js";
 import {
   LAST_CHANGE_UNKNOWN,
   type LastChange,
@@ -15,7 +18,6 @@ import {
   SHORT_VALUE_MAX_BYTES,
 } from "./lock.js";
 import { RecordReader } from "./record_reader.js";
-import { RecordWriter } from "./record_writer.js";
 
 /** PERSISTED: do not renumber. */
 export const WRITE_TYPE = { put: 0x50, delete: 0x44, lock: 0x4c, rollback: 0x52 } as const;
@@ -34,6 +36,8 @@ export interface Write {
   readonly gcFence: bigint | undefined;
   readonly lastChange: LastChange;
   readonly txnSource: bigint;
+  /** Of a Put: reads at this timestamp and later see no value. 0n = never. */
+  readonly expiresTs: bigint;
 }
 
 /** Returns a write record with all optional fields absent, changed by `fields`. */
@@ -44,6 +48,7 @@ export function newWrite(fields: Pick<Write, "type" | "startTs"> & Partial<Write
     gcFence: undefined,
     lastChange: LAST_CHANGE_UNKNOWN,
     txnSource: 0n,
+    expiresTs: 0n,
     ...fields,
   };
 }
@@ -73,7 +78,7 @@ const WRITE_TYPES: ReadonlySet<number> = new Set(Object.values(WRITE_TYPE));
 /** Returns the record of a write. */
 export function encodeWrite(write: Write): Uint8Array {
   const { shortValue, gcFence, lastChange, txnSource } = write;
-  const out = new RecordWriter().byte(write.type).varU64(write.startTs);
+  const out = beginRecord(write.type, write.expiresTs).varU64(write.startTs);
   if (shortValue !== undefined) {
     assert(shortValue.length <= SHORT_VALUE_MAX_BYTES, "a value in a record is short");
     out.byte(TAG.shortValue).byte(shortValue.length).raw(shortValue);
@@ -93,12 +98,15 @@ export function encodeWrite(write: Write): Uint8Array {
  */
 export function parseWrite(record: Uint8Array): Write {
   const reader = new RecordReader(record);
-  const type = reader.byte();
+  const first = reader.byte();
+  const type = first === EXPIRING_PUT ? WRITE_TYPE.put : first;
+  const expiresTs = first === EXPIRING_PUT ? reader.u64() : 0n;
   if (!WRITE_TYPES.has(type)) throw codecError("KV:Codec:Io", `a write of unknown type ${type}`);
   const fields: { -readonly [F in keyof Write]: Write[F] } = newWrite({
     type: type as WriteType,
     startTs: reader.varU64(),
   });
+  fields.expiresTs = expiresTs;
   while (!reader.ended && readField(reader, fields));
   return fields;
 }

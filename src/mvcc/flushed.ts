@@ -14,7 +14,8 @@ import {
 
 /**
  * Returns what the transaction `startTs` has written to encoded keys, in their order. A key that it
- * deleted has an empty value; one that it has not written is left out, whoever else locks it.
+ * deleted, or whose value has expired, has an empty value; one that it has not written is left out,
+ * whoever else locks it.
  */
 export function flushedPairs(
   source: ReadSource,
@@ -31,9 +32,9 @@ export function flushedPairs(
     const lock = parseLock(record);
     if (lock.startTs !== startTs) continue;
     statistics.lock.processedKeys++;
-    const row = rowOfLock(key, lock);
+    const row = rowOfLock(key, lock, startTs);
     if (row !== undefined) rows.push(row);
-    else if (lock.type === LOCK_TYPE.delete) {
+    else if (lock.type === LOCK_TYPE.delete || lock.type === LOCK_TYPE.put) {
       rows.push({ type: "value", key, commitTs: 0n, value: EMPTY_BYTES });
     }
   }

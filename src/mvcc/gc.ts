@@ -1,8 +1,9 @@
 /**
  * Finds the records that GC may delete, one slice of a region at a time. For each key, from the
  * newest version at or below the safe point: Lock and Rollback records are deleted until a Put or
- * Delete is found. A Put stays, a Delete is deleted last, and everything older is deleted. Locks at
- * or below the safe point are resolved before it is published.
+ * Delete is found. A Put stays, a Delete is deleted last, and everything older is deleted. A Put
+ * that has expired at the safe point counts as a Delete. Locks at or below the safe point are resolved
+ * before it is published.
  * Source: tikv src/storage/txn/actions/gc.rs.
  *
  * Unlike in TiKV, a record of a rollback at exactly the safe point stays: the oldest transaction
@@ -11,6 +12,7 @@
  */
 import { assert } from "../base/index.js";
 import {
+  hasExpired,
   isVersionOf,
   keyAppendTs,
   keyTruncateTs,
@@ -145,7 +147,9 @@ class Gc {
       }
       if (below === "idempotent" && isData) {
         below = "all";
-        if (write.type === WRITE_TYPE.delete) last = { versionedKey, write };
+        const isGone =
+          write.type === WRITE_TYPE.delete || hasExpired(write, this.request.safePoint);
+        if (isGone) last = { versionedKey, write };
         continue;
       }
       this.delete(key, versionedKey, write);

@@ -11,6 +11,7 @@ export {
   type IsolationLevel,
   type LockCheck,
   lockConflict,
+  type NeedsTimestamp,
   type ReadError,
   type ReadPoint,
 } from "./lock_check.js";

@@ -29,6 +29,14 @@ export interface GcTooEarly {
   readonly gcSafePoint: bigint;
 }
 
+/**
+ * A read at TS_MAX has met a value that expires. That timestamp does not tell the time, so storage
+ * reads again at a new one from PD. Clients never see this error.
+ */
+export interface NeedsTimestamp {
+  readonly kind: "needsTimestamp";
+}
+
 /** The answer to a client instead of a value; each is a TxnError of txn/errors.ts. */
 export type ReadError =
   | {
@@ -47,6 +55,7 @@ export type ReadError =
       readonly reason: "rcCheckTs";
     }
   | GcTooEarly
+  | NeedsTimestamp
   /** User key. */
   | { readonly kind: "defaultNotFound"; readonly key: Uint8Array };
 

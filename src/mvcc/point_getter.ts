@@ -103,7 +103,9 @@ export function rowOfLockRecord(
   const check = checkTsConflict(key, lock, point);
   if (check === "pass") return "pass";
   statistics.lock.processedKeys++;
-  return check === "readFromLock" ? rowOfLock(key, lock) : { type: "error", key, error: check };
+  return check === "readFromLock"
+    ? rowOfLock(key, lock, point.ts)
+    : { type: "error", key, error: check };
 }
 
 /** Finds what a reader sees in the versions of a key, with a forward cursor of the write CF. */
@@ -129,7 +131,7 @@ export class VersionFinder {
     while (on && isVersionOf(cursor.key, key)) {
       const version = { commitTs: keyTs(cursor.key), write: parseWrite(cursor.value) };
       const settled = settleVersion(this.source, key, version, point.ts);
-      if (settled !== "older") return settled && rowOfVersion(key, settled);
+      if (settled !== "older") return settled && rowOfVersion(key, settled, point.ts);
       on = cursor.next();
     }
     return undefined;

@@ -119,7 +119,8 @@ export class MvccReader {
   }
 
   /**
-   * Returns the newest Put with commit_ts <= ts, unless a Delete or a fence hides it.
+   * Returns the newest Put with commit_ts <= ts, unless a Delete or a fence hides it. It may have
+   * expired: the caller knows which timestamp decides that.
    * `fenceLimit` is the timestamp up to which fences count; 0n = they do not.
    */
   getWrite(key: Uint8Array, ts: bigint, fenceLimit: bigint = ts): Version | undefined {

@@ -42,25 +42,32 @@ function rawLength(encoded: Uint8Array): number {
   return memcomparableDecodedLength(encoded, 0, length);
 }
 
-/** Returns the encoded message of a pair that has an error or a commit_ts. */
-function encodedPair(pair: TxnPair): Uint8Array {
-  const message =
-    "error" in pair
-      ? { error: keyErrorToProto(pair.error) }
-      : { key: keyToRaw(pair.key), value: pair.value, commitTs: fromBigInt(pair.commitTs) };
+/** Returns the encoded message of a pair that has more than a key and a value. */
+function encodedPair(pair: TxnPair, needCommitTs: boolean, needExpiry: boolean): Uint8Array {
+  if ("error" in pair)
+    return kvrpcpb.KvPair.encode({ error: keyErrorToProto(pair.error) }).finish();
+  const message: kvrpcpb.IKvPair = { key: keyToRaw(pair.key), value: pair.value };
+  if (needCommitTs) message.commitTs = fromBigInt(pair.commitTs);
+  if (needExpiry) message.expiresTs = fromBigInt(pair.expiresTs ?? 0n);
   return kvrpcpb.KvPair.encode(message).finish();
 }
 
-/** Returns the encoded `pairs` field, with the commit_ts of each pair if `needCommitTs`. */
-export function encodePairs(pairs: readonly TxnPair[], needCommitTs: boolean): Uint8Array {
+/** Returns the encoded `pairs` field, with the commit_ts and the expiry of each pair if asked for. */
+export function encodePairs(
+  pairs: readonly TxnPair[],
+  needCommitTs: boolean,
+  needExpiry = false,
+): Uint8Array {
+  const isPlain = (pair: TxnPair): pair is Exclude<TxnPair, { error: unknown }> =>
+    !(needCommitTs || "error" in pair || (needExpiry && pair.expiresTs !== undefined));
   const sizes: number[] = [];
   const encoded = new Map<number, Uint8Array>();
   let total = 0;
   for (let i = 0; i < pairs.length; i++) {
     const pair = pairs[i] as TxnPair;
     let size: number;
-    if (needCommitTs || "error" in pair) {
-      const message = encodedPair(pair);
+    if (!isPlain(pair)) {
+      const message = encodedPair(pair, needCommitTs, needExpiry);
       encoded.set(i, message);
       size = message.length;
     } else size = bytesSize(rawLength(pair.key)) + bytesSize(pair.value.length);
@@ -72,7 +79,7 @@ export function encodePairs(pairs: readonly TxnPair[], needCommitTs: boolean): U
     const pair = pairs[i] as TxnPair;
     const size = sizes[i] as number;
     writer.open(PAIR_TAG, size);
-    if (needCommitTs || "error" in pair) writer.copy(encoded.get(i) as Uint8Array, 0, size);
+    if (!isPlain(pair)) writer.copy(encoded.get(i) as Uint8Array, 0, size);
     else writePair(writer, pair.key, pair.value, size);
   }
   return writer.finish();

@@ -4,7 +4,7 @@
  * Source: tikv src/storage/mvcc/mod.rs, src/storage/txn/mod.rs, src/storage/errors.rs.
  */
 import type { Lock } from "../codec/index.js";
-import type { GcTooEarly } from "../mvcc/index.js";
+import type { GcTooEarly, NeedsTimestamp } from "../mvcc/index.js";
 
 /** A lock as clients see it. */
 export interface LockInfo {
@@ -57,7 +57,8 @@ export type TxnError =
       readonly primary: Uint8Array;
       readonly reason: WriteConflictReason;
     }
-  | { readonly kind: "alreadyExist"; readonly key: Uint8Array }
+  /** `expiresTs`: of the value that is in the way, if it expires. */
+  | { readonly kind: "alreadyExist"; readonly key: Uint8Array; readonly expiresTs?: bigint }
   | {
       readonly kind: "txnLockNotFound";
       readonly startTs: bigint;
@@ -129,6 +130,7 @@ export type TxnError =
       readonly lock: LockInfo;
     }
   | GcTooEarly
+  | NeedsTimestamp
   /**
    * Async commit or 1PC before max_ts covers the reads of earlier leaders; storage answers a region
    * error.

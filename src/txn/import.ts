@@ -5,6 +5,7 @@
  */
 import { assert } from "../base/index.js";
 import {
+  hasExpired,
   isVersionOf,
   keyAppendTs,
   keyTruncateTs,
@@ -96,8 +97,8 @@ interface Put {
 }
 
 /**
- * Returns the newest puts of a key, down to a delete or to the first at or below `minCommitTs`. Leaves
- * the cursor at the next key.
+ * Returns the newest puts of a key, down to a delete, to a put that had expired when the next one
+ * came, or to the first at or below `minCommitTs`. Leaves the cursor at the next key.
  */
 function stackedPuts(cursor: MvccCursor, key: Uint8Array, minCommitTs: bigint): Put[] {
   const puts: Put[] = [];
@@ -109,8 +110,9 @@ function stackedPuts(cursor: MvccCursor, key: Uint8Array, minCommitTs: bigint): 
     const [commitTs, write] = [keyTs(versioned), parseWrite(cursor.value())];
     if (write.type === WRITE_TYPE.delete) isComplete = true;
     if (write.type !== WRITE_TYPE.put) continue;
-    puts.push({ commitTs, write });
-    isComplete = commitTs <= minCommitTs;
+    const wasGone = hasExpired(write, puts.at(-1)?.commitTs ?? 0n);
+    if (!wasGone) puts.push({ commitTs, write });
+    isComplete = wasGone || commitTs <= minCommitTs;
   }
   return puts;
 }

@@ -16,6 +16,8 @@ export interface Mutation {
   readonly key: Uint8Array;
   /** Of put and insert; empty otherwise. */
   readonly value: Uint8Array;
+  /** Of a put or insert whose value expires; not 0n. */
+  readonly expiresTs?: bigint;
   readonly assertion: AssertionKind;
   readonly pessimisticAction: PessimisticAction;
   /** The for_update_ts that the client's own lock must have; 0n = not checked. */
@@ -193,8 +195,8 @@ export interface AcquirePessimisticLockRequest {
 
 export type PessimisticLockKeyResult =
   | { readonly type: "empty" }
-  /** Only with returnValues; undefined = no value. */
-  | { readonly type: "value"; readonly value: Uint8Array | undefined }
+  /** Only with returnValues; undefined = no value. `expiresTs`: of a value that expires. */
+  | { readonly type: "value"; readonly value: Uint8Array | undefined; readonly expiresTs?: bigint }
   | { readonly type: "existence"; readonly exists: boolean }
   | {
       readonly type: "lockedWithConflict";

@@ -12,6 +12,9 @@ import { methodsOf, serviceNames } from "../../src/pb/index.js";
 const ROOT = process.cwd();
 /** Nobody else speaks it. */
 const OWN_PACKAGE = "rutilepb";
+/** Whether a field or an enum value of this package and number is one that Rutile has added. */
+const isOwn = (scope: string, number: number): boolean =>
+  /^(kvrpcpb|cdcpb)\./.test(scope) && number >= 1001 && number <= 1099;
 const SETS = ["kvproto", "tipb", "etcd"] as const;
 
 function table(name: string): string[][] {
@@ -81,6 +84,7 @@ function factsOfFiles(): string[] {
   for (const type of types) {
     facts.push(`message ${nameOf(type)}`);
     for (const field of type.fieldsArray) {
+      if (isOwn(nameOf(type), field.id)) continue;
       const deprecated = field.options?.deprecated === true ? " deprecated" : "";
       const packed = isPackable(field) ? (field.packed ? " packed" : " unpacked") : "";
       facts.push(
@@ -94,6 +98,7 @@ function factsOfFiles(): string[] {
   }
   for (const type of enums) {
     for (const [name, value] of Object.entries(type.values)) {
+      if (isOwn(nameOf(type), value)) continue;
       const deprecated = type.valuesOptions?.[name]?.deprecated === true ? " deprecated" : "";
       facts.push(`enum ${nameOf(type)} ${name} ${value}${deprecated}`);
     }

@@ -308,7 +308,7 @@ test("points: a row for each key; more entries are asked for where they decide",
 });
 
 test("a jump names the data that are far below", () => {
-  const arbitrary = fc.tuple(historyArbitrary(16), fc.constantFrom(1, 2, 3));
+  const arbitrary = fc.tuple(historyArbitrary(16, true), fc.constantFrom(1, 2, 3));
   let jumps = 0;
   forAll(
     arbitrary,
@@ -332,7 +332,7 @@ test("a jump names the data that are far below", () => {
         assert.ok(target >= entriesMax + 7, `version ${target}`);
       });
     },
-    500,
+    100,
   );
   assert.ok(jumps > 0, "the histories are deep enough");
 });

@@ -24,7 +24,7 @@ export interface Page {
 }
 
 export type PagePair = Pick<kvrpcpb.KvPair, "key" | "value"> &
-  Partial<Pick<kvrpcpb.KvPair, "commitTs">>;
+  Partial<Pick<kvrpcpb.KvPair, "commitTs" | "expiresTs">>;
 
 /** Reads a page from one region, which contains the range. */
 export type ReadPage = (

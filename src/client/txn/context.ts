@@ -1,4 +1,5 @@
 /** What all transactions of one client share. */
+
 import { type ClientParts, newBackoffer, untilAnswered } from "../connect.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
@@ -6,6 +7,7 @@ import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
 import type { Attempts, RELOAD } from "../region/request.js";
 import type { OperationOptions } from "../types.js";
 import { Background } from "./commit/background.js";
+import { ExpirySupport } from "./commit/expiry_support.js";
 import { GcHold } from "./gc_hold.js";
 import { TXN_BATCH_BYTES_MAX, type TxnClientOptions } from "./options.js";
 
@@ -25,6 +27,7 @@ export class TxnClientContext {
   readonly options: TxnClientOptions;
   readonly background: Background;
   readonly gcHold: GcHold;
+  readonly expirySupport: ExpirySupport;
   /** Fires when the client is closed. */
   readonly closing: AbortSignal;
 
@@ -33,6 +36,7 @@ export class TxnClientContext {
     this.options = options;
     this.background = new Background(options.backgroundMax, parts.time, options.log);
     this.gcHold = new GcHold(options.gcHoldMaxMs, { ...parts, log: options.log });
+    this.expirySupport = new ExpirySupport(parts.sender);
     this.closing = closing;
   }
 

@@ -22,6 +22,7 @@ export type {
   LockOptions,
   TransactionOptions,
   TxnClientOptions,
+  TxnPutOptions,
 } from "./options.js";
 export type { Snapshot } from "./snapshot.js";
 export type { Transaction } from "./transaction.js";

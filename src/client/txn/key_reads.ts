@@ -6,7 +6,7 @@ import { checkOptions, type OptionRule, WITH_VALUES } from "../option_rules.js";
 import { type Spans, traced } from "../spans.js";
 import type { BytesLike, KvPair, OperationOptions } from "../types.js";
 import type { TxnClientContext } from "./context.js";
-import { type ReadView, readMany, readOne, readRange } from "./own_reads.js";
+import { type ReadView, readEntry, readMany, readOne, readRange } from "./own_reads.js";
 
 export abstract class KeyReads<F extends Form = BytesForm> {
   readonly #coding: Coding<F>;
@@ -35,6 +35,18 @@ export abstract class KeyReads<F extends Form = BytesForm> {
     const wire = toCoveredKey(view.mode, key, options);
     const value = await traced(this.#spans, "Get", () => readOne(view, wire));
     return value && (this.#coding.value(value, wire, view.mode) as V);
+  }
+
+  /**
+   * Returns the seconds until a key expires, rounded up; 0 if it never does; undefined if there is no
+   * such key. They count from the timestamp of the read. A value that the transaction has written itself
+   * has all its seconds left, because they count from the commit.
+   */
+  async ttl(key: BytesLike, options: OperationOptions = {}): Promise<number | undefined> {
+    checkOptions(options, this.#rule);
+    const view = this.readView(options);
+    const wire = toCoveredKey(view.mode, key, options);
+    return (await traced(this.#spans, "Get", () => readEntry(view, wire)))?.ttlSeconds;
   }
 
   /** Returns one value for each key, in the same order; undefined where there is none. */

@@ -2,6 +2,7 @@
  * The state and the rules of one transaction, behind its public face in transaction.ts. Keys are in
  * the form of requests; arguments are checked already.
  */
+
 import { withDefaults } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError, invalidArgument } from "../errors.js";
@@ -20,6 +21,7 @@ import type { CommitInput } from "./commit/prewrite.js";
 import { commitTwoPhase } from "./commit/two_phase.js";
 import type { TxnClientContext } from "./context.js";
 import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError } from "./errors.js";
+import type { Expiry } from "./expiry.js";
 import type { LockResolver } from "./lock/resolver.js";
 import {
   type BeginOptions,
@@ -28,7 +30,7 @@ import {
   type LockKeysOptions,
   type LockOptions,
 } from "./options.js";
-import { type ReadView, readMany } from "./own_reads.js";
+import { type ReadView, readMany, readOne } from "./own_reads.js";
 import { type LockedValues, PessimisticLocks } from "./pessimistic.js";
 import { SnapshotReader } from "./snapshot_reader.js";
 import { UnionStore } from "./union_store.js";
@@ -106,20 +108,41 @@ export class OpenTransaction {
       for (const key of wires) this.#own.lock(key);
       return returnValues ? readMany(this.readView(options), wires) : [];
     }
-    return this.#serialized(options, async (op) => {
-      const fresh = [...new Map(wires.map((key) => [mapKey(key), key])).values()];
-      const unlocked = fresh.filter((key) => !locks.has(key));
-      const values = await this.#lock(unlocked, { ...options, returnValues }, false, op);
-      for (const key of fresh) this.#own.lock(key);
-      return returnValues ? this.#newest(wires, values, op) : [];
-    });
+    return this.#serialized(options, (op) => this.#lockAndRead(locks, wires, options, op));
   }
 
   /** Writes a pair. Pessimistic: throws what lockKeys throws. */
-  async put(key: Uint8Array, value: Uint8Array, options: LockOptions): Promise<void> {
+  async put(
+    key: Uint8Array,
+    value: Uint8Array,
+    options: LockOptions,
+    expiry?: Expiry,
+  ): Promise<void> {
     this.#checkSize(key, value.length);
     await this.#lockForWrite(key, options);
-    this.#own.put(key, value);
+    this.#own.put(key, value, expiry);
+  }
+
+  /**
+   * Writes the value of a key again with another expiry. Returns false, and changes nothing, if the key
+   * has no value. It reads as getForUpdate does, and throws what that throws.
+   */
+  async expire(key: Uint8Array, expiry: Expiry, options: LockOptions): Promise<boolean> {
+    return this.#serialized(options, async (op) => {
+      const locks = this.#locks;
+      const [read] =
+        locks === undefined
+          ? [await readOne(this.readView(options), key)]
+          : await this.#lockAndRead(locks, [key], { ...options, returnValues: true }, op);
+      this.#own.lock(key);
+      // A write of this transaction that came during the read must not be undone.
+      const own = this.#own.get(key);
+      const value = own === undefined ? read : own.value;
+      if (value === undefined) return false;
+      if (own === undefined) this.#checkSize(key, value.length);
+      this.#own.put(key, value, expiry);
+      return true;
+    });
   }
 
   /** Deletes a key; a missing key is not an error. Pessimistic: throws what lockKeys throws. */
@@ -133,10 +156,15 @@ export class OpenTransaction {
    * Writes a pair whose key must have no value. Throws KeyExists immediately if the transaction is
    * pessimistic or has put the key itself; otherwise commit throws it.
    */
-  async insert(key: Uint8Array, value: Uint8Array, options: LockOptions): Promise<void> {
+  async insert(
+    key: Uint8Array,
+    value: Uint8Array,
+    options: LockOptions,
+    expiry?: Expiry,
+  ): Promise<void> {
     this.#checkSize(key, value.length);
     const wasAbsent = await this.#lockForInsert(key, options);
-    if (this.#own.insert(key, value, wasAbsent)) return;
+    if (this.#own.insert(key, value, wasAbsent, expiry)) return;
     throw new KeyExistsError(this.#context.parts.mode.fromWire(key));
   }
 
@@ -202,6 +230,20 @@ export class OpenTransaction {
         async: asyncCommit && fitsAsyncCommit(mutations),
       },
     };
+  }
+
+  /** The work of lockKeys in a pessimistic transaction. */
+  async #lockAndRead(
+    locks: PessimisticLocks,
+    wires: readonly Uint8Array[],
+    options: LockKeysOptions,
+    op: Backoffer,
+  ): Promise<(Uint8Array | undefined)[]> {
+    const fresh = [...new Map(wires.map((key) => [mapKey(key), key])).values()];
+    const unlocked = fresh.filter((key) => !locks.has(key));
+    const values = await this.#lock(unlocked, options, false, op);
+    for (const key of fresh) this.#own.lock(key);
+    return options.returnValues ? this.#newest(wires, values, op) : [];
   }
 
   /** Locks a key before a write, if the transaction is pessimistic. */

@@ -141,6 +141,12 @@ export interface LockOptions extends OperationOptions {
   readonly lockWaitMs?: number;
 }
 
+/** Options of put and insert. */
+export interface TxnPutOptions extends LockOptions {
+  /** Whole seconds from the commit until the pair expires. 0 or missing: never. */
+  readonly ttlSeconds?: number;
+}
+
 /** Options of lockKeys. */
 export interface LockKeysOptions extends LockOptions {
   /** Whether to return the newest values of the keys. */

@@ -1,12 +1,14 @@
 /**
  * Reads that merge a transaction's own writes with a snapshot; keys are in the form of requests.
  */
+
 import { mapKey, type ScanCall } from "../arguments.js";
 import type { Coding, Form } from "../coding.js";
 import type { KeyMode } from "../key_mode.js";
 import type { Backoffer } from "../region/backoff.js";
 import { scanBackward, scanForward } from "../region/scan.js";
 import type { KvPair, OperationOptions } from "../types.js";
+import type { Entry } from "./expiry.js";
 import type { SnapshotReader } from "./snapshot_reader.js";
 import { mergeOwn, UnionStore } from "./union_store.js";
 
@@ -26,6 +28,19 @@ export async function readOne(view: ReadView, key: Uint8Array): Promise<Uint8Arr
   const own = view.own.get(key);
   if (own !== undefined) return own.value;
   return (await view.reader(op)).get(key, op);
+}
+
+/** As `readOne`, with the expiry of the value and the seconds that it has left (0: for ever). */
+export async function readEntry(
+  view: ReadView,
+  key: Uint8Array,
+): Promise<(Entry & { readonly ttlSeconds: number }) | undefined> {
+  const op = view.newOp();
+  const own = view.own.get(key);
+  const written = own?.value && { value: own.value, expiry: view.own.expiryOf(key) };
+  const reader = await view.reader(op);
+  const entry = own === undefined ? await reader.getEntry(key, op) : written;
+  return entry && { ttlSeconds: await reader.secondsLeft(entry.expiry, op), ...entry };
 }
 
 /** Returns one value for each key, not copies; undefined where there is none. */

@@ -5,7 +5,7 @@
  */
 import { assert } from "../../base/index.js";
 import { TS_MAX } from "../../codec/index.js";
-import { fromBigInt, fromMs, kvrpcpb } from "../../pb/index.js";
+import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../pb/index.js";
 import { mapKey } from "../arguments.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
@@ -143,6 +143,12 @@ export class PessimisticLocks {
       const { sender } = this.#context.parts;
       const response = await sender.send(region, "PessimisticLock", body, op, attempts);
       if (response === RELOAD) return RELOAD;
+      const expiresTs = firstExpiryIn(response);
+      if (expiresTs !== 0n) {
+        // A lock reads the newest state, and for a value that expires, that depends on the time.
+        await this.#renew(op);
+        if (expiresTs <= this.#forUpdateTs) continue;
+      }
       if (response.errors.length === 0) {
         if (chunk.request.returnValues) takeValues(chunk.keys, response, values);
         return response;
@@ -230,6 +236,11 @@ interface Chunk {
   readonly request: LockRequest;
   /** When the call began, ms since the transaction began. */
   readonly beganMs: number;
+}
+
+/** Returns the earliest expiry of the values that a lock request has found; 0n: none expires. */
+function firstExpiryIn({ errors, firstExpiresTs }: kvrpcpb.PessimisticLockResponse): bigint {
+  return toBigInt(errors[0]?.alreadyExist?.expiresTs ?? firstExpiresTs);
 }
 
 function takeValues(

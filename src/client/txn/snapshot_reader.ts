@@ -3,8 +3,10 @@
  * way. Keys are in the form of requests; values are parts of answers, not copies. snapshot.ts and transaction.ts read
  * through this.
  */
+
 import { EMPTY_BYTES } from "../../base/index.js";
-import { fromBigInt, type kvrpcpb } from "../../pb/index.js";
+import { TS_MAX } from "../../codec/index.js";
+import { fromBigInt, type kvrpcpb, toBigInt } from "../../pb/index.js";
 import { mapKey } from "../arguments.js";
 import type { WireRange } from "../key_mode.js";
 import { BATCH_KEYS_BYTES_MAX } from "../options.js";
@@ -14,6 +16,7 @@ import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
 import { type Attempts, RELOAD } from "../region/request.js";
 import { lastOfFull, type Page, type PagePair, type ScanDeps, scanBounds } from "../region/scan.js";
 import { freshAttempts, type TxnClientContext } from "./context.js";
+import { type Entry, type Expiry, expiryAt, secondsLeft } from "./expiry.js";
 import { locksOf } from "./key_error.js";
 import type { LockResolver } from "./lock/resolver.js";
 import { TXN_BATCH_GET_KEYS_MAX } from "./options.js";
@@ -26,6 +29,8 @@ const GET_LIMIT: ChunkLimit<Keyed> = {
   bytesMax: BATCH_KEYS_BYTES_MAX,
   sizeOf: ({ key }) => key.length,
 };
+
+type PageOptions = Pick<kvrpcpb.ScanRequest, "limit" | "keyOnly" | "reverse" | "needExpiry">;
 
 export class SnapshotReader {
   readonly ts: bigint;
@@ -42,13 +47,20 @@ export class SnapshotReader {
 
   /** Returns the value of a key; undefined if there is none. */
   async get(key: Uint8Array, op: Backoffer): Promise<Uint8Array | undefined> {
-    const { sender } = this.#context.parts;
-    const body = { key, version: fromBigInt(this.ts) };
-    for (;;) {
-      const response = await sender.sendTo(key, "Get", body, op, this.#nextAttempts());
-      if (response.error !== null) await this.#pass([response.error], op);
-      else return response.notFound ? undefined : response.value;
-    }
+    return (await this.#get(key, false, op))?.value;
+  }
+
+  /** As `get`, with the expiry of the value. */
+  async getEntry(key: Uint8Array, op: Backoffer): Promise<Entry | undefined> {
+    const found = await this.#get(key, true, op);
+    return found && { value: found.value, expiry: expiryAt(toBigInt(found.expiresTs)) };
+  }
+
+  /** Returns the seconds that a value has left for this reader; 0: it never expires. */
+  async secondsLeft(expiry: Expiry, op: Backoffer): Promise<number> {
+    // The largest timestamp stands for the present time.
+    const isPresent = this.ts === TS_MAX && expiry !== undefined;
+    return secondsLeft(expiry, isPresent ? await this.#context.timestamp(op) : this.ts);
   }
 
   /** Returns the values of keys by map key; missing keys are left out. */
@@ -69,15 +81,38 @@ export class SnapshotReader {
     return found;
   }
 
-  /** Returns the dependencies of a scan; each page has its own retries. */
-  scanDeps(keyOnly: boolean, reverse: boolean, newOp: () => Backoffer): ScanDeps {
+  /**
+   * Returns the dependencies of a scan; each page has its own retries. With `needExpiry`, pairs that
+   * expire have `expiresTs`.
+   */
+  scanDeps(
+    keyOnly: boolean,
+    reverse: boolean,
+    newOp: () => Backoffer,
+    needExpiry = false,
+  ): ScanDeps {
     return {
       locator: this.#context.parts.locator,
       sizes: keyOnly ? undefined : this.#context.parts.sizes,
       newOp,
       readPage: (region, range, limit, op) =>
-        this.#readPage(region, range, { limit, keyOnly, reverse }, op),
+        this.#readPage(region, range, { limit, keyOnly, reverse, needExpiry }, op),
     };
+  }
+
+  async #get(
+    key: Uint8Array,
+    needExpiry: boolean,
+    op: Backoffer,
+  ): Promise<kvrpcpb.GetResponse | undefined> {
+    const { sender } = this.#context.parts;
+    const version = fromBigInt(this.ts);
+    const body = needExpiry ? { key, version, needExpiry } : { key, version };
+    for (;;) {
+      const response = await sender.sendTo(key, "Get", body, op, this.#nextAttempts());
+      if (response.error !== null) await this.#pass([response.error], op);
+      else return response.notFound ? undefined : response;
+    }
   }
 
   async #batchGet(
@@ -114,7 +149,7 @@ export class SnapshotReader {
   async #readPage(
     region: CachedRegion,
     range: WireRange,
-    how: { readonly limit: number; readonly keyOnly: boolean; readonly reverse: boolean },
+    how: PageOptions,
     op: Backoffer,
   ): Promise<Page | typeof RELOAD> {
     const { sender } = this.#context.parts;
@@ -127,7 +162,7 @@ export class SnapshotReader {
         continue;
       }
       const keys = response.pairs.map(({ error, key }) => error?.locked?.key ?? key);
-      const pairs = await this.#unlockedPairs(response.pairs, how.keyOnly, op);
+      const pairs = await this.#unlockedPairs(response.pairs, how, op);
       return { pairs, lastKey: lastOfFull(keys, how.limit) };
     }
   }
@@ -135,21 +170,26 @@ export class SnapshotReader {
   /** Returns the pairs of a page; locked keys are read again, each by itself, after their locks. */
   async #unlockedPairs(
     pairs: readonly kvrpcpb.KvPair[],
-    keyOnly: boolean,
+    { keyOnly, needExpiry }: PageOptions,
     op: Backoffer,
   ): Promise<PagePair[]> {
     const errors = pairs.map(({ error }) => error).filter((error) => error !== null);
     if (errors.length === 0) return pairs as kvrpcpb.KvPair[];
     await this.#pass(errors, op);
     const found: PagePair[] = [];
-    for (const { error, key, value } of pairs) {
+    for (const { error, expiresTs, key, value } of pairs) {
       if (error === null) {
-        found.push({ key, value });
+        found.push({ key, value, expiresTs });
         continue;
       }
       const lockedKey = new Uint8Array(error.locked?.key ?? key);
-      const read = await this.get(lockedKey, op.fork());
-      if (read !== undefined) found.push({ key: lockedKey, value: keyOnly ? EMPTY_BYTES : read });
+      const read = await this.#get(lockedKey, needExpiry, op.fork());
+      if (read === undefined) continue;
+      found.push({
+        key: lockedKey,
+        value: keyOnly ? EMPTY_BYTES : read.value,
+        expiresTs: read.expiresTs,
+      });
     }
     return found;
   }

@@ -7,6 +7,7 @@
  * commit then finds no conflict. Plain reads do not lock: a pessimistic transaction must use
  * getForUpdate to read a value on which its writes depend.
  */
+import { invalidValueText } from "../../base/index.js";
 import { toCoveredKey, toCoveredKeys } from "../arguments.js";
 import {
   type BytesForm,
@@ -17,14 +18,17 @@ import {
   TEXT,
   type TextForm,
 } from "../coding.js";
+import { invalidArgument } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
+import { TTL_SECONDS } from "../option_kinds.js";
 import { checkOptions, NO_EXPIRY, NO_RANGE, WITH_VALUES } from "../option_rules.js";
 import { traced } from "../spans.js";
 import type { BytesLike, OperationOptions } from "../types.js";
 import type { TxnClientContext } from "./context.js";
+import { expiryAfter } from "./expiry.js";
 import { KeyReads } from "./key_reads.js";
 import type { OpenTransaction, TxnState } from "./open_transaction.js";
-import type { CommitOptions, LockKeysOptions, LockOptions } from "./options.js";
+import type { CommitOptions, LockKeysOptions, LockOptions, TxnPutOptions } from "./options.js";
 import type { ReadView } from "./own_reads.js";
 
 export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
@@ -86,12 +90,34 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     return this.#lock(toCoveredKeys(this.#mode, keys, options), options);
   }
 
-  /** Writes a pair. Pessimistic: throws what lockKeys throws. */
-  async put(key: BytesLike, value: F["given"], options: LockOptions = {}): Promise<void> {
-    checkOptions(options, this.#open.rule, NO_EXPIRY);
+  /**
+   * Writes a pair. Without `ttlSeconds` it never expires, whatever the value before did. Pessimistic:
+   * throws what lockKeys throws.
+   */
+  async put(key: BytesLike, value: F["given"], options: TxnPutOptions = {}): Promise<void> {
+    checkOptions(options, this.#open.rule);
+    const expiry = expiryAfter(options.ttlSeconds);
     const wire = this.#key(key, options);
     const bytes = this.#coding.bytes("the value", value);
-    return this.#write("Put", () => this.#open.put(wire, bytes, options));
+    return this.#write("Put", () => this.#open.put(wire, bytes, options, expiry));
+  }
+
+  /**
+   * Makes a key expire `seconds` after the commit; with null or 0, never. Returns whether the key exists.
+   * It reads the key as getForUpdate does, and writes its value again.
+   */
+  async expire(
+    key: BytesLike,
+    seconds: number | null,
+    options: LockOptions = {},
+  ): Promise<boolean> {
+    checkOptions(options, this.#open.rule, NO_EXPIRY);
+    if (seconds !== null && !TTL_SECONDS.accepts(seconds)) {
+      const expected = `${TTL_SECONDS.expected}, or null to remove the expiry`;
+      throw invalidArgument(invalidValueText("seconds", seconds, expected));
+    }
+    const wire = this.#key(key, options);
+    return this.#traced("Expire", () => this.#open.expire(wire, expiryAfter(seconds), options));
   }
 
   /** Deletes a key; a missing key is not an error. Pessimistic: throws what lockKeys throws. */
@@ -105,11 +131,12 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    * Writes a pair whose key must have no value. Throws KeyExists immediately if the transaction is
    * pessimistic or has put the key itself; otherwise commit throws it.
    */
-  async insert(key: BytesLike, value: F["given"], options: LockOptions = {}): Promise<void> {
-    checkOptions(options, this.#open.rule, NO_EXPIRY);
+  async insert(key: BytesLike, value: F["given"], options: TxnPutOptions = {}): Promise<void> {
+    checkOptions(options, this.#open.rule);
+    const expiry = expiryAfter(options.ttlSeconds);
     const wire = this.#key(key, options);
     const bytes = this.#coding.bytes("the value", value);
-    return this.#write("Insert", () => this.#open.insert(wire, bytes, options));
+    return this.#write("Insert", () => this.#open.insert(wire, bytes, options, expiry));
   }
 
   /**

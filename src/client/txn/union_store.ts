@@ -4,9 +4,11 @@
  *
  * Invariant: an entry whose key must be absent (`mustBeAbsent`) is checked by the store at commit.
  */
+
 import { compareBytes, EMPTY_BYTES, keyInRange, lowerBound } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import type { WireRange } from "../key_mode.js";
+import type { Expiry } from "./expiry.js";
 
 /** "lock" changes no data: it makes commit fail if others have changed the key. */
 export type WriteKind = "put" | "delete" | "lock";
@@ -16,6 +18,8 @@ export interface OwnWrite {
   readonly kind: WriteKind;
   /** Empty unless `kind` is "put". */
   readonly value: Uint8Array;
+  /** Of a put. The transaction itself sees its value whatever the time. */
+  readonly expiry?: Expiry;
   /** Whether commit must find the key absent, as for an insert. */
   readonly mustBeAbsent: boolean;
   /** Whether the key was found absent when it was locked. */
@@ -56,8 +60,13 @@ export class UnionStore {
     return write === undefined || write.kind === "lock" ? undefined : ownPair(write);
   }
 
-  put(key: Uint8Array, value: Uint8Array): void {
-    this.#set(key, "put", value, this.#flags(key));
+  /** Returns the expiry of the transaction's own put of `key`. */
+  expiryOf(key: Uint8Array): Expiry {
+    return this.#writes.get(mapKey(key))?.expiry;
+  }
+
+  put(key: Uint8Array, value: Uint8Array, expiry?: Expiry): void {
+    this.#set(key, "put", value, this.#flags(key), expiry);
   }
 
   delete(key: Uint8Array): void {
@@ -68,12 +77,12 @@ export class UnionStore {
    * Writes a pair whose key must be absent. `wasAbsent`: the lock request has already shown that it
    * is. Returns false, and writes nothing, if the transaction itself has put the key.
    */
-  insert(key: Uint8Array, value: Uint8Array, wasAbsent: boolean): boolean {
+  insert(key: Uint8Array, value: Uint8Array, wasAbsent: boolean, expiry?: Expiry): boolean {
     const write = this.#writes.get(mapKey(key));
     if (write?.kind === "put") return false;
     const isDeleted = write?.kind === "delete";
     const flags = isDeleted ? write : { mustBeAbsent: !wasAbsent, wasAbsent };
-    this.#set(key, "put", value, flags);
+    this.#set(key, "put", value, flags, expiry);
     return true;
   }
 
@@ -111,12 +120,14 @@ export class UnionStore {
     kind: WriteKind,
     value: Uint8Array,
     { mustBeAbsent, wasAbsent }: Pick<OwnWrite, "mustBeAbsent" | "wasAbsent">,
+    expiry?: Expiry,
   ): void {
     const name = mapKey(key);
     const before = this.#writes.get(name);
     const own = before?.key ?? new Uint8Array(key);
     const copy = value.length === 0 ? EMPTY_BYTES : new Uint8Array(value);
-    this.#writes.set(name, { key: own, kind, value: copy, mustBeAbsent, wasAbsent });
+    const write = { key: own, kind, value: copy, mustBeAbsent, wasAbsent };
+    this.#writes.set(name, expiry === undefined ? write : { expiry, ...write });
     this.#bytes += copy.length - (before === undefined ? -own.length : before.value.length);
     this.#changes +=
       (kind === "lock" ? 0 : 1) - (before === undefined || before.kind === "lock" ? 0 : 1);

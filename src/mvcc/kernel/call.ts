@@ -16,6 +16,7 @@ import {
   MVCC_DEFAULT,
   MVCC_DEFAULTS,
   MVCC_DEFAULTS_DONE,
+  MVCC_EXPIRING,
   MVCC_FLAG_KEY_ONLY,
   MVCC_FLAG_REPLICA_READ,
   MVCC_FLAGS,
@@ -42,7 +43,13 @@ import {
   SLICE_BYTES,
 } from "../../kernel/index.js";
 import { type ReadPoint, rcConflict } from "../lock_check.js";
-import type { ReadPair, ReadSource, RowSink, VersionRow } from "../scanner/version_scan.js";
+import {
+  type ReadPair,
+  type ReadSource,
+  type RowSink,
+  rowOfVersion,
+  type VersionRow,
+} from "../scanner/version_scan.js";
 import { GET_SCRATCH_BYTES } from "./point_keys.js";
 
 /** Rows may keep this many times their own bytes in memory. */
@@ -288,8 +295,11 @@ export class KernelCall {
     return true;
   }
 
-  /** Returns row `index` of the last call with copies of its bytes; undefined: nothing is visible. */
-  row(index: number): VersionRow | UndecidedRow | undefined {
+  /**
+   * Returns row `index` of the last call with copies of its bytes; undefined: nothing is visible. `ts`
+   * is the timestamp at which that row was read.
+   */
+  row(index: number, ts = this.point.ts): VersionRow | UndecidedRow | undefined {
     const { u32, u8, view } = this.kernels.arena;
     const at = this.rows + index * MVCC_ROW_BYTES;
     const word = at >>> 2;
@@ -312,6 +322,13 @@ export class KernelCall {
       return this.lockError(key, outcome, u8.slice(valueAt, valueAt + length));
     }
     if (outcome === MVCC_NONE) return undefined;
+    if (outcome === MVCC_EXPIRING) {
+      const commitTs = view.getBigUint64(at + MVCC_ROW_COMMIT_TS, true);
+      if (commitTs === 0n) this.source.statistics.lock.processedKeys++;
+      const record = u8.slice(valueAt, valueAt + length);
+      const write = commitTs === 0n ? parseLock(record) : parseWrite(record);
+      return rowOfVersion(key, { commitTs, write }, ts);
+    }
     if (outcome !== MVCC_CONFLICT_WRITE) return { type: "undecided", key };
     const startTs = view.getBigUint64(at + MVCC_ROW_START_TS, true);
     const commitTs = view.getBigUint64(at + MVCC_ROW_COMMIT_TS, true);

@@ -158,7 +158,7 @@ export class KernelPoints {
     sink.onResults();
     for (let i = 0; i < code; i++) {
       if (call.emit(i, from + i, sink)) continue;
-      const row = call.row(i);
+      const row = call.row(i, list.ts(from + i));
       if (row === undefined) continue;
       if (row.type === "undecided") this.readSingly(list, from + i, sink, others);
       else others.push({ item: from + i, row });

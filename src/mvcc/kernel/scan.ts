@@ -111,7 +111,7 @@ class KernelVersionScan implements VersionScan {
   private skip: Uint8Array = EMPTY_BYTES;
   /** Entries that the next fill asks for. */
   private wanted = 0;
-  /** Whether an entry was met that is no newest version with a value, or a lock. */
+  /** Whether an entry was met that is no newest version with a lasting value, or a lock. */
   private sawOthers = false;
   /** Entries that the last calls needed for a row. */
   private entriesPerRow = 1;
@@ -271,6 +271,7 @@ class KernelVersionScan implements VersionScan {
     for (let i = 0; i < count; i++) {
       if (rows.pushValue !== undefined && call.emitValue(i, rows as Required<RowSink>)) continue;
       const row = call.row(i);
+      if (row !== undefined && "expiresTs" in row) this.sawOthers = true;
       const found = row?.type === "undecided" ? this.finder.find(this.forwards(), row.key) : row;
       if (found !== undefined) rows.push(found as VersionRow);
     }

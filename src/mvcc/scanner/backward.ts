@@ -50,7 +50,7 @@ export class BackwardVersionScan extends VersionWalk {
     }
     for (let i = collected.length - 1; i >= 0; i--) {
       const settled = settleVersion(source, key, collected[i] as Version, point.ts);
-      if (settled !== "older") return settled && rowOfVersion(key, settled);
+      if (settled !== "older") return settled && rowOfVersion(key, settled, point.ts);
     }
     return undefined;
   }

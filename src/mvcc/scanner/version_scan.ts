@@ -4,19 +4,31 @@
  * pairs.
  */
 import { EMPTY_BYTES } from "../../base/index.js";
-import { keyAppendTs, keyToRaw, LOCK_TYPE, type Lock, type Write } from "../../codec/index.js";
+import {
+  hasExpired,
+  keyAppendTs,
+  keyToRaw,
+  LOCK_TYPE,
+  type Lock,
+  TS_MAX,
+  type Write,
+} from "../../codec/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import type { ReadError, ReadPoint } from "../lock_check.js";
 import type { MvccSnapshot } from "../snapshot.js";
 import type { Statistics } from "../statistics.js";
 
-/** The result of a read for one key: a value or an error. `key` is encoded. */
+/**
+ * The result of a read for one key: a value or an error. `key` is encoded. Only a value that expires
+ * has `expiresTs`.
+ */
 export type VersionRow =
   | {
       readonly type: "value";
       readonly key: Uint8Array;
       readonly commitTs: bigint;
       readonly value: Uint8Array;
+      readonly expiresTs?: bigint;
     }
   /** The value is in the default CF, at `startTs`. */
   | {
@@ -24,12 +36,18 @@ export type VersionRow =
       readonly key: Uint8Array;
       readonly commitTs: bigint;
       readonly startTs: bigint;
+      readonly expiresTs?: bigint;
     }
   | { readonly type: "error"; readonly key: Uint8Array; readonly error: ReadError };
 
 /** A key with its value or its error. `commitTs` 0n: the value of a lock. */
 export type ReadPair =
-  | { readonly key: Uint8Array; readonly value: Uint8Array; readonly commitTs: bigint }
+  | {
+      readonly key: Uint8Array;
+      readonly value: Uint8Array;
+      readonly commitTs: bigint;
+      readonly expiresTs?: bigint;
+    }
   | { readonly key: Uint8Array; readonly error: ReadError };
 
 /** What a read works on. */
@@ -81,9 +99,9 @@ export interface VersionScan {
    */
   step(maxEntries: number, maxRows: number): VersionRow[];
   /**
-   * Whether, so far, the newest version of every key was the one that was read, and there was no lock
-   * in the range: a later reader sees the same as long as nothing is written. False if it is not
-   * known.
+   * Whether, so far, the newest version of every key was the one that was read, none of them expires,
+   * and there was no lock in the range: a later reader sees the same as long as nothing is written.
+   * False if it is not known.
    */
   readonly sawNewest?: boolean;
   /** As `step`, for a sink that may spare objects. Absent where rows are objects anyway. */
@@ -99,20 +117,32 @@ export type OpenVersionScan = (
   point: ReadPoint,
 ) => VersionScan;
 
-/** Returns the row of a Put. */
+/**
+ * Returns what a read at `ts` sees of a Put; undefined: it has expired, and so hides the older
+ * versions as a Delete does. All reads for clients judge expiry here.
+ */
 export function rowOfVersion(
   key: Uint8Array,
-  { commitTs, write }: { commitTs: bigint; write: Pick<Write, "shortValue" | "startTs"> },
-): VersionRow {
-  const { shortValue: value, startTs } = write;
-  if (value === undefined) return { type: "long", key, commitTs, startTs };
-  return { type: "value", key, commitTs, value };
+  {
+    commitTs,
+    write,
+  }: { commitTs: bigint; write: Pick<Write, "shortValue" | "startTs" | "expiresTs"> },
+  ts: bigint,
+): VersionRow | undefined {
+  const { expiresTs, shortValue: value, startTs } = write;
+  const row =
+    value === undefined
+      ? { type: "long" as const, key, commitTs, startTs }
+      : { type: "value" as const, key, commitTs, value };
+  if (expiresTs === 0n) return row;
+  if (ts === TS_MAX) return { type: "error", key, error: { kind: "needsTimestamp" } };
+  return hasExpired(write, ts) ? undefined : { expiresTs, ...row };
 }
 
-/** Returns the row of a lock that is read as committed data; undefined: it deletes the key. */
-export function rowOfLock(key: Uint8Array, lock: Lock): VersionRow | undefined {
+/** As `rowOfVersion`, for a lock that is read as committed data, and that may delete the key. */
+export function rowOfLock(key: Uint8Array, lock: Lock, ts: bigint): VersionRow | undefined {
   if (lock.type !== LOCK_TYPE.put) return undefined;
-  return rowOfVersion(key, { commitTs: 0n, write: lock });
+  return rowOfVersion(key, { commitTs: 0n, write: lock }, ts);
 }
 
 /** Turns rows into pairs: loads the long values in one batch, or none with `keyOnly`. */
@@ -135,7 +165,8 @@ export function pairsOf(
     const value = keyOnly ? EMPTY_BYTES : found;
     statistics.write.processedKeys++;
     statistics.processedSize += key.length + value.length;
-    return { key, value, commitTs: row.commitTs };
+    const { commitTs, expiresTs } = row;
+    return expiresTs === undefined ? { key, value, commitTs } : { key, value, commitTs, expiresTs };
   });
 }
 

@@ -77,6 +77,8 @@ function replyOf(answer: ThreadAnswer): TxnReply<JobResult> | undefined {
   if ("isTooLarge" in answer) return undefined;
   if ("result" in answer) return { ok: true, value: answer.result };
   if ("readError" in answer) {
+    // Storage asks PD for the time when it meets this in a read of its own.
+    if (answer.readError.kind === "needsTimestamp") return undefined;
     return { ok: false, error: { type: "txn", error: answer.readError } };
   }
   if ("refused" in answer) {

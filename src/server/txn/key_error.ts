@@ -116,8 +116,10 @@ export function keyErrorToProto(error: TxnError): kvrpcpb.IKeyError {
       return { locked: lockInfoToProto(error.lock) };
     case "writeConflict":
       return { conflict: conflictToProto(error), retryable: txnErrorText(error) };
-    case "alreadyExist":
-      return { alreadyExist: { key: error.key } };
+    case "alreadyExist": {
+      const { expiresTs, key } = error;
+      return { alreadyExist: expiresTs ? { key, expiresTs: fromBigInt(expiresTs) } : { key } };
+    }
     case "txnLockNotFound":
       return { retryable: txnErrorText(error), txnLockNotFound: { key: error.key } };
     case "txnNotFound":

@@ -26,13 +26,18 @@ function firstError(results: Results): TxnError | undefined {
 function legacyFields(results: Results): kvrpcpb.IPessimisticLockResponse {
   const values: Uint8Array[] = [];
   const notFounds: boolean[] = [];
+  let firstTs: bigint | undefined;
   for (const result of results) {
     if (result.type === "value") {
+      const { expiresTs } = result;
+      if (expiresTs !== undefined && (firstTs === undefined || expiresTs < firstTs))
+        firstTs = expiresTs;
       values.push(result.value ?? EMPTY_BYTES);
       notFounds.push(result.value === undefined);
     } else if (result.type === "existence") notFounds.push(!result.exists);
   }
-  return { values, notFounds };
+  if (firstTs === undefined) return { values, notFounds };
+  return { values, notFounds, firstExpiresTs: fromBigInt(firstTs) };
 }
 
 function resultToProto(result: PessimisticLockKeyResult): kvrpcpb.IPessimisticLockKeyResult {

@@ -31,6 +31,7 @@ function lockToProto(lock: NonNullable<MvccInfo["lock"]>): kvrpcpb.IMvccLock {
     rollbackTs: lock.rollbackTs.map(fromBigInt),
     lastChangeTs: fromBigInt(lock.lastChange.ts),
     versionsToLastChange: fromBigInt(lock.lastChange.versions),
+    expiresTs: fromBigInt(lock.expiresTs),
   };
 }
 
@@ -45,6 +46,7 @@ function writeToProto({ commitTs, write }: MvccInfo["writes"][number]): kvrpcpb.
     gcFence: fromBigInt(write.gcFence ?? 0n),
     lastChangeTs: fromBigInt(write.lastChange.ts),
     versionsToLastChange: fromBigInt(write.lastChange.versions),
+    expiresTs: fromBigInt(write.expiresTs),
   };
 }
 

@@ -16,7 +16,7 @@ import { failed, failedText, type TxnCall } from "./rpc.js";
 
 /** `not_found` distinguishes a missing key from an empty value. */
 export function kvGet(call: TxnCall, request: kvrpcpb.GetRequest): Answer<kvrpcpb.IGetResponse> {
-  const { context, key, needCommitTs } = request;
+  const { context, key, needCommitTs, needExpiry } = request;
   const version = toBigInt(request.version);
   const convert = (reply: TxnReply<GetResult>): kvrpcpb.IGetResponse => {
     if (!reply.ok) return failed(reply.error);
@@ -25,8 +25,12 @@ export function kvGet(call: TxnCall, request: kvrpcpb.GetRequest): Answer<kvrpcp
     if (value === undefined) return { notFound: true, execDetailsV2 };
     return { value, execDetailsV2, ...(needCommitTs && { commitTs: fromBigInt(commitTs) }) };
   };
-  const { storage, details } = call;
-  return answered(storage.get(txnContext(context), keyFromRaw(key), version, details), convert);
+  const withExpiry = (reply: TxnReply<GetResult>): kvrpcpb.IGetResponse => {
+    const expiresTs = fromBigInt((reply.ok ? reply.value.expiresTs : undefined) ?? 0n);
+    return { keepsExpiry: true, expiresTs, ...convert(reply) };
+  };
+  const reply = call.storage.get(txnContext(context), keyFromRaw(key), version, call.details);
+  return answered(reply, needExpiry ? withExpiry : convert);
 }
 
 /**
@@ -44,11 +48,11 @@ export function kvBatchGet(
   call: TxnCall,
   request: kvrpcpb.BatchGetRequest,
 ): Answer<kvrpcpb.IBatchGetResponse | EncodedResponse> {
-  const { context, keys, needCommitTs } = request;
+  const { context, keys, needCommitTs, needExpiry } = request;
   const convert = (reply: TxnReply<readonly TxnPair[]>) => {
     if (!reply.ok) return failedPairs(reply.error);
     const rest = kvrpcpb.BatchGetResponse.encode({ execDetailsV2: call.readDetails() }).finish();
-    return encodedPairs(reply.value, needCommitTs, [rest]);
+    return encodedPairs(reply.value, { needCommitTs, needExpiry }, [rest]);
   };
   const version = toBigInt(request.version);
   const read = (encoded: readonly Uint8Array[]) =>
@@ -79,12 +83,12 @@ export async function kvBufferBatchGet(
 /** Encodes a response: the fields that are encoded already, then `pairs`. */
 function encodedPairs(
   pairs: readonly TxnPair[],
-  needCommitTs: boolean,
+  { needCommitTs, needExpiry }: Pick<kvrpcpb.BatchGetRequest, "needCommitTs" | "needExpiry">,
   encoded: readonly Uint8Array[],
 ): Answer<EncodedResponse> {
   const [only] = encoded;
   if (pairs.length === 0 && encoded.length === 1) return new EncodedResponse(only as Uint8Array);
-  const parts = inSlices(pairs, (part) => encodePairs(part, needCommitTs));
+  const parts = inSlices(pairs, (part) => encodePairs(part, needCommitTs, needExpiry));
   const join = (fields: readonly Uint8Array[]): EncodedResponse =>
     new EncodedResponse(Buffer.concat([...encoded, ...fields]));
   return parts instanceof Promise ? parts.then(join) : join(parts);
@@ -95,7 +99,7 @@ export async function kvScan(
   call: TxnCall,
   request: kvrpcpb.ScanRequest,
 ): Promise<kvrpcpb.IScanResponse | EncodedResponse> {
-  const { context, limit, keyOnly, reverse, sampleStep } = request;
+  const { context, limit, keyOnly, needExpiry, reverse, sampleStep } = request;
   const range = {
     startKey: encodedBound(request.startKey),
     endKey: encodedBound(request.endKey),
@@ -109,7 +113,7 @@ export async function kvScan(
   const first = new EncodedRows();
   const reply = await storage.scan(txnContext(context, caller), range, details, first);
   if (!reply.ok) return failedPairs(reply.error);
-  return encodedPairs(reply.value, false, first.parts);
+  return encodedPairs(reply.value, { needCommitTs: false, needExpiry }, first.parts);
 }
 
 export async function kvScanLock(

@@ -32,6 +32,11 @@ export const OPS: ReadonlyMap<number, MutationOp> = new Map([
   [Op.Insert, "insert"],
   [Op.CheckNotExists, "checkNotExists"],
 ]);
+/** The ops that have an `expires_ts`. They are not in OPS, because their first use needs a capability. */
+const EXPIRING_OPS: ReadonlyMap<number, MutationOp> = new Map([
+  [Op.PutExpiring, "put"],
+  [Op.InsertExpiring, "insert"],
+]);
 /** By number of kvrpcpb.Assertion, kvrpcpb.AssertionLevel, PrewriteRequest.PessimisticAction. */
 export const ASSERTIONS: readonly AssertionKind[] = ["none", "exist", "notExist"];
 export const ASSERTION_LEVELS: readonly AssertionLevel[] = ["off", "fast", "strict"];
@@ -106,19 +111,27 @@ function mutationsOf(request: kvrpcpb.PrewriteRequest, pessimistic: boolean): De
 /** Returns one mutation of a prewrite or flush. */
 function mutationOf(
   command: "prewrite" | "flush",
-  { assertion, key, op: number, value }: kvrpcpb.Mutation,
+  { assertion, expiresTs: givenTs, key, op: number, value }: kvrpcpb.Mutation,
   { pessimisticAction, expectedForUpdateTs }: Expected,
 ): Decoded<Mutation> {
-  const op = OPS.get(number);
+  const op = OPS.get(number) ?? EXPIRING_OPS.get(number);
   if (op === undefined) return invalid(`mismatch Op in ${command} mutations: ${number}`);
-  return ok({
+  const expiresTs = toBigInt(givenTs);
+  if (EXPIRING_OPS.has(number) !== (expiresTs !== 0n)) {
+    return invalid(
+      `${command} request invalid: Op ${Op[number]} with expires_ts ${expiresTs}; ` +
+        "PutExpiring and InsertExpiring need an expires_ts, and no other Op has one",
+    );
+  }
+  const mutation: Mutation = {
     op,
     key: keyFromRaw(key),
     value: op === "put" || op === "insert" ? value : EMPTY_BYTES,
     assertion: ASSERTIONS[assertion] ?? "none",
     pessimisticAction,
     expectedForUpdateTs,
-  });
+  };
+  return ok(expiresTs === 0n ? mutation : { expiresTs, ...mutation });
 }
 
 /** What a pessimistic transaction expects of the lock on a key. */

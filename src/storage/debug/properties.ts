@@ -8,6 +8,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { EMPTY_BYTES, type KeyRange, MIB, TikvError } from "../../base/index.js";
 import {
   API_VERSION,
+  hasExpired,
   isVersionOf,
   keyAppendTs,
   keyTruncateTs,
@@ -101,7 +102,8 @@ class Census {
 
   private addWrite(key: Uint8Array, value: Uint8Array): void {
     const { counts } = this;
-    const { shortValue, startTs, type } = parseWrite(value);
+    const write = parseWrite(value);
+    const { shortValue, startTs, type } = write;
     const commitTs = keyTs(key);
     if (!isVersionOf(key, this.row.key)) {
       this.row = { key: keyTruncateTs(key), versions: 0, isSettled: false };
@@ -115,7 +117,7 @@ class Census {
     if (isDelete) counts.deletes++;
     this.addTs(commitTs);
     if (commitTs > this.safePoint) return;
-    const isGarbage = row.isSettled || !isPut;
+    const isGarbage = row.isSettled || !isPut || hasExpired(write, this.safePoint);
     row.isSettled ||= isPut || isDelete;
     if (!isGarbage) return;
     this.sum -= hashOf("write", key, value);

@@ -3,8 +3,15 @@
  * data are in prepare.ts, ranges in scan.ts.
  * Source: tikv src/storage/mod.rs get, batch_get.
  */
+
 import { ok } from "../../base/index.js";
-import { MvccReader, PointGetter, type ReadPair, Statistics } from "../../mvcc/index.js";
+import {
+  MvccReader,
+  PointGetter,
+  type ReadPair,
+  type ReadPoint,
+  Statistics,
+} from "../../mvcc/index.js";
 import type { MvccInfo } from "../../txn/index.js";
 import { TURN_KEYS_MAX } from "../read_pool.js";
 import { keysFailure } from "../region/key_check.js";
@@ -21,10 +28,13 @@ import {
   refuseRead,
   unwrap,
 } from "./prepare.js";
+import { atPresentIfNeeded, batchReply } from "./present.js";
 import { ReadRun } from "./run.js";
 import type { TxnScans } from "./scan.js";
 
 type MaybePromise<T> = T | Promise<T>;
+
+type UseGetter<T> = (getter: PointGetter, view: TxnSnapshot, point: ReadPoint) => TxnReply<T>;
 
 const NOT_FOUND: TxnReply<GetResult> = ok({ value: undefined, commitTs: 0n });
 
@@ -48,7 +58,8 @@ export class TxnReads {
       const pair = getter.get(key);
       if (pair === undefined) return NOT_FOUND;
       if ("error" in pair) return failed(pair.error);
-      return ok({ value: pair.value, commitTs: pair.commitTs });
+      const { commitTs, expiresTs, value } = pair;
+      return ok(expiresTs === undefined ? { value, commitTs } : { value, commitTs, expiresTs });
     });
   }
 
@@ -60,11 +71,10 @@ export class TxnReads {
   ): MaybePromise<TxnReply<readonly TxnPair[]>> {
     const run = new ReadRun(this.deps, "batch_get", ctx, keys, details);
     if (keys.length > TURN_KEYS_MAX) return this.scans.batchGet(run, keys, version);
-    return this.point<readonly TxnPair[]>(run, version, (getter, view) => {
-      const point = readPointOf(ctx, version);
+    return this.point<readonly TxnPair[]>(run, version, (getter, view, point) => {
       const fromKernel = this.points?.pairs(view, point, keys, details.statistics);
       const pairs = fromKernel ?? getter.getMany(keys);
-      return ok(pairs.filter((pair): pair is ReadPair => pair !== undefined));
+      return batchReply(pairs.filter((pair): pair is ReadPair => pair !== undefined));
     });
   }
 
@@ -92,15 +102,18 @@ export class TxnReads {
     );
   }
 
-  private point<T>(
-    run: ReadRun,
-    version: bigint,
-    use: (getter: PointGetter, view: TxnSnapshot) => TxnReply<T>,
-  ): MaybePromise<TxnReply<T>> {
+  private point<T>(run: ReadRun, version: bigint, use: UseGetter<T>): MaybePromise<TxnReply<T>> {
     const { ctx, tag, keys } = run;
     const refused = refuseRead(this.deps, tag, ctx, keys);
     if (refused !== undefined) return refused;
-    const reply = this.preparer.raised<T>(ctx, version, () => {
+    const reply = atPresentIfNeeded(this.deps.maxTs, version, (ts) => this.pointAt(run, ts, use));
+    if (reply instanceof Promise) return reply.then((settled) => run.end(settled));
+    return run.end(reply);
+  }
+
+  private pointAt<T>(run: ReadRun, version: bigint, use: UseGetter<T>): MaybePromise<TxnReply<T>> {
+    const { ctx, keys } = run;
+    return this.preparer.raised<T>(ctx, version, () => {
       const point = readPointOf(ctx, version);
       const blocked = this.preparer.blocked(run, point, { keys });
       if (blocked !== undefined) return blocked;
@@ -116,15 +129,13 @@ export class TxnReads {
             const view = new TxnSnapshot(snapshot, ctx.fillCache);
             const getter = new PointGetter(view, run.details.statistics, point);
             const { refused } = getter;
-            const read = () => (refused === undefined ? use(getter, view) : failed(refused));
+            const read = () => (refused === undefined ? use(getter, view, point) : failed(refused));
             return answered(readWith(getter, snapshot, read));
           },
         },
       );
       return unwrap(opened);
     });
-    if (reply instanceof Promise) return reply.then((settled) => run.end(settled));
-    return run.end(reply);
   }
 }
 

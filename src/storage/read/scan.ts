@@ -4,6 +4,7 @@
  * when the read leaves the queue.
  * Source: tikv src/storage/mod.rs scan, scan_lock.
  */
+
 import { EMPTY_BYTES, ok } from "../../base/index.js";
 import { keyFromRaw, keyToRaw, type Lock } from "../../codec/index.js";
 import type { ReadLocalRows } from "../../copr/index.js";
@@ -52,6 +53,7 @@ import {
   refuseRead,
   unwrapSettled,
 } from "./prepare.js";
+import { atPresentIfNeeded, batchReply } from "./present.js";
 import { RangePairs, RangeReadError } from "./ranges.js";
 import { ReadRun } from "./run.js";
 
@@ -64,6 +66,11 @@ interface RegionPlace {
   readonly outside: (peer: ReadDelegate) => Failure | undefined;
   readonly refused?: TxnFailure | undefined;
 }
+
+/** Returns the answer of a read that needs no data, or the function that opens it on a snapshot. */
+type BeginRead<T> = (
+  point: ReadPoint,
+) => TxnReply<T> | ((snapshot: RegionSnapshot) => SlicedRead<TxnReply<T>>);
 
 /** An opened read; if it needs no data, one whose answer is `settled`. */
 type Opened<T> = Reply<SlicedRead<TxnReply<T>>>;
@@ -105,6 +112,8 @@ export class TxnScans {
     return this.pooled<readonly TxnPair[]>(run, version, { place, outside, refused }, (point) => {
       const blocked = this.preparer.blocked(run, point, place);
       if (blocked !== undefined) return blocked;
+      // A scan that begins again at the present time may have encoded rows already.
+      encoder?.clear();
       const options = { lower: range.lower, upper: range.upper, ...request };
       return (snapshot) => new ScanRead(this.deps, run, snapshot, point, options, encoder);
     });
@@ -248,15 +257,23 @@ export class TxnScans {
   private async pooled<T>(
     run: ReadRun,
     ts: bigint,
-    { place, outside, refused }: RegionPlace,
-    begin: (
-      point: ReadPoint,
-    ) => TxnReply<T> | ((snapshot: RegionSnapshot) => SlicedRead<TxnReply<T>>),
+    place: RegionPlace,
+    begin: BeginRead<T>,
+  ): Promise<TxnReply<T>> {
+    if (place.refused !== undefined) return place.refused;
+    const read = (at: bigint): Promise<TxnReply<T>> => this.pooledAt(run, at, place, begin);
+    return run.end(await atPresentIfNeeded(this.deps.maxTs, ts, read));
+  }
+
+  private async pooledAt<T>(
+    run: ReadRun,
+    ts: bigint,
+    { place, outside }: RegionPlace,
+    begin: BeginRead<T>,
   ): Promise<TxnReply<T>> {
     const { ctx } = run;
-    if (refused !== undefined) return refused;
     const raised = await this.preparer.raised<undefined>(ctx, ts, () => ok(undefined));
-    if (!raised.ok) return run.end(raised);
+    if (!raised.ok) return raised;
     const reply = await this.pool.run<TxnReply<T>>((): ReadReply<SlicedRead<TxnReply<T>>> => {
       const begun = begin(readPointOf(ctx, ts));
       if (typeof begun !== "function") return settled(begun);
@@ -269,7 +286,7 @@ export class TxnScans {
         },
       });
     }, ctx.caller);
-    return run.end(unwrapSettled(reply));
+    return unwrapSettled(reply);
   }
 
   private memoryLock(start: Uint8Array, end: Uint8Array, maxTs: bigint): LockInfo | undefined {
@@ -313,7 +330,7 @@ class BatchGetRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
   result(): TxnReply<readonly TxnPair[]> {
     const { refused } = this.getter;
     if (refused !== undefined) return failed(refused);
-    return this.isLate ? deadlineFailure() : ok(this.pairs);
+    return this.isLate ? deadlineFailure() : batchReply(this.pairs);
   }
 
   close(): void {

@@ -3,7 +3,12 @@ import type { ReadError } from "../../mvcc/index.js";
 
 /** Raw pairs have no timestamp. */
 export type ScannedPair =
-  | { readonly key: Uint8Array; readonly value: Uint8Array; readonly commitTs?: bigint }
+  | {
+      readonly key: Uint8Array;
+      readonly value: Uint8Array;
+      readonly commitTs?: bigint;
+      readonly expiresTs?: bigint;
+    }
   | { readonly key: Uint8Array; readonly error: ReadError };
 
 export interface PackedPairs {
@@ -13,6 +18,8 @@ export interface PackedPairs {
   readonly starts: Uint32Array<ArrayBuffer>;
   /** 0: none. */
   readonly commitTs: BigUint64Array<ArrayBuffer>;
+  /** By the index of the pair, as `errors`; only of values that expire. */
+  readonly expiries: ReadonlyMap<number, bigint>;
   /** By the index of the pair. */
   readonly errors: ReadonlyMap<number, ReadError>;
 }
@@ -26,6 +33,7 @@ export function packPairs(pairs: readonly ScannedPair[]): PackedPairs {
   const starts = new Uint32Array(2 * pairs.length + 1);
   const commitTs = new BigUint64Array(pairs.length);
   const errors = new Map<number, ReadError>();
+  const expiries = new Map<number, bigint>();
   let at = 0;
   for (const [index, pair] of pairs.entries()) {
     bytes.set(pair.key, at);
@@ -35,10 +43,11 @@ export function packPairs(pairs: readonly ScannedPair[]): PackedPairs {
       bytes.set(pair.value, at);
       at += pair.value.length;
       commitTs[index] = pair.commitTs ?? 0n;
+      if (pair.expiresTs !== undefined) expiries.set(index, pair.expiresTs);
     } else errors.set(index, pair.error);
     starts[2 * index + 2] = at;
   }
-  return { bytes, starts, commitTs, errors };
+  return { bytes, starts, commitTs, expiries, errors };
 }
 
 /** Appends the next `count` pairs to those in `into`, as views. Returns whether it has all. */
@@ -50,7 +59,9 @@ export function unpackPairs(packed: PackedPairs, into: ScannedPair[], count: num
     const value = bytes.subarray(starts[2 * index + 1], starts[2 * index + 2]);
     const commitTs = packed.commitTs[index] as bigint;
     const error = errors.get(index);
+    const expiresTs = packed.expiries.get(index);
     if (error !== undefined) into.push({ key, error });
+    else if (expiresTs !== undefined) into.push({ key, value, commitTs, expiresTs });
     else into.push(commitTs === 0n ? { key, value } : { key, value, commitTs });
   }
   return end === packed.commitTs.length;

@@ -6,10 +6,15 @@ import type { TxnRequest } from "../../txn/index.js";
 import { invalidRequest, type TxnFailure, txnRegionFailure } from "./errors.js";
 
 /**
- * Returns the capability that a request needs, if any. Only a pessimistic lock makes a key shared. The
- * locks of pipelined transactions need none, because every version reads them.
+ * Returns the capability that a request needs, if any. Only a pessimistic lock makes a key shared, and
+ * only a mutation makes a value expire. The locks of pipelined transactions need none, because
+ * every version reads them.
  */
 export function capabilityFor(request: TxnRequest): Capability | undefined {
+  if (request.kind === "prewrite" || request.kind === "flush") {
+    const expires = request.mutations.some(({ expiresTs }) => expiresTs !== undefined);
+    return expires ? "txn-expiry" : undefined;
+  }
   if (request.kind !== "acquirePessimisticLock") return undefined;
   return request.keys.some(({ isShared }) => isShared === true) ? "shared-lock" : undefined;
 }

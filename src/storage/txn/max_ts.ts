@@ -158,7 +158,8 @@ export class MaxTs {
     });
   }
 
-  private async timestamp(): Promise<bigint | undefined> {
+  /** Returns a new timestamp from PD; undefined if PD does not answer. */
+  async timestamp(): Promise<bigint | undefined> {
     const { clock, logger, pd } = this.deps;
     const askedMs = clock.monotonicMs();
     const reply = await pd.getTimestamps(1);

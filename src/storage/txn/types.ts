@@ -67,11 +67,18 @@ export interface ExecDetails {
 export interface GetResult {
   readonly value: Uint8Array | undefined;
   readonly commitTs: bigint;
+  /** Of a value that expires. */
+  readonly expiresTs?: bigint;
 }
 
 /** One key of a batch get or scan. Missing keys are left out. */
 export type TxnPair =
-  | { readonly key: Uint8Array; readonly value: Uint8Array; readonly commitTs: bigint }
+  | {
+      readonly key: Uint8Array;
+      readonly value: Uint8Array;
+      readonly commitTs: bigint;
+      readonly expiresTs?: bigint;
+    }
   | { readonly key: Uint8Array; readonly error: TxnError };
 
 /** `[startKey, endKey)` in encoded keys; with `reverse`, startKey is the exclusive upper bound. */

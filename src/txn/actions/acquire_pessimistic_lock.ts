@@ -1,10 +1,12 @@
 /**
  * Locks one key for a pessimistic transaction, and reads it if the request says so. Such a
- * transaction reads the newest committed version, at for_update_ts, whatever its start_ts.
+ * transaction reads the newest committed version, at for_update_ts, whatever its start_ts. A value that
+ * has expired at for_update_ts is none.
  * Source: tikv src/storage/txn/actions/acquire_pessimistic_lock.rs.
  */
 import { EMPTY_BYTES, err, ok, type Result } from "../../base/index.js";
 import {
+  hasExpired,
   keyToRaw,
   type LastChange,
   LOCK_TYPE,
@@ -23,7 +25,7 @@ import {
 } from "../../mvcc/index.js";
 import type { TxnError } from "../errors.js";
 import type { AcquirePessimisticLockRequest, PessimisticLockKeyResult } from "../requests.js";
-import { checkDataConstraint } from "./constraint.js";
+import { alreadyExist, checkDataConstraint } from "./constraint.js";
 import { LAST_CHANGE_NONE, nextLastChange } from "./last_change.js";
 
 /** One key of a request. */
@@ -32,6 +34,12 @@ export interface LockedKey {
   readonly key: Uint8Array;
   readonly shouldNotExist: boolean;
   readonly isShared?: true;
+}
+
+/** A value that was read; `bytes` is empty if only its existence was requested. */
+interface Value {
+  readonly bytes: Uint8Array;
+  readonly expiresTs: bigint;
 }
 
 type KeyResult = Result<PessimisticLockKeyResult, TxnError>;
@@ -73,15 +81,15 @@ export function acquirePessimisticLock(
   if (isRolledBack(reader, key, newest, startTs)) {
     return err({ kind: "pessimisticLockRolledBack", startTs, key: keyToRaw(key) });
   }
+  const forUpdateTs = conflict === undefined ? request.forUpdateTs : conflict.commitTs;
   if (locked.shouldNotExist) {
-    const checked = checkDataConstraint(reader, key, newest, startTs);
+    const checked = checkDataConstraint(reader, key, newest, startTs, forUpdateTs);
     // The client decided by an older version: it must read again.
     if (!checked.ok)
       return conflict === undefined ? checked : conflictError(request, key, conflict);
   }
   const lastChange = nextLastChange(reader, key, newest, startTs);
-  const forUpdateTs = conflict === undefined ? request.forUpdateTs : conflict.commitTs;
-  const value = readNewest(reader, request, key, newest, conflict !== undefined);
+  const value = readNewest(reader, request, key, newest, forUpdateTs);
   return lockNew(txn, reader, request, locked, { forUpdateTs, lastChange }, conflict, value);
 }
 
@@ -103,15 +111,15 @@ function lockAgain(
   const isOlder = request.allowLockWithConflict && request.forUpdateTs < held.forUpdateTs;
   const forUpdateTs = isOlder ? held.forUpdateTs : request.forUpdateTs;
   const needsValue = request.returnValues || isOlder;
-  let value: Uint8Array | undefined;
+  let value: Value | undefined;
   if (needsValue || request.checkExistence || shouldNotExist) {
     const found = reader.getWrite(key, forUpdateTs);
-    if (found !== undefined) {
+    if (found !== undefined && !hasExpired(found.write, forUpdateTs)) {
       if (shouldNotExist && found.commitTs > request.forUpdateTs) {
         return conflictError(request, key, found);
       }
-      if (shouldNotExist) return err({ kind: "alreadyExist", key: keyToRaw(key) });
-      value = needsValue ? reader.loadData(key, found.write) : EXISTS;
+      if (shouldNotExist) return alreadyExist(key, found.write);
+      value = valueOfPut(reader, key, found.write, needsValue);
     }
   }
   if (request.forUpdateTs > held.forUpdateTs) {
@@ -129,7 +137,7 @@ function lockNew(
   locked: LockedKey,
   target: { readonly forUpdateTs: bigint; readonly lastChange: LastChange },
   conflict: Version | undefined,
-  value: Uint8Array | undefined,
+  value: Value | undefined,
 ): KeyResult {
   if (!request.lockOnlyIfExists || value !== undefined) {
     const isLockedWithConflict = conflict !== undefined;
@@ -160,25 +168,31 @@ function isRolledBack(
   return found.write.type === WRITE_TYPE.rollback || found.write.hasOverlappedRollback;
 }
 
-/** Stands for a value that was not requested. */
-const EXISTS = EMPTY_BYTES;
+function valueOfPut(
+  reader: MvccReader,
+  key: Uint8Array,
+  put: Version["write"],
+  needsBytes: boolean,
+): Value {
+  return { bytes: needsBytes ? reader.loadData(key, put) : EMPTY_BYTES, expiresTs: put.expiresTs };
+}
 
-/** Returns the newest value, or EXISTS if only its existence was requested. */
+/** Returns the newest value. `readTs` is above the request's for_update_ts after a conflict. */
 function readNewest(
   reader: MvccReader,
-  { returnValues, checkExistence }: AcquirePessimisticLockRequest,
+  { returnValues, checkExistence, forUpdateTs }: AcquirePessimisticLockRequest,
   key: Uint8Array,
   { commitTs, write }: Version,
-  isConflict: boolean,
-): Uint8Array | undefined {
-  const needsValue = returnValues || isConflict;
+  readTs: bigint,
+): Value | undefined {
+  const needsValue = returnValues || readTs > forUpdateTs;
   if (!needsValue && !checkExistence) return undefined;
   const isData = write.type === WRITE_TYPE.put || write.type === WRITE_TYPE.delete;
   let data: Version["write"] | undefined;
   if (!isData) data = commitTs > 0n ? reader.getWrite(key, commitTs - 1n)?.write : undefined;
   else if (write.type === WRITE_TYPE.put && isFenceValid(write, TS_MAX)) data = write;
-  if (data === undefined) return undefined;
-  return needsValue ? reader.loadData(key, data) : EXISTS;
+  if (data === undefined || hasExpired(data, readTs)) return undefined;
+  return valueOfPut(reader, key, data, needsValue);
 }
 
 function lockOf(
@@ -192,10 +206,14 @@ function lockOf(
 function resultOf(
   { returnValues, checkExistence }: AcquirePessimisticLockRequest,
   conflictTs: bigint | undefined,
-  value: Uint8Array | undefined,
+  found: Value | undefined,
 ): PessimisticLockKeyResult {
+  const value = found?.bytes;
   if (conflictTs !== undefined) return { type: "lockedWithConflict", value, conflictTs };
-  if (returnValues) return { type: "value", value };
+  if (returnValues) {
+    const expiresTs = found?.expiresTs ?? 0n;
+    return expiresTs === 0n ? { type: "value", value } : { type: "value", value, expiresTs };
+  }
   if (checkExistence) return { type: "existence", exists: value !== undefined };
   return { type: "empty" };
 }

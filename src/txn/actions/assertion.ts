@@ -4,11 +4,11 @@
  * Source: tikv src/storage/txn/actions/prewrite.rs check_assertion.
  */
 import { err, ok, type Result } from "../../base/index.js";
-import { keyToRaw, TS_MAX, WRITE_TYPE } from "../../codec/index.js";
+import { hasExpired, keyToRaw, TS_MAX, WRITE_TYPE } from "../../codec/index.js";
 import { isFenceValid, type MvccReader, type Version } from "../../mvcc/index.js";
 import type { TxnError } from "../errors.js";
 import { checkNewerVersion, skipsConstraintCheck } from "./constraint.js";
-import type { PrewriteKey } from "./prewrite_state.js";
+import { lastReadTs, type PrewriteKey } from "./prewrite_state.js";
 
 /**
  * Checks the assertion. `previous` is the newest record that counts, undefined = there is none;
@@ -25,7 +25,10 @@ export function checkAssertion(
   if (assertion === "none" || assertionLevel === "off") return ok(undefined);
   if (!loaded && assertionLevel !== "strict") return ok(undefined);
   const existing = dataBelow(reader, key, previous, loaded);
-  const isPut = existing?.write.type === WRITE_TYPE.put;
+  // The client has looked at the key at some time from start_ts to for_update_ts. If the value expired
+  // in between, either assertion may be what it saw.
+  const seenTs = assertion === "exist" ? startTs : lastReadTs(key.props);
+  const isPut = existing?.write.type === WRITE_TYPE.put && !hasExpired(existing.write, seenTs);
   if (assertion === "exist" ? isPut : !isPut) return ok(undefined);
   // If the constraint check was skipped, a rollback or a newer commit explains the failure better.
   if (skipsConstraintCheck(key)) {

@@ -32,7 +32,7 @@ export function commitKey(
     if (committedTsOf(reader, key, startTs) !== undefined) return ok(undefined);
     return err({ kind: "txnLockNotFound", startTs, commitTs, key: keyToRaw(key) });
   }
-  const { minCommitTs, shortValue, lastChange, txnSource } = lock;
+  const { minCommitTs, shortValue, lastChange, txnSource, expiresTs } = lock;
   if (commitTs < minCommitTs) {
     return err({ kind: "commitTsExpired", startTs, commitTs, key: keyToRaw(key), minCommitTs });
   }
@@ -42,7 +42,15 @@ export function commitKey(
   }
   const hasOverlappedRollback = lock.rollbackTs.includes(commitTs);
   const type = writeTypeOf(lock);
-  const fields = { type, startTs, shortValue, lastChange, txnSource, hasOverlappedRollback };
+  const fields = {
+    type,
+    startTs,
+    shortValue,
+    lastChange,
+    txnSource,
+    hasOverlappedRollback,
+    expiresTs,
+  };
   txn.putWrite(key, commitTs, newWrite(fields));
   return ok(releaseKey(txn, key, held, pessimistic, commitTs));
 }

@@ -4,11 +4,17 @@
  * src/storage/txn/actions/{prewrite,check_data_constraint}.rs.
  */
 import { err, ok, type Result } from "../../base/index.js";
-import { keyToRaw, TS_MAX, WRITE_TYPE } from "../../codec/index.js";
+import { hasExpired, keyToRaw, TS_MAX, WRITE_TYPE, type Write } from "../../codec/index.js";
 import { isFenceValid, type MvccReader, type Version } from "../../mvcc/index.js";
 import type { TxnError, WriteConflictReason } from "../errors.js";
 import { LAST_CHANGE_NONE, nextLastChange } from "./last_change.js";
-import { isPessimistic, lockNotFound, type PrewriteKey, shouldNotExist } from "./prewrite_state.js";
+import {
+  isPessimistic,
+  lastReadTs,
+  lockNotFound,
+  type PrewriteKey,
+  shouldNotExist,
+} from "./prewrite_state.js";
 
 /** Whether step B may be skipped for this key. */
 export function skipsConstraintCheck({ props, mutation }: PrewriteKey): boolean {
@@ -57,7 +63,13 @@ export function checkNewerVersion(
       continue;
     }
     if (!shouldNotExist(mutation)) return ok(found);
-    const constraint = checkDataConstraint(reader, mutation.key, found, props.startTs);
+    const constraint = checkDataConstraint(
+      reader,
+      mutation.key,
+      found,
+      props.startTs,
+      lastReadTs(props),
+    );
     return constraint.ok ? ok(found) : constraint;
   }
 }
@@ -86,17 +98,28 @@ function writeConflict(
 
 /**
  * Checks by its newest record that a key has no value. A fenced record was the newest version when
- * it was rewritten, and has been deleted since, whatever the time of the fence.
+ * it was rewritten, and has been deleted since, whatever the time of the fence. A value that has
+ * expired at `readTs` is none.
  */
 export function checkDataConstraint(
   reader: MvccReader,
   key: Uint8Array,
   { commitTs, write }: Version,
   startTs: bigint,
+  readTs: bigint,
 ): Result<void, TxnError> {
   if (write.type === WRITE_TYPE.delete || !isFenceValid(write, TS_MAX)) return ok(undefined);
-  const exists =
-    write.type === WRITE_TYPE.put ||
-    (commitTs > 0n && reader.getWrite(key, commitTs - 1n, startTs) !== undefined);
-  return exists ? err({ kind: "alreadyExist", key: keyToRaw(key) }) : ok(undefined);
+  let put: Write | undefined = write;
+  if (write.type !== WRITE_TYPE.put) {
+    put = commitTs > 0n ? reader.getWrite(key, commitTs - 1n, startTs)?.write : undefined;
+  }
+  return put === undefined || hasExpired(put, readTs) ? ok(undefined) : alreadyExist(key, put);
+}
+
+/** Returns the failure of an insert that has found a Put on its encoded key. */
+export function alreadyExist(
+  key: Uint8Array,
+  { expiresTs }: Pick<Write, "expiresTs">,
+): { readonly ok: false; readonly error: TxnError } {
+  return err({ kind: "alreadyExist", key: keyToRaw(key), ...(expiresTs !== 0n && { expiresTs }) });
 }

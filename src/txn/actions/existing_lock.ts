@@ -2,11 +2,13 @@
  * Step A of a prewrite: checks the lock that is already on the key.
  * Source: tikv src/storage/txn/actions/prewrite.rs check_lock, amend_pessimistic_lock.
  */
+
 import { err, ok, type Result } from "../../base/index.js";
-import { keyToRaw, LOCK_TYPE, type Lock, TS_MAX } from "../../codec/index.js";
+import { hasExpired, keyToRaw, LOCK_TYPE, type Lock, TS_MAX } from "../../codec/index.js";
 import { holderOf, type MvccReader } from "../../mvcc/index.js";
 import type { LockInfo, TxnError } from "../errors.js";
 import { checkAssertion } from "./assertion.js";
+import { alreadyExist } from "./constraint.js";
 import { LAST_CHANGE_NONE, nextLastChange } from "./last_change.js";
 import { isPessimistic, lockNotFound, type PrewriteKey, shouldNotExist } from "./prewrite_state.js";
 
@@ -102,7 +104,7 @@ function duplicate(key: PrewriteKey, lock: Lock): Result<LockStatus, TxnError> {
     return err({ kind: "generationOutOfOrder", generation, key: info.key, lock: info });
   }
   if (lock.generation > 0n && shouldNotExist(mutation) && lock.type === LOCK_TYPE.put) {
-    return err({ kind: "alreadyExist", key: keyToRaw(mutation.key) });
+    if (!hasExpired(lock, props.startTs)) return alreadyExist(mutation.key, lock);
   }
   if (generation > 0n) {
     // The primary may be flushed again after heartbeats and readers have raised these.

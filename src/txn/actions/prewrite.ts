@@ -151,6 +151,7 @@ function lockOf(
     txnSource: props.txnSource,
     isLockedWithConflict: false,
     generation: props.generation,
+    expiresTs: mutation.expiresTs ?? 0n,
     useOnePc,
   };
 }

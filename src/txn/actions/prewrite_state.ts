@@ -56,6 +56,11 @@ export function isPessimistic(props: Pick<PrewriteProps, "forUpdateTs">): boolea
   return props.forUpdateTs !== 0n;
 }
 
+/** Returns the latest timestamp at which the transaction has read. */
+export function lastReadTs({ forUpdateTs, startTs }: PrewriteProps): bigint {
+  return forUpdateTs > startTs ? forUpdateTs : startTs;
+}
+
 /** Whether a key must have no value before this mutation. */
 export function shouldNotExist({ op }: Mutation): boolean {
   return op === "insert" || op === "checkNotExists";

@@ -93,11 +93,11 @@ export class PrewriteTxn {
   commitOnePc(commitTs: bigint): ReleasedLock[] {
     const released: ReleasedLock[] = [];
     for (const { key, lock, overwrites } of this.onePcLocks) {
-      const { shortValue, startTs, lastChange, txnSource } = lock;
+      const { shortValue, startTs, lastChange, txnSource, expiresTs } = lock;
       const type = writeTypeOf(lock);
       // No rollback record can have this commit_ts: every protected one has raised max_ts to its
       // start_ts.
-      const write = newWrite({ type, startTs, shortValue, lastChange, txnSource });
+      const write = newWrite({ type, startTs, shortValue, lastChange, txnSource, expiresTs });
       this.mvcc.putWrite(key, commitTs, write);
       if (overwrites) released.push(this.mvcc.unlockKey(key, true, commitTs));
     }

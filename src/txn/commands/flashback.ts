@@ -6,6 +6,7 @@
  */
 import { err, ok, type Result } from "../../base/index.js";
 import {
+  hasExpired,
   keyToRaw,
   LOCK_TYPE,
   type Lock,
@@ -141,23 +142,38 @@ class Flashback {
   }
 
   private lock(key: Uint8Array): void {
-    const { startTs, version } = this.state.request;
+    const { startTs } = this.state.request;
     const txn = new MvccTxn(startTs);
-    const old = this.reader.getWrite(key, version)?.write;
+    const old = this.oldPut(key);
+    const expiresTs = old?.expiresTs ?? 0n;
     const shortValue = this.copied(txn, key, old);
     const type = old === undefined ? LOCK_TYPE.delete : LOCK_TYPE.put;
-    txn.putLock(key, newLock({ type, primary: keyToRaw(key), startTs, ttl: 0n, shortValue }));
+    txn.putLock(
+      key,
+      newLock({ type, primary: keyToRaw(key), startTs, ttl: 0n, shortValue, expiresTs }),
+    );
     this.take(txn);
   }
 
   private restore(key: Uint8Array): void {
-    const { commitTs, startTs, version } = this.state.request;
+    const { commitTs, startTs } = this.state.request;
     const txn = new MvccTxn(startTs);
-    const old = this.reader.getWrite(key, version)?.write;
+    const old = this.oldPut(key);
+    const expiresTs = old?.expiresTs ?? 0n;
     const shortValue = this.copied(txn, key, old);
     const type = old === undefined ? WRITE_TYPE.delete : WRITE_TYPE.put;
-    txn.putWrite(key, commitTs, newWrite({ type, startTs, shortValue }));
+    txn.putWrite(key, commitTs, newWrite({ type, startTs, shortValue, expiresTs }));
     this.take(txn);
+  }
+
+  /**
+   * Returns the Put that comes back. It keeps its expiry, as a key that has not changed does: a flashback
+   * does not turn back the clock.
+   */
+  private oldPut(key: Uint8Array): Write | undefined {
+    const { startTs, version } = this.state.request;
+    const old = this.reader.getWrite(key, version)?.write;
+    return old === undefined || hasExpired(old, startTs) ? undefined : old;
   }
 
   /** Writes a long value again, under the start_ts of the flashback; returns a short one. */
@@ -170,8 +186,12 @@ class Flashback {
   private commit(key: Uint8Array, lock: Lock): true {
     const { commitTs, startTs } = this.state.request;
     const txn = new MvccTxn(startTs);
-    const { shortValue } = lock;
-    txn.putWrite(key, commitTs, newWrite({ type: writeTypeOf(lock), startTs, shortValue }));
+    const { expiresTs, shortValue } = lock;
+    txn.putWrite(
+      key,
+      commitTs,
+      newWrite({ type: writeTypeOf(lock), startTs, shortValue, expiresTs }),
+    );
     this.released.push(txn.unlockKey(key, false, commitTs));
     this.take(txn);
     return true;

@@ -15,7 +15,15 @@ import {
 } from "../../../src/kernel/abi.js";
 import { memcomparableLength } from "../../../src/kernel/memcomparable_single.js";
 import { byteAt, word } from "./linear.js";
-import { found, isGreater, loadPairBe, readVar, setPair, type U64Pair } from "./mvcc_write.js";
+import {
+  found,
+  isGreater,
+  loadPairBe,
+  readType,
+  readVar,
+  setPair,
+  type U64Pair,
+} from "./mvcc_write.js";
 
 const PUT = 0x50;
 const DELETE = 0x44;
@@ -120,14 +128,15 @@ export function parseLock(from: number, length: number): boolean {
     lock.type = SHARED;
     return true;
   }
-  if (!isLockType(byteAt(from))) return false;
-  let at = readCompact(from + 1, end);
+  let at = readType(from, end);
+  if (at === 0 || !isLockType(found.type)) return false;
+  at = readCompact(at, end);
   if (at === 0) return false;
   lock.primary = compact;
   lock.primaryLength = compactLength;
   at = readVar(at, end);
   if (at === 0) return false;
-  lock.type = byteAt(from);
+  lock.type = found.type;
   setPair(lock.startTs, found.variable);
   lock.short = 0;
   lock.shortLength = 0;

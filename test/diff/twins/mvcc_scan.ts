@@ -18,6 +18,7 @@ import {
   MVCC_DEFAULTS,
   MVCC_DEFAULTS_DONE,
   MVCC_ERR_CF,
+  MVCC_EXPIRING,
   MVCC_FLAG_KEY_ONLY,
   MVCC_FLAG_LOCKS_END,
   MVCC_FLAG_REVERSE,
@@ -161,6 +162,15 @@ function compareBytes(a: number, aLength: number, b: number, bLength: number): n
   return aLength - bLength;
 }
 
+/** Returns the outcome of the Put that was parsed last from a record, and that expires. */
+function checkExpiry(record: number, length: number): number {
+  const isLargest = readTs.low === 0xffffffff && readTs.high === 0xffffffff;
+  if (!isGreater(found.expiresTs, readTs) && !isLargest) return MVCC_NONE;
+  value = record;
+  valueLength = length;
+  return MVCC_EXPIRING;
+}
+
 /**
  * Checks one version. Returns an outcome, or UNDECIDED if the reader skips the version. A fenced
  * version, or a lock without data below it, ends the walk with MVCC_NONE.
@@ -185,7 +195,8 @@ function checkVersion(row: number): number {
     value = found.short;
     valueLength = found.shortLength;
     setPair(startTs, found.startTs);
-    return MVCC_VALUE;
+    if (isZero(found.expiresTs)) return MVCC_VALUE;
+    return checkExpiry(word(row + ENTRY_ROW_VALUE_PTR), word(row + ENTRY_ROW_VALUE_LENGTH));
   }
   if (found.type === WRITE_DELETE) return MVCC_NONE;
   if (isZero(lastChangeTs) && !isZero(lastChangeVersions)) return MVCC_NONE;
@@ -241,6 +252,7 @@ function readLock(record: number, recordLength: number, key: number, length: num
   if (judgement === LOCK_IS_READ) {
     value = lockFound.short;
     valueLength = lockFound.shortLength;
+    if (!isZero(found.expiresTs)) return checkExpiry(record, recordLength);
     return lockPuts() ? MVCC_VALUE : MVCC_NONE;
   }
   value = record;
@@ -296,7 +308,7 @@ function putRow(outcome: number, key: number, length: number): boolean {
     }
     return true;
   }
-  if (outcome === MVCC_LOCKED || outcome === MVCC_CONFLICT_LOCK) {
+  if (outcome === MVCC_LOCKED || outcome === MVCC_CONFLICT_LOCK || outcome === MVCC_EXPIRING) {
     fillRow(outcome, key, length, value, valueLength);
     return true;
   }

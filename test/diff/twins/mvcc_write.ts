@@ -2,6 +2,7 @@
  * Twin of assembly/mvcc_write.ts: write records, parsed into registers. Numbers of 64 bits are pairs
  * of u32. Not here: records as objects (src/codec/write.ts).
  */
+import { MVCC_EXPIRING_PUT } from "../../../src/kernel/abi.js";
 import { byteAt, u32Be } from "./linear.js";
 
 export const WRITE_PUT = 0x50;
@@ -24,6 +25,8 @@ export const found = {
   fence: { low: 0, high: 0 },
   lastChangeTs: { low: 0, high: 0 },
   lastChangeVersions: { low: 0, high: 0 },
+  /** Of a write or a lock; 0 = never. */
+  expiresTs: { low: 0, high: 0 },
   variable: { low: 0, high: 0 },
 };
 
@@ -108,15 +111,30 @@ function readField(tag: number, at: number, end: number): number {
 }
 
 /**
+ * Reads the type of a write or lock record that is not empty, and its expiry. Returns the address after
+ * them, 0 if cut.
+ */
+export function readType(at: number, end: number): number {
+  found.type = byteAt(at);
+  found.expiresTs.low = 0;
+  found.expiresTs.high = 0;
+  if (found.type !== MVCC_EXPIRING_PUT) return at + 1;
+  if (end - at < 9) return 0;
+  found.type = WRITE_PUT;
+  loadPairBe(found.expiresTs, at + 1);
+  return at + 9;
+}
+
+/**
  * Parses a record up to its first unknown tag. Returns false if it is truncated or its type is
  * unknown.
  */
 export function parseWrite(from: number, length: number): boolean {
   const end = from + length;
-  if (length === 0 || !isWriteType(byteAt(from))) return false;
-  let at = readVar(from + 1, end);
+  let at = length === 0 ? 0 : readType(from, end);
+  if (at === 0 || !isWriteType(found.type)) return false;
+  at = readVar(at, end);
   if (at === 0) return false;
-  found.type = byteAt(from);
   setPair(found.startTs, found.variable);
   found.short = 0;
   found.shortLength = 0;

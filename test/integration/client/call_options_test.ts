@@ -109,6 +109,7 @@ const TABLE = {
     timestamp:      ["oo  .  ...   .     .       .    .     .     .      .....", none],
   },
   reads: {
+    ttl:            ["oo  .  rrr   .     .       .    r     r     .      .....", key],
     get:            ["oo  .  rrr   .     r       .    r     r     .      .....", key],
     batchGet:       ["oo  .  rrr   r     r       .    r     r     .      .....", keys],
     scan:           ["oo  .  ooo   o     o       .    r     r     .      .....", range],
@@ -117,9 +118,10 @@ const TABLE = {
   writes: {
     getForUpdate:   ["oo  .  rrr   .     r       .    r     r     .      .....", key],
     lockKeys:       ["oo  .  rrr   r     .       .    r     r     o      .....", keys],
-    put:            ["oo  r  rrr   .     .       .    r     r     .      .....", (p) => [`${p}b`, "7"]],
-    insert:         ["oo  r  rrr   .     .       .    r     r     .      .....", (p) => [`${p}b2`, "7"]],
+    put:            ["oo  o  rrr   .     .       .    r     r     .      .....", (p) => [`${p}b`, "7"]],
+    insert:         ["oo  o  rrr   .     .       .    r     r     .      .....", (p) => [`${p}b2`, "7"]],
     delete:         ["oo  .  rrr   .     .       .    r     r     .      .....", key],
+    expire:         ["oo  r  rrr   .     .       .    r     r     .      .....", (p) => [`${p}b`, 600]],
     commit:         ["oo  r  rrr   r     .       .    r     r     .      .....", none],
   },
 } satisfies Record<string, Rows>;
@@ -187,7 +189,8 @@ async function stateOf(prefix: string, isRaw: boolean): Promise<string> {
     ? await listOf(text.scan({ prefix }))
     : await text.transaction((txn) => listOf(txn.scan({ prefix })));
   const shown = found.map(async ({ key: name, value }) => {
-    const expires = isRaw && (await text.getKeyTtl(name)) !== 0;
+    const ttl = isRaw ? text.getKeyTtl(name) : text.transaction((txn) => txn.ttl(name));
+    const expires = (await ttl) !== 0;
     return `${name.slice(prefix.length)}=${value}${expires ? " expires" : ""}`;
   });
   return (await Promise.all(shown)).join();

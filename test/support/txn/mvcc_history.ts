@@ -24,6 +24,7 @@ import {
   MVCC_CONFLICT_LOCK,
   MVCC_CONFLICT_WRITE,
   MVCC_DEFAULT,
+  MVCC_EXPIRING,
   MVCC_LOCKED,
   MVCC_VALUE,
 } from "../../../src/kernel/index.js";
@@ -85,6 +86,9 @@ const tsArbitrary = fc.oneof(
 
 const valueArbitrary = fc.option(fc.uint8Array({ maxLength: 12 }), { nil: undefined, freq: 4 });
 
+/** Of a Put; two in three never expire. */
+const expiryArbitrary = fc.oneof(fc.constant(0n), fc.constant(0n), tsArbitrary);
+
 interface RawVersion {
   readonly commitTs: bigint;
   readonly type: WriteType;
@@ -94,6 +98,7 @@ interface RawVersion {
   readonly fence: bigint | undefined;
   readonly tells: boolean;
   readonly txnSource: bigint;
+  readonly expiresTs: bigint;
 }
 
 const versionArbitrary: fc.Arbitrary<RawVersion> = fc.record({
@@ -113,6 +118,7 @@ const versionArbitrary: fc.Arbitrary<RawVersion> = fc.record({
   fence: fc.option(fc.oneof(fc.constant(0n), tsArbitrary), { nil: undefined, freq: 3 }),
   tells: fc.boolean(),
   txnSource: fc.constantFrom(0n, 0n, 1n, 300n),
+  expiresTs: expiryArbitrary,
 });
 
 const isData = (type: WriteType): boolean => type === WRITE_TYPE.put || type === WRITE_TYPE.delete;
@@ -126,14 +132,20 @@ function lastChangeOf(versions: readonly RawVersion[], index: number): LastChang
   return { ts: 0n, versions: BigInt(versions.length - index) };
 }
 
-function versionsOf(raw: readonly RawVersion[]): Version[] {
-  const sorted = [...raw].sort((a, b) => (a.commitTs > b.commitTs ? -1 : 1));
+function versionsOf(raw: readonly RawVersion[], isQuiet: boolean): Version[] {
+  const sorted = raw
+    .toSorted((a, b) => (a.commitTs > b.commitTs ? -1 : 1))
+    .map((version, i) =>
+      isQuiet && i < raw.length - 1 ? { ...version, type: WRITE_TYPE.lock } : version,
+    );
   return sorted.map((version, i) => {
     const data = isData(version.type);
     const write = newWrite({
       type: version.type,
       startTs: version.startTs,
-      ...(version.type === WRITE_TYPE.put ? { shortValue: version.shortValue } : {}),
+      ...(version.type === WRITE_TYPE.put
+        ? { shortValue: version.shortValue, expiresTs: version.expiresTs }
+        : {}),
       hasOverlappedRollback: version.overlapped,
       gcFence: data ? version.fence : undefined,
       txnSource: version.txnSource,
@@ -166,11 +178,15 @@ const lockArbitrary: fc.Arbitrary<Lock> = fc
     txnSource: fc.constantFrom(0n, 300n),
     isLockedWithConflict: fc.boolean(),
     generation: fc.constantFrom(0n, 7n),
+    expiresTs: expiryArbitrary,
   })
-  .map((fields) => newLock(fields));
+  .map((fields) => newLock(fields.type === LOCK_TYPE.put ? fields : { ...fields, expiresTs: 0n }));
 
-/** Keys in order, each with up to `versionsMax` versions and a lock, most of them. */
-export function historyArbitrary(versionsMax: number): fc.Arbitrary<KeyHistory[]> {
+/**
+ * Keys in order, each with up to `versionsMax` versions and a lock, most of them. `isQuiet`: only the
+ * oldest version of a key may hold data.
+ */
+export function historyArbitrary(versionsMax: number, isQuiet = false): fc.Arbitrary<KeyHistory[]> {
   const keyHistory = fc.record({
     userKey: fc.constantFrom(...USER_KEYS),
     raw: fc.uniqueArray(versionArbitrary, {
@@ -187,7 +203,7 @@ export function historyArbitrary(versionsMax: number): fc.Arbitrary<KeyHistory[]
     .map((keys) =>
       keys
         .map(({ userKey, raw, lock }) => {
-          return { userKey, key: keyFromRaw(userKey), versions: versionsOf(raw), lock };
+          return { userKey, key: keyFromRaw(userKey), versions: versionsOf(raw, isQuiet), lock };
         })
         .sort((a, b) => compareBytes(a.key, b.key)),
     );
@@ -238,6 +254,10 @@ function valueRow(
     : { ...common, outcome: MVCC_VALUE, value: toHex(shortValue) };
 }
 
+/** Whether a value that expires is gone. The largest timestamp does not tell. */
+const isGone = ({ readTs }: PlainReader, expiresTs: bigint): boolean =>
+  readTs >= expiresTs && readTs !== TS_MAX;
+
 /** What a lock does to a reader: a row, nothing visible ("none"), or "pass". */
 function seenLock(reader: PlainReader, { key, userKey, lock }: KeyHistory): Seen | "none" | "pass" {
   const { readTs, isolation, bypass, access } = reader;
@@ -254,6 +274,8 @@ function seenLock(reader: PlainReader, { key, userKey, lock }: KeyHistory): Seen
   }
   const outcome = isolation === "si" ? MVCC_LOCKED : MVCC_CONFLICT_LOCK;
   if (!access.includes(startTs)) return { ...row, outcome };
+  if (lock.expiresTs !== 0n)
+    return isGone(reader, lock.expiresTs) ? "none" : { ...row, outcome: MVCC_EXPIRING };
   return type === LOCK_TYPE.put ? valueRow(reader, key, lock.shortValue, startTs, 0n) : "none";
 }
 
@@ -272,6 +294,11 @@ export function seenOf(reader: PlainReader, history: KeyHistory): Seen | undefin
     const { type, gcFence } = write;
     if (gcFence !== undefined && gcFence !== 0n && gcFence <= reader.readTs) return undefined;
     if (type === WRITE_TYPE.delete) return undefined;
+    if (write.expiresTs !== 0n) {
+      if (isGone(reader, write.expiresTs)) return undefined;
+      const value = toHex(encodeWrite(write));
+      return { outcome: MVCC_EXPIRING, key: toHex(key), value, commitTs, startTs: write.startTs };
+    }
     if (type === WRITE_TYPE.put) {
       return valueRow(reader, key, write.shortValue, write.startTs, commitTs);
     }

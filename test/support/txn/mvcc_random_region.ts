@@ -75,6 +75,7 @@ function randomKey(prng: Prng, userKey: Uint8Array, kind: HistoryKind): KeyHisto
           ? prng.pick([0n, commitTs + 2n, commitTs + 9n])
           : undefined,
       lastChange: isData ? LAST_CHANGE_UNKNOWN : randomLastChange(prng, kind, lastData),
+      expiresTs: type === WRITE_TYPE.put ? randomExpiry(prng, commitTs) : 0n,
     });
     versions.unshift({ commitTs, write });
     if (isData) lastData = { ts: commitTs, versions: 1n };
@@ -83,6 +84,11 @@ function randomKey(prng: Prng, userKey: Uint8Array, kind: HistoryKind): KeyHisto
   }
   const lock = prng.ratio(1, 3) ? randomLock(prng, userKey, commitTs, values) : undefined;
   return { userKey, key: keyFromRaw(userKey), versions, values, lock };
+}
+
+/** A value may have expired before it is committed. */
+function randomExpiry(prng: Prng, writtenTs: bigint): bigint {
+  return prng.ratio(1, 4) ? writtenTs + BigInt(prng.range(-2, 8)) : 0n;
 }
 
 function randomType(prng: Prng): Write["type"] {
@@ -121,6 +127,7 @@ function randomLock(
     shortValue: type === LOCK_TYPE.put && !isLong ? value : undefined,
     minCommitTs: prng.ratio(1, 2) ? startTs + BigInt(prng.range(1, 6)) : 0n,
     useAsyncCommit: prng.ratio(1, 3),
+    expiresTs: type === LOCK_TYPE.put ? randomExpiry(prng, newest) : 0n,
   });
 }
 
@@ -149,7 +156,7 @@ export function naiveRead(history: KeyHistory, point: ReadPoint): Expected {
     if (blocked !== undefined) {
       if (!point.accessLocks.includes(lock.startTs)) return { error: blocked };
       if (lock.type === LOCK_TYPE.delete) return undefined;
-      return naiveValue(history, lock, 0n);
+      return naiveValue(history, lock, 0n, point);
     }
   }
   if (point.isolation === "rcCheckTs" && (history.versions[0]?.commitTs ?? 0n) > point.ts) {
@@ -161,7 +168,7 @@ export function naiveRead(history: KeyHistory, point: ReadPoint): Expected {
     const { gcFence, lastChange, type } = write;
     if (gcFence !== undefined && gcFence > 0n && gcFence <= point.ts) return undefined;
     if (type === WRITE_TYPE.delete) return undefined;
-    if (type === WRITE_TYPE.put) return naiveValue(history, write, commitTs);
+    if (type === WRITE_TYPE.put) return naiveValue(history, write, commitTs, point);
     if (lastChange.ts === 0n && lastChange.versions > 0n) return undefined;
     const jumps = lastChange.ts > 0n && lastChange.versions >= 8n;
     at = jumps ? history.versions.findIndex((v) => v.commitTs === lastChange.ts) : at + 1;
@@ -171,9 +178,12 @@ export function naiveRead(history: KeyHistory, point: ReadPoint): Expected {
 
 function naiveValue(
   { values }: KeyHistory,
-  { shortValue, startTs }: Pick<Write, "shortValue" | "startTs">,
+  { expiresTs, shortValue, startTs }: Pick<Write, "expiresTs" | "shortValue" | "startTs">,
   commitTs: bigint,
+  { ts }: ReadPoint,
 ): Expected {
+  if (expiresTs !== 0n && ts === (1n << 64n) - 1n) return { error: "needsTimestamp" };
+  if (expiresTs !== 0n && ts >= expiresTs) return undefined;
   const value = shortValue ?? values.get(startTs);
   if (value === undefined) return { error: "defaultNotFound" };
   return { value: Buffer.from(value).toString(), commitTs };

@@ -161,11 +161,14 @@ test("the kernel's scan is the walk", () => {
         const open = openKernelScan(kernels, openVersionScan);
         const got = data.scan(open, pointOf(reader), options, slice);
         assert.equal(comparable(got, reverse), comparable(want, reverse));
-        assert.is(got.statistics.processedSize, want.statistics.processedSize);
+        // A scan that fails has counted the rows of its last step, and steps differ.
+        const sizeOf = ({ error, statistics }: typeof want) =>
+          error?.kind ?? statistics.processedSize;
+        assert.is(sizeOf(got), sizeOf(want));
         const first = new EncodedRows();
         const rest = data.scan(open, pointOf(reader), options, slice, first);
         assert.equal(rest.error, got.error);
-        assert.is(rest.statistics.processedSize, want.statistics.processedSize);
+        assert.is(sizeOf(rest), sizeOf(want));
         const response = concatBytes(...first.parts, encodePairs(rest.pairs, false));
         assert.is(toHex(response), toHex(encodePairs(want.pairs, false)));
         if (first.parts.length > 0 && rest.pairs.length > 0) mixed++;
@@ -214,7 +217,7 @@ test("point reads by kernel, each at its own timestamp, are the getter's", () =>
         assert.equal(got, want);
       }
     },
-    250,
+    350,
   );
   assert.ok(found > 100, `${found} values`);
 });

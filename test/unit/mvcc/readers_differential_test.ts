@@ -145,7 +145,15 @@ test("the histories meet every outcome", () => {
       met.set(kind, (met.get(kind) ?? 0) + 1);
     }
   }
-  const kinds = ["nothing", "true", "false", "keyIsLocked", "writeConflict", "defaultNotFound"];
+  const kinds = [
+    "nothing",
+    "true",
+    "false",
+    "keyIsLocked",
+    "writeConflict",
+    "defaultNotFound",
+    "needsTimestamp",
+  ];
   for (const kind of kinds) assert.ok((met.get(kind) ?? 0) > 5, `${kind} is met`);
 });
 

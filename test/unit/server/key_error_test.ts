@@ -203,6 +203,7 @@ const ROWS: { readonly [K in TxnError["kind"]]: readonly [TxnError & { kind: K }
     { kind: "defaultNotFound", key: KEY },
     { abort: mvcc("DefaultNotFound { key: [107] }") },
   ],
+  needsTimestamp: [{ kind: "needsTimestamp" }, { abort: mvcc("NeedsTimestamp {  }") }],
   gcTooEarly: [
     { kind: "gcTooEarly", startTs: 5n, gcSafePoint: 9n },
     {

@@ -2,10 +2,12 @@
  * The decisions of a commit: its mutations, the primary, the TTL of locks, and the state that the
  * answers to prewrites add up to. Pure. Source: client-go txnkv/transaction/2pc.go.
  */
+
 import { assert, EMPTY_BYTES, MIB } from "../../../base/index.js";
 import { composeTs, tsPhysical } from "../../../codec/index.js";
 import { kvrpcpb } from "../../../pb/index.js";
 import { mapKey } from "../../arguments.js";
+import type { Expiry } from "../expiry.js";
 import {
   ASYNC_COMMIT_KEY_BYTES_MAX,
   ASYNC_COMMIT_KEYS_MAX,
@@ -19,6 +21,8 @@ export interface CommitMutation {
   readonly key: Uint8Array;
   readonly op: kvrpcpb.Op;
   readonly value: Uint8Array;
+  /** Of a Put or Insert. */
+  readonly expiry?: Expiry;
   readonly assertion: kvrpcpb.Assertion;
   /** Whether this transaction holds a pessimistic lock on the key. */
   readonly isLocked: boolean;
@@ -27,7 +31,7 @@ export interface CommitMutation {
 const { Op, Assertion } = kvrpcpb;
 
 function toMutation(write: OwnWrite, isLocked: boolean): CommitMutation | undefined {
-  const { key, kind, mustBeAbsent, value, wasAbsent } = write;
+  const { expiry, key, kind, mustBeAbsent, value, wasAbsent } = write;
   const assertion = wasAbsent ? Assertion.NotExist : Assertion.None;
   const of = (op: kvrpcpb.Op, content = EMPTY_BYTES): CommitMutation => ({
     key,
@@ -36,7 +40,10 @@ function toMutation(write: OwnWrite, isLocked: boolean): CommitMutation | undefi
     assertion,
     isLocked,
   });
-  if (kind === "put") return of(mustBeAbsent ? Op.Insert : Op.Put, value);
+  if (kind === "put") {
+    const put = of(mustBeAbsent ? Op.Insert : Op.Put, value);
+    return expiry === undefined ? put : { expiry, ...put };
+  }
   if (kind === "lock") return of(Op.Lock);
   if (mustBeAbsent) return of(Op.CheckNotExists);
   return of(Op.Del);

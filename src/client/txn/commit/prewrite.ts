@@ -2,6 +2,7 @@
  * The first phase: locks all keys of a transaction; with async commit or 1PC this also commits it.
  * Source: client-go txnkv/transaction/prewrite.go.
  */
+
 import { keyInRange } from "../../../base/index.js";
 import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../../pb/index.js";
 import type { Backoffer } from "../../region/backoff.js";
@@ -10,6 +11,7 @@ import { type ChunkLimit, sendChunks } from "../../region/chunks.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
 import { WriteConflictError } from "../errors.js";
+import { expiresTsOf } from "../expiry.js";
 import { locksOf } from "../key_error.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { LockView } from "../lock/view.js";
@@ -63,6 +65,8 @@ export class PrewritePhase {
   readonly #input: CommitInput;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
+  /** The time at which the commit began, if it needs one. Expiries count from it, in each attempt. */
+  #nowTs = 0n;
   #minCommitTs = 0n;
   #maxCommitTs = 0n;
   #isRetry = false;
@@ -77,14 +81,19 @@ export class PrewritePhase {
   /** Prewrites all keys. When it throws, no request is pending any more. */
   async run(op: Backoffer): Promise<void> {
     this.#context.gcHold.check(this.#input.startTs);
+    const expiring = this.#input.mutations.find(({ expiry }) => expiry !== undefined);
+    if (expiring !== undefined) {
+      await this.#context.expirySupport.check(expiring.key, this.#input.startTs, op);
+    }
     // Checked in advance: a transaction that then takes two phases needs no timestamp here.
     if (this.progress.mode === "onePc" && !(await this.#isOneRegion(op))) {
       this.progress.leaveOnePc();
     }
-    if (this.progress.mode !== "twoPhase") {
+    if (this.progress.mode !== "twoPhase" || expiring !== undefined) {
       // Snapshots that exist already must not see this commit: commit_ts is above all timestamps
       // that were given out so far.
       const nowTs = await this.#context.timestamp(op);
+      this.#nowTs = nowTs;
       this.#minCommitTs = nowTs + 1n;
       this.#maxCommitTs = maxCommitTs(nowTs);
     }
@@ -154,7 +163,7 @@ export class PrewritePhase {
     const least = (forUpdateTs > startTs ? forUpdateTs : startTs) + 1n;
     const hasPrimary = part.some(({ key }) => key === primary);
     return {
-      mutations: part.map(({ assertion, key, op, value }) => ({ op, key, value, assertion })),
+      mutations: part.map((mutation) => toProto(mutation, this.#nowTs)),
       primaryLock: primary,
       startVersion: fromBigInt(startTs),
       lockTtl: this.#ttlMs(),
@@ -212,6 +221,16 @@ export class PrewritePhase {
  */
 function givesWayTo(lock: LockView, startTs: bigint, patient: boolean): boolean {
   return lock.isPessimistic ? !patient : lock.startTs > startTs;
+}
+
+function toProto(
+  { assertion, expiry, key, op, value }: CommitMutation,
+  nowTs: bigint,
+): kvrpcpb.IMutation {
+  if (expiry === undefined) return { op, key, value, assertion };
+  const { Insert, InsertExpiring, PutExpiring } = kvrpcpb.Op;
+  const expiresTs = fromBigInt(expiresTsOf(expiry, nowTs));
+  return { op: op === Insert ? InsertExpiring : PutExpiring, key, value, assertion, expiresTs };
 }
 
 function actionOf({ isLocked }: CommitMutation): kvrpcpb.PrewriteRequest.PessimisticAction {

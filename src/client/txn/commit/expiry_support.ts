@@ -1,0 +1,45 @@
+/**
+ * Makes sure that a value never outlives its expiry because a store did not understand it. Older Rutile
+ * stores refuse the ops that carry one. TiKV would take them for plain puts, so the client asks a store
+ * before it sends the first one. One answer holds for the cluster: TiKV and Rutile do not share one.
+ */
+import { fromBigInt, kvrpcpb } from "../../../pb/index.js";
+import type { ClientParts } from "../../connect.js";
+import { ClientError } from "../../errors.js";
+import type { Backoffer } from "../../region/backoff.js";
+
+const { InsertExpiring, PutExpiring } = kvrpcpb.Op;
+
+/** Whether the text of a refusal is that of an older Rutile store for an op with an expiry. */
+export function refusesExpiry(abort: string): boolean {
+  const op = Number(/^mismatch Op in prewrite mutations: (\d+)$/.exec(abort)?.[1]);
+  return op === PutExpiring || op === InsertExpiring;
+}
+
+/** Returns the error of a commit with an expiry that a store cannot keep. */
+export function expiryUnsupported(startTs: bigint): ClientError {
+  const message =
+    `transaction ${startTs} is not committed: it has a value that expires, ` +
+    "and the store cannot keep that. It is TiKV, or Rutile before 0.3.0";
+  const remedy = "Upgrade all members of a Rutile cluster, or write the value without ttlSeconds.";
+  return new ClientError("RUTILE:Client:Refused", message, { remedy });
+}
+
+export class ExpirySupport {
+  readonly #sender: ClientParts["sender"];
+  /** Only a yes is remembered: an upgrade can change a no. */
+  #isKnown = false;
+
+  constructor(sender: ClientParts["sender"]) {
+    this.#sender = sender;
+  }
+
+  /** Throws Refused unless the store of `key` keeps expiries. */
+  async check(key: Uint8Array, startTs: bigint, op: Backoffer): Promise<void> {
+    if (this.#isKnown) return;
+    const body = { key, version: fromBigInt(startTs), needExpiry: true };
+    const { keepsExpiry } = await this.#sender.sendTo(key, "Get", body, op);
+    if (!keepsExpiry) throw expiryUnsupported(startTs);
+    this.#isKnown = true;
+  }
+}

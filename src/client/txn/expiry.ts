@@ -1,0 +1,43 @@
+/**
+ * When the values of a transaction expire. The cluster's timestamps are the only clock: an expiry is a
+ * timestamp, and a read at that timestamp or later does not see the value. Pure.
+ */
+import { composeTs, TS_MAX, tsPhysical } from "../../codec/index.js";
+
+/** When a value expires; undefined: never. */
+export type Expiry =
+  /** That long after the commit begins, however long the transaction has run until then. */
+  { readonly afterSeconds: number } | { readonly atTs: bigint } | undefined;
+
+/** A value with its expiry. */
+export interface Entry {
+  readonly value: Uint8Array;
+  readonly expiry: Expiry;
+}
+
+/** Returns the expiry that the option `ttlSeconds` asks for; 0, null and undefined: never. */
+export function expiryAfter(seconds: number | null | undefined): Expiry {
+  return seconds ? { afterSeconds: seconds } : undefined;
+}
+
+/** Returns the expiry that a store has told; 0n: never. */
+export function expiryAt(expiresTs: bigint): Expiry {
+  return expiresTs === 0n ? undefined : { atTs: expiresTs };
+}
+
+/**
+ * Returns the timestamp of an expiry, for a commit that begins at `nowTs`. A time beyond all timestamps
+ * becomes the last one.
+ */
+export function expiresTsOf(expiry: NonNullable<Expiry>, nowTs: bigint): bigint {
+  if ("atTs" in expiry) return expiry.atTs;
+  const atMs = tsPhysical(nowTs) + BigInt(expiry.afterSeconds) * 1000n;
+  return atMs > tsPhysical(TS_MAX) ? TS_MAX : composeTs(atMs, 0n);
+}
+
+/** Returns the seconds that a value has left for a read at `ts`, rounded up; 0: it never expires. */
+export function secondsLeft(expiry: Expiry, ts: bigint): number {
+  if (expiry === undefined) return 0;
+  if ("afterSeconds" in expiry) return expiry.afterSeconds;
+  return Math.max(1, Math.ceil(Number(tsPhysical(expiry.atTs) - tsPhysical(ts)) / 1000));
+}
