@@ -14,7 +14,7 @@ import {
   type MetricsRegistry,
   TikvError,
 } from "../base/index.js";
-import { startTimer } from "../timers/index.js";
+import { startAwakeTimer } from "../timers/index.js";
 import { PROCESS_CONNECTIONS } from "./connection_budget.js";
 import { PeerLogLimit } from "./peer_log_limit.js";
 import { SNIFF_BYTES_MAX, type Sniffed, sniff } from "./sniff.js";
@@ -223,15 +223,9 @@ class FrontListener implements Front {
       if (this.tls === undefined || isSecure) this.dispatch(socket, sniffed, head);
       else this.secure(this.tls, socket, sniffed, head);
     };
-    const timer = startTimer(() => {
-      // After this loop was blocked, the bytes may still wait in the kernel: allow one poll phase
-      // to read them.
-      setImmediate(() => {
-        if (socket.listeners("readable").includes(onReadable)) {
-          stop();
-          this.refuse(socket, "silence");
-        }
-      });
+    const timer = startAwakeTimer(() => {
+      stop();
+      this.refuse(socket, "silence");
     }, this.options.sniffTimeoutMs);
     socket.on("readable", onReadable);
     socket.once("close", stop);

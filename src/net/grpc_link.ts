@@ -7,7 +7,7 @@
  */
 import { constants, type ServerHttp2Session, type ServerHttp2Stream } from "node:http2";
 import type { Duplex } from "node:stream";
-import { startTimer, type Timer } from "../timers/index.js";
+import { AWAKE_STEPS, startTimer, type Timer } from "../timers/index.js";
 import { ResetBudget } from "./reset_budget.js";
 import { PIECE_MIN_BYTES, SendCredit } from "./send_credit.js";
 
@@ -76,6 +76,8 @@ export class GrpcLink {
   private isPingDue = false;
   /** When the unanswered ping was sent; undefined = there is none. */
   private pingedMs: number | undefined;
+  /** How long this process has been running since that ping, at least. */
+  private silentMs = 0;
   private answeredMs = performance.now();
   private timer: Timer | undefined;
   /** Running calls. */
@@ -185,6 +187,7 @@ export class GrpcLink {
     if (this.pingedMs !== undefined || this.session.destroyed) return;
     const sentMs = performance.now();
     this.pingedMs = sentMs;
+    this.silentMs = 0;
     this.credit.onPing();
     this.session.ping((error) => {
       if (error !== null) return;
@@ -206,26 +209,21 @@ export class GrpcLink {
   private check(): void {
     const { keepaliveTimeMs, keepaliveTimeoutMs, slowReaderTimeoutMs } = this.options;
     const now = performance.now();
-    if (this.pingedMs === undefined) {
-      const dueMs = this.answeredMs + keepaliveTimeMs;
-      if (dueMs <= now) this.ping();
-      this.arm(dueMs <= now ? keepaliveTimeoutMs : dueMs - now);
+    const dueMs = this.answeredMs + keepaliveTimeMs;
+    if (this.pingedMs === undefined && dueMs > now) {
+      this.arm(dueMs - now);
       return;
     }
+    this.ping();
     const isUnderWay = this.credit.underWay >= PIECE_MIN_BYTES;
-    const limitMs = isUnderWay ? slowReaderTimeoutMs : keepaliveTimeoutMs;
-    const leftMs = this.pingedMs + limitMs - now;
-    if (leftMs > 0) {
-      this.arm(leftMs);
+    if (this.silentMs >= (isUnderWay ? slowReaderTimeoutMs : keepaliveTimeoutMs)) {
+      this.session.destroy();
       return;
     }
-    // After this loop was blocked, the answer may still wait in the kernel: allow one poll phase to
-    // read it.
-    const pingedMs = this.pingedMs;
-    setImmediate(() => {
-      if (this.pingedMs === pingedMs) this.session.destroy();
-      else this.arm(keepaliveTimeMs);
-    });
+    // The wait runs in steps, so that a stall of this process does not count against the client.
+    const stepMs = keepaliveTimeoutMs / AWAKE_STEPS;
+    this.silentMs += stepMs;
+    this.arm(stepMs);
   }
 
   private onClose(): void {

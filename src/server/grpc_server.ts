@@ -165,14 +165,13 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   const batch = new BatchCommands(options, {
     context,
     kernels,
-    clock,
     logger,
     health,
     rpcs,
     counters,
     metrics,
   });
-  const guard = new RequestGuard(options, clock, logger);
+  const guard = new RequestGuard(options, logger);
   const facts = { nowMs: () => clock.nowMs(), lockedKeys: lockedKeys(storage) };
   const server = new Server({
     ...grpcOptions(options),

@@ -1,3 +1,4 @@
+export { AWAKE_STEPS, AwakeTimeouts, startAwakeTimer } from "./awake.js";
 export { graceMs, startDeadline } from "./deadline.js";
 export {
   runningTimers,

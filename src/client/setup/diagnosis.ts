@@ -7,7 +7,7 @@ import { connect as connectTls } from "node:tls";
 import { status } from "@grpc/grpc-js";
 import { methodInfo } from "../../pb/index.js";
 import { callUnary, openChannel } from "../../pd_client/index.js";
-import { startTimer } from "../../timers/index.js";
+import { startAwakeTimer } from "../../timers/index.js";
 import { type ClientTls, socketAddress } from "../../tls/index.js";
 
 export interface Diagnosis {
@@ -87,6 +87,6 @@ function settled<T>(socket: Socket, listen: (done: (found: T) => void) => T): Pr
       resolve(found);
     };
     const late = listen(done);
-    const timer = startTimer(() => done(late), STEP_MS);
+    const timer = startAwakeTimer(() => done(late), STEP_MS);
   });
 }

@@ -5,7 +5,7 @@
  * for others. Not here: what happens in a turn (turn.ts).
  */
 import type { ServerInterceptingCallInterface, ServerInterceptor } from "@grpc/grpc-js";
-import type { Clock, Logger } from "../../base/index.js";
+import type { Logger } from "../../base/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import { forwardCall } from "../../net/index.js";
 import { resourceExhausted, SERVER_DRAINING } from "../grpc_status.js";
@@ -27,7 +27,6 @@ const PENDING_MAX_BYTES = 8 * 1024 * 1024;
 export interface BatchDeps {
   readonly context: RpcContext;
   readonly kernels: Kernels;
-  readonly clock: Clock;
   readonly logger: Logger;
   readonly health: HealthController;
   readonly rpcs: readonly Rpc[];
@@ -68,7 +67,6 @@ export class BatchCommands implements StreamEvents {
     });
     this.watchdog = new ReaderWatchdog({
       timeoutMs: options.slowReaderTimeoutMs,
-      clock: deps.clock,
       takenBytes: (stream) => stream.takenBytes,
       end: (stream) => this.endSlowReader(stream),
     });

@@ -4,34 +4,29 @@
  * (slow_readers.ts) and BatchCommands streams (server/batch/commands.ts) are watched, and above how
  * many unread bytes.
  */
-import type { Clock } from "../../base/index.js";
-import { startTimer, type Timer } from "../../timers/index.js";
+import type { Timers } from "../../base/index.js";
+import { AwakeTimeouts } from "../../timers/index.js";
 
 /** Bytes that a client must take in `timeoutMs` to count as reading. */
 const PROGRESS_MIN_BYTES = 64 * 1024;
 
 export interface ReaderWatchdogOptions<T> {
   readonly timeoutMs: number;
-  readonly clock: Clock;
   /** Returns how many bytes the client has taken in total. */
   readonly takenBytes: (reader: T) => number;
   /** Ends a reader that took too little; it is no longer watched. */
   readonly end: (reader: T) => void;
 }
 
-interface Due {
-  /** Value of `takenBytes` from which on the client counts as reading. */
-  readonly takenBytes: number;
-  readonly deadlineMs: number;
-}
-
 export class ReaderWatchdog<T> {
   private readonly options: ReaderWatchdogOptions<T>;
-  private readonly watched = new Map<T, Due>();
-  private timer: Timer | undefined;
+  /** For each reader, the value of `takenBytes` from which on it counts as reading. */
+  private readonly watched = new Map<T, number>();
+  private readonly timeouts: AwakeTimeouts<T>;
 
-  constructor(options: ReaderWatchdogOptions<T>) {
+  constructor(options: ReaderWatchdogOptions<T>, timers?: Timers) {
     this.options = options;
+    this.timeouts = new AwakeTimeouts(options.timeoutMs, (reader) => this.check(reader), timers);
   }
 
   /** Readers that are watched. */
@@ -41,51 +36,32 @@ export class ReaderWatchdog<T> {
 
   /** Watches a reader from now on; has no effect if it is watched already. */
   watch(reader: T): void {
-    if (this.watched.has(reader)) return;
-    this.expect(reader, this.options.clock.monotonicMs());
-    this.arm(this.options.timeoutMs);
+    if (!this.watched.has(reader)) this.expect(reader);
   }
 
   forget(reader: T): void {
     this.watched.delete(reader);
+    this.timeouts.cancel(reader);
   }
 
   /** Watches no reader any more. */
   stop(): void {
-    this.timer?.stop();
+    this.timeouts.cancelAll();
     this.watched.clear();
   }
 
-  /** Gives the client `timeoutMs` from `nowMs` on to take the minimum; returns the deadline. */
-  private expect(reader: T, nowMs: number): number {
-    const takenBytes = this.options.takenBytes(reader) + PROGRESS_MIN_BYTES;
-    const deadlineMs = nowMs + this.options.timeoutMs;
-    this.watched.set(reader, { takenBytes, deadlineMs });
-    return deadlineMs;
+  /** Gives the client `timeoutMs` to take the minimum. */
+  private expect(reader: T): void {
+    this.watched.set(reader, this.options.takenBytes(reader) + PROGRESS_MIN_BYTES);
+    this.timeouts.start(reader);
   }
 
-  /** Starts the timer, which checks all readers when the first deadline is reached. */
-  private arm(delayMs: number): void {
-    if (this.timer !== undefined) return;
-    this.timer = startTimer(() => {
-      this.timer = undefined;
-      this.check();
-    }, delayMs);
-    this.timer.unref();
-  }
-
-  private check(): void {
-    const nowMs = this.options.clock.monotonicMs();
-    let nextMs = Number.POSITIVE_INFINITY;
-    for (const [reader, due] of this.watched) {
-      if (due.deadlineMs > nowMs) nextMs = Math.min(nextMs, due.deadlineMs);
-      else if (this.options.takenBytes(reader) >= due.takenBytes) {
-        nextMs = Math.min(nextMs, this.expect(reader, nowMs));
-      } else {
-        this.watched.delete(reader);
-        this.options.end(reader);
-      }
+  private check(reader: T): void {
+    if (this.options.takenBytes(reader) >= (this.watched.get(reader) as number)) {
+      this.expect(reader);
+      return;
     }
-    if (nextMs !== Number.POSITIVE_INFINITY) this.arm(Math.max(1, nextMs - nowMs));
+    this.watched.delete(reader);
+    this.options.end(reader);
   }
 }

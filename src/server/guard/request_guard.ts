@@ -10,9 +10,9 @@ import {
   type ServerInterceptor,
   status,
 } from "@grpc/grpc-js";
-import type { Clock, Logger } from "../../base/index.js";
+import type { Logger } from "../../base/index.js";
 import { type CallListener, forwardCall } from "../../net/index.js";
-import { startTimer, type Timer } from "../../timers/index.js";
+import { AwakeTimeouts } from "../../timers/index.js";
 import { BATCH_COMMANDS_PATH } from "../batch/commands.js";
 import { resourceExhausted } from "../grpc_status.js";
 import type { ServerOptions } from "../options.js";
@@ -40,21 +40,19 @@ function headerBytes(metadata: Metadata): number {
 
 export class RequestGuard {
   private readonly options: ServerOptions;
-  private readonly clock: Clock;
-  /** Calls whose request is incomplete, with their deadline. Insertion order is deadline order. */
-  private readonly waiting = new Map<ServerInterceptingCallInterface, number>();
+  /** Calls whose request is incomplete. */
+  private readonly waiting: AwakeTimeouts<ServerInterceptingCallInterface>;
   /** Open connections by remote endpoint. */
   private readonly connections = new Map<string, Unread>();
   private readonly slow: SlowReaders;
-  private timer: Timer | undefined;
   /** Calls that still need an answer. */
   private unanswered = 0;
   private onIdle: () => void = () => {};
 
-  constructor(options: ServerOptions, clock: Clock, logger: Logger) {
-    this.slow = new SlowReaders(options, clock, logger);
+  constructor(options: ServerOptions, logger: Logger) {
+    this.slow = new SlowReaders(options, logger);
     this.options = options;
-    this.clock = clock;
+    this.waiting = new AwakeTimeouts(options.requestTimeoutMs, (call) => call.sendStatus(TOO_SLOW));
   }
 
   /** Registers a connection until it closes. */
@@ -83,8 +81,7 @@ export class RequestGuard {
 
   /** Stops watching all calls and connections. */
   stop(): void {
-    this.timer?.stop();
-    this.waiting.clear();
+    this.waiting.cancelAll();
     this.slow.stop();
   }
 
@@ -102,18 +99,18 @@ export class RequestGuard {
       call.sendStatus(sent);
     };
     const guarded = forwardCall(call, (listener) => {
-      if (isUnary) this.wait(call);
+      if (isUnary) this.waiting.start(call);
       request.begin();
       call.start({
         onReceiveMetadata: (metadata) => this.onMetadata(call, metadata, listener, end),
         // Not wrapped: listeners of grpc-js and of this package do without `this`.
         onReceiveMessage: listener.onReceiveMessage,
         onReceiveHalfClose: () => {
-          this.waiting.delete(call);
+          this.waiting.cancel(call);
           listener.onReceiveHalfClose();
         },
         onCancel: () => {
-          this.waiting.delete(call);
+          this.waiting.cancel(call);
           request.end();
           release(unreadBytes);
           listener.onCancel();
@@ -186,29 +183,5 @@ export class RequestGuard {
     if (unread !== undefined && this.slow.isOver(unread)) {
       end(resourceExhausted(`${unread.bytes} bytes of responses are not read`));
     } else listener.onReceiveMetadata(metadata);
-  }
-
-  private wait(call: ServerInterceptingCallInterface): void {
-    const { requestTimeoutMs } = this.options;
-    this.waiting.set(call, this.clock.monotonicMs() + requestTimeoutMs);
-    if (this.timer === undefined) this.arm(requestTimeoutMs);
-  }
-
-  private arm(delayMs: number): void {
-    this.timer = startTimer(() => this.endLate(), delayMs);
-    this.timer.unref();
-  }
-
-  private endLate(): void {
-    this.timer = undefined;
-    const now = this.clock.monotonicMs();
-    for (const [call, deadline] of this.waiting) {
-      if (deadline > now) {
-        this.arm(Math.max(1, deadline - now));
-        return;
-      }
-      this.waiting.delete(call);
-      call.sendStatus(TOO_SLOW);
-    }
   }
 }

@@ -6,7 +6,7 @@
  * Not hot: small responses are not counted, because the number of streams bounds them.
  */
 import type { Socket } from "node:net";
-import type { Clock, Logger } from "../../base/index.js";
+import type { Logger } from "../../base/index.js";
 import type { ServerOptions } from "../options.js";
 import { ReaderWatchdog } from "./reader_watchdog.js";
 
@@ -31,12 +31,10 @@ export class SlowReaders {
 
   constructor(
     private readonly options: Options,
-    clock: Clock,
     private readonly logger: Logger,
   ) {
     this.watchdog = new ReaderWatchdog({
       timeoutMs: options.slowReaderTimeoutMs,
-      clock,
       takenBytes: ({ socket }) => socket.bytesWritten,
       end: (unread) => this.end(unread),
     });

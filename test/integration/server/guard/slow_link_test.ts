@@ -18,10 +18,8 @@ import {
   unary,
 } from "../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
-import { ignoreStalls } from "../../../support/time/ignore_stalls.js";
 
-// The limits of both sides must be shorter than the transfer, and must not run out.
-ignoreStalls(test);
+import { stall } from "../../../support/time/stall.js";
 
 const VALUE_BYTES = 7 << 20;
 /** The value takes three and a half seconds. */
@@ -38,7 +36,7 @@ function connect(port: number): Client {
     "grpc.enable_retries": 0,
     "grpc-node.flow_control_window": 128 << 20,
     "grpc.keepalive_time_ms": 300,
-    "grpc.keepalive_timeout_ms": 2000,
+    "grpc.keepalive_timeout_ms": 300_000,
   });
 }
 
@@ -64,31 +62,44 @@ async function overSlowLink(ask: (client: Client, served: Served) => Promise<voi
   }
 }
 
+/**
+ * Checks that small calls are answered while `large` is under way, as pings then are. The process
+ * stalls once for longer than any limit of the server.
+ */
+async function overtake(client: Client, { context }: Served, large: Promise<unknown>) {
+  let isUnderWay = true;
+  const length = large.finally(() => {
+    isUnderWay = false;
+  });
+  let small = 0;
+  for (; isUnderWay; small++) {
+    await unary(client, "RawGet", { context, key: utf8("none") });
+    if (small === 1) stall(SERVER.slowReaderTimeoutMs + 100);
+  }
+  assert.is(await length, VALUE_BYTES);
+  assert.ok(small >= 3, `${small} small answers beside the large one`);
+}
+
 test("a unary answer, and small ones that overtake it", () =>
-  overSlowLink(async (client, { context }) => {
-    let isUnderWay = true;
-    const large = unary(client, "RawGet", { context, key: KEY }).finally(() => {
-      isUnderWay = false;
-    });
-    let small = 0;
-    const others = (async () => {
-      for (; isUnderWay; small++) await unary(client, "RawGet", { context, key: utf8("none") });
-    })();
-    assert.is((await large).value.length, VALUE_BYTES);
-    await others;
-    assert.ok(small >= 3, `${small} small answers beside the large one`);
+  overSlowLink((client, served) => {
+    const large = unary(client, "RawGet", { context: served.context, key: KEY });
+    return overtake(
+      client,
+      served,
+      large.then(({ value }) => value.length),
+    );
   }));
 
-test("an answer in a BatchCommands stream", () =>
-  overSlowLink(async (client, { context }) => {
+test("an answer in a BatchCommands stream, and small ones that overtake it", () =>
+  overSlowLink((client, served) => {
     const batch = new BatchClient(client);
-    const got = await Promise.race([
+    const large = Promise.race([
       batch
-        .call({ RawGet: { context, key: KEY } })
+        .call({ RawGet: { context: served.context, key: KEY } })
         .then(([answer]) => answer?.RawGet?.value.length),
       batch.ended.then((error) => error?.message),
     ]);
-    assert.is(got, VALUE_BYTES);
+    return overtake(client, served, large);
   }));
 
 test.run();

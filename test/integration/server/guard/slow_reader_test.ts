@@ -4,6 +4,7 @@
  * @variants REQUEST_BATCH=on,off
  * @full
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../../src/base/index.js";
@@ -20,10 +21,8 @@ import { eventually } from "../../../support/eventually.js";
 import { LogLines } from "../../../support/log_lines.js";
 import { type Served, startServed, unary } from "../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
-import { ignoreStalls } from "../../../support/time/ignore_stalls.js";
 
-// Clients must go on within the short time after which a slow reader is closed.
-ignoreStalls(test);
+import { stall } from "../../../support/time/stall.js";
 
 const GET = "/tikvpb.Tikv/RawGet";
 const VALUE_BYTES = MIB;
@@ -101,7 +100,7 @@ test("the refusal says how much is not read", async () => {
   await served.stop();
 });
 
-test("a client that reads slowly, but reads, is not closed", async () => {
+test("a client that reads slowly, but reads, is not closed, also across a stall", async () => {
   const served = await startWithValue(
     { streamBufferedMaxBytes: 1024, slowReaderTimeoutMs: 600 },
     new LogLines(),
@@ -111,17 +110,16 @@ test("a client that reads slowly, but reads, is not closed", async () => {
   const piece = 64 * 1024;
   // Seventeen pieces with a pause of 100 ms each: longer than the limit, never without progress.
   await client.send(FRAME.WINDOW_UPDATE, 0, 0, u32Bytes(64 << 20));
-  let given = 0;
-  let due = performance.now();
-  await eventually("the whole value", async () => {
-    if (performance.now() >= due) {
-      due = performance.now() + 100;
-      given += piece;
-      await client.send(FRAME.WINDOW_UPDATE, 0, 1, u32Bytes(piece));
-    }
+  for (let given = piece; client.dataBytes <= VALUE_BYTES; given += piece) {
+    await client.send(FRAME.WINDOW_UPDATE, 0, 1, u32Bytes(piece));
+    await eventually(
+      "the piece",
+      () => client.closed || client.dataBytes >= Math.min(given, VALUE_BYTES + 1),
+    );
     assert.not(client.closed, `closed after ${client.dataBytes} of ${given} bytes`);
-    return client.dataBytes > VALUE_BYTES;
-  });
+    if (given === 4 * piece) stall(1300);
+    await sleep(100);
+  }
   client.destroy();
   await served.stop();
 });

@@ -13,10 +13,8 @@ import { kvrpcpb } from "../../../../src/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { type Served, startServed, unary } from "../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
-import { ignoreStalls } from "../../../support/time/ignore_stalls.js";
 
-// A whole request must arrive within the short time that ends the others.
-ignoreStalls(test);
+import { stall } from "../../../support/time/stall.js";
 
 interface Outcome {
   readonly http: number | undefined;
@@ -183,6 +181,25 @@ test("a request that does not arrive in time is ended", async () => {
     [4, 4, 0],
   );
   assert.match(outcomes[0]?.message ?? "", /did not arrive in time/);
+  opened.destroy();
+  await served.stop();
+});
+
+test("a stall of the store does not count against a request that is under way", async () => {
+  const served = await startServed({ clock: REAL_CLOCK, server: { requestTimeoutMs: 400 } });
+  const opened = session(served);
+  const get = frame(getRequest(served));
+  const stream = opened.request(HEADERS);
+  const trailers = new Promise<Record<string, unknown>>((resolve) => {
+    stream.on("response", (headers) => headers["grpc-status"] !== undefined && resolve(headers));
+    stream.on("trailers", resolve);
+  });
+  stream.resume().write(get.subarray(0, 7));
+  // Streams arrive in order, so the store knows of the first when it has answered a second.
+  await send(opened, { body: [get] });
+  stall(500);
+  stream.end(get.subarray(7));
+  assert.is((await trailers)["grpc-status"], "0");
   opened.destroy();
   await served.stop();
 });
