@@ -1,7 +1,7 @@
 /** Connects a client and builds its parts: first PD, then the keyspace, then everything else. */
 
 import { setMaxListeners } from "node:events";
-import { PdClient } from "../pd_client/index.js";
+import { PdClient, type PdClientConfig } from "../pd_client/index.js";
 import type { PdReply } from "../region/index.js";
 import { graceMs } from "../timers/index.js";
 import { ClientError, invalidArgument } from "./errors.js";
@@ -113,7 +113,7 @@ export async function openConnection(
   const time = awakeTime();
   const op = newBackoffer(limits, time, limits.signal ? { signal: limits.signal } : {});
   const tls = openTls(options.tls, pdEndpoints);
-  const pd = new PdClient({ endpoints: pdEndpoints, log, tls });
+  const pd = new PdClient({ endpoints: pdEndpoints, log, tls, ...pdLimits(options) });
   const rpc = new RpcPool(options, tls);
   const open = async (): Promise<Connection> => {
     const clusterId = await untilAnswered(op, () => reach(pd));
@@ -136,6 +136,11 @@ export async function openConnection(
     pd.close();
     throw error;
   }
+}
+
+function pdLimits({ pdTimeoutMs }: ClientOptions): Partial<PdClientConfig> {
+  if (pdTimeoutMs === undefined) return {};
+  return { requestTimeoutMs: pdTimeoutMs, memberTimeoutMs: pdTimeoutMs / 3 };
 }
 
 async function keyspaceIdOf(name: string, pd: PdClient, op: Backoffer): Promise<number> {

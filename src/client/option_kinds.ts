@@ -87,6 +87,7 @@ const CONFIG_KINDS: Readonly<Record<keyof ConnectOptions, OptionKind>> = {
   timeoutMs: numberFrom(0),
   retryBudgetMs: numberFrom(0),
   requestTimeoutMs: numberFrom(0),
+  pdTimeoutMs: numberFrom(0),
   batchCommands: BOOLEAN,
   batchSizeMax: numberFrom(1),
   pendingMax: numberFrom(1),

@@ -44,6 +44,11 @@ export interface GivenOptions {
    */
   readonly requestTimeoutMs?: number;
   /**
+   * Longest time for one request to PD, ms. The search for PD's leader gets a third of it.
+   * @default 3_000
+   */
+  readonly pdTimeoutMs?: number;
+  /**
    * Whether requests share one stream to each store (BatchCommands); otherwise each is a unary
    * call.
    * @default true
@@ -113,8 +118,12 @@ export interface GivenRawOptions extends GivenOptions {
 }
 
 /** Options with defaults for those that were not given. */
-export type Complete<G extends GivenOptions> = Required<Omit<G, "log" | "signal">> & {
+export type Complete<G extends GivenOptions> = Required<
+  Omit<G, "log" | "signal" | "pdTimeoutMs">
+> & {
   readonly log: Logger;
+  /** Optional, because programs that build these options themselves may not know it. */
+  readonly pdTimeoutMs?: number;
 };
 
 export type ClientOptions = Complete<GivenOptions>;
@@ -126,6 +135,7 @@ export const CLIENT_DEFAULTS: Omit<ClientOptions, "pdEndpoints"> = {
   timeoutMs: 60_000,
   retryBudgetMs: 20_000,
   requestTimeoutMs: 30_000,
+  pdTimeoutMs: 3000,
   batchCommands: true,
   batchSizeMax: 128,
   pendingMax: 262_144,

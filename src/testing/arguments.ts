@@ -63,6 +63,7 @@ export const CLUSTER_OPTIONS: KindsOf<ClusterOptions> = {
   tls: BOOLEAN,
   ports: OBJECT,
   seed: { expected: "a bigint", accepts: (given) => typeof given === "bigint" },
+  nowMs: FUNCTION,
   onLog: FUNCTION,
   onDeath: FUNCTION,
 };

@@ -95,11 +95,15 @@ export class Cluster {
       const name = `rutile-certificates-${randomUUID()}`;
       this.#certificateDir = join(tmpdir(), name);
     }
+    const { nowMs } = options;
+    if (nowMs !== undefined && options.mode !== "inProcess") {
+      throw new ClusterError('nowMs needs mode "inProcess": other processes cannot call it');
+    }
     const Kind = options.mode === "inProcess" ? InProcessBackend : ProcessBackend;
     const loaded = config ?? clusterConfig(options, this.#certificateDir);
     this.#tlsPaths = tlsPaths(loaded.values);
     this.#apiVersion = keyModeName(loaded.values);
-    this.#backend = new Kind(loaded, { dataDir: this.#dataDir, stores }, hooks);
+    this.#backend = new Kind(loaded, { dataDir: this.#dataDir, stores, nowMs }, hooks);
     const { pids } = this.#backend;
     this.#fronts = new Fronts({
       network: this.#network,

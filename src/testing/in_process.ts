@@ -24,6 +24,7 @@ export class InProcessBackend implements Backend {
   readonly #config: StartConfig;
   readonly #dataDir: string;
   readonly #hooks: BackendHooks;
+  readonly #nowMs: (() => number) | undefined;
   readonly #stores = new Map<number, Environment>();
   #pd: Environment | undefined;
   #pdPort = 0;
@@ -31,7 +32,11 @@ export class InProcessBackend implements Backend {
   /** `dataDir`: "" = in memory. `stores`: the initial number of stores. */
   constructor(
     config: Loaded<"start">,
-    place: { readonly dataDir: string; readonly stores: number },
+    place: {
+      readonly dataDir: string;
+      readonly stores: number;
+      readonly nowMs: (() => number) | undefined;
+    },
     hooks: BackendHooks,
   ) {
     const key = "replication.max-replicas";
@@ -39,6 +44,7 @@ export class InProcessBackend implements Backend {
     this.#config = { ...config.values, [key]: replicas };
     this.#dataDir = place.dataDir;
     this.#hooks = hooks;
+    this.#nowMs = place.nowMs;
   }
 
   async startPd(): Promise<number> {
@@ -109,7 +115,10 @@ export class InProcessBackend implements Backend {
 
   #environment(name: string): Environment {
     const logger = lineLogger((line) => this.#hooks.onLine(name, line));
-    return memberEnvironment(logger, STOP_MS, (error) => this.#hooks.onDeath(name, String(error)));
+    const env = memberEnvironment(logger, STOP_MS, (error) =>
+      this.#hooks.onDeath(name, String(error)),
+    );
+    return { ...env, clock: { ...env.clock, nowMs: this.#nowMs ?? env.clock.nowMs } };
   }
 }
 

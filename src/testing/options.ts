@@ -34,6 +34,11 @@ export interface ClusterOptions {
   readonly ports?: { readonly pd: number; store(index: number): number } | undefined;
   /** Seed for choosing the requests and messages that a fraction affects; default 1. */
   readonly seed?: bigint;
+  /**
+   * The wall clock of PD and the stores, in ms since 1970; default Date.now. Timestamps, locks and
+   * expiries follow it, so a test need not wait for them. Only with mode "inProcess".
+   */
+  readonly nowMs?: () => number;
   /** Called with each line that PD or a store logs. */
   readonly onLog?: (member: string, line: string) => void;
   /** Called when PD or a store has ended unexpectedly; Cluster.deaths lists them too. */
