@@ -2,13 +2,14 @@
  * Runs test files and ends with "N passed, N failed[, N skipped]". runner/jobs.ts says what a
  * file's head comment can ask for.
  *
- *   node build/js/test/run.js [filter…] [-t TITLE] [--quick | --rest]
+ *   node build/js/test/run.js [filter…] [-t TITLE] [--quick | --rest] [--stalls MS]
  *
  *   filter    a part of the path: "unit", "engine"; "!part" leaves out
  *   -t TITLE  runs the cases with TITLE in their title; fails when there is none
  *   --quick   what finds most faults in a few minutes, as the files' heads say; a file that a
  *             filter names runs whole
  *   --rest    what --quick leaves out
+ *   --stalls MS  stops each run again and again for up to MS, to find tests that depend on time
  *
  * A run that is over time ends with all processes that it has started.
  * Every *_test.ts ends in `.run()`; a file that executes no test fails.
@@ -21,6 +22,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs, stripVTControlCharacters } from "node:util";
 import { type Choice, type Job, jobsFor, joined } from "./runner/jobs.js";
 import { withSourcePositions } from "./runner/source_positions.js";
+import { injectStalls } from "./runner/stalls.js";
 
 const ROOT = dirname(fileURLToPath(import.meta.url));
 const PRELOAD = new URL("./runner/preload.js", import.meta.url).href;
@@ -73,6 +75,9 @@ function run(job: Job): Promise<Outcome> {
       detached: true,
     });
     if (child.pid !== undefined) groups.add(child.pid);
+    const { stallMaxMs } = job;
+    if (child.pid !== undefined && stallMaxMs > 0)
+      child.on("exit", injectStalls(child.pid, stallMaxMs));
     let output = "";
     child.stdout.on("data", (chunk: Buffer) => {
       output += chunk.toString();
@@ -173,12 +178,13 @@ function choiceOf(args: readonly string[]): Choice {
       title: { type: "string", short: "t" },
       quick: { type: "boolean" },
       rest: { type: "boolean" },
+      stalls: { type: "string", default: "0" },
     },
     allowPositionals: true,
   });
   // Both parts together are the whole.
   const part = values.quick === values.rest ? "all" : values.quick === true ? "quick" : "rest";
-  return { filters: positionals, title: values.title, part };
+  return { filters: positionals, title: values.title, part, stallMaxMs: Number(values.stalls) };
 }
 
 /** Joins the modules again if only `tsc` ran after a change. */

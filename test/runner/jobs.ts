@@ -34,6 +34,8 @@ export interface Choice {
   readonly filters: readonly string[];
   readonly title: string | undefined;
   readonly part: "all" | "quick" | "rest";
+  /** The longest stall that is injected; 0 = none. */
+  readonly stallMaxMs: number;
 }
 
 export interface Job {
@@ -48,6 +50,7 @@ export interface Job {
   readonly cores: number;
   readonly exclusive: boolean;
   readonly needsRegistry: boolean;
+  readonly stallMaxMs: number;
   /** Runs only the cases with this in their title. */
   readonly title: string | undefined;
   /** The jobs that this one runs in one process; a single file has none. */
@@ -86,7 +89,7 @@ function variantsOf(head: string, part: Choice["part"]): readonly (Variant | und
 }
 
 /** Returns the runs of a file that are asked for: none, one, or one for each variant. */
-function jobsOf(name: string, { filters, title, part }: Choice): Job[] {
+function jobsOf(name: string, { filters, title, part, stallMaxMs }: Choice): Job[] {
   const isNamed = filters.some((filter) => name.includes(filter));
   const isLeftOut = filters.some((filter) => filter[0] === "!" && name.includes(filter.slice(1)));
   if (isLeftOut || (!isNamed && filters.some((filter) => filter[0] !== "!"))) return [];
@@ -107,6 +110,7 @@ function jobsOf(name: string, { filters, title, part }: Choice): Job[] {
     cores,
     exclusive,
     needsRegistry,
+    stallMaxMs,
     title,
     isLight,
     members: [],

@@ -36,7 +36,7 @@ test("a title that no case has is a failure that says so", () => {
 
 test("--quick and --rest together leave out no run", () => {
   const runsOf = (part: Choice["part"]) =>
-    jobsFor({ filters: [], title: undefined, part }).map(({ line, env }) => {
+    jobsFor({ filters: [], title: undefined, part, stallMaxMs: 0 }).map(({ line, env }) => {
       return JSON.stringify([line, env]);
     });
   const [all, quick, rest] = [runsOf("all"), runsOf("quick"), runsOf("rest")];

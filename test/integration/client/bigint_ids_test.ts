@@ -16,20 +16,18 @@ import { REAL_TIME } from "../../../src/client/real_time.js";
 import { RpcPool } from "../../../src/client/rpc/pool.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/txn/options.js";
 import type { Cluster } from "../../../src/testing/index.js";
-import { ignoreStalls } from "../../support/time/ignore_stalls.js";
+import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { startTxnCluster, text } from "../../support/txn/cluster.js";
 import { mustOk } from "../../support/txn/stage.js";
 
 const test = suite("bigint ids");
-// Calls to a client's PD have a fixed 3 s, and nothing repeats them.
-ignoreStalls(test);
 const START = new Uint8Array(0);
 
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
 let raw: RawClient;
 test.before(async () => {
   started = await startTxnCluster();
-  raw = await RawClient.connect({ pdEndpoints: started.cluster.pdEndpoints });
+  raw = await RawClient.connect({ pdEndpoints: started.cluster.pdEndpoints, ...NO_DEADLINES });
 });
 test.after(async () => {
   raw.close();

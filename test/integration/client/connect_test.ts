@@ -14,11 +14,7 @@ import { ClientError, connect, RawClient, TxnClient } from "../../../src/client/
 import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { FakeCluster } from "../../support/client/fake_cluster.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
-import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
-
-// A cause must be found within the time of connect(), in steps of a fixed 700 ms.
-ignoreStalls(test);
 
 const MODES = [
   ["V1", { "storage.api-version": 1, "storage.enable-ttl": false }],

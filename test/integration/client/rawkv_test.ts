@@ -3,10 +3,6 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { encodeBytes } from "../../../src/codec/index.js";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
-import { ignoreStalls } from "../../support/time/ignore_stalls.js";
-
-// Questions to PD are counted, and a client asks again after a fixed time.
-ignoreStalls(test);
 
 const text = (bytes: Uint8Array | undefined): string | undefined =>
   bytes === undefined ? undefined : Buffer.from(bytes).toString();

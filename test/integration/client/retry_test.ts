@@ -6,10 +6,6 @@ import type { errorpb } from "../../../src/pb/index.js";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
 import { ScriptedStore } from "../../support/client/scripted_store.js";
 import { eventually } from "../../support/eventually.js";
-import { ignoreStalls } from "../../support/time/ignore_stalls.js";
-
-// Small budgets leave no room to ask PD again, and the busy store must answer within 950 ms.
-ignoreStalls(test);
 
 type Store = ClientCluster["stores"][number];
 
@@ -151,13 +147,11 @@ test("a busy store is waited for, as long as it advises, outside of the budget",
   withCluster(
     async ({ client, stores }) => {
       const store = stores[0] as Store;
-      // Connections are open before the clock runs; the shortest wait for a busy store is 1,000 ms.
       await client.put("a", "1");
       errorsOnce(store, { serverIsBusy: { reason: "scheduler is busy" } });
-      assert.match(
-        await rejection(client.get("a", { timeoutMs: 950 })),
-        /^RUTILE:Client:Timeout: .*serverIsBusy/,
-      );
+      const beganMs = performance.now();
+      assert.is(text(await client.get("a")), "1");
+      assert.ok(performance.now() - beganMs > 990, "the shortest wait for a busy store is 1 s");
       store.script = () => ({ serverIsBusy: { reason: "deadline is exceeded" } });
       assert.match(
         await rejection(client.get("a", { timeoutMs: 950 })),

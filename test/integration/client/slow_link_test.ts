@@ -10,10 +10,6 @@ import * as assert from "uvu/assert";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
 import { SlowLink } from "../../support/client/slow_link.js";
 import { eventually } from "../../support/eventually.js";
-import { ignoreStalls } from "../../support/time/ignore_stalls.js";
-
-// The first part of an answer must arrive within the short time of a request.
-ignoreStalls(test);
 
 /** Puts a link of `bytesPerSecond` towards the client before the store. */
 async function slowDown(

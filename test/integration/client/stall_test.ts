@@ -16,13 +16,14 @@ import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import type { Ready } from "../../support/process/rutile_process.js";
+import { stall } from "../../support/time/stall.js";
 
 const LIMIT_MS = 3000;
 
 /** Blocks this process until the server has answered somebody else, and then beyond the limit. */
-function stall(pd: string): void {
+function stallBeyondAnswer(pd: string): void {
   spawnSync(process.execPath, ["-e", `fetch("http://${pd}/pd/api/v1/version")`]);
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, LIMIT_MS + 100);
+  stall(LIMIT_MS + 100);
 }
 
 test("answers of stores and of PD count, and connecting goes on", async () => {
@@ -49,7 +50,7 @@ test("answers of stores and of PD count, and connecting goes on", async () => {
   // The requests leave within a few turns.
   for (let turn = 0; turn < 20; turn++) await nextTurn();
   server.child.kill("SIGCONT");
-  stall(address);
+  stallBeyondAnswer(address);
 
   try {
     assert.match(lost, /^RUTILE:Client:Undetermined/, "an answer that is really missing");

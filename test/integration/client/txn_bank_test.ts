@@ -10,7 +10,6 @@ import * as assert from "uvu/assert";
 import type { BeginOptions, TxnClient } from "../../../src/client/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
 import { testPrng } from "../../support/seeds.js";
-import { ignoreStalls } from "../../support/time/ignore_stalls.js";
 import { Bank } from "../../support/txn/bank.js";
 import {
   splitAt,
@@ -21,8 +20,6 @@ import {
 } from "../../support/txn/cluster.js";
 
 const test = suite("txn bank");
-// A dying client has a small budget, and locks of the others live for a fixed 3 s.
-ignoreStalls(test);
 
 const MODES: readonly BeginOptions[] = [
   { onePc: true, asyncCommit: true },
@@ -32,9 +29,6 @@ const MODES: readonly BeginOptions[] = [
   { ...mode, pessimistic: false },
   { ...mode, pessimistic: true },
 ]);
-
-/** Rounds of dying clients. */
-const ROUNDS_MAX = 10;
 
 interface Load {
   readonly bank: Bank;
@@ -46,10 +40,10 @@ interface Load {
 /** Works in all modes at once and audits, until all transfers are through. */
 async function load({ bank, connect, disturb, times }: Load): Promise<void> {
   const prng = testPrng(7);
-  const clients = await Promise.all(MODES.map(() => connect({ timeoutMs: 60_000 })));
+  const clients = await Promise.all(MODES.map(() => connect()));
   let isOver = false;
   const audits = (async (): Promise<void> => {
-    const auditor = await connect({ timeoutMs: 60_000 });
+    const auditor = await connect();
     while (!isOver) await bank.audit(auditor);
   })();
   const works = MODES.map((mode, i) =>
@@ -102,11 +96,16 @@ test("one store: every transfer counts once, and no snapshot sees half of one", 
 test("clients that die between the phases leave nothing half done", () =>
   withBank(1, async ({ bank, connect }) => {
     const prng = testPrng(11);
-    const die = async (): Promise<void> => {
-      for (const mode of MODES) {
+    // The first Commit of two phases is that of the primary key, so its loss leaves the outcome open.
+    const deaths = [
+      ...MODES.map((mode) => ({ mode, atCommit: 3 })),
+      { mode: { onePc: false, asyncCommit: false }, atCommit: 1 },
+    ];
+    const disturb = async (): Promise<void> => {
+      for (const { mode, atCommit } of deaths) {
         const wire = new Wire();
         wire.before = (command) => {
-          if (command !== "Commit" || wire.sent("Commit") < 3) return;
+          if (command !== "Commit" || wire.sent("Commit") < atCommit) return;
           for (const end of ["Commit", "BatchRollback", "ResolveLock"] as const) wire.lost.add(end);
         };
         const short = {
@@ -118,14 +117,9 @@ test("clients that die between the phases leave nothing half done", () =>
           managedTtlMs: 1500,
         };
         const dying = await connect(short, wire);
-        await bank.work(dying, 3, mode, (below) => prng.below(below));
+        while (wire.lost.size === 0) await bank.work(dying, 1, mode, (below) => prng.below(below));
         await dying.close();
       }
-    };
-    const disturb = async (): Promise<void> => {
-      // A client that the others hold up may not get as far as its last request.
-      for (let round = 0; round < ROUNDS_MAX && bank.report.undetermined === 0; round++)
-        await die();
     };
     await load({ bank, connect, times: 4, disturb });
     await bank.audit(await connect());

@@ -12,14 +12,13 @@ import { CommitUndeterminedError, type TxnClient } from "../../../src/client/ind
 import type { StoreRpc } from "../../../src/client/ports.js";
 import { errorpb, fromBigInt } from "../../../src/pb/index.js";
 import { eventually } from "../../support/eventually.js";
-import { ignoreStalls } from "../../support/time/ignore_stalls.js";
+import { HeldClock } from "../../support/time/held_clock.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
 
 const test = suite("txn commit");
-// An async commit or 1PC falls back after a fixed 2 s, and requests are counted.
-ignoreStalls(test);
 
-const run = onTxnCluster(test);
+const clock = new HeldClock();
+const run = onTxnCluster(test, { clock });
 
 const TWO_PHASE = { onePc: false, asyncCommit: false } as const;
 const ASYNC = { onePc: false, asyncCommit: true } as const;
@@ -55,7 +54,7 @@ for (const [name, mode, command] of [
       assert.is(runs, 1);
       assert.is(wire.sent("BatchRollback"), 0, "it may be committed");
       const other = await connect();
-      assert.equal(await read(other, `lost/${name}`), [`lost/${name}=1`]);
+      assert.equal(await clock.runUntil(read(other, `lost/${name}`)), [`lost/${name}=1`]);
     }));
 }
 
@@ -117,6 +116,10 @@ test("a commit whose answer is cut off on the way is undetermined, and there", (
     } finally {
       cluster.heal();
     }
+    await eventually(
+      "the commit arrives",
+      async () => (await read(await connect(), "cut")).length > 0,
+    );
     assert.equal(await read(await connect(), "cut"), ["cut=1"]);
   }));
 
@@ -239,7 +242,7 @@ for (const [name, mode, repeats] of [
       if (repeats) await txn.commit();
       else assert.instance(await failure(txn.commit()), CommitUndeterminedError);
       assert.is(wire.sent("Prewrite"), repeats ? 2 : 1);
-      assert.equal(await read(client, `open/${name}`), [`open/${name}=1`]);
+      assert.equal(await clock.runUntil(read(client, `open/${name}`)), [`open/${name}=1`]);
     }));
 }
 
@@ -267,7 +270,10 @@ test("close() waits for the second half of commits, but not for ever", () =>
         if (command !== "Commit" || wire.sent("Commit") < 2) return;
         await new Promise<void>((resolve) => held.push(resolve));
       };
-      const client = await connect({ closeTimeoutMs: isSlow ? 300 : 20_000 }, wire);
+      const client = await connect(
+        { closeTimeoutMs: isSlow ? 300 : Number.POSITIVE_INFINITY },
+        wire,
+      );
       const txn = await client.begin(TWO_PHASE);
       await txn.put("close/a", `${isSlow}`);
       await txn.put("close/b", `${isSlow}`);

@@ -3,8 +3,6 @@
  * error, of the client's own and of the store's. The client's clock runs fast, so that the test need not
  * wait for its barrier.
  * @full
- * @seconds 12
- * @waits
  */
 
 import { suite } from "uvu";
@@ -19,21 +17,22 @@ import { TXN_CLIENT_DEFAULTS } from "../../../src/client/txn/options.js";
 import type { GcState, PdClient } from "../../../src/pd_client/index.js";
 import type { PdReply } from "../../../src/region/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
+import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { patientPd } from "../../support/pd/patient.js";
-import { ignoreStalls } from "../../support/time/ignore_stalls.js";
+import { HeldClock } from "../../support/time/held_clock.js";
 import { failure, pairs, startTxnCluster, text } from "../../support/txn/cluster.js";
 
 const test = suite("txn gc");
-// A client must set its barrier within the life time of 2 s.
-ignoreStalls(test);
-const LIMIT_MS = 60_000;
+const clock = new HeldClock();
+const LIFE_TIME_MS = 2000;
 const SPEED = 20;
 
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
 let pd: PdClient;
 test.before(async () => {
   started = await startTxnCluster({
+    nowMs: clock.nowMs,
     config: { "gc.run-interval": "100ms", "gc.life-time": "2s", "gc.poll-interval": "50ms" },
   });
   pd = patientPd(started.cluster.pdEndpoints);
@@ -54,7 +53,7 @@ async function connect(cluster: Cluster): Promise<TxnClient> {
   const parts = await connectParts(options, "txn");
   return TxnClient.over(
     { ...parts, pd: publishedPd(parts.pd), time: FAST },
-    { ...options, timeoutMs: LIMIT_MS * SPEED },
+    { ...options, ...NO_DEADLINES },
   );
 }
 
@@ -80,13 +79,18 @@ test("a living transaction and a snapshot keep what they see; GC follows when th
   for (let i = 0; i < 3; i++) await put(other, "k", `new${i}`);
   await other.close();
   const later = await now();
+  await eventually(
+    "the client sets its barrier",
+    async () => (await stateOf()).barriers.length > 0,
+  );
+  clock.advance(2 * LIFE_TIME_MS);
   const isHeld = async (): Promise<boolean> => (await stateOf()).gcSafePoint === txn.startTs;
   await eventually("GC comes as far as the transaction", isHeld);
   const { barriers } = await stateOf();
   assert.is(barriers.length, 1, "one barrier for the client");
-  await eventually(
-    "the life time passes",
-    async () => (await now()) > later + (3000n << LOGICAL_BITS),
+  assert.ok(
+    (await now()) > later + (BigInt(LIFE_TIME_MS) << LOGICAL_BITS),
+    "the life time has passed",
   );
   assert.is((await stateOf()).gcSafePoint, txn.startTs);
   assert.is(text(await txn.get("k")), "old");
@@ -113,7 +117,9 @@ test("what GC has passed is an error, from PD at once, from the store without PD
   await txn.put("gone", "mine");
   const locking = await deaf.begin({ pessimistic: true });
   await put(client, "gone", "theirs");
-  await eventually("GC passes", async () => (await stateOf()).gcSafePoint > locking.startTs);
+  await clock.runUntil(
+    eventually("GC passes", async () => (await stateOf()).gcSafePoint > locking.startTs),
+  );
   const snapshot = await deaf.snapshot(old);
   await eventually("the store hears of it", async () => {
     const outcome = await snapshot.get("gone").then(text, (error: Error) => error);

@@ -19,15 +19,15 @@ import { fromBigInt, kvrpcpb, methodInfo } from "../../../src/pb/index.js";
 import { callUnary, openChannel } from "../../../src/pd_client/index.js";
 import type { Cluster, ClusterRegion } from "../../../src/testing/index.js";
 import { eventually } from "../../support/eventually.js";
-import { ignoreStalls } from "../../support/time/ignore_stalls.js";
+import { HeldClock } from "../../support/time/held_clock.js";
 import { failure, onTxnCluster, pairs, text, Wire } from "../../support/txn/cluster.js";
 
 const test = suite("txn keyspace");
-// A small budget leaves no room to ask PD again.
-ignoreStalls(test);
 
 const V2 = { apiVersion: "V2" } as const;
+const clock = new HeldClock();
 const run = onTxnCluster(test, {
+  clock,
   config: {
     "storage.api-version": 2,
     "storage.enable-ttl": true,
@@ -88,7 +88,7 @@ test("errors name the caller's keys", () =>
     await other.put("key/2", "2");
     const waiting = holder.put("key/2", "1");
     const deadlock = (await failure(
-      other.put("key/1", "2", { lockWaitMs: 5000 }),
+      other.put("key/1", "2", { lockWaitMs: Number.POSITIVE_INFINITY }),
     )) as DeadlockError;
     assert.instance(deadlock, DeadlockError);
     assert.is(text(deadlock.key), "key/1");
@@ -149,6 +149,7 @@ test("GC ends the locks of all keyspaces, and those of TiDB beside them", () =>
     const gc = await connectTxnAdmin({ pdEndpoints: cluster.pdEndpoints, ...V2 });
     try {
       await eventually("all locks have expired", async () => {
+        clock.advance(1000);
         const safePoint = await client.timestamp();
         const { oldestAlive, resolvedLocks } = await gc.resolve(safePoint);
         resolved += resolvedLocks;

@@ -18,15 +18,21 @@ import {
 } from "../../../src/client/index.js";
 import { toBigInt } from "../../../src/pb/index.js";
 import { eventually } from "../../support/eventually.js";
-import { ignoreStalls } from "../../support/time/ignore_stalls.js";
+import { HeldClock } from "../../support/time/held_clock.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
 
 const test = suite("txn locks");
-// Locks must not expire, a store's wait must not end, and an async commit has a fixed 2 s.
-ignoreStalls(test);
 
-const run = onTxnCluster(test);
+const clock = new HeldClock();
+const run = onTxnCluster(test, { clock });
 
+/** The first waiter of a deadlock must still wait in the store when the second comes. */
+const withLongWaits = onTxnCluster(test, {
+  clock: new HeldClock(),
+  config: { "pessimistic-txn.wait-for-lock-timeout": "1h" },
+});
+
+const NEVER = Number.POSITIVE_INFINITY;
 const TWO_PHASE = { onePc: false, asyncCommit: false } as const;
 const ASYNC = { onePc: false, asyncCommit: true } as const;
 /** A client that gives up soon, as one whose host has died would be gone. */
@@ -56,7 +62,7 @@ test("a client that dies before the commit has done nothing, once its locks expi
     assert.is(txn.state, "undetermined");
     const writer = await client.begin();
     await writer.put("dead/b", "next");
-    await writer.commit();
+    await clock.runUntil(writer.commit());
     assert.equal(await read(client, "dead/"), ["dead/a=old", "dead/b=next"]);
   }));
 
@@ -97,7 +103,7 @@ test("an async commit whose client dies is committed by the reader that meets it
     const snapshot = await reader.snapshot();
     // Equal where no millisecond has passed: commit_ts is one above the last timestamp before it.
     assert.ok(snapshot.ts >= commitTs);
-    assert.is(text(await snapshot.get("async/b")), "new");
+    assert.is(text(await clock.runUntil(snapshot.get("async/b"))), "new");
     assert.is(seen.sent("CheckSecondaryLocks"), 1);
     assert.equal(await read(client, "async/"), ["async/a=new", "async/b=new"]);
   }));
@@ -118,7 +124,7 @@ test("an async commit that has not locked all keys is rolled back", () =>
     await txn.put("half/a", "new");
     await txn.put("half/b", "new");
     assert.instance(await failure(txn.commit()), CommitUndeterminedError);
-    assert.equal(await read(client, "half/"), ["half/a=old", "half/b=old"]);
+    assert.equal(await clock.runUntil(read(client, "half/")), ["half/a=old", "half/b=old"]);
     const writer = await client.begin();
     await writer.put("half/b", "next");
     await writer.commit();
@@ -165,7 +171,7 @@ test("a lock holds others off until they have waited long enough", () =>
     assert.instance(await failure(impatient), LockTimeoutError);
     const waits = wire.of("PessimisticLock").map(({ waitTimeout }) => waitTimeout);
     assert.equal(waits.slice(sent), [-1], "one request, which does not wait");
-    const waiting = other.put("held", "2", { lockWaitMs: 10_000 });
+    const waiting = other.put("held", "2", { lockWaitMs: NEVER });
     await holder.commit();
     await waiting;
     assert.is(text(await other.getForUpdate("held")), "2");
@@ -179,7 +185,7 @@ test("a lock may be waited for longer than a store waits", () =>
     const [client, other] = [await connect(), await connect({}, wire)];
     const holder = await client.begin({ pessimistic: true });
     await holder.put("woken", "1");
-    const waiter = await other.begin({ pessimistic: true, lockWaitMs: 20_000 });
+    const waiter = await other.begin({ pessimistic: true });
     const waiting = waiter.put("woken", "2");
     await eventually("several waits", () => wire.sent("PessimisticLock") > 3);
     await holder.commit();
@@ -258,7 +264,7 @@ test("calls of one transaction lock one after the other", () =>
   }));
 
 test("a deadlock ends one of the two, with the chain", () =>
-  run(async ({ connect }) => {
+  withLongWaits(async ({ connect }) => {
     const client = await connect();
     const [first, second] = [
       await client.begin({ pessimistic: true }),
@@ -267,12 +273,7 @@ test("a deadlock ends one of the two, with the chain", () =>
     await first.put("circle/a", "1");
     await second.put("circle/b", "2");
     const waiting = first.put("circle/b", "1");
-    const error = (await failure(
-      eventually("a deadlock", async () => {
-        await second.put("circle/a", "2", { lockWaitMs: 5000 });
-        return true;
-      }),
-    )) as DeadlockError;
+    const error = (await failure(second.put("circle/a", "2"))) as DeadlockError;
     assert.instance(error, DeadlockError);
     assert.is(text(error.key), "circle/a");
     assert.is(error.heldBy, first.startTs);
@@ -289,22 +290,28 @@ test("a deadlock ends one of the two, with the chain", () =>
 test("heartbeats keep a long transaction alive; without them others end it", () =>
   run(async ({ connect }) => {
     const wire = new Wire();
-    // The lock outlives the wait below only with two heartbeats, and each may be 800 ms late.
-    const client = await connect({ managedTtlMs: 1600 }, wire);
+    const managedTtlMs = 600;
+    const client = await connect({ managedTtlMs }, wire);
     const txn = await client.begin({ pessimistic: true });
     await txn.put("long/a", "1");
-    const other = await client.begin({ pessimistic: true, lockWaitMs: 2500 });
-    assert.instance(await failure(other.put("long/a", "2")), LockTimeoutError);
-    assert.ok(wire.sent("TxnHeartBeat") >= 2, `${wire.sent("TxnHeartBeat")} heartbeats`);
+    let livesMs = 0;
+    wire.answer("TxnHeartBeat", ({ lockTtl }) => {
+      livesMs = Number(lockTtl);
+    });
+    const ageMs = 60_000;
+    clock.advance(ageMs);
+    await eventually("a heartbeat covers the age", () => livesMs > ageMs);
+    const other = await client.begin({ pessimistic: true });
+    assert.instance(await failure(other.put("long/a", "2", { lockWaitMs: 0 })), LockTimeoutError);
     await txn.commit();
     const sent = wire.sent("TxnHeartBeat");
     await other.put("long/a", "2");
     const deaf = new Wire();
     deaf.lost.add("TxnHeartBeat");
-    const silent = await connect({ managedTtlMs: 600 }, deaf);
+    const silent = await connect({ managedTtlMs }, deaf);
     const lost = await silent.begin({ pessimistic: true });
     await lost.put("long/b", "1");
-    await other.put("long/b", "2", { lockWaitMs: 15_000 });
+    await clock.runUntil(other.put("long/b", "2"));
     await eventually("the other's heartbeat", () => wire.sent("TxnHeartBeat") > sent);
     await other.commit();
     assert.instance(await failure(lost.commit()), TxnAbortedError);
@@ -322,8 +329,8 @@ for (const batchCommands of [true, false])
       await txn.rollback();
       assert.is(txn.state, "rolledBack");
       await eventually("rolled back", () => wire.sent("PessimisticRollback") > 0);
-      // Half of the time after which the locks expire by themselves.
-      const other = await client.begin({ pessimistic: true, lockWaitMs: 10_000 });
+      // The clock stands still, so the locks cannot expire by themselves.
+      const other = await client.begin({ pessimistic: true });
       await other.lockKeys(["back/a", "back/b", "back/c"]);
       await other.rollback();
       assert.equal(await read(client, "back/"), []);
@@ -334,12 +341,11 @@ test("times without end are none: no timer wraps, no lock is dead at its birth",
     const warnings: string[] = [];
     const onWarning = ({ name }: Error): void => void warnings.push(name);
     process.on("warning", onWarning);
-    const never = Number.POSITIVE_INFINITY;
     const wire = new Wire();
     const client = await connect(
       {
-        ...{ timeoutMs: never, requestTimeoutMs: never, retryBudgetMs: never },
-        ...{ lockWaitMs: never, managedTtlMs: never, lifetimeMaxMs: never },
+        ...{ timeoutMs: NEVER, requestTimeoutMs: NEVER, retryBudgetMs: NEVER },
+        ...{ lockWaitMs: NEVER, managedTtlMs: NEVER, lifetimeMaxMs: NEVER },
       },
       wire,
     );

@@ -8,14 +8,12 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { CommitUndeterminedError } from "../../../src/client/index.js";
 import { REGION_ERROR_KINDS } from "../../../src/testing/index.js";
-import { ignoreStalls } from "../../support/time/ignore_stalls.js";
+import { HeldClock } from "../../support/time/held_clock.js";
 import { failure, onTxnCluster, pairs, text, Wire } from "../../support/txn/cluster.js";
 
 const test = suite("txn region errors");
-// A small budget leaves no room to ask PD again.
-ignoreStalls(test);
 
-const run = onTxnCluster(test);
+const run = onTxnCluster(test, { clock: new HeldClock() });
 
 const TWO_PHASE = { onePc: false, asyncCommit: false } as const;
 const COMMANDS = ["PessimisticLock", "Prewrite", "Commit", "Get", "BatchGet", "Scan"] as const;

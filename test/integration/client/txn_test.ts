@@ -12,14 +12,12 @@ import {
   TxnTooLargeError,
   WriteConflictError,
 } from "../../../src/client/index.js";
-import { ignoreStalls } from "../../support/time/ignore_stalls.js";
+import { HeldClock } from "../../support/time/held_clock.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
 
 const test = suite("txn");
-// An async commit or 1PC falls back after a fixed 2 s; a slow commit sends heartbeats.
-ignoreStalls(test);
 
-const run = onTxnCluster(test);
+const run = onTxnCluster(test, { clock: new HeldClock() });
 
 /** Prefixes of keys keep the tests apart. */
 async function putAll(client: TxnClient, entries: Record<string, string>): Promise<void> {

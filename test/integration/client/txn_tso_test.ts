@@ -2,19 +2,16 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TxnClient } from "../../../src/client/index.js";
+import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { FakeCluster } from "../../support/client/fake_cluster.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
-import { ignoreStalls } from "../../support/time/ignore_stalls.js";
-
-// Messages to PD are counted, and a client asks again after a fixed time.
-ignoreStalls(test);
 
 async function withClient(use: (client: TxnClient, pd: ScriptedPd) => Promise<void>) {
   const cluster = new FakeCluster(7n);
   cluster.addresses.set(1, "127.0.0.1:1");
   cluster.bootstrap();
   const pd = await ScriptedPd.start(cluster);
-  const client = await TxnClient.connect({ pdEndpoints: [pd.address] });
+  const client = await TxnClient.connect({ pdEndpoints: [pd.address], ...NO_DEADLINES });
   try {
     await use(client, pd);
   } finally {

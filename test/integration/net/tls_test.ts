@@ -27,10 +27,6 @@ import { eventually } from "../../support/eventually.js";
 import { LogLines } from "../../support/log_lines.js";
 import { bytesIdentity, ECHO, echoServer } from "../../support/server/echo.js";
 import { REAL_CLOCK } from "../../support/time/clocks.js";
-import { ignoreStalls } from "../../support/time/ignore_stalls.js";
-
-// Half a handshake must arrive within the short time that closes a silent client.
-ignoreStalls(test);
 
 const authority = new TestAuthority();
 const serverFiles = authority.issue("server");

@@ -6,7 +6,7 @@
  * @timeout 400
  * @seconds 25
  */
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, watch } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -41,15 +41,6 @@ function namesIn(folder: string): readonly string[] {
   return existsSync(folder) ? readdirSync(folder) : [];
 }
 
-/** Returns whether a file appears within a few seconds. */
-function appears(folder: string, name: RegExp): Promise<boolean> {
-  const isThere = (): boolean => namesIn(folder).some((file) => name.test(file));
-  return eventually(`${name}`, isThere).then(
-    () => true,
-    () => false,
-  );
-}
-
 /** Value of a series of the store's metrics, 0 when there is none. */
 async function metric(cluster: Cluster, store: number, series: string): Promise<number> {
   const response = await fetch(`http://${cluster.stores[store]?.statusAddress}/metrics`);
@@ -82,18 +73,18 @@ if (!bindingPresent(binding) || binding === "memory") {
       await fill(client, "b", 4000, 1000);
 
       const folder = join(dataDir, `store-${away + 1}`, "snap");
-      const seen: boolean[] = [];
-      // The files are there briefly. If a stall hides both, the store falls behind once more.
-      for (let round = 0; round < 3 && !seen.includes(true); round++) {
-        for (let i = 0; i < 40; i++) await client.put(`c${i}`, "an entry of its own");
-        // While it receives; and with the file whole, which is before or while it applies.
-        for (const name of [/\.tmp$/, /\.snap$/]) {
-          await cluster.restart(away);
-          seen.push(await appears(folder, name));
-          await cluster.kill(away);
-        }
+      for (let i = 0; i < 40; i++) await client.put(`c${i}`, "an entry of its own");
+      // The files are there only briefly, but the watcher hears of each.
+      const seen: string[] = [];
+      mkdirSync(folder, { recursive: true });
+      const watcher = watch(folder, (_, name) => seen.push(String(name))).unref();
+      // While it receives; and with the file whole, which is before or while it applies.
+      for (const ending of [".tmp", ".snap"]) {
+        await cluster.restart(away);
+        await eventually(`a file *${ending}`, () => seen.some((name) => name.endsWith(ending)));
+        await cluster.kill(away);
       }
-      assert.ok(seen.includes(true), "a kill met a snapshot on its way");
+      watcher.close();
       await cluster.restart(away);
       const [region] = await cluster.regions();
       await cluster.ready();

@@ -7,6 +7,14 @@ import { ScriptedStore } from "./scripted_store.js";
 /** Options of connect() for tests of other things: a busy machine may need more than 3 s. */
 export const PATIENT = { connectTimeoutMs: 60_000 } as const;
 
+const NEVER = Number.POSITIVE_INFINITY;
+/** Options for a client whose calls end only by an answer, or by a limit that the test sets. */
+export const NO_DEADLINES = {
+  timeoutMs: NEVER,
+  requestTimeoutMs: NEVER,
+  pdTimeoutMs: NEVER,
+} as const;
+
 export interface ClientCluster {
   readonly cluster: FakeCluster;
   readonly pd: ScriptedPd;
@@ -27,7 +35,7 @@ export async function withCluster(
   const pd = await ScriptedPd.start(cluster);
   let client: RawClient | undefined;
   try {
-    client = await RawClient.connect({ pdEndpoints: [pd.address], ...options });
+    client = await RawClient.connect({ pdEndpoints: [pd.address], ...NO_DEADLINES, ...options });
     await body({ cluster, pd, stores, client });
   } finally {
     client?.close();

@@ -11,13 +11,18 @@ import {
   startRaftTransport,
 } from "../../../src/server/index.js";
 import { type BoundServer, serveGrpc } from "../server/grpc_server.js";
+import { FakeTimers } from "../time/fake_timers.js";
 import { type FakeDirectory, QUIET_LOGGER, RecordedEvents } from "./fake_raft_net.js";
 import { FakeSnapshots } from "./fake_snapshots.js";
 
 const CLUSTER = 7n;
 const METHODS = Object.keys(methodsOf("tikvpb.Tikv")) as MethodName<"tikvpb.Tikv">[];
+const PAUSE_MAX_MS = 200;
 /** Short waits, so that failures are over soon. */
-export const QUICK: Partial<RaftTransportOptions> = { reconnectBackoffMs: 20, maxBackoffMs: 200 };
+export const QUICK: Partial<RaftTransportOptions> = {
+  reconnectBackoffMs: 20,
+  maxBackoffMs: PAUSE_MAX_MS,
+};
 
 /** Serves handlers for raw bytes under tikvpb.Tikv; what is missing is UNIMPLEMENTED. */
 export function serveRaft(handlers: UntypedServiceImplementation, port = 0): Promise<BoundServer> {
@@ -29,6 +34,8 @@ export interface RaftEnd {
   readonly raft: RaftTransport;
   readonly events: RecordedEvents;
   readonly snapshots: FakeSnapshots;
+  /** Time-outs run out only when the test advances these timers; pauses pass by themselves. */
+  readonly timeouts: FakeTimers;
   server: BoundServer;
   stop(): void;
 }
@@ -48,6 +55,7 @@ export async function startRaftEnd(
   options: EndOptions = {},
 ): Promise<RaftEnd> {
   const events = new RecordedEvents();
+  const timeouts = new FakeTimers();
   const snapshots = new FakeSnapshots();
   const raft = startRaftTransport(
     { storeId, clusterId: options.clusterId ?? CLUSTER },
@@ -57,7 +65,10 @@ export async function startRaftEnd(
       snapshots,
       pd,
       kernels: loadKernels({ poison: true, memoryBytes: 32 << 20 }),
-      timers: realTimers,
+      timers: {
+        after: (delayMs, callback) =>
+          (delayMs > PAUSE_MAX_MS ? timeouts : realTimers).after(delayMs, callback),
+      },
       logger: QUIET_LOGGER,
       metrics: NULL_METRICS,
     },
@@ -71,6 +82,7 @@ export async function startRaftEnd(
     raft,
     events,
     snapshots,
+    timeouts,
     server,
     stop() {
       raft.close();

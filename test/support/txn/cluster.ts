@@ -12,7 +12,9 @@ import type { CommandName, RequestOf, ResponseOf } from "../../../src/client/rpc
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/txn/options.js";
 import { encodeBytes } from "../../../src/codec/index.js";
 import { Cluster, type ClusterOptions } from "../../../src/testing/index.js";
+import { NO_DEADLINES } from "../client/cluster.js";
 import { ENABLE_REQUEST_BATCH } from "../server/request_batch.js";
+import type { HeldClock } from "../time/held_clock.js";
 
 /** What a test does with requests of one client. */
 export class Wire {
@@ -72,6 +74,7 @@ export async function wiredClient(
   cluster: Cluster,
   wire: Wire,
   config: Partial<TxnClientOptions> = {},
+  clock?: HeldClock,
 ): Promise<TxnClient> {
   const options = { ...TXN_CLIENT_DEFAULTS, pdEndpoints: cluster.pdEndpoints, ...config };
   const parts = await connectParts(options, "txn");
@@ -81,7 +84,11 @@ export async function wiredClient(
     wire.timestamps++;
     return getTimestamps(count);
   };
-  return TxnClient.over({ ...parts, pd: publishedPd(pd), rpc: wire.over(parts.rpc) }, options);
+  const time = clock?.clientTime ?? parts.time;
+  return TxnClient.over(
+    { ...parts, time, pd: publishedPd(pd), rpc: wire.over(parts.rpc) },
+    options,
+  );
 }
 
 export interface TxnCluster {
@@ -106,10 +113,16 @@ export async function startTxnCluster(
 export async function withClients(
   cluster: Cluster,
   body: (parts: TxnCluster) => Promise<void>,
+  clock?: HeldClock,
 ): Promise<void> {
   const clients: TxnClient[] = [];
   const connect: TxnCluster["connect"] = async (config = {}, wire = new Wire()) => {
-    const client = await wiredClient(cluster, wire, { timeoutMs: 20_000, ...config });
+    const client = await wiredClient(
+      cluster,
+      wire,
+      { ...NO_DEADLINES, lockWaitMs: Number.POSITIVE_INFINITY, ...config },
+      clock,
+    );
     clients.push(client);
     return client;
   };
@@ -125,14 +138,14 @@ export async function withClients(
  */
 export function onTxnCluster(
   test: { before(hook: () => Promise<void>): void; after(hook: () => Promise<void>): void },
-  options: ClusterOptions = {},
+  { clock, ...options }: ClusterOptions & { readonly clock?: HeldClock } = {},
 ): (body: (parts: TxnCluster) => Promise<void>) => Promise<void> {
   let started: Awaited<ReturnType<typeof startTxnCluster>>;
   test.before(async () => {
-    started = await startTxnCluster(options);
+    started = await startTxnCluster({ ...options, ...(clock && { nowMs: clock.nowMs }) });
   });
   test.after(() => started.stop());
-  return (body) => withClients(started.cluster, body);
+  return (body) => withClients(started.cluster, body, clock);
 }
 
 /** Splits at a transactional key, whose boundaries are encoded. */

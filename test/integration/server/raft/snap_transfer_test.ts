@@ -16,10 +16,6 @@ import { type EndOptions, type RaftEnd, startRaftEnd } from "../../../support/ra
 import { FakeDirectory } from "../../../support/raft/fake_raft_net.js";
 import { FakeSource, snapshotTo } from "../../../support/raft/fake_snapshots.js";
 import { appendTo, showMessage } from "../../../support/raft/messages.js";
-import { ignoreStalls } from "../../../support/time/ignore_stalls.js";
-
-// The head of a snapshot must arrive within the short time that a stream may be idle.
-ignoreStalls(test);
 
 const CHUNK = 1 << 20;
 
@@ -228,15 +224,21 @@ test("a damaged chunk and a snapshot that does not check: DATA_LOSS, nothing app
   receiver.stop();
 });
 
+const IDLE_MS = 1000;
+
 test("no progress ends a stream, on either side", async () => {
-  const [sender, receiver] = await pair({ snapIdleTimeoutMs: 100 });
+  const [sender, receiver] = await pair({ snapIdleTimeoutMs: IDLE_MS });
   const raw = rawSnapshot(receiver.server.address);
   raw.send(headOf(snapshotTo(4, 100, 2)));
+  await eventually("the head arrives", () => receiver.snapshots.sinks.length > 0);
+  receiver.timeouts.advance(IDLE_MS);
   const details = "the snapshot made no progress";
   assert.equal(await raw.end, { code: status.DEADLINE_EXCEEDED, details });
   assert.ok(receiver.snapshots.sinks[0]?.isAborted);
   sender.snapshots.sources.set(4, new FakeSource(chunks(9), () => {}));
   sender.raft.transport.send(snapshotTo(4, 100, 2));
+  await eventually("the second head arrives", () => receiver.snapshots.sinks.length > 1);
+  sender.timeouts.advance(IDLE_MS);
   assert.equal(await ended(sender), ["4/42 failed"]);
   sender.stop();
   receiver.stop();

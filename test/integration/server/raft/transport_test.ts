@@ -12,10 +12,6 @@ import { FakeDirectory } from "../../../support/raft/fake_raft_net.js";
 import { appendTo, showMessage } from "../../../support/raft/messages.js";
 import { memoryEngine } from "../../../support/store/fixture.js";
 import { startServed, unary } from "../../../support/store/tikv_server.js";
-import { ignoreStalls } from "../../../support/time/ignore_stalls.js";
-
-// A connection that is late, or a late answer to its ping, loses the messages of a test.
-ignoreStalls(test);
 
 const WAIT_MS = 30_000;
 
