@@ -1,4 +1,4 @@
-/** Says how to install RocksDB's own library on this system, for the errors of both bindings. */
+/** Says how to install RocksDB's own library on this system, for errors and for the block of a start. */
 import { readFileSync } from "node:fs";
 
 export interface System {
@@ -47,4 +47,10 @@ export function installCommand({ osRelease, platform }: System = thisSystem()): 
   const id = read("ID");
   const names = [`${id} ${read("VERSION_ID")}`, id, ...read("ID_LIKE").split(" ")];
   return names.map((name) => COMMANDS.get(name)).find(Boolean) ?? FROM_CONDA;
+}
+
+/** Returns the advice for a store whose engine has this description; undefined unless it is the npm binding. */
+export function speedHint(description: string, system?: System): string | undefined {
+  if (!description.endsWith("(npm)")) return undefined;
+  return `librocksdb is faster than this binding; to install it: ${installCommand(system)}`;
 }

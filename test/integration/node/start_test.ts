@@ -10,6 +10,7 @@ import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { installCommand } from "../../../src/engine/install_hint.js";
 import { openRaw } from "../../support/client/raw_grpc.js";
 import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, Rutile, runRutile } from "../../support/process/rutile.js";
@@ -107,6 +108,19 @@ test("a second start finds the data, on other ports PD reports the new address",
   assert.equal(await again.get(bytes("k")), bytes("v"));
   again.close();
   assert.is((await second.stop()).code, 0);
+});
+
+test("on the npm binding, and only there, a line says how to install librocksdb", async () => {
+  const hints: string[][] = [];
+  for (const binding of ["rocksdb", "memory"]) {
+    const env = { RUTILE_ENGINE_BINDING: binding };
+    const rutile = new Rutile(["start", "--data-dir", tmpDir("start"), ...ANY_PORTS], { env });
+    await rutile.printed("try it");
+    hints.push(rutile.stdout.split("\n").filter((line) => line.includes("librocksdb")));
+    await rutile.stop();
+  }
+  const hint = `  hint    librocksdb is faster than this binding; to install it: ${installCommand()}`;
+  assert.equal(hints, [[hint], []]);
 });
 
 test("the line that tells how to try it does what it says", async () => {
