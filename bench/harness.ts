@@ -17,7 +17,31 @@ const NS_PER_MS = 1e6;
 /** The argument of a bench's `run`. */
 export interface BenchContext {
   readonly mode: Mode;
+  readonly flags?: Flags;
 }
+
+/** The flags of the benches `client` and `sql`; goals/options.ts checks their values. */
+export const FLAGS = {
+  quick: { type: "boolean" },
+  alone: { type: "boolean" },
+  rows: { type: "string" },
+  binding: { type: "string" },
+  server: { type: "string" },
+  connections: { type: "string" },
+  threads: { type: "string" },
+  records: { type: "string" },
+  rounds: { type: "string" },
+  seconds: { type: "string" },
+} as const;
+
+export type Flags = {
+  readonly [Name in keyof typeof FLAGS]?: (typeof FLAGS)[Name]["type"] extends "boolean"
+    ? boolean
+    : string;
+};
+
+/** The command line is wrong. */
+export class UsageError extends Error {}
 
 /** One measured line of the table: `name` and `params` make the row, `series` the column. */
 export interface Report {
@@ -106,11 +130,6 @@ function checkHashes(reports: readonly Report[]): void {
 /** Returns the first 12 hex digits of SHA-256. */
 export function hashOf(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex").slice(0, 12);
-}
-
-/** Returns the names in a variable of the environment, which commas separate; `all` without it. */
-export function chosen(variable: string, all: readonly string[]): readonly string[] {
-  return process.env[variable]?.split(",") ?? all;
 }
 
 /** Returns the size that a variable of the environment sets; `usual` without it. */

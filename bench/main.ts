@@ -3,10 +3,20 @@
  * file in it that exports `run` is a bench. Prints the machine, a table per area and set of series,
  * then one JSON line per figure.
  */
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { type BenchContext, type BenchModule, machine, type Report, tablesOf } from "./harness.js";
+import { parseArgs } from "node:util";
+import { errorMessage } from "../src/base/index.js";
+import {
+  type BenchContext,
+  type BenchModule,
+  FLAGS,
+  machine,
+  type Report,
+  tablesOf,
+  UsageError,
+} from "./harness.js";
 
 const ROOT = dirname(fileURLToPath(import.meta.url));
 
@@ -28,7 +38,14 @@ function findBenches(filters: readonly string[]): BenchFile[] {
     .filter(
       ({ area, name }) =>
         filters.length === 0 || filters.includes(area) || filters.includes(`${area}/${name}`),
-    );
+    )
+    .filter(hasSource)
+    .filter(hasRun);
+}
+
+/** The compiler leaves the output of a deleted file behind. */
+function hasSource({ area, name }: BenchFile): boolean {
+  return existsSync(join(ROOT, "../../../bench", area, `${name}.ts`));
 }
 
 /** Returns whether a file is a bench; helpers have no `run`. */
@@ -37,7 +54,7 @@ function hasRun({ path }: BenchFile): boolean {
 }
 
 function help(): string {
-  const benches = findBenches([]).filter(hasRun);
+  const benches = findBenches([]);
   const lines = [...new Set(benches.map(({ area }) => area))].map((area) => {
     const names = benches.filter((bench) => bench.area === area).map(({ name }) => name);
     return `  ${area.padEnd(10)} ${names.join(" ")}`;
@@ -50,10 +67,22 @@ ${lines.join("\n")}
 Without arguments all benches run, which takes about an hour. --smoke runs each for a moment, to show
 that it works; its figures are meaningless. The two sides of a ratio alternate in one run, so a busy
 machine matters less. With RUTILE_BENCH_PROFILE=DIR the store processes of the server benches write CPU
-profiles into DIR. The published figures are in docs/performance.md.`;
+profiles into DIR. The published figures are in docs/performance.md.
+
+Flags of the areas client and sql:
+  --quick              fewer and shorter rounds, and no series with 128 connections
+  --rows A,B           only these rows; "all" adds those without a goal; a wrong name lists them
+  --binding NAME       only librocksdb, or only npm
+  --server DIR,DIR     built checkouts to use as the server, in alternating rounds (default: this one)
+  --alone              without etcd, the floor and TiDB's embedded store
+  --connections 4,128  connections of go-ycsb to a store, a series for each number
+  --threads N          threads of every load (default: 64, and 8 for sysbench)
+  --records N          records, or rows of the table (default: 100000)
+  --rounds N           rounds after the warm-up (default: 3)
+  --seconds N          length of a round (default: 3)`;
 }
 
-const USAGE = "usage: npm run bench -- [area | area/name …] [--smoke | --help]";
+const USAGE = "usage: npm run bench -- [area | area/name …] [--smoke | --help] [flags]";
 
 function isBench(module: Partial<BenchModule>): module is BenchModule {
   return typeof module.run === "function";
@@ -61,27 +90,36 @@ function isBench(module: Partial<BenchModule>): module is BenchModule {
 
 async function runArea(files: readonly BenchFile[], context: BenchContext): Promise<Report[]> {
   const reports: Report[] = [];
-  for (const { path } of files) {
+  for (const { area, name, path } of files) {
+    const startMs = performance.now();
     const module = (await import(pathToFileURL(path).href)) as Partial<BenchModule>;
-    if (isBench(module)) reports.push(...(await module.run(context)));
+    if (!isBench(module)) continue;
+    reports.push(...(await module.run(context)));
+    console.log(`${area}/${name} took ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
   }
   return reports;
 }
 
+function parseCommandLine() {
+  const general = { smoke: { type: "boolean" }, help: { type: "boolean", short: "h" } } as const;
+  try {
+    return parseArgs({ options: { ...general, ...FLAGS }, allowPositionals: true });
+  } catch (error) {
+    throw new UsageError(errorMessage(error));
+  }
+}
+
 async function main(): Promise<void> {
-  const args = process.argv.slice(2);
-  if (args.includes("--help") || args.includes("-h")) {
+  const { positionals, values: flags } = parseCommandLine();
+  if (flags.help === true) {
     console.log(help());
     return;
   }
-  const mode = args.includes("--smoke") ? "smoke" : "real";
-  const unknown = args.filter((arg) => arg.startsWith("-") && arg !== "--smoke");
-  const files = findBenches(args.filter((arg) => !arg.startsWith("-")));
-  if (unknown.length > 0 || files.length === 0) {
-    const areas = [...new Set(findBenches([]).map(({ area }) => area))].join(", ");
-    console.error(`${USAGE}; areas: ${areas}`);
-    process.exitCode = 2;
-    return;
+  const mode = flags.smoke === true ? "smoke" : "real";
+  const files = findBenches(positionals);
+  if (files.length === 0) {
+    const areas = new Set(findBenches([]).map(({ area }) => area));
+    throw new UsageError(`the areas are ${[...areas].join(", ")}`);
   }
   console.log(`machine: ${machine()}`);
   console.log(`mode: ${mode}; medians and 99th percentiles; ratios above 1 are better`);
@@ -89,7 +127,7 @@ async function main(): Promise<void> {
   for (const area of new Set(files.map((file) => file.area))) {
     const reports = await runArea(
       files.filter((file) => file.area === area),
-      { mode },
+      { mode, flags },
     );
     count += reports.length;
     console.log(`\n${area}\n${tablesOf(reports)}\n`);
@@ -98,4 +136,10 @@ async function main(): Promise<void> {
   console.log(`${count} figures`);
 }
 
-await main();
+try {
+  await main();
+} catch (error) {
+  if (!(error instanceof UsageError)) throw error;
+  console.error(`${USAGE}\n${error.message}`);
+  process.exitCode = 2;
+}

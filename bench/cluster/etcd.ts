@@ -8,7 +8,7 @@ import type { BenchContext, Report } from "../harness.js";
 import { keyAt, valueAt } from "../server/support/data.js";
 import { type Etcd, h2load, hasPeers, startEtcd } from "../server/support/etcd.js";
 import type { LoadJob, LoadKind } from "../server/support/job.js";
-import { figure, keysOf, medianOf } from "../server/support/loads.js";
+import { figure, keysOf, medianOf, SMOKE_SECONDS } from "../server/support/loads.js";
 import { ANY_CORE, runLoad } from "../server/support/processes.js";
 import { type BenchCluster, type ClusterUsage, startCluster } from "./stores.js";
 
@@ -75,7 +75,7 @@ async function loadStores(
     perMessage,
     window: inFlight / connections / perMessage,
     connections,
-    seconds: context.mode === "smoke" ? 0.5 : 4,
+    seconds: context.mode === "smoke" ? SMOKE_SECONDS : 4,
     echo: false,
     perCommand: 1,
     tsBase: "0",

@@ -19,7 +19,9 @@ import {
 } from "../support/txn_frames.js";
 
 const WARMUP_SHARE = 0.2;
-const FRAMES = 512;
+const FRAMES_MAX = 512;
+/** A very short load gets few frames, because encoding them would take longer than the load. */
+const FRAMES_A_SECOND = 200;
 /** Of so many messages one is decoded and checked. */
 const SAMPLE_EVERY = 64;
 
@@ -95,7 +97,8 @@ const nextIndex = randomIndices(job.keys);
 function prepared(): Buffer[] {
   if (isScan) return scanStarts.map((_, scan) => frameOf([scan], 1 + scan));
   const keys = job.perMessage * job.perCommand;
-  return Array.from({ length: FRAMES }, (_, f) =>
+  const length = Math.min(FRAMES_MAX, Math.ceil(job.seconds * FRAMES_A_SECOND));
+  return Array.from({ length }, (_, f) =>
     frameOf(Array.from({ length: keys }, nextIndex), 1 + f * keys),
   );
 }
@@ -279,7 +282,7 @@ function load(sessions: readonly ClientHttp2Session[], frames: readonly Buffer[]
           if (at !== undefined && measuredFrom > 0) latenciesUs.push((now - at) * 1000);
           send();
         }
-        if (now >= endAt && !done) {
+        if (now >= endAt && responses > 0 && !done) {
           done = true;
           seconds = (now - measuredFrom) / 1000;
           counted = responses;

@@ -50,6 +50,8 @@ export function countsOf(perSecond: number, requests: number, before: Usage, aft
 
 export interface Etcd {
   readonly port: number;
+  /** Of the leader. */
+  readonly pid: number | undefined;
   stats(): Promise<Usage>;
   stop(): Promise<void>;
 }
@@ -137,7 +139,8 @@ export async function startEtcd(members = 1): Promise<Etcd> {
     throw error;
   }
   const stats = async (): Promise<Usage> => sumOf(await Promise.all(all.map(usageOfMember)));
-  return { port: ((await leader()) as Member).port, stats, stop };
+  const { port, process } = (await leader()) as Member;
+  return { port, pid: process.pid, stats, stop };
 }
 
 /** Returns the total usage of several servers. */

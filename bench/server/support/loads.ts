@@ -7,6 +7,7 @@ import { runLoad, type StoreProcess, type StoreStats } from "./processes.js";
 
 export const KEYS = 200_000;
 const SMOKE_KEYS = 2000;
+export const SMOKE_SECONDS = 0.02;
 const ROUNDS = 3;
 const PATH = "/tikvpb.Tikv/BatchCommands";
 
@@ -95,7 +96,7 @@ export async function loadOnce(
 ): Promise<StoreLoad> {
   const { name, kind, perMessage, window, connections, echo = false, perCommand = 1 } = series;
   const keys = series.keys ?? keysOf(context);
-  const seconds = context.mode === "smoke" ? 0.3 : (series.seconds ?? 3);
+  const seconds = context.mode === "smoke" ? SMOKE_SECONDS : (series.seconds ?? 3);
   const shape = {
     ...{ path: PATH, kind, keys, perMessage, perCommand, window, connections, seconds, echo },
     tsBase: String(freshTsBase()),

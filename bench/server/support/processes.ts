@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { type EngineBinding, librocksdbPresent } from "../../../src/engine/index.js";
 import { fromBigInt, type kvrpcpb } from "../../../src/pb/index.js";
-import { ANY_PORTS, Rutile } from "../../../test/support/process/rutile.js";
+import { ANY_PORTS, Rutile, type SpawnOptions } from "../../../test/support/process/rutile.js";
 import { tmpDir } from "../../../test/support/tmp.js";
 import { VALUE_BYTES } from "./data.js";
 import type { LoadJob, LoadResult, StoreJob } from "./job.js";
@@ -23,6 +23,25 @@ function script(name: string): string {
   return fileURLToPath(new URL(`../process/${name}.js`, import.meta.url));
 }
 
+/** Returns the beginning of a command line that runs on a core; nothing if taskset is not installed. */
+export function onCore(core: string): string[] {
+  return hasTaskset && core !== ANY_CORE ? ["taskset", "-c", core] : [];
+}
+
+/** Runs `work` while all threads of this process stay on the loader's core. */
+export async function onLoaderCore<T>(work: () => Promise<T>): Promise<T> {
+  if (!hasTaskset) return work();
+  const taskset = (...args: string[]): string =>
+    spawnSync("taskset", [...args, String(process.pid)], { encoding: "utf8" }).stdout;
+  const cores = taskset("-pc").trim().split(" ").at(-1) as string;
+  taskset("-apc", LOADER_CORE);
+  try {
+    return await work();
+  } finally {
+    taskset("-apc", cores);
+  }
+}
+
 /** Starts a command on a core; on any core if taskset is not installed. */
 export function pinned(
   core: string,
@@ -31,11 +50,8 @@ export function pinned(
   env = {},
   errors: "inherit" | "ignore" = "inherit",
 ): ChildProcess {
-  const [program, list] =
-    hasTaskset && core !== ANY_CORE
-      ? ["taskset", ["-c", core, command, ...args]]
-      : [command, [...args]];
-  return spawn(program, list, {
+  const [program, ...list] = [...onCore(core), command, ...args];
+  return spawn(program as string, list, {
     stdio: ["pipe", "pipe", errors],
     env: { ...process.env, ...env },
   });
@@ -158,10 +174,9 @@ export function profilerFlags(): string[] {
 }
 
 /** Starts `rutile start` on the server's core, with its data on disk. */
-export function startNode(flags: readonly string[] = []): Rutile {
+export function startNode(flags: readonly string[] = [], options: SpawnOptions = {}): Rutile {
   const args = ["start", ...ANY_PORTS, "--data-dir", join(tmpDir("bench"), "data"), ...flags];
-  const under = hasTaskset ? ["taskset", "-c", SERVER_CORE] : [];
-  return new Rutile(args, { under, nodeFlags: profilerFlags() });
+  return new Rutile(args, { under: onCore(SERVER_CORE), nodeFlags: profilerFlags(), ...options });
 }
 
 export interface StoreProcess {

@@ -24,6 +24,8 @@ export interface TidbOptions {
   readonly config?: string;
   /** Settings of that file's table `performance`. */
   readonly performance?: readonly string[];
+  /** A program that runs the command line after it, such as taskset. */
+  readonly under?: readonly string[];
 }
 
 /** Returns whether TiDB can be built here; says so when not. */
@@ -49,7 +51,7 @@ export class Tidb {
 
   private constructor(
     private readonly child: ChildProcess,
-    private readonly socket: string,
+    readonly socket: string,
     private readonly logFile: string,
   ) {
     running.add(this);
@@ -87,7 +89,8 @@ export class Tidb {
     const configFile = join(folder, "tidb.toml");
     writeFileSync(configFile, lines.join("\n"));
     program ??= buildTidb();
-    const child = spawn(await program, ["-config", configFile], {
+    const [command, ...args] = [...(options.under ?? []), await program, "-config", configFile];
+    const child = spawn(command as string, args, {
       stdio: ["ignore", "pipe", "pipe"],
     });
     const log = createWriteStream(logFile);

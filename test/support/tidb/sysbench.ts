@@ -1,5 +1,5 @@
 /** The table of sysbench's OLTP loads, and the statements of their transactions. */
-import { indexEntry, type KvPair, rowKey } from "../copr/plans.js";
+import { type KvPair, rowKey } from "../copr/plans.js";
 import { intCell, newRow } from "../copr/rows.js";
 
 export const CREATE_TABLE =
@@ -32,7 +32,7 @@ export function* insertsOf(rows: number): Generator<string> {
 }
 
 /** Returns the rows that those statements leave in a store. */
-export function* storedRows(rows: number, tableId?: number): Generator<KvPair> {
+export function* storedRows(rows: number): Generator<KvPair> {
   // All rows have the same head and sizes; building each anew would double the time of a load.
   const empty = newRow([
     [2, intCell(0)],
@@ -45,14 +45,8 @@ export function* storedRows(rows: number, tableId?: number): Generator<KvPair> {
     const value = Buffer.from(empty);
     value.writeInt32LE(k, textsAt - 4);
     value.write(c + pad, textsAt, "latin1");
-    yield { key: rowKey(id, tableId), value };
+    yield { key: rowKey(id), value };
   }
-}
-
-/** As `storedRows`, with the entries of the index. */
-export function* storedTable(rows: number, tableId: number): Generator<KvPair> {
-  for (let id = 1; id <= rows; id++) yield indexEntry(rowOf(id, rows).k, id, tableId);
-  yield* storedRows(rows, tableId);
 }
 
 /** Returns the statements of one transaction; `id` draws the id of a row. */
