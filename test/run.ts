@@ -2,14 +2,16 @@
  * Runs test files and ends with "N passed, N failed[, N skipped]". runner/jobs.ts says what a
  * file's head comment can ask for.
  *
- *   node build/js/test/run.js [filter…] [-t TITLE] [--quick | --rest] [--stalls MS]
+ *   node build/js/test/run.js [filter…] [-t TITLE] [--quick | --rest] [--stalls MS] [--seconds N]
  *
- *   filter    a part of the path: "unit", "engine"; "!part" leaves out
+ *   filter    a part of a run's name: "unit", "sql_test [1]"; "!part" leaves out
  *   -t TITLE  runs the cases with TITLE in their title; fails when there is none
  *   --quick   what finds most faults in a few minutes, as the files' heads say; a file that a
  *             filter names runs whole
  *   --rest    what --quick leaves out
  *   --stalls MS  stops each run again and again for up to MS, to find tests that depend on time
+ *   --seconds N  begins the shortest runs first, and none that would end after N seconds; names
+ *             those that are left
  *
  * A run that is over time ends with all processes that it has started.
  * Every *_test.ts ends in `.run()`; a file that executes no test fails.
@@ -31,6 +33,8 @@ const MODULES_BUILT = join(ROOT, "../.tsbuildinfo");
 const APP = join(ROOT, "../../app");
 /** `eventually` gives up this long before a run is ended, and says what it waited for. */
 const LAST_WORDS_MS = 5000;
+/** With --seconds, a run is expected to take this many times what its head says. */
+const SLOW_MACHINE = 1.5;
 
 interface Outcome {
   readonly job: Job;
@@ -140,51 +144,74 @@ function report(outcome: Outcome): void {
   }
 }
 
-/** Runs jobs on `cores` cores, the longest first; one at least runs at any time. */
-function runAll(jobs: readonly Job[], cores: number): Promise<Outcome[]> {
+/**
+ * Runs jobs on `cores` cores; one at least runs at any time. The longest begin first, so that no
+ * core ends alone. With an `endMs` the shortest do, so that as many as possible fit.
+ */
+function runAll(jobs: readonly Job[], cores: number, endMs: number): Promise<Outcome[]> {
   const outcomes: Outcome[] = [];
-  const queue = [...jobs].sort((a, b) => b.weight - a.weight);
+  const order = Number.isFinite(endMs) ? 1 : -1;
+  const queue = [...jobs].sort((a, b) => order * (a.weight - b.weight));
   let free = cores;
   let running = 0;
+  let clusters = 0;
+  const mayBegin = (job: Job): boolean =>
+    performance.now() + job.weight * 1000 * SLOW_MACHINE < endMs &&
+    (running === 0 || (job.cores <= free && !(job.isCluster && clusters === cores)));
   return new Promise((resolve) => {
     const begin = (job: Job): void => {
       free -= job.cores;
       running++;
+      if (job.isCluster) clusters++;
       void runJob(job).then((ended) => {
         ended.forEach(report);
         outcomes.push(...ended);
         free += job.cores;
         running--;
+        if (job.isCluster) clusters--;
         next();
       });
     };
     const next = (): void => {
       for (;;) {
-        const at = queue.findIndex((job) => job.cores <= free || running === 0);
+        const at = queue.findIndex(mayBegin);
         const [job] = at < 0 ? [] : queue.splice(at, 1);
         if (job === undefined) break;
         begin(job);
       }
-      if (running === 0) resolve(outcomes);
+      if (running > 0) return;
+      for (const { name } of queue.flatMap((job) =>
+        job.members.length > 0 ? job.members : [job],
+      )) {
+        console.log(`no time for ${name}`);
+      }
+      resolve(outcomes);
     };
     next();
   });
 }
 
-function choiceOf(args: readonly string[]): Choice {
+function choiceOf(args: readonly string[]): Choice & { readonly endMs: number } {
   const { values, positionals } = parseArgs({
     args: [...args],
     options: {
       title: { type: "string", short: "t" },
       quick: { type: "boolean" },
       rest: { type: "boolean" },
+      seconds: { type: "string", default: "Infinity" },
       stalls: { type: "string", default: "0" },
     },
     allowPositionals: true,
   });
   // Both parts together are the whole.
   const part = values.quick === values.rest ? "all" : values.quick === true ? "quick" : "rest";
-  return { filters: positionals, title: values.title, part, stallMaxMs: Number(values.stalls) };
+  return {
+    filters: positionals,
+    title: values.title,
+    part,
+    stallMaxMs: Number(values.stalls),
+    endMs: Number(values.seconds) * 1000,
+  };
 }
 
 /** Joins the modules again if only `tsc` ran after a change. */
@@ -210,10 +237,12 @@ async function main(): Promise<void> {
     ...(await runAll(
       jobs.filter((job) => !job.exclusive),
       Math.max(1, Math.min(4, availableParallelism())),
+      choice.endMs,
     )),
     ...(await runAll(
       jobs.filter((job) => job.exclusive),
       1,
+      choice.endMs,
     )),
   ];
   const sum = (key: "passed" | "failed" | "skipped"): number =>
@@ -223,7 +252,8 @@ async function main(): Promise<void> {
   }
   const ran = sum("passed") + sum("failed") + sum("skipped");
   if (jobs.length === 0) console.log(`no test file has ${choice.filters.join(" or ")} in its path`);
-  else if (ran === 0) console.log(`no case has "${choice.title}" in its title`);
+  else if (ran === 0 && choice.title !== undefined)
+    console.log(`no case has "${choice.title}" in its title`);
   const skips = sum("skipped") > 0 ? `, ${sum("skipped")} skipped` : "";
   console.log(`${sum("passed")} passed, ${sum("failed")} failed${skips}`);
   process.exitCode = sum("failed") === 0 && ran > 0 ? 0 : 1;

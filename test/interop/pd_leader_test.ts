@@ -3,7 +3,7 @@
  * @full
  * @timeout 1200
  * @seconds 50
- * @waits
+ * @cluster
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -5,7 +5,7 @@
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 1800
  * @seconds 150
- * @waits
+ * @cluster
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

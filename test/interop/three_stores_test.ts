@@ -5,7 +5,7 @@
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 600
  * @seconds 80
- * @waits
+ * @cluster
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,7 +1,7 @@
 /**
  * Turns test files into the processes that run them. Files of SHARING folders share processes, whose
- * start takes longer than most of them; all others, and those with @seconds, @waits, @exclusive or
- * @alone, have one each. A process loads one RocksDB, so files that share one open the binding "auto".
+ * start takes longer than most of them; all others, and those with @seconds, @waits, @cluster,
+ * @exclusive or @alone, have one each. A process loads one RocksDB, so files that share one open the binding "auto".
  *
  * A file's head comment may say
  *   @variants NAME=a,b,c   run the file once for each value of an environment variable; --quick
@@ -11,6 +11,7 @@
  *   @timeout SECONDS       limit of one run (default 300)
  *   @seconds SECONDS       about what it takes: the longest begin first, so that no lane ends alone
  *   @waits                 waits more than it computes: two of these share a core
+ *   @cluster               the same, but runs several servers: at most one of these for each core
  *   @registry              talks to the package registry, and so keeps NODE_EXTRA_CA_CERTS
  *   @alone                 measures or changes its process, so it needs its own
  *   @exclusive             nothing else runs beside it
@@ -27,6 +28,10 @@ const SHARING =
   /^(unit|compat|golden|diff|tidy|integration\/(cli|client|net|pd|pd_client|server))\//;
 /** Files that share a process. */
 const TOGETHER_MAX = 16;
+/** About what one of them takes, at most. */
+const LIGHT_SECONDS = 3;
+/** The end of a run's name, or of a filter, that names a variant. */
+const VARIANT = / \[.*$/;
 const TIMEOUT_DEFAULT_SECONDS = 300;
 
 /** What the command line asks for. */
@@ -48,6 +53,7 @@ export interface Job {
   readonly weight: number;
   /** Cores that it keeps busy. */
   readonly cores: number;
+  readonly isCluster: boolean;
   readonly exclusive: boolean;
   readonly needsRegistry: boolean;
   readonly stallMaxMs: number;
@@ -90,17 +96,16 @@ function variantsOf(head: string, part: Choice["part"]): readonly (Variant | und
 
 /** Returns the runs of a file that are asked for: none, one, or one for each variant. */
 function jobsOf(name: string, { filters, title, part, stallMaxMs }: Choice): Job[] {
-  const isNamed = filters.some((filter) => name.includes(filter));
-  const isLeftOut = filters.some((filter) => filter[0] === "!" && name.includes(filter.slice(1)));
-  if (isLeftOut || (!isNamed && filters.some((filter) => filter[0] !== "!"))) return [];
+  const isNamed = filters.some((filter) => name.includes(filter.replace(VARIANT, "")));
   const head = readFileSync(join(SOURCES, `${name}.ts`), "utf8").slice(0, 2000);
   const timeout = Number(/@timeout (\d+)/.exec(head)?.[1] ?? TIMEOUT_DEFAULT_SECONDS);
   const weight = Number(/@seconds (\d+)/.exec(head)?.[1] ?? 0);
   const exclusive = /@exclusive\b/.test(head);
   const needsRegistry = /@registry\b/.test(head);
-  const cores = /@waits\b/.test(head) ? 0.5 : 1;
+  const isCluster = /@cluster\b/.test(head);
+  const cores = isCluster || /@waits\b/.test(head) ? 0.5 : 1;
   const line = [join(ROOT, `${name}.js`)];
-  const isSmall = SHARING.test(name) && !/@(seconds|waits|exclusive|alone)\b/.test(head);
+  const isSmall = SHARING.test(name) && !/@(seconds|waits|cluster|exclusive|alone)\b/.test(head);
   const isLight = isSmall && title === undefined && process.env.SEED === undefined;
   const timeoutMs = timeout * 1000;
   const base = {
@@ -108,6 +113,7 @@ function jobsOf(name: string, { filters, title, part, stallMaxMs }: Choice): Job
     timeoutMs,
     weight,
     cores,
+    isCluster,
     exclusive,
     needsRegistry,
     stallMaxMs,
@@ -124,7 +130,13 @@ function jobsOf(name: string, { filters, title, part, stallMaxMs }: Choice): Job
 
 /** Returns the runs that are asked for, a file each. */
 export function jobsFor(choice: Choice): Job[] {
-  return findTests().flatMap((name) => jobsOf(name, choice));
+  const wanted = choice.filters.filter((filter) => filter[0] !== "!");
+  const unwanted = choice.filters.flatMap((filter) => (filter[0] === "!" ? [filter.slice(1)] : []));
+  const matches = ({ name }: Job, filters: readonly string[]): boolean =>
+    filters.some((filter) => name.includes(filter));
+  return findTests()
+    .flatMap((name) => jobsOf(name, choice))
+    .filter((job) => (wanted.length === 0 || matches(job, wanted)) && !matches(job, unwanted));
 }
 
 /** Returns one job that runs all `members`, which have the same environment. */
@@ -134,7 +146,7 @@ function together(members: readonly Job[]): Job {
   const line = [TOGETHER, ...members.flatMap((job) => job.line)];
   const name = `${first.name} and ${members.length - 1} more`;
   const timeoutMs = 2 * Math.max(...members.map((job) => job.timeoutMs));
-  return { ...first, name, line, members, timeoutMs, weight: members.length };
+  return { ...first, name, line, members, timeoutMs, weight: LIGHT_SECONDS * members.length };
 }
 
 /** Returns the jobs with the light ones joined, folder by folder. */

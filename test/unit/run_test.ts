@@ -1,10 +1,11 @@
 /** The test command: cases by title, its two parts, seeds, stack traces; it runs this file again. */
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { readConfigureGlobal } from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { CALLED_FOR, calledFor } from "../runner/called_for.js";
 import { type Choice, jobsFor } from "../runner/jobs.js";
 import { withSourcePositions } from "../runner/source_positions.js";
 import { IS_REPLAY, seedOf, seedsFrom } from "../support/seeds.js";
@@ -45,6 +46,38 @@ test("--quick and --rest together leave out no run", () => {
     all.filter((each) => !quick.includes(each) && !rest.includes(each)),
     [],
   );
+});
+
+function namesOf(...filters: string[]): string[] {
+  return jobsFor({ filters, title: undefined, part: "all", stallMaxMs: 0 }).map(({ name }) => name);
+}
+
+test("a filter may name a variant, to choose it or to leave it out", () => {
+  assert.equal(namesOf("tidb/sql_test [1]"), ["interop/tidb/sql_test [1]"]);
+  assert.equal(namesOf("tidb/sql_test", "!sql_test [1]"), ["interop/tidb/sql_test [3]"]);
+});
+
+test("a run that would end too late does not begin, and is named", () => {
+  assert.equal(run(["--seconds", "0"]).slice(1), [
+    "no time for unit/run_test",
+    "0 passed, 0 failed",
+  ]);
+});
+
+test("each folder of src calls for tests, and each filter finds some", () => {
+  const entries = readdirSync(new URL("../../../../src", import.meta.url), { withFileTypes: true });
+  const folders = entries.filter((entry) => entry.isDirectory()).map(({ name }) => `src/${name}/`);
+  assert.equal(
+    folders.filter((folder) => calledFor([folder]).length === 0),
+    [],
+  );
+  const names = namesOf();
+  const filters = CALLED_FOR.flatMap(([, tests]) => tests);
+  assert.equal(
+    filters.filter((filter) => !names.some((name) => name.includes(filter))),
+    [],
+  );
+  assert.equal(calledFor(["test/unit/run_test.ts", "LICENSE"]), ["unit/run_test"]);
 });
 
 test("a stack trace points at the line of the source", () => {

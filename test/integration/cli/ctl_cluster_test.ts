@@ -2,7 +2,7 @@
  * `rutile ctl` store, operator and raft against PD and stores that run.
  * @full
  * @seconds 20
- * @waits
+ * @cluster
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";

@@ -2,7 +2,7 @@
  * `rutile ctl drain` refuses a store that the cluster needs. integration/procedures has the rolling restart.
  * @timeout 600
  * @seconds 15
- * @waits
+ * @cluster
  * @full
  */
 import { suite } from "uvu";

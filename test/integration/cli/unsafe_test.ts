@@ -3,7 +3,7 @@
  * @full
  * @timeout 600
  * @seconds 45
- * @waits
+ * @cluster
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -3,7 +3,7 @@
  * @full
  * @timeout 600
  * @seconds 70
- * @waits
+ * @cluster
  */
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";

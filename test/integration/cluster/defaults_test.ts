@@ -3,7 +3,7 @@
  * @full
  * @timeout 400
  * @seconds 35
- * @waits
+ * @cluster
  */
 import { suite } from "uvu";
 import { DEFAULT_BACK_MS, underLoad } from "../../support/cluster_load.js";

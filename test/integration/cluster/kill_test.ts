@@ -4,7 +4,7 @@
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 600
  * @seconds 55
- * @waits
+ * @cluster
  */
 import { suite } from "uvu";
 import { LoadedCluster, QUICK_BACK_MS } from "../../support/cluster_load.js";

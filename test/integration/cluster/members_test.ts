@@ -3,7 +3,7 @@
  * @full
  * @timeout 600
  * @seconds 50
- * @waits
+ * @cluster
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";

@@ -2,7 +2,7 @@
  * PD merges small regions of real stores under load.
  * @full
  * @seconds 60
- * @waits
+ * @cluster
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";

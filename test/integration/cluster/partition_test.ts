@@ -3,7 +3,7 @@
  * @full
  * @timeout 400
  * @seconds 60
- * @waits
+ * @cluster
  */
 import { suite } from "uvu";
 import { LoadedCluster, QUICK_BACK_MS } from "../../support/cluster_load.js";

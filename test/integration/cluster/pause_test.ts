@@ -3,7 +3,7 @@
  * @full
  * @timeout 400
  * @seconds 20
- * @waits
+ * @cluster
  */
 import { suite } from "uvu";
 import { QUICK_BACK_MS, underLoad } from "../../support/cluster_load.js";

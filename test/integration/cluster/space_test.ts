@@ -1,7 +1,7 @@
 /**
  * Space in a cluster: transactional deletes and GC, a removed replica, merges of emptied Regions, PD's
  * count of keys, and `rutile ctl compact`.
- * @waits
+ * @cluster
  * @seconds 15
  * @timeout 600
  * @full

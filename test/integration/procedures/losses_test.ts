@@ -4,7 +4,7 @@
  * @full
  * @timeout 1800
  * @seconds 70
- * @waits
+ * @cluster
  */
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -4,7 +4,7 @@
  * @full
  * @timeout 1800
  * @seconds 45
- * @waits
+ * @cluster
  */
 import { execFile } from "node:child_process";
 import { rmSync } from "node:fs";

@@ -3,7 +3,7 @@
  * @full
  * @timeout 1800
  * @seconds 35
- * @waits
+ * @cluster
  */
 import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";

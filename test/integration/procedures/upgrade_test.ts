@@ -6,7 +6,7 @@
  * @variants UPGRADE_FROM=74b8804,f8c8a979
  * @timeout 1200
  * @seconds 30
- * @waits
+ * @cluster
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -4,7 +4,7 @@
  * @full
  * @variants CLUSTER_MODE=processes,inProcess
  * @seconds 40
- * @waits
+ * @cluster
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -4,7 +4,7 @@
  * @full
  * @timeout 1800
  * @seconds 60
- * @waits
+ * @cluster
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -2,7 +2,7 @@
  * The statements of the page about SQL answer as it says. A comment `-- → a b` promises a row.
  * @full
  * @seconds 20
- * @waits
+ * @cluster
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

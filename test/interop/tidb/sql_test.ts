@@ -5,7 +5,7 @@
  * @timeout 1800
  * @variants STORES=1,3
  * @seconds 210
- * @waits
+ * @cluster
  */
 import { join } from "node:path";
 import { test } from "uvu";

@@ -4,7 +4,7 @@
  * @full
  * @timeout 3600
  * @seconds 40
- * @waits
+ * @cluster
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { test } from "uvu";
