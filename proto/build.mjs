@@ -25,7 +25,7 @@ const OUT = join(PROTO, "..", "build", "pb");
 /** Packages that Rutile neither serves nor asks: they are checked, but no code is made for them. */
 const UNUSED = new Set(
   [
-    ...["cdcpb", "configpb", "disk_usage", "enginepb", "gcpb"],
+    ...["configpb", "disk_usage", "enginepb", "gcpb"],
     ...["logbackuppb", "recoverdatapb", "routerpb", "schedulingpb", "tsopb"],
   ].map((name) => `${name}.proto`),
 );

@@ -5,6 +5,7 @@
  * BroadcastTxnStatus, and AcquireTokenBuckets uses up the tokens of any resource group.
  */
 import { compareBytes, EMPTY_BYTES, type KeyRange } from "../base/index.js";
+import { observedRange } from "../cdc/index.js";
 import { toBigInt, type Wire64 } from "../pb/index.js";
 import { GC_WORKER_SERVICE_ID, GLOBAL_SERVICE_ID } from "../region/index.js";
 import { type Need, onEverything, single } from "./rules.js";
@@ -34,6 +35,8 @@ interface Fields {
   readonly serviceId?: Uint8Array;
   readonly rollbackIfNotExist?: boolean;
   readonly forceSyncCommit?: boolean;
+  readonly deregister?: object | null;
+  readonly subscribe?: Fields | null;
 }
 
 type KeysOf = (request: Fields) => readonly KeyRange[];
@@ -101,6 +104,15 @@ const rawGet: NeedOf = (request) =>
     ? "membership"
     : reads(key)(request);
 
+/** The bounds are encoded, and those that do not decode select the whole region. */
+const eventFeed: NeedOf = ({ deregister, endKey = EMPTY_BYTES, startKey = EMPTY_BYTES }) => {
+  const { start, end } = observedRange(startKey, endKey);
+  return deregister ? "membership" : { right: "read", keys: [between(start, end)] };
+};
+
+/** Its other requests concern only the subscriptions that the stream has already. */
+const watch: NeedOf = ({ subscribe }) => (subscribe ? reads(range)(subscribe) : "membership");
+
 /** One service moves the safe point, one holds it in all keyspaces; admit.ts confines the others. */
 const serviceSafePoint: NeedOf = ({ serviceId = EMPTY_BYTES }) =>
   [GC_WORKER_SERVICE_ID, GLOBAL_SERVICE_ID].includes(Buffer.from(serviceId).toString())
@@ -156,6 +168,8 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, NeedOf>>>> = {
     KvResolveLock: writes(resolved),
     KvDeleteRange: writes(range),
   },
+  "cdcpb.ChangeData": { EventFeed: eventFeed, EventFeedV2: eventFeed },
+  "rutilepb.ChangeFeed": { Watch: watch },
   "pdpb.PD": {
     ...forMembers(`GetClusterInfo GetMembers Tso IsBootstrapped GetStore GetAllStores GetRegion
       GetPrevRegion GetRegionByID QueryRegion ScanRegions BatchScanRegions GetClusterConfig

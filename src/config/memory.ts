@@ -101,6 +101,7 @@ const MEMORY_SHARES = {
   "storage.scheduler-pending-write-threshold": 1 / 16,
   "pessimistic-txn.in-memory-instance-size-limit": 1 / 16,
   "limits.connection-buffered-size": 1 / 8,
+  "cdc.sink-memory-quota": 1 / 8,
 } as const;
 
 type FollowingKey = keyof typeof MEMORY_SHARES;

@@ -1,4 +1,4 @@
-export { SEEK_BOUND } from "./entry_cursor.js";
+export { EntryCursor, SEEK_BOUND } from "./entry_cursor.js";
 export { flushedPairs } from "./flushed.js";
 export { type GcKey, type GcRequest, type GcSlice, type GcStats, gcSlice } from "./gc.js";
 export type { PointSink } from "./kernel/call.js";

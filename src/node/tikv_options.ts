@@ -80,6 +80,14 @@ export function storageOptions(config: TikvConfig, memoryBytes = Infinity): Stor
       : 0,
     enableRequestBatch: config["server.enable-request-batch"],
     txn: txnOptions(config),
+    feed: {
+      minTsIntervalMs: config["cdc.min-ts-interval"],
+      memoryQuotaBytes: config["cdc.sink-memory-quota"],
+      scanConcurrency: config["cdc.incremental-scan-concurrency"],
+      scansMax: config["cdc.incremental-scan-concurrency-limit"],
+      scanBytesPerSecond: config["cdc.incremental-scan-speed-limit"],
+      fetchBytesPerSecond: config["cdc.incremental-fetch-speed-limit"],
+    },
     flowControl: {
       enabled: config["storage.flow-control.enable"],
       memtablesMax: config["storage.flow-control.memtables-threshold"],

@@ -1,4 +1,5 @@
 export {
+  cdcpb,
   coprocessor,
   deadlock,
   debugpb,

@@ -41,7 +41,7 @@ import { Ticker } from "./store/ticker.js";
 import type { WriteCommand } from "./types/commands.js";
 import type { EnginePort } from "./types/engine_port.js";
 import type { StoreIdent } from "./types/local_state.js";
-import type { OnMark, PeerMsg } from "./types/messages.js";
+import type { OnMark, PeerMsg, WriteTap } from "./types/messages.js";
 import type { RaftstoreOptions } from "./types/options.js";
 import type { PdPort, SchedulePort } from "./types/pd_port.js";
 import type { SnapshotManager } from "./types/snapshot.js";
@@ -242,7 +242,15 @@ export class Store implements RegionRouter {
   }
 
   watch(listener: (peer: ReadDelegate) => void): void {
-    this.storage.onViewChanged = listener;
+    const earlier = this.storage.onViewChanged;
+    this.storage.onViewChanged = (peer) => {
+      earlier(peer);
+      listener(peer);
+    };
+  }
+
+  tapWrites(regionId: number, tap: WriteTap | undefined, done: () => void): void {
+    this.apply.send(regionId, { kind: "tap", tap, done });
   }
 
   judgeReads(judge: (check: Uint8Array) => Uint8Array): void {

@@ -27,6 +27,7 @@ import { coprMetrics } from "./copr/metrics.js";
 import { coprRpcs, coprStreamHandler } from "./copr/service.js";
 import { DeadlockService } from "./deadlock/service.js";
 import { debugHandlers } from "./debug_service.js";
+import { changeDataHandlers, watchHandlers } from "./feed/service.js";
 import { internal } from "./grpc_status.js";
 import { largeRequests } from "./guard/large_requests.js";
 import { RequestGuard } from "./guard/request_guard.js";
@@ -149,6 +150,7 @@ interface Services {
   readonly counters: BatchCounters;
   readonly raft: RaftService | undefined;
   readonly deadlocks: DeadlockService;
+  readonly feed: Storage["feed"];
   readonly threads: CoprThreads;
 }
 
@@ -192,6 +194,8 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   server.addService(serviceDefinition("grpc.health.v1.Health"), health.handlers());
   server.addService(serviceDefinition("debugpb.Debug"), debugHandlers(storage));
   server.addService(serviceDefinition("import_sstpb.ImportSST"), importHandlers(storage.importer));
+  server.addService(serviceDefinition("cdcpb.ChangeData"), changeDataHandlers(storage));
+  server.addService(serviceDefinition("rutilepb.ChangeFeed"), watchHandlers(storage));
   if (deps.recallMarks !== undefined) {
     const handlers = marksHandlers(storage, deps.recallMarks);
     server.addService(serviceDefinition("rutilepb.StoreMarks"), handlers);
@@ -199,7 +203,8 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   const deadlocks = new DeadlockService(storage.txn);
   server.addService(serviceDefinition("deadlock.Deadlock"), deadlocks.handlers());
   const injector = grpcInjector(server, options);
-  return { health, batch, guard, injector, counters, raft: deps.raft, deadlocks, threads };
+  const { feed } = storage;
+  return { health, batch, guard, injector, counters, raft: deps.raft, deadlocks, feed, threads };
 }
 
 function runningServer(running: Running): TikvServer {
@@ -229,6 +234,7 @@ async function stop(drainMs: number, running: Running): Promise<void> {
   await Promise.race([running.guard.idle(), shutdown]);
   running.raft?.stop();
   running.deadlocks.stop();
+  running.feed.stop();
   await shutdown;
   running.batch.stop();
   running.guard.stop();

@@ -1,5 +1,6 @@
 export { type Properties, propertiesOf } from "./debug/properties.js";
 export type { RegionRecords, StoreDebug } from "./debug/store.js";
+export type { FeedAbort, FeedStream } from "./feed/stream.js";
 export { KeyLoad } from "./flow/key_load.js";
 export type { Importer, Load } from "./import/importer.js";
 export type { DeadlockHooks, OpenDeadlockTransport } from "./lock/deadlock.js";

@@ -1,6 +1,7 @@
 /** Options of storage: TiKV's [storage], [raftstore] and [readpool] keys that raw commands need. */
 import { GIB, LIMITS, MIB } from "../base/index.js";
 import { API_VERSION, type ApiVersion } from "../codec/index.js";
+import { FEED_DEFAULTS, type FeedOptions } from "./feed/options.js";
 import type { FlowControlOptions } from "./flow/controller.js";
 import { TXN_DEFAULTS, type TxnOptions } from "./txn/options.js";
 
@@ -43,6 +44,7 @@ export interface StorageOptions {
    */
   readonly enableRequestBatch: boolean;
   readonly txn: TxnOptions;
+  readonly feed: FeedOptions;
   readonly flowControl: FlowControlOptions;
   /** resolved-ts.advance-ts-interval, ms; 0 (resolved-ts.enable = false): no stale reads. */
   readonly advanceTsIntervalMs: number;
@@ -74,6 +76,7 @@ export const STORAGE_DEFAULTS: StorageOptions = {
   consistencyCheckIntervalMs: 0,
   enableRequestBatch: true,
   txn: TXN_DEFAULTS,
+  feed: FEED_DEFAULTS,
   flowControl: {
     enabled: true,
     // TiKV's value is 5, but for each column family's own memtables; our engine stalls at 3.

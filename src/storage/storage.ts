@@ -12,6 +12,7 @@ import { rawFormat } from "../raw/index.js";
 import { ConsistencyCheck } from "./debug/consistency.js";
 import { StoreDebug } from "./debug/store.js";
 import { closingFailure, keyFailure } from "./errors.js";
+import { ChangeFeed } from "./feed/endpoint.js";
 import { ENGINE_PREFIX_BYTES, type KeyLoad } from "./flow/key_load.js";
 import { FlowLimiter } from "./flow/limiter.js";
 import { bindFlowMetrics, FlowMetrics } from "./flow/metrics.js";
@@ -38,7 +39,7 @@ import { regionAdmin } from "./region/admin.js";
 import { RaftKv } from "./region/raft_kv.js";
 import { RegionViews } from "./region/views.js";
 import type { Reply } from "./request.js";
-import { AdvanceTsWorker } from "./resolved_ts/advance.js";
+import { type AdvanceDeps, AdvanceTsWorker } from "./resolved_ts/advance.js";
 import {
   type CheckLeaderPort,
   type LeaderInfo,
@@ -200,6 +201,7 @@ export class RaftStorage implements Storage, BatchPath {
   readonly txn: RaftTxnStorage;
   readonly regions: RegionAdmin;
   readonly importer: Importer;
+  readonly feed: ChangeFeed;
   readonly debug: StoreDebug;
   readonly compaction: ManualCompaction;
   readonly consistency: ConsistencyCheck;
@@ -262,6 +264,12 @@ export class RaftStorage implements Storage, BatchPath {
     });
     this.regions = regionAdmin(router, format, (ts) => this.txn.maxTs.refusal(ts));
     this.importer = new Importer(options, { ...deps, kv: this.kv });
+    this.feed = new ChangeFeed(options.feed, {
+      ...{ ...deps, ...this.advancePorts(), causalTs, nextTurn },
+      apiVersion: options.apiVersion,
+      kv: this.kv,
+      registry: deps.metrics,
+    });
     this.debug = new StoreDebug(engine, router);
     this.consistency = new ConsistencyCheck({ ...deps, debug: this.debug });
     const ttlDeps: TtlCheckerDeps = {
@@ -291,20 +299,26 @@ export class RaftStorage implements Storage, BatchPath {
   }
 
   private newAdvance(intervalMs: number): AdvanceTsWorker {
-    const { clock, engine, logger, router, timers, pd, checkLeader } = this.deps;
+    const { clock, engine, logger, router, timers } = this.deps;
     const { progress } = this;
-    const { concurrencyManager } = this.txn;
     const peers = (): readonly ReadDelegate[] => router.delegates();
     return new AdvanceTsWorker(intervalMs, {
-      ...{ clock, engine, logger, timers, progress, concurrencyManager },
+      ...{ clock, engine, logger, timers, progress, peers, ...this.advancePorts() },
       metrics: new ResolvedTsMetrics(this.deps.metrics, { progress, clock, peers }),
+    });
+  }
+
+  /** Returns what both stale reads and the change feed need for their resolved timestamps. */
+  private advancePorts(): Pick<AdvanceDeps, "concurrencyManager" | "port" | "tso"> {
+    const { checkLeader, pd } = this.deps;
+    return {
+      concurrencyManager: this.txn.concurrencyManager,
       port: checkLeader ?? { send: () => undefined, ask: async () => [] },
-      peers,
       tso: async () => {
         const reply = await pd.getTimestamps(1);
         return reply.ok ? reply.value : undefined;
       },
-    });
+    };
   }
 
   /** Returns the state of the transactions on this store, as JSON for people. */
@@ -384,7 +398,9 @@ export class RaftStorage implements Storage, BatchPath {
     }
     const span = { startKey: keyFromRaw(startKey), endKey: keyFromRaw(endKey) };
     if (Buffer.compare(span.startKey, span.endKey) >= 0) return ok(undefined);
-    return destroyRange(span, this.deps, () => this.closed);
+    const reply = await destroyRange(span, this.deps, () => this.closed);
+    this.feed.onDestroyed({ start: span.startKey, end: span.endKey });
+    return reply;
   }
 
   /** Starts the background passes. */
@@ -402,6 +418,7 @@ export class RaftStorage implements Storage, BatchPath {
   /** Refuses new requests ("TiKV is Closing"); those under way go on. */
   close(): void {
     this.closed = true;
+    this.feed.stop();
     this.kv.close();
     this.refusals.close();
     this.txn.close();

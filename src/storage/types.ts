@@ -11,6 +11,7 @@ import type { Region } from "../region/index.js";
 import type { LockInfo } from "../txn/index.js";
 import type { ConsistencyCheck } from "./debug/consistency.js";
 import type { StoreDebug } from "./debug/store.js";
+import type { ChangeFeed } from "./feed/endpoint.js";
 import type { ManualCompaction } from "./gc/space/manual.js";
 import type { Importer } from "./import/importer.js";
 import type { ReadCheck } from "./region/read_check.js";
@@ -176,6 +177,7 @@ export interface Storage {
   readonly raw: RawStorage;
   readonly txn: TxnStorage;
   readonly importer: Importer;
+  readonly feed: ChangeFeed;
   readonly debug: StoreDebug;
   readonly compaction: ManualCompaction;
   readonly consistency: ConsistencyCheck;

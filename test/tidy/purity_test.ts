@@ -12,6 +12,7 @@ const PURE = [
   "src/mvcc/",
   "src/txn/",
   "src/raw/",
+  "src/cdc/",
   "src/pd/core/",
   "src/pd/schedule/",
   "src/pd/tso/",

@@ -37,6 +37,7 @@ import type {
   ExecResult,
   Proposal,
   ProposalDone,
+  WriteTap,
 } from "../types/messages.js";
 import type { ApplyContext } from "./context.js";
 import type { DelegateDeps } from "./exec.js";
@@ -92,6 +93,8 @@ export class ApplyDelegate {
   private changes = noDataChanges();
   /** The mark that `run` has stopped after; the caller handles and clears it. */
   mark: Entry | undefined;
+  /** Set while a change feed watches the region. */
+  tap: WriteTap | undefined;
   private _removed = false;
 
   constructor(registration: ApplyRegistration, deps: DelegateDeps) {
@@ -282,6 +285,8 @@ export class ApplyDelegate {
     ctx.appendData(command.data);
     addDataChanges(this.changes, command.data);
     this.writtenBytes += command.data.length;
+    if (this.tap !== undefined)
+      ctx.afterWritten(this.tap.bind(undefined, entry.index, command.data));
     return NOTHING_CHANGED;
   }
 

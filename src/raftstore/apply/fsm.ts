@@ -156,6 +156,10 @@ class ApplyPoller implements PollHandler<ApplyFsm, ApplyMsg, Fsm, never> {
       case "snapshot":
         this.snapshot(fsm, message.task);
         break;
+      case "tap":
+        fsm.delegate.tap = message.tap;
+        this.ctx.afterWritten(message.done);
+        break;
       case "destroy":
         this.destroy(fsm);
         break;

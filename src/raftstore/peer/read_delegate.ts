@@ -8,7 +8,7 @@ import type { PeerInfo, RegionError } from "../../region/index.js";
 import type { PeerView } from "../region/request_check.js";
 import type { GcSafePoint } from "../shared/gc_safe_point.js";
 import type { WriteCommand } from "../types/commands.js";
-import type { OnMark, PeerMsg } from "../types/messages.js";
+import type { OnMark, PeerMsg, WriteTap } from "../types/messages.js";
 import type { StoreCapabilities } from "../workers/capabilities.js";
 import type { FlowCounter } from "./flow.js";
 
@@ -68,7 +68,7 @@ export interface RegionRouter {
    */
   beforeHandover?(write: (peer: ReadDelegate) => WriteCommand | undefined): void;
   /**
-   * Sets a callback that runs in a peer's poll round when the peer was created or destroyed, or its
+   * Adds a callback that runs in a peer's poll round when the peer was created or destroyed, or its
    * term, role or region changed.
    */
   watch?(listener: (peer: ReadDelegate) => void): void;
@@ -79,6 +79,11 @@ export interface RegionRouter {
   judgeReads?(judge: (check: Uint8Array) => Uint8Array): void;
   /** Sets the callback for marks: places in a log at which all replicas of a region look at their data. */
   watchMarks?(listener: OnMark): void;
+  /**
+   * Sets or removes the tap of a region. Once `done` is called, each write is in the engine or goes to
+   * the tap. A tap ends with its peer or with a snapshot, and `done` may never be called then.
+   */
+  tapWrites?(regionId: number, tap: WriteTap | undefined, done: () => void): void;
   /** Counts a request that the checks of its context refused. */
   onRefused(error: RegionError): void;
 }

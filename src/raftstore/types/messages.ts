@@ -153,6 +153,12 @@ export interface ApplyTask {
   readonly commitTerm: number;
 }
 
+/**
+ * Gets each write of a region in the order of the log, once it is durable and in the engine, and in the
+ * turn in which it is answered. `batch` is its write batch representation, a view into the entry.
+ */
+export type WriteTap = (index: number, batch: Uint8Array) => void;
+
 /** To an apply delegate. */
 export type ApplyMsg =
   /** Starts from new state: at start, after a split or after a snapshot. */
@@ -160,6 +166,8 @@ export type ApplyMsg =
   | { readonly kind: "apply"; readonly task: ApplyTask }
   /** Take an engine snapshot, once everything applied so far is written. */
   | { readonly kind: "snapshot"; readonly task: SnapshotTask }
+  /** Set or remove the tap, and call `done` once everything applied without it is written. */
+  | { readonly kind: "tap"; readonly tap: WriteTap | undefined; readonly done: () => void }
   /** Answer what waits, stop, and send "applyDestroyed" to the peer. */
   | { readonly kind: "destroy" };
 

@@ -49,6 +49,25 @@ export class CausalTs {
     return this.pending.values().next().value;
   }
 
+  /** Writes that begin later get a timestamp above this one, here and at any later leader. */
+  get passedTs(): bigint {
+    return this.next - 1n;
+  }
+
+  /** All writes of this store at or below this timestamp have their outcome. */
+  get settledTs(): bigint {
+    return (this.oldestPending ?? this.next) - 1n;
+  }
+
+  /** Takes a batch that is requested after this call. Resolves to false if PD gives none. */
+  async refresh(): Promise<boolean> {
+    for (const first = this.requestsCount + 1; this.batchRequest < first; ) {
+      this.renewal ??= this.renew();
+      if ((await this.renewal) !== undefined) return false;
+    }
+    return true;
+  }
+
   /**
    * Calls `write` with a new timestamp for the term and version in which `leader` leads at this
    * call. The write must be bound to both, and resolve when its outcome is known.

@@ -85,6 +85,7 @@ export const NOT_DRAWN: Readonly<Record<string, readonly string[]>> = {
     "replication.isolation-level",
     "server.labels",
   ],
+  "belongs to the change feed, whose readers draw it from a random stream of their own": ["cdc.*"],
   "times the rounds of GC, which --gc runs at random intervals": [
     "gc.enable",
     "gc.run-interval",

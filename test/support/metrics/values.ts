@@ -4,18 +4,18 @@ import type { Labels, MetricsRegistry } from "../../../src/base/index.js";
 /** Values by name and labels: "name" or "name label,label". */
 export class MetricValues {
   readonly byName = new Map<string, number>();
-  private collect = (): void => undefined;
+  private readonly collectors: (() => void)[] = [];
   readonly registry: MetricsRegistry = {
     counter: ({ name }) => ({ inc: (amount = 1, labels) => this.add(name, labels, amount) }),
     gauge: ({ name }) => ({ set: (value, labels) => this.set(name, labels, value) }),
     histogram: ({ name }) => ({ observe: (value, labels) => this.add(name, labels, value) }),
     onCollect: (collect) => {
-      this.collect = collect;
+      this.collectors.push(collect);
     },
   };
 
   scrape(): Record<string, number> {
-    this.collect();
+    for (const collect of this.collectors) collect();
     return Object.fromEntries(this.byName);
   }
 

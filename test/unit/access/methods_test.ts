@@ -10,6 +10,7 @@ import { AccessRules } from "../../../src/access/index.js";
 import { httpNeed, needOf } from "../../../src/access/needs.js";
 import { onEverything } from "../../../src/access/rules.js";
 import { EMPTY_BYTES, utf8 } from "../../../src/base/index.js";
+import { keyFromRaw } from "../../../src/codec/index.js";
 import { methodsOf, pdpb, type ServiceName, serviceNames } from "../../../src/pb/index.js";
 import { GC_BARRIERS_MAX, type GcState, setBarrier } from "../../../src/pd/gc/index.js";
 import { clientBarrierId } from "../../../src/region/index.js";
@@ -35,11 +36,12 @@ const OPEN = {
     PD/BatchScanRegions PD/GetAllStores PD/GetClusterConfig PD/GetClusterInfo PD/GetExternalTimestamp
     PD/GetGCSafePoint PD/GetGCSafePointV2 PD/GetGCState PD/GetMembers PD/GetMinTS PD/GetPrevRegion
     PD/GetRegion PD/GetRegionByID PD/GetStore PD/IsBootstrapped PD/QueryRegion PD/ScanRegions PD/Tso
-    PD/UpdateServiceGCSafePoint`),
+    PD/UpdateServiceGCSafePoint ChangeFeed/Watch`),
   read: words(`
     Tikv/Coprocessor Tikv/CoprocessorStream Tikv/KvBatchGet Tikv/KvBufferBatchGet
     Tikv/KvCheckTxnStatus Tikv/KvGet Tikv/KvScan Tikv/KvScanLock Tikv/MvccGetByKey Tikv/RawBatchGet
-    Tikv/RawBatchScan Tikv/RawChecksum Tikv/RawGet Tikv/RawGetKeyTTL Tikv/RawScan`),
+    Tikv/RawBatchScan Tikv/RawChecksum Tikv/RawGet Tikv/RawGetKeyTTL Tikv/RawScan
+    ChangeData/EventFeed ChangeData/EventFeedV2`),
   write: words(`
     Tikv/KVPessimisticRollback Tikv/KvBatchRollback Tikv/KvCheckSecondaryLocks Tikv/KvCleanup
     Tikv/KvCommit Tikv/KvDeleteRange Tikv/KvFlush Tikv/KvPessimisticLock Tikv/KvPrewrite
@@ -92,7 +94,7 @@ test("every field of bytes in a request to a store must lie inside the prefix", 
     ["read", "reader"],
     ["write", "writer"],
   ] as const) {
-    for (const method of OPEN[right].map((name) => name.slice("Tikv/".length))) {
+    for (const method of OPEN[right].flatMap((name) => /^Tikv\/(.+)/.exec(name)?.[1] ?? [])) {
       const row = rpcs.find((cells) => cells.includes(TIKV) && cells.includes(method));
       const message = row?.find((cell) => cell.endsWith("Request")) ?? "";
       const paths: string[] = [];
@@ -110,6 +112,23 @@ test("every field of bytes in a request to a store must lie inside the prefix", 
       }
     }
   }
+});
+
+test("a subscription needs the right to read all keys that it is served", () => {
+  const feed = (request: object): boolean =>
+    may("reader", "cdcpb.ChangeData", "EventFeed", request);
+  const encoded = (key: string): Uint8Array => keyFromRaw(utf8(key));
+  assert.ok(feed({ startKey: encoded("app/"), endKey: encoded("app0") }));
+  assert.ok(feed({ deregister: {} }));
+  assert.not.ok(feed({ startKey: encoded("app/"), endKey: encoded("b") }));
+  assert.not.ok(feed({ startKey: encoded("app/"), endKey: encoded("") }));
+  assert.not.ok(feed({ startKey: utf8("app/a"), endKey: utf8("app/b") }), "the whole region");
+  const watch = (start: string, end: string): boolean => {
+    const subscribe = { startKey: utf8(start), endKey: utf8(end) };
+    return may("reader", "rutilepb.ChangeFeed", "Watch", { subscribe });
+  };
+  const ranges = [watch("app/", "app0"), watch("app/", ""), watch("", "app0"), watch("app/", "b")];
+  assert.equal(ranges, [true, false, false, false]);
 });
 
 test("flags and column families that reach further need more", () => {

@@ -1,0 +1,52 @@
+/**
+ * Encoded keys as strings with one character for each byte. They sort as the bytes do, compare
+ * faster, and can be the keys of a Map.
+ */
+import { compareBytes, EMPTY_BYTES, type KeyRange } from "../base/index.js";
+import { keyFromRaw, keyToRaw } from "../codec/index.js";
+import type { Region } from "../region/index.js";
+
+/** The keys `[start, end)` as strings. */
+export interface TextSpan {
+  readonly start: string;
+  readonly end: string;
+}
+
+/** Sorts after every key, because no byte has this value. */
+const AFTER_ALL_KEYS = "\u0100";
+const ALL_KEYS: KeyRange = { start: EMPTY_BYTES, end: EMPTY_BYTES };
+
+export function keyText(key: Uint8Array): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+}
+
+export function textSpanOf({ start, end }: KeyRange): TextSpan {
+  return { start: keyText(start), end: end.length === 0 ? AFTER_ALL_KEYS : keyText(end) };
+}
+
+export function spanHolds({ start, end }: TextSpan, key: string): boolean {
+  return start <= key && key < end;
+}
+
+/** Returns the encoded keys of a range of user keys that lie in a region. It may hold none. */
+export function encodedPartIn({ start, end }: KeyRange, { startKey, endKey }: Region): KeyRange {
+  const lower = keyFromRaw(start);
+  const upper = end.length === 0 ? end : keyFromRaw(end);
+  const endsInside = upper.length > 0 && (endKey.length === 0 || compareBytes(upper, endKey) < 0);
+  return {
+    start: compareBytes(lower, startKey) > 0 ? lower : startKey,
+    end: endsInside ? upper : endKey,
+  };
+}
+
+/**
+ * Returns the user keys that the two encoded bounds of a ChangeDataRequest select. If either does not
+ * decode, they select all keys: client-java sends user keys, and relies on that.
+ */
+export function observedRange(startKey: Uint8Array, endKey: Uint8Array): KeyRange {
+  try {
+    return { start: keyToRaw(startKey), end: keyToRaw(endKey) };
+  } catch {
+    return ALL_KEYS;
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * The scans of a snapshot, in bounded steps: the locks of a region for its table, and the incremental
+ * scan, which finds what a subscription has missed since its checkpoint. That goes by key; for one key
+ * the lock comes first, then the versions from the newest on.
+ * Source: tikv components/cdc/src/initializer.rs, storage/mvcc/reader/scanner/forward.rs.
+ */
+import { compareBytes, EMPTY_BYTES, type KeyRange, nextKey } from "../base/index.js";
+import {
+  isVersionOf,
+  keyAppendTs,
+  keySplitTs,
+  keyTruncateTs,
+  keyTs,
+  TS_SUFFIX_BYTES,
+} from "../codec/index.js";
+import { EntryCursor, type MvccCf, type MvccSnapshot, Statistics } from "../mvcc/index.js";
+import { keyText } from "./key_span.js";
+import { type FeedLockTable, trackedLock } from "./lock_table.js";
+import { changeLockOf, feedKeyOf, isChange, writeVersionOf } from "./records.js";
+import { RowBuilder, rawRow, rowBytes } from "./rows.js";
+import type { Subscription } from "./subscription.js";
+import type { FeedRow } from "./types.js";
+
+/** A step ends after so many entries, or with the one that brings its bytes to the given bound. */
+const STEP_ENTRIES = 256;
+const FIRST_BLOCK = 16;
+/** In API V2, raw keys are those that begin with "r". */
+const RAW_KEYS: KeyRange = { start: Uint8Array.of(0x72), end: Uint8Array.of(0x73) };
+
+export interface ScanStep {
+  /** Bytes of the entries that it has looked at, and of the rows that it has queued. */
+  readonly readBytes: number;
+  readonly sentBytes: number;
+  readonly isComplete: boolean;
+}
+
+/** Close it before its snapshot. */
+export interface FeedScan {
+  step(maxBytes: number): ScanStep;
+  close(): void;
+}
+
+function openCursor(snapshot: MvccSnapshot, cf: MvccCf, { start, end }: KeyRange): EntryCursor {
+  const inner = snapshot.cursor(cf, { lower: start, upper: end });
+  return new EntryCursor(inner, new Statistics().of(cf), {
+    reverse: false,
+    firstBlock: FIRST_BLOCK,
+  });
+}
+
+function entryBytes({ key, value }: EntryCursor): number {
+  return key.length + value.length;
+}
+
+/** Moves a cursor from a version past all older ones of its key. */
+function skipOlderVersions(cursor: EntryCursor): void {
+  const key = keyTruncateTs(cursor.key);
+  if (cursor.next() && isVersionOf(cursor.key, key)) cursor.seek(nextKey(keyAppendTs(key, 0n)));
+}
+
+/** Loads the locks of a region into its table. */
+export class LockLoad implements FeedScan {
+  private readonly cursor: EntryCursor;
+  private hasBegun = false;
+
+  constructor(
+    snapshot: MvccSnapshot,
+    private readonly table: FeedLockTable,
+  ) {
+    this.cursor = openCursor(snapshot, "lock", { start: EMPTY_BYTES, end: EMPTY_BYTES });
+  }
+
+  step(maxBytes: number): ScanStep {
+    const { cursor, table } = this;
+    if (!this.hasBegun) cursor.seekToFirst();
+    this.hasBegun = true;
+    let readBytes = 0;
+    for (let left = STEP_ENTRIES; cursor.valid && left > 0 && readBytes < maxBytes; left--) {
+      readBytes += entryBytes(cursor);
+      const found = changeLockOf(cursor.key, cursor.value);
+      if (found !== undefined) table.load(keyText(cursor.key), trackedLock(found.lock));
+      cursor.next();
+    }
+    if (!cursor.valid) table.finishLoading();
+    return { readBytes, sentBytes: 0, isComplete: !cursor.valid };
+  }
+
+  close(): void {
+    this.cursor.close();
+  }
+}
+
+/** Sends a subscription the rows of a snapshot, and then says that it is initialized. */
+export class IncrementalScan implements FeedScan {
+  private readonly reader: RowBuilder;
+  private readonly versions: EntryCursor;
+  /** Only for a subscription that gets prewrites. */
+  private readonly locks: EntryCursor | undefined;
+  private hasBegun = false;
+
+  constructor(
+    snapshot: MvccSnapshot,
+    private readonly subscription: Subscription,
+  ) {
+    const { keys, request } = subscription;
+    this.reader = new RowBuilder(snapshot);
+    this.versions = request.isRaw
+      ? openCursor(snapshot, "default", rawPartOf(keys))
+      : openCursor(snapshot, "write", keys);
+    if (!request.isRaw && !request.isWatch) this.locks = openCursor(snapshot, "lock", keys);
+  }
+
+  step(maxBytes: number): ScanStep {
+    if (!this.hasBegun) {
+      this.versions.seekToFirst();
+      this.locks?.seekToFirst();
+      this.hasBegun = true;
+    }
+    const rows: FeedRow[] = [];
+    let [readBytes, sentBytes] = [0, 0];
+    let cursor = this.nextCursor();
+    for (let left = STEP_ENTRIES; cursor !== undefined && left > 0; left--) {
+      readBytes += entryBytes(cursor);
+      const row = cursor === this.locks ? this.takeLock(cursor) : this.takeVersion(cursor);
+      if (row !== undefined) {
+        rows.push(row);
+        sentBytes += rowBytes(row);
+      }
+      cursor = this.nextCursor();
+      if (readBytes >= maxBytes || sentBytes >= maxBytes) break;
+    }
+    this.subscription.send(rows);
+    if (cursor === undefined) this.subscription.initialize();
+    return { readBytes, sentBytes, isComplete: cursor === undefined };
+  }
+
+  close(): void {
+    this.reader.close();
+    this.versions.close();
+    this.locks?.close();
+  }
+
+  /** Returns the cursor whose entry comes next. A key sorts before its own versions. */
+  private nextCursor(): EntryCursor | undefined {
+    const { locks, versions } = this;
+    if (locks?.valid !== true) return versions.valid ? versions : undefined;
+    return versions.valid && compareBytes(versions.key, locks.key) < 0 ? versions : locks;
+  }
+
+  private takeLock(cursor: EntryCursor): FeedRow | undefined {
+    const found = changeLockOf(cursor.key, cursor.value);
+    cursor.next();
+    if (found === undefined || !this.subscription.wantsSource(found.lock.txnSource)) {
+      return undefined;
+    }
+    return this.reader.prewrite(found);
+  }
+
+  private takeVersion(cursor: EntryCursor): FeedRow | undefined {
+    const { subscription } = this;
+    const { key, value } = cursor;
+    if (key.length >= TS_SUFFIX_BYTES && keyTs(key) <= subscription.request.checkpointTs) {
+      skipOlderVersions(cursor);
+      return undefined;
+    }
+    if (subscription.request.isRaw) return this.takeRawVersion(cursor);
+    cursor.next();
+    const version = writeVersionOf(key, value);
+    if (version === undefined || !isChange(version.write)) return undefined;
+    const isWanted = subscription.wantsCommit(version.ts, version.write.txnSource);
+    return isWanted ? this.reader.committed(version) : undefined;
+  }
+
+  /** A watch gets every version with its old value. TiKV's protocol has only the newest. */
+  private takeRawVersion(cursor: EntryCursor): FeedRow {
+    const { key: encoded, ts } = keySplitTs(cursor.key);
+    const [key, stored] = [feedKeyOf(encoded), cursor.value];
+    if (!this.subscription.request.isWatch) {
+      skipOlderVersions(cursor);
+      return rawRow(key, ts, stored);
+    }
+    cursor.next();
+    return rawRow(key, ts, stored, this.reader.rawOldValue(key, ts));
+  }
+}
+
+/** The default CF also holds the long values of transactions, which a raw scan must not see. */
+function rawPartOf({ start, end }: KeyRange): KeyRange {
+  return {
+    start: compareBytes(start, RAW_KEYS.start) > 0 ? start : RAW_KEYS.start,
+    end: end.length > 0 && compareBytes(end, RAW_KEYS.end) < 0 ? end : RAW_KEYS.end,
+  };
+}

@@ -1,0 +1,292 @@
+/**
+ * Brings subscriptions from their request to their live rows. A few have a place at a time, and only
+ * those take a snapshot. The first one of a region also makes the region ready:
+ *
+ * 1. It has the writes of the region tapped, and waits until all earlier ones are in the engine.
+ * 2. It loads the locks from a snapshot. The delegate takes the writes above that snapshot's index.
+ *
+ * Then each subscription takes a snapshot of its own. It scans that, and gets the live rows of the
+ * entries above its index, so that no entry is missed or taken twice.
+ * Source: tikv components/cdc/src/initializer.rs.
+ */
+import { type Clock, MIB, type Timers } from "../../base/index.js";
+import {
+  FeedDelegate,
+  type FeedEnd,
+  type FeedQuota,
+  type FeedScan,
+  IncrementalScan,
+  LockLoad,
+  type ScanStep,
+} from "../../cdc/index.js";
+import { serverIsBusy } from "../../region/index.js";
+import type { CausalTs } from "../raw/causal_ts.js";
+import type { KvEngine, RegionSnapshot } from "../region/kv_engine.js";
+import { TxnSnapshot } from "../txn/snapshot.js";
+import type { FeedMetrics } from "./metrics.js";
+import type { FeedOptions } from "./options.js";
+import type { Feed, WatchedRegion } from "./state.js";
+
+/** A scan waits while its stream has this many bytes queued, or its share of the quota. */
+const QUEUED_BYTES_MAX = 4 * MIB;
+const STEP_BYTES_MAX = MIB / 4;
+/** A scan that has waited so long for its client gives its place to others that need one, ms. */
+const BLOCKED_MAX_MS = 5000;
+
+export interface FeedScansDeps {
+  readonly kv: Pick<KvEngine, "snapshot">;
+  readonly causalTs: Pick<CausalTs, "passedTs" | "refresh">;
+  readonly quota: FeedQuota;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly metrics: FeedMetrics;
+  nextTurn(next: () => void): void;
+  /** Has the writes of a region passed to its delegate, and calls back when none can be missed. */
+  tap(region: WatchedRegion, done: () => void): void;
+  /** Returns the timestamp below which the history of a subscription's keys is not complete. */
+  historyFrom(feed: Feed): bigint;
+  finish(feed: Feed, end: FeedEnd): void;
+  /** Ends the subscriptions of a region whose data cannot be read. */
+  fail(region: WatchedRegion, error: unknown): void;
+  onInitialized(feed: Feed): void;
+  /** Called after each step, which may have taken memory. */
+  relieve(): void;
+}
+
+/** A scan with the snapshot that it reads. */
+interface Reading {
+  readonly snapshot: RegionSnapshot;
+  readonly scan: FeedScan;
+}
+
+/** A subscription that has a place. */
+interface Job {
+  readonly startedMs: number;
+  reading: Reading | undefined;
+  /** For raw keys: whether the store has taken new timestamps for its writes. */
+  rawClock: "old" | "renewing" | "fresh";
+  /** Since when it waits for its client to read. */
+  blockedMs: number | undefined;
+}
+
+export class FeedScans {
+  /** In the order of their requests. */
+  private readonly waiting = new Set<Feed>();
+  private readonly running = new Map<Feed, Job>();
+  /** The locks that are being loaded. Any job of the region carries that on. */
+  private readonly loads = new Map<WatchedRegion, Reading>();
+  private readonly queuedBytesMax: number;
+  /** Before this time of the monotonic clock, the limits of speed allow no step. */
+  private allowedMs = 0;
+  private isScheduled = false;
+
+  constructor(
+    private readonly options: FeedOptions,
+    private readonly deps: FeedScansDeps,
+  ) {
+    const share = options.memoryQuotaBytes / (4 * options.scanConcurrency);
+    this.queuedBytesMax = Math.min(QUEUED_BYTES_MAX, share);
+  }
+
+  get counts(): { readonly waiting: number; readonly running: number } {
+    return { waiting: this.waiting.size, running: this.running.size };
+  }
+
+  get isFull(): boolean {
+    return this.waiting.size + this.running.size >= this.options.scansMax;
+  }
+
+  add(feed: Feed): void {
+    this.waiting.add(feed);
+    this.wake();
+  }
+
+  /** Forgets a subscription that has ended, and closes its snapshot. */
+  remove(feed: Feed): void {
+    if (this.waiting.delete(feed) || !this.running.has(feed)) return;
+    this.deps.metrics.scans.aborted++;
+    this.release(feed);
+    // No snapshot stays open without a place. The next job of the region loads the locks anew.
+    const { region } = feed;
+    if (![...this.running.keys()].some((other) => other.region === region)) this.dropLoad(region);
+  }
+
+  /** Lets the scans go on in the next turn. */
+  wake(): void {
+    if (this.isScheduled || this.waiting.size + this.running.size === 0) return;
+    this.isScheduled = true;
+    const run = (): void => {
+      this.isScheduled = false;
+      this.pump();
+    };
+    const delayMs = this.allowedMs - this.deps.clock.monotonicMs();
+    if (delayMs >= 1) this.deps.timers.after(Math.ceil(delayMs), run);
+    else this.deps.nextTurn(run);
+  }
+
+  /** Ends the scans whose clients do not read, if others need their places. */
+  evictBlocked(): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    const blocked = [...this.running].filter(
+      ([, { blockedMs = nowMs }]) => nowMs - blockedMs >= BLOCKED_MAX_MS,
+    );
+    if (blocked.length === 0 || ![...this.waiting].some((feed) => !this.isBlocked(feed))) return;
+    for (const [feed] of blocked) this.deps.finish(feed, { type: "congested" });
+  }
+
+  private isBlocked({ subscription }: Feed): boolean {
+    return subscription.channel.queuedBytes >= this.queuedBytesMax;
+  }
+
+  /** Gives free places away, and lets each job make one step. */
+  private pump(): void {
+    const { clock } = this.deps;
+    for (const feed of this.waiting) {
+      if (this.running.size >= this.options.scanConcurrency) break;
+      if (this.isBlocked(feed)) continue;
+      this.waiting.delete(feed);
+      const startedMs = clock.monotonicMs();
+      this.running.set(feed, {
+        startedMs,
+        reading: undefined,
+        rawClock: "old",
+        blockedMs: undefined,
+      });
+    }
+    for (const [feed, job] of this.running) {
+      try {
+        this.proceed(feed, job);
+      } catch (error) {
+        this.deps.fail(feed.region, error);
+      }
+    }
+  }
+
+  private proceed(feed: Feed, job: Job): void {
+    if (!this.prepare(feed.region) || !this.hasFreshRawClock(feed, job)) return;
+    if (this.isBlocked(feed)) {
+      job.blockedMs ??= this.deps.clock.monotonicMs();
+      return;
+    }
+    job.blockedMs = undefined;
+    job.reading ??= this.begin(feed);
+    if (job.reading === undefined) return;
+    if (this.step(job.reading).isComplete) {
+      this.deps.metrics.onScanned(this.deps.clock.monotonicMs() - job.startedMs);
+      this.release(feed);
+      this.deps.onInitialized(feed);
+    }
+    this.deps.relieve();
+  }
+
+  /** Takes a region one step further, and returns whether it was ready before. */
+  private prepare(region: WatchedRegion): boolean {
+    if (region.stage === "ready") return true;
+    if (region.stage === "untapped") {
+      region.stage = "tapping";
+      this.deps.tap(region, () => {
+        region.stage = "tapped";
+        this.wake();
+      });
+    } else if (region.stage === "tapped") {
+      const load = this.loads.get(region) ?? this.beginLoad(region);
+      if (this.step(load).isComplete) {
+        region.stage = "ready";
+        this.loads.delete(region);
+        close(load);
+      }
+      this.deps.relieve();
+    }
+    return false;
+  }
+
+  private beginLoad(region: WatchedRegion): Reading {
+    const load = this.open(region, (snapshot) => {
+      region.delegate = new FeedDelegate(snapshot.appliedIndex(), this.deps.quota);
+      return new LockLoad(new TxnSnapshot(snapshot, false), region.delegate.locks);
+    });
+    this.loads.set(region, load);
+    return load;
+  }
+
+  private dropLoad(region: WatchedRegion): void {
+    const load = this.loads.get(region);
+    if (load === undefined) return;
+    this.loads.delete(region);
+    close(load);
+    region.delegate?.locks.close();
+    region.delegate = undefined;
+  }
+
+  /**
+   * A raw write takes its timestamp from a batch that may be older than the checkpoint, and would then
+   * be left out. So the store takes a new batch before such a subscription begins.
+   */
+  private hasFreshRawClock(feed: Feed, job: Job): boolean {
+    const { causalTs } = this.deps;
+    const { checkpointTs, isRaw } = feed.subscription.request;
+    if (!isRaw || job.rawClock === "fresh" || causalTs.passedTs >= checkpointTs) return true;
+    if (job.rawClock === "renewing") return false;
+    job.rawClock = "renewing";
+    void causalTs.refresh().then((isRenewed) => {
+      job.rawClock = "fresh";
+      this.wake();
+      if (isRenewed || job.reading !== undefined || !this.running.has(feed)) return;
+      this.deps.finish(feed, { type: "region", error: serverIsBusy("PD gives no timestamp") });
+    });
+    return false;
+  }
+
+  /** Takes the snapshot of a subscription; undefined if that is refused. */
+  private begin(feed: Feed): Reading | undefined {
+    const { region, subscription } = feed;
+    const safePoint = this.deps.historyFrom(feed);
+    if (subscription.request.checkpointTs < safePoint) {
+      this.deps.metrics.oldCheckpoints++;
+      if (subscription.request.isWatch) {
+        this.deps.finish(feed, { type: "checkpointTooOld", safePoint });
+        return undefined;
+      }
+    }
+    return this.open(region, (snapshot) => {
+      region.delegate?.attach(subscription, snapshot.appliedIndex());
+      return new IncrementalScan(new TxnSnapshot(snapshot, false), subscription);
+    });
+  }
+
+  private open({ peer }: WatchedRegion, scanOf: (snapshot: RegionSnapshot) => FeedScan): Reading {
+    const snapshot = this.deps.kv.snapshot(peer);
+    try {
+      return { snapshot, scan: scanOf(snapshot) };
+    } catch (error) {
+      snapshot.close();
+      throw error;
+    }
+  }
+
+  private step({ scan }: Reading): ScanStep {
+    const { fetchBytesPerSecond, scanBytesPerSecond } = this.options;
+    const { clock, metrics } = this.deps;
+    const startedMs = clock.monotonicMs();
+    const step = scan.step(Math.min(STEP_BYTES_MAX, this.queuedBytesMax));
+    const { readBytes, sentBytes } = step;
+    metrics.scanReadBytes += readBytes;
+    metrics.scanSentBytes += sentBytes;
+    const seconds = Math.max(readBytes / scanBytesPerSecond, sentBytes / fetchBytesPerSecond);
+    this.allowedMs = Math.max(this.allowedMs, startedMs) + 1000 * seconds;
+    this.wake();
+    return step;
+  }
+
+  private release(feed: Feed): void {
+    const reading = this.running.get(feed)?.reading;
+    this.running.delete(feed);
+    if (reading !== undefined) close(reading);
+    this.wake();
+  }
+}
+
+function close({ scan, snapshot }: Reading): void {
+  scan.close();
+  snapshot.close();
+}
