@@ -9,9 +9,7 @@
 /*
  * ENTRY, 48 bytes: one eraftpb.Entry.
  *   +0 entry_type · +4 sync_log (0 or 1) · +8 term · +16 index · +24 data pointer · +28 length
- *   +32 context pointer · +36 length · +40 encoded size · +44 encoded pointer
- * Encoded pointer 0: encode the fields; the size is then written by the encoder. Else the entry's
- * bytes lie there, as decode found them, and go out as they came in.
+ *   +32 context pointer · +36 length · +40 encoded size, which the encoder writes · +44 unused
  */
 export const ENTRY_BYTES = 48;
 export const ENTRY_TYPE = 0;
@@ -23,7 +21,9 @@ export const ENTRY_DATA_LENGTH = 28;
 export const ENTRY_CONTEXT_PTR = 32;
 export const ENTRY_CONTEXT_LENGTH = 36;
 export const ENTRY_ENCODED_LENGTH = 40;
-export const ENTRY_ENCODED_PTR = 44;
+
+/** Tag of the field `entries` of eraftpb.Message. */
+export const MESSAGE_ENTRIES_TAG = 0x3a;
 
 /*
  * READY, 96 bytes: what one peer persists in this round.

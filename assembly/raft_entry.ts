@@ -1,6 +1,6 @@
 /**
  * Encodes and decodes raft log entries (eraftpb.Entry); layouts in raft_abi.ts. Hot path. Twin:
- * test/diff/twins/raft_entry.ts. Not here: messages between stores (raftstore/wire/codec.ts).
+ * test/diff/twins/raft_entry.ts. Its caller is raftstore/wire/entries.ts.
  */
 import { CORRUPT, OUT_FULL } from "./abi";
 import { setErrItem, setNeeded, setOutEnd } from "./arena";
@@ -26,11 +26,11 @@ import {
   ENTRY_DATA_LENGTH,
   ENTRY_DATA_PTR,
   ENTRY_ENCODED_LENGTH,
-  ENTRY_ENCODED_PTR,
   ENTRY_INDEX,
   ENTRY_SYNC_LOG,
   ENTRY_TERM,
   ENTRY_TYPE,
+  MESSAGE_ENTRIES_TAG,
 } from "./raft_abi";
 
 // @ts-ignore: decorator
@@ -92,7 +92,6 @@ function writeBytes(to: usize, tag: u32, ptr: usize, length: u32): usize {
 
 /** Returns the size of an entry and stores it in its row. */
 export function entrySize(row: usize): u32 {
-  if (load<u32>(row, ENTRY_ENCODED_PTR) != 0) return load<u32>(row, ENTRY_ENCODED_LENGTH);
   let size = enumSize(load<u32>(row, ENTRY_TYPE));
   size += u64Size(row + ENTRY_TERM) + u64Size(row + ENTRY_INDEX);
   size += bytesSize(load<u32>(row, ENTRY_DATA_LENGTH));
@@ -104,8 +103,6 @@ export function entrySize(row: usize): u32 {
 
 /** Writes an entry whose size is known; returns the address after it. */
 export function writeEntry(to: usize, row: usize): usize {
-  const encoded = <usize>load<u32>(row, ENTRY_ENCODED_PTR);
-  if (encoded != 0) return copyBytes(to, encoded, load<u32>(row, ENTRY_ENCODED_LENGTH));
   to = writeEnum(to, 0x08, load<u32>(row, ENTRY_TYPE));
   to = writeU64(to, 0x10, row + ENTRY_TERM);
   to = writeU64(to, 0x18, row + ENTRY_INDEX);
@@ -121,8 +118,8 @@ export function writeEntry(to: usize, row: usize): usize {
 }
 
 /**
- * Encodes `count` entries one after the other; outTable gets their slices. Returns entries done;
- * OUT_FULL when the first does not fit.
+ * Encodes `count` entries one after the other, each with the tag and length that it has in an
+ * eraftpb.Message; outTable gets their slices. Returns entries done; OUT_FULL when the first does not fit.
  */
 export function raftEntryEncode(
   rows: usize,
@@ -134,14 +131,16 @@ export function raftEntryEncode(
   let to = out;
   for (let item = 0; item < count; item++) {
     const row = rows + <usize>item * ENTRY_BYTES;
-    const size = <usize>entrySize(row);
+    const length = entrySize(row);
+    const size = <usize>(1 + varintSize(length, 0) + length);
     if (size > outEnd - to) {
       setNeeded(item, size);
       setOutEnd(to);
       return item == 0 ? OUT_FULL : item;
     }
     setSlice(sliceRow(outTable, item), to, size);
-    to = writeEntry(to, row);
+    store<u8>(to, MESSAGE_ENTRIES_TAG);
+    to = writeEntry(writeVarint(to + 1, length), row);
   }
   setOutEnd(to);
   return count;
@@ -149,9 +148,8 @@ export function raftEntryEncode(
 
 /** Fills a row from the entry at [ptr, end); false when it is malformed. */
 function decodeEntry(row: usize, ptr: usize, end: usize): bool {
-  memory.fill(row, 0, ENTRY_BYTES);
-  store<u32>(row, <u32>ptr, ENTRY_ENCODED_PTR);
-  store<u32>(row, <u32>(end - ptr), ENTRY_ENCODED_LENGTH);
+  // Stores, because memory.fill calls into the runtime, which takes longer than the rest of an entry.
+  for (let at: usize = 0; at < <usize>ENTRY_BYTES; at += 8) store<u64>(row + at, 0);
   seek(ptr);
   while (pos < end) {
     if (!readTag(end)) return false;

@@ -13,6 +13,7 @@ import {
 import { eraftpb } from "../../src/pb/index.js";
 import {
   entryBytes,
+  entryField,
   type PlainEntry,
   placeEntries,
   placeSlices,
@@ -60,7 +61,7 @@ function encodeWork(items: number): KernelWork {
       prepare(kernels)();
       return [outputOf(kernels).slice()];
     },
-    plain: () => entries.map(entryBytes),
+    plain: () => entries.map(entryField),
   };
 }
 

@@ -1,6 +1,7 @@
 /**
  * Encoding and decoding of frames of Raft messages between stores, including all copies. The
- * messages are appends of one entry of 256 bytes, each of another region, and heartbeat answers. An
+ * messages are appends, each of another region, and heartbeat answers. An append has one entry of 256
+ * bytes unless its kind says otherwise; kernels handle entries of up to 2 KiB. An
  * item is a frame. `store` is the codec that stores use; `protobufjs` is its specification:
  * protobufjs' static code and the mapping to a store's values.
  */
@@ -49,6 +50,10 @@ function answerOf(region: number): RaftMessage {
 
 const KINDS = {
   append: (region: number): RaftMessage => appendTo(region, 1_000_000, 1, ENTRY_BYTES),
+  "append, 16 entries": (region: number): RaftMessage =>
+    appendTo(region, 1_000_000, 16, ENTRY_BYTES),
+  "append, 2 kB": (region: number): RaftMessage => appendTo(region, 1_000_000, 1, 2000),
+  "append, 16 kB": (region: number): RaftMessage => appendTo(region, 1_000_000, 1, 16_000),
   heartbeat: answerOf,
 } as const;
 

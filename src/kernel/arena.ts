@@ -150,10 +150,11 @@ export class Arena implements LinearMemory {
   leave(): void {
     assert(this.inScope, "leave follows enter");
     this.inScope = false;
-    for (const segment of [this.input, this.output, this.scratch]) {
-      segment.reset();
-      if (this.poison) segment.poison(this.u8);
-    }
+    this.input.reset();
+    this.output.reset();
+    this.scratch.reset();
+    if (!this.poison) return;
+    for (const segment of [this.input, this.output, this.scratch]) segment.poison(this.u8);
   }
 
   /** First byte after the output of the last kernel call. */

@@ -5,9 +5,9 @@
 import { checkPlaces, type Kernels } from "./kernels.js";
 
 /**
- * Encodes `count` ENTRY rows one after the other at `out`; `outTable` gets their slices. Returns
- * the number of entries done, or OUT_FULL if the first does not fit (`arena.needed` bytes are
- * enough).
+ * Encodes `count` ENTRY rows one after the other at `out`, as the field `entries` of an
+ * eraftpb.Message; `outTable` gets their slices. Returns the number of entries done, or
+ * OUT_FULL if the first does not fit (`arena.needed` bytes are enough).
  */
 export function raftEntryEncode(
   kernels: Kernels,

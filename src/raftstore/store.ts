@@ -358,6 +358,7 @@ export class Store implements RegionRouter {
       storeId,
       options: this.options.replication,
       port,
+      kernels,
       clock,
       logger,
       prng,

@@ -7,6 +7,7 @@ import { CORRUPT, ENTRY_BYTES, SLICE_BYTES } from "../../src/kernel/index.js";
 import { eraftpb, toBigInt } from "../../src/pb/index.js";
 import {
   entryBytes,
+  entryField,
   type PlainEntry,
   placeEntries,
   placeSlices,
@@ -45,7 +46,7 @@ function entryOf(index: number, dataBytes: number): PlainEntry {
 test("entries encode to protobufjs' bytes, in any chunking and room", () => {
   const arbitrary = fc.tuple(fc.array(entryArbitrary, { maxLength: 20 }), placementArbitrary);
   forAll(arbitrary, ([entries, placement]) => {
-    const want = entries.map(entryBytes);
+    const want = entries.map(entryField);
     const seen = agree((functions, arena) => {
       const rows = placeEntries(arena, entries);
       const table = arena.scratch.reserve(entries.length * SLICE_BYTES + 8, 4);
@@ -65,7 +66,7 @@ test("entries encode to protobufjs' bytes, in any chunking and room", () => {
   });
 });
 
-test("entries of protobufjs decode to their fields, and go out as they came in", () => {
+test("entries of protobufjs decode to their fields, and encode to the same again", () => {
   forAll(fc.array(entryArbitrary, { maxLength: 20 }), (entries) => {
     const bytes = entries.map(entryBytes);
     const seen = agree((functions, arena) => {
@@ -77,7 +78,7 @@ test("entries of protobufjs decode to their fields, and go out as they came in",
       functions.raftEntryEncode(rows, entries.length, table, start, end);
       return { decoded: show(decoded), again: slicesHex(arena, table, entries.length) };
     });
-    assert.equal(seen, { decoded: show(entries), again: bytes.map(toHex) });
+    assert.equal(seen, { decoded: show(entries), again: entries.map(entryField).map(toHex) });
   });
 });
 
@@ -87,7 +88,7 @@ test("1, 16 and 64 entries around varint steps, and none", () => {
     const entries = Array.from({ length: count }, (_, i) =>
       entryOf(i + 120, lengths[i % lengths.length] as number),
     );
-    const want = entries.map(entryBytes);
+    const want = entries.map(entryField);
     const seen = agree((functions, arena) => {
       const rows = placeEntries(arena, entries);
       const table = arena.scratch.reserve(count * SLICE_BYTES + 8, 4);
@@ -100,7 +101,7 @@ test("1, 16 and 64 entries around varint steps, and none", () => {
   const big = entryOf(1, 16_384);
   const negative: PlainEntry = { ...entryOf(1, 0), entryType: 0xffff_ffff };
   for (const entry of [big, negative]) {
-    const want = entryBytes({ ...entry, entryType: entry.entryType | 0 });
+    const want = entryField({ ...entry, entryType: entry.entryType | 0 });
     agree((functions, arena) => {
       const table = arena.scratch.reserve(SLICE_BYTES, 4);
       const { start, end } = arena.output;

@@ -66,7 +66,7 @@ test("all benches run and print figures with hashes", () => {
   }
   for (const name of KERNEL_BENCHES) {
     const rows = reports.filter((report) => report.area === "kernel" && report.name === name);
-    assert.is(rows.length, 4 * 3 * 3, `${name}: sizes, copies, series`);
+    assert.is(rows.length, 4 * 3 * 2, `${name}: sizes, copies, series`);
   }
   const names = new Set(reports.filter(({ area }) => area === "server").map(({ name }) => name));
   for (const name of SERVER_ROWS) assert.ok(names.has(name), name);

@@ -10,7 +10,9 @@
 import { assert, MIB, TikvError } from "../../base/index.js";
 import { raftLogKey, raftLogRange } from "../../codec/index.js";
 import type { Engine } from "../../engine/index.js";
-import { decodeEntry, type EntriesResult, type Entry, entryBytes } from "../../raft/index.js";
+import type { Kernels } from "../../kernel/index.js";
+import { type EntriesResult, type Entry, entryBytes } from "../../raft/index.js";
+import { decodeEntries } from "../wire/entries.js";
 
 /**
  * Most entry bytes that one peer caches. A guess: several times what a follower usually has not
@@ -31,6 +33,7 @@ interface TermRun {
 export class EntryStorage {
   private readonly regionId: number;
   private readonly engine: Pick<Engine, "get" | "snapshot">;
+  private readonly kernels: Kernels;
   private truncatedIndex: number;
   private _truncatedTerm: number;
   private _lastIndex: number;
@@ -46,6 +49,7 @@ export class EntryStorage {
   constructor(
     regionId: number,
     engine: Pick<Engine, "get" | "snapshot">,
+    kernels: Kernels,
     log: {
       readonly truncatedIndex: number;
       readonly truncatedTerm: number;
@@ -55,6 +59,7 @@ export class EntryStorage {
     assert(log.truncatedIndex <= log.lastIndex, "the log ends at or after its compacted part");
     this.regionId = regionId;
     this.engine = engine;
+    this.kernels = kernels;
     this.truncatedIndex = log.truncatedIndex;
     this._truncatedTerm = log.truncatedTerm;
     this._lastIndex = log.lastIndex;
@@ -208,8 +213,7 @@ export class EntryStorage {
     snapshot.close();
     const entries: Entry[] = [];
     let bytes = 0;
-    for (const value of values) {
-      const entry = this.decode(value, start + entries.length);
+    for (const entry of this.decode(values, start)) {
       bytes += entryBytes(entry);
       if (bytes > bytesMax && entries.length > 0) break;
       entries.push(entry);
@@ -221,13 +225,21 @@ export class EntryStorage {
   private readOne(index: number): Entry {
     this.misses++;
     const value = this.engine.get("raft", raftLogKey(this.regionId, BigInt(index)));
-    return value === undefined ? this.missing(index) : this.decode(value, index);
+    return value === undefined ? this.missing(index) : (this.decode([value], index)[0] as Entry);
   }
 
-  private decode(value: Uint8Array, index: number): Entry {
-    const entry = decodeEntry(value);
-    if (entry === undefined || entry.index !== index) this.missing(index);
-    return entry;
+  /** Decodes the records of the entries from `start` on; throws unless each is the entry it should be. */
+  private decode(values: readonly Uint8Array[], start: number): Entry[] {
+    const list: Entry[] = [];
+    decodeEntries(
+      this.kernels,
+      values.map((source) => ({ source, from: 0, to: source.length, list })),
+    );
+    // A damaged entry is left out, so it shows here like one that the engine does not have.
+    for (let i = 0; i < values.length; i++) {
+      if (list[i]?.index !== start + i) this.missing(start + i);
+    }
+    return list;
   }
 
   private missing(index: number): never {

@@ -6,6 +6,7 @@
 import { assert } from "../../base/index.js";
 import { snapshotRaftStateKey } from "../../codec/index.js";
 import type { Engine } from "../../engine/index.js";
+import type { Kernels } from "../../kernel/index.js";
 import {
   type EntriesResult,
   type Entry,
@@ -99,6 +100,7 @@ export class PeerStorage implements Storage {
   constructor(
     region: Region,
     engine: Reader,
+    kernels: Kernels,
     private readonly requestSnapshot: (task: SnapshotTask) => void,
     applying = false,
   ) {
@@ -111,7 +113,11 @@ export class PeerStorage implements Storage {
     this._raftState = load(engine, region, this._applyState);
     const { truncatedIndex, truncatedTerm } = this._applyState;
     const { lastIndex } = this._raftState;
-    this.log = new EntryStorage(region.id, engine, { truncatedIndex, truncatedTerm, lastIndex });
+    this.log = new EntryStorage(region.id, engine, kernels, {
+      truncatedIndex,
+      truncatedTerm,
+      lastIndex,
+    });
     this.writtenTo = lastIndex;
     const appliedTerm = this.log.term(this._applyState.appliedIndex);
     assert(appliedTerm !== undefined, "what is applied is in the log");

@@ -4,25 +4,16 @@
  * here: which parts of a Ready must be written (raftstore/log/ready.ts).
  * Source: tikv raftstore/store/async_io/write.rs.
  *
- * A round that does not fit into linear memory is built by a second instance of the kernels with a
- * larger memory, with the same bytes and still as one write.
+ * A round that does not fit into linear memory is built in parts, which are then joined: the
+ * bytes are the same, and they are still one write.
  */
 import { assert, type Clock, EMPTY_BYTES, type Histogram } from "../../base/index.js";
+import { raftLogKey } from "../../codec/index.js";
+import { mergeRepresentations, WriteBatchBuilder } from "../../engine/index.js";
 import {
+  type Arena,
   ENTRY_BYTES,
-  ENTRY_CONTEXT_LENGTH,
-  ENTRY_CONTEXT_PTR,
-  ENTRY_DATA_LENGTH,
-  ENTRY_DATA_PTR,
-  ENTRY_ENCODED_LENGTH,
-  ENTRY_ENCODED_PTR,
-  ENTRY_INDEX,
-  ENTRY_SYNC_LOG,
-  ENTRY_TERM,
-  ENTRY_TYPE,
   type Kernels,
-  loadKernels,
-  PAGE_BYTES,
   READY_APPLY_STATE,
   READY_BYTES,
   READY_COMMIT,
@@ -43,10 +34,12 @@ import {
   readyBatch,
   WRITE_BATCH_HEADER,
 } from "../../kernel/index.js";
+import { WireWriter } from "../../pb/index.js";
 import type { Entry } from "../../raft/index.js";
 import type { EnginePort } from "../types/engine_port.js";
 import type { RaftLocalState } from "../types/local_state.js";
 import type { Notify } from "../types/messages.js";
+import { entrySize, placeEntry, writeEntry } from "../wire/entries.js";
 
 /** The encoded states that a received snapshot requires. */
 export interface SnapshotStates {
@@ -114,27 +107,17 @@ function fits({ arena }: Kernels, { input, tables, output }: Sizes): boolean {
   return input <= arena.input.free && tables <= arena.scratch.free && output <= arena.output.free;
 }
 
-/** Returns kernels with enough memory for a round of these sizes. */
-function largeKernels({ input, tables, output }: Sizes): Kernels {
-  const bytes = 3 * Math.max(input, tables, output) + 4 * PAGE_BYTES;
-  const memoryBytes = Math.ceil(bytes / PAGE_BYTES) * PAGE_BYTES;
-  const third = 1 / 3;
-  return loadKernels({ memoryBytes, inputShare: third, outputShare: third });
-}
-
 class TableWriter {
-  private readonly u32: Uint32Array;
-  private readonly u8: Uint8Array;
+  private readonly arena: Arena;
   private bytesAt: number;
 
-  constructor(kernels: Kernels, bytesAt: number) {
-    this.u32 = kernels.arena.u32;
-    this.u8 = kernels.arena.u8;
+  constructor(arena: Arena, bytesAt: number) {
+    this.arena = arena;
     this.bytesAt = bytesAt;
   }
 
   row(at: number, row: WriteRow, firstEntry: number): void {
-    this.u32.fill(0, at >>> 2, (at + READY_BYTES) >>> 2);
+    this.arena.u32.fill(0, at >>> 2, (at + READY_BYTES) >>> 2);
     this.u64(at + READY_REGION_ID, row.regionId);
     this.word(at + READY_ENTRY_FIRST, firstEntry);
     this.word(at + READY_ENTRY_COUNT, row.entries.length);
@@ -157,38 +140,26 @@ class TableWriter {
   }
 
   entry(at: number, entry: Entry): void {
-    this.word(at + ENTRY_TYPE, entry.type);
-    this.word(at + ENTRY_SYNC_LOG, 0);
-    this.u64(at + ENTRY_TERM, entry.term);
-    this.u64(at + ENTRY_INDEX, entry.index);
-    this.slice(at + ENTRY_DATA_PTR, entry.data);
-    this.slice(at + ENTRY_CONTEXT_PTR, entry.context);
-    this.word(at + ENTRY_ENCODED_LENGTH, 0);
-    this.word(at + ENTRY_ENCODED_PTR, 0);
+    this.bytesAt = placeEntry(this.arena, at, entry, this.bytesAt);
   }
 
   private word(at: number, value: number): void {
-    this.u32[at >>> 2] = value;
+    this.arena.u32[at >>> 2] = value;
   }
 
   private u64(at: number, value: number): void {
-    this.u32[at >>> 2] = value;
-    this.u32[(at >>> 2) + 1] = Math.floor(value / 0x1_0000_0000);
+    this.arena.u32[at >>> 2] = value;
+    this.arena.u32[(at >>> 2) + 1] = Math.floor(value / 0x1_0000_0000);
   }
 
   /** Copies bytes into linear memory; pointer and length go to `at`. */
   private slice(at: number, bytes: Uint8Array = EMPTY_BYTES): void {
     this.word(at, this.bytesAt);
     this.word(at + 4, bytes.length);
-    this.u8.set(bytes, this.bytesAt);
+    this.arena.u8.set(bytes, this.bytesAt);
     this.bytesAt += bytes.length;
   }
 }
-
-assert(
-  ENTRY_DATA_LENGTH === ENTRY_DATA_PTR + 4 && ENTRY_CONTEXT_LENGTH === ENTRY_CONTEXT_PTR + 4,
-  "a slice is a pointer and its length",
-);
 
 function encodeWith(
   kernels: Kernels,
@@ -203,7 +174,7 @@ function encodeWith(
   const bytes = arena.input.reserve(sizes.input);
   const out = arena.output.reserve(sizes.output);
   assert(readies > 0 && entries > 0 && bytes > 0 && out > 0, "the sizes of a round were checked");
-  const tables = new TableWriter(kernels, bytes);
+  const tables = new TableWriter(arena, bytes);
   let next = 0;
   rows.forEach((row, i) => {
     tables.row(readies + i * READY_BYTES, row, next);
@@ -225,7 +196,47 @@ export function encodeRound(
   use: (representation: Uint8Array) => void,
 ): void {
   const sizes = sizesOf(rows);
-  encodeWith(fits(kernels, sizes) ? kernels : largeKernels(sizes), rows, sizes, use);
+  if (fits(kernels, sizes)) encodeWith(kernels, rows, sizes, use);
+  else use(mergeRepresentations(partsOf(kernels, rows.flatMap(piecesOf))));
+}
+
+/** Splits a row into rows of one job each, in the order in which the kernel writes their records. */
+function piecesOf(row: WriteRow): WriteRow[] {
+  const empty = {
+    ...row,
+    cutTo: row.cutFrom,
+    entries: [],
+    raftState: undefined,
+    snapshot: undefined,
+  };
+  return [
+    { ...empty, cutTo: row.cutTo },
+    ...row.entries.map((entry) => ({ ...empty, entries: [entry] })),
+    { ...empty, raftState: row.raftState, snapshot: row.snapshot },
+  ];
+}
+
+/** Returns write batches of the pieces, in order; it halves their list until a part fits. */
+function partsOf(kernels: Kernels, pieces: readonly WriteRow[]): Uint8Array[] {
+  const sizes = sizesOf(pieces);
+  if (fits(kernels, sizes)) {
+    const parts: Uint8Array[] = [];
+    encodeWith(kernels, pieces, sizes, (view) => parts.push(view.slice()));
+    return parts;
+  }
+  if (pieces.length === 1) return [batchOfLargeEntry(pieces[0] as WriteRow)];
+  const half = pieces.length >>> 1;
+  return [...partsOf(kernels, pieces.slice(0, half)), ...partsOf(kernels, pieces.slice(half))];
+}
+
+/** Returns the write batch of an entry that is larger than linear memory. */
+function batchOfLargeEntry({ entries: [entry], regionId }: WriteRow): Uint8Array {
+  assert(entry !== undefined, "the states of one region fit into linear memory");
+  const value = new WireWriter(new Uint8Array(entrySize(entry)));
+  writeEntry(value, entry);
+  const batch = new WriteBatchBuilder();
+  batch.put("raft", raftLogKey(regionId, BigInt(entry.index)), value.finish());
+  return batch.bytes();
 }
 
 /** Counters of the rounds' writes. */

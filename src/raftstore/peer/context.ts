@@ -3,6 +3,7 @@
  * workers directly; a worker answers with a message to the peer. Built by raftstore/store.ts.
  */
 import type { Clock, Logger, Prng } from "../../base/index.js";
+import type { Kernels } from "../../kernel/index.js";
 import type { Region } from "../../region/index.js";
 import type { ApplySystem } from "../apply/fsm.js";
 import type { RoundWriter } from "../log/write_task.js";
@@ -60,6 +61,7 @@ export interface PeerContext {
   readonly storeId: number;
   readonly options: ReplicationOptions;
   readonly port: EnginePort;
+  readonly kernels: Kernels;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly prng: Prng;

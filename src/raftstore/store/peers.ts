@@ -224,7 +224,7 @@ function newStorage(ctx: PeerContext, region: Region, applying: boolean): PeerSt
   const request = (task: SnapshotTask): void => {
     ctx.apply.send(task.regionId, { kind: "snapshot", task });
   };
-  return new PeerStorage(region, ctx.port.engine, request, applying);
+  return new PeerStorage(region, ctx.port.engine, ctx.kernels, request, applying);
 }
 
 /**

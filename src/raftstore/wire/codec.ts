@@ -1,7 +1,8 @@
 /**
  * Encodes and decodes Raft messages, single (raft_serverpb.RaftMessage) or in frames
  * (tikvpb.BatchRaftMessage), by one handwritten codec. The ready kernel groups the messages of a
- * round by target; each frame is written in one pass into an array of its exact size.
+ * round by target, and the raft_entry kernels encode and decode their entries (entries.ts). Each
+ * frame is written in one pass into an array of its exact size.
  *
  * Not here: connections and queues (server/raft/client.ts), what a store does with a message. The
  * specification is test/support/raft/wire.ts, which uses protobufjs.
@@ -9,8 +10,10 @@
 import { assert } from "../../base/index.js";
 import { type Kernels, readyGroup } from "../../kernel/index.js";
 import { MalformedWire, varintSize, WireReader, WireWriter } from "../../pb/index.js";
+import type { Entry } from "../../raft/index.js";
 import { ByteSlabs, MessageReader } from "./decode.js";
-import { type MessageSize, messageSize, regionOf, writeMessage } from "./encode.js";
+import { type SizedMessage, sized, writeMessage } from "./encode.js";
+import { type DecodeProblem, decodeEntries, encodeEntryLists } from "./entries.js";
 import type { RaftMessage } from "./message.js";
 
 /** Bounds of one frame. A message larger than `bytesMax` gets a frame of its own. */
@@ -26,12 +29,6 @@ export interface Frame {
   readonly messages: readonly RaftMessage[];
 }
 
-/**
- * "malformed": not valid protobuf. "refused": a valid message with values that cannot be
- * represented, or without content.
- */
-export type DecodeProblem = "malformed" | "refused";
-
 /** A frame's messages in order, with "refused" in place of each refused one. */
 export type DecodedFrame = readonly (RaftMessage | "refused")[] | "malformed";
 
@@ -41,19 +38,40 @@ const FRAME_MESSAGES_MAX = 100_000;
 const GROUP_MAX = 4096;
 /** Tag of BatchRaftMessage.msgs. */
 const MSGS = 0x0a;
+const NO_ENTRIES: readonly Entry[] = [];
 
 /** Returns the bytes of one raft_serverpb.RaftMessage. */
 export function encodeRaftMessage(original: RaftMessage): Uint8Array {
-  const message = regionOf(original);
-  const { whole, inner } = messageSize(message);
-  const out = new WireWriter(new Uint8Array(whole));
-  writeMessage(out, message, inner);
+  const message = sized(original);
+  const out = new WireWriter(new Uint8Array(message.whole));
+  writeMessage(out, message);
   return out.finish();
 }
 
 /** Decodes a raft_serverpb.RaftMessage. Byte fields of the result are copies. */
 export function decodeRaftMessage(bytes: Uint8Array): RaftMessage | DecodeProblem {
-  return parsed(() => new MessageReader(bytes, new WireReader(bytes), new ByteSlabs(0)).message());
+  const reader = new MessageReader(bytes, new WireReader(bytes), new ByteSlabs(0));
+  const decoded = parsed(() => withEntries([reader.message()], reader, undefined));
+  return decoded === "malformed" ? decoded : (decoded[0] as RaftMessage | "refused");
+}
+
+/**
+ * Decodes the entries of the messages that `reader` has read. A malformed entry makes the whole frame
+ * malformed; one that cannot be represented has only its message refused.
+ */
+function withEntries(
+  messages: readonly (RaftMessage | "refused")[],
+  reader: MessageReader,
+  kernels: Kernels | undefined,
+): DecodedFrame {
+  if (reader.entries.length === 0) return messages;
+  const bad = decodeEntries(kernels, reader.entries);
+  if (bad.length === 0) return messages;
+  if (bad.some(({ problem }) => problem === "malformed")) return "malformed";
+  const incomplete = new Set<readonly Entry[] | undefined>(bad.map(({ list }) => list));
+  return messages.map((message) =>
+    message === "refused" || incomplete.has(message.message?.entries) ? "refused" : message,
+  );
 }
 
 function parsed<T>(read: () => T): T | "malformed" {
@@ -83,12 +101,23 @@ export class MessageCodec {
   ): Frame[] {
     assert(messages.length === targets.length, "each message has a target");
     const frames: Frame[] = [];
+    const { arena } = this.kernels;
     for (let from = 0; from < messages.length; from += GROUP_MAX) {
-      const count = Math.min(messages.length - from, GROUP_MAX);
-      const { offsets, order } = this.group(targets, from, count, targetCount);
-      for (let target = 0; target < targetCount; target++) {
-        const places = order.subarray(offsets[target], offsets[target + 1]);
-        if (places.length > 0) cut(frames, target, places, messages, from, limits);
+      const part = messages.length > GROUP_MAX ? messages.slice(from, from + GROUP_MAX) : messages;
+      arena.enter();
+      try {
+        const { offsets, order } = this.group(targets, from, part.length, targetCount);
+        const lists = part.map(({ message }) => message?.entries ?? NO_ENTRIES);
+        const entries = encodeEntryLists(this.kernels, lists);
+        for (let target = 0; target < targetCount; target++) {
+          const places = arena.u32.subarray(
+            order + (arena.u32[offsets + target] as number),
+            order + (arena.u32[offsets + target + 1] as number),
+          );
+          if (places.length > 0) cut(frames, target, places, part, entries, limits);
+        }
+      } finally {
+        arena.leave();
       }
     }
     return frames;
@@ -100,36 +129,28 @@ export class MessageCodec {
   }
 
   /**
-   * Groups the messages `[from, from + count)` by target. `order` has their positions relative to
-   * `from`; those for target t are in `[offsets[t], offsets[t + 1])`.
+   * Groups the messages `[from, from + count)` by target, in the arena's current scope. Returns two
+   * tables, as indexes into `arena.u32`: `order` has the messages' positions relative to `from`, and
+   * those for target t are in its rows `[offsets[t], offsets[t + 1])`.
    */
   private group(
     targets: readonly number[],
     from: number,
     count: number,
     targetCount: number,
-  ): { readonly offsets: Uint32Array; readonly order: Uint32Array } {
-    const { arena } = this.kernels;
-    const { scratch, u32 } = arena;
-    arena.enter();
-    try {
-      const table = scratch.reserve(4 * count, 4);
-      const offsets = scratch.reserve(4 * (targetCount + 1), 4);
-      const order = scratch.reserve(4 * count, 4);
-      assert(table !== 0 && offsets !== 0 && order !== 0, "the tables of a group fit an arena");
-      for (let i = 0; i < count; i++) u32[(table >>> 2) + i] = targets[from + i] as number;
-      const grouped = readyGroup(this.kernels, table, count, targetCount, offsets, order);
-      assert(grouped === count, "every target is below their number");
-      return {
-        offsets: u32.slice(offsets >>> 2, (offsets >>> 2) + targetCount + 1),
-        order: u32.slice(order >>> 2, (order >>> 2) + count),
-      };
-    } finally {
-      arena.leave();
-    }
+  ): { readonly offsets: number; readonly order: number } {
+    const { scratch, u32 } = this.kernels.arena;
+    const table = scratch.reserve(4 * count, 4);
+    const offsets = scratch.reserve(4 * (targetCount + 1), 4);
+    const order = scratch.reserve(4 * count, 4);
+    assert(table !== 0 && offsets !== 0 && order !== 0, "the tables of a group fit an arena");
+    for (let i = 0; i < count; i++) u32[(table >>> 2) + i] = targets[from + i] as number;
+    const grouped = readyGroup(this.kernels, table, count, targetCount, offsets, order);
+    assert(grouped === count, "every target is below their number");
+    return { offsets: offsets >>> 2, order: order >>> 2 };
   }
 
-  private decode(frame: Uint8Array): (RaftMessage | "refused")[] {
+  private decode(frame: Uint8Array): DecodedFrame {
     const reader = new WireReader(frame);
     const messages = new MessageReader(frame, reader, this.slabs);
     const decoded: (RaftMessage | "refused")[] = [];
@@ -145,53 +166,46 @@ export class MessageCodec {
       decoded.push(messages.message());
       reader.end = end;
     }
-    return decoded;
+    return withEntries(decoded, messages, this.kernels);
   }
 }
 
 /**
- * Splits the messages of one target into frames. `places` are their positions relative to `from`.
+ * Splits the messages of one target into frames. `places` are their positions in `all` and in
+ * `encodedEntries`.
  */
 function cut(
   frames: Frame[],
   target: number,
   places: Uint32Array,
   all: readonly RaftMessage[],
-  from: number,
+  encodedEntries: readonly (Uint8Array | undefined)[],
   limits: FrameLimits,
 ): void {
-  let messages: RaftMessage[] = [];
-  let sizes: MessageSize[] = [];
+  let messages: SizedMessage[] = [];
   let bytes = 0;
   for (let i = 0; i < places.length; i++) {
-    const message = regionOf(all[from + (places[i] as number)] as RaftMessage);
-    const size = messageSize(message);
-    const field = 1 + varintSize(size.whole) + size.whole;
+    const place = places[i] as number;
+    const message = sized(all[place] as RaftMessage, encodedEntries[place]);
+    const field = 1 + varintSize(message.whole) + message.whole;
     const isFull = messages.length === limits.messagesMax || bytes + field > limits.bytesMax;
     if (isFull && messages.length > 0) {
-      frames.push({ target, bytes: frameOf(messages, sizes, bytes), messages });
+      frames.push(frameOf(target, messages, bytes));
       messages = [];
-      sizes = [];
       bytes = 0;
     }
     messages.push(message);
-    sizes.push(size);
     bytes += field;
   }
-  frames.push({ target, bytes: frameOf(messages, sizes, bytes), messages });
+  frames.push(frameOf(target, messages, bytes));
 }
 
 /** Encodes one frame, whose size is `bytes`. */
-function frameOf(
-  messages: readonly RaftMessage[],
-  sizes: readonly MessageSize[],
-  bytes: number,
-): Uint8Array {
+function frameOf(target: number, messages: readonly SizedMessage[], bytes: number): Frame {
   const out = new WireWriter(new Uint8Array(bytes));
-  for (let i = 0; i < messages.length; i++) {
-    const { whole, inner } = sizes[i] as MessageSize;
-    out.open(MSGS, whole);
-    writeMessage(out, messages[i] as RaftMessage, inner);
+  for (const message of messages) {
+    out.open(MSGS, message.whole);
+    writeMessage(out, message);
   }
-  return out.finish();
+  return { target, bytes: out.finish(), messages: messages.map(({ message }) => message) };
 }

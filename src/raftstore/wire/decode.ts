@@ -2,7 +2,8 @@
  * Decodes raft_serverpb.RaftMessage to RaftMessage. Hot path. Input is untrusted: throws
  * MalformedWire if it is not valid protobuf. A valid message that cannot be represented (a number
  * above 2^53 - 1, an unknown enum value, a missing peer) is "refused" by itself; the rest of its
- * frame is decoded. Entry point: codec.ts.
+ * frame is decoded. Log entries are only located here; entries.ts decodes those of a frame together.
+ * Entry point: codec.ts.
  */
 import { EMPTY_BYTES } from "../../base/index.js";
 import {
@@ -15,7 +16,6 @@ import {
 } from "../../pb/index.js";
 import {
   type Entry,
-  EntryType,
   type Message,
   MessageType,
   type Snapshot,
@@ -29,6 +29,7 @@ import {
   type RegionEpoch,
   regionFromPb,
 } from "../../region/index.js";
+import type { EncodedEntry } from "./entries.js";
 import { EXTRA_MESSAGE, EXTRA_WIRE, type ExtraMessageKind, type RaftMessage } from "./message.js";
 
 const NO_ENTRIES: readonly Entry[] = [];
@@ -36,6 +37,8 @@ const NO_PEERS: readonly PeerInfo[] = [];
 
 /** Size of one slab: the most memory that a kept entry can hold, apart from its own message. */
 const SLAB_BYTES = 16 * 1024;
+/** Most bytes that are copied into a slab at once. */
+const SHARED_COPY_BYTES = SLAB_BYTES / 4;
 
 /**
  * Copies messages whose byte fields are kept. Short messages share slabs, because a separate array
@@ -58,7 +61,7 @@ export class ByteSlabs {
       this.used = 0;
     }
     const copy = this.slab.subarray(this.used, this.used + length);
-    copy.set(source.subarray(from, to));
+    copy.set(length === source.length ? source : source.subarray(from, to));
     this.used += length;
     return copy;
   }
@@ -80,11 +83,12 @@ function readBool(reader: WireReader): boolean {
 
 /** Reads the messages of one frame. */
 export class MessageReader {
-  /**
-   * A copy of the current eraftpb.Message, made when the first of its byte fields is kept; `start`
-   * and `end` are its position in the frame.
-   */
-  private copy: Uint8Array | undefined;
+  /** The entries of the messages read so far. Their lists are empty until they are decoded. */
+  readonly entries: EncodedEntry[] = [];
+  /** The newest copy of a part of the frame, and its position there. */
+  private copy = EMPTY_BYTES;
+  private copyStart = 0;
+  /** The position of the current eraftpb.Message in the frame. */
   private start = 0;
   private end = 0;
   /** Whether the current message has a value that cannot be represented. */
@@ -211,7 +215,6 @@ export class MessageReader {
   private innerMessage(): Message {
     const { reader } = this;
     const end = this.enter();
-    this.copy = undefined;
     this.start = reader.at;
     this.end = reader.end;
     let type = 0;
@@ -236,7 +239,7 @@ export class MessageReader {
       else if (tag === 0x30) index = this.number();
       else if (tag === 0x3a) {
         entries ??= [];
-        entries.push(this.entry());
+        this.entry(entries);
       } else if (tag === 0x40) commit = this.number();
       else if (tag === 0x4a) snapshot = this.snapshot();
       else if (tag === 0x50) reject = readBool(reader);
@@ -261,25 +264,13 @@ export class MessageReader {
     };
   }
 
-  private entry(): Entry {
+  /** Notes where an entry is; `decodeEntries` appends it to `list` later. */
+  private entry(list: Entry[]): void {
     const { reader } = this;
-    const end = this.enter();
-    let type = 0;
-    let term = 0;
-    let index = 0;
-    let data = EMPTY_BYTES;
-    let context = EMPTY_BYTES;
-    while (reader.more) {
-      const tag = reader.tag();
-      if (tag === 0x08) type = this.enum(EntryType.ConfChangeV2);
-      else if (tag === 0x10) term = this.number();
-      else if (tag === 0x18) index = this.number();
-      else if (tag === 0x22) data = this.bytes();
-      else if (tag === 0x32) context = this.bytes();
-      else reader.skip(tag);
-    }
-    reader.end = end;
-    return { type: type as EntryType, term, index, data, context };
+    const to = reader.inner();
+    const source = this.copyOfMessage();
+    this.entries.push({ source, from: reader.at - this.copyStart, to: to - this.copyStart, list });
+    reader.at = to;
   }
 
   private target(bytes: Uint8Array): Region | undefined {
@@ -317,8 +308,22 @@ export class MessageReader {
     const from = reader.at;
     reader.at = end;
     if (end === from) return EMPTY_BYTES;
-    this.copy ??= this.slabs.copy(this.frame, this.start, this.end);
-    return this.copy.subarray(from - this.start, end - this.start);
+    return this.copyOfMessage().subarray(from - this.copyStart, end - this.copyStart);
+  }
+
+  /**
+   * Returns a copy that contains the current eraftpb.Message, for byte fields that are kept. The copy
+   * of a short message includes the messages after it, which then need none of their own.
+   */
+  private copyOfMessage(): Uint8Array {
+    const { frame } = this;
+    if (this.end > this.copyStart + this.copy.length) {
+      const start = frame.length <= SHARED_COPY_BYTES ? 0 : this.start;
+      const end = Math.max(this.end, Math.min(frame.length, start + SHARED_COPY_BYTES));
+      this.copy = this.slabs.copy(frame, start, end);
+      this.copyStart = start;
+    }
+    return this.copy;
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * Encodes RaftMessage as raft_serverpb.RaftMessage: computes the size, then writes all fields in
  * one pass. Hot path: thousands of small messages a second, which cost less to encode than to copy
- * to a kernel and back. Entry point: codec.ts.
+ * to a kernel and back. Only their entries come from a kernel (entries.ts). Entry point: codec.ts.
  */
 import { EMPTY_BYTES } from "../../base/index.js";
 import {
@@ -16,13 +16,14 @@ import {
 } from "../../pb/index.js";
 import { type Entry, type Message, type Snapshot, snapshotToWire } from "../../raft/index.js";
 import { type PeerInfo, type RegionEpoch, regionToPb } from "../../region/index.js";
+import { entrySize, writeEntry } from "./entries.js";
 import { EXTRA_MESSAGE, EXTRA_WIRE, type RaftMessage } from "./message.js";
 
 /**
  * Returns a message in the form that TiKV sends: if it describes a region, its epoch and range are
  * that region's.
  */
-export function regionOf(message: RaftMessage): RaftMessage {
+function regionOf(message: RaftMessage): RaftMessage {
   const region = message.checkRegion;
   if (region === undefined) return message;
   const epoch = { confVer: region.confVer, version: region.version };
@@ -65,18 +66,8 @@ export function epochSize(epoch: RegionEpoch): number {
   return fieldSize(epoch.confVer) + fieldSize(epoch.version);
 }
 
-function entrySize({ type, term, index, data, context }: Entry): number {
-  return (
-    fieldSize(type) +
-    fieldSize(term) +
-    fieldSize(index) +
-    bytesSize(data.length) +
-    bytesSize(context.length)
-  );
-}
-
 /** Returns the size of an eraftpb.Message. */
-function innerSize(message: Message): number {
+function innerSize(message: Message, encodedEntries: Uint8Array | undefined): number {
   const { entries, snapshot } = message;
   let size =
     fieldSize(message.type) +
@@ -89,7 +80,8 @@ function innerSize(message: Message): number {
     (message.reject ? 2 : 0) +
     fieldSize(message.rejectHint) +
     bytesSize(message.context.length);
-  for (let i = 0; i < entries.length; i++) size += openedSize(entrySize(entries[i] as Entry));
+  if (encodedEntries !== undefined) size += encodedEntries.length;
+  else for (const entry of entries) size += openedSize(entrySize(entry));
   if (snapshot !== null) size += openedSize(encodeSnapshot(snapshot).length);
   return size;
 }
@@ -99,15 +91,20 @@ function openedSize(size: number): number {
   return 1 + varintSize(size) + size;
 }
 
-/** Sizes of a whole message and of its eraftpb.Message (-1 if it has none). */
-export interface MessageSize {
+/** A message that is ready to be written. */
+export interface SizedMessage {
+  readonly message: RaftMessage;
+  /** Its field `entries`, if a kernel has encoded that. */
+  readonly encodedEntries: Uint8Array | undefined;
+  /** Sizes of the whole message and of its eraftpb.Message (-1 if it has none). */
   readonly whole: number;
   readonly inner: number;
 }
 
-/** Returns the sizes of a message; it must come from `regionOf`. */
-export function messageSize(message: RaftMessage): MessageSize {
-  const inner = message.message === undefined ? -1 : innerSize(message.message);
+/** Measures a message. */
+export function sized(original: RaftMessage, encodedEntries?: Uint8Array): SizedMessage {
+  const message = regionOf(original);
+  const inner = message.message === undefined ? -1 : innerSize(message.message, encodedEntries);
   const whole =
     fieldSize(message.regionId) +
     openedSize(peerSize(message.fromPeer)) +
@@ -119,7 +116,7 @@ export function messageSize(message: RaftMessage): MessageSize {
     bytesSize(message.endKey.length) +
     bytesSize(encodeTarget(message).length) +
     bytesSize(encodeExtra(message).length);
-  return { whole, inner };
+  return { message, encodedEntries, whole, inner };
 }
 
 export function writePeer(out: WireWriter, tag: number, peer: PeerInfo): void {
@@ -129,16 +126,18 @@ export function writePeer(out: WireWriter, tag: number, peer: PeerInfo): void {
   out.field(0x18, peer.role);
 }
 
-function writeEntry(out: WireWriter, entry: Entry): void {
-  out.open(0x3a, entrySize(entry));
-  out.field(0x08, entry.type);
-  out.field(0x10, entry.term);
-  out.field(0x18, entry.index);
-  out.bytesField(0x22, entry.data);
-  out.bytesField(0x32, entry.context);
+function writeEntries(out: WireWriter, entries: readonly Entry[]): void {
+  for (const entry of entries) {
+    out.open(0x3a, entrySize(entry));
+    writeEntry(out, entry);
+  }
 }
 
-function writeInner(out: WireWriter, message: Message): void {
+function writeInner(
+  out: WireWriter,
+  message: Message,
+  encodedEntries: Uint8Array | undefined,
+): void {
   const { entries, snapshot } = message;
   out.field(0x08, message.type);
   out.field(0x10, message.to);
@@ -146,7 +145,11 @@ function writeInner(out: WireWriter, message: Message): void {
   out.field(0x20, message.term);
   out.field(0x28, message.logTerm);
   out.field(0x30, message.index);
-  for (let i = 0; i < entries.length; i++) writeEntry(out, entries[i] as Entry);
+  if (encodedEntries === undefined) writeEntries(out, entries);
+  else {
+    out.bytes.set(encodedEntries, out.at);
+    out.at += encodedEntries.length;
+  }
   out.field(0x40, message.commit);
   if (snapshot !== null) {
     const bytes = encodeSnapshot(snapshot);
@@ -158,14 +161,17 @@ function writeInner(out: WireWriter, message: Message): void {
   out.bytesField(0x62, message.context);
 }
 
-/** Writes a message, which must come from `regionOf`; `inner` is from its MessageSize. */
-export function writeMessage(out: WireWriter, message: RaftMessage, inner: number): void {
+/** Writes a message; it takes `whole` bytes. */
+export function writeMessage(
+  out: WireWriter,
+  { message, encodedEntries, inner }: SizedMessage,
+): void {
   out.field(0x08, message.regionId);
   writePeer(out, 0x12, message.fromPeer);
   writePeer(out, 0x1a, message.toPeer);
   if (message.message !== undefined) {
     out.open(0x22, inner);
-    writeInner(out, message.message);
+    writeInner(out, message.message, encodedEntries);
   }
   out.open(0x2a, epochSize(message.epoch));
   out.field(0x08, message.epoch.confVer);

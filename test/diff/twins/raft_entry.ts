@@ -7,7 +7,6 @@ import {
   ENTRY_DATA_LENGTH,
   ENTRY_DATA_PTR,
   ENTRY_ENCODED_LENGTH,
-  ENTRY_ENCODED_PTR,
   ENTRY_INDEX,
   ENTRY_SYNC_LOG,
   ENTRY_TERM,
@@ -15,6 +14,7 @@ import {
   HEADER_ERR_ITEM,
   HEADER_NEEDED,
   HEADER_OUT_END,
+  MESSAGE_ENTRIES_TAG,
   OUT_FULL,
   SLICE_BYTES,
 } from "../../../src/kernel/abi.js";
@@ -82,7 +82,6 @@ function writeTrue(to: number, tag: number): number {
 
 /** Returns the size of an entry and stores it in its row. */
 export function entrySize(row: number): number {
-  if (word(row + ENTRY_ENCODED_PTR) !== 0) return word(row + ENTRY_ENCODED_LENGTH);
   let size = enumSize(word(row + ENTRY_TYPE));
   size += u64Size(row + ENTRY_TERM) + u64Size(row + ENTRY_INDEX);
   size += bytesSize(word(row + ENTRY_DATA_LENGTH));
@@ -94,8 +93,6 @@ export function entrySize(row: number): number {
 
 /** Writes an entry whose size is known; returns the address after it. */
 export function writeEntry(to: number, row: number): number {
-  const encoded = word(row + ENTRY_ENCODED_PTR);
-  if (encoded !== 0) return copyBytes(to, encoded, word(row + ENTRY_ENCODED_LENGTH));
   let at = writeEnum(to, 0x08, word(row + ENTRY_TYPE));
   at = writeU64(at, 0x10, row + ENTRY_TERM);
   at = writeU64(at, 0x18, row + ENTRY_INDEX);
@@ -128,11 +125,13 @@ export function raftEntryEncode(
   let to = out;
   for (let item = 0; item < count; item++) {
     const row = rows + item * ENTRY_BYTES;
-    const size = entrySize(row);
+    const length = entrySize(row);
+    const size = 1 + varintSize(length, 0) + length;
     if (size > outEnd - to) return stop(item, count, to, size);
     put(outTable + item * SLICE_BYTES, to);
     put(outTable + item * SLICE_BYTES + 4, size);
-    to = writeEntry(to, row);
+    putByte(to, MESSAGE_ENTRIES_TAG);
+    to = writeEntry(writeVarint(to + 1, length), row);
   }
   return stop(count, count, to, 0);
 }
@@ -140,8 +139,6 @@ export function raftEntryEncode(
 /** Fills a row from the entry at [ptr, end); false when it is malformed. */
 function decodeEntry(row: number, ptr: number, end: number): boolean {
   fill(row, 0, ENTRY_BYTES);
-  put(row + ENTRY_ENCODED_PTR, ptr);
-  put(row + ENTRY_ENCODED_LENGTH, end - ptr);
   seek(ptr);
   while (pos < end) {
     if (!readTag(end)) return false;

@@ -36,6 +36,11 @@ export function entryBytes(entry: PlainEntry): Uint8Array {
   return eraftpb.Entry.encode(entryObject(entry)).finish();
 }
 
+/** Returns the bytes that protobufjs makes of an entry inside a message. */
+export function entryField(entry: PlainEntry): Uint8Array {
+  return eraftpb.Message.encode({ entries: [entryObject(entry)] }).finish();
+}
+
 function putU64(arena: Arena, at: number, value: bigint): void {
   arena.u32[at >> 2] = Number(value & 0xffff_ffffn);
   arena.u32[(at >> 2) + 1] = Number(value >> 32n);

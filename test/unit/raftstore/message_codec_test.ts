@@ -5,18 +5,21 @@ import * as assert from "uvu/assert";
 import { toHex } from "../../../src/base/index.js";
 import { loadKernels, PAGE_BYTES } from "../../../src/kernel/index.js";
 import { fromBigInt, raft_serverpb, tikvpb } from "../../../src/pb/index.js";
+import type { Entry, Message } from "../../../src/raft/index.js";
 import type { Frame, RaftMessage } from "../../../src/raftstore/index.js";
 import {
   decodeRaftMessage,
   encodeRaftMessage,
   MessageCodec,
 } from "../../../src/raftstore/wire/codec.js";
+import { decodeEntries } from "../../../src/raftstore/wire/entries.js";
+import { encodeEntryForTest } from "../../support/raft/entries.js";
 import { appendTo, raftMessageArbitrary, showMessage } from "../../support/raft/messages.js";
 import { decodeFramePlain, raftMessageToWire } from "../../support/raft/wire.js";
 import { seedOf } from "../../support/seeds.js";
 
 const SEED = seedOf(20_240_901);
-const KERNELS = loadKernels({ memoryBytes: 16 * PAGE_BYTES });
+const KERNELS = loadKernels({ memoryBytes: 16 * PAGE_BYTES, poison: true });
 const CODEC = new MessageCodec(KERNELS);
 const LIMITS = { messagesMax: 256, bytesMax: 1 << 20 };
 
@@ -167,6 +170,68 @@ test("messages may be larger than the arena, and more than one call groups", () 
     const indexes = decoded.map((message) => (message as RaftMessage).message?.index);
     const want = many.filter((_, i) => targets[i] === target).map(({ message }) => message?.index);
     assert.equal(indexes, want, `target ${target}`);
+  }
+});
+
+test("entries of any size and number give protobufjs' bytes, and come back", () => {
+  const shape = fc.oneof(
+    fc.tuple(fc.nat(3), fc.constantFrom(0, 1, 120, 2030, 2048, 2049, 5000, 300_000)),
+    fc.tuple(fc.constantFrom(150, 6000), fc.constantFrom(0, 20)),
+    fc.tuple(fc.constant(200), fc.constant(1500)),
+  );
+  fc.assert(
+    fc.property(fc.array(fc.tuple(shape, fc.boolean()), { maxLength: 5 }), (shapes) => {
+      const messages = shapes.flatMap(([[count, bytes], isTwice], i) => {
+        const message = appendTo(1 + i, 6, count, bytes);
+        return isTwice ? [message, message] : [message];
+      });
+      const frames = framesOf(messages, { ...LIMITS, bytesMax: 1 << 30 }).map(({ bytes }) => bytes);
+      const want = framePlain(messages);
+      assert.ok(Buffer.concat(frames).equals(want), "encoded");
+      const decoded = CODEC.decodeFrames(frames).flat() as RaftMessage[];
+      assert.ok(Buffer.from(framePlain(decoded)).equals(want), "decoded");
+    }),
+    { seed: SEED, numRuns: 25 },
+  );
+});
+
+test("the entries of a round take one call of the kernel, and those of a frame another", () => {
+  const messages = Array.from({ length: 40 }, (_, i) => appendTo(1 + i, 6, i % 4, 200));
+  const { raftEntryDecode, raftEntryEncode } = KERNELS.calls;
+  assert.is(again(framesOf(messages)), showMessage(messages));
+  assert.is(KERNELS.calls.raftEntryEncode - raftEntryEncode, 1);
+  assert.is(KERNELS.calls.raftEntryDecode - raftEntryDecode, 1);
+});
+
+test("the kernel and JavaScript make the same of damaged entries", () => {
+  const edits = fc.array(fc.tuple(fc.nat(2), fc.nat(5000), fc.nat(255)), { maxLength: 2 });
+  const { entries } = appendTo(1, 2 ** 52, 6, 3).message as Message;
+  const problems = new Set<string>();
+  fc.assert(
+    fc.property(fc.array(edits, { minLength: 6, maxLength: 6 }), (all) => {
+      const sources = entries.map((entry, i) => damage(encodeEntryForTest(entry), all[i] ?? []));
+      const [byKernel, byJavaScript] = [KERNELS, undefined].map((kernels) => {
+        const list: Entry[] = [];
+        const encoded = sources.map((source) => ({ source, from: 0, to: source.length, list }));
+        const bad = decodeEntries(kernels, encoded).map(({ problem }) => problem);
+        for (const problem of bad) problems.add(problem);
+        return showMessage({ list, bad });
+      });
+      assert.is(byKernel, byJavaScript);
+    }),
+    { seed: SEED, numRuns: 500 },
+  );
+  assert.equal([...problems].sort(), ["malformed", "refused"]);
+});
+
+test("frames are decoded while the arena has another user", () => {
+  const messages = [appendTo(1, 6, 3, 100)];
+  const frames = framesOf(messages);
+  KERNELS.arena.enter();
+  try {
+    assert.is(again(frames), showMessage(messages));
+  } finally {
+    KERNELS.arena.leave();
   }
 });
 

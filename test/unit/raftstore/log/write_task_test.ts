@@ -6,7 +6,8 @@ import { MIB, toHex } from "../../../../src/base/index.js";
 import { raftLogKey, raftStateKey, regionStateKey } from "../../../../src/codec/index.js";
 import { cfKey, writeRecords } from "../../../../src/engine/index.js";
 import { type KernelOptions, loadKernels } from "../../../../src/kernel/index.js";
-import { decodeEntry } from "../../../../src/raft/index.js";
+import { eraftpb } from "../../../../src/pb/index.js";
+import { entryFromWire } from "../../../../src/raft/index.js";
 import type { PeerMsg } from "../../../../src/raftstore/index.js";
 import {
   encodeRound,
@@ -45,7 +46,7 @@ function encoded(
 
 /** Decodes an entry; its bytes become plain arrays, which compare by value. */
 function plainEntry(bytes: Uint8Array): unknown {
-  const entry = decodeEntry(bytes);
+  const entry = entryFromWire(eraftpb.Entry.decode(bytes));
   assert.ok(entry);
   const { data, context } = entry as NonNullable<typeof entry>;
   return { ...entry, data: Uint8Array.from(data), context: Uint8Array.from(context) };
@@ -91,6 +92,19 @@ test("the twin makes the same bytes, and so does a round that does not fit", () 
   assert.ok(Buffer.compare(encoded(rows, MIB, { backend: TWINS }), bytes) === 0);
   const large = [row(2, 6, 8, 200_000), row(3, 6, 1, MIB)];
   assert.ok(Buffer.compare(encoded(large), encoded(large, 64 * MIB)) === 0);
+});
+
+test("a round in parts keeps the order of cuts, entries and states", () => {
+  const state = Uint8Array.of(1, 2, 3);
+  const snapshot = { regionState: state, applyState: state, snapshotRaftState: state };
+  const rounds = [
+    [{ ...row(2, 9, 3, MIB), cutFrom: 6, cutTo: 9, snapshot }, row(2, 12, 0)],
+    [row(3, 6, 20_000, 0), { ...row(3, 100, 5, 100_000), cutTo: 20_006 }],
+    Array.from({ length: 5000 }, (_, i) => row(2 + i, 6, i % 3)),
+  ];
+  for (const rows of rounds) {
+    assert.ok(Buffer.compare(encoded(rows), encoded(rows, 64 * MIB)) === 0);
+  }
 });
 
 test("a round is one synced write; its regions hear of it when it is done, and rounds are bounded", () => {

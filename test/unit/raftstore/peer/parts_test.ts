@@ -3,6 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { raftLogKey } from "../../../../src/codec/index.js";
 import { openMemoryEngine, WriteBatchBuilder } from "../../../../src/engine/index.js";
+import { loadKernels } from "../../../../src/kernel/index.js";
 import type {
   Proposal,
   ReadCommand,
@@ -204,18 +205,23 @@ function entry(index: number, term: number, bytes = 10): Entry {
   return { type: EntryType.Normal, term, index, data, context: new Uint8Array(0) };
 }
 
+const KERNELS = loadKernels({ memoryBytes: 1 << 20, poison: true });
+
 /** A log after (5, 5) whose entries are in the engine as well. */
-async function storedLog(entries: readonly Entry[]): Promise<EntryStorage> {
+async function storedLog(
+  entries: readonly Entry[],
+  encode = encodeEntryForTest,
+): Promise<EntryStorage> {
   const engine = openMemoryEngine((error) => {
     throw error;
   });
   const batch = new WriteBatchBuilder();
   for (const stored of entries) {
-    batch.put("raft", raftLogKey(2, BigInt(stored.index)), encodeEntryForTest(stored));
+    batch.put("raft", raftLogKey(2, BigInt(stored.index)), encode(stored));
   }
   await engine.write(batch, { sync: true });
   const lastIndex = entries[entries.length - 1]?.index ?? 5;
-  return new EntryStorage(2, engine, { truncatedIndex: 5, truncatedTerm: 5, lastIndex });
+  return new EntryStorage(2, engine, KERNELS, { truncatedIndex: 5, truncatedTerm: 5, lastIndex });
 }
 
 function indexesOf(result: readonly Entry[] | string): unknown {
@@ -235,6 +241,25 @@ test("a log reads what it does not hold in memory from the engine, and limits by
     [4, 5, 6, 7, 8, 9, 10, 11, 12].map((index) => log.term(index)),
     [...[undefined, 5, 6, 6, 7, 7, 7, 8, undefined]],
   );
+});
+
+test("stored entries are decoded by one call of the kernel; a damaged one is named", async () => {
+  const stored = [6, 7, 8, 9].map((index) => entry(index, 6));
+  const before = KERNELS.calls.raftEntryDecode;
+  assert.equal((await storedLog(stored)).entries(6, 10, 1000), stored);
+  assert.is(KERNELS.calls.raftEntryDecode - before, 1);
+  const damages = [
+    Uint8Array.of(0x22, 0x7f),
+    new Uint8Array(0),
+    encodeEntryForTest(entry(9, 6)),
+    encodeEntryForTest({ ...entry(8, 6), type: 3 as EntryType }),
+  ];
+  for (const damage of damages) {
+    const log = await storedLog(stored, (e) => (e.index === 8 ? damage : encodeEntryForTest(e)));
+    assert.throws(() => log.entries(6, 10, 1000), /entry 8 of region 2 is missing or damaged/);
+    assert.throws(() => log.term(8), /entry 8 of region 2 is missing or damaged/);
+    assert.equal(indexesOf(log.entries(6, 8, 1000)), [6, 7]);
+  }
 });
 
 test("appending replaces the later entries; terms and cache follow", async () => {
