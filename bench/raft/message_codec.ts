@@ -1,8 +1,8 @@
 /**
  * Encoding and decoding of frames of Raft messages between stores, including all copies. The
  * messages are appends, each of another region, and heartbeat answers. An append has one entry of 256
- * bytes unless its kind says otherwise; kernels handle entries of up to 2 KiB. An
- * item is a frame. `store` is the codec that stores use; `protobufjs` is its specification:
+ * bytes unless its kind says otherwise; kernels handle entries of up to 2 KiB. An item is a frame.
+ * `store` is the codec that stores use; `protobufjs` is its specification:
  * protobufjs' static code and the mapping to a store's values.
  */
 import { concatBytes, utf8 } from "../../src/base/index.js";
