@@ -18,6 +18,7 @@ const ENTRIES = [
   "cli/main.js",
   "client/index.js",
   "engine/rocksdb/worker.js",
+  "open/index.js",
   "server/copr/thread.js",
   "storage/threads/thread.js",
   "testing/index.js",

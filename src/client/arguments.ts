@@ -10,13 +10,14 @@ import {
   keyInRange,
   prefixNext,
 } from "../base/index.js";
+import { arrayPrefixRange, encodeArrayKey, KEY_BIGINT_BOUND, type KeyPart } from "../codec/index.js";
 import { invalidArgument } from "./errors.js";
 import type { KeyMode, WireRange } from "./key_mode.js";
-import type { CallOptions } from "./option_kinds.js";
+import { type CallOptions, TTL_SECONDS } from "./option_kinds.js";
 import { checkOptions, isGiven, joinOptions, type OptionRule } from "./option_rules.js";
 import { KEY_SIZE_MAX_BYTES, SCAN_PAGE_DEFAULT } from "./options.js";
 import type { ScanPlan } from "./region/scan.js";
-import type { BytesLike, KeyRange, OperationOptions, ScanOptions } from "./types.js";
+import type { ArrayKey, BytesLike, KeyLike, KeyRange, OperationOptions, ScanOptions } from "./types.js";
 
 const BYTES = "text or bytes (a string, a Buffer, any view or ArrayBuffer)";
 
@@ -39,15 +40,17 @@ function plainView({ buffer, byteOffset, length }: Buffer): Uint8Array {
   return new Uint8Array(buffer, byteOffset, length);
 }
 
+function wellFormed(what: string, text: string): string {
+  if (text.isWellFormed()) return text;
+  throw invalidArgument(`${what}: the text has half of a surrogate pair, which has no UTF-8 form`);
+}
+
 /**
  * Returns a copy of the bytes of a key or value; text becomes UTF-8. `what` names it in an error.
  */
 export function toBytes(what: string, given: BytesLike): Uint8Array {
   if (typeof given === "string") {
-    if (given.isWellFormed()) return plainView(Buffer.from(given));
-    throw invalidArgument(
-      `${what}: the text has half of a surrogate pair, which has no UTF-8 form`,
-    );
+    return plainView(Buffer.from(wellFormed(what, given)));
   }
   if (!isBytes(given)) throw invalidArgument(invalidValueText(what, given, BYTES));
   if (given instanceof Uint8Array && given.length > 0) return copyOf(given);
@@ -73,9 +76,62 @@ export function readList<T, R>(
   return Array.from(given, read);
 }
 
+/** Returns whether a key is given as an array. */
+export function isArrayKey(key: unknown): key is ArrayKey {
+  return Array.isArray(key);
+}
+
+function toPart(what: string, given: unknown): KeyPart {
+  if (typeof given === "string") return wellFormed(what, given);
+  if (isBytes(given)) return toBytes(what, given);
+  if (typeof given === "boolean") return given;
+  if (typeof given === "number" && !Number.isNaN(given)) return given;
+  if (typeof given !== "bigint") {
+    const expected = "a text, a number, a bigint, a boolean or bytes";
+    throw invalidArgument(invalidValueText(what, given, expected));
+  }
+  if (-KEY_BIGINT_BOUND < given && given < KEY_BIGINT_BOUND) return given;
+  throw invalidArgument(`${what}: a bigint in a key has at most 255 bytes`);
+}
+
+function toParts(mode: KeyMode, what: string, key: ArrayKey): KeyPart[] {
+  if (mode.arrayKeys === undefined) {
+    const expected = `${BYTES}; arrays are keys for the clients of open() and connect()`;
+    throw invalidArgument(invalidValueText(what, key, expected));
+  }
+  return Array.from(key, (part, i) => toPart(`${what}[${i}]`, part));
+}
+
+/** Returns a copy of the bytes of a key or of an end of a range, which may be empty. */
+export function toKeyBytes(mode: KeyMode, what: string, key: KeyLike): Uint8Array {
+  return isArrayKey(key) ? encodeArrayKey(toParts(mode, what, key)) : toBytes(what, key);
+}
+
+function toPrefixRange(mode: KeyMode, prefix: KeyLike): WireRange {
+  if (isArrayKey(prefix) && prefix.length > 0) {
+    return arrayPrefixRange(toParts(mode, "prefix", prefix));
+  }
+  const start = toKeyBytes(mode, "prefix", prefix);
+  return { start, end: prefixNext(start) };
+}
+
+/** Returns whether the keys of `range` that are arrays come back as arrays. */
+export function givesArrays(mode: KeyMode, { end, prefix, start }: KeyRange<KeyLike>): boolean {
+  const bounds = [prefix, start, end];
+  if (bounds.some(isArrayKey)) return true;
+  return mode.arrayKeys === "found" && !bounds.some((bound) => typeof bound === "object");
+}
+
+/** Returns the argument of expire() in seconds; 0: never. */
+export function toExpirySeconds(seconds: number | null): number {
+  if (seconds === null || TTL_SECONDS.accepts(seconds)) return seconds ?? 0;
+  const expected = `${TTL_SECONDS.expected}, or null to remove the expiry`;
+  throw invalidArgument(invalidValueText("seconds", seconds, expected));
+}
+
 /** Returns a key as requests carry it. Throws InvalidArgument for an empty or far too long one. */
-export function toWireKey(mode: KeyMode, key: BytesLike, what = "the key"): Uint8Array {
-  const bytes = toBytes(what, key);
+export function toWireKey(mode: KeyMode, key: KeyLike, what = "the key"): Uint8Array {
+  const bytes = toKeyBytes(mode, what, key);
   if (bytes.length === 0) throw invalidArgument(`${what} is empty`);
   if (bytes.length > KEY_SIZE_MAX_BYTES) {
     throw invalidArgument(`${what} has ${bytes.length} bytes, more than ${KEY_SIZE_MAX_BYTES}`);
@@ -84,13 +140,12 @@ export function toWireKey(mode: KeyMode, key: BytesLike, what = "the key"): Uint
 }
 
 /** Returns a range as requests carry it: the keys of `[start, end)` that begin with `prefix`. */
-export function toWireRange(mode: KeyMode, range: KeyRange<BytesLike>): WireRange {
+export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange {
   const { end, prefix, start } = range;
-  let from = start === undefined ? EMPTY_BYTES : toBytes("start", start);
-  let to = end === undefined ? EMPTY_BYTES : toBytes("end", end);
+  let from = start === undefined ? EMPTY_BYTES : toKeyBytes(mode, "start", start);
+  let to = end === undefined ? EMPTY_BYTES : toKeyBytes(mode, "end", end);
   if (prefix !== undefined) {
-    const first = toBytes("prefix", prefix);
-    const next = prefixNext(first);
+    const { end: next, start: first } = toPrefixRange(mode, prefix);
     if (compareBytes(first, from) > 0) from = first;
     if (to.length === 0 || (next.length > 0 && compareBytes(next, to) < 0)) to = next;
   }
@@ -117,7 +172,7 @@ export function checkCovered(
 }
 
 /** Returns the key of a call as requests carry it; see checkCovered(). */
-export function toCoveredKey(mode: KeyMode, key: BytesLike, options: CallOptions): Uint8Array {
+export function toCoveredKey(mode: KeyMode, key: KeyLike, options: CallOptions): Uint8Array {
   const wire = toWireKey(mode, key);
   checkCovered(mode, [wire], options);
   return wire;
@@ -126,7 +181,7 @@ export function toCoveredKey(mode: KeyMode, key: BytesLike, options: CallOptions
 /** Returns the keys of a call as requests carry them; see checkCovered(). */
 export function toCoveredKeys(
   mode: KeyMode,
-  keys: readonly BytesLike[],
+  keys: readonly KeyLike[],
   options: CallOptions,
 ): Uint8Array[] {
   const wires = readList("keys", keys, (key, i) => toWireKey(mode, key, `keys[${i}]`));
@@ -143,21 +198,28 @@ export function limitOf({ limit }: CallOptions): number {
 export interface ScanCall {
   readonly plan: ScanPlan;
   readonly options: OperationOptions;
+  readonly reverse: boolean;
+  /** See givesArrays(). */
+  readonly givesArrays: boolean;
 }
 
 /** The arguments of a scan: one object with range and options, or one for each. */
-export type ScanArguments = [range?: ScanOptions<BytesLike>, options?: ScanOptions<BytesLike>];
+export type ScanArguments = [range?: ScanOptions<KeyLike>, options?: ScanOptions<KeyLike>];
 
-function toScanCall(mode: KeyMode, [range = {}, more]: ScanArguments, rule: OptionRule): ScanCall {
+function toScanCall(mode: KeyMode, [range = {}, more]: ScanArguments, rule: OptionRule, isReverseScan: boolean): ScanCall {
   const options = joinOptions(range, more);
   checkOptions(options, rule);
+  if (isReverseScan && options.reverse === false) {
+    throw invalidArgument("reverse: reverseScan always goes backward; scan takes this option");
+  }
   const plan = {
     range: toWireRange(mode, options),
     limit: limitOf(options),
     pageSize: options.pageSize ?? SCAN_PAGE_DEFAULT,
     keyOnly: options.keyOnly ?? false,
   };
-  return { plan, options };
+  const reverse = isReverseScan || options.reverse === true;
+  return { plan, options, reverse, givesArrays: givesArrays(mode, options) };
 }
 
 /**
@@ -165,9 +227,9 @@ function toScanCall(mode: KeyMode, [range = {}, more]: ScanArguments, rule: Opti
  * returned throws if they are invalid, so that the error reaches the code that reads the first
  * pair.
  */
-export function scanCaller(mode: KeyMode, given: ScanArguments, rule: OptionRule): () => ScanCall {
+export function scanCaller(mode: KeyMode, given: ScanArguments, rule: OptionRule, isReverseScan = false): () => ScanCall {
   try {
-    const call = toScanCall(mode, given, rule);
+    const call = toScanCall(mode, given, rule, isReverseScan);
     return () => call;
   } catch (error) {
     return () => {

@@ -1,6 +1,7 @@
 /**
- * The client that connect() returns: raw pairs and transactions over the same connections, with
- * keys and values as bytes, text or JSON.
+ * The client that open() and connect() return: single calls and transactions over the same connections,
+ * with keys and values as bytes, text or JSON. The single calls of connect() work on raw pairs, those of
+ * open() on the pairs of transactions.
  */
 import type { PdClient } from "../pd_client/index.js";
 import {
@@ -12,12 +13,9 @@ import {
   TEXT,
   type TextForm,
 } from "./coding.js";
-import { checkNoColumnFamily } from "./option_rules.js";
 import type { ApiVersionName } from "./options.js";
-import type { Counters } from "./raw/counters.js";
-import { RawOperations } from "./raw/operations.js";
-import type { RawRequests } from "./raw/requests.js";
-import type { KeyKinds } from "./setup/key_kinds.js";
+import type { PairAccess } from "./pairs/access.js";
+import { PairOperations } from "./pairs/operations.js";
 import type { BeginOptions, TransactionOptions } from "./txn/options.js";
 import type { Snapshot } from "./txn/snapshot.js";
 import type { Transaction } from "./txn/transaction.js";
@@ -26,25 +24,25 @@ import type { OperationOptions } from "./types.js";
 
 /** What the views of one client share. */
 export interface Shared {
-  readonly requests: RawRequests;
-  readonly counters: Counters;
+  readonly pairs: PairAccess;
   readonly transactions: Transactions;
-  readonly kinds: KeyKinds;
+  /** Throws if this client cannot use transactions. */
+  readonly admitTransactions: () => void;
   readonly apiVersion: ApiVersionName;
   readonly pd: PdClient;
   /** Ends all operations and closes all connections. */
   readonly close: () => Promise<void>;
 }
 
-export class Client<F extends Form = BytesForm> extends RawOperations<F> {
+export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   readonly #shared: Shared;
   readonly #coding: Coding<F>;
   #text: Client<TextForm> | undefined;
   #json: Client<JsonForm> | undefined;
 
-  /** Not for applications: connect() returns clients. */
+  /** Not for applications: open() and connect() return clients. */
   constructor(shared: Shared, coding: Coding<F>) {
-    super(shared.requests, coding, shared.counters);
+    super(shared.pairs, coding);
     this.#shared = shared;
     this.#coding = coding;
   }
@@ -116,8 +114,7 @@ export class Client<F extends Form = BytesForm> extends RawOperations<F> {
   }
 
   #transactions(): Transactions {
-    checkNoColumnFamily(this.#shared.requests.options.cf);
-    this.#shared.kinds.admit("transactions");
+    this.#shared.admitTransactions();
     return this.#shared.transactions;
   }
 }

@@ -3,12 +3,13 @@
  * applied where arguments come in and results go out, the same for raw pairs and transactions.
  */
 import { EMPTY_BYTES } from "../base/index.js";
-import { toBytes } from "./arguments.js";
+import { decodeArrayKey, type KeyPart } from "../codec/index.js";
+import { type ScanCall, toBytes } from "./arguments.js";
 import { ClientError } from "./errors.js";
 import { jsonText } from "./json_text.js";
 import type { KeyMode } from "./key_mode.js";
 import { keyText } from "./key_text.js";
-import type { BytesLike } from "./types.js";
+import type { BytesLike, KvPair } from "./types.js";
 
 /** The types of the keys and values of a view. */
 export interface Form {
@@ -84,6 +85,29 @@ function read<T>(what: string, wireKey: Uint8Array, mode: KeyMode, parse: () => 
     const key = mode.fromWire(wireKey);
     throw new UndecodableError(`the value of ${keyText(key)} is no ${what}`, key, cause);
   }
+}
+
+/** Returns a key for the caller: with `givesArrays` an array if it is one. Throws Undecodable. */
+export function keyFor<F extends Form>(
+  coding: Coding<F>,
+  wireKey: Uint8Array,
+  mode: KeyMode,
+  givesArrays: boolean,
+): F["key"] | KeyPart[] {
+  const parts = givesArrays ? decodeArrayKey(mode.fromWire(wireKey)) : undefined;
+  return parts ?? coding.key(wireKey, mode);
+}
+
+/** Returns the function that gives the pairs of a scan the form of a view. It throws Undecodable. */
+export function pairReader<F extends Form>(
+  coding: Coding<F>,
+  mode: KeyMode,
+  { givesArrays, plan }: ScanCall,
+): (wireKey: Uint8Array, value: Uint8Array) => KvPair<unknown, F["value"]> {
+  return (wireKey, value) => ({
+    key: keyFor(coding, wireKey, mode, givesArrays),
+    value: plan.keyOnly ? coding.noValue : coding.value(value, wireKey, mode),
+  });
 }
 
 export const BYTES: Coding<BytesForm> = {

@@ -1,3 +1,4 @@
+export type { KeyPart } from "../codec/index.js";
 export type { Client } from "./client.js";
 export {
   type BytesForm,
@@ -10,20 +11,21 @@ export type { ClientPorts } from "./connect.js";
 export { ClientError } from "./errors.js";
 export type { ApiVersionName, ApiVersionOption, RawClientOptions } from "./options.js";
 export type { ClientPd, ClientTime, StoreRpc } from "./ports.js";
-export type { Batch } from "./raw/batch.js";
+export type { Batch } from "./pairs/batch.js";
 export { RawClient, type RawClientConfig } from "./raw/client.js";
 export type {
   CasResult,
   DeletedRange,
+  DeleteResult,
   PutOptions,
   RangeOptions,
   RawChecksum,
   RawPair,
   SummedRange,
-} from "./raw/types.js";
+} from "./pairs/types.js";
 export type { ConnectOptions, ConnectTarget } from "./setup/connect_options.js";
 export type { AnyLogger } from "./setup/logger.js";
 export { connect } from "./setup/open.js";
 export type { TlsOptions } from "./tls.js";
 export * from "./txn/index.js";
-export type { Bytes, BytesLike, KeyRange, KvPair, OperationOptions, ScanOptions } from "./types.js";
+export type { ArrayKey, Bytes, BytesLike, KeyLike, KeyRange, KvPair, OperationOptions, Scan, ScanOptions } from "./types.js";

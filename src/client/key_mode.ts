@@ -24,6 +24,11 @@ export interface KeyMode {
   readonly apiVersion: number;
   /** keyspace_id of requests. */
   readonly keyspaceId: number;
+  /**
+   * When keys come back as arrays: "asked" in a range that is given by arrays, "found" in any range that
+   * is not given in bytes. Without it, arrays are refused as keys.
+   */
+  readonly arrayKeys?: "asked" | "found";
   toWire(key: Uint8Array): Uint8Array;
   /** Returns a copy of the user's part of a key. */
   fromWire(key: Uint8Array): Uint8Array;

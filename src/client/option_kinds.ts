@@ -18,15 +18,15 @@ import {
 import { addressOf } from "../pd_client/index.js";
 import { invalidArgument } from "./errors.js";
 import { type ClientOptions, type GivenOptions, SCAN_PAGE_MAX } from "./options.js";
-import type { PutOptions } from "./raw/types.js";
+import type { PutOptions } from "./pairs/types.js";
 import type { ConnectOptions } from "./setup/connect_options.js";
 import { LOGGER, loggerOver } from "./setup/logger.js";
 import type { LockKeysOptions, TransactionOptions } from "./txn/options.js";
-import type { BytesLike, ScanOptions } from "./types.js";
+import type { KeyLike, ScanOptions } from "./types.js";
 
 /** The options of all calls. */
 export type CallOptions = PutOptions &
-  ScanOptions<BytesLike> &
+  ScanOptions<KeyLike> &
   LockKeysOptions &
   TransactionOptions;
 
@@ -54,6 +54,7 @@ export const CALL_KINDS: Readonly<Record<keyof CallOptions, OptionKind>> = {
   start: ANYTHING,
   end: ANYTHING,
   limit: numberFrom(0),
+  reverse: BOOLEAN,
   keyOnly: BOOLEAN,
   pageSize: integerFrom(1, SCAN_PAGE_MAX),
   pessimistic: BOOLEAN,

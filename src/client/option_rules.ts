@@ -33,6 +33,16 @@ export const NO_SNAPSHOT: OptionRule = ({ isolation }) =>
     ? "isolation: raw pairs have no snapshots; leave it out, or read in a transaction"
     : undefined;
 
+/** For calls on the first `limit` keys of a range. */
+export const FROM_FIRST: OptionRule = ({ limit, reverse }) =>
+  reverse && isGiven(limit)
+    ? "reverse: this call counts its limit from the first key; scan for the last keys, and name them"
+    : undefined;
+
+/** For expire(), whose seconds are an argument. */
+export const NO_TTL_OPTION: OptionRule = ({ ttlSeconds }) =>
+  ttlSeconds ? "ttlSeconds: expire takes the seconds as its second argument" : undefined;
+
 /** For calls that name no keys, and that begin or end other calls. */
 export const NO_RANGE: OptionRule = (options) => {
   const name = RANGE_NAMES.find((candidate) => isGiven(options[candidate]));

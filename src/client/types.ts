@@ -1,4 +1,5 @@
 /** Arguments and results that all clients share. */
+import type { KeyPart } from "../codec/index.js";
 
 /** Text is taken as UTF-8. */
 export type Bytes = Uint8Array | string;
@@ -8,6 +9,15 @@ export type Bytes = Uint8Array | string;
  * copies them when it begins; later changes by the caller are not sent.
  */
 export type BytesLike = string | ArrayBufferView | ArrayBufferLike;
+
+/**
+ * A key of several parts, such as `["user", 10]`. Such keys sort by their parts. The clients of open() and
+ * connect() take them; RawClient and TxnClient do not.
+ */
+export type ArrayKey = readonly KeyPart[];
+
+/** The types of keys that calls accept. */
+export type KeyLike = BytesLike | ArrayKey;
 
 export interface OperationOptions {
   readonly signal?: AbortSignal;
@@ -24,22 +34,33 @@ export interface KvPair<K = Uint8Array, V = Uint8Array> {
   readonly value: V;
 }
 
+/** The pairs of a scan, for `for await`. */
+export interface Scan<K = Uint8Array, V = Uint8Array> extends AsyncGenerator<KvPair<K, V>, void> {
+  /** Reads all pairs that are left, and holds them in memory. */
+  toArray(): Promise<KvPair<K, V>[]>;
+}
+
 /** Keys of `[start, end)` that begin with `prefix`. */
-export interface KeyRange<B extends BytesLike = Bytes> {
+export interface KeyRange<B extends KeyLike = Bytes> {
   /** Inclusive; missing or empty: from the first key. */
   readonly start?: B;
   /** Exclusive; missing or empty: to the last key. */
   readonly end?: B;
-  /** Missing or empty: any. */
+  /** Missing or empty: any. An array stands for itself and the arrays that begin with its parts. */
   readonly prefix?: B;
 }
 
-export interface ScanOptions<B extends BytesLike = Bytes> extends OperationOptions, KeyRange<B> {
+export interface ScanOptions<B extends KeyLike = Bytes> extends OperationOptions, KeyRange<B> {
   /**
    * Most pairs.
    * @default all
    */
   readonly limit?: number;
+  /**
+   * Goes from the last pair of the range to the first; `limit` then counts from the last.
+   * @default false
+   */
+  readonly reverse?: boolean;
   /**
    * Leaves the values out.
    * @default false

@@ -17,6 +17,8 @@ export {
   ttlEnabled,
 } from "./api_version.js";
 export { hasExpired } from "./expiry.js";
+export * from "./array_key.js";
+export * from "./array_key_text.js";
 export * from "./key.js";
 export * from "./keys.js";
 export {

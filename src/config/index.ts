@@ -3,6 +3,7 @@ export { type LogLevel, type LogOptions, logOptions } from "./log.js";
 export { blockCacheBytes, usableMemoryBytes } from "./memory.js";
 export { checkPd, PD_FIELDS, type PdConfig } from "./pd.js";
 export { configToJson, defaultsOf, printConfig, printGiven } from "./print.js";
+export { loadProgramKeys } from "./program_keys.js";
 export {
   DATA_DIR_DEFAULT,
   type Loaded,

@@ -6,7 +6,7 @@ import { type CallOptions, Client, type ClientUnaryCall, Metadata, status } from
 import { err, errorMessage, ok, type Result } from "../base/index.js";
 import { deserializer, type MethodInfo, serializer } from "../pb/index.js";
 import { startDeadline, TIMER_MAX_MS } from "../timers/index.js";
-import { type ClientTls, channelCredentials, dialAddress, type OnSocket } from "../tls/index.js";
+import { type ClientTls, channelCredentials, dialAddress, dialInProcess, IN_PROCESS_TARGET, isInProcess, type OnSocket } from "../tls/index.js";
 
 /** A call that did not get an answer. `status` is gRPC's number. */
 export interface CallFailure {
@@ -43,11 +43,11 @@ const CHANNEL_OPTIONS = {
  * receives each connection that it makes.
  */
 export function openChannel(address: string, tls?: ClientTls, onSocket?: OnSocket): Client {
-  return new Client(
-    dialAddress(address),
-    channelCredentials(address, tls, onSocket),
-    CHANNEL_OPTIONS,
-  );
+  const credentials = channelCredentials(address, tls, onSocket);
+  if (!isInProcess(address)) return new Client(dialAddress(address), credentials, CHANNEL_OPTIONS);
+  const channel = new Client(IN_PROCESS_TARGET, credentials, CHANNEL_OPTIONS);
+  dialInProcess(channel, address);
+  return channel;
 }
 
 /**

@@ -1,6 +1,5 @@
 /** The options of a Cluster, and their conversion to a configuration. */
-import { nearestName } from "../base/index.js";
-import { type FlagValue, type Loaded, loadConfig, START_FIELDS } from "../config/index.js";
+import { type Loaded, loadProgramKeys } from "../config/index.js";
 import { type CertificatePaths, pathsIn, SERVER_NAME } from "../node/index.js";
 
 export interface ClusterOptions {
@@ -71,38 +70,21 @@ function defaultTick(options: ClusterOptions): Readonly<Record<string, string>> 
  * ClusterError, which lists all problems.
  */
 export function clusterConfig(options: ClusterOptions, tlsDir?: string): Loaded<"start"> {
-  const given = Object.entries({
+  const keys = {
     ...options.config,
     ...defaultTick(options),
     ...(tlsDir !== undefined && tlsKeys(pathsIn(tlsDir, SERVER_NAME))),
-  });
-  const known = Object.keys(START_FIELDS);
-  const unknown = given
-    .filter(([key]) => !known.includes(key))
-    .map(([key]) => withNearest(key, known));
-  if (unknown.length > 0) throw new ClusterError(`unknown keys: ${unknown.join(", ")}`);
-  const flags: FlagValue[] = given.map(([key, value]) => ({
-    flag: "config",
-    key,
-    value: toml(value),
+  };
+  const labels = (options.labels ?? []).map((value) => ({
+    flag: "labels",
+    key: "server.labels",
+    value,
   }));
-  for (const value of options.labels ?? []) {
-    flags.push({ flag: "labels", key: "server.labels", value });
-  }
-  const loaded = loadConfig("start", undefined, flags);
-  if (loaded.ok) return loaded.config;
-  throw new ClusterError(loaded.problems.map(({ text }) => text).join("; "));
+  const loaded = loadProgramKeys(keys, labels);
+  if (loaded.ok) return loaded.value;
+  throw new ClusterError(loaded.error);
 }
 
 function tlsKeys({ ca, cert, key }: CertificatePaths): Readonly<Record<string, string>> {
   return { "security.ca-path": ca, "security.cert-path": cert, "security.key-path": key };
-}
-
-function withNearest(key: string, known: readonly string[]): string {
-  const near = nearestName(key, known);
-  return near === undefined ? key : `${key} (did you mean ${near}?)`;
-}
-
-function toml(value: ConfigValue): FlagValue["value"] {
-  return typeof value === "number" && Number.isInteger(value) ? BigInt(value) : value;
 }

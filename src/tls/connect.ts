@@ -17,6 +17,7 @@ import {
 } from "@grpc/grpc-js";
 import type { Certificates } from "./certificates.js";
 import { explainClientError, explainCut, explainPlaintextCut } from "./explain.js";
+import { connectInProcess, isInProcess } from "./in_process.js";
 import { dialAddress } from "./own_addresses.js";
 
 /** How a client secures its connections. */
@@ -127,6 +128,10 @@ export function connectSession(
   tls: ClientTls | undefined,
   session: ClientSessionOptions = {},
 ): ClientHttp2Session {
+  if (isInProcess(address)) {
+    const createConnection = (): Socket => connectInProcess(address);
+    return connectHttp2(`http://${address}`, { ...session, createConnection });
+  }
   const dialed = dialAddress(address);
   if (tls === undefined) return connectHttp2(`http://${dialed}`, session);
   const options = { ...identityOptions(address, tls), ...HTTP2, ...socketAddress(dialed) };

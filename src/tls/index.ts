@@ -8,6 +8,13 @@ export {
 } from "./connect.js";
 export { explainServerError } from "./explain.js";
 export { askHttp, type HttpAnswer, openHttp } from "./http.js";
+export {
+  dialInProcess,
+  IN_PROCESS_TARGET,
+  isInProcess,
+  listenInProcess,
+  newInProcessAddress,
+} from "./in_process.js";
 export { type Issued, type IssueOptions, issueAuthority, issueCertificate } from "./issue.js";
 export { addOwnAddress, dialAddress } from "./own_addresses.js";
 export { commonNames, type PemTexts, readPemTexts, type TlsFiles, type TlsNames } from "./pem.js";

@@ -13,6 +13,7 @@ const ENTRY_POINTS = [
   "src/cli/main.ts",
   "src/client/index.ts",
   "src/engine/rocksdb/pack.ts",
+  "src/open/index.ts",
   "src/page/web/main.ts",
   "src/testing/index.ts",
 ];

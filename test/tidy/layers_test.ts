@@ -44,6 +44,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   status: 6,
   page: 6,
   node: 6,
+  open: 6,
   cli: 6,
   testing: 6,
 };
@@ -68,6 +69,7 @@ const SAME_LAYER = new Set([
   "worker>copr",
   "node>status",
   "node>page",
+  "open>node",
   "cli>node",
   "cli>status",
   "cli>testing",

@@ -10,11 +10,12 @@ type Texts = ReadonlyMap<string, string>;
 const PUBLISHED = new Set([
   "src/client/index.ts",
   "src/client/txn/index.ts",
+  "src/open/index.ts",
   "src/testing/index.ts",
 ]);
 
 /** Published classes keep their names, although types elsewhere have them too. */
-const PUBLISHED_CLASSES = new Set(["src/client/raw/batch.ts", "src/client/txn/snapshot.ts"]);
+const PUBLISHED_CLASSES = new Set(["src/client/pairs/batch.ts", "src/client/txn/snapshot.ts"]);
 
 const COMMENT = /^\s*(\/\*\*[\s\S]*?\*\/|\/\/.*)/gm;
 const CLASS = /^(?:export )?(?:abstract )?class (\w+)/gm;

@@ -7,7 +7,8 @@ import { clientOptions } from "../option_kinds.js";
 import { type GivenRawOptions, RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../options.js";
 import { patientPd } from "../patient_pd.js";
 import { type PublishedPd, publishedPd } from "../published_pd.js";
-import { RawOperations } from "./operations.js";
+import { PairOperations } from "../pairs/operations.js";
+import { RawPairs } from "./pairs.js";
 import { RawRequests } from "./requests.js";
 
 /** The required and the optional options of a RawClient. */
@@ -15,7 +16,7 @@ export interface RawClientConfig extends GivenRawOptions {
   readonly pdEndpoints: readonly string[];
 }
 
-export class RawClient extends RawOperations {
+export class RawClient extends PairOperations {
   readonly #parts: ClientParts;
   readonly #pd: PublishedPd;
   readonly #closing: AbortController;
@@ -23,7 +24,7 @@ export class RawClient extends RawOperations {
   private constructor(options: RawClientOptions, parts: ClientParts & { readonly pd: PdClient }) {
     const closing = new AbortController();
     setMaxListeners(0, closing.signal);
-    super(new RawRequests(parts, options, closing.signal), BYTES);
+    super(new RawPairs(new RawRequests(parts, options, closing.signal)), BYTES);
     this.#parts = parts;
     this.#pd = publishedPd(patientPd(parts.pd, options));
     this.#closing = closing;

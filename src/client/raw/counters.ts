@@ -6,35 +6,23 @@ import { assert, EMPTY_BYTES, utf8 } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import { beforeEnd } from "../connect.js";
 import { ClientError } from "../errors.js";
+import { type Addend, addUp, type Sums } from "../pairs/sums.js";
 import { BACKOFFS, backoffMs } from "../region/backoff.js";
 import { traced } from "../spans.js";
 import { KeptExpiry, keepingAttempts } from "./kept_expiry.js";
 import type { RawRequests } from "./requests.js";
-import type { PutOptions } from "./types.js";
-
-interface Waiter {
-  readonly by: number;
-  /** Seconds; 0: for ever; undefined: the key keeps its expiry. */
-  readonly ttl: number | undefined;
-  readonly resolve: (sum: number) => void;
-  readonly reject: (error: unknown) => void;
-}
+import type { PutOptions } from "../pairs/types.js";
 
 interface Counter {
   readonly key: Uint8Array;
-  readonly waiting: Waiter[];
+  readonly waiting: Addend[];
   isServed: boolean;
   /** The value that the key most likely has; undefined: none. */
   value: Uint8Array | undefined;
 }
 
-/** What a round gives to a waiter: its sum, or undefined if that is too large. */
-type Outcome = readonly [Waiter, number | undefined];
-
 /** Counters whose value is remembered, so that the next increment needs one request only. */
 const REMEMBERED_MAX = 1024;
-
-const DECIMAL = /^-?\d{1,16}$/;
 
 export class Counters {
   readonly #requests: RawRequests;
@@ -60,7 +48,7 @@ export class Counters {
     });
   }
 
-  #enqueue(key: Uint8Array, waiter: Waiter): void {
+  #enqueue(key: Uint8Array, waiter: Addend): void {
     const name = mapKey(key);
     const counter = this.#counters.get(name) ?? {
       key,
@@ -97,10 +85,7 @@ export class Counters {
     while (counter.waiting.length > 0) {
       const round = counter.waiting.splice(0);
       try {
-        for (const [waiter, sum] of await this.#round(counter, round)) {
-          if (sum === undefined) waiter.reject(notANumber("the sum is too large for a number"));
-          else waiter.resolve(sum);
-        }
+        (await this.#round(counter, round)).answer();
       } catch (error) {
         counter.value = undefined;
         for (const waiter of round) waiter.reject(error);
@@ -111,15 +96,15 @@ export class Counters {
   }
 
   /** Repeats the swap until it succeeds; adds waiters that arrive meanwhile to `round`. */
-  async #round(counter: Counter, round: Waiter[]): Promise<readonly Outcome[]> {
+  async #round(counter: Counter, round: Addend[]): Promise<Sums> {
     const { closing, options, parts } = this.#requests;
     const { cf } = options;
     const op = this.#requests.op({});
     for (let lost = 0; ; lost++) {
       for (const waiter of counter.waiting.splice(0)) round.push(waiter);
-      const { outcomes, total } = added(numberOf(counter.value), round);
-      const value = utf8(String(total));
-      const given = lastTtl(outcomes);
+      const sums = addUp(counter.value, round);
+      const value = utf8(String(sums.total));
+      const given = sums.ttl;
       const isKept = given === undefined && counter.value !== undefined;
       const ttl = isKept ? await this.#expiry.secondsLeft(counter.key, op) : (given ?? 0);
       if (ttl === undefined) {
@@ -145,7 +130,7 @@ export class Counters {
       );
       if (answer.succeed) {
         counter.value = value;
-        return outcomes;
+        return sums;
       }
       counter.value = answer.previousNotExist ? undefined : new Uint8Array(answer.previousValue);
       // The first failed swap only reads the value; later ones mean contention, so back off.
@@ -154,38 +139,4 @@ export class Counters {
       await parts.time.sleep(pauseMs, [closing]);
     }
   }
-}
-
-/** Returns each waiter's sum, in order; one whose sum is too large adds nothing. */
-function added(
-  start: number,
-  round: readonly Waiter[],
-): { readonly outcomes: readonly Outcome[]; readonly total: number } {
-  let total = start;
-  const outcomes = round.map((waiter): Outcome => {
-    const sum = total + waiter.by;
-    if (!Number.isSafeInteger(sum)) return [waiter, undefined];
-    total = sum;
-    return [waiter, sum];
-  });
-  return { outcomes, total };
-}
-
-/** Returns the TTL of the last increment that gives one, as if they ran one after the other. */
-function lastTtl(outcomes: readonly Outcome[]): number | undefined {
-  let last: number | undefined;
-  for (const [{ ttl }, sum] of outcomes) if (sum !== undefined) last = ttl ?? last;
-  return last;
-}
-
-function numberOf(value: Uint8Array | undefined): number {
-  if (value === undefined) return 0;
-  const text = Buffer.from(value).toString("latin1");
-  const number = DECIMAL.test(text) ? Number(text) : Number.NaN;
-  if (Number.isSafeInteger(number)) return number;
-  throw notANumber(`the value (${value.length} bytes) is no whole number`);
-}
-
-function notANumber(message: string): ClientError {
-  return new ClientError("RUTILE:Client:NotANumber", message);
 }

@@ -11,7 +11,7 @@ import type { Keyed } from "../region/chunks.js";
 import { RELOAD } from "../region/request.js";
 import type { OperationOptions } from "../types.js";
 import type { RawRequests } from "./requests.js";
-import type { RawChecksum } from "./types.js";
+import type { RawChecksum } from "../pairs/types.js";
 import { deleteAll } from "./writes.js";
 
 /** Keys that are asked for, and then held, at once. */

@@ -2,9 +2,9 @@
 import { BATCH_KEYS_BYTES_MAX, BATCH_KEYS_MAX, BATCH_PUT_BYTES_MAX } from "../options.js";
 import type { ChunkLimit, Keyed } from "../region/chunks.js";
 import type { OperationOptions } from "../types.js";
-import type { WirePair } from "./arguments.js";
+import type { WirePair } from "../pairs/arguments.js";
 import type { RawRequests } from "./requests.js";
-import type { PutOptions } from "./types.js";
+import type { PutOptions } from "../pairs/types.js";
 
 export const KEY_LIMIT: ChunkLimit<Keyed> = {
   itemsMax: BATCH_KEYS_MAX,

@@ -141,6 +141,8 @@ export class Backoffer {
   /** Throws Closed, Aborted or Timeout when the operation is over. */
   check(): void {
     if (this.#closing?.aborted === true) {
+      const { reason } = this.#closing;
+      if (reason instanceof ClientError) throw reason;
       throw this.#error("RUTILE:Client:Closed", "the client was closed");
     }
     if (this.signal?.aborted === true) {

@@ -1,17 +1,20 @@
-/** connect(): finds the cluster, or says soon why there is none. */
+/** Makes the clients of connect() and open(): finds the cluster, or says soon why there is none. */
 import { setMaxListeners } from "node:events";
+import { errorMessage, TikvError } from "../../base/index.js";
+import { checkNoColumnFamily } from "../option_rules.js";
 import { Client } from "../client.js";
 import { BYTES } from "../coding.js";
-import { assembleParts, type Connection, openConnection } from "../connect.js";
-import { ClientError } from "../errors.js";
-import { keyModeOf } from "../key_mode.js";
+import { assembleParts, type Connection, newBackoffer, openConnection } from "../connect.js";
+import { ClientError, invalidArgument } from "../errors.js";
+import { type KeyMode, keyModeOf } from "../key_mode.js";
 import { clientOptions } from "../option_kinds.js";
-import { RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../options.js";
+import { type ApiVersionName, type ApiVersionOption, RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../options.js";
 import { patientPd } from "../patient_pd.js";
 import { publishedPd } from "../published_pd.js";
 import type { RawClient } from "../raw/client.js";
-import { Counters } from "../raw/counters.js";
+import { RawPairs } from "../raw/pairs.js";
 import { RawRequests } from "../raw/requests.js";
+import { REAL_TIME } from "../real_time.js";
 import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../txn/options.js";
 import { Transactions } from "../txn/transactions.js";
 import {
@@ -32,16 +35,70 @@ export async function connect(
   target?: ConnectTarget | ConnectOptions,
   options: ConnectOptions = {},
 ): Promise<Client> {
+  const { connection, raw, txn } = await reach(connectOptions(target, options));
+  return clientOn(connection, raw, txn);
+}
+
+/** As connect(), with single calls on the pairs of transactions. */
+export async function connectTransactional(
+  target: ConnectTarget,
+  options: ConnectOptions,
+): Promise<Client> {
+  const given = connectOptions(target, options);
+  checkNoColumnFamily(given.cf);
+  const { connection, txn } = await reach(given);
+  return transactionalOn(connection, txn);
+}
+
+/** A store in this process, as one of its clients sees it. */
+export interface OwnStore {
+  /** Fires with the cause when the store has failed. */
+  readonly failed: AbortSignal;
+  /** Called when the client is closed. */
+  readonly release: () => Promise<void>;
+}
+
+/** Returns the options for connectInside() with their defaults. Throws InvalidArgument, or Aborted. */
+export function checkedOptions(options: ConnectOptions): TxnClientOptions {
+  const { txn } = optionsOf({ ...options, pdEndpoints: [] });
+  checkNoColumnFamily(options.cf);
+  if (options.pdEndpoints !== undefined) {
+    throw invalidArgument("pdEndpoints: the target is a directory; give the addresses as the target");
+  }
+  checkHasTransactions(txn.apiVersion);
+  newBackoffer(txn, REAL_TIME, options.signal ? { signal: options.signal } : {}).check();
+  return txn;
+}
+
+/** As connectTransactional(), to a PD in this process, which is known to run and needs no TLS. */
+export async function connectInside(
+  pdAddress: string,
+  apiVersion: ApiVersionName,
+  options: ConnectOptions,
+  store: OwnStore,
+): Promise<Client> {
+  const { txn } = optionsOf({ ...options, pdEndpoints: [pdAddress], apiVersion, tls: undefined });
+  const limits = { ...TXN_CLIENT_DEFAULTS, signal: options.signal };
+  return transactionalOn(await openConnection(txn, limits), txn, store);
+}
+
+interface Reached {
+  readonly connection: Connection;
+  readonly raw: RawClientOptions;
+  readonly txn: TxnClientOptions;
+}
+
+async function reach(located: Located): Promise<Reached> {
   const {
     connectTimeoutMs = CONNECT_TIMEOUT_MS,
     signal,
     ...given
-  } = connectOptions(target, options);
+  } = located;
   const { raw, txn } = optionsOf(given);
   const limits = { timeoutMs: connectTimeoutMs, retryBudgetMs: Number.POSITIVE_INFINITY, signal };
   const contact = new Contact(raw.pdEndpoints);
   try {
-    return clientOn(await openConnection(raw, limits, (pd) => contact.ask(pd)), raw, txn);
+    return { connection: await openConnection(raw, limits, (pd) => contact.ask(pd)), raw, txn };
   } catch (error) {
     const isLate = error instanceof ClientError && error.code === "RUTILE:Client:Timeout";
     throw isLate ? contact.failure(connectTimeoutMs, error) : error;
@@ -79,6 +136,14 @@ function optionsOf(given: Located): { raw: RawClientOptions; txn: TxnClientOptio
   };
 }
 
+function modeOf(
+  { apiVersion, keyspaceId }: Connection,
+  kind: "raw" | "txn",
+  arrayKeys: NonNullable<KeyMode["arrayKeys"]>,
+): KeyMode {
+  return { arrayKeys, ...keyModeOf(apiVersion, kind, keyspaceId) };
+}
+
 /** `closing` ends the raw operations. */
 function clientOn(
   connection: Connection,
@@ -86,13 +151,13 @@ function clientOn(
   txn: TxnClientOptions,
   closing = new AbortController(),
 ): Client {
-  const { apiVersion, keyspaceId, rpc, spans } = connection;
+  const { apiVersion, rpc, spans } = connection;
   const pd = patientPd(connection.pd, raw);
   const kinds = new KeyKinds(apiVersion);
   setMaxListeners(0, closing.signal);
-  const ports = { ...connection, mode: keyModeOf(apiVersion, "txn", keyspaceId) };
+  const ports = { ...connection, mode: modeOf(connection, "txn", "asked") };
   const parts = assembleParts(ports, txn, spans);
-  const rawMode = keyModeOf(apiVersion, "raw", keyspaceId);
+  const rawMode = modeOf(connection, "raw", "asked");
   // With V2 both kinds lie in the same regions, and share what is known of them. Otherwise
   // boundaries have another form for each kind, and a client uses one kind only.
   const rawParts =
@@ -107,7 +172,56 @@ function clientOn(
     rpc.close();
     pd.close();
   };
-  const requests = new RawRequests(rawParts, raw, closing.signal, admit);
-  const counters = new Counters(requests);
-  return new Client({ requests, counters, transactions, kinds, apiVersion, pd, close }, BYTES);
+  const pairs = new RawPairs(new RawRequests(rawParts, raw, closing.signal, admit));
+  const admitTransactions = (): void => {
+    checkNoColumnFamily(raw.cf);
+    kinds.admit("transactions");
+  };
+  return new Client({ pairs, transactions, admitTransactions, apiVersion, pd, close }, BYTES);
+}
+
+function checkHasTransactions(apiVersion: ApiVersionOption): void {
+  if (apiVersion !== "V1TTL") return;
+  const text = "open() needs transactions, and stores of API V1 with TTL (--ttl) have none";
+  const remedy =
+    "Use connect() for their raw pairs. A new cluster needs no flag: the keys of open() can expire without --ttl.";
+  throw new ClientError("KV:Storage:ApiVersionNotMatched", text, { remedy });
+}
+
+/** Closes the connection if it throws. */
+function transactionalOn(connection: Connection, txn: TxnClientOptions, store?: OwnStore): Client {
+  const { apiVersion, rpc, spans } = connection;
+  const pd = patientPd(connection.pd, txn);
+  const disconnect = (): void => {
+    rpc.close();
+    pd.close();
+  };
+  if (apiVersion === "V1TTL") disconnect();
+  checkHasTransactions(apiVersion);
+  const ports = { ...connection, mode: modeOf(connection, "txn", "found") };
+  const transactions = new Transactions(assembleParts(ports, txn, spans), txn);
+  const pairs = transactions.newPairs();
+  const onFailure = (): void => {
+    transactions.abort(storeFailure(store?.failed.reason));
+    disconnect();
+  };
+  store?.failed.addEventListener("abort", onFailure);
+  const finish = async (): Promise<void> => {
+    await pairs.close();
+    await transactions.close();
+    disconnect();
+    store?.failed.removeEventListener("abort", onFailure);
+    await store?.release();
+  };
+  let closed: Promise<void> | undefined;
+  const close = (): Promise<void> => (closed ??= finish());
+  const admitTransactions = (): void => {};
+  return new Client({ pairs, transactions, admitTransactions, apiVersion, pd, close }, BYTES);
+}
+
+function storeFailure(cause: unknown): ClientError {
+  const code = cause instanceof TikvError ? cause.code : "RUTILE:Client:StoreUnavailable";
+  const text = `the store in this process has stopped: ${errorMessage(cause)}`;
+  const remedy = "Remove the cause, close this client, and open the directory again.";
+  return new ClientError(code, text, { cause, remedy });
 }

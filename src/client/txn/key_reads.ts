@@ -1,24 +1,23 @@
 /** The public reads that snapshots and transactions share. */
-import { type ScanArguments, scanCaller, toCoveredKey, toCoveredKeys } from "../arguments.js";
+import { type ScanCall, toCoveredKey, toCoveredKeys } from "../arguments.js";
 import type { BytesForm, Coding, Form } from "../coding.js";
-import type { KeyMode } from "../key_mode.js";
 import { checkOptions, type OptionRule, WITH_VALUES } from "../option_rules.js";
+import { Scans } from "../scans.js";
 import { type Spans, traced } from "../spans.js";
-import type { BytesLike, KvPair, OperationOptions } from "../types.js";
+import type { KeyLike, KvPair, OperationOptions } from "../types.js";
 import type { TxnClientContext } from "./context.js";
 import { type ReadView, readEntry, readMany, readOne, readRange } from "./own_reads.js";
 
-export abstract class KeyReads<F extends Form = BytesForm> {
+export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
   readonly #coding: Coding<F>;
   readonly #spans: Spans | undefined;
-  readonly #mode: KeyMode;
   readonly #rule: OptionRule;
 
   /** `rule` refuses options that ask for another way to read. */
   constructor(coding: Coding<F>, { mode, spans }: TxnClientContext["parts"], rule: OptionRule) {
+    super(mode, rule);
     this.#coding = coding;
     this.#spans = spans;
-    this.#mode = mode;
     this.#rule = rule;
   }
 
@@ -27,7 +26,7 @@ export abstract class KeyReads<F extends Form = BytesForm> {
 
   /** Returns the value of a key; undefined if there is none. Throws ClientError. */
   async get<V extends F["value"] = F["value"]>(
-    key: BytesLike,
+    key: KeyLike,
     options: OperationOptions = {},
   ): Promise<NoInfer<V> | undefined> {
     checkOptions(options, this.#rule, WITH_VALUES);
@@ -42,7 +41,7 @@ export abstract class KeyReads<F extends Form = BytesForm> {
    * such key. They count from the timestamp of the read. A value that the transaction has written itself
    * has all its seconds left, because they count from the commit.
    */
-  async ttl(key: BytesLike, options: OperationOptions = {}): Promise<number | undefined> {
+  async ttl(key: KeyLike, options: OperationOptions = {}): Promise<number | undefined> {
     checkOptions(options, this.#rule);
     const view = this.readView(options);
     const wire = toCoveredKey(view.mode, key, options);
@@ -51,7 +50,7 @@ export abstract class KeyReads<F extends Form = BytesForm> {
 
   /** Returns one value for each key, in the same order; undefined where there is none. */
   async batchGet<V extends F["value"] = F["value"]>(
-    keys: readonly BytesLike[],
+    keys: readonly KeyLike[],
     options: OperationOptions = {},
   ): Promise<(NoInfer<V> | undefined)[]> {
     checkOptions(options, this.#rule, WITH_VALUES);
@@ -63,25 +62,10 @@ export abstract class KeyReads<F extends Form = BytesForm> {
     );
   }
 
-  /**
-   * Yields the pairs of `[start, end)` in key order. Pages are read as they are needed; a
-   * transaction's own writes after the first page may be missed.
-   */
-  scan(...given: ScanArguments): AsyncGenerator<KvPair<F["key"], F["value"]>, void> {
-    return this.#scan(given, false);
-  }
-
-  /** Yields the pairs of `[start, end)` from the last to the first. */
-  reverseScan(...given: ScanArguments): AsyncGenerator<KvPair<F["key"], F["value"]>, void> {
-    return this.#scan(given, true);
-  }
-
-  #scan(
-    given: ScanArguments,
-    reverse: boolean,
-  ): AsyncGenerator<KvPair<F["key"], F["value"]>, void> {
-    const toCall = scanCaller(this.#mode, given, this.#rule);
-    const pairs = readRange((options) => this.readView(options), toCall, reverse, this.#coding);
+  protected override readPairs(
+    toCall: () => ScanCall,
+  ): AsyncGenerator<KvPair<unknown, F["value"]>, void> {
+    const pairs = readRange((options) => this.readView(options), toCall, this.#coding);
     return this.#spans === undefined ? pairs : this.#spans.over("Scan", pairs);
   }
 }

@@ -21,7 +21,7 @@ import type { CommitInput } from "./commit/prewrite.js";
 import { commitTwoPhase } from "./commit/two_phase.js";
 import type { TxnClientContext } from "./context.js";
 import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError } from "./errors.js";
-import type { Expiry } from "./expiry.js";
+import type { Entry, Expiry } from "./expiry.js";
 import type { LockResolver } from "./lock/resolver.js";
 import {
   type BeginOptions,
@@ -111,6 +111,15 @@ export class OpenTransaction {
     return this.#serialized(options, (op) => this.#lockAndRead(locks, wires, options, op));
   }
 
+  /**
+   * Returns what a write of `key` would replace, with its expiry. The transaction must not have written
+   * the key, and a pessimistic one must have locked it.
+   */
+  entryForUpdate(key: Uint8Array): Promise<Entry | undefined> {
+    const ts = this.#locks?.forUpdateTs ?? this.startTs;
+    return new SnapshotReader(ts, this.#context, this.#resolver).getEntry(key, this.#newOp({}));
+  }
+
   /** Writes a pair. Pessimistic: throws what lockKeys throws. */
   async put(
     key: Uint8Array,
@@ -172,16 +181,17 @@ export class OpenTransaction {
    * Makes all writes visible at once; returns commit_ts, undefined if there was nothing to write.
    * Keys that were only locked, or inserted and deleted again, are still checked. After
    * WriteConflict, KeyExists, TxnAborted or AssertionFailed the transaction is rolled back; after
-   * CommitUndetermined it is unknown whether it was committed.
+   * CommitUndetermined it is unknown whether it was committed. `isSingleCall`: the transaction began
+   * within the call that commits it, so start_ts is above every timestamp that the caller can know.
    */
-  async commit(options: CommitOptions): Promise<bigint | undefined> {
+  async commit(options: CommitOptions, isSingleCall = false): Promise<bigint | undefined> {
     const op = this.#newOp(options);
     if (this.#pending > 0) {
       throw invalidArgument("a write or lock of the transaction is still running: await it first");
     }
     this.#state = "committing";
     try {
-      const input = this.#commitInput(options);
+      const input = this.#commitInput(options, isSingleCall);
       if (input === undefined) {
         this.#state = "committed";
         return undefined;
@@ -210,7 +220,7 @@ export class OpenTransaction {
     await this.#locks?.release();
   }
 
-  #commitInput(options: CommitOptions): CommitInput | undefined {
+  #commitInput(options: CommitOptions, isSingleCall: boolean): CommitInput | undefined {
     const own = withDefaults(this.#options, options);
     const { asyncCommit, assertions, onePc } = withDefaults(this.#context.options, own);
     const mutations = toMutations(this.#own.writes(), this.#locks?.keys ?? new Set());
@@ -218,6 +228,7 @@ export class OpenTransaction {
     if (primary === undefined) return undefined;
     return {
       startTs: this.startTs,
+      nowTs: isSingleCall ? this.startTs : undefined,
       mutations,
       primary,
       isPessimistic: this.isPessimistic,

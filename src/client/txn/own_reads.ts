@@ -3,7 +3,7 @@
  */
 
 import { mapKey, type ScanCall } from "../arguments.js";
-import type { Coding, Form } from "../coding.js";
+import { type Coding, type Form, pairReader } from "../coding.js";
 import type { KeyMode } from "../key_mode.js";
 import type { Backoffer } from "../region/backoff.js";
 import { scanBackward, scanForward } from "../region/scan.js";
@@ -62,10 +62,10 @@ export async function readMany(
 export async function* readRange<F extends Form>(
   viewOf: (options: OperationOptions) => ReadView,
   toCall: () => ScanCall,
-  reverse: boolean,
   coding: Coding<F>,
-): AsyncGenerator<KvPair<F["key"], F["value"]>, void> {
+): AsyncGenerator<KvPair<unknown, F["value"]>, void> {
   const call = toCall();
+  const { reverse } = call;
   const { keyOnly, limit, pageSize, range } = call.plan;
   const view = viewOf(call.options);
   if (limit === 0) return;
@@ -80,12 +80,10 @@ export async function* readRange<F extends Form>(
   const reader = await view.reader(view.newOp());
   const deps = reader.scanDeps(keyOnly, reverse, view.newOp);
   const stored = reverse ? scanBackward(plan, deps) : scanForward(plan, deps);
+  const pairOf = pairReader(coding, view.mode, call);
   let left = limit;
   for await (const { key, value } of mergeOwn(stored, own, reverse)) {
-    yield {
-      key: coding.key(key, view.mode),
-      value: keyOnly ? coding.noValue : coding.value(value, key, view.mode),
-    };
+    yield pairOf(key, value);
     if (--left === 0) return;
   }
 }

@@ -7,8 +7,7 @@
  * commit then finds no conflict. Plain reads do not lock: a pessimistic transaction must use
  * getForUpdate to read a value on which its writes depend.
  */
-import { invalidValueText } from "../../base/index.js";
-import { toCoveredKey, toCoveredKeys } from "../arguments.js";
+import { toCoveredKey, toCoveredKeys, toExpirySeconds } from "../arguments.js";
 import {
   type BytesForm,
   type Coding,
@@ -18,12 +17,10 @@ import {
   TEXT,
   type TextForm,
 } from "../coding.js";
-import { invalidArgument } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
-import { TTL_SECONDS } from "../option_kinds.js";
 import { checkOptions, NO_EXPIRY, NO_RANGE, WITH_VALUES } from "../option_rules.js";
 import { traced } from "../spans.js";
-import type { BytesLike, OperationOptions } from "../types.js";
+import type { KeyLike, OperationOptions } from "../types.js";
 import type { TxnClientContext } from "./context.js";
 import { expiryAfter } from "./expiry.js";
 import { KeyReads } from "./key_reads.js";
@@ -68,7 +65,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    * snapshot's value; commit fails if it has changed.
    */
   async getForUpdate<V extends F["value"] = F["value"]>(
-    key: BytesLike,
+    key: KeyLike,
     options: LockOptions = {},
   ): Promise<NoInfer<V> | undefined> {
     checkOptions(options, this.#open.rule, WITH_VALUES);
@@ -82,7 +79,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    * TxnAborted.
    */
   async lockKeys(
-    keys: readonly BytesLike[],
+    keys: readonly KeyLike[],
     options: LockKeysOptions = {},
   ): Promise<(F["value"] | undefined)[]> {
     checkOptions(options, this.#open.rule);
@@ -94,7 +91,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    * Writes a pair. Without `ttlSeconds` it never expires, whatever the value before did. Pessimistic:
    * throws what lockKeys throws.
    */
-  async put(key: BytesLike, value: F["given"], options: TxnPutOptions = {}): Promise<void> {
+  async put(key: KeyLike, value: F["given"], options: TxnPutOptions = {}): Promise<void> {
     checkOptions(options, this.#open.rule);
     const expiry = expiryAfter(options.ttlSeconds);
     const wire = this.#key(key, options);
@@ -107,21 +104,18 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    * It reads the key as getForUpdate does, and writes its value again.
    */
   async expire(
-    key: BytesLike,
+    key: KeyLike,
     seconds: number | null,
     options: LockOptions = {},
   ): Promise<boolean> {
     checkOptions(options, this.#open.rule, NO_EXPIRY);
-    if (seconds !== null && !TTL_SECONDS.accepts(seconds)) {
-      const expected = `${TTL_SECONDS.expected}, or null to remove the expiry`;
-      throw invalidArgument(invalidValueText("seconds", seconds, expected));
-    }
+    const expiry = expiryAfter(toExpirySeconds(seconds));
     const wire = this.#key(key, options);
-    return this.#traced("Expire", () => this.#open.expire(wire, expiryAfter(seconds), options));
+    return this.#traced("Expire", () => this.#open.expire(wire, expiry, options));
   }
 
   /** Deletes a key; a missing key is not an error. Pessimistic: throws what lockKeys throws. */
-  async delete(key: BytesLike, options: LockOptions = {}): Promise<void> {
+  async delete(key: KeyLike, options: LockOptions = {}): Promise<void> {
     checkOptions(options, this.#open.rule);
     const wire = this.#key(key, options);
     return this.#write("Delete", () => this.#open.delete(wire, options));
@@ -131,7 +125,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    * Writes a pair whose key must have no value. Throws KeyExists immediately if the transaction is
    * pessimistic or has put the key itself; otherwise commit throws it.
    */
-  async insert(key: BytesLike, value: F["given"], options: TxnPutOptions = {}): Promise<void> {
+  async insert(key: KeyLike, value: F["given"], options: TxnPutOptions = {}): Promise<void> {
     checkOptions(options, this.#open.rule);
     const expiry = expiryAfter(options.ttlSeconds);
     const wire = this.#key(key, options);
@@ -168,7 +162,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     return this.#parts.mode;
   }
 
-  #key(key: BytesLike, options: OperationOptions): Uint8Array {
+  #key(key: KeyLike, options: OperationOptions): Uint8Array {
     return toCoveredKey(this.#mode, key, options);
   }
 

@@ -18,6 +18,7 @@ import {
   type TransactionOptions,
   type TxnClientOptions,
 } from "./options.js";
+import { TxnPairs } from "./single/pairs.js";
 import { Snapshot } from "./snapshot.js";
 import { Transaction } from "./transaction.js";
 
@@ -87,6 +88,16 @@ export class Transactions {
       }
       await this.#pause(count, options);
     }
+  }
+
+  /** Returns what makes the single calls of a client transactions of their own. */
+  newPairs(): TxnPairs {
+    return new TxnPairs(this.#context, this.#resolver);
+  }
+
+  /** Makes pending and later operations throw `reason`. */
+  abort(reason: ClientError): void {
+    this.#closing.abort(reason);
   }
 
   /**

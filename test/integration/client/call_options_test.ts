@@ -9,11 +9,13 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, connect, RawClient, TxnClient } from "../../../src/client/index.js";
 import { CALL_KINDS } from "../../../src/client/option_kinds.js";
+import { open as openKeys } from "../../../src/open/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
 let client: Client;
+let opened: Client;
 let rawClient: RawClient;
 let txnClient: TxnClient;
 
@@ -22,12 +24,13 @@ test.before(async () => {
   started = await startTxnCluster({ config });
   const { pdEndpoints } = started.cluster;
   client = await connect(pdEndpoints, PATIENT);
+  opened = await openKeys(pdEndpoints, PATIENT);
   rawClient = await RawClient.connect({ pdEndpoints, apiVersion: "V2" });
   txnClient = await TxnClient.connect({ pdEndpoints, apiVersion: "V2" });
 });
 test.after(async () => {
   rawClient.close();
-  await Promise.all([client.close(), txnClient.close()]);
+  await Promise.all([client.close(), opened.close(), txnClient.close()]);
   await started.stop();
 });
 
@@ -53,6 +56,7 @@ const optionsAt = (p: string) => ({
   onePc: false,
   assertions: "strict",
   retry: 1,
+  reverse: true,
 });
 
 /** An object as a program without types sees it. */
@@ -79,55 +83,58 @@ const range = (): unknown[] => [];
 
 // biome-ignore format: a table
 const TABLE = {
-  //                time ttl range limit keyOnly page pess. isol. values others
+  //                time ttl range limit keyOnly page pess. isol. values others reverse
   raw: {
-    get:            ["oo  .  rrr   .     r       .    .     .     .      .....", key],
-    batchGet:       ["oo  .  rrr   r     r       .    .     .     .      .....", keys],
-    getKeyTtl:      ["oo  .  rrr   .     .       .    .     .     .      .....", key],
-    put:            ["oo  o  rrr   .     .       .    .     .     .      .....", (p) => [`${p}b`, "7"]],
-    batchPut:       ["oo  o  rrr   r     .       .    .     .     .      .....", pairs],
-    increment:      ["oo  o  rrr   .     .       .    .     .     .      .....", pair],
-    compareAndSwap: ["oo  o  rrr   .     r       .    .     .     .      .....", swap],
-    delete:         ["oo  .  rrr   .     .       .    .     .     .      .....", key],
-    batchDelete:    ["oo  .  rrr   r     .       .    .     .     .      .....", keys],
-    deleteRange:    ["oo  .  ooo   o     .       .    .     .     .      .....", range],
-    count:          ["oo  .  ooo   o     .       .    .     .     .      .....", range],
-    checksum:       ["oo  .  ooo   o     r       .    .     .     .      .....", range],
-    scan:           ["oo  .  ooo   o     o       .    .     .     .      .....", range],
-    reverseScan:    ["oo  .  ooo   o     o       .    .     .     .      .....", range],
-    batch:          ["..  o  rrr   r     .       .    .     .     .      .....", none],
+    get:            ["oo  .  rrr   .     r       .    .     .     .      .....  .", key],
+    batchGet:       ["oo  .  rrr   r     r       .    .     .     .      .....  .", keys],
+    getKeyTtl:      ["oo  .  rrr   .     .       .    .     .     .      .....  .", key],
+    ttl:            ["oo  .  rrr   .     .       .    .     .     .      .....  .", key],
+    expire:         ["oo  r  rrr   .     .       .    .     .     .      .....  .", (p) => [`${p}b`, 600]],
+    compareAndDelete: ["oo . rrr   .     r       .    .     .     .      .....  .", (p) => [`${p}b`, "1"]],
+    put:            ["oo  o  rrr   .     .       .    .     .     .      .....  .", (p) => [`${p}b`, "7"]],
+    batchPut:       ["oo  o  rrr   r     .       .    .     .     .      .....  .", pairs],
+    increment:      ["oo  o  rrr   .     .       .    .     .     .      .....  .", pair],
+    compareAndSwap: ["oo  o  rrr   .     r       .    .     .     .      .....  .", swap],
+    delete:         ["oo  .  rrr   .     .       .    .     .     .      .....  .", key],
+    batchDelete:    ["oo  .  rrr   r     .       .    .     .     .      .....  .", keys],
+    deleteRange:    ["oo  .  ooo   o     .       .    .     .     .      .....  .", range],
+    count:          ["oo  .  ooo   o     .       .    .     .     .      .....  .", range],
+    checksum:       ["oo  .  ooo   o     r       .    .     .     .      .....  .", range],
+    scan:           ["oo  .  ooo   o     o       .    .     .     .      .....  o", range],
+    reverseScan:    ["oo  .  ooo   o     o       .    .     .     .      .....  .", range],
+    batch:          ["..  o  rrr   r     .       .    .     .     .      .....  .", none],
   },
   batch: {
-    put:            ["..  o  rrr   .     .       .    .     .     .      .....", (p) => [`${p}b`, "8"]],
-    delete:         ["..  .  rrr   .     .       .    .     .     .      .....", key],
-    write:          ["oo  o  rrr   r     .       .    .     .     .      .....", none],
+    put:            ["..  o  rrr   .     .       .    .     .     .      .....  .", (p) => [`${p}b`, "8"]],
+    delete:         ["..  .  rrr   .     .       .    .     .     .      .....  .", key],
+    write:          ["oo  o  rrr   r     .       .    .     .     .      .....  .", none],
   },
   begins: {
-    begin:          ["oo  r  rrr   r     r       .    o     o     .      .....", none],
-    transaction:    ["oo  r  rrr   r     r       .    o     o     .      .....", body],
-    snapshot:       ["oo  .  rrr   r     r       .    r     r     .      .....", () => [undefined]],
-    timestamp:      ["oo  .  ...   .     .       .    .     .     .      .....", none],
+    begin:          ["oo  r  rrr   r     r       .    o     o     .      .....  .", none],
+    transaction:    ["oo  r  rrr   r     r       .    o     o     .      .....  .", body],
+    snapshot:       ["oo  .  rrr   r     r       .    r     r     .      .....  .", () => [undefined]],
+    timestamp:      ["oo  .  ...   .     .       .    .     .     .      .....  .", none],
   },
   reads: {
-    ttl:            ["oo  .  rrr   .     .       .    r     r     .      .....", key],
-    get:            ["oo  .  rrr   .     r       .    r     r     .      .....", key],
-    batchGet:       ["oo  .  rrr   r     r       .    r     r     .      .....", keys],
-    scan:           ["oo  .  ooo   o     o       .    r     r     .      .....", range],
-    reverseScan:    ["oo  .  ooo   o     o       .    r     r     .      .....", range],
+    ttl:            ["oo  .  rrr   .     .       .    r     r     .      .....  .", key],
+    get:            ["oo  .  rrr   .     r       .    r     r     .      .....  .", key],
+    batchGet:       ["oo  .  rrr   r     r       .    r     r     .      .....  .", keys],
+    scan:           ["oo  .  ooo   o     o       .    r     r     .      .....  o", range],
+    reverseScan:    ["oo  .  ooo   o     o       .    r     r     .      .....  .", range],
   },
   writes: {
-    getForUpdate:   ["oo  .  rrr   .     r       .    r     r     .      .....", key],
-    lockKeys:       ["oo  .  rrr   r     .       .    r     r     o      .....", keys],
-    put:            ["oo  o  rrr   .     .       .    r     r     .      .....", (p) => [`${p}b`, "7"]],
-    insert:         ["oo  o  rrr   .     .       .    r     r     .      .....", (p) => [`${p}b2`, "7"]],
-    delete:         ["oo  .  rrr   .     .       .    r     r     .      .....", key],
-    expire:         ["oo  r  rrr   .     .       .    r     r     .      .....", (p) => [`${p}b`, 600]],
-    commit:         ["oo  r  rrr   r     .       .    r     r     .      .....", none],
+    getForUpdate:   ["oo  .  rrr   .     r       .    r     r     .      .....  .", key],
+    lockKeys:       ["oo  .  rrr   r     .       .    r     r     o      .....  .", keys],
+    put:            ["oo  o  rrr   .     .       .    r     r     .      .....  .", (p) => [`${p}b`, "7"]],
+    insert:         ["oo  o  rrr   .     .       .    r     r     .      .....  .", (p) => [`${p}b2`, "7"]],
+    delete:         ["oo  .  rrr   .     .       .    r     r     .      .....  .", key],
+    expire:         ["oo  r  rrr   .     .       .    r     r     .      .....  .", (p) => [`${p}b`, 600]],
+    commit:         ["oo  r  rrr   r     .       .    r     r     .      .....  .", none],
   },
 } satisfies Record<string, Rows>;
 
-/** Methods that take no options, and one that is protected. */
-const WITHOUT_OPTIONS = ["constructor", "close", "rollback", "readView"];
+/** Methods that take no options, and those that are protected. */
+const WITHOUT_OPTIONS = ["constructor", "close", "rollback", "readView", "readPairs"];
 
 function methodsOf(object: object): string[] {
   const prototype: object = Object.getPrototypeOf(object);
@@ -263,6 +270,7 @@ function transactionOf(begin: () => Promise<unknown>, pessimistic: boolean): Sur
 
 const SURFACES: Record<string, Surface> = {
   RawClient: { rows: TABLE.raw, isRaw: true, open: () => rawClient },
+  "the client of open()": { rows: TABLE.raw, isRaw: false, open: () => opened },
   TxnClient: { rows: TABLE.begins, isRaw: false, open: () => txnClient },
   "a pessimistic transaction": transactionOf(() => txnClient.begin({ pessimistic: true }), true),
   "a batch": {

@@ -6,17 +6,18 @@ import { type ClientPorts, partsOver } from "../../../src/client/connect.js";
 import type { KeyMode } from "../../../src/client/key_mode.js";
 import { RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../../../src/client/options.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
-import { RawOperations } from "../../../src/client/raw/operations.js";
+import { PairOperations } from "../../../src/client/pairs/operations.js";
+import { RawPairs } from "../../../src/client/raw/pairs.js";
 import { RawRequests } from "../../../src/client/raw/requests.js";
 import type { CommandName } from "../../../src/client/rpc/commands.js";
 import type { kvrpcpb } from "../../../src/pb/index.js";
 
-export class SimRawClient extends RawOperations<TextForm> {
+export class SimRawClient extends PairOperations<TextForm> {
   constructor(ports: ClientPorts<number>, config: Partial<RawClientOptions>) {
     const options = { ...RAW_CLIENT_DEFAULTS, pdEndpoints: [], ...config };
     const { signal: closing } = new AbortController();
     setMaxListeners(0, closing);
-    super(new RawRequests(partsOver(ports, options), options, closing), TEXT);
+    super(new RawPairs(new RawRequests(partsOver(ports, options), options, closing)), TEXT);
   }
 }
 

@@ -31,6 +31,8 @@ import {
 /** The input of a commit. */
 export interface CommitInput {
   readonly startTs: bigint;
+  /** A timestamp from after the caller asked for the commit, if there is one already. */
+  readonly nowTs?: bigint | undefined;
   /** In key order, not empty. */
   readonly mutations: readonly CommitMutation[];
   readonly primary: Uint8Array;
@@ -92,7 +94,7 @@ export class PrewritePhase {
     if (this.progress.mode !== "twoPhase" || expiring !== undefined) {
       // Snapshots that exist already must not see this commit: commit_ts is above all timestamps
       // that were given out so far.
-      const nowTs = await this.#context.timestamp(op);
+      const nowTs = this.#input.nowTs ?? (await this.#context.timestamp(op));
       this.#nowTs = nowTs;
       this.#minCommitTs = nowTs + 1n;
       this.#maxCommitTs = maxCommitTs(nowTs);

@@ -1,12 +1,12 @@
-/** Arguments and results of RawClient only. */
-import type { Bytes, BytesLike, KeyRange, OperationOptions } from "../types.js";
+/** Arguments and results of the calls in operations.ts. */
+import type { Bytes, KeyLike, KeyRange, OperationOptions } from "../types.js";
 
 export interface PutOptions extends OperationOptions {
   /** Whole seconds until the pair expires; 0: never. Missing: never, but increment keeps it. */
   readonly ttlSeconds?: number;
 }
 
-export interface RawPair<B extends BytesLike = Bytes, V = B> {
+export interface RawPair<B extends KeyLike = Bytes, V = B> {
   readonly key: B;
   readonly value: V;
   /** Takes precedence over the ttlSeconds of the call. */
@@ -22,22 +22,28 @@ export interface RangeOptions extends OperationOptions {
 }
 
 /** A range together with the options of the call. */
-export type SummedRange = KeyRange<BytesLike> & RangeOptions;
+export type SummedRange = KeyRange<KeyLike> & RangeOptions;
 
 /** The arguments of a call on a range: an object with the range, or start and end; then options. */
 export type RangeArguments<R extends SummedRange> =
   | [range: R, options?: RangeOptions]
-  | [start: BytesLike, end: BytesLike, options?: RangeOptions];
+  | [start: KeyLike, end: KeyLike, options?: RangeOptions];
 
 /**
  * The same for deletion, where start and end are required: a forgotten one must not delete
  * everything.
  */
 export type DeletedRange = SummedRange &
-  ({ readonly prefix: BytesLike } | { readonly start: BytesLike; readonly end: BytesLike });
+  ({ readonly prefix: KeyLike } | { readonly start: KeyLike; readonly end: KeyLike });
 
 export interface CasResult<V = Uint8Array> {
   readonly swapped: boolean;
+  /** The value that was found; undefined if there was none. */
+  readonly previous: V | undefined;
+}
+
+export interface DeleteResult<V = Uint8Array> {
+  readonly deleted: boolean;
   /** The value that was found; undefined if there was none. */
   readonly previous: V | undefined;
 }

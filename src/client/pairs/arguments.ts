@@ -1,13 +1,13 @@
-/** Arguments of RawClient only: pairs with TTLs, and the ranges of deleteRange and checksum. */
+/** Arguments of the calls in operations.ts: pairs with TTLs, and the ranges of deleteRange and checksum. */
 import { invalidValueText, nearestName, problemOf } from "../../base/index.js";
-import { isBytes, toBytes, toWireKey, toWireRange } from "../arguments.js";
+import { isArrayKey, isBytes, toKeyBytes, toWireKey, toWireRange } from "../arguments.js";
 import type { Coding, Form } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import { TTL_SECONDS } from "../option_kinds.js";
 import { checkOptions, isGiven, joinOptions, type OptionRule } from "../option_rules.js";
 import type { Keyed } from "../region/chunks.js";
-import type { BytesLike } from "../types.js";
+import type { KeyLike } from "../types.js";
 import type { RangeOptions, RawPair, SummedRange } from "./types.js";
 
 /** A pair as requests carry it. */
@@ -23,7 +23,7 @@ export interface WirePair extends Keyed {
  * ever.
  */
 export function toWirePair<F extends Form>(
-  pair: RawPair<BytesLike, F["given"]>,
+  pair: RawPair<KeyLike, F["given"]>,
   index: number,
   mode: KeyMode,
   coding: Coding<F>,
@@ -44,13 +44,13 @@ export function toWirePair<F extends Form>(
 }
 
 const isObject = (given: unknown): given is object =>
-  typeof given === "object" && given !== null && !isBytes(given);
+  typeof given === "object" && given !== null && !isBytes(given) && !isArrayKey(given);
 
 /** Returns the RangeArguments of a call as one object. Throws InvalidArgument. */
 export function rangeCall(
   [first, second, third]: readonly [
-    (BytesLike | SummedRange)?,
-    (BytesLike | RangeOptions)?,
+    (KeyLike | SummedRange)?,
+    (KeyLike | RangeOptions)?,
     RangeOptions?,
   ],
   ...rules: readonly OptionRule[]
@@ -72,7 +72,7 @@ export function rangeCall(
 /** Returns the range to delete. Throws InvalidArgument if its start or end is missing. */
 export function toDeletedRange(mode: KeyMode, range: SummedRange): WireRange {
   const { end, prefix = "", start } = range;
-  const isBounded = toBytes("prefix", prefix).length > 0;
+  const isBounded = toKeyBytes(mode, "prefix", prefix).length > 0;
   if (!isBounded && start === undefined) {
     throw invalidArgument('start is missing, expected a key, or "" for the first one');
   }

@@ -1,16 +1,15 @@
-/** Collects writes of raw pairs, and sends them together. */
+/** Collects writes, and sends them together. */
 import { checkCovered, mapKey, toCoveredKey } from "../arguments.js";
 import type { Coding, Form } from "../coding.js";
 import { checkOptions, NO_RANGE } from "../option_rules.js";
 import type { Keyed } from "../region/chunks.js";
-import type { BytesLike, OperationOptions } from "../types.js";
+import type { KeyLike, OperationOptions } from "../types.js";
 import { toWirePair, type WirePair } from "./arguments.js";
-import type { RawRequests } from "./requests.js";
+import type { PairAccess } from "./access.js";
 import type { PutOptions, RawPair } from "./types.js";
-import { deleteAll, putAll } from "./writes.js";
 
 export class Batch<F extends Form> {
-  readonly #requests: RawRequests;
+  readonly #pairs: PairAccess;
   readonly #coding: Coding<F>;
   readonly #ttlSeconds: number;
   /** By map key: the last write of a key counts. */
@@ -18,10 +17,10 @@ export class Batch<F extends Form> {
   readonly #deletes = new Map<string, Keyed>();
 
   /** Not for applications: batch() of a client returns batches. */
-  constructor(requests: RawRequests, coding: Coding<F>, options: Pick<RawPair, "ttlSeconds">) {
+  constructor(pairs: PairAccess, coding: Coding<F>, options: Pick<RawPair, "ttlSeconds">) {
     checkOptions(options, NO_RANGE);
     this.#ttlSeconds = options.ttlSeconds ?? 0;
-    this.#requests = requests;
+    this.#pairs = pairs;
     this.#coding = coding;
   }
 
@@ -31,10 +30,10 @@ export class Batch<F extends Form> {
   }
 
   /** Adds a pair. */
-  put(key: BytesLike, value: F["given"], options: Pick<RawPair, "ttlSeconds"> = {}): this {
+  put(key: KeyLike, value: F["given"], options: Pick<RawPair, "ttlSeconds"> = {}): this {
     checkOptions(options);
-    const pair = toWirePair({ ...options, key, value }, this.size, this.#mode, this.#coding);
-    checkCovered(this.#mode, [pair.key], options);
+    const pair = toWirePair({ ...options, key, value }, this.size, this.#pairs.mode, this.#coding);
+    checkCovered(this.#pairs.mode, [pair.key], options);
     const name = mapKey(pair.key);
     this.#deletes.delete(name);
     this.#puts.set(name, pair);
@@ -42,9 +41,9 @@ export class Batch<F extends Form> {
   }
 
   /** Adds a deletion. */
-  delete(key: BytesLike, options: OperationOptions = {}): this {
+  delete(key: KeyLike, options: OperationOptions = {}): this {
     checkOptions(options);
-    const wire = toCoveredKey(this.#mode, key, options);
+    const wire = toCoveredKey(this.#pairs.mode, key, options);
     const name = mapKey(wire);
     this.#puts.delete(name);
     this.#deletes.set(name, { key: wire });
@@ -52,29 +51,21 @@ export class Batch<F extends Form> {
   }
 
   /**
-   * Sends all writes, in batches for each region. Not atomic as a whole: after an error some may be
-   * done; then the batch still holds all, and write() may be called again. `ttlSeconds` is for
-   * the pairs that were added without it.
+   * Sends all writes. After open(), they are committed at once or not at all. Raw pairs go in batches
+   * for each region, so after an error some may be done. After an error the batch still holds all, and
+   * write() may be called again. `ttlSeconds` is for the pairs that were added without it.
    */
   async write(options: PutOptions = {}): Promise<void> {
     checkOptions(options);
     const [puts, deletes] = [new Map(this.#puts), new Map(this.#deletes)];
     const keys = [...puts.values(), ...deletes.values()].map(({ key }) => key);
-    checkCovered(this.#mode, keys, options);
+    checkCovered(this.#pairs.mode, keys, options);
     const ttlSeconds = options.ttlSeconds ?? this.#ttlSeconds;
-    const done = await Promise.allSettled([
-      putAll(this.#requests, [...puts.values()], { ...options, ttlSeconds }),
-      deleteAll(this.#requests, [...deletes.values()], options),
-    ]);
-    for (const result of done) if (result.status === "rejected") throw result.reason;
+    await this.#pairs.write([...puts.values()], [...deletes.values()], { ...options, ttlSeconds });
     // What was added meanwhile stays.
     for (const [name, pair] of puts) if (this.#puts.get(name) === pair) this.#puts.delete(name);
     for (const [name, key] of deletes) {
       if (this.#deletes.get(name) === key) this.#deletes.delete(name);
     }
-  }
-
-  get #mode(): RawRequests["parts"]["mode"] {
-    return this.#requests.parts.mode;
   }
 }

@@ -1,0 +1,45 @@
+/**
+ * What the calls of a client need from the pairs that they work on, raw or transactional. Keys are in
+ * the form of requests, arguments are checked already, and results may be parts of answers.
+ */
+import type { KeyMode, WireRange } from "../key_mode.js";
+import type { OptionRule } from "../option_rules.js";
+import type { Keyed } from "../region/chunks.js";
+import type { PagePair, ScanPlan } from "../region/scan.js";
+import type { OperationOptions } from "../types.js";
+import type { WirePair } from "./arguments.js";
+import type { CasResult, PutOptions, RawChecksum } from "./types.js";
+
+/** A change that depends on the present value of a key; undefined stands for no value. */
+export interface Swap {
+  readonly key: Uint8Array;
+  readonly expected: Uint8Array | undefined;
+  readonly value: Uint8Array | undefined;
+}
+
+export interface PairAccess {
+  readonly mode: KeyMode;
+  /** Refuses the options that a read of many keys cannot obey. */
+  readonly readRule: OptionRule;
+  get(key: Uint8Array, options: OperationOptions): Promise<Uint8Array | undefined>;
+  /** Returns the values by map key; missing keys are left out. */
+  batchGet(
+    keys: readonly Uint8Array[],
+    options: OperationOptions,
+  ): Promise<ReadonlyMap<string, Uint8Array>>;
+  put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void>;
+  delete(key: Uint8Array, options: OperationOptions): Promise<void>;
+  /** No key is among both, and none is put twice. Pairs without a TTL get that of `options`. */
+  write(puts: readonly WirePair[], deletes: readonly Keyed[], options: PutOptions): Promise<void>;
+  increment(key: Uint8Array, by: number, options: PutOptions): Promise<number>;
+  swap(swap: Swap, options: PutOptions): Promise<CasResult>;
+  /** Returns the seconds until a key expires; 0: never; undefined: there is no such key. */
+  ttl(key: Uint8Array, options: OperationOptions): Promise<number | undefined>;
+  /** Lets a key expire after `seconds`, or with 0 never. Returns whether there is such a key. */
+  expire(key: Uint8Array, seconds: number, options: OperationOptions): Promise<boolean>;
+  scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): AsyncGenerator<PagePair, void>;
+  /** These three use the first `limit` keys of the range. */
+  deleteRange(range: WireRange, limit: number, options: OperationOptions): Promise<void>;
+  count(range: WireRange, limit: number, options: OperationOptions): Promise<number>;
+  checksum(range: WireRange, limit: number, options: OperationOptions): Promise<RawChecksum>;
+}

@@ -1,0 +1,239 @@
+/**
+ * The calls of a client that need no transaction around them. They check and copy their arguments, and
+ * give their results the form of the view. Whether the pairs are raw or transactional is the matter of
+ * the PairAccess behind them.
+ *
+ * Every call retries temporary failures (see region/backoff.ts), then throws a ClientError. Results are
+ * copies: the caller may keep and change them.
+ */
+import { integerFrom, problemOf } from "../../base/index.js";
+import {
+  checkCovered,
+  limitOf,
+  mapKey,
+  readList,
+  type ScanCall,
+  toCoveredKey,
+  toCoveredKeys,
+  toExpirySeconds,
+  toWireRange,
+} from "../arguments.js";
+import { type BytesForm, type Coding, type Form, pairReader } from "../coding.js";
+import { invalidArgument } from "../errors.js";
+import { checkOptions, FROM_FIRST, NO_TTL_OPTION, WITH_VALUES } from "../option_rules.js";
+import { Scans } from "../scans.js";
+import type { KeyLike, KvPair, OperationOptions } from "../types.js";
+import type { PairAccess, Swap } from "./access.js";
+import { rangeCall, toDeletedRange, toWirePair } from "./arguments.js";
+import { Batch } from "./batch.js";
+import type {
+  CasResult,
+  DeletedRange,
+  DeleteResult,
+  PutOptions,
+  RangeArguments,
+  RawChecksum,
+  RawPair,
+  SummedRange,
+} from "./types.js";
+
+const SAFE_INTEGER = integerFrom(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+
+export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F> {
+  readonly #pairs: PairAccess;
+  readonly #coding: Coding<F>;
+
+  /** Views of one client share its `pairs`. */
+  protected constructor(pairs: PairAccess, coding: Coding<F>) {
+    super(pairs.mode, pairs.readRule);
+    this.#pairs = pairs;
+    this.#coding = coding;
+  }
+
+  /** Returns the value of a key; undefined if there is none. */
+  async get<V extends F["value"] = F["value"]>(
+    key: KeyLike,
+    options: OperationOptions = {},
+  ): Promise<NoInfer<V> | undefined> {
+    checkOptions(options, WITH_VALUES);
+    const wire = this.#key(key, options);
+    return this.#value(await this.#pairs.get(wire, options), wire) as V | undefined;
+  }
+
+  /** Writes a pair. */
+  async put(key: KeyLike, value: F["given"], options: PutOptions = {}): Promise<void> {
+    checkOptions(options);
+    const wire = this.#key(key, options);
+    await this.#pairs.put(wire, this.#coding.bytes("the value", value), options);
+  }
+
+  /** Deletes a key; a missing key is not an error. */
+  async delete(key: KeyLike, options: OperationOptions = {}): Promise<void> {
+    checkOptions(options);
+    await this.#pairs.delete(this.#key(key, options), options);
+  }
+
+  /** Returns one value for each key, in the same order; undefined where there is none. */
+  async batchGet<V extends F["value"] = F["value"]>(
+    keys: readonly KeyLike[],
+    options: OperationOptions = {},
+  ): Promise<(NoInfer<V> | undefined)[]> {
+    checkOptions(options, WITH_VALUES, this.#pairs.readRule);
+    const wires = toCoveredKeys(this.#pairs.mode, keys, options);
+    const found = await this.#pairs.batchGet(wires, options);
+    return wires.map((key) => this.#value(found.get(mapKey(key)), key) as V | undefined);
+  }
+
+  /**
+   * Writes pairs; of two with the same key the later wins. `ttlSeconds` is for the pairs that have none
+   * of their own. After open(), all are written at once or none. Raw pairs are written in batches of
+   * 16 KiB per region: after an error, some may be written.
+   */
+  async batchPut(
+    pairs: readonly RawPair<KeyLike, F["given"]>[],
+    options: PutOptions = {},
+  ): Promise<void> {
+    checkOptions(options);
+    const { mode } = this.#pairs;
+    const all = readList("pairs", pairs, (pair, i) => toWirePair(pair, i, mode, this.#coding));
+    checkCovered(
+      mode,
+      all.map(({ key }) => key),
+      options,
+    );
+    const wires = new Map(all.map((pair) => [mapKey(pair.key), pair]));
+    await this.#pairs.write([...wires.values()], [], options);
+  }
+
+  /** Deletes keys: after open() all at once, while raw keys are not deleted atomically. */
+  async batchDelete(keys: readonly KeyLike[], options: OperationOptions = {}): Promise<void> {
+    checkOptions(options);
+    const deletes = toCoveredKeys(this.#pairs.mode, keys, options).map((key) => ({ key }));
+    await this.#pairs.write([], deletes, options);
+  }
+
+  /** Returns an empty batch of writes: `batch().put("a", 1).delete("b").write()`. */
+  batch(options: Pick<RawPair, "ttlSeconds"> = {}): Batch<F> {
+    return new Batch(this.#pairs, this.#coding, options);
+  }
+
+  /**
+   * Adds `by`, a whole number, to the number that a key holds as decimal text, 0 if it has none;
+   * returns the sum. Atomic, and fast on a hot key. The key keeps its expiry unless `ttlSeconds` is
+   * given. Throws NotANumber.
+   */
+  async increment(key: KeyLike, by = 1, options: PutOptions = {}): Promise<number> {
+    checkOptions(options);
+    const problem = problemOf("by", by, SAFE_INTEGER);
+    if (problem !== undefined) throw invalidArgument(problem);
+    return this.#pairs.increment(this.#key(key, options), by, options);
+  }
+
+  /**
+   * Deletes the keys of `[start, end)`, or those with a prefix, part by part. An empty end is
+   * +inf; it must be given explicitly. With `limit`, deletes the first so many keys. Not atomic
+   * as a whole.
+   */
+  async deleteRange(...given: RangeArguments<DeletedRange>): Promise<void> {
+    const call = rangeCall(given, FROM_FIRST);
+    await this.#pairs.deleteRange(toDeletedRange(this.#pairs.mode, call), limitOf(call), call);
+  }
+
+  /**
+   * Writes `value` if the key's present value is `expected` (undefined: if there is none). After open(),
+   * it is atomic with all other writes. On raw pairs it is atomic with other swaps, and with puts and
+   * deletes of clients that set `atomic`.
+   */
+  async compareAndSwap(
+    key: KeyLike,
+    expected: F["given"] | undefined,
+    value: F["given"],
+    options: PutOptions = {},
+  ): Promise<CasResult<F["value"]>> {
+    checkOptions(options, WITH_VALUES);
+    const swap = {
+      key: this.#key(key, options),
+      value: this.#coding.bytes("the value", value),
+      expected: expected === undefined ? undefined : this.#expected(expected),
+    };
+    return this.#swap(swap, options);
+  }
+
+  /** Deletes a key if its present value is `expected`. It is atomic as compareAndSwap is. */
+  async compareAndDelete(
+    key: KeyLike,
+    expected: F["given"],
+    options: OperationOptions = {},
+  ): Promise<DeleteResult<F["value"]>> {
+    checkOptions(options, WITH_VALUES);
+    const wire = this.#key(key, options);
+    const swap = { key: wire, expected: this.#expected(expected), value: undefined };
+    const { previous, swapped } = await this.#swap(swap, { ...options, ttlSeconds: 0 });
+    return { deleted: swapped, previous };
+  }
+
+  /** Returns the seconds until a key expires, 0 if it never does, undefined if there is no such key. */
+  async ttl(key: KeyLike, options: OperationOptions = {}): Promise<number | undefined> {
+    checkOptions(options);
+    return this.#pairs.ttl(this.#key(key, options), options);
+  }
+
+  /** The same as ttl(), under the name that TiKV's clients give it. */
+  getKeyTtl(key: KeyLike, options: OperationOptions = {}): Promise<number | undefined> {
+    return this.ttl(key, options);
+  }
+
+  /**
+   * Lets a key expire after `seconds`; with null or 0, never. Returns whether there is such a key. It is
+   * atomic as compareAndSwap is.
+   */
+  async expire(
+    key: KeyLike,
+    seconds: number | null,
+    options: OperationOptions = {},
+  ): Promise<boolean> {
+    checkOptions(options, NO_TTL_OPTION);
+    return this.#pairs.expire(this.#key(key, options), toExpirySeconds(seconds), options);
+  }
+
+  /** Returns how many keys a range has, at most `limit`; without a range, how many there are. */
+  async count(...given: RangeArguments<SummedRange> | [range?: SummedRange]): Promise<number> {
+    const call = rangeCall(given, this.#pairs.readRule);
+    return this.#pairs.count(toWireRange(this.#pairs.mode, call), limitOf(call), call);
+  }
+
+  /**
+   * Returns the XOR of the CRC-64 of all pairs in `[start, end)`, or of those with a prefix, with
+   * their count and total bytes. With `limit`, it covers the first so many pairs.
+   */
+  async checksum(...given: RangeArguments<SummedRange>): Promise<RawChecksum> {
+    const call = rangeCall(given, WITH_VALUES, this.#pairs.readRule, FROM_FIRST);
+    return this.#pairs.checksum(toWireRange(this.#pairs.mode, call), limitOf(call), call);
+  }
+
+  protected override async *readPairs(
+    toCall: () => ScanCall,
+  ): AsyncGenerator<KvPair<unknown, F["value"]>, void> {
+    const call = toCall();
+    const pairOf = pairReader(this.#coding, this.#pairs.mode, call);
+    const pairs = this.#pairs.scan(call.plan, call.options, call.reverse);
+    for await (const { key, value } of pairs) yield pairOf(key, value);
+  }
+
+  #key(key: KeyLike, options: OperationOptions): Uint8Array {
+    return toCoveredKey(this.#pairs.mode, key, options);
+  }
+
+  #expected(expected: F["given"]): Uint8Array {
+    return this.#coding.bytes("the expected value", expected);
+  }
+
+  #value(bytes: Uint8Array | undefined, wireKey: Uint8Array): F["value"] | undefined {
+    return bytes && this.#coding.value(bytes, wireKey, this.#pairs.mode);
+  }
+
+  async #swap(swap: Swap, options: PutOptions): Promise<CasResult<F["value"]>> {
+    const { previous, swapped } = await this.#pairs.swap(swap, options);
+    return { swapped, previous: this.#value(previous, swap.key) };
+  }
+}

@@ -1,0 +1,146 @@
+/**
+ * The calls of a client on raw pairs, over any number of regions, against any server that speaks TiKV's
+ * protocol. A put or delete that is retried after a broken connection may be executed twice; a
+ * compare-and-swap is not repeated then and throws Undetermined.
+ */
+import { EMPTY_BYTES } from "../../base/index.js";
+import { toNumberSaturating } from "../../pb/index.js";
+import { mapKey } from "../arguments.js";
+import { refusal } from "../errors.js";
+import type { KeyMode, WireRange } from "../key_mode.js";
+import { NO_SNAPSHOT } from "../option_rules.js";
+import { BATCH_KEYS_MAX } from "../options.js";
+import type { PairAccess, Swap } from "../pairs/access.js";
+import type { WirePair } from "../pairs/arguments.js";
+import type { CasResult, PutOptions, RawChecksum } from "../pairs/types.js";
+import type { Keyed } from "../region/chunks.js";
+import { RELOAD } from "../region/request.js";
+import type { PagePair, ScanPlan } from "../region/scan.js";
+import type { OperationOptions } from "../types.js";
+import { Counters } from "./counters.js";
+import { countRange, deleteRange, sumRange } from "./ranges.js";
+import type { RawRequests } from "./requests.js";
+import { deleteAll, KEY_LIMIT, putAll } from "./writes.js";
+
+export class RawPairs implements PairAccess {
+  readonly mode: KeyMode;
+  readonly readRule = NO_SNAPSHOT;
+  readonly #requests: RawRequests;
+  readonly #counters: Counters;
+
+  constructor(requests: RawRequests) {
+    this.mode = requests.parts.mode;
+    this.#requests = requests;
+    this.#counters = new Counters(requests);
+  }
+
+  async get(key: Uint8Array, options: OperationOptions): Promise<Uint8Array | undefined> {
+    const { cf } = this.#requests.options;
+    const response = await this.#requests.point("RawGet", key, { key, cf }, options);
+    return response.notFound ? undefined : response.value;
+  }
+
+  async batchGet(
+    keys: readonly Uint8Array[],
+    options: OperationOptions,
+  ): Promise<ReadonlyMap<string, Uint8Array>> {
+    const found = new Map<string, Uint8Array>();
+    const { cf } = this.#requests.options;
+    const { sender, sizes } = this.#requests.parts;
+    const limit = { ...KEY_LIMIT, itemsMax: sizes.fit(BATCH_KEYS_MAX) };
+    const all = keys.map((key) => ({ key }));
+    await this.#requests.chunks("RawBatchGet", all, limit, options, async (region, items, op) => {
+      const body = { keys: items.map((item) => item.key), cf };
+      const response = await sender.send(region, "RawBatchGet", body, op);
+      if (response === RELOAD) return RELOAD;
+      let bytes = 0;
+      for (const { error, key, value } of response.pairs) {
+        if (error !== null) throw refusal("RawBatchGet", error.abort || error.retryable);
+        found.set(mapKey(key), value);
+        bytes += key.length + value.length;
+      }
+      sizes.note(items.length, bytes);
+      return response;
+    });
+    return found;
+  }
+
+  async put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void> {
+    const { atomic: forCas, cf } = this.#requests.options;
+    const body = { key, value, cf, ttl: options.ttlSeconds ?? 0, forCas };
+    await this.#requests.point("RawPut", key, body, options);
+  }
+
+  async delete(key: Uint8Array, options: OperationOptions): Promise<void> {
+    const { atomic: forCas, cf } = this.#requests.options;
+    await this.#requests.point("RawDelete", key, { key, cf, forCas }, options);
+  }
+
+  async write(
+    puts: readonly WirePair[],
+    deletes: readonly Keyed[],
+    options: PutOptions,
+  ): Promise<void> {
+    if (deletes.length === 0) return putAll(this.#requests, puts, options);
+    if (puts.length === 0) return deleteAll(this.#requests, deletes, options);
+    const done = await Promise.allSettled([
+      putAll(this.#requests, puts, options),
+      deleteAll(this.#requests, deletes, options),
+    ]);
+    for (const result of done) if (result.status === "rejected") throw result.reason;
+  }
+
+  increment(key: Uint8Array, by: number, options: PutOptions): Promise<number> {
+    return this.#counters.add(key, by, options);
+  }
+
+  async swap({ expected, key, value }: Swap, options: PutOptions): Promise<CasResult> {
+    const body = {
+      key,
+      // A store that does not know the field `delete` then leaves the value as it is.
+      value: value ?? expected ?? EMPTY_BYTES,
+      previousNotExist: expected === undefined,
+      previousValue: expected ?? EMPTY_BYTES,
+      cf: this.#requests.options.cf,
+      ttl: options.ttlSeconds ?? 0,
+      ...(value === undefined && { delete: true }),
+    };
+    const response = await this.#requests.point("RawCompareAndSwap", key, body, options);
+    const previous = response.previousNotExist ? undefined : response.previousValue;
+    return { swapped: response.succeed, previous };
+  }
+
+  async ttl(key: Uint8Array, options: OperationOptions): Promise<number | undefined> {
+    const body = { key, cf: this.#requests.options.cf };
+    const response = await this.#requests.point("RawGetKeyTTL", key, body, options);
+    return response.notFound ? undefined : toNumberSaturating(response.ttl);
+  }
+
+  /** The protocol has no command for this: swaps the value for itself, with the new TTL. */
+  async expire(key: Uint8Array, ttlSeconds: number, options: OperationOptions): Promise<boolean> {
+    const op = this.#requests.op(options);
+    for (let value = await this.get(key, options); value !== undefined; ) {
+      const step = { ...options, ttlSeconds, timeoutMs: op.leftMs() };
+      const { previous, swapped } = await this.swap({ key, expected: value, value }, step);
+      if (swapped) return true;
+      value = previous;
+    }
+    return false;
+  }
+
+  scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): AsyncGenerator<PagePair, void> {
+    return this.#requests.scan(plan, options, reverse);
+  }
+
+  deleteRange(range: WireRange, limit: number, options: OperationOptions): Promise<void> {
+    return deleteRange(this.#requests, range, limit, options);
+  }
+
+  count(range: WireRange, limit: number, options: OperationOptions): Promise<number> {
+    return countRange(this.#requests, range, limit, options);
+  }
+
+  checksum(range: WireRange, limit: number, options: OperationOptions): Promise<RawChecksum> {
+    return sumRange(this.#requests, range, limit, options);
+  }
+}

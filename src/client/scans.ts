@@ -1,0 +1,63 @@
+/** The public scans, which clients, transactions and snapshots share. */
+import type { KeyPart } from "../codec/index.js";
+import { type ScanArguments, type ScanCall, scanCaller } from "./arguments.js";
+import type { Form } from "./coding.js";
+import type { KeyMode } from "./key_mode.js";
+import type { OptionRule } from "./option_rules.js";
+import type { BytesLike, KvPair, Scan, ScanOptions } from "./types.js";
+
+type BytesScanArguments = [range?: ScanOptions<BytesLike>, options?: ScanOptions<BytesLike>];
+
+export abstract class Scans<F extends Form> {
+  readonly #mode: KeyMode;
+  readonly #rule: OptionRule;
+
+  /** `rule` refuses options that ask for another way to read. */
+  constructor(mode: KeyMode, rule: OptionRule) {
+    this.#mode = mode;
+    this.#rule = rule;
+  }
+
+  /** Yields the pairs of a scan in the form of the view. `toCall` throws if its arguments are invalid. */
+  protected abstract readPairs(
+    toCall: () => ScanCall,
+  ): AsyncGenerator<KvPair<unknown, F["value"]>, void>;
+
+  /**
+   * Yields the pairs of `[start, end)`, or those with a prefix, in key order. Pages are read as they are
+   * needed; a transaction's own writes after the first page may be missed. After open(), keys that are
+   * arrays come as arrays unless the range is given in bytes: name their type as `K` if it has some.
+   */
+  scan<V extends F["value"] = F["value"], K = F["key"]>(
+    ...given: BytesScanArguments
+  ): Scan<NoInfer<K>, NoInfer<V>>;
+  /** The same for a range that is given by arrays. Its keys come as arrays. */
+  scan<V extends F["value"] = F["value"], K = KeyPart[]>(
+    ...given: ScanArguments
+  ): Scan<NoInfer<K>, NoInfer<V>>;
+  scan(...given: ScanArguments): Scan<unknown, F["value"]> {
+    return this.#scan(given, false);
+  }
+
+  /** As scan() with `reverse`: from the last pair to the first. */
+  reverseScan<V extends F["value"] = F["value"], K = F["key"]>(
+    ...given: BytesScanArguments
+  ): Scan<NoInfer<K>, NoInfer<V>>;
+  /** As scan() with `reverse`: from the last pair to the first. */
+  reverseScan<V extends F["value"] = F["value"], K = KeyPart[]>(
+    ...given: ScanArguments
+  ): Scan<NoInfer<K>, NoInfer<V>>;
+  reverseScan(...given: ScanArguments): Scan<unknown, F["value"]> {
+    return this.#scan(given, true);
+  }
+
+  #scan(given: ScanArguments, isReverseScan: boolean): Scan<unknown, F["value"]> {
+    const pairs = this.readPairs(scanCaller(this.#mode, given, this.#rule, isReverseScan));
+    const toArray = async (): Promise<KvPair<unknown, F["value"]>[]> => {
+      const all = [];
+      for await (const pair of pairs) all.push(pair);
+      return all;
+    };
+    return Object.assign(pairs, { toArray });
+  }
+}

@@ -1,0 +1,224 @@
+/**
+ * The calls of a client on transactional pairs, as open() makes them: each read is one snapshot, and each
+ * write is one transaction (writer.ts).
+ */
+import { equalBytes, nextKey } from "../../../base/index.js";
+import { TS_MAX } from "../../../codec/index.js";
+import type { KeyMode, WireRange } from "../../key_mode.js";
+import type { OptionRule } from "../../option_rules.js";
+import type { PairAccess, Swap } from "../../pairs/access.js";
+import type { WirePair } from "../../pairs/arguments.js";
+import type { CasResult, PutOptions, RawChecksum } from "../../pairs/types.js";
+import type { Backoffer } from "../../region/backoff.js";
+import type { Keyed } from "../../region/chunks.js";
+import { type PagePair, type ScanPlan, scanBackward, scanForward } from "../../region/scan.js";
+import { traced } from "../../spans.js";
+import type { OperationOptions } from "../../types.js";
+import type { TxnClientContext } from "../context.js";
+import { expiryAfter } from "../expiry.js";
+import type { LockResolver } from "../lock/resolver.js";
+import { SnapshotReader } from "../snapshot_reader.js";
+import { TxnCounters } from "./counters.js";
+import { SingleWriter, type WriteWork } from "./writer.js";
+
+/** Keys of a range that one request asks for, and that one transaction deletes. */
+const KEYS_AT_ONCE = 1024;
+
+export class TxnPairs implements PairAccess {
+  readonly mode: KeyMode;
+  /** A snapshot that is taken for the call satisfies both kinds of isolation. */
+  readonly readRule: OptionRule = () => undefined;
+  readonly #context: TxnClientContext;
+  readonly #resolver: LockResolver;
+  readonly #writer: SingleWriter;
+  readonly #counters: TxnCounters;
+
+  constructor(context: TxnClientContext, resolver: LockResolver) {
+    this.mode = context.parts.mode;
+    this.#context = context;
+    this.#resolver = resolver;
+    this.#writer = new SingleWriter(context, resolver);
+    this.#counters = new TxnCounters(this.#writer);
+  }
+
+  /** One key needs no timestamp: a read at the largest one finds the newest commit, as in TiDB. */
+  get(key: Uint8Array, options: OperationOptions): Promise<Uint8Array | undefined> {
+    const reader = new SnapshotReader(TS_MAX, this.#context, this.#resolver);
+    return this.#traced("Get", () => reader.get(key, this.#context.newOp(options)));
+  }
+
+  batchGet(
+    keys: readonly Uint8Array[],
+    options: OperationOptions,
+  ): Promise<ReadonlyMap<string, Uint8Array>> {
+    return this.#read("BatchGet", options, (reader, op) => reader.batchGet(keys, op));
+  }
+
+  put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void> {
+    return this.#writeAll("Put", [{ key, value, ttl: undefined }], [], options);
+  }
+
+  delete(key: Uint8Array, options: OperationOptions): Promise<void> {
+    return this.#writeAll("Delete", [], [{ key }], options);
+  }
+
+  write(puts: readonly WirePair[], deletes: readonly Keyed[], options: PutOptions): Promise<void> {
+    return this.#writeAll("Batch", puts, deletes, options);
+  }
+
+  increment(key: Uint8Array, by: number, options: PutOptions): Promise<number> {
+    return this.#traced("Increment", () => this.#counters.add(key, by, options));
+  }
+
+  swap({ expected, key, value }: Swap, options: PutOptions): Promise<CasResult> {
+    const expiry = expiryAfter(options.ttlSeconds);
+    return this.#write("CompareAndSwap", [key], options, async (txn) => {
+      const previous = (await txn.entryForUpdate(key))?.value;
+      const swapped = previous && expected ? equalBytes(previous, expected) : previous === expected;
+      if (swapped) await (value ? txn.put(key, value, {}, expiry) : txn.delete(key, {}));
+      return { result: { swapped, previous }, isChanged: swapped };
+    });
+  }
+
+  ttl(key: Uint8Array, options: OperationOptions): Promise<number | undefined> {
+    return this.#read("Get", options, async (reader, op) => {
+      const entry = await reader.getEntry(key, op);
+      return entry && reader.secondsLeft(entry.expiry, op);
+    });
+  }
+
+  expire(key: Uint8Array, seconds: number, options: OperationOptions): Promise<boolean> {
+    return this.#write("Expire", [key], options, async (txn) => {
+      const exists = await txn.expire(key, expiryAfter(seconds), {});
+      return { result: exists, isChanged: exists };
+    });
+  }
+
+  scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): AsyncGenerator<PagePair, void> {
+    const { spans } = this.#context.parts;
+    const pairs = this.#scan(plan, reverse, () => this.#context.newOp(options));
+    return spans === undefined ? pairs : spans.over("Scan", pairs);
+  }
+
+  /** Deletes the keys that it finds, in one transaction for each KEYS_AT_ONCE of them. */
+  deleteRange(range: WireRange, limit: number, options: OperationOptions): Promise<void> {
+    return this.#traced("DeleteRange", async () => {
+      const op = this.#context.newOp(options);
+      let { start } = range;
+      for (let left = limit; left > 0; left -= KEYS_AT_ONCE) {
+        const most = Math.min(left, KEYS_AT_ONCE);
+        const keys: Keyed[] = [];
+        for await (const { key } of this.#first({ start, end: range.end }, most, true, op)) {
+          keys.push({ key });
+        }
+        await this.write([], keys, { ...options, timeoutMs: op.leftMs() });
+        const last = keys[most - 1];
+        if (last === undefined) return;
+        start = nextKey(last.key);
+      }
+    });
+  }
+
+  count(range: WireRange, limit: number, options: OperationOptions): Promise<number> {
+    return this.#traced("Count", async () => {
+      let count = 0;
+      for await (const _ of this.#first(range, limit, true, this.#context.newOp(options))) count++;
+      return count;
+    });
+  }
+
+  /** Stores sum only raw pairs, so the client reads these and sums them in the same way. */
+  checksum(range: WireRange, limit: number, options: OperationOptions): Promise<RawChecksum> {
+    return this.#traced("Checksum", async () => {
+      const op = this.#context.newOp(options);
+      const { crc64 } = await import("../../../kernel/index.js");
+      const sum = { checksum: 0n, totalKvs: 0n, totalBytes: 0n };
+      for await (const { key, value } of this.#first(range, limit, false, op)) {
+        sum.checksum ^= crc64(key, value);
+        sum.totalKvs++;
+        sum.totalBytes += BigInt(key.length + value.length);
+      }
+      return sum;
+    });
+  }
+
+  /** Refuses new writes, and waits for those that have begun, at most closeTimeoutMs. */
+  close(): Promise<void> {
+    return this.#writer.close();
+  }
+
+  #traced<T>(operation: string, run: () => Promise<T>): Promise<T> {
+    return traced(this.#context.parts.spans, operation, run);
+  }
+
+  /** Returns a reader at a new timestamp, which GC does not pass until `release`. */
+  async #snapshot(op: Backoffer): Promise<{ reader: SnapshotReader; release: () => void }> {
+    const ts = await this.#context.timestamp(op);
+    const reader = new SnapshotReader(ts, this.#context, this.#resolver);
+    return { reader, release: this.#context.gcHold.add(reader, ts) };
+  }
+
+  #read<T>(
+    operation: string,
+    options: OperationOptions,
+    read: (reader: SnapshotReader, op: Backoffer) => Promise<T>,
+  ): Promise<T> {
+    return this.#traced(operation, async () => {
+      const op = this.#context.newOp(options);
+      const { reader, release } = await this.#snapshot(op);
+      return read(reader, op).finally(release);
+    });
+  }
+
+  async *#scan(
+    plan: ScanPlan,
+    reverse: boolean,
+    newOp: () => Backoffer,
+  ): AsyncGenerator<PagePair, void> {
+    const { reader, release } = await this.#snapshot(newOp());
+    try {
+      const deps = reader.scanDeps(plan.keyOnly, reverse, newOp);
+      yield* reverse ? scanBackward(plan, deps) : scanForward(plan, deps);
+    } finally {
+      release();
+    }
+  }
+
+  /** Yields the first `limit` pairs of a range. All its pages share the time of `op`. */
+  #first(
+    range: WireRange,
+    limit: number,
+    keyOnly: boolean,
+    op: Backoffer,
+  ): AsyncGenerator<PagePair, void> {
+    return this.#scan({ range, limit, keyOnly, pageSize: KEYS_AT_ONCE }, false, () => op.fork());
+  }
+
+  #write<T>(
+    operation: string,
+    keys: readonly Uint8Array[],
+    options: OperationOptions,
+    work: WriteWork<T>,
+  ): Promise<T> {
+    for (const key of keys) this.#counters.endRound(key);
+    return this.#traced(operation, () => this.#writer.run(keys, options, work));
+  }
+
+  async #writeAll(
+    operation: string,
+    puts: readonly WirePair[],
+    deletes: readonly Keyed[],
+    options: PutOptions,
+  ): Promise<void> {
+    const keys = [...puts, ...deletes].map(({ key }) => key);
+    if (keys.length === 0) return this.#context.newOp(options).check();
+    const { ttlSeconds } = options;
+    return this.#write(operation, keys, options, async (txn) => {
+      for (const { key, ttl, value } of puts) {
+        await txn.put(key, value, {}, expiryAfter(ttl ?? ttlSeconds));
+      }
+      for (const { key } of deletes) await txn.delete(key, {});
+      return { result: undefined, isChanged: true };
+    });
+  }
+}

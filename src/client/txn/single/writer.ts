@@ -1,0 +1,114 @@
+/**
+ * Runs a single write of a client as a transaction of its own, until it is committed. The first attempt
+ * is optimistic, and takes one timestamp and one request if the keys share a region. After a conflict the
+ * write locks its keys first and waits for them in the store's queue, so it cannot lose for ever.
+ *
+ * Invariant: an attempt is repeated only if it is known not to be committed. Otherwise the caller gets
+ * CommitUndetermined.
+ */
+import { compareBytes } from "../../../base/index.js";
+import { beforeEnd } from "../../connect.js";
+import { ClientError } from "../../errors.js";
+import type { Backoffer } from "../../region/backoff.js";
+import type { OperationOptions } from "../../types.js";
+import type { TxnClientContext } from "../context.js";
+import { isRetryable } from "../errors.js";
+import type { LockResolver } from "../lock/resolver.js";
+import { OpenTransaction } from "../open_transaction.js";
+import type { BeginOptions } from "../options.js";
+import { KeyTurns } from "./key_turns.js";
+
+/** The result of a write's work. Unless `isChanged`, nothing is committed. */
+export interface Worked<T> {
+  readonly result: T;
+  readonly isChanged: boolean;
+}
+
+/** Reads and writes in `txn`, whose keys are locked if it is pessimistic. It may run several times. */
+export type WriteWork<T> = (txn: OpenTransaction) => Promise<Worked<T>>;
+
+export class SingleWriter {
+  readonly #context: TxnClientContext;
+  readonly #resolver: LockResolver;
+  readonly #turns = new KeyTurns();
+  #pending = 0;
+  #isClosing = false;
+
+  constructor(context: TxnClientContext, resolver: LockResolver) {
+    this.#context = context;
+    this.#resolver = resolver;
+  }
+
+  /** Runs `work`, which writes no other keys than `keys`, and commits it. */
+  async run<T>(
+    keys: readonly Uint8Array[],
+    given: OperationOptions & BeginOptions,
+    work: WriteWork<T>,
+  ): Promise<T> {
+    // A copy: the caller may change its object while the write waits.
+    const options = { ...given };
+    const op = this.#context.newOp(options);
+    this.admit(this.#pending);
+    const turn = this.#turns.enter(keys);
+    this.#pending++;
+    try {
+      if (turn.ready !== undefined) await beforeEnd(op, this.#context.parts.time, turn.ready);
+      for (let pessimistic = options.pessimistic ?? false; ; pessimistic = true) {
+        try {
+          return await this.#attempt(keys, { ...options, pessimistic }, work, op);
+        } catch (error) {
+          if (!isRetryable(error)) throw error;
+          const reason = (error as ClientError).withoutRemedy;
+          // Locks lose too, in a deadlock; the pause lets the other transaction get ahead.
+          if (pessimistic) await op.wait("txnLockFast", reason);
+          else op.note(reason);
+        }
+      }
+    } finally {
+      this.#pending--;
+      turn.leave();
+    }
+  }
+
+  /** Throws Closed, or TooManyPending if no write may join `waiting` others. */
+  admit(waiting: number): void {
+    if (this.#isClosing) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
+    const { pendingMax } = this.#context.options;
+    if (waiting < pendingMax) return;
+    const text = `${pendingMax} writes wait already (pendingMax)`;
+    throw new ClientError("RUTILE:Client:TooManyPending", text);
+  }
+
+  /** Refuses new writes, and waits for those that have begun, at most closeTimeoutMs. */
+  async close(): Promise<void> {
+    this.#isClosing = true;
+    if (this.#pending === 0) return;
+    const { options, parts } = this.#context;
+    const over = new AbortController();
+    await Promise.race([this.#turns.idle(), parts.time.sleep(options.closeTimeoutMs, [over.signal])]);
+    over.abort();
+  }
+
+  async #attempt<T>(
+    keys: readonly Uint8Array[],
+    options: BeginOptions,
+    work: WriteWork<T>,
+    op: Backoffer,
+  ): Promise<T> {
+    op.check();
+    const startTs = await this.#context.timestamp(op);
+    const timeoutMs = op.leftMs();
+    const lockWaitMs = options.lockWaitMs ?? timeoutMs;
+    const own = { ...options, isolation: "snapshot", timeoutMs, lockWaitMs } as const;
+    const txn = new OpenTransaction(startTs, own, this.#context, this.#resolver);
+    try {
+      // In key order, so that single writes seldom deadlock each other.
+      if (txn.isPessimistic) await txn.lockKeys(keys.toSorted(compareBytes), {});
+      const { isChanged, result } = await work(txn);
+      if (isChanged) await txn.commit({ timeoutMs: op.leftMs() }, !txn.isPessimistic);
+      return result;
+    } finally {
+      await txn.rollback();
+    }
+  }
+}

@@ -1,0 +1,31 @@
+/** A configuration that a program gives as an object, with the keys of the file. */
+import { err, nearestName, ok, type Result } from "../base/index.js";
+import { type Loaded, loadConfig, START_FIELDS } from "./roles.js";
+import type { FlagValue } from "./validate.js";
+
+type GivenValue = string | number | boolean | readonly string[];
+
+function withNearest(key: string, known: readonly string[]): string {
+  const near = nearestName(key, known);
+  return near === undefined ? key : `${key} (did you mean ${near}?)`;
+}
+
+function toml(value: GivenValue): FlagValue["value"] {
+  return typeof value === "number" && Number.isInteger(value) ? BigInt(value) : value;
+}
+
+/** Returns the configuration of PD and a store, or a text that lists all problems. */
+export function loadProgramKeys(
+  keys: Readonly<Record<string, GivenValue>>,
+  moreFlags: readonly FlagValue[] = [],
+): Result<Loaded<"start">, string> {
+  const given = Object.entries(keys);
+  const known = Object.keys(START_FIELDS);
+  const unknown = given
+    .filter(([key]) => !known.includes(key))
+    .map(([key]) => withNearest(key, known));
+  if (unknown.length > 0) return err(`unknown keys: ${unknown.join(", ")}`);
+  const flags = given.map(([key, value]) => ({ flag: "config", key, value: toml(value) }));
+  const loaded = loadConfig("start", undefined, [...flags, ...moreFlags]);
+  return loaded.ok ? ok(loaded.config) : err(loaded.problems.map(({ text }) => text).join("; "));
+}

@@ -1,0 +1,160 @@
+/**
+ * PD and a store inside a program that has called open() with a path. They are those of `rutile start`,
+ * on the same directory, but they have no port and leave the process alone: no signal handlers, no
+ * output, no exit.
+ */
+import { setMaxListeners } from "node:events";
+import { existsSync, realpathSync } from "node:fs";
+import { join } from "node:path";
+import { errorMessage, type Logger, TikvError } from "../base/index.js";
+import { type Loaded, loadProgramKeys, startDirs } from "../config/index.js";
+import { PdClient } from "../pd_client/index.js";
+import { newInProcessAddress } from "../tls/index.js";
+import type { RootLogger } from "./log/logger.js";
+import { startPdNode } from "./pd_node.js";
+import { type Environment, memberEnvironment } from "./process/environment.js";
+import { checkDataDir } from "./process/startup_checks.js";
+import { ENGINE_DIR, startTikvNode, type TikvNode } from "./tikv_node.js";
+
+export interface EmbeddedNode {
+  /** host:port of PD, which works in this process only. */
+  readonly pdAddress: string;
+  readonly keyMode: TikvNode["keyMode"];
+  /** Fires with the cause when the node has failed, as after an error of the disk. It stops then. */
+  readonly failed: AbortSignal;
+  /** Resolves when the directory is free again. Idempotent. */
+  stop(): Promise<void>;
+}
+
+/** Keys for ports, for other processes and for other directories. */
+const NOT_EMBEDDED =
+  /^(security\.(ca|cert|key)-path|etcd\.|pd\.endpoints|(storage\.)?data-dir|(advertise-)?client-urls|server\.(advertise-)?(status-)?addr)/;
+
+function invalid(text: string): TikvError {
+  return new TikvError("RUTILE:Client:InvalidArgument", text);
+}
+
+/** Returns the configuration with these keys of the file. Throws InvalidArgument. */
+export function embeddedConfig(keys: Parameters<typeof loadProgramKeys>[0]): Loaded<"start"> {
+  const foreign = Object.keys(keys).find((key) => NOT_EMBEDDED.test(key));
+  if (foreign !== undefined) {
+    throw invalid(`config: ${foreign} is for a server; leave it out, or use rutile start`);
+  }
+  const loaded = loadProgramKeys(keys);
+  if (loaded.ok) return loaded.value;
+  throw invalid(`config: ${loaded.error}`);
+}
+
+/** Creates a directory if it is missing, and returns the one path that all its names lead to. */
+export function embeddedDir(path: string): string {
+  try {
+    checkDataDir(path);
+  } catch (error) {
+    throw forProgram(error, path);
+  }
+  return realpathSync(path);
+}
+
+/**
+ * Starts a node on `dir`; "" is in memory. Throws TikvError, and then nothing stays open.
+ */
+export async function startEmbedded(
+  dir: string,
+  config: Loaded<"start">,
+  logger: Logger,
+): Promise<EmbeddedNode> {
+  const failure = new AbortController();
+  // Each client listens.
+  setMaxListeners(0, failure.signal);
+  const graceMs = config.values["server.graceful-shutdown-timeout"];
+  const env = memberEnvironment(rootOver(logger), graceMs, (error) => {
+    logger.error("the embedded store has failed, and stops", { dir }, error);
+    failure.abort(error);
+    void env.shutdown.run();
+  });
+  const stop = async (): Promise<void> => void (await env.shutdown.run());
+  try {
+    const isInMemory = dir === "" || config.values["engine.binding"] === "memory";
+    const started = await startRoles(isInMemory ? "" : dir, config, env);
+    return { ...started, failed: failure.signal, stop };
+  } catch (error) {
+    await stop();
+    throw forProgram(failure.signal.reason ?? error, dir);
+  }
+}
+
+async function startRoles(
+  dir: string,
+  config: Loaded<"start">,
+  env: Environment,
+): Promise<Pick<EmbeddedNode, "keyMode" | "pdAddress">> {
+  const dirs = dir === "" ? { pd: "", store: "" } : startDirs(config, dir);
+  if (dir !== "") checkLayout(dir, dirs);
+  const values = {
+    ...config.values,
+    "client-urls": [newInProcessAddress("pd")],
+    "server.addr": newInProcessAddress("store"),
+    "server.status-addr": "",
+  };
+  const { advertisedAddress: pdAddress } = await startPdNode(values, dirs.pd, "the path", env);
+  if (dir !== "") await checkAlone(dir, dirs.store, pdAddress);
+  const store = await startTikvNode(
+    { config: values, given: config.given, dataDir: dirs.store, pdEndpoints: [pdAddress] },
+    env,
+  );
+  if (store.warning !== undefined) env.logger.warn(store.warning);
+  return { pdAddress, keyMode: store.keyMode };
+}
+
+function openUrlAdvice(command: string): string {
+  return `serve it with ${command}, and open "rutile://127.0.0.1:2379"`;
+}
+
+/** Refuses the directory of a single store or PD: a second cluster would arise inside it. */
+function checkLayout(dir: string, dirs: { readonly pd: string }): void {
+  const isOfMember = [join(ENGINE_DIR, "CURRENT"), "CURRENT"].some((name) =>
+    existsSync(join(dir, name)),
+  );
+  if (!isOfMember || existsSync(dirs.pd)) return;
+  const what = `${dir} holds the data of one store, of one PD, or of another program`;
+  throw invalid(`${what}; open the directory that has pd and store in it, or an empty one`);
+}
+
+/** Refuses a cluster with other stores: they cannot reach this one, so writes would wait for ever. */
+async function checkAlone(dir: string, storeDir: string, pdAddress: string): Promise<void> {
+  const pd = new PdClient({ endpoints: [pdAddress] });
+  // A PD without a cluster refuses the question.
+  const reply = await pd.getAllStores().finally(() => pd.close());
+  const count = reply.ok ? reply.value.filter(({ removed }) => !removed).length : 0;
+  if (count <= (existsSync(join(storeDir, ENGINE_DIR)) ? 1 : 0)) return;
+  const what = `the cluster of ${dir} has stores in other directories, and a path opens only one`;
+  throw invalid(`${what}; ${openUrlAdvice("the commands that made it, such as rutile up")}`);
+}
+
+/** Replaces advice about the flags of a server by what a program can do. */
+function forProgram(error: unknown, dir: string): unknown {
+  if (!(error instanceof TikvError)) return error;
+  const message = errorMessage(error);
+  if (error.code === "RUTILE:Engine:Locked") {
+    const holder = / is open in (process \d+)/.exec(message)?.[1] ?? "another process or thread";
+    const share = openUrlAdvice(`rutile start --data-dir ${dir}`);
+    const text = `${dir} is open in ${holder}, and only one can have it. To share it, ${share} in each program`;
+    return new TikvError(error.code, text, { cause: error });
+  }
+  if (!message.includes("another --data-dir")) return error;
+  const text = message.replace("another --data-dir", "another path");
+  return new TikvError(error.code, text, { cause: error });
+}
+
+/** The level and the file of the log belong to the program. */
+function rootOver(logger: Logger): RootLogger {
+  return {
+    debug: (...line) => logger.debug(...line),
+    info: (...line) => logger.info(...line),
+    warn: (...line) => logger.warn(...line),
+    error: (...line) => logger.error(...line),
+    child: (fields) => logger.child(fields),
+    setLevel: () => undefined,
+    reopen: () => undefined,
+  };
+}

@@ -1,0 +1,27 @@
+/** open(): the client of connect() with transactional keys only, on a cluster or on a directory. */
+import { invalidValueText } from "../base/index.js";
+import type { Client } from "../client/index.js";
+import { connectTransactional, invalidArgument } from "../client/internal.js";
+import { type OpenOptions, type OpenTarget, placeOf } from "./target.js";
+
+/**
+ * Returns a client whose keys are all transactional: single calls, batches and transactions see each
+ * other. A path runs the store inside this process, on the directory that `rutile start --data-dir`
+ * serves; ":memory:" does so without a disk; "rutile://host:2379" connects to a cluster. The client keeps
+ * the process alive until close().
+ */
+export async function open(target: OpenTarget, options: OpenOptions = {}): Promise<Client> {
+  const place = placeOf(target);
+  if (typeof options !== "object" || options === null) {
+    throw invalidArgument(invalidValueText("the options", options, "an object"));
+  }
+  const { config = {}, ...ofClient } = options;
+  if (typeof config !== "object" || config === null || Array.isArray(config)) {
+    const expected = 'an object such as { "gc.life-time": "1h" }';
+    throw invalidArgument(invalidValueText("config", config, expected));
+  }
+  if ("cluster" in place) return connectTransactional(place.cluster, ofClient);
+  // Loaded here, so that a program that opens only clusters loads no server.
+  const { openEmbedded } = await import("./embedded.js");
+  return openEmbedded(place.path, config, ofClient);
+}
