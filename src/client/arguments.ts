@@ -10,14 +10,26 @@ import {
   keyInRange,
   prefixNext,
 } from "../base/index.js";
-import { arrayPrefixRange, encodeArrayKey, KEY_BIGINT_BOUND, type KeyPart } from "../codec/index.js";
+import {
+  arrayPrefixRange,
+  encodeArrayKey,
+  KEY_BIGINT_BOUND,
+  type KeyPart,
+} from "../codec/index.js";
 import { invalidArgument } from "./errors.js";
 import type { KeyMode, WireRange } from "./key_mode.js";
 import { type CallOptions, TTL_SECONDS } from "./option_kinds.js";
 import { checkOptions, isGiven, joinOptions, type OptionRule } from "./option_rules.js";
 import { KEY_SIZE_MAX_BYTES, SCAN_PAGE_DEFAULT } from "./options.js";
 import type { ScanPlan } from "./region/scan.js";
-import type { ArrayKey, BytesLike, KeyLike, KeyRange, OperationOptions, ScanOptions } from "./types.js";
+import type {
+  ArrayKey,
+  BytesLike,
+  KeyLike,
+  KeyRange,
+  OperationOptions,
+  ScanOptions,
+} from "./types.js";
 
 const BYTES = "text or bytes (a string, a Buffer, any view or ArrayBuffer)";
 
@@ -206,7 +218,12 @@ export interface ScanCall {
 /** The arguments of a scan: one object with range and options, or one for each. */
 export type ScanArguments = [range?: ScanOptions<KeyLike>, options?: ScanOptions<KeyLike>];
 
-function toScanCall(mode: KeyMode, [range = {}, more]: ScanArguments, rule: OptionRule, isReverseScan: boolean): ScanCall {
+function toScanCall(
+  mode: KeyMode,
+  [range = {}, more]: ScanArguments,
+  rule: OptionRule,
+  isReverseScan: boolean,
+): ScanCall {
   const options = joinOptions(range, more);
   checkOptions(options, rule);
   if (isReverseScan && options.reverse === false) {
@@ -227,7 +244,12 @@ function toScanCall(mode: KeyMode, [range = {}, more]: ScanArguments, rule: Opti
  * returned throws if they are invalid, so that the error reaches the code that reads the first
  * pair.
  */
-export function scanCaller(mode: KeyMode, given: ScanArguments, rule: OptionRule, isReverseScan = false): () => ScanCall {
+export function scanCaller(
+  mode: KeyMode,
+  given: ScanArguments,
+  rule: OptionRule,
+  isReverseScan = false,
+): () => ScanCall {
   try {
     const call = toScanCall(mode, given, rule, isReverseScan);
     return () => call;

@@ -10,9 +10,7 @@ export {
 export type { ClientPorts } from "./connect.js";
 export { ClientError } from "./errors.js";
 export type { ApiVersionName, ApiVersionOption, RawClientOptions } from "./options.js";
-export type { ClientPd, ClientTime, StoreRpc } from "./ports.js";
 export type { Batch } from "./pairs/batch.js";
-export { RawClient, type RawClientConfig } from "./raw/client.js";
 export type {
   CasResult,
   DeletedRange,
@@ -23,9 +21,21 @@ export type {
   RawPair,
   SummedRange,
 } from "./pairs/types.js";
+export type { ClientPd, ClientTime, StoreRpc } from "./ports.js";
+export { RawClient, type RawClientConfig } from "./raw/client.js";
 export type { ConnectOptions, ConnectTarget } from "./setup/connect_options.js";
 export type { AnyLogger } from "./setup/logger.js";
 export { connect } from "./setup/open.js";
 export type { TlsOptions } from "./tls.js";
 export * from "./txn/index.js";
-export type { ArrayKey, Bytes, BytesLike, KeyLike, KeyRange, KvPair, OperationOptions, Scan, ScanOptions } from "./types.js";
+export type {
+  ArrayKey,
+  Bytes,
+  BytesLike,
+  KeyLike,
+  KeyRange,
+  KvPair,
+  OperationOptions,
+  Scan,
+  ScanOptions,
+} from "./types.js";

@@ -25,10 +25,7 @@ import type { LockKeysOptions, TransactionOptions } from "./txn/options.js";
 import type { KeyLike, ScanOptions } from "./types.js";
 
 /** The options of all calls. */
-export type CallOptions = PutOptions &
-  ScanOptions<KeyLike> &
-  LockKeysOptions &
-  TransactionOptions;
+export type CallOptions = PutOptions & ScanOptions<KeyLike> & LockKeysOptions & TransactionOptions;
 
 /** arguments.ts checks ranges: it knows what a missing key means. */
 const ANYTHING: OptionKind = { expected: "", accepts: () => true };

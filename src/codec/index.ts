@@ -16,9 +16,9 @@ export {
   rangeModeOf,
   ttlEnabled,
 } from "./api_version.js";
-export { hasExpired } from "./expiry.js";
 export * from "./array_key.js";
 export * from "./array_key_text.js";
+export { hasExpired } from "./expiry.js";
 export * from "./key.js";
 export * from "./keys.js";
 export {

@@ -6,7 +6,15 @@ import { type CallOptions, Client, type ClientUnaryCall, Metadata, status } from
 import { err, errorMessage, ok, type Result } from "../base/index.js";
 import { deserializer, type MethodInfo, serializer } from "../pb/index.js";
 import { startDeadline, TIMER_MAX_MS } from "../timers/index.js";
-import { type ClientTls, channelCredentials, dialAddress, dialInProcess, IN_PROCESS_TARGET, isInProcess, type OnSocket } from "../tls/index.js";
+import {
+  type ClientTls,
+  channelCredentials,
+  dialAddress,
+  dialInProcess,
+  IN_PROCESS_TARGET,
+  isInProcess,
+  type OnSocket,
+} from "../tls/index.js";
 
 /** A call that did not get an answer. `status` is gRPC's number. */
 export interface CallFailure {

@@ -57,7 +57,9 @@ interface SubchannelPool {
  * of its own. grpc-js has no option for this; package.json allows only its patch releases.
  */
 export function dialInProcess(channel: Client, address: string): void {
-  const internals = channel.getChannel() as { internalChannel?: { subchannelPool?: SubchannelPool } };
+  const internals = channel.getChannel() as {
+    internalChannel?: { subchannelPool?: SubchannelPool };
+  };
   const pool = internals.internalChannel?.subchannelPool;
   assert(pool !== undefined, "a channel of grpc-js has a subchannelPool");
   const create = pool.getOrCreateSubchannel.bind(pool);

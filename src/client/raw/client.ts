@@ -5,9 +5,9 @@ import { BYTES } from "../coding.js";
 import { type ClientParts, connectParts } from "../connect.js";
 import { clientOptions } from "../option_kinds.js";
 import { type GivenRawOptions, RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../options.js";
+import { PairOperations } from "../pairs/operations.js";
 import { patientPd } from "../patient_pd.js";
 import { type PublishedPd, publishedPd } from "../published_pd.js";
-import { PairOperations } from "../pairs/operations.js";
 import { RawPairs } from "./pairs.js";
 import { RawRequests } from "./requests.js";
 

@@ -128,7 +128,11 @@ export class RawPairs implements PairAccess {
     return false;
   }
 
-  scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): AsyncGenerator<PagePair, void> {
+  scan(
+    plan: ScanPlan,
+    options: OperationOptions,
+    reverse: boolean,
+  ): AsyncGenerator<PagePair, void> {
     return this.#requests.scan(plan, options, reverse);
   }
 

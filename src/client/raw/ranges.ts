@@ -7,11 +7,11 @@ import { kvrpcpb, toBigInt } from "../../pb/index.js";
 import { invalidArgument } from "../errors.js";
 import type { WireRange } from "../key_mode.js";
 import { isDefaultCf } from "../option_rules.js";
+import type { RawChecksum } from "../pairs/types.js";
 import type { Keyed } from "../region/chunks.js";
 import { RELOAD } from "../region/request.js";
 import type { OperationOptions } from "../types.js";
 import type { RawRequests } from "./requests.js";
-import type { RawChecksum } from "../pairs/types.js";
 import { deleteAll } from "./writes.js";
 
 /** Keys that are asked for, and then held, at once. */

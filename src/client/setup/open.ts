@@ -1,14 +1,19 @@
 /** Makes the clients of connect() and open(): finds the cluster, or says soon why there is none. */
 import { setMaxListeners } from "node:events";
 import { errorMessage, TikvError } from "../../base/index.js";
-import { checkNoColumnFamily } from "../option_rules.js";
 import { Client } from "../client.js";
 import { BYTES } from "../coding.js";
 import { assembleParts, type Connection, newBackoffer, openConnection } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import { type KeyMode, keyModeOf } from "../key_mode.js";
 import { clientOptions } from "../option_kinds.js";
-import { type ApiVersionName, type ApiVersionOption, RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../options.js";
+import { checkNoColumnFamily } from "../option_rules.js";
+import {
+  type ApiVersionName,
+  type ApiVersionOption,
+  RAW_CLIENT_DEFAULTS,
+  type RawClientOptions,
+} from "../options.js";
 import { patientPd } from "../patient_pd.js";
 import { publishedPd } from "../published_pd.js";
 import type { RawClient } from "../raw/client.js";
@@ -63,7 +68,9 @@ export function checkedOptions(options: ConnectOptions): TxnClientOptions {
   const { txn } = optionsOf({ ...options, pdEndpoints: [] });
   checkNoColumnFamily(options.cf);
   if (options.pdEndpoints !== undefined) {
-    throw invalidArgument("pdEndpoints: the target is a directory; give the addresses as the target");
+    throw invalidArgument(
+      "pdEndpoints: the target is a directory; give the addresses as the target",
+    );
   }
   checkHasTransactions(txn.apiVersion);
   newBackoffer(txn, REAL_TIME, options.signal ? { signal: options.signal } : {}).check();
@@ -89,11 +96,7 @@ interface Reached {
 }
 
 async function reach(located: Located): Promise<Reached> {
-  const {
-    connectTimeoutMs = CONNECT_TIMEOUT_MS,
-    signal,
-    ...given
-  } = located;
+  const { connectTimeoutMs = CONNECT_TIMEOUT_MS, signal, ...given } = located;
   const { raw, txn } = optionsOf(given);
   const limits = { timeoutMs: connectTimeoutMs, retryBudgetMs: Number.POSITIVE_INFINITY, signal };
   const contact = new Contact(raw.pdEndpoints);

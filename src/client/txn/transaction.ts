@@ -103,11 +103,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    * Makes a key expire `seconds` after the commit; with null or 0, never. Returns whether the key exists.
    * It reads the key as getForUpdate does, and writes its value again.
    */
-  async expire(
-    key: KeyLike,
-    seconds: number | null,
-    options: LockOptions = {},
-  ): Promise<boolean> {
+  async expire(key: KeyLike, seconds: number | null, options: LockOptions = {}): Promise<boolean> {
     checkOptions(options, this.#open.rule, NO_EXPIRY);
     const expiry = expiryAfter(toExpirySeconds(seconds));
     const wire = this.#key(key, options);

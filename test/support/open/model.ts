@@ -1,5 +1,5 @@
 /** Random calls of every method of open()'s client, compared with a sorted list in memory. */
-import { deepStrictEqual as same, ok, rejects } from "node:assert/strict";
+import { ok, rejects, deepStrictEqual as same } from "node:assert/strict";
 import type { Prng } from "../../../src/base/index.js";
 import type { Client, KeyPart, TextForm, Transaction } from "../../../src/open/index.js";
 import { compareArrays } from "./order.js";
@@ -33,7 +33,8 @@ function isIn(key: Key, range: Range): boolean {
     return compareKeys(range.start, key) <= 0 && compareKeys(key, range.end) < 0;
   }
   const { prefix } = range;
-  if (typeof prefix === "string") return prefix === "" || (typeof key === "string" && key.startsWith(prefix));
+  if (typeof prefix === "string")
+    return prefix === "" || (typeof key === "string" && key.startsWith(prefix));
   return typeof key !== "string" && compareArrays(key.slice(0, prefix.length), prefix) === 0;
 }
 
@@ -85,7 +86,10 @@ export class OpenModel {
       },
       batchGet: async () => {
         const keys = this.some(() => this.key());
-        same(await db.batchGet(keys), keys.map((key) => this.find(key)?.value));
+        same(
+          await db.batchGet(keys),
+          keys.map((key) => this.find(key)?.value),
+        );
       },
       delete: async () => {
         const key = this.key();
@@ -122,7 +126,10 @@ export class OpenModel {
         const key = this.key();
         const previous = this.find(key)?.value;
         const expected = this.pick([previous ?? "", this.value()]);
-        same(await db.compareAndDelete(key, expected), { deleted: expected === previous, previous });
+        same(await db.compareAndDelete(key, expected), {
+          deleted: expected === previous,
+          previous,
+        });
         if (expected === previous) this.remove(key);
       },
       expire: async () => {
@@ -212,7 +219,9 @@ export class OpenModel {
   }
 
   private pairs(range: Range): { key: Key; value: string }[] {
-    return this.entries.filter(({ key }) => isIn(key, range)).map(({ key, value }) => ({ key, value }));
+    return this.entries
+      .filter(({ key }) => isIn(key, range))
+      .map(({ key, value }) => ({ key, value }));
   }
 
   private below(bound: number): number {
@@ -252,6 +261,11 @@ export class OpenModel {
 
   private range(): Range {
     const [start, end] = [this.key(), this.key()].sort(compareKeys) as [Key, Key];
-    return this.pick([{ prefix: "" }, { prefix: start }, { prefix: [this.pick(HEADS)] }, { start, end }]);
+    return this.pick([
+      { prefix: "" },
+      { prefix: start },
+      { prefix: [this.pick(HEADS)] },
+      { start, end },
+    ]);
   }
 }

@@ -94,7 +94,11 @@ export class TxnPairs implements PairAccess {
     });
   }
 
-  scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): AsyncGenerator<PagePair, void> {
+  scan(
+    plan: ScanPlan,
+    options: OperationOptions,
+    reverse: boolean,
+  ): AsyncGenerator<PagePair, void> {
     const { spans } = this.#context.parts;
     const pairs = this.#scan(plan, reverse, () => this.#context.newOp(options));
     return spans === undefined ? pairs : spans.over("Scan", pairs);

@@ -85,7 +85,10 @@ export class SingleWriter {
     if (this.#pending === 0) return;
     const { options, parts } = this.#context;
     const over = new AbortController();
-    await Promise.race([this.#turns.idle(), parts.time.sleep(options.closeTimeoutMs, [over.signal])]);
+    await Promise.race([
+      this.#turns.idle(),
+      parts.time.sleep(options.closeTimeoutMs, [over.signal]),
+    ]);
     over.abort();
   }
 

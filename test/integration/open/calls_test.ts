@@ -1,0 +1,292 @@
+/**
+ * The single calls of open(): what they send, how they fare under contention and with lost answers, and
+ * in which form keys come back.
+ *
+ * @seconds 6
+ */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { utf8 } from "../../../src/base/index.js";
+import { Client } from "../../../src/client/client.js";
+import { BYTES } from "../../../src/client/coding.js";
+import { assembleParts, connectParts } from "../../../src/client/connect.js";
+import { keyModeOf } from "../../../src/client/key_mode.js";
+import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../../../src/client/txn/options.js";
+import { Transactions } from "../../../src/client/txn/transactions.js";
+import { CommitUndeterminedError, connect, open, RawClient } from "../../../src/open/index.js";
+import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
+import { eventually } from "../../support/eventually.js";
+import { failure, startTxnCluster, Wire } from "../../support/txn/cluster.js";
+
+let started: Awaited<ReturnType<typeof startTxnCluster>>;
+let db: Client;
+let others: Client[];
+let raw: Client;
+
+test.before(async () => {
+  started = await startTxnCluster({ config: { "storage.api-version": 2 } });
+  const opened = () => open(started.cluster.pdEndpoints, { ...PATIENT, ...NO_DEADLINES });
+  db = await opened();
+  others = await Promise.all([opened(), opened(), opened()]);
+  raw = await connect(started.cluster.pdEndpoints, PATIENT);
+});
+test.after(async () => {
+  await Promise.all([db, raw, ...others].map((client) => client.close()));
+  await started.stop();
+});
+
+/** Runs `body` with a client whose requests pass a wire, and which counts its timestamps. */
+async function onWire(
+  config: Partial<TxnClientOptions>,
+  body: (client: Client, wire: Wire, timestamps: () => number) => Promise<void>,
+): Promise<void> {
+  const { pdEndpoints } = started.cluster;
+  const options = { ...TXN_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints, ...config };
+  const parts = await connectParts({ ...options, apiVersion: "V2" }, "txn");
+  const { pd } = parts;
+  const getTimestamps = pd.getTimestamps.bind(pd);
+  let timestamps = 0;
+  pd.getTimestamps = (count) => {
+    timestamps++;
+    return getTimestamps(count);
+  };
+  const wire = new Wire();
+  const transactions = new Transactions(
+    assembleParts({ ...parts, rpc: wire.over(parts.rpc) }, options),
+    options,
+  );
+  const shared = { transactions, pairs: transactions.newPairs(), admitTransactions: () => {} };
+  const close = () => transactions.close();
+  try {
+    await body(
+      new Client({ ...shared, apiVersion: "V2", pd, close }, BYTES),
+      wire,
+      () => timestamps,
+    );
+  } finally {
+    await close();
+    parts.rpc.close();
+    pd.close();
+  }
+}
+
+test("a get is one request; a blind write is one timestamp and one request", () =>
+  onWire({}, async (client, wire, timestamps) => {
+    await client.get("cost");
+    assert.equal([wire.sent("Get"), timestamps()], [1, 0]);
+    // A store declines to commit in one request if the machine has stalled for seconds.
+    let declined = 0;
+    wire.answer("Prewrite", ({ onePcCommitTs }) => {
+      if (String(onePcCommitTs) === "0") declined++;
+    });
+    await client.put("cost", "1");
+    await client.delete("cost");
+    await client.batch().put("cost/a", "1").delete("cost/b").write();
+    assert.equal(
+      [wire.sent("Get"), wire.sent("Prewrite"), wire.sent("Commit"), timestamps()],
+      [1, 3, declined, 3 + declined],
+    );
+  }));
+
+test("a snapshot does not see a put that is called after it was taken", async () => {
+  for (let i = 0; i < 20; i++) {
+    const snapshot = await db.json.snapshot();
+    await others[0]?.json.put("causal", i);
+    assert.is(await snapshot.get("causal"), i === 0 ? undefined : i - 1);
+    assert.is(await db.json.get("causal"), i);
+    snapshot.close();
+  }
+});
+
+test("blind writes of several clients to the same keys all succeed, and batches stay whole", async () => {
+  const mode = keyModeOf("V2", "txn", 0);
+  await started.cluster.splitAt(mode.toPd(mode.toWire(utf8("hot/m"))));
+  const calls = others.flatMap(({ json }, c) =>
+    Array.from({ length: 12 }, (_, i) => [
+      json.put("hot/k", i),
+      json.delete("hot/k"),
+      json.batch().put("hot/a", [c, i]).put("hot/z", [c, i]).write(),
+      json.batchGet(["hot/a", "hot/z"]).then(([a, z]) => assert.equal(a, z)),
+    ]).flat(),
+  );
+  await Promise.all(calls);
+  const [a, z, k] = await db.json.batchGet<number[]>(["hot/a", "hot/z", "hot/k"]);
+  assert.equal([a?.[1], z, k], [11, a, undefined], "a client's writes of a key keep their order");
+});
+
+test("increments, swaps and transactions on one key lose nothing", async () => {
+  const swapping = async ({ json }: Client): Promise<number> => {
+    for (let seen = await json.get<number>("n"); ; ) {
+      const { previous, swapped } = await json.compareAndSwap("n", seen, (seen ?? 0) + 1);
+      if (swapped) return (seen ?? 0) + 1;
+      seen = previous as number;
+    }
+  };
+  const adding = ({ json }: Client): Promise<number> =>
+    json.transaction(
+      async (txn) => {
+        const sum = ((await txn.getForUpdate<number>("n")) ?? 0) + 1;
+        await txn.put("n", sum);
+        return sum;
+      },
+      { pessimistic: true, lockWaitMs: 300_000 },
+    );
+  const sums = await Promise.all(
+    others.flatMap((client) => [
+      ...Array.from({ length: 200 }, () => client.increment("n")),
+      ...Array.from({ length: 5 }, () => client.increment("n", 1, { timeoutMs: 300_000 })),
+      swapping(client),
+      adding(client),
+    ]),
+  );
+  assert.equal(
+    sums.toSorted((a, b) => a - b),
+    sums.map((_, i) => i + 1),
+  );
+});
+
+test("increments and other writes of a client take effect in the order of their calls", async () => {
+  const { json } = db;
+  const results = [json.increment("order"), json.put("order", 10), json.increment("order")];
+  assert.equal(await Promise.all(results), [1, undefined, 11]);
+});
+
+test("a write waits for a lock, and one that gives up behind it writes nothing", () =>
+  onWire({}, async (client, wire) => {
+    const holder = await db.begin({ pessimistic: true });
+    await holder.put("held", "5");
+    const waiting = client.increment("held");
+    const ending = new AbortController();
+    const aborted = rejection(client.increment("held", 100, { signal: ending.signal }));
+    const late = rejection(client.put("held", "200", { timeoutMs: 1 }));
+    await eventually("a wait in the store's queue", () => wire.sent("PessimisticLock") > 0);
+    assert.is(await client.get("held"), undefined, "a read does not wait");
+    ending.abort();
+    assert.match(await aborted, /^RUTILE:Client:Aborted/);
+    assert.match(await late, /^RUTILE:Client:Timeout/);
+    await holder.commit();
+    assert.equal([await waiting, await client.increment("held")], [6, 7]);
+  }));
+
+test("a write whose answer is lost is said to be undetermined, and is done once", () =>
+  onWire({ retryBudgetMs: 250 }, async (client, wire) => {
+    wire.unanswered.add("Prewrite");
+    const errors = await Promise.all(
+      [client.increment("lost"), client.increment("lost")].map(failure),
+    );
+    for (const error of errors) assert.instance(error, CommitUndeterminedError);
+    // After a stall the store may have declined to commit at once; then the lock expires.
+    assert.is((await db.json.get("lost")) ?? 2, 2);
+  }));
+
+test("a write whose first answer is lost learns its outcome from the second", () =>
+  onWire({}, async (client, wire) => {
+    wire.unanswered.add("Prewrite");
+    wire.before = () => {
+      if (wire.sent("Prewrite") > 1) wire.unanswered.clear();
+    };
+    assert.is(await client.increment("again"), 1);
+    assert.is(await db.json.get("again"), 1);
+  }));
+
+test("writes that wait are bounded", () =>
+  onWire({ pendingMax: 2 }, async (client) => {
+    const ends = await Promise.all(["1", "2", "3"].map((it) => rejection(client.put("many", it))));
+    assert.match(ends.join(), /^resolved,resolved,RUTILE:Client:TooManyPending/);
+  }));
+
+test("a batch that fails writes nothing", async () => {
+  const batch = db
+    .batch()
+    .put("whole/a", "1")
+    .put(`whole/${"z".repeat(9000)}`, "1");
+  assert.match(await rejection(batch.write()), /^KV:Storage:KeyTooLarge/);
+  assert.is(await db.count({ prefix: "whole/" }), 0);
+});
+
+test("a range of more keys than one transaction deletes is counted, summed and deleted", async () => {
+  const pairs = Array.from({ length: 1100 }, (_, i) => ({ key: ["long", i], value: "v" }));
+  await db.batchPut([...pairs, { key: ["longer"], value: "v" }]);
+  assert.is(await db.count({ prefix: ["long"] }), 1100);
+  const sum = (...range: [number, number]) => db.checksum(["long", range[0]], ["long", range[1]]);
+  assert.is(
+    (await sum(0, 7)).checksum ^ (await sum(7, 1100)).checksum,
+    (await sum(0, 1100)).checksum,
+  );
+  await db.deleteRange({ prefix: ["long"] });
+  assert.equal(await db.text.scan({ start: ["long"], end: ["m"] }).toArray(), [
+    { key: ["longer"], value: "v" },
+  ]);
+});
+
+const keysOf = async (scan: { toArray(): Promise<{ key: unknown }[]> }): Promise<unknown[]> =>
+  (await scan.toArray()).map(({ key }) => key);
+
+test("each key comes back in the form in which it was written", async () => {
+  const own = await open(":memory:");
+  const bytes = Uint8Array.of(0x15, 0x01);
+  await own.batchPut(
+    [["a", 1], "&", [false], "'", [true], "k"].map((key) => ({ key, value: "1" })),
+  );
+  const all = [["a", 1], "&", [false], "'", [true], "k"];
+  assert.equal(await keysOf(own.json.scan()), all);
+  assert.equal(await keysOf((await own.text.snapshot()).scan({ prefix: [] })), all);
+  assert.equal((await keysOf(own.scan())).slice(0, 2), [["a", 1], Uint8Array.of(0x26)]);
+  // These bytes are those of [1n]: the range decides.
+  await own.put(bytes, "1");
+  assert.equal(await keysOf(own.scan({ prefix: bytes })), [bytes]);
+  assert.equal(await keysOf(own.scan({ prefix: [1n] })), [[1n]]);
+  await own.close();
+});
+
+test("connect() takes arrays, and returns them only for a range of arrays; RawClient refuses them", async () => {
+  await raw.text.put(["raw", 1], "1");
+  assert.equal(await keysOf(raw.scan({ prefix: ["raw"] })), [["raw", 1]]);
+  assert.instance((await keysOf(raw.scan()))[0], Uint8Array);
+  assert.is(await db.get(["raw", 1]), undefined);
+  const { pdEndpoints } = started.cluster;
+  const plain = await RawClient.connect({ pdEndpoints, apiVersion: "V2" });
+  assert.match(
+    await rejection(plain.get([1, 2]).finally(() => plain.close())),
+    /open\(\) and connect/,
+  );
+});
+
+test("raw pairs are deleted by comparison, and their expiry is set and removed", async () => {
+  const { text } = raw;
+  await text.put("r", "1");
+  assert.equal(await text.compareAndDelete("r", "2"), { deleted: false, previous: "1" });
+  assert.equal([await text.expire("r", 100_000), await text.expire("none", 1)], [true, false]);
+  assert.ok(((await text.ttl("r")) ?? 0) > 90_000);
+  assert.equal([await text.expire("r", null), await text.ttl("r")], [true, 0]);
+  assert.equal(await text.compareAndDelete("r", "1"), { deleted: true, previous: "1" });
+  assert.equal(await text.compareAndDelete("r", "1"), { deleted: false, previous: undefined });
+});
+
+test("what is no key or no range is refused, and errors name array keys", async () => {
+  const wrong = (given: unknown): never => given as never;
+  await db.put(["taken", 1], "not JSON");
+  const cases: [Promise<unknown>, RegExp][] = [
+    [db.get([]), /the key is empty/],
+    [db.get(wrong(["a", undefined])), /the key\[1\]: given undefined, expected a text, a number/],
+    [db.get(wrong([null])), /the key\[0\]: given null/],
+    [db.get(wrong([["a"]])), /the key\[0\]: given an array/],
+    [db.get(wrong([new Date()])), /given a Date/],
+    [db.get([Number.NaN]), /given the number NaN/],
+    [db.get(["\ud83d"]), /surrogate/],
+    [db.get([1n << 2040n]), /at most 255 bytes/],
+    [db.batchGet(wrong(["user", 10])), /keys\[1\]: given the number 10/],
+    [db.deleteRange({ prefix: [] }), /start is missing/],
+    [db.deleteRange(wrong(["user"])), /end is missing/],
+    [db.deleteRange(wrong({ prefix: "a", limit: 1, reverse: true })), /reverse: this call counts/],
+    [db.reverseScan({ reverse: false }).toArray(), /always goes backward/],
+    [db.json.compareAndDelete("k", undefined), /the expected value/],
+    [db.expire("k", wrong(undefined)), /seconds: given undefined/],
+    [db.expire("k", -1), /or null to remove the expiry/],
+    [db.json.get(["taken", 1]), /the value of \["taken",1\] is no JSON/],
+  ];
+  const ends = await Promise.all(cases.map(([call]) => rejection(call)));
+  for (const [i, [, expected]] of cases.entries()) assert.match(ends[i] as string, expected);
+});
+
+test.run();
