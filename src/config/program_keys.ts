@@ -25,6 +25,9 @@ export function loadProgramKeys(
     .filter(([key]) => !known.includes(key))
     .map(([key]) => withNearest(key, known));
   if (unknown.length > 0) return err(`unknown keys: ${unknown.join(", ")}`);
+  const missing = given.find(([, value]) => value === null);
+  if (missing !== undefined)
+    return err(`${missing[0]}: given null; leave the key out for its default`);
   const flags = given.map(([key, value]) => ({ flag: "config", key, value: toml(value) }));
   const loaded = loadConfig("start", undefined, [...flags, ...moreFlags]);
   return loaded.ok ? ok(loaded.config) : err(loaded.problems.map(({ text }) => text).join("; "));

@@ -87,7 +87,8 @@ export class RocksdbBridge {
     this.control = new Int32Array(shared, 0, CONTROL_WORDS);
     this.data = new Uint8Array(shared, CONTROL_BYTES);
     const start: WorkerStart = { shared, binding };
-    this.worker = new Worker(workerUrl, { workerData: start });
+    // Not the flags of a program that embeds the store: some, such as --input-type, stop a thread.
+    this.worker = new Worker(workerUrl, { workerData: start, execArgv: [] });
     // An idle engine does not keep the process alive; a pending call does.
     this.worker.unref();
     this.worker.on("message", (answer: FromWorker) => this.onAnswer(answer));

@@ -116,7 +116,8 @@ export class ReadThreads<Task, Answer> {
 
   private start(): Thread<Task, Answer> {
     const stop = new Int32Array(new SharedArrayBuffer(4));
-    const worker = new Worker(this.program, { workerData: stop });
+    // Not the flags of a program that embeds the store: some, such as --input-type, stop a thread.
+    const worker = new Worker(this.program, { workerData: stop, execArgv: [] });
     const thread: Thread<Task, Answer> = {
       worker,
       stop,

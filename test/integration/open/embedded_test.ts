@@ -96,7 +96,7 @@ test("what cannot be opened is refused with the reason, and creates nothing", as
 
 test("the directory of a cluster of several stores is refused", async () => {
   const dataDir = tmpDir("open");
-  await (await startTxnCluster({ stores: 2, dataDir })).stop();
+  await (await startTxnCluster({ stores: 2, dataDir, memory: false })).stop();
   assert.match(await rejection(open(dataDir)), "has stores in other directories");
   assert.not(existsSync(join(dataDir, "store")));
 });

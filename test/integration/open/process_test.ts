@@ -74,7 +74,9 @@ each("a directory goes from open() to rutile start and back, again and again", a
   };
   for (const round of [0, 1]) {
     assert.is(await count(dir), 2 * round + 1);
-    const server = new Rutile(["start", ...ANY_PORTS, "--data-dir", dir], { env: { RUTILE_ENGINE_BINDING: binding } });
+    const server = new Rutile(["start", ...ANY_PORTS, "--data-dir", dir], {
+      env: { RUTILE_ENGINE_BINDING: binding },
+    });
     try {
       const pd = (await server.ready()).pd as string;
       assert.is(await count(`rutile://${pd}`), 2 * round + 2);
@@ -100,8 +102,11 @@ once("a program that opens only URLs loads no server code", async () => {
       await db.close();
       const session = new Session();
       session.connect();
-      session.on("Debugger.scriptParsed", ({ params }) => console.log(params.url));
-      session.post("Debugger.enable");`,
+      const urls = [];
+      session.on("Debugger.scriptParsed", ({ params }) => urls.push(params.url));
+      session.post("Debugger.enable");
+      session.disconnect();
+      console.log(urls.join("\\n"));`,
       `rutile://${(await server.ready()).pd}`,
     );
     const urls = (await program.output()).split("\n").filter((url) => url.startsWith("file:"));
