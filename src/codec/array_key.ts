@@ -1,6 +1,6 @@
 /**
  * Keys that are arrays, in FoundationDB's tuple encoding: their bytes sort as their parts do. Source:
- * design/tuple.md of FoundationDB.
+ * FoundationDB's design document on tuple type codes.
  *
  * A number is always the encoding's double and a bigint its integer, as in Deno KV. If whole numbers
  * were integers, 10 would sort before 1.5, and 10n would come back as 10.

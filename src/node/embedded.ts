@@ -27,8 +27,13 @@ export interface EmbeddedNode {
 }
 
 /** Keys for ports, for other processes and for other directories. */
-const NOT_EMBEDDED =
-  /^(security\.(ca|cert|key)-path|etcd\.|pd\.endpoints|(storage\.)?data-dir|(advertise-)?client-urls|server\.(advertise-)?(status-)?addr)/;
+const NOT_EMBEDDED = [
+  /^(advertise-)?client-urls$/,
+  /^server\.(advertise-)?(status-)?addr$/,
+  /^security\.(ca|cert|key)-path$/,
+  /^(etcd\.|pd\.endpoints$)/,
+  /^(storage\.)?data-dir$/,
+];
 
 function invalid(text: string): TikvError {
   return new TikvError("RUTILE:Client:InvalidArgument", text);
@@ -36,7 +41,9 @@ function invalid(text: string): TikvError {
 
 /** Returns the configuration with these keys of the file. Throws InvalidArgument. */
 export function embeddedConfig(keys: Parameters<typeof loadProgramKeys>[0]): Loaded<"start"> {
-  const foreign = Object.keys(keys).find((key) => NOT_EMBEDDED.test(key));
+  const foreign = Object.keys(keys).find((key) =>
+    NOT_EMBEDDED.some((pattern) => pattern.test(key)),
+  );
   if (foreign !== undefined) {
     throw invalid(`config: ${foreign} is for a server; leave it out, or use rutile start`);
   }

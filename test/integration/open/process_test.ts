@@ -119,6 +119,7 @@ once("a program that opens only URLs loads no server code", async () => {
       "base",
       "client",
       "codec",
+      "kernel",
       "open",
       "pb",
       "pd_client",

@@ -14,7 +14,7 @@ import {
 } from "../../../src/codec/index.js";
 import { compareArrays } from "../../support/open/order.js";
 
-/** The first four are the examples of FoundationDB's design/tuple.md; the others follow its rules. */
+/** The first four are the examples of FoundationDB's design document; the others follow its rules. */
 const VECTORS: readonly (readonly [readonly KeyPart[], string])[] = [
   [[utf8("foo\0bar")], "01666f6f00ff62617200"],
   [["F\u00d4O\0bar"], "0246c3944f00ff62617200"],

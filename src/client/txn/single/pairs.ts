@@ -4,6 +4,7 @@
  */
 import { equalBytes, nextKey } from "../../../base/index.js";
 import { TS_MAX } from "../../../codec/index.js";
+import { crc64 } from "../../../kernel/index.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
 import type { OptionRule } from "../../option_rules.js";
 import type { PairAccess, Swap } from "../../pairs/access.js";
@@ -135,7 +136,6 @@ export class TxnPairs implements PairAccess {
   checksum(range: WireRange, limit: number, options: OperationOptions): Promise<RawChecksum> {
     return this.#traced("Checksum", async () => {
       const op = this.#context.newOp(options);
-      const { crc64 } = await import("../../../kernel/index.js");
       const sum = { checksum: 0n, totalKvs: 0n, totalBytes: 0n };
       for await (const { key, value } of this.#first(range, limit, false, op)) {
         sum.checksum ^= crc64(key, value);
