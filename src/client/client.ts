@@ -13,10 +13,10 @@ import {
   TEXT,
   type TextForm,
 } from "./coding.js";
+import type { BeginOptions, TransactionOptions } from "./options/txn.js";
 import type { ApiVersionName } from "./options.js";
 import type { PairAccess } from "./pairs/access.js";
 import { PairOperations } from "./pairs/operations.js";
-import type { BeginOptions, TransactionOptions } from "./txn/options.js";
 import type { Snapshot } from "./txn/snapshot.js";
 import type { Transaction } from "./txn/transaction.js";
 import type { Transactions } from "./txn/transactions.js";

@@ -9,13 +9,14 @@ export {
 } from "./coding.js";
 export type { ClientPorts } from "./connect.js";
 export { ClientError } from "./errors.js";
+export type { AnyLogger } from "./logger.js";
+export type { ConnectOptions, ConnectTarget } from "./options/connect.js";
 export type { ApiVersionName, ApiVersionOption, RawClientOptions } from "./options.js";
 export type { Batch } from "./pairs/batch.js";
 export type {
   CasResult,
   DeletedRange,
   DeleteResult,
-  PutOptions,
   RangeOptions,
   RawChecksum,
   RawPair,
@@ -23,8 +24,6 @@ export type {
 } from "./pairs/types.js";
 export type { ClientPd, ClientTime, StoreRpc } from "./ports.js";
 export { RawClient, type RawClientConfig } from "./raw/client.js";
-export type { ConnectOptions, ConnectTarget } from "./setup/connect_options.js";
-export type { AnyLogger } from "./setup/logger.js";
 export { connect } from "./setup/open.js";
 export type { TlsOptions } from "./tls.js";
 export * from "./txn/index.js";
@@ -36,6 +35,7 @@ export type {
   KeyRange,
   KvPair,
   OperationOptions,
+  PutOptions,
   Scan,
   ScanOptions,
 } from "./types.js";

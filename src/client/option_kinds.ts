@@ -17,12 +17,11 @@ import {
 } from "../base/index.js";
 import { addressOf } from "../pd_client/index.js";
 import { invalidArgument } from "./errors.js";
+import { LOGGER, loggerOver } from "./logger.js";
+import type { ConnectOptions } from "./options/connect.js";
+import type { LockKeysOptions, TransactionOptions } from "./options/txn.js";
 import { type ClientOptions, type GivenOptions, SCAN_PAGE_MAX } from "./options.js";
-import type { PutOptions } from "./pairs/types.js";
-import type { ConnectOptions } from "./setup/connect_options.js";
-import { LOGGER, loggerOver } from "./setup/logger.js";
-import type { LockKeysOptions, TransactionOptions } from "./txn/options.js";
-import type { KeyLike, ScanOptions } from "./types.js";
+import type { KeyLike, PutOptions, ScanOptions } from "./types.js";
 
 /** The options of all calls. */
 export type CallOptions = PutOptions & ScanOptions<KeyLike> & LockKeysOptions & TransactionOptions;

@@ -5,7 +5,7 @@
  */
 import { invalidArgument } from "./errors.js";
 import { type CallOptions, checkKinds } from "./option_kinds.js";
-import type { IsolationName } from "./txn/options.js";
+import type { IsolationName } from "./options/txn.js";
 
 /** Returns why a call cannot obey these options; undefined if it can. */
 export type OptionRule = (options: CallOptions) => string | undefined;

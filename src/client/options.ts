@@ -2,7 +2,7 @@
  * The options of clients and their defaults. Sources of defaults: client-go rawkv.go, client.go.
  */
 import { type Logger, MIB, NULL_LOGGER } from "../base/index.js";
-import type { AnyLogger } from "./setup/logger.js";
+import type { AnyLogger } from "./logger.js";
 import type { TlsOptions } from "./tls.js";
 
 /** The stores' format of keys and values; "V1" also for stores with enable-ttl. */

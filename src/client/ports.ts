@@ -12,7 +12,6 @@ import type {
   WithIds,
 } from "../pd_client/index.js";
 import type { PdReply } from "../region/index.js";
-import type { BackoffDeps } from "./region/backoff.js";
 import type { SendReply } from "./rpc/batch_conn.js";
 import type { CommandName } from "./rpc/commands.js";
 
@@ -53,6 +52,16 @@ export interface StoreRpc {
   ): Promise<SendReply>;
   /** Closes all connections; pending requests fail. */
   close(): void;
+}
+
+/** Time and random numbers as dependencies; tests and simulators supply their own. */
+export interface BackoffDeps {
+  /** Monotonic milliseconds. */
+  nowMs(): number;
+  /** Resolves after `ms`, or earlier when one of the signals fires. */
+  sleep(ms: number, signals: readonly AbortSignal[]): Promise<void>;
+  /** A number in [0, 1). */
+  random(): number;
 }
 
 /** Monotonic time, timers and random numbers. */

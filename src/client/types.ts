@@ -72,3 +72,8 @@ export interface ScanOptions<B extends KeyLike = Bytes> extends OperationOptions
    */
   readonly pageSize?: number;
 }
+
+export interface PutOptions extends OperationOptions {
+  /** Whole seconds until the pair expires; 0: never. Missing: never, but increment keeps it. */
+  readonly ttlSeconds?: number;
+}

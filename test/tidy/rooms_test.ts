@@ -1,12 +1,13 @@
 /**
  * Inside the large folders of src, imports go down too. A room is a subfolder with all that is below
- * it. Rooms of one layer do not import each other, so no two rooms can depend on each other.
+ * it. Rooms of one layer do not import each other, so no two rooms can depend on each other. Files at
+ * the top of a folder have layers too, and may import the other such files of their layer.
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { filesBelow, type Import, importsOf } from "./sources.js";
 
-/** Stands for the files at the top of a folder that no layer names. They may import each other. */
+/** Stands for the files at the top of a folder that no layer names. */
 const TOP = "*";
 
 /**
@@ -25,6 +26,19 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["merge", "hibernate", "recovery"],
     ["fsm"],
     ["store"],
+    [TOP],
+  ],
+  client: [
+    ["errors.ts", "types.ts", "logger.ts", "tls.ts", "options.ts"],
+    ["key_mode.ts", "key_text.ts", "json_text.ts", "spans.ts", "options", "rpc"],
+    ["ports.ts", "published_pd.ts", "real_time.ts"],
+    ["region"],
+    ["option_kinds.ts", "option_rules.ts", "arguments.ts", "coding.ts", "scans.ts"],
+    ["connect.ts", "patient_pd.ts"],
+    ["pairs"],
+    ["raw", "txn"],
+    ["client.ts"],
+    ["setup"],
     [TOP],
   ],
 };
@@ -47,7 +61,8 @@ function problemOf({ from, specifier, target }: Import): string | undefined {
   if (target === undefined) return undefined;
   const [upper, lower] = [placeOf(from), placeOf(target)];
   if (upper.folder !== lower.folder || upper.room === lower.room) return undefined;
-  if (lower.layer < upper.layer) return undefined;
+  const areFiles = upper.room.endsWith(".ts") && lower.room.endsWith(".ts");
+  if (lower.layer < upper.layer || (areFiles && lower.layer === upper.layer)) return undefined;
   const why = lower.room === TOP ? "the files at the top are" : `${lower.room} is`;
   return `${from} imports ${specifier}: ${why} not below ${upper.room}`;
 }

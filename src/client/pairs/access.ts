@@ -6,9 +6,9 @@ import type { KeyMode, WireRange } from "../key_mode.js";
 import type { OptionRule } from "../option_rules.js";
 import type { Keyed } from "../region/chunks.js";
 import type { PagePair, ScanPlan } from "../region/scan.js";
-import type { OperationOptions } from "../types.js";
+import type { OperationOptions, PutOptions } from "../types.js";
 import type { WirePair } from "./arguments.js";
-import type { CasResult, PutOptions, RawChecksum } from "./types.js";
+import type { CasResult, RawChecksum } from "./types.js";
 
 /** A change that depends on the present value of a key; undefined stands for no value. */
 export interface Swap {

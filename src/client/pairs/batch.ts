@@ -3,10 +3,10 @@ import { checkCovered, mapKey, toCoveredKey } from "../arguments.js";
 import type { Coding, Form } from "../coding.js";
 import { checkOptions, NO_RANGE } from "../option_rules.js";
 import type { Keyed } from "../region/chunks.js";
-import type { KeyLike, OperationOptions } from "../types.js";
+import type { KeyLike, OperationOptions, PutOptions } from "../types.js";
 import type { PairAccess } from "./access.js";
 import { toWirePair, type WirePair } from "./arguments.js";
-import type { PutOptions, RawPair } from "./types.js";
+import type { RawPair } from "./types.js";
 
 export class Batch<F extends Form> {
   readonly #pairs: PairAccess;

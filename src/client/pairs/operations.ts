@@ -22,7 +22,7 @@ import { type BytesForm, type Coding, type Form, pairReader } from "../coding.js
 import { invalidArgument } from "../errors.js";
 import { checkOptions, FROM_FIRST, NO_TTL_OPTION, WITH_VALUES } from "../option_rules.js";
 import { Scans } from "../scans.js";
-import type { KeyLike, KvPair, OperationOptions } from "../types.js";
+import type { KeyLike, KvPair, OperationOptions, PutOptions } from "../types.js";
 import type { PairAccess, Swap } from "./access.js";
 import { rangeCall, toDeletedRange, toWirePair } from "./arguments.js";
 import { Batch } from "./batch.js";
@@ -30,7 +30,6 @@ import type {
   CasResult,
   DeletedRange,
   DeleteResult,
-  PutOptions,
   RangeArguments,
   RawChecksum,
   RawPair,

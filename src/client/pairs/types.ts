@@ -1,11 +1,6 @@
 /** Arguments and results of the calls in operations.ts. */
 import type { Bytes, KeyLike, KeyRange, OperationOptions } from "../types.js";
 
-export interface PutOptions extends OperationOptions {
-  /** Whole seconds until the pair expires; 0: never. Missing: never, but increment keeps it. */
-  readonly ttlSeconds?: number;
-}
-
 export interface RawPair<B extends KeyLike = Bytes, V = B> {
   readonly key: B;
   readonly value: V;

@@ -7,9 +7,9 @@ import { mapKey } from "../arguments.js";
 import { beforeEnd } from "../connect.js";
 import { ClientError } from "../errors.js";
 import { type Addend, addUp, type Sums } from "../pairs/sums.js";
-import type { PutOptions } from "../pairs/types.js";
 import { BACKOFFS, backoffMs } from "../region/backoff.js";
 import { traced } from "../spans.js";
+import type { PutOptions } from "../types.js";
 import { KeptExpiry, keepingAttempts } from "./kept_expiry.js";
 import type { RawRequests } from "./requests.js";
 

@@ -8,7 +8,7 @@ import { KEEP_TTL_SOURCE, toNumberSaturating } from "../../pb/index.js";
 import { ClientError } from "../errors.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { Attempts } from "../region/request.js";
-import { storeVersionIn } from "../setup/store_version.js";
+import { storeVersionIn } from "../region/store_version.js";
 import type { RawRequests } from "./requests.js";
 
 /** Returns the attempts of a swap that asks the store to keep the expiry. */

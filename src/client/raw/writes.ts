@@ -1,9 +1,8 @@
 /** Writes of many raw pairs and deletions; keys are in the form of requests. */
 import { BATCH_KEYS_BYTES_MAX, BATCH_KEYS_MAX, BATCH_PUT_BYTES_MAX } from "../options.js";
 import type { WirePair } from "../pairs/arguments.js";
-import type { PutOptions } from "../pairs/types.js";
 import type { ChunkLimit, Keyed } from "../region/chunks.js";
-import type { OperationOptions } from "../types.js";
+import type { OperationOptions, PutOptions } from "../types.js";
 import type { RawRequests } from "./requests.js";
 
 export const KEY_LIMIT: ChunkLimit<Keyed> = {

@@ -3,8 +3,10 @@
  * (config/retry/config.go). Waiting for a busy store does not count against the budget, only
  * against the operation's timeout.
  */
+
 import type { ErrorCode } from "../../base/index.js";
 import { ClientError } from "../errors.js";
+import type { BackoffDeps } from "../ports.js";
 
 export interface BackoffKind {
   /** First and longest wait, ms. */
@@ -56,16 +58,6 @@ interface Waits {
   count: number;
   /** Sum of the waits that count against the budget, ms. */
   spentMs: number;
-}
-
-/** Time and random numbers as dependencies; tests and simulators supply their own. */
-export interface BackoffDeps {
-  /** Monotonic milliseconds. */
-  nowMs(): number;
-  /** Resolves after `ms`, or earlier when one of the signals fires. */
-  sleep(ms: number, signals: readonly AbortSignal[]): Promise<void>;
-  /** A number in [0, 1). */
-  random(): number;
 }
 
 /** Returns the wait before attempt `n` (from 0) of `kind`, ms. */

@@ -11,12 +11,12 @@ import type { StoreRpc } from "../ports.js";
 import type { SendFailure } from "../rpc/batch_conn.js";
 import type { AnyResponse, CommandName, RequestOf, ResponseOf } from "../rpc/commands.js";
 import { endsUndetermined, isRepeatable } from "../rpc/commands.js";
-import type { StoreCache } from "../rpc/store_cache.js";
 import type { Backoffer } from "./backoff.js";
 import type { CachedRegion } from "./cache.js";
 import { onRegionError, regionErrorText } from "./error.js";
 import type { RegionLocator } from "./locator.js";
 import { ReplicaSelector } from "./replica_selector.js";
+import type { StoreCache } from "./store_cache.js";
 
 /** The request was not executed; its keys must be located again. */
 export const RELOAD = Symbol("reload");

@@ -9,6 +9,13 @@ import { type KeyMode, keyModeOf } from "../key_mode.js";
 import { clientOptions } from "../option_kinds.js";
 import { checkNoColumnFamily } from "../option_rules.js";
 import {
+  CONNECT_TIMEOUT_MS,
+  type ConnectOptions,
+  type ConnectTarget,
+  connectOptions,
+} from "../options/connect.js";
+import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../options/txn.js";
+import {
   type ApiVersionName,
   type ApiVersionOption,
   RAW_CLIENT_DEFAULTS,
@@ -20,14 +27,7 @@ import type { RawClient } from "../raw/client.js";
 import { RawPairs } from "../raw/pairs.js";
 import { RawRequests } from "../raw/requests.js";
 import { REAL_TIME } from "../real_time.js";
-import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../txn/options.js";
 import { Transactions } from "../txn/transactions.js";
-import {
-  CONNECT_TIMEOUT_MS,
-  type ConnectOptions,
-  type ConnectTarget,
-  connectOptions,
-} from "./connect_options.js";
 import { Contact } from "./contact.js";
 import { KeyKinds } from "./key_kinds.js";
 

@@ -4,12 +4,12 @@
  */
 import type { kvrpcpb } from "../../pb/index.js";
 import { type ClientParts, type ClientPorts, connectParts, partsOver } from "../connect.js";
+import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../options/txn.js";
 import { TxnClientContext } from "./context.js";
 import { GcLocks, type GcLocksResult } from "./lock/gc_locks.js";
 import { LockResolver } from "./lock/resolver.js";
 import { lockPages } from "./lock/scan.js";
 import type { LockView } from "./lock/view.js";
-import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "./options.js";
 
 export interface TxnAdmin {
   /**

@@ -1,6 +1,7 @@
 /** What all transactions of one client share. */
 
 import { type ClientParts, newBackoffer, untilAnswered } from "../connect.js";
+import { TXN_BATCH_BYTES_MAX, type TxnClientOptions } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
@@ -9,7 +10,6 @@ import type { OperationOptions } from "../types.js";
 import { Background } from "./commit/background.js";
 import { ExpirySupport } from "./commit/expiry_support.js";
 import { GcHold } from "./gc_hold.js";
-import { TXN_BATCH_BYTES_MAX, type TxnClientOptions } from "./options.js";
 
 const KEYS_LIMIT: ChunkLimit<Keyed> = {
   itemsMax: Number.POSITIVE_INFINITY,

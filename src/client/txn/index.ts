@@ -1,3 +1,14 @@
+export type {
+  AssertionLevelName,
+  BeginOptions,
+  CommitOptions,
+  IsolationName,
+  LockKeysOptions,
+  LockOptions,
+  TransactionOptions,
+  TxnClientOptions,
+  TxnPutOptions,
+} from "../options/txn.js";
 export {
   AssertionFailedError,
   CommitUndeterminedError,
@@ -13,17 +24,6 @@ export {
   WriteConflictError,
 } from "./errors.js";
 export type { TxnState } from "./open_transaction.js";
-export type {
-  AssertionLevelName,
-  BeginOptions,
-  CommitOptions,
-  IsolationName,
-  LockKeysOptions,
-  LockOptions,
-  TransactionOptions,
-  TxnClientOptions,
-  TxnPutOptions,
-} from "./options.js";
 export type { Snapshot } from "./snapshot.js";
 export type { Transaction } from "./transaction.js";
 export { TxnClient, type TxnClientConfig } from "./txn_client.js";

@@ -7,6 +7,13 @@ import { withDefaults } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import { fixedAs, type OptionRule } from "../option_rules.js";
+import {
+  type BeginOptions,
+  type CommitOptions,
+  LOCK_TTL_MS,
+  type LockKeysOptions,
+  type LockOptions,
+} from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { OperationOptions } from "../types.js";
 import { Heartbeat } from "./commit/heartbeat.js";
@@ -23,13 +30,6 @@ import type { TxnClientContext } from "./context.js";
 import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError } from "./errors.js";
 import type { Entry, Expiry } from "./expiry.js";
 import type { LockResolver } from "./lock/resolver.js";
-import {
-  type BeginOptions,
-  type CommitOptions,
-  LOCK_TTL_MS,
-  type LockKeysOptions,
-  type LockOptions,
-} from "./options.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
 import { type LockedValues, PessimisticLocks } from "./pessimistic.js";
 import { SnapshotReader } from "./snapshot_reader.js";

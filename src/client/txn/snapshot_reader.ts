@@ -9,6 +9,7 @@ import { TS_MAX } from "../../codec/index.js";
 import { fromBigInt, type kvrpcpb, toBigInt } from "../../pb/index.js";
 import { mapKey } from "../arguments.js";
 import type { WireRange } from "../key_mode.js";
+import { TXN_BATCH_GET_KEYS_MAX } from "../options/txn.js";
 import { BATCH_KEYS_BYTES_MAX } from "../options.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
@@ -19,7 +20,6 @@ import { freshAttempts, type TxnClientContext } from "./context.js";
 import { type Entry, type Expiry, expiryAt, secondsLeft } from "./expiry.js";
 import { locksOf } from "./key_error.js";
 import type { LockResolver } from "./lock/resolver.js";
-import { TXN_BATCH_GET_KEYS_MAX } from "./options.js";
 
 /** Most transactions whose outcome a reader remembers; the oldest are asked for again when met. */
 const REMEMBERED_TXNS_MAX = 256;

@@ -19,13 +19,13 @@ import {
 } from "../coding.js";
 import type { KeyMode } from "../key_mode.js";
 import { checkOptions, NO_EXPIRY, NO_RANGE, WITH_VALUES } from "../option_rules.js";
+import type { CommitOptions, LockKeysOptions, LockOptions, TxnPutOptions } from "../options/txn.js";
 import { traced } from "../spans.js";
 import type { KeyLike, OperationOptions } from "../types.js";
 import type { TxnClientContext } from "./context.js";
 import { expiryAfter } from "./expiry.js";
 import { KeyReads } from "./key_reads.js";
 import type { OpenTransaction, TxnState } from "./open_transaction.js";
-import type { CommitOptions, LockKeysOptions, LockOptions, TxnPutOptions } from "./options.js";
 import type { ReadView } from "./own_reads.js";
 
 export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {

@@ -6,18 +6,18 @@ import type { Coding, Form } from "../coding.js";
 import type { ClientParts } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import { checkOptions, NO_EXPIRY, NO_RANGE, OF_SNAPSHOT, WITH_VALUES } from "../option_rules.js";
+import {
+  type BeginOptions,
+  RETRIES_DEFAULT,
+  type TransactionOptions,
+  type TxnClientOptions,
+} from "../options/txn.js";
 import { BACKOFFS, backoffMs } from "../region/backoff.js";
 import type { OperationOptions } from "../types.js";
 import { TxnClientContext } from "./context.js";
 import { isRetryable } from "./errors.js";
 import { LockResolver } from "./lock/resolver.js";
 import { OpenTransaction } from "./open_transaction.js";
-import {
-  type BeginOptions,
-  RETRIES_DEFAULT,
-  type TransactionOptions,
-  type TxnClientOptions,
-} from "./options.js";
 import { TxnPairs } from "./single/pairs.js";
 import { Snapshot } from "./snapshot.js";
 import { Transaction } from "./transaction.js";

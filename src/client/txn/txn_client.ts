@@ -6,15 +6,15 @@ import { BYTES } from "../coding.js";
 import { type ClientParts, type ClientPorts, connectParts, partsOver } from "../connect.js";
 import { clientOptions } from "../option_kinds.js";
 import { checkNoColumnFamily } from "../option_rules.js";
-import type { GivenRawOptions } from "../options.js";
-import type { OperationOptions } from "../types.js";
 import {
   type BeginOptions,
   type GivenTxnOptions,
   type TransactionOptions,
   TXN_CLIENT_DEFAULTS,
   type TxnClientOptions,
-} from "./options.js";
+} from "../options/txn.js";
+import type { GivenRawOptions } from "../options.js";
+import type { OperationOptions } from "../types.js";
 import type { Snapshot } from "./snapshot.js";
 import type { Transaction } from "./transaction.js";
 import { Transactions } from "./transactions.js";

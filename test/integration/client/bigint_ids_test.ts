@@ -12,9 +12,9 @@ import {
   TxnClient,
 } from "../../../src/client/index.js";
 import { keyModeOf } from "../../../src/client/key_mode.js";
+import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import { REAL_TIME } from "../../../src/client/real_time.js";
 import { RpcPool } from "../../../src/client/rpc/pool.js";
-import { TXN_CLIENT_DEFAULTS } from "../../../src/client/txn/options.js";
 import type { Cluster } from "../../../src/testing/index.js";
 import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { startTxnCluster, text } from "../../support/txn/cluster.js";

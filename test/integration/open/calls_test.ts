@@ -11,7 +11,7 @@ import { Client } from "../../../src/client/client.js";
 import { BYTES } from "../../../src/client/coding.js";
 import { assembleParts, connectParts } from "../../../src/client/connect.js";
 import { keyModeOf } from "../../../src/client/key_mode.js";
-import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../../../src/client/txn/options.js";
+import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../../../src/client/options/txn.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import { CommitUndeterminedError, connect, open, RawClient } from "../../../src/open/index.js";
 import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";

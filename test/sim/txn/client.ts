@@ -1,8 +1,8 @@
 /** Runs production's TxnClient on a simulated machine, for workloads. */
 import { type Prng, utf8, utf8Decode } from "../../../src/base/index.js";
 import type { ClientPorts } from "../../../src/client/connect.js";
+import type { TxnClientOptions } from "../../../src/client/options/txn.js";
 import { CommitUndeterminedError } from "../../../src/client/txn/errors.js";
-import type { TxnClientOptions } from "../../../src/client/txn/options.js";
 import type { Transaction } from "../../../src/client/txn/transaction.js";
 import { TxnClient } from "../../../src/client/txn/txn_client.js";
 import { composeTs } from "../../../src/codec/index.js";

@@ -5,11 +5,11 @@
 import { err, utf8 } from "../../../src/base/index.js";
 import { connectParts } from "../../../src/client/connect.js";
 import { TxnClient, type TxnClientOptions } from "../../../src/client/index.js";
+import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
 import { publishedPd } from "../../../src/client/published_pd.js";
 import type { SendReply } from "../../../src/client/rpc/batch_conn.js";
 import type { CommandName, RequestOf, ResponseOf } from "../../../src/client/rpc/commands.js";
-import { TXN_CLIENT_DEFAULTS } from "../../../src/client/txn/options.js";
 import { encodeBytes } from "../../../src/codec/index.js";
 import { Cluster, type ClusterOptions } from "../../../src/testing/index.js";
 import { NO_DEADLINES } from "../client/cluster.js";

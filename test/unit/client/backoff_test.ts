@@ -2,9 +2,9 @@
 import fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import type { BackoffDeps } from "../../../src/client/ports.js";
 import {
   BACKOFFS,
-  type BackoffDeps,
   Backoffer,
   type BackoffName,
   backoffMs,

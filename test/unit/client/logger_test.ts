@@ -3,7 +3,7 @@ import { pino } from "pino";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Logger } from "../../../src/base/index.js";
-import { loggerOver } from "../../../src/client/setup/logger.js";
+import { loggerOver } from "../../../src/client/logger.js";
 
 test("an object without child gets message, fields and error", () => {
   const lines: unknown[][] = [];

@@ -1,7 +1,7 @@
 /** What people type as the address of a cluster, and what connect() makes of it. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { connectOptions } from "../../../src/client/setup/connect_options.js";
+import { connectOptions } from "../../../src/client/options/connect.js";
 
 const LOCAL = ["127.0.0.1:2379"];
 

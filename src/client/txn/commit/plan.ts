@@ -7,13 +7,13 @@ import { assert, EMPTY_BYTES, MIB } from "../../../base/index.js";
 import { composeTs, tsPhysical } from "../../../codec/index.js";
 import { kvrpcpb } from "../../../pb/index.js";
 import { mapKey } from "../../arguments.js";
-import type { Expiry } from "../expiry.js";
 import {
   ASYNC_COMMIT_KEY_BYTES_MAX,
   ASYNC_COMMIT_KEYS_MAX,
   LOCK_TTL_MS,
   SAFE_WINDOW_MS,
-} from "../options.js";
+} from "../../options/txn.js";
+import type { Expiry } from "../expiry.js";
 import type { OwnWrite } from "../union_store.js";
 
 /** One key of a commit. */

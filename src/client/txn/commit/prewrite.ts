@@ -5,6 +5,11 @@
 
 import { keyInRange } from "../../../base/index.js";
 import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../../pb/index.js";
+import {
+  type AssertionLevelName,
+  PESSIMISTIC_PATIENCE_MS,
+  TXN_BATCH_BYTES_MAX,
+} from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { CachedRegion } from "../../region/cache.js";
 import { type ChunkLimit, sendChunks } from "../../region/chunks.js";
@@ -15,11 +20,6 @@ import { expiresTsOf } from "../expiry.js";
 import { locksOf } from "../key_error.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { LockView } from "../lock/view.js";
-import {
-  type AssertionLevelName,
-  PESSIMISTIC_PATIENCE_MS,
-  TXN_BATCH_BYTES_MAX,
-} from "../options.js";
 import {
   type CommitMutation,
   leavesLock,

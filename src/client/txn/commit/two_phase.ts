@@ -3,6 +3,7 @@
  * the requests in prewrite.ts and second_phase.ts. Source: Percolator §2.2.
  */
 import { fromBigInt } from "../../../pb/index.js";
+import { UNDO_WAIT_MS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { sendChunks } from "../../region/chunks.js";
 import { RELOAD } from "../../region/request.js";
@@ -10,7 +11,6 @@ import { freshAttempts, type TxnClientContext } from "../context.js";
 import { CommitUndeterminedError } from "../errors.js";
 import { errorOf } from "../key_error.js";
 import type { LockResolver } from "../lock/resolver.js";
-import { UNDO_WAIT_MS } from "../options.js";
 import { type CommitMutation, leavesLock } from "./plan.js";
 import { type CommitInput, MUTATION_LIMIT, PrewritePhase } from "./prewrite.js";
 import { Committer } from "./second_phase.js";

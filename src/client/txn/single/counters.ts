@@ -5,7 +5,7 @@
 import { utf8 } from "../../../base/index.js";
 import { mapKey } from "../../arguments.js";
 import { type Addend, addUp } from "../../pairs/sums.js";
-import type { PutOptions } from "../../pairs/types.js";
+import type { PutOptions } from "../../types.js";
 import { expiryAfter } from "../expiry.js";
 import type { OpenTransaction } from "../open_transaction.js";
 import type { SingleWriter } from "./writer.js";

@@ -9,13 +9,13 @@
 import { compareBytes } from "../../../base/index.js";
 import { beforeEnd } from "../../connect.js";
 import { ClientError } from "../../errors.js";
+import type { BeginOptions } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { OperationOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
 import { isRetryable } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { OpenTransaction } from "../open_transaction.js";
-import type { BeginOptions } from "../options.js";
 import { KeyTurns } from "./key_turns.js";
 
 /** The result of a write's work. Unless `isChanged`, nothing is committed. */

@@ -8,8 +8,8 @@ import { fromBigInt, type kvrpcpb } from "../../pb/index.js";
 import type { PdClient, StoreRecord } from "../../pd_client/index.js";
 import type { ApiVersionName } from "../options.js";
 import type { StoreRpc } from "../ports.js";
-import type { Backoffer } from "../region/backoff.js";
-import { onPdFailure } from "../region/locator.js";
+import type { Backoffer } from "./backoff.js";
+import { onPdFailure } from "./locator.js";
 
 /** Stores that are asked at once; the first answer counts. */
 const ASKED_MAX = 3;

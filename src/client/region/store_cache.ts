@@ -6,8 +6,8 @@
 import type { StoreRecord } from "../../pd_client/index.js";
 import type { PdReply } from "../../region/index.js";
 import type { PdPort } from "../ports.js";
-import type { Backoffer } from "../region/backoff.js";
-import { onPdFailure } from "../region/locator.js";
+import type { Backoffer } from "./backoff.js";
+import { onPdFailure } from "./locator.js";
 
 export class StoreCache {
   readonly #pd: PdPort;

@@ -2,8 +2,8 @@
 import { invalidValueText, type LogFields, withDefaults } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
 import { type GivenRawOptions, RAW_CLIENT_DEFAULTS } from "../options.js";
-import { type GivenTxnOptions, TXN_CLIENT_DEFAULTS } from "../txn/options.js";
 import { endpointsOf, parseTarget } from "./target.js";
+import { type GivenTxnOptions, TXN_CLIENT_DEFAULTS } from "./txn.js";
 
 export interface ConnectOptions extends GivenRawOptions, GivenTxnOptions {
   /**

@@ -1,5 +1,5 @@
 /** Takes the loggers that applications have: `console`, pino, or an object of their own. */
-import { FUNCTION, type LogFields, type Logger, type OptionKind } from "../../base/index.js";
+import { FUNCTION, type LogFields, type Logger, type OptionKind } from "../base/index.js";
 
 const LEVELS = ["debug", "info", "warn", "error"] as const;
 
