@@ -9,6 +9,7 @@
  *     --first                           stops at the first failure
  *     --txn                             runs transactions instead of raw operations
  *     --gc                              runs transactions, with GC a few seconds behind
+ *     --expiry                          runs transactions on keys that expire, with GC
  *     --lose                            loses stores for good, and recovers
  *     --bug NAME                        plants a bug; every seed is expected to pass without it
  */
@@ -29,6 +30,7 @@ const { values } = parseArgs({
     first: { type: "boolean", default: false },
     txn: { type: "boolean", default: false },
     gc: { type: "boolean", default: false },
+    expiry: { type: "boolean", default: false },
     lose: { type: "boolean", default: false },
     bug: { type: "string" },
   },

@@ -84,6 +84,8 @@ export interface SimOptions {
   readonly isTxn: boolean;
   /** With transactions: whether GC runs, a few seconds behind. */
   readonly hasGc: boolean;
+  /** Whether the transactions are those on keys that expire. */
+  readonly hasExpiry?: boolean;
   /** With transactions: whether some clients die or stall during their commits. */
   readonly hasFrail: boolean;
   /** With transactions: whether clients wait between taking a commit_ts and committing. */

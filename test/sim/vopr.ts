@@ -3,6 +3,7 @@
  * in which everything must come to rest. Checkers run after every event. Named after TigerBeetle's
  * simulator.
  */
+
 import { assert, type Prng } from "../../src/base/index.js";
 import { MessageCodec } from "../../src/raftstore/wire/codec.js";
 import { CallsWorkload } from "./calls/workload.js";
@@ -18,6 +19,7 @@ import {
   type PeerView,
 } from "./cluster/view.js";
 import { describeCluster } from "./draw/draw.js";
+import { ExpiryWorkload } from "./expiry/workload.js";
 import { SimLoop } from "./machine/loop.js";
 import { useVirtualTimers } from "./machine/timers.js";
 import { setTraps } from "./machine/traps.js";
@@ -61,6 +63,7 @@ const WORKLOAD: NewWorkload = (cluster, options, streams) => {
   const { drawn, isTxn } = options;
   const hosts = cluster.clientHosts;
   const prng = streams.workload;
+  if (options.hasExpiry === true) return new ExpiryWorkload(cluster, hosts, prng);
   if (drawn?.mode === "V2") {
     const half = hosts.length >>> 1;
     return new Together([

@@ -1,7 +1,9 @@
 /** All bugs that can be planted. */
+
 import { APPLY_BUGS } from "./apply.js";
 import type { Bug } from "./bug.js";
 import { CLIENT_BUGS } from "./client.js";
+import { EXPIRY_BUGS } from "./expiry.js";
 import { HIBERNATE_BUGS } from "./hibernate.js";
 import { MERGE_BUGS } from "./merge.js";
 import { OPERATION_BUGS } from "./operations.js";
@@ -20,6 +22,7 @@ export const BUGS: readonly Bug[] = [
   ...HIBERNATE_BUGS,
   ...RECOVERY_BUGS,
   ...TXN_BUGS,
+  ...EXPIRY_BUGS,
   ...OPERATION_BUGS,
   ...CLIENT_BUGS,
 ];

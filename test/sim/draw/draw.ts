@@ -32,12 +32,15 @@ export interface Drawn {
 export interface RunKind {
   readonly txn?: boolean;
   readonly gc?: boolean;
+  readonly expiry?: boolean;
   readonly lose?: boolean;
 }
 
 /** Returns the arguments that ask for a kind of run. */
 export function flagsOf(kind: RunKind): string[] {
-  return (["txn", "gc", "lose"] as const).filter((flag) => kind[flag]).map((flag) => `--${flag}`);
+  return (["txn", "gc", "expiry", "lose"] as const)
+    .filter((flag) => kind[flag])
+    .map((flag) => `--${flag}`);
 }
 
 /** Keys expire by the wall clocks of stores. With more skew the model could say little about expiry. */
@@ -49,8 +52,9 @@ const LOSES_EVERY = 10;
 
 /** Returns the options of a run. */
 export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
-  const { gc = false, lose = false, txn = false } = kind;
-  const plain = { ...optionsOf(seed), isTxn: txn || gc, hasGc: gc };
+  const { expiry = false, gc = false, lose = false, txn = false } = kind;
+  const hasGc = gc || expiry;
+  const plain = { ...optionsOf(seed), isTxn: txn || hasGc, hasGc, hasExpiry: expiry };
   if (seed < DRAWN_FROM) return lose ? withDisaster(plain) : plain;
   return drawCluster(plain, lose, streamsOf(seed).cluster);
 }

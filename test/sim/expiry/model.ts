@@ -1,0 +1,119 @@
+/**
+ * What reads may see of keys that expire. The model knows each write with its commit_ts and its expiry,
+ * and judges all reads at the end of a run. It shares no code with the store or the client.
+ */
+import { tsPhysical } from "../../../src/codec/index.js";
+import { CheckFailed } from "../cluster/view.js";
+
+/** A write that was committed, or that may have been. */
+export interface ModelWrite {
+  readonly key: string;
+  /** Undefined: the key is deleted. */
+  readonly value: string | undefined;
+  /** 0n: never. */
+  readonly expiresTs: bigint;
+  /** If the write was committed, no other write of its key lies between this and its commit_ts. */
+  readonly readTs: bigint;
+  /** Undefined: the client has not learnt the outcome. */
+  readonly commitTs: bigint | undefined;
+}
+
+/** The times between which a read has happened; for most reads they are all the same. */
+export interface ReadTime {
+  /** The read cannot miss a commit at or below this. */
+  readonly versionTs: bigint;
+  /** It cannot see a value that has expired at this. */
+  readonly fromTs: bigint;
+  /** It sees no commit above this, and a value that has not expired at this is not gone. */
+  readonly toTs: bigint;
+}
+
+/** Stands for a value of which the reader has only learnt that it exists. */
+export const SOME_VALUE = "some value";
+
+export interface ModelRead extends ReadTime {
+  readonly how: string;
+  readonly key: string;
+  readonly value: string | undefined;
+  /** What `ttl` has answered; for reads at one timestamp only. */
+  readonly ttlSeconds?: number;
+}
+
+export const at = (ts: bigint): ReadTime => ({ versionTs: ts, fromTs: ts, toTs: ts });
+
+const isGone = ({ expiresTs, value }: ModelWrite, ts: bigint): boolean =>
+  value === undefined || (expiresTs !== 0n && expiresTs <= ts);
+
+function explains(write: ModelWrite | undefined, read: ModelRead): boolean {
+  if (read.value === undefined) return write === undefined || isGone(write, read.toTs);
+  if (write === undefined || isGone(write, read.fromTs)) return false;
+  if (read.value !== SOME_VALUE && read.value !== write.value) return false;
+  const leftMs = Number(tsPhysical(write.expiresTs) - tsPhysical(read.toTs));
+  const seconds = write.expiresTs === 0n ? 0 : Math.ceil(leftMs / 1000);
+  return read.ttlSeconds === undefined || read.ttlSeconds === seconds;
+}
+
+function textOf(write: ModelWrite | undefined): string {
+  if (write === undefined) return "no write";
+  const { commitTs, expiresTs, value } = write;
+  return `${value?.slice(0, 8) ?? "a delete"} at ${commitTs ?? "?"} until ${expiresTs}`;
+}
+
+export class ExpiryModel {
+  readonly reads: ModelRead[] = [];
+  private readonly writes = new Map<string, ModelWrite[]>();
+  private readonly wrongExpiries: string[] = [];
+
+  /** Notes a write that was asked to live for `ttlSeconds` (0: for ever), by a transaction of `startTs`. */
+  write(write: ModelWrite, ttlSeconds: number, startTs: bigint): void {
+    const { commitTs, expiresTs, key } = write;
+    this.writes.set(key, [...(this.writes.get(key) ?? []), write]);
+    const countedFromMs = tsPhysical(expiresTs) - BigInt(ttlSeconds * 1000);
+    const isInTime =
+      countedFromMs >= tsPhysical(startTs) &&
+      (commitTs === undefined || countedFromMs <= tsPhysical(commitTs));
+    if (ttlSeconds === 0 ? expiresTs === 0n : isInTime) return;
+    this.wrongExpiries.push(`${key} was to live for ${ttlSeconds} s: ${textOf(write)}`);
+  }
+
+  /** Returns the greatest commit_ts that was acknowledged for a key so far, up to `ts`. */
+  newestTs(key: string, ts?: bigint): bigint {
+    let newest = 0n;
+    for (const { commitTs = 0n } of this.writes.get(key) ?? []) {
+      if (commitTs > newest && (ts === undefined || commitTs <= ts)) newest = commitTs;
+    }
+    return newest;
+  }
+
+  /** Throws CheckFailed for a read that no write explains, or if the run has shown too little. */
+  check(): void {
+    const [wrong] = this.wrongExpiries;
+    if (wrong !== undefined) throw new CheckFailed("expiry", wrong);
+    let expired = 0;
+    for (const read of this.reads) {
+      const candidates = this.candidates(read);
+      const isExpiry = candidates.every((write) => write?.value !== undefined);
+      if (read.value === undefined && isExpiry) expired++;
+      if (candidates.some((write) => explains(write, read))) continue;
+      const { fromTs, how, key, toTs, ttlSeconds, value } = read;
+      const seen = `${value?.slice(0, 10) ?? "nothing"} (ttl ${ttlSeconds ?? "not asked"})`;
+      const known = candidates.map(textOf).join("; ");
+      throw new CheckFailed(
+        "expiry",
+        `${how} of ${key} in [${fromTs}, ${toTs}] sees ${seen} after ${known}`,
+      );
+    }
+    if (expired === 0) throw new CheckFailed("liveness", "no read has found a value expired");
+  }
+
+  /** Returns the writes that may be the newest for a read; undefined stands for none. */
+  private candidates({ key, toTs, versionTs }: ModelRead): (ModelWrite | undefined)[] {
+    const floor = this.newestTs(key, versionTs);
+    const found = (this.writes.get(key) ?? []).filter(({ commitTs, readTs }) =>
+      commitTs === undefined
+        ? readTs >= floor && readTs < toTs
+        : commitTs >= floor && commitTs <= toTs,
+    );
+    return floor === 0n ? [undefined, ...found] : found;
+  }
+}
