@@ -11,5 +11,8 @@ export {
 } from "./setup/open.js";
 export { tlsOptionOf } from "./tls.js";
 export { connectTxnAdmin, type TxnAdmin, txnAdminOver } from "./txn/admin.js";
+export { secondsLeft } from "./txn/expiry.js";
+export { type PairWithExpiry, scanWithExpiry } from "./txn/expiry_scan.js";
 export type { GcLocksResult } from "./txn/lock/gc_locks.js";
 export type { LockView } from "./txn/lock/view.js";
+export { putUntil } from "./txn/transaction.js";

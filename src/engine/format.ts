@@ -25,7 +25,9 @@ import { errorMessage, TikvError, VERSION } from "../base/index.js";
 
 const FORMAT_FILE = "RUTILE_FORMAT";
 /** CF prefixes in one RocksDB column family; CRC32c, table format 4, Snappy. */
-export const FORMAT_VERSION = 1;
+const FORMAT_FIRST = 1;
+/** The same, and values of transactions may expire: programs that know only format 1 cannot read those. */
+const FORMAT_EXPIRY = 2;
 /** A file that RocksDB creates in every directory that it opens. */
 const ROCKSDB_FILE = "CURRENT";
 
@@ -43,7 +45,7 @@ export function prepareDirectory(path: string): void {
     hasData = existsSync(join(path, ROCKSDB_FILE));
     marker = readMarker(path);
     if (marker === undefined && !hasData) {
-      writeMarker(path);
+      writeMarker(path, FORMAT_FIRST);
       return;
     }
   } catch (error) {
@@ -55,6 +57,16 @@ export function prepareDirectory(path: string): void {
     throw new TikvError("RUTILE:Engine:Format", text);
   }
   checkMarker(path, marker);
+}
+
+/**
+ * Gives an open directory the format that older programs refuse, durably. A directory keeps the first
+ * format until it needs this one, so that a store can go back to its earlier version. Throws what the
+ * file system throws.
+ */
+export function markExpiryFormat(path: string): void {
+  const isMarked = readMarker(path)?.startsWith(`rutile-engine-format ${FORMAT_EXPIRY}\n`);
+  if (isMarked !== true) writeMarker(path, FORMAT_EXPIRY);
 }
 
 /**
@@ -80,11 +92,11 @@ function checkMarker(path: string, marker: string): void {
     const text = `${join(path, FORMAT_FILE)} is damaged: it does not name a format`;
     throw new TikvError("RUTILE:Engine:Corruption", text);
   }
-  if (Number(match[1]) !== FORMAT_VERSION) {
+  if (![FORMAT_FIRST, FORMAT_EXPIRY].includes(Number(match[1]))) {
     throw new TikvError(
       "RUTILE:Engine:Format",
       `${path} has format ${match[1]}, written by v${match[2]}; ` +
-        `this is v${VERSION}, which knows format ${FORMAT_VERSION}`,
+        `this is v${VERSION}, which knows the formats ${FORMAT_FIRST} and ${FORMAT_EXPIRY}`,
     );
   }
 }
@@ -99,11 +111,11 @@ function readMarker(path: string): string | undefined {
 }
 
 /** Writes the marker atomically: after a crash it is either whole or absent. */
-function writeMarker(path: string): void {
+function writeMarker(path: string, format: number): void {
   const temporary = join(path, `${FORMAT_FILE}.tmp`);
   const file = openSync(temporary, "w");
   try {
-    writeSync(file, `rutile-engine-format ${FORMAT_VERSION}\nwritten-by ${VERSION}\n`);
+    writeSync(file, `rutile-engine-format ${format}\nwritten-by ${VERSION}\n`);
     fsyncSync(file);
   } finally {
     closeSync(file);

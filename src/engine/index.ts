@@ -1,6 +1,7 @@
 export { CF_PREFIX, cfKey, cfUpperBound } from "./cf.js";
 export { noSpaceError } from "./disk_full.js";
 export { EngineFaults, FaultEngine } from "./fault.js";
+export { markExpiryFormat } from "./format.js";
 export { speedHint } from "./install_hint.js";
 export { librocksdbPresent } from "./librocksdb/api.js";
 export { openLentSnapshot } from "./librocksdb/snapshot.js";

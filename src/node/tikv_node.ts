@@ -16,7 +16,7 @@ import {
   type TikvConfig,
   usableMemoryBytes,
 } from "../config/index.js";
-import { type Engine, openEngine } from "../engine/index.js";
+import { type Engine, markExpiryFormat, openEngine } from "../engine/index.js";
 import { type Kernels, loadKernels } from "../kernel/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
 import {
@@ -131,6 +131,10 @@ export async function startTikvNode(
       prng: randomPrng(),
       keyLoad,
       snapFiles: openSnapFiles(dataDir),
+      onCapabilityInUse: (capability) => {
+        const isOnDisk = engine.binding !== "memory";
+        if (capability === "txn-expiry" && isOnDisk) markExpiryFormat(join(dataDir, ENGINE_DIR));
+      },
       transport: (hooks) => raft.start(hooks).transport,
       checkLeader: {
         send: (...leaders) => raft.running?.checkLeader.send(...leaders),

@@ -3,8 +3,8 @@
  * transactional ones, past their locks. It writes nothing.
  */
 import { EMPTY_BYTES, fromHex, MIB, toHex } from "../base/index.js";
-import { type Client, connect, type KvPair } from "../client/index.js";
-import { connectTxnAdmin, tlsOptionOf } from "../client/internal.js";
+import { type Client, connect, type KvPair, type Transaction } from "../client/index.js";
+import { connectTxnAdmin, scanWithExpiry, secondsLeft, tlsOptionOf } from "../client/internal.js";
 import { kvrpcpb, toBigInt } from "../pb/index.js";
 import type { ClientTls } from "../tls/index.js";
 import type { KeysJson, PairJson, ValueJson, VersionJson } from "./web/types.js";
@@ -75,7 +75,7 @@ export class ClientKeyReader implements KeyReader {
       // A read-only transaction that reads past locks neither waits for them nor resolves them.
       const txn = await client.begin({ isolation: "readCommitted" });
       try {
-        return { ...(await pageOf(txn.scan(options), limit, contains)), hasKeyspaces };
+        return { ...(await txnPage(txn, query, pageSize)), hasKeyspaces };
       } finally {
         await txn.rollback();
       }
@@ -135,6 +135,25 @@ async function ttlOf(client: Client, key: Uint8Array): Promise<{ ttlSeconds?: nu
   return ttlSeconds === undefined ? {} : { ttlSeconds };
 }
 
+/** Returns a page of transactional pairs. It shows expiries only if one of its pairs has one. */
+async function txnPage(txn: Transaction, query: KeyQuery, pageSize: number): Promise<KeysJson> {
+  const { contains, limit, prefix, start } = query;
+  const ttls = new Map<string, number>();
+  const scanned = async function* (): AsyncGenerator<KvPair> {
+    for await (const pair of scanWithExpiry(txn, { start, prefix }, pageSize)) {
+      const { expiresTs: atTs, key } = pair;
+      if (atTs !== 0n) ttls.set(toHex(key), secondsLeft({ atTs }, txn.startTs));
+      yield pair;
+    }
+  };
+  const page = await pageOf(scanned(), limit, contains);
+  if (!page.pairs.some(({ key }) => ttls.has(key))) return page;
+  return {
+    ...page,
+    pairs: page.pairs.map((pair) => ({ ...pair, ttlSeconds: ttls.get(pair.key) ?? 0 })),
+  };
+}
+
 function includes(bytes: Uint8Array, part: Uint8Array): boolean {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf(part) >= 0;
 }
@@ -177,20 +196,23 @@ function versionsOf(info: kvrpcpb.IMvccInfo): VersionJson[] {
     type === kvrpcpb.Op.Put
       ? shown(short.length > 0 ? short : (long.get(startTs) ?? short))
       : { valueBytes: 0 };
+  const expiryIn = (expiresTs: bigint) => (expiresTs === 0n ? {} : { expiresTs: `${expiresTs}` });
   const shownLock = lock == null ? [] : [kvrpcpb.MvccLock.create(lock)];
   return [
-    ...shownLock.map(({ shortValue, startTs, type }) => ({
+    ...shownLock.map(({ expiresTs, shortValue, startTs, type }) => ({
       kind: `${kvrpcpb.Op[type]}, locked`,
       startTs: toBigInt(startTs).toString(),
       ...valueIn(type, shortValue, toBigInt(startTs)),
+      ...expiryIn(toBigInt(expiresTs)),
     })),
     ...writes.slice(0, VERSIONS_MAX).map((write) => {
-      const { commitTs, shortValue, startTs, type } = kvrpcpb.MvccWrite.create(write);
+      const { commitTs, expiresTs, shortValue, startTs, type } = kvrpcpb.MvccWrite.create(write);
       return {
         kind: kvrpcpb.Op[type] as string,
         startTs: toBigInt(startTs).toString(),
         commitTs: toBigInt(commitTs).toString(),
         ...valueIn(type, shortValue, toBigInt(startTs)),
+        ...expiryIn(toBigInt(expiresTs)),
       };
     }),
   ];

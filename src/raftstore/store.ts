@@ -6,6 +6,7 @@
  */
 import {
   assert,
+  type Capability,
   type Clock,
   EMPTY_BYTES,
   type Logger,
@@ -73,6 +74,11 @@ export interface StoreDeps {
   readonly statFs: StatFs;
   /** Called when the store cannot continue: PD has removed it, or its disk is damaged. */
   readonly onFatal: (error: TikvError) => void;
+  /**
+   * Called when the store learns that the cluster uses a lasting capability, and before it uses that
+   * itself. While it throws, the store does not.
+   */
+  readonly onCapabilityInUse?: (capability: Capability) => void;
 }
 
 /** What a transport needs from its store. */
@@ -132,7 +138,7 @@ export class Store implements RegionRouter {
     this.gcSafePoint = new GcSafePoint(port);
     const capabilities = new StoreCapabilities(
       { storeId: ident.storeId, intervalMs: options.pdStoreHeartbeatTickIntervalMs },
-      { pd, timers, register: () => this.register() },
+      { pd, timers, register: () => this.register(), onInUse: deps.onCapabilityInUse },
     );
     this.capabilities = capabilities;
     this.ticker = new Ticker(replication.raftBaseTickIntervalMs, { clock, timers }, () => {

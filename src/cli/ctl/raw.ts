@@ -222,7 +222,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .description("writes a pair")
     .argument("<key>", "text; 0x… for hex", keyOf)
     .argument("[value]", "text; 0x… for hex", bytesOf)
-    .option("--ttl <seconds>", "time to live; needs stores with TTLs", countFrom(0), 0)
+    .option("--ttl <seconds>", "time to live; a raw key needs stores with TTLs", countFrom(0), 0)
     .option("--raw", "reads the value from standard input, byte for byte")
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
@@ -233,14 +233,11 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
           new InvalidArgumentError("give a value, or --raw and the value as input"),
         );
       }
-      if (flags.txn === true && flags.ttl > 0) {
-        return context.fail(new InvalidArgumentError("--ttl is for raw keys; those of --txn stay"));
-      }
       let value = given;
       return write(context, flags, key, async (to) => {
         // A transaction may run twice, but the input can be read only once.
         value ??= await context.input();
-        await to.put(key, value, flags.txn ? {} : { ttlSeconds: flags.ttl });
+        await to.put(key, value, { ttlSeconds: flags.ttl });
       });
     });
   ctl

@@ -12,7 +12,8 @@ import type { Row } from "./output.js";
 const MVCC_HELP = `
 Prints the lock of a key, then its versions, the newest first. A version is visible to
 reads at or above its commit_ts; a "Put" has a value, a "Del" deleted the key, a "Lock" and a "Rollback"
-changed nothing. Pessimistic locks that exist only in the leader's memory: see ctl locks.`;
+changed nothing. From its expiry on, a "Put" counts as a "Del". Pessimistic locks that exist only in the
+leader's memory: see ctl locks.`;
 
 const LOCKS_HELP = `
 A lock exists from the prewrite of its transaction to the commit, a pessimistic lock from its request
@@ -115,6 +116,11 @@ function lockRow(lock: LockView, now: bigint, show: Show): Row {
   };
 }
 
+/** Returns what the note of a lock or a version says about its expiry. */
+function expiryNote(expiresTs: bigint): string {
+  return expiresTs === 0n ? "" : `, expires at ${expiresTs} (${timeOf(expiresTs)})`;
+}
+
 export function mvccRows(info: kvrpcpb.IMvccInfo, show: Show): Row[] {
   const { lock, values = [], writes = [] } = kvrpcpb.MvccInfo.create(info);
   const long = new Map(
@@ -125,7 +131,7 @@ export function mvccRows(info: kvrpcpb.IMvccInfo, show: Show): Row[] {
   );
   const rows: Row[] = [];
   if (lock) {
-    const { primary, shortValue, startTs, ttl, type } = kvrpcpb.MvccLock.create(lock);
+    const { expiresTs, primary, shortValue, startTs, ttl, type } = kvrpcpb.MvccLock.create(lock);
     const value = shortValue.length > 0 ? shortValue : long.get(toBigInt(startTs));
     rows.push({
       what: "lock",
@@ -133,11 +139,11 @@ export function mvccRows(info: kvrpcpb.IMvccInfo, show: Show): Row[] {
       commit_ts: undefined,
       kind: kvrpcpb.Op[type],
       value: value === undefined ? undefined : show(value),
-      note: `primary ${show(primary)}, ttl ${toBigInt(ttl)} ms`,
+      note: `primary ${show(primary)}, ttl ${toBigInt(ttl)} ms${expiryNote(toBigInt(expiresTs))}`,
     });
   }
   for (const write of writes) {
-    const { commitTs, shortValue, startTs, type } = kvrpcpb.MvccWrite.create(write);
+    const { commitTs, expiresTs, shortValue, startTs, type } = kvrpcpb.MvccWrite.create(write);
     const value = shortValue.length > 0 ? shortValue : long.get(toBigInt(startTs));
     const isPut = type === kvrpcpb.Op.Put;
     rows.push({
@@ -146,7 +152,7 @@ export function mvccRows(info: kvrpcpb.IMvccInfo, show: Show): Row[] {
       commit_ts: toBigInt(commitTs).toString(),
       kind: kvrpcpb.Op[type],
       value: isPut ? show(value ?? shortValue) : undefined,
-      note: timeOf(toBigInt(commitTs)),
+      note: timeOf(toBigInt(commitTs))?.concat(expiryNote(toBigInt(expiresTs))),
     });
   }
   return rows;

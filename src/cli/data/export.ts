@@ -28,6 +28,8 @@ export interface ExportState extends SavedTotals {
   readonly next: string;
   /** Of the snapshot; raw exports have none. */
   readonly timestamp: string | undefined;
+  /** As in Exported; older versions do not save it. */
+  readonly hasExpiry?: boolean;
 }
 
 export interface ExportPlan {
@@ -52,6 +54,8 @@ export interface ExportPlan {
 export interface Exported {
   readonly totals: Totals;
   readonly timestamp: bigint | undefined;
+  /** Whether a pair of the file expires. */
+  readonly hasExpiry: boolean;
 }
 
 /** Requests the next batch while the last one is being written. */
@@ -103,10 +107,12 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
     throw new CtlError(`GC has passed ${savedTs}, the timestamp of this export; ${fix}`);
   });
   let next = saved === undefined ? range.start : fromHex(saved.next);
+  let hasExpiry = saved?.hasExpiry === true;
   const state = (): ExportState => ({
     ...savedTotals(totals),
     next: toHex(next ?? EMPTY_BYTES),
     timestamp: reader.timestamp?.toString(),
+    hasExpiry,
   });
   if (saved === undefined) await output.write(encoder.head, state);
   const rest = next === undefined ? range : { ...range, start: next };
@@ -118,6 +124,7 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
     if (last === undefined) continue;
     const bytes = await encoder.encode(pairs);
     totals = withPairs(totals, pairs);
+    hasExpiry ||= pairs.some(({ expires }) => expires > 0);
     next = nextKey((last as DataPair).key);
     await output.write(
       output.isTerminal ? utf8(escapeControls(utf8Decode(bytes), "\n")) : bytes,
@@ -125,5 +132,5 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
     );
     progress.show(totals, () => plan.shareBefore(last.key));
   }
-  return { totals, timestamp: reader.timestamp };
+  return { totals, timestamp: reader.timestamp, hasExpiry };
 }

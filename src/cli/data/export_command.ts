@@ -101,7 +101,7 @@ export async function exportFromCluster(
     const done = await withTxnClient(config, (client) =>
       exportPairs({
         ...plan,
-        open: async (saved) => txnReader(await snapshotAt(client, at ?? saved)),
+        open: async (saved) => txnReader(await snapshotAt(client, at ?? saved), ttl),
       }),
     );
     progress.end();

@@ -54,7 +54,7 @@ export class ImportSide {
         return chosen().most;
       },
       get expired() {
-        return raw.expired;
+        return raw.expired + txn.expired;
       },
       write: (pairs) => chosen().write(pairs),
     };

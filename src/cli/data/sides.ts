@@ -1,4 +1,5 @@
 /** The two sides of a cluster that data are read from and written to: raw pairs, and transactions. */
+
 import { MIB } from "../../base/index.js";
 import type {
   KeyRange,
@@ -10,6 +11,7 @@ import type {
   TxnClientConfig,
 } from "../../client/index.js";
 import type { PairWithTtl } from "../../client/internal.js";
+import { composeTs, TS_MAX, tsPhysical } from "../../codec/index.js";
 import { CtlError } from "../ctl/context.js";
 import { type DataPair, EXPIRES_MAX } from "./format/index.js";
 
@@ -142,22 +144,59 @@ export function rawWriter(client: RawClient): Writer {
   };
 }
 
-/** Returns a reader of all pairs as of the snapshot's timestamp. */
-export function txnReader(snapshot: Snapshot): Reader {
+/** Returns the expiry of a file for that of a store. Files have whole seconds, and no pair ends early. */
+function secondsOfTs(expiresTs: bigint): number {
+  return expiresTs === 0n ? 0 : Math.max(1, Math.ceil(Number(tsPhysical(expiresTs)) / 1000));
+}
+
+/** The other way round; a time beyond all timestamps becomes the last one. */
+function tsOfSeconds(expires: number): bigint {
+  const atMs = BigInt(expires) * 1000n;
+  return atMs > tsPhysical(TS_MAX) ? TS_MAX : composeTs(atMs, 0n);
+}
+
+/** Returns a reader of all pairs as of the snapshot's timestamp; without `keepsExpiry`, none expires. */
+export function txnReader(snapshot: Snapshot, keepsExpiry = true): Reader {
   const read = async function* (range: KeyRange<Uint8Array>) {
-    for await (const batch of batches(snapshot.scan({ ...range, pageSize: BATCH_PAIRS })))
-      yield batch.map(({ key, value }) => ({ key, value, expires: 0 }));
+    const { scanWithExpiry } = await import("../../client/internal.js");
+    for await (const batch of batches(scanWithExpiry(snapshot, range, BATCH_PAIRS))) {
+      yield batch.map(({ expiresTs, key, value }) => ({
+        key,
+        value,
+        expires: keepsExpiry ? secondsOfTs(expiresTs) : 0,
+      }));
+    }
   };
   return { timestamp: snapshot.ts, read };
 }
 
-/** Returns a writer that uses one transaction for each call. */
+/**
+ * Returns a writer that uses one transaction for each call. It leaves out the pairs that have expired
+ * by the cluster's time.
+ */
 export function txnWriter(client: TxnClient): Writer {
-  const write = (pairs: readonly DataPair[]): Promise<void> =>
-    client.transaction(async (txn) => {
-      for (const { key, value } of pairs) await txn.put(key, value);
+  let expired = 0;
+  const internal = import("../../client/internal.js");
+  const write = async (pairs: readonly DataPair[]): Promise<void> => {
+    const { putUntil } = await internal;
+    const leftOut = await client.transaction(async (txn) => {
+      let gone = 0;
+      for (const { expires, key, value } of pairs) {
+        if (expires === 0) await txn.put(key, value);
+        else if (tsOfSeconds(expires) <= txn.startTs) gone++;
+        else await putUntil(txn, key, value, tsOfSeconds(expires));
+      }
+      return gone;
     });
-  return { most: { pairs: TXN_PAIRS, bytes: TXN_BYTES, writes: TXN_WRITES }, expired: 0, write };
+    expired += leftOut;
+  };
+  return {
+    most: { pairs: TXN_PAIRS, bytes: TXN_BYTES, writes: TXN_WRITES },
+    get expired() {
+      return expired;
+    },
+    write,
+  };
 }
 
 /** Runs `work` with a client of raw pairs. */

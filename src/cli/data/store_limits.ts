@@ -102,7 +102,8 @@ function storedSizes(pair: DataPair, isTxn: boolean, mode: ApiVersionName | unde
   const [key, value] = [pair.key.length + (mode === "V2" ? KEYSPACE_BYTES : 0), pair.value.length];
   const versioned = memcomparableLength(key) + TIMESTAMP_BYTES;
   if (isTxn) {
-    const puts = putBytes(versioned, value) + putBytes(versioned, WRITE_RECORD_BYTES);
+    const record = WRITE_RECORD_BYTES + (pair.expires > 0 ? EXPIRY_BYTES : 0);
+    const puts = putBytes(versioned, value) + putBytes(versioned, record);
     return { keyBytes: memcomparableLength(key), entryBytes: BATCH_HEAD_BYTES + puts };
   }
   const put =
@@ -122,13 +123,11 @@ function modeProblem(
     const fix = "give --no-txn to write raw keys, or use a cluster of API V2";
     return `the stores use API V1 with TTL, which has no transactional keys; ${fix}`;
   }
-  if (pair.expires === 0) return undefined;
-  const expires = (): string => `the pair ${quoted(pair.key)} expires`;
-  if (isTxn) return `${expires()}, but transactional pairs do not; give --no-ttl to keep it`;
+  if (pair.expires === 0 || isTxn) return undefined;
   // A pair that has expired is not written at all.
   if (mode !== "V1" || pair.expires <= Date.now() / 1000) return undefined;
   const fix = "give --no-ttl to keep it for ever, or use a cluster that was started with --ttl";
-  return `${expires()}, but TTL is not enabled on the stores; ${fix}`;
+  return `the pair ${quoted(pair.key)} expires, but TTL is not enabled on the stores; ${fix}`;
 }
 
 function sizeProblem(

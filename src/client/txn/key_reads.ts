@@ -8,6 +8,9 @@ import type { KeyLike, KvPair, OperationOptions } from "../types.js";
 import type { TxnClientContext } from "./context.js";
 import { type ReadView, readEntry, readMany, readOne, readRange } from "./own_reads.js";
 
+/** Returns the view through which a snapshot or a transaction reads; not for applications. */
+export let readViewOf: (reads: KeyReads) => ReadView;
+
 export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
   readonly #coding: Coding<F>;
   readonly #spans: Spans | undefined;
@@ -19,6 +22,10 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     this.#coding = coding;
     this.#spans = spans;
     this.#rule = rule;
+  }
+
+  static {
+    readViewOf = (reads) => reads.readView({});
   }
 
   /** Returns the view through which one read reads. */

@@ -28,6 +28,14 @@ import { KeyReads } from "./key_reads.js";
 import type { OpenTransaction, TxnState } from "./open_transaction.js";
 import type { ReadView } from "./own_reads.js";
 
+/** As put, for a pair that expires at a given timestamp; not for applications. */
+export let putUntil: (
+  txn: Transaction,
+  key: Uint8Array,
+  value: Uint8Array,
+  atTs: bigint,
+) => Promise<void>;
+
 export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   readonly startTs: bigint;
   readonly isPessimistic: boolean;
@@ -43,6 +51,10 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     this.#open = open;
     this.#parts = parts;
     this.#coding = coding;
+  }
+
+  static {
+    putUntil = (txn, key, value, atTs) => txn.#open.put(txn.#key(key, {}), value, {}, { atTs });
   }
 
   get state(): TxnState {

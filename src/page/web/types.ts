@@ -227,7 +227,7 @@ export interface PairJson {
   /** The first bytes of the value. */
   readonly value: string;
   readonly valueBytes: number;
-  /** Until it expires; 0 = never. Missing where keys cannot expire. */
+  /** Until it expires; 0 = never. Missing where keys cannot expire, or no transactional one of a list does. */
   readonly ttlSeconds?: number;
 }
 
@@ -250,6 +250,8 @@ export interface VersionJson {
   readonly startTs: string;
   /** Missing for the lock of a transaction that is not committed. */
   readonly commitTs?: string;
+  /** Of a value that expires: reads from this timestamp on do not see it. */
+  readonly expiresTs?: string;
   readonly value?: string;
   readonly valueBytes: number;
 }

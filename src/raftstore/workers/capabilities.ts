@@ -10,6 +10,7 @@
 import {
   CAPABILITIES,
   type Capability,
+  errorMessage,
   heldBackText,
   OWN_CAPABILITIES,
   type Timers,
@@ -22,6 +23,8 @@ export interface StoreCapabilityDeps {
   readonly timers: Timers;
   /** Registers the store with PD again. */
   register(): Promise<void>;
+  /** See StoreDeps. */
+  readonly onInUse?: ((capability: Capability) => void) | undefined;
 }
 
 /** Why a capability cannot be used. `isPassing`: a retry may succeed without any upgrade. */
@@ -99,6 +102,19 @@ export class StoreCapabilities {
     return this.states.find(({ name }) => name === capability);
   }
 
+  /** Returns whether the store has noted a first use. If not, it tries again with PD's next answer. */
+  private noteUse(name: string): boolean {
+    const capability = OWN_CAPABILITIES.find((own) => own === name);
+    try {
+      if (capability !== undefined) this.deps.onInUse?.(capability);
+      return true;
+    } catch (error) {
+      const message = `this store cannot note it in its data directory: ${errorMessage(error)}`;
+      this.failure = { kind: "unavailable", message };
+      return false;
+    }
+  }
+
   private async ask(wanted: readonly Capability[]): Promise<void> {
     // A PD that was rebuilt, or put back from a copy, learns again what the cluster has used.
     const used = OWN_CAPABILITIES.filter((name) => this.stateOf(name)?.isInUse === true);
@@ -109,7 +125,7 @@ export class StoreCapabilities {
     // A use is never taken back, whichever answer comes last.
     this.states = reply.value.map((state) => {
       const wasInUse = this.states.some(({ isInUse, name }) => isInUse && name === state.name);
-      return wasInUse ? { ...state, isInUse: true } : state;
+      return { ...state, isInUse: wasInUse || (state.isInUse && this.noteUse(state.name)) };
     });
     // Such a PD may also hold a record of this store from before its upgrade.
     const isMisjudged = OWN_CAPABILITIES.some((name) =>

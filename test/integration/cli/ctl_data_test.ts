@@ -158,7 +158,6 @@ test("what is wrong is named: file, line and cause, or the flag", async () => {
     [["export", "x.doc"], 2, "error: FILE ends with none of .jsonl, .csv, .bin; give --format"],
     [["export", "--at", "5", "x.csv"], 2, "error: --at needs --txn"],
     [["scan", "--at", "5"], 2, "error: --at needs --txn"],
-    [["put", "--txn", "--ttl", "5", "a", "b"], 2, "error: --ttl is for raw keys"],
   ] as const) {
     const ran = await runCtl(...globals(), ...args);
     assert.is(ran.code, code, ran.error);

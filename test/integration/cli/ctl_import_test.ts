@@ -81,7 +81,7 @@ async function assertSizes(rig: Rig, isTxn: boolean, ttlSeconds: number): Promis
   const client = await cluster.client();
   const put = (key: string, value: string): Promise<void> =>
     isTxn
-      ? client.transaction((txn) => txn.put(key, value))
+      ? client.transaction((txn) => txn.put(key, value, { ttlSeconds }))
       : client.put(key, value, { ttlSeconds });
   const flags = isTxn ? ["--txn"] : [];
   const key = "k".repeat(await greatest(KEY_BYTES, (length) => put("k".repeat(length), "v")));
@@ -129,7 +129,7 @@ test("API V2: sizes, flags for columns, and an expiry after the year 9999", asyn
     });
     assert.ok(((await client.getKeyTtl("far/1")) ?? 0) > 399_999_000_000);
     await assertSizes(rig, true, 0);
-    await assertBoth(rig, "a,1,600", ["--txn"], /: line 3: .* transactional pairs do not/);
+    await assertSizes(rig, true, 600);
     await assertBoth(rig, "a,1,", ["--keyspace", "none"], /keyspace/i);
   });
 });

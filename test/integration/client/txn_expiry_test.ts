@@ -2,6 +2,7 @@
  * Values of transactions that expire, through the client, in both key modes and each way to commit.
  * @variants REQUEST_BATCH=on,off
  */
+
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { KeyExistsError, type TxnClient, WriteConflictError } from "../../../src/client/index.js";
@@ -9,9 +10,9 @@ import { TS_MAX } from "../../../src/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../../src/pb/index.js";
 import { boundaryAt, KEY_MODES } from "../../support/key_modes.js";
 import { passSeconds } from "../../support/time/cluster_time.js";
+import { HeldClock } from "../../support/time/held_clock.js";
 import { failure, onTxnCluster, pairs, text, Wire } from "../../support/txn/cluster.js";
 
-/** Long enough for any stall of the machine; the tests move the clock. */
 const TTL = { ttlSeconds: 1000 };
 const LONG = "x".repeat(300);
 const WAYS = {
@@ -47,7 +48,8 @@ async function seen(
 
 function suiteOf(mode: "V1" | "V2") {
   const test = suite(`expiry in transactions, ${mode}`);
-  const run = onTxnCluster(test, { config: { ...KEY_MODES[mode], "gc.life-time": "100h" } });
+  const clock = new HeldClock();
+  const run = onTxnCluster(test, { clock, config: { ...KEY_MODES[mode], "gc.life-time": "100h" } });
   const config = { apiVersion: mode };
 
   test("a value is gone from its expiry on, hides older ones, and old snapshots keep it", () =>
@@ -73,7 +75,7 @@ function suiteOf(mode: "V1" | "V2") {
       }
       const all = ["a=stays", "b=new", "c=long", "d=later"];
       for (const { p } of written) assert.equal(await seen(client, p, "abcd", TS_MAX), all, p);
-      await passSeconds(client, 1001);
+      await passSeconds(clock, client, 1001);
       for (const { expiresTs, p } of written) {
         assert.equal(await seen(client, p, "abcd", expiresTs - 1n), all, p);
         for (const ts of [expiresTs, undefined, TS_MAX]) {
@@ -121,7 +123,7 @@ function suiteOf(mode: "V1" | "V2") {
           { pessimistic },
         );
         assert.is((await seen(client, p, "abcdefg"))[0], "a=long");
-        await passSeconds(client, 1001);
+        await passSeconds(clock, client, 1001);
         assert.equal(await seen(client, p, "abcdefg"), ["b=1", "c=2", "e=1"]);
         const renewed = client.transaction((txn) => txn.expire(`${p}d`, 1000), { pessimistic });
         assert.is(await renewed, false, "an expired value does not come back");
@@ -138,7 +140,7 @@ function suiteOf(mode: "V1" | "V2") {
           });
         await take("one");
         assert.instance(await failure(take("two")), KeyExistsError);
-        await passSeconds(client, 1001);
+        await passSeconds(clock, client, 1001);
         await take("two");
         assert.is(text(await (await client.snapshot()).get(key)), "two");
       }));
@@ -156,7 +158,7 @@ function suiteOf(mode: "V1" | "V2") {
         client.begin({ pessimistic: true, assertions: "strict" }),
       ]);
       await reader.put("slow/d", "1", TTL);
-      await passSeconds(client, 1001);
+      await passSeconds(clock, client, 1001);
       assert.equal(await pairs(reader.scan({ prefix: "slow/c" })), ["slow/c=1"]);
       assert.is(text(await reader.get("slow/d")), "1");
       assert.is(await locker.getForUpdate("slow/a"), undefined);

@@ -1,6 +1,7 @@
 /**
  * What version 0.2.0 stored stays readable: the directory of `rutile start` with API V2, whose Regions were
- * split and merged, so that it has marks of ids and capabilities; and the exports of its pairs.
+ * split and merged, so that it has marks of ids and capabilities; and the exports of its pairs. So does
+ * a directory of version 0.3.0 whose transactional values expire.
  * @variants ENGINE=rocksdb,librocksdb
  */
 import { cpSync, createReadStream } from "node:fs";
@@ -57,6 +58,34 @@ if (binding === "rocksdb" || requires("librocksdb", librocksdbPresent)) {
         assert.equal(await client.transaction((txn) => allOf(txn.scan({}))), PAIRS);
         await client.text.put("apple", "green");
         assert.is(await client.text.get("apple"), "green");
+      } finally {
+        await client.close();
+      }
+    } finally {
+      await node.stop();
+    }
+  });
+
+  test(`a directory with values that expire opens with ${binding}, and keeps their expiry`, async () => {
+    const dataDir = tmpDir("fixture");
+    cpSync(join(FIXTURES, "start_0_3"), dataDir, { recursive: true });
+    const node = await startRutile({ dataDir, config: `engine.binding = "${binding}"` });
+    try {
+      const client = await connect(node.ready.pd, { connectTimeoutMs: 60_000 });
+      try {
+        // "gone" has expired above a lasting value. "locked" is committed, but still has its lock.
+        const read = await client.text.transaction(async (txn) => {
+          const found: [string, number, boolean][] = [];
+          for await (const { key, value } of txn.scan({}))
+            found.push([key, value.length, (await txn.ttl(key)) !== 0]);
+          return found;
+        });
+        assert.equal(read, [
+          ["k", 3, true],
+          ["locked", 4, true],
+          ["long", 300, true],
+          ["stays", 3, false],
+        ]);
       } finally {
         await client.close();
       }

@@ -33,6 +33,7 @@ test("the stored names of capabilities stay as they are", () => {
       assert.not.ok(understands(other, name), `${other} and ${name}`);
     }
   }
+  assert.ok(understands(BUILD_ID, "txn-expiry"));
   assert.is(keyPath.capabilityPrefix(7n), "/pd/7/capabilities/");
 });
 

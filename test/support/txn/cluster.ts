@@ -71,7 +71,7 @@ export class Wire {
 
 /** Connects a client whose requests go through `wire`. */
 export async function wiredClient(
-  cluster: Cluster,
+  cluster: Pick<Cluster, "pdEndpoints">,
   wire: Wire,
   config: Partial<TxnClientOptions> = {},
   clock?: HeldClock,

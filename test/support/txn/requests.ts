@@ -23,7 +23,7 @@ export function encode(key: string): Uint8Array {
 }
 
 type MutationFields = Partial<
-  Pick<Mutation, "assertion" | "pessimisticAction" | "expectedForUpdateTs">
+  Pick<Mutation, "assertion" | "pessimisticAction" | "expectedForUpdateTs" | "expiresTs">
 >;
 
 function mutation(

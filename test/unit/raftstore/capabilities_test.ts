@@ -1,11 +1,18 @@
 /** A leader writes nothing to its log or its followers that some member does not understand. */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
 import type { AdminCommand, Peer } from "../../../src/raftstore/index.js";
+import {
+  StoreCapabilities,
+  type StoreCapabilityDeps,
+} from "../../../src/raftstore/workers/capabilities.js";
 import type { Region } from "../../../src/region/index.js";
 import { Consent, OLD_PD } from "../../support/pd/consenting_pd.js";
+import { FakePd } from "../../support/pd/fake_pd.js";
 import { RaftCluster } from "../../support/raft/cluster.js";
+import { FakeTimers } from "../../support/time/fake_timers.js";
 
 const [LEFT, RIGHT] = [100, 2];
 /** More than the interval at which stores ask PD. */
@@ -123,6 +130,31 @@ test("a store registers again with a PD that remembers it from before its upgrad
   consent.register(2, "oldest");
   await cluster.tick(ASKING_TICKS);
   assert.equal([...cluster.pd.stores.keys()], [2]);
+});
+
+test("a store uses a lasting capability only after it has noted that on its disk", async () => {
+  const pd = new FakePd();
+  new Consent(pd);
+  const noted: string[] = [];
+  let isFull = true;
+  const onInUse = (name: string): void => {
+    if (isFull) throw new Error("no space left");
+    noted.push(name);
+  };
+  const deps = {
+    pd: pd as StoreCapabilityDeps["pd"],
+    timers: new FakeTimers(),
+    register: async () => {},
+    onInUse,
+  };
+  const capabilities = new StoreCapabilities({ storeId: 1, intervalMs: 1000 }, deps);
+  const heldBack = await capabilities.acquire("txn-expiry");
+  assert.equal([heldBack?.isPassing, capabilities.allows("txn-expiry")], [true, false]);
+  assert.match(heldBack?.message ?? "", "cannot note it in its data directory: no space left");
+  isFull = false;
+  assert.is(await capabilities.acquire("txn-expiry"), undefined);
+  assert.is(await capabilities.acquire("merge"), undefined);
+  assert.equal(noted, ["txn-expiry", "merge"]);
 });
 
 test.run();

@@ -28,8 +28,14 @@ const ALL = dataRange(EMPTY_BYTES, EMPTY_BYTES);
 const keyOf = (name: string) => dataKey(keyFromRaw(utf8(name)));
 
 /** A version that began one tick before `ts`; a put has its value in the default CF. */
-function version(name: string, type: keyof typeof WRITE_TYPE, ts: bigint, value = "v"): Entry[] {
-  const write = encodeWrite(newWrite({ type: WRITE_TYPE[type], startTs: ts - 1n }));
+function version(
+  name: string,
+  type: keyof typeof WRITE_TYPE,
+  ts: bigint,
+  value = "v",
+  expiresTs = 0n,
+): Entry[] {
+  const write = encodeWrite(newWrite({ type: WRITE_TYPE[type], startTs: ts - 1n, expiresTs }));
   const entries: Entry[] = [["write", keyAppendTs(keyOf(name), ts), write]];
   if (type === "put") entries.push(["default", keyAppendTs(keyOf(name), ts - 1n), utf8(value)]);
   return entries;
@@ -108,6 +114,13 @@ test("the checksum stays while GC works, and changes with anything that can be r
   ];
   for (const [at, other] of others.entries())
     assert.is.not((await propertiesOf(other)).checksum, checksum, `change ${at}`);
+});
+
+test("the checksum leaves out a value that has expired at the safe point, and no other", async () => {
+  const sumWith = async (...more: Entry[][]) => (await propertiesOf([...LIVE, ...more])).checksum;
+  const older = version("e", "put", 20n);
+  assert.is(await sumWith(older, version("e", "put", 30n, "v", 100n)), await sumWith());
+  assert.is.not(await sumWith(version("e", "put", 30n, "v", 101n)), await sumWith());
 });
 
 test("pages hold each key once, with its lock, versions and values", async () => {

@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { GcTooEarlyError } from "../../../client/index.js";
 import { timeOf } from "../../ctl/context.js";
 import { exportPairs } from "../export.js";
-import type { Totals } from "../format/index.js";
 import { SAVE_MS } from "../part_file.js";
 import { patiently } from "../patience.js";
 import type { ProgressLine } from "../progress.js";
@@ -129,11 +128,12 @@ async function copyPart(
     leaveOut: (what: string) => void leftOut.push(what),
     isResumed: () => isResumed,
   };
-  const totals = await readingPart(access, part, selection, async (reader): Promise<Totals> => {
-    const done = await exportPairs({
+  const isTxn = part.kind === "txn" || part.kind === "tidb";
+  const { hasExpiry, totals } = await readingPart(access, part, selection, (reader) =>
+    exportPairs({
       path: join(folder, name),
       format: "binary",
-      isTxn: part.kind === "txn" || part.kind === "tidb",
+      isTxn,
       range: {},
       identity: `${at}`,
       open: async () => reader,
@@ -144,10 +144,10 @@ async function copyPart(
       onResume: () => {
         isResumed = true;
       },
-    });
-    return done.totals;
-  });
-  const finished = { file: await fileOf(folder, name, part, savedTotals(totals)), leftOut };
+    }),
+  );
+  const file = await fileOf(folder, name, part, savedTotals(totals));
+  const finished = { file: isTxn && hasExpiry ? { ...file, hasTxnExpiry: true } : file, leftOut };
   await journal.finish(finished);
   return finished;
 }

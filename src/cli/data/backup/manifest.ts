@@ -14,8 +14,11 @@ import type { SavedTotals } from "../totals.js";
 import type { PdState } from "./pd_state.js";
 
 export const MANIFEST_NAME = "manifest.json";
-/** Format 2 adds files of the kind "tidb". A backup without one has format 1, which every version reads. */
-const FORMAT_NUMBERS = [1, 2];
+/**
+ * Format 2 adds files of the kind "tidb", and format 3 transactional pairs that expire, which an older
+ * program would restore for ever. A backup gets the lowest number that covers what it holds.
+ */
+const FORMAT_NUMBERS = [1, 2, 3];
 
 /** Where the pairs of a file belong. */
 export interface Part {
@@ -31,6 +34,8 @@ export interface BackupFile extends Part, SavedTotals {
   readonly name: string;
   readonly size: number;
   readonly sha256: string;
+  /** Present if the file has a transactional pair that expires. */
+  readonly hasTxnExpiry?: boolean;
 }
 
 export interface Manifest {
@@ -69,9 +74,13 @@ export async function fileOf(
 const checksumOf = (manifest: object): string =>
   createHash("sha256").update(JSON.stringify(manifest)).digest("hex");
 
+function formatOf({ files }: ManifestContent): number {
+  if (files.some(({ hasTxnExpiry }) => hasTxnExpiry === true)) return 3;
+  return files.some(({ kind }) => kind === "tidb") ? 2 : 1;
+}
+
 export async function writeManifest(folder: string, content: ManifestContent): Promise<Manifest> {
-  const format = content.files.some(({ kind }) => kind === "tidb") ? 2 : 1;
-  const manifest = { format, ...content };
+  const manifest = { format: formatOf(content), ...content };
   const whole = { ...manifest, sha256: checksumOf(manifest) };
   await replaceFile(join(folder, MANIFEST_NAME), `${JSON.stringify(whole, null, 2)}\n`);
   return manifest;

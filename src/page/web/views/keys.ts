@@ -89,7 +89,14 @@ function wholeValue(page: Page, hex: string, length: number): Child {
   return h("div", { class: "value" }, shown);
 }
 
-function versionColumns(page: Page): readonly Column<VersionJson>[] {
+function versionColumns(
+  page: Page,
+  versions: readonly VersionJson[],
+): readonly Column<VersionJson>[] {
+  const expires: Column<VersionJson> = {
+    title: "Expires",
+    cell: ({ expiresTs }) => timeCell(expiresTs),
+  };
   return [
     {
       title: "What",
@@ -102,6 +109,7 @@ function versionColumns(page: Page): readonly Column<VersionJson>[] {
     },
     { title: "Committed", cell: ({ commitTs }) => timeCell(commitTs) },
     { title: "Began", cell: ({ startTs }) => timeCell(startTs) },
+    ...(versions.some(({ expiresTs }) => expiresTs !== undefined) ? [expires] : []),
   ];
 }
 
@@ -124,7 +132,7 @@ function content(page: Page, shown: ValueJson): Child {
   const { ttlSeconds, value, valueBytes, versions } = shown;
   if (page.query.get("kind") === "txn") {
     const keyOf = ({ kind, startTs }: VersionJson): string => kind + startTs;
-    return table("Versions", versionColumns(page), versions, keyOf, "No version.");
+    return table("Versions", versionColumns(page, versions), versions, keyOf, "No version.");
   }
   if (value === undefined) return h("p", {}, "This key is gone.");
   return [

@@ -1,0 +1,30 @@
+/** Scans transactional pairs together with their expiries, for exports, backups and the page. */
+import { assert } from "../../base/index.js";
+import { toBigInt } from "../../pb/index.js";
+import { toWireRange } from "../arguments.js";
+import { scanForward } from "../region/scan.js";
+import type { KeyRange } from "../types.js";
+import { type KeyReads, readViewOf } from "./key_reads.js";
+
+export interface PairWithExpiry {
+  readonly key: Uint8Array;
+  /** A view of an answer. */
+  readonly value: Uint8Array;
+  /** Reads at this timestamp and later do not see the pair; 0n: it never expires. */
+  readonly expiresTs: bigint;
+}
+
+/** Yields the pairs of a range in key order, as a snapshot or a transaction without writes sees them. */
+export async function* scanWithExpiry(
+  reads: KeyReads,
+  range: KeyRange<Uint8Array>,
+  pageSize: number,
+): AsyncGenerator<PairWithExpiry, void> {
+  const { mode, newOp, own, reader } = readViewOf(reads);
+  assert(own.isReadOnly, "no own write hides a stored pair");
+  const plan = { range: toWireRange(mode, range), limit: Infinity, pageSize, keyOnly: false };
+  const deps = (await reader(newOp())).scanDeps(false, false, newOp, true);
+  for await (const { expiresTs, key, value } of scanForward(plan, deps)) {
+    yield { key: mode.fromWire(key), value, expiresTs: toBigInt(expiresTs ?? 0) };
+  }
+}
