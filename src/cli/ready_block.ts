@@ -1,6 +1,5 @@
 /** The block that a start prints at its end: where everything is and how to try it. */
 import { VERSION } from "../base/index.js";
-import { speedHint } from "../engine/index.js";
 import type { ReadyInfo, UpInfo } from "../node/index.js";
 
 /**
@@ -22,11 +21,6 @@ function ctl({ pd, tls }: ReadyInfo): string {
 
 const IN_MEMORY = "in memory, gone with the process";
 
-function hintRows({ engine }: ReadyInfo): (readonly [string, string])[] {
-  const hint = speedHint(engine ?? "");
-  return hint === undefined ? [] : [["hint", hint]];
-}
-
 /** Returns the block; `seconds` is the time from the start of the process to the first request. */
 export function readyBlock(info: ReadyInfo, seconds: number): string {
   const rows: (readonly [string, string])[] = [];
@@ -36,7 +30,7 @@ export function readyBlock(info: ReadyInfo, seconds: number): string {
   if (info.status !== null) rows.push(["status", urlOf(info, info.status, "/status")]);
   if (info.engine !== "etcd") rows.push(["data", info.data_dir === "" ? IN_MEMORY : info.data_dir]);
   if (info.engine !== null) rows.push(["engine", info.engine]);
-  if (info.store !== null) rows.push(...hintRows(info));
+  if (info.hint !== undefined) rows.push(["hint", info.hint]);
   if (info.key_mode !== undefined) rows.push(["keys", info.key_mode]);
   if (info.warning !== undefined) rows.push(["WARNING", info.warning]);
   if (pd !== null && info.store !== null) {
@@ -61,7 +55,7 @@ export function upBlock(info: UpInfo, seconds: number): string {
   ];
   rows.push(["data", info.data_dir === "" ? IN_MEMORY : info.data_dir]);
   if (info.engine !== null) rows.push(["engine", info.engine]);
-  rows.push(...hintRows(info));
+  if (info.hint !== undefined) rows.push(["hint", info.hint]);
   if (info.test_api !== null) rows.push(["test api", `http://${info.test_api}/cluster`]);
   rows.push(["try it", `${ctl(info)} put hello world`]);
   return block(rows, seconds, info.not_ready);

@@ -50,7 +50,7 @@ export function installCommand({ osRelease, platform }: System = thisSystem()): 
 }
 
 /** Returns the advice for a store whose engine has this description; undefined unless it is the npm binding. */
-export function speedHint(description: string, system?: System): string | undefined {
+export function speedHint(description: string): string | undefined {
   if (!description.endsWith("(npm)")) return undefined;
-  return `librocksdb is faster than this binding; to install it: ${installCommand(system)}`;
+  return `librocksdb is faster than this binding; to install it: ${installCommand()}`;
 }

@@ -21,6 +21,8 @@ export interface ReadyInfo {
   /** Empty with --memory. */
   readonly data_dir: string;
   readonly engine: string | null;
+  /** Present when a faster binding can be installed. */
+  readonly hint?: string;
   /** Present when the store is not in the key mode V1. */
   readonly key_mode?: "V1TTL" | "V2";
   /** With TLS: certificates with which clients of this machine can connect. */

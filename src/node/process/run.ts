@@ -4,6 +4,7 @@
  */
 import { resolve } from "node:path";
 import { type Loaded, type LogOptions, logOptions } from "../../config/index.js";
+import { speedHint } from "../../engine/index.js";
 import { type PdNode, startPdNode } from "../pd_node.js";
 import { startTikvNode, type TikvNode } from "../tikv_node.js";
 import { shownTls, warnOfOpenPorts } from "../tls.js";
@@ -62,12 +63,14 @@ export function pdInfo({
 
 /** Returns what the ready file says about a store; `dataDir` is empty in memory. */
 export function storeInfo(store: TikvNode, dataDir: string): Omit<ReadyInfo, "pd"> {
+  const hint = speedHint(store.engine);
   return {
     store: store.address,
     status: store.statusAddress,
     listen: store.listenAddress,
     data_dir: dataDir === "" ? "" : resolve(dataDir),
     engine: store.engine,
+    ...(hint !== undefined && { hint }),
     ...(store.keyMode !== "V1" && { key_mode: store.keyMode }),
     ...(store.warning !== undefined && { warning: store.warning }),
   };

@@ -47,7 +47,8 @@ test("port 0 everywhere: the ready file and the block report what was chosen", a
   const dir = tmpDir("start");
   const rutile = new Rutile(["start", "--data-dir", dir, ...ANY_PORTS]);
   const ready = await rutile.ready();
-  assert.equal(Object.keys(ready), ["pd", "store", "status", "listen", "data_dir", "engine"]);
+  const keys = Object.keys(ready).filter((key) => key !== "hint");
+  assert.equal(keys, ["pd", "store", "status", "listen", "data_dir", "engine"]);
   for (const address of [ready.pd, ready.store, ready.status, ready.listen]) {
     assert.match(address as string, /^127\.0\.0\.1:[1-9]\d*$/);
   }
