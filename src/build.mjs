@@ -19,7 +19,6 @@ const ENTRIES = [
   "client/index.js",
   "engine/rocksdb/worker.js",
   "open/index.js",
-  "server/copr/thread.js",
   "storage/threads/thread.js",
   "testing/index.js",
 ];

@@ -1,5 +1,5 @@
-/** For the server: plans, statistics and checksums; for storage: what they read from. */
-export { DagRun, type RunOptions } from "./dag/run.js";
+/** For storage: plans, statistics and checksums, and what they read from. */
+export { DagRun, type RunOptions, type SavedRun } from "./dag/run.js";
 export { EvaluationError, PlanError } from "./errors.js";
 export type {
   LocalRow,

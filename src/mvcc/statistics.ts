@@ -49,7 +49,7 @@ export class Statistics {
     return get + next + prev + seek + seekForPrev;
   }
 
-  add(other: Statistics): void {
+  add(other: Pick<Statistics, MvccCf | "processedSize">): void {
     addTo(this.lock, other.lock);
     addTo(this.write, other.write);
     addTo(this.default, other.default);

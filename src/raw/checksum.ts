@@ -6,65 +6,65 @@
 import type { KeyRange } from "../base/index.js";
 import type { CfName } from "../engine/index.js";
 import type { RawFormat } from "./format.js";
-import { type RawCursor, type RawReader, RawScan, type RawScanPair } from "./store.js";
+import { type RawRangesPosition, RawRangesScan } from "./ranges_scan.js";
+import type { RawReader, RawScanPair } from "./store.js";
 
 /** Returns the XOR of the CRC-64/XZ of key · value over `pairs`. */
 export type Crc64Pairs = (pairs: readonly RawScanPair[]) => bigint;
 
-export type RawSums = Readonly<Pick<RawChecksumScan, "checksum" | "totalKvs" | "totalBytes">>;
+export interface RawSums {
+  readonly checksum: bigint;
+  readonly totalKvs: number;
+  readonly totalBytes: number;
+}
 
-/** The sums so far; ranges are read one after the other, each through its own cursor. */
+/** How far a checksum has come. Another one over the same data can go on from there. */
+export interface RawChecksumPosition {
+  readonly scan: RawRangesPosition;
+  readonly sums: RawSums;
+}
+
 export class RawChecksumScan {
-  checksum = 0n;
-  totalKvs = 0;
-  totalBytes = 0;
-  private nextRange = 0;
-  private scan: RawScan | undefined;
-  private cursor: RawCursor | undefined;
+  /** Of what was read so far. */
+  sums: RawSums;
+  private readonly scan: RawRangesScan;
 
   constructor(
-    private readonly format: RawFormat,
-    private readonly reader: RawReader,
-    private readonly cf: CfName,
-    private readonly ranges: readonly KeyRange[],
-    private readonly nowSeconds: number,
+    format: RawFormat,
+    reader: RawReader,
+    cf: CfName,
+    ranges: readonly KeyRange[],
+    nowSeconds: number,
     private readonly crc64Pairs: Crc64Pairs,
-  ) {}
+    from?: RawChecksumPosition,
+  ) {
+    const limits = { limit: Number.POSITIVE_INFINITY, keyOnly: false, reverse: false, nowSeconds };
+    this.scan = new RawRangesScan(format, reader, cf, ranges, limits, from?.scan);
+    this.sums = from?.sums ?? { checksum: 0n, totalKvs: 0, totalBytes: 0 };
+  }
+
+  get position(): RawChecksumPosition {
+    return { scan: this.scan.position, sums: this.sums };
+  }
 
   /** Reads about `maxItems` stored entries or `maxBytes`. Returns whether all ranges are done. */
   step(maxItems: number, maxBytes: number): boolean {
-    const scan = this.scan ?? this.openNext();
-    if (scan === undefined) return true;
+    const { scan, sums } = this;
+    const bytesBefore = scan.bytes;
     const finished = scan.step(maxItems, maxBytes);
-    const { pairs } = scan;
+    const pairs = scan.pairs.splice(0);
     if (pairs.length > 0) {
-      this.checksum ^= this.crc64Pairs(pairs);
-      this.totalKvs += pairs.length;
-      for (const { key, value } of pairs) this.totalBytes += key.length + value.length;
-      pairs.length = 0;
+      this.sums = {
+        checksum: sums.checksum ^ this.crc64Pairs(pairs),
+        totalKvs: sums.totalKvs + pairs.length,
+        totalBytes: sums.totalBytes + scan.bytes - bytesBefore,
+      };
     }
-    if (finished) this.close();
-    return finished && this.nextRange >= this.ranges.length;
+    return finished;
   }
 
   /** Releases the cursor. Idempotent. */
   close(): void {
-    this.cursor?.close();
-    this.cursor = undefined;
-    this.scan = undefined;
-  }
-
-  private openNext(): RawScan | undefined {
-    const range = this.ranges[this.nextRange];
-    if (range === undefined) return undefined;
-    this.nextRange++;
-    this.cursor = this.reader.cursor(this.cf, range.start, range.end, false);
-    this.scan = new RawScan(this.format, this.cursor, {
-      limit: Number.POSITIVE_INFINITY,
-      keyOnly: false,
-      reverse: false,
-      nowSeconds: this.nowSeconds,
-    });
-    return this.scan;
+    this.scan.close();
   }
 }

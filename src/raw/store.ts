@@ -74,27 +74,47 @@ export interface RawScanPair {
   readonly value: Uint8Array;
 }
 
+/** How far a scan has come in its range. Another scan of the same data can go on from there. */
+export interface RawScanPosition {
+  /** Pairs that count against the limit. */
+  readonly found: number;
+  /** The last entry that was read, as it is stored; undefined before the first. */
+  readonly last: RawScanPair | undefined;
+}
+
 /**
  * A scan that advances in steps, so that its driver can yield between them.
  * It shows each user key once, with its newest version, and leaves out what is dead.
  */
 export class RawScan {
-  readonly pairs: RawScanPair[] = [];
-  /** Sum of the lengths in `pairs`. */
+  /** Sum of the lengths of the pairs that it has found. */
   bytes = 0;
   private started = false;
+  private found: number;
   /**
-   * V2: the last entry. In a forward scan it is already decided; in reverse it is the newest so
-   * far.
+   * The last entry. With V2, it is already decided in a forward scan; in reverse it is the newest
+   * version of its key so far.
    */
   private pendingKey: Uint8Array | undefined;
-  private pendingValue: Uint8Array = EMPTY_BYTES;
+  private pendingValue: Uint8Array;
 
+  /** Appends what it finds to `pairs`. With `from`, the cursor must hold only the entries after it. */
   constructor(
     private readonly format: RawFormat,
     private readonly cursor: RawCursor,
     private readonly limits: RawScanLimits,
-  ) {}
+    private readonly pairs: RawScanPair[],
+    from?: RawScanPosition,
+  ) {
+    this.found = from?.found ?? 0;
+    this.pendingKey = from?.last?.key;
+    this.pendingValue = from?.last?.value ?? EMPTY_BYTES;
+  }
+
+  get position(): RawScanPosition {
+    const { found, pendingKey: key, pendingValue: value } = this;
+    return { found, last: key && { key, value } };
+  }
 
   /** Reads about `maxItems` stored entries or `maxBytes`. Returns whether the scan is finished. */
   step(maxItems: number, maxBytes: number): boolean {
@@ -107,23 +127,20 @@ export class RawScan {
     }
     if (!this.cursor.valid) return this.finish();
     // Dead entries do not count against the limit, so more may be wanted in the next step.
-    const wanted = this.format.versioned ? maxItems : Math.min(maxItems, limit - this.pairs.length);
+    const wanted = this.format.versioned ? maxItems : Math.min(maxItems, limit - this.found);
     const { keys, values } = this.cursor.take(wanted, maxBytes, reverse);
     for (let i = 0; i < keys.length; i++) {
       this.visit(keys[i] as Uint8Array, values[i] as Uint8Array);
-      if (this.pairs.length >= limit) return true;
+      if (this.found >= limit) return true;
     }
     return this.cursor.valid ? false : this.finish();
   }
 
   private visit(key: Uint8Array, value: Uint8Array): void {
-    if (!this.format.versioned) {
-      this.emit(key, value);
-      return;
-    }
+    const { versioned } = this.format;
     const last = this.pendingKey;
-    const same = last !== undefined && sameUserKey(last, key);
-    if (this.limits.reverse) {
+    const same = versioned && last !== undefined && sameUserKey(last, key);
+    if (versioned && this.limits.reverse) {
       // Oldest version first: the newest is known when the user key changes.
       if (last !== undefined && !same) this.emit(last, this.pendingValue);
     } else if (!same) {
@@ -150,6 +167,7 @@ export class RawScan {
     const shown = asStored === true ? stored : alive;
     const value = keyOnly ? EMPTY_BYTES : shown;
     this.pairs.push({ key, value });
+    this.found++;
     this.bytes += key.length + value.length;
   }
 }

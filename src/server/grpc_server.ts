@@ -22,7 +22,6 @@ import {
 import { type MethodName, methodsOf, serviceDefinition } from "../pb/index.js";
 import type { Storage } from "../storage/index.js";
 import { BatchCommands } from "./batch/commands.js";
-import { type CoprThreads, coprThreads } from "./copr/long_request.js";
 import { coprMetrics } from "./copr/metrics.js";
 import { coprRpcs, coprStreamHandler } from "./copr/service.js";
 import { DeadlockService } from "./deadlock/service.js";
@@ -151,7 +150,6 @@ interface Services {
   readonly raft: RaftService | undefined;
   readonly deadlocks: DeadlockService;
   readonly feed: Storage["feed"];
-  readonly threads: CoprThreads;
 }
 
 function createServices(options: ServerOptions, deps: ServerDeps): Services {
@@ -160,9 +158,8 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   const metrics = registerServerMetrics(deps.metrics, counters, kernels);
   const health = new HealthController(storage.storeId, clock);
   const context = { storage, logger, clock };
-  const threads = coprThreads();
   const observe = coprMetrics(deps.metrics);
-  const copr = { observe, threads, looksUpRows: deps.access === undefined, ...context };
+  const copr = { observe, looksUpRows: deps.access === undefined, ...context };
   const rpcs = [...TIKV_RPCS, ...TXN_RPCS, ...coprRpcs(copr), health.feedbackRpc()];
   const batch = new BatchCommands(options, {
     context,
@@ -204,7 +201,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   server.addService(serviceDefinition("deadlock.Deadlock"), deadlocks.handlers());
   const injector = grpcInjector(server, options);
   const { feed } = storage;
-  return { health, batch, guard, injector, counters, raft: deps.raft, deadlocks, feed, threads };
+  return { health, batch, guard, injector, counters, raft: deps.raft, deadlocks, feed };
 }
 
 function runningServer(running: Running): TikvServer {
@@ -238,6 +235,5 @@ async function stop(drainMs: number, running: Running): Promise<void> {
   await shutdown;
   running.batch.stop();
   running.guard.stop();
-  await running.threads.close();
   await running.front.destroy();
 }

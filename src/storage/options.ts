@@ -34,7 +34,7 @@ export interface StorageOptions {
   readonly scanResponseMaxBytes: number;
   /** How long long reads may hold the event loop in one turn, ms. */
   readonly readSliceMs: number;
-  /** Time on the event loop after which a scan or checksum starts again in a thread, ms. */
+  /** Time on the event loop after which a scan, a checksum or a query goes on in a thread, ms. */
   readonly readThreadAfterMs: number;
   /** raftstore.consistency-check-interval, ms; 0 = never. */
   readonly consistencyCheckIntervalMs: number;

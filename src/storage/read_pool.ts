@@ -1,19 +1,23 @@
 /**
  * Runs long reads on the event loop, slice by slice. All of them together get a few milliseconds of
  * each turn, so that a cold block or a long scan cannot hold up heartbeats. A short scan that finds
- * the turn's budget unspent finishes in its first slice, without waiting. One that turns out to be
- * long starts again in a thread, if the engine can lend its snapshot. A read whose client has gone ends.
+ * the turn's budget unspent finishes in its first slice, without waiting. A read whose client has gone ends.
+ *
+ * Scans, checksums and queries that turn out to be long move to a thread, if the engine can lend its
+ * snapshot. Between two slices the read describes what is left of it: where its cursors stand, and what it
+ * has computed so far. The thread goes on from there, so no row is read twice. The read itself stays as it
+ * is meanwhile. If the thread gives up or dies, the read goes on here from the same place.
  *
  * Bounded: reads that hold a snapshot, reads that wait, bytes of results under way; beyond that the
  * answer is ServerIsBusy.
  */
 import type { Clock } from "../base/index.js";
 import { busyFailure, type Failure, keyFailure } from "./errors.js";
-import type { RegionSnapshot } from "./region/kv_engine.js";
+import type { LentRegion } from "./region/kv_engine.js";
 import type { Caller, ReadReply, Reply } from "./request.js";
 import { type ScannedPair, unpackPairs } from "./threads/packed_pairs.js";
 import { ReadThreads } from "./threads/pool.js";
-import type { Findings, LongRead, ReadAnswer, ReadTask } from "./threads/task.js";
+import type { Findings, LongRead, ReadAnswer } from "./threads/task.js";
 
 /** A read that advances in steps. It is opened when it gets its first slice. */
 export interface SlicedRead<T> {
@@ -25,17 +29,22 @@ export interface SlicedRead<T> {
   result(): T;
   /** Releases the snapshot. Called once. */
   close(): void;
-  /** Absent: the read stays on the event loop. */
-  forThread?(): ThreadRead<T>;
+  /** Whether it is known to be long before its first slice. */
+  readonly isLong?: boolean;
+  /** Returns its snapshot for a thread. Absent or undefined: the read stays on the event loop. */
+  lend?(): LentRegion | undefined;
+  /** Returns what is left to do; called once, after `lend`. */
+  rest?(): ThreadRead<T>;
 }
 
-/** The same read, for a thread. */
+/** The rest of a read, for a thread. */
 export interface ThreadRead<T> {
   readonly read: LongRead;
-  readonly snapshot: RegionSnapshot;
+  /** Whether the thread gets the result so far, and counts it among its own bytes. */
+  readonly takesResult?: boolean;
   /** Whether its deadline has passed; the next step on the event loop must then end it. */
   isLate?(): boolean;
-  /** Called in place of SlicedRead.result. */
+  /** Called in place of SlicedRead.result, with what the thread found, and the bytes of the whole result. */
   result(pairs: ScannedPair[], findings: Findings, bytes: number): T;
 }
 
@@ -65,6 +74,7 @@ interface Active extends Omit<Waiting, "open"> {
   read: SlicedRead<unknown>;
   /** Time on the event loop that is left before it moves to a thread. */
   leftMs: number;
+  hasBegun: boolean;
 }
 
 interface Waiting {
@@ -77,12 +87,21 @@ interface Waiting {
 const TOO_MANY_READS = "too many reads wait";
 const GONE = "the client has gone";
 
+/** Returns undefined if damaged data keeps a read from describing its rest; its next slices report that. */
+function restOf(read: SlicedRead<unknown>): ThreadRead<unknown> | undefined {
+  try {
+    return read.rest?.();
+  } catch {
+    return undefined;
+  }
+}
+
 export class ReadPool {
   private readonly active: Active[] = [];
   private readonly waiting: Waiting[] = [];
   /** Reads that have left the queue and wait for the log's confirmation, or for a thread. */
   private away = 0;
-  private readonly threads: ReadThreads<ReadTask, ReadAnswer>;
+  private readonly threads: ReadThreads;
   onEvent = (_event: "moved" | "finished_in_thread" | "cancelled"): void => {};
   private turnMs = 0;
   private turnSteps = 0;
@@ -96,10 +115,7 @@ export class ReadPool {
     /** Calls back in a later turn of the event loop. */
     private readonly nextTurn: (next: () => void) => void = setImmediate,
   ) {
-    this.threads = new ReadThreads(
-      new URL("./threads/thread.js", import.meta.url),
-      options.threads?.count ?? 0,
-    );
+    this.threads = new ReadThreads(options.threads?.count ?? 0);
   }
 
   /** Reads that are under way or wait. */
@@ -143,7 +159,7 @@ export class ReadPool {
       if (next === undefined) return;
       if (this.turnMs >= this.options.sliceMs || this.turnSteps >= TURN_STEPS_MAX) break;
       this.active.shift();
-      if (!this.slice(next) && !this.move(next)) this.active.push(next);
+      if (!this.move(next) && !this.slice(next)) this.active.push(next);
     }
     this.scheduleTurn();
   }
@@ -165,8 +181,10 @@ export class ReadPool {
   private activate(task: Waiting, opened: Reply<SlicedRead<unknown>>): void {
     if (opened.ok) {
       const { caller, reject, resolve } = task;
-      const leftMs = this.options.threads?.afterMs ?? Number.POSITIVE_INFINITY;
-      this.active.push({ read: opened.value, caller, resolve, reject, leftMs });
+      const read = opened.value;
+      const afterMs = this.options.threads?.afterMs ?? Number.POSITIVE_INFINITY;
+      const leftMs = read.isLong === true && Number.isFinite(afterMs) ? 0 : afterMs;
+      this.active.push({ read, caller, resolve, reject, leftMs, hasBegun: false });
     } else {
       task.resolve(opened);
     }
@@ -194,6 +212,7 @@ export class ReadPool {
     const started = this.clock.monotonicMs();
     const before = read.bytes;
     let reply: Reply<unknown> | undefined;
+    task.hasBegun = true;
     try {
       if (task.caller?.cancelled) {
         this.onEvent("cancelled");
@@ -229,27 +248,28 @@ export class ReadPool {
   }
 
   /**
-   * Hands a read that has had its time to a thread, and returns whether it did. No read waits for a
-   * thread: while they load or are busy, it goes on here.
+   * Hands a read that has had its time to a thread, and returns whether it did. While the threads are
+   * busy, it goes on here. Only a read that has not begun waits for a thread that still loads.
    */
   private move(task: Active): boolean {
     if (task.leftMs > 0 || !this.threads.canRun) return false;
-    const moved = task.read.forThread?.();
-    const region = moved?.snapshot.lend();
-    if (moved === undefined || region === undefined || !this.threads.prepare()) return false;
+    const { read } = task;
+    const region = read.lend?.();
+    if (region === undefined || !this.threads.prepare(!task.hasBegun)) return false;
     task.leftMs = Number.POSITIVE_INFINITY;
+    const moved = restOf(read);
+    if (moved === undefined) return false;
     const caller = {
       get cancelled(): boolean {
         return task.caller?.cancelled === true || moved.isLate?.() === true;
       },
     };
+    const keptBytes = moved.takesResult === true ? 0 : read.bytes;
     this.onEvent("moved");
     this.away++;
     void this.threads
-      .run({ read: moved.read, region, bytesMax: this.mostBytes }, caller)
-      // Without a thread's answer the read goes on here, which also shows why, if the data is at fault.
-      .catch((): ReadAnswer => ({ bytes: 0 }))
-      .then((answer) => this.takeBack(task, moved, answer));
+      .run({ read: moved.read, region, bytesMax: this.mostBytes - keptBytes }, caller)
+      .then((answer) => this.takeBack(task, moved, { ...answer, bytes: keptBytes + answer.bytes }));
     return true;
   }
 
@@ -278,7 +298,7 @@ export class ReadPool {
   }
 
   /** What does not fit by itself never will: after "busy" the client would repeat it for ever. */
-  get mostBytes(): number {
+  private get mostBytes(): number {
     return Math.min(this.options.responseMaxBytes, this.options.memoryMaxBytes);
   }
 

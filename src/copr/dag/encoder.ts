@@ -10,7 +10,7 @@ import { type FieldType, kindOf } from "../field_type.js";
 export class ResultEncoder {
   /** What was asked for, or rows when a column has a type that only rows can carry. */
   readonly encodeType: number;
-  readonly chunks: tipb.IChunk[] = [];
+  readonly chunks: { readonly rowsData: Uint8Array }[] = [];
   /** Size of the result so far. */
   bytes = 0;
 
@@ -39,7 +39,11 @@ export class ResultEncoder {
     } else {
       for (const row of rows) for (const column of chosen) column.writeDatum(out, row);
     }
-    const rowsData = out.finish();
+    this.addChunk(out.finish());
+  }
+
+  /** Appends rows that are encoded already. */
+  addChunk(rowsData: Uint8Array): void {
     this.bytes += rowsData.length;
     this.chunks.push({ rowsData });
   }

@@ -3,6 +3,7 @@
  * for what it is given: data, clock, random bytes.
  * Source: tikv tidb_query_executors/src/runner.rs.
  */
+import { MIB } from "../../base/index.js";
 import { toNumber } from "../../pb/index.js";
 import { tipb } from "../../pb/tipb/index.js";
 import { TimeZone } from "../datum/zone.js";
@@ -10,7 +11,7 @@ import { EvaluationError, PlanError } from "../errors.js";
 import { BATCH_MAX, type Batch, type Executor } from "../executors/batch.js";
 import { ResultPage, type ScanBudget } from "../executors/page.js";
 import type { OpenPairs, PairSource, ReadLocalRows } from "../executors/source.js";
-import { EvalContext } from "../expr/context.js";
+import { EvalContext, type Warning } from "../expr/context.js";
 import { ResultEncoder } from "./encoder.js";
 import { buildPlan } from "./plan.js";
 
@@ -26,6 +27,30 @@ export interface RunOptions {
   readonly nowMicros: () => number;
   readonly random: (size: number) => Uint8Array;
 }
+
+/** All that a run has done so far, as plain data. A new run of the same request can go on from it. */
+export interface SavedRun {
+  /** By the place of the executor in the request. */
+  readonly executors: readonly SavedExecutor[];
+  /** Of the response, and then of each channel. */
+  readonly chunks: readonly ResultEncoder["chunks"][];
+  readonly page: ReturnType<ResultPage["save"]>;
+  readonly produced: number;
+  readonly warnings: readonly Warning[];
+  readonly warningCount: number;
+  readonly isVolatile: boolean;
+}
+
+interface SavedExecutor {
+  readonly nanos: number;
+  readonly rows: number;
+  readonly iterations: number;
+  readonly own: unknown;
+}
+
+/** Copying more rows or bytes than these would hold the event loop for more than some milliseconds. */
+const SAVED_ROWS_MAX = 8192;
+const SAVED_BYTES_MAX = 16 * MIB;
 
 const WARNINGS_DEFAULT = 64;
 const DIV_PRECISION_DEFAULT = 4;
@@ -92,13 +117,27 @@ class Measured implements Executor {
     this.iterations++;
     return batch;
   }
+
+  get heldRows(): number {
+    return this.executor.heldRows ?? 0;
+  }
+
+  save(): SavedExecutor {
+    const { iterations, nanos, rows } = this;
+    return { iterations, nanos, rows, own: this.executor.save?.() };
+  }
+
+  restore({ iterations, nanos, own, rows }: SavedExecutor): void {
+    Object.assign(this, { iterations, nanos, rows });
+    this.executor.restore?.(own);
+  }
 }
 
 export class DagRun {
   /** Whether more than this page is left; valid after the last step. */
   hasMore = false;
   /** Whether it reads other Regions than that of its ranges. */
-  readonly readsElsewhere: boolean;
+  private readonly readsElsewhere: boolean;
   private readonly ctx: EvalContext;
   private readonly page: ResultPage;
   private readonly measured: Measured[] = [];
@@ -189,6 +228,43 @@ export class DagRun {
       this.error = error;
       return true;
     }
+  }
+
+  /** Whether another thread can take the run over. Such a thread gets the data of one Region only. */
+  get canSave(): boolean {
+    const rows = this.measured.reduce((sum, { heldRows }) => sum + heldRows, 0);
+    return !this.readsElsewhere && rows <= SAVED_ROWS_MAX && this.bytes <= SAVED_BYTES_MAX;
+  }
+
+  /** Call it between two steps. Throws EvaluationError if a row that an executor holds is damaged. */
+  save(): SavedRun {
+    const { isVolatile, warningCount, warnings } = this.ctx;
+    return {
+      executors: this.measured.map((executor) => executor.save()),
+      chunks: this.encoders.map(({ chunks }) => chunks),
+      page: this.page.save(),
+      produced: this.produced,
+      ...{ isVolatile, warningCount, warnings },
+    };
+  }
+
+  /** Call it before the first step, on a source that begins where that of the saved run has stopped. */
+  restore(saved: SavedRun): void {
+    const { ctx, encoders, measured } = this;
+    for (const [place, executor] of saved.executors.entries()) measured[place]?.restore(executor);
+    for (const [place, chunks] of saved.chunks.entries()) {
+      for (const { rowsData } of chunks) encoders[place]?.addChunk(rowsData);
+    }
+    this.page.restore(saved.page);
+    this.produced = saved.produced;
+    // The saved warnings include those that building the plan has raised here again.
+    ctx.warnings.splice(0, ctx.warnings.length, ...saved.warnings);
+    ctx.warningCount = saved.warningCount;
+    ctx.isVolatile = saved.isVolatile;
+  }
+
+  private get encoders(): ResultEncoder[] {
+    return [this.encoder, ...this.channels.values()];
   }
 
   /** Returns the response. `outputCounts`: rows read of each range. */

@@ -7,7 +7,7 @@ import { EMPTY_BYTES } from "../../base/index.js";
 import { toNumber } from "../../pb/index.js";
 import { tipb } from "../../pb/tipb/index.js";
 import { enumName } from "../datum/chunk.js";
-import { type Decimal, fitted } from "../datum/decimal.js";
+import { Decimal, fitted } from "../datum/decimal.js";
 import {
   add,
   asU64,
@@ -41,6 +41,9 @@ export interface Accumulator {
   addNumbers?(numbers: Numbers): void;
   /** Returns one value for each column of the result. */
   results(): Value[];
+  /** Returns all that it knows, without rounding. A new accumulator takes that by `restore`. */
+  save(): Value[];
+  restore(saved: readonly Value[]): void;
 }
 
 export interface Aggregate {
@@ -67,6 +70,14 @@ class Count implements Accumulator {
 
   results(): Value[] {
     return [this.count];
+  }
+
+  save(): Value[] {
+    return [this.count];
+  }
+
+  restore([count]: readonly Value[]): void {
+    this.count = count as number;
   }
 }
 
@@ -127,6 +138,14 @@ class DecimalSum implements Accumulator {
   results(): Value[] {
     return [this.isEmpty ? null : fitted(this.sum, this.frac, this.shownFrac, () => "sum")];
   }
+
+  save(): Value[] {
+    return [this.isEmpty ? null : new Decimal(this.sum, this.frac, this.shownFrac)];
+  }
+
+  restore([saved = null]: readonly Value[]): void {
+    this.add(saved);
+  }
 }
 
 class RealSum implements Accumulator {
@@ -138,6 +157,14 @@ class RealSum implements Accumulator {
 
   results(): Value[] {
     return [this.sum];
+  }
+
+  save(): Value[] {
+    return [this.sum];
+  }
+
+  restore([saved = null]: readonly Value[]): void {
+    this.add(saved);
   }
 }
 
@@ -155,6 +182,14 @@ class IntSum implements Accumulator {
     const { sum } = this;
     if (sum === null || (this.unsigned ? isU64(sum) : isI64(sum))) return [sum];
     throw outOfRange(this.unsigned ? "BIGINT UNSIGNED" : "BIGINT", "sum");
+  }
+
+  save(): Value[] {
+    return [this.sum];
+  }
+
+  restore([saved = null]: readonly Value[]): void {
+    this.add(saved);
   }
 }
 
@@ -177,6 +212,15 @@ class Average implements Accumulator {
   results(): Value[] {
     return [...this.count.results(), ...this.sum.results()];
   }
+
+  save(): Value[] {
+    return [...this.count.save(), ...this.sum.save()];
+  }
+
+  restore(saved: readonly Value[]): void {
+    this.count.restore(saved.slice(0, 1));
+    this.sum.restore(saved.slice(1));
+  }
 }
 
 class Extreme implements Accumulator {
@@ -196,6 +240,14 @@ class Extreme implements Accumulator {
   results(): Value[] {
     return [this.best];
   }
+
+  save(): Value[] {
+    return [this.best];
+  }
+
+  restore([saved = null]: readonly Value[]): void {
+    this.add(saved);
+  }
 }
 
 class First implements Accumulator {
@@ -207,6 +259,14 @@ class First implements Accumulator {
 
   results(): Value[] {
     return [this.value ?? null];
+  }
+
+  save(): Value[] {
+    return this.value === undefined ? [] : [this.value];
+  }
+
+  restore([value]: readonly Value[]): void {
+    this.value = value;
   }
 }
 
@@ -222,6 +282,14 @@ class Bits implements Accumulator {
 
   results(): Value[] {
     return [intOf(this.bits)];
+  }
+
+  save(): Value[] {
+    return [this.bits];
+  }
+
+  restore([bits]: readonly Value[]): void {
+    this.bits = bits as bigint;
   }
 }
 
@@ -248,6 +316,14 @@ class Variance implements Accumulator {
     const { count, lost } = this;
     if (count === 0) return [0, null, null];
     return [count, this.sum, count === lost ? null : this.variance / (count - lost)];
+  }
+
+  save(): Value[] {
+    return [this.count, this.sum, this.variance];
+  }
+
+  restore(saved: readonly Value[]): void {
+    [this.count, this.sum, this.variance] = saved as [number, number, number];
   }
 }
 

@@ -5,6 +5,7 @@
  */
 import { ValueColumn } from "../datum/column.js";
 import { type Numbers, numbersOf } from "../datum/numbers.js";
+import { restoreValues, saveValues } from "../datum/saved_value.js";
 import type { Value } from "../datum/value.js";
 import type { TimeZone } from "../datum/zone.js";
 import { type ExprNode, resultTypeOf } from "../expr/node.js";
@@ -19,6 +20,24 @@ interface Group {
   readonly values: readonly Value[];
   /** Its rows in the current batch. */
   rows: number[];
+}
+
+interface SavedGroup {
+  readonly accumulators: readonly (readonly Value[])[];
+  readonly values: readonly Value[];
+}
+
+interface SavedAggregation {
+  readonly groups: readonly (readonly [GroupKey, SavedGroup])[];
+  readonly ready: readonly SavedGroup[];
+  readonly lastKey: GroupKey | undefined;
+  readonly emitted: number;
+  readonly end: "drained" | "paged" | undefined;
+}
+
+function saveGroup({ accumulators, values }: Group): SavedGroup {
+  const saved = accumulators.map((accumulator) => saveValues(accumulator.save()));
+  return { accumulators: saved, values: saveValues(values) };
 }
 
 /** The values of an argument: as numbers where it has them, else one by one. */
@@ -107,6 +126,31 @@ export class Aggregation implements Executor {
     return { columns, rows: allRows(groups.length), state };
   }
 
+  get heldRows(): number {
+    return this.groups.size + this.ready.length;
+  }
+
+  save(): SavedAggregation {
+    const { emitted, end, lastKey } = this;
+    const groups = Array.from(this.groups, ([key, group]) => [key, saveGroup(group)] as const);
+    return { groups, ready: this.ready.map(saveGroup), lastKey, emitted, end };
+  }
+
+  restore({ emitted, end, groups, lastKey, ready }: SavedAggregation): void {
+    const groupOf = (saved: SavedGroup): Group => {
+      const group = this.newGroup(restoreValues(saved.values));
+      saved.accumulators.forEach((values, i) => {
+        group.accumulators[i]?.restore(restoreValues(values));
+      });
+      return group;
+    };
+    this.groups = new Map(groups.map(([key, saved]) => [key, groupOf(saved)]));
+    this.ready = ready.map(groupOf);
+    this.lastKey = lastKey;
+    this.emitted = emitted;
+    this.end = end;
+  }
+
   private read(): void {
     const batch = this.child.next(BATCH_MAX);
     const { aggregates, groupBy, isSorted, page } = this.grouping;
@@ -157,9 +201,12 @@ export class Aggregation implements Executor {
     return groups;
   }
 
+  private newGroup(values: readonly Value[]): Group {
+    return { accumulators: this.grouping.aggregates.map(({ open }) => open()), values, rows: [] };
+  }
+
   private open(key: GroupKey, values: readonly Value[]): Group {
-    const accumulators = this.grouping.aggregates.map(({ open }) => open());
-    const group = { accumulators, values, rows: [] };
+    const group = this.newGroup(values);
     this.groups.set(key, group);
     return group;
   }

@@ -23,6 +23,14 @@ export interface Executor {
    * a batch that was not "more".
    */
   next(count: number): Batch;
+  /**
+   * Returns what it keeps between two batches, as plain data that can be sent to a thread. There the same
+   * executor of a new plan takes it by `restore`. Absent where an executor keeps nothing.
+   */
+  save?(): unknown;
+  restore?(saved: unknown): void;
+  /** Rows or groups that `save` would copy. */
+  readonly heldRows?: number;
 }
 
 /** Rows that a batch is asked for, at most. */

@@ -1,4 +1,5 @@
 /** Passes on the first rows, of all or of each partition. Source: tikv limit_executor.rs. */
+import { restoreValues, saveValues } from "../datum/saved_value.js";
 import { type Batch, type Executor, emptyBatch } from "./batch.js";
 import { keyComparison, keysOf, type OrderItem, type OrderKey } from "./order.js";
 
@@ -29,6 +30,19 @@ export class Limit implements Executor {
     this.left -= rows.length;
     return { ...batch, rows, state: this.left === 0 ? "drained" : batch.state };
   }
+
+  save(): [left: number, missed: number] {
+    return [this.left, this.missed];
+  }
+
+  restore(saved: [left: number, missed: number]): void {
+    [this.left, this.missed] = saved;
+  }
+}
+
+interface SavedKeyLimit {
+  readonly last: OrderKey | undefined;
+  readonly passed: number;
 }
 
 /**
@@ -69,5 +83,14 @@ export class KeyLimit implements Executor {
       return passes;
     });
     return { ...batch, rows, state: isFull ? "drained" : batch.state };
+  }
+
+  save(): SavedKeyLimit {
+    return { last: this.last && saveValues(this.last), passed: this.passed };
+  }
+
+  restore({ last, passed }: SavedKeyLimit): void {
+    this.last = last && restoreValues(last);
+    this.passed = passed;
   }
 }

@@ -37,6 +37,14 @@ export class ResultPage {
     return this._isOverKeys;
   }
 
+  save(): [isFull: boolean, isOverKeys: boolean] {
+    return [this._isFull, this._isOverKeys];
+  }
+
+  restore(saved: [isFull: boolean, isOverKeys: boolean]): void {
+    [this._isFull, this._isOverKeys] = saved;
+  }
+
   /** Notes that an executor has made so many rows for this page. */
   reach(rows: number): void {
     if (this.size > 0 && rows >= this.size) this._isFull = true;

@@ -4,6 +4,8 @@
  */
 import type { Column } from "../datum/column.js";
 import { ValueColumn } from "../datum/column.js";
+import { restoreValues, saveValues } from "../datum/saved_value.js";
+import type { Value } from "../datum/value.js";
 import type { TimeZone } from "../datum/zone.js";
 import { allRows, BATCH_MAX, type Batch, type Executor, emptyBatch } from "./batch.js";
 import { keyComparison, keysOf, type OrderItem, type OrderKey } from "./order.js";
@@ -13,6 +15,22 @@ interface Candidate {
   readonly key: OrderKey;
   readonly columns: readonly Column[];
   readonly row: number;
+}
+
+interface SavedCandidate {
+  readonly key: OrderKey;
+  readonly values: readonly Value[];
+}
+
+interface SavedTopN {
+  readonly first: readonly SavedCandidate[];
+  readonly ready: readonly SavedCandidate[];
+  readonly partition: OrderKey | undefined;
+  readonly end: "drained" | "paged" | undefined;
+}
+
+function saveCandidate({ columns, key, row }: Candidate): SavedCandidate {
+  return { key: saveValues(key), values: saveValues(columns.map((column) => column.at(row))) };
 }
 
 /** The first `limit` rows of what was added. */
@@ -32,10 +50,19 @@ class FirstRows {
     if (this.rows.length >= 2 * this.limit + BATCH_MAX) this.cut();
   }
 
-  /** Returns the rows in order, and begins anew. */
-  take(): Candidate[] {
+  get length(): number {
+    return Math.min(this.rows.length, this.limit);
+  }
+
+  /** Returns the rows in order. */
+  sorted(): readonly Candidate[] {
     this.cut();
-    const { rows } = this;
+    return this.rows;
+  }
+
+  /** Returns the rows in order, and begins anew. */
+  take(): readonly Candidate[] {
+    const rows = this.sorted();
     this.rows = [];
     this.bound = undefined;
     return rows;
@@ -52,7 +79,7 @@ export class TopN implements Executor {
   private readonly first: FirstRows;
   private readonly comparePartitions: (a: OrderKey, b: OrderKey) => number;
   private partition: OrderKey | undefined;
-  private readonly ready: Candidate[] = [];
+  private ready: Candidate[] = [];
   private end: "drained" | "paged" | undefined;
 
   constructor(
@@ -81,6 +108,35 @@ export class TopN implements Executor {
     });
     const state = this.end !== undefined && this.ready.length === 0 ? this.end : "more";
     return { columns, rows: allRows(rows.length), state };
+  }
+
+  get heldRows(): number {
+    return this.first.length + this.ready.length;
+  }
+
+  save(): SavedTopN {
+    const { end, first, partition, ready } = this;
+    return {
+      first: first.sorted().map(saveCandidate),
+      ready: ready.map(saveCandidate),
+      partition: partition && saveValues(partition),
+      end,
+    };
+  }
+
+  restore({ end, first, partition, ready }: SavedTopN): void {
+    for (const candidate of this.candidatesOf(first)) this.first.add(candidate);
+    this.ready = this.candidatesOf(ready);
+    this.partition = partition && restoreValues(partition);
+    this.end = end;
+  }
+
+  private candidatesOf(saved: readonly SavedCandidate[]): Candidate[] {
+    const columns = this.types.map((type, place) => {
+      const values = restoreValues(saved.map((each) => each.values[place] as Value));
+      return new ValueColumn(type, values, this.zone);
+    });
+    return saved.map(({ key }, row) => ({ key: restoreValues(key), columns, row }));
   }
 
   private read(): void {

@@ -35,13 +35,14 @@ import {
 import { EntryCursor } from "../entry_cursor.js";
 import type { ReadPoint } from "../lock_check.js";
 import { VersionFinder } from "../point_getter.js";
-import type {
-  OpenVersionScan,
-  ReadSource,
-  RowSink,
-  ScanRange,
-  VersionRow,
-  VersionScan,
+import {
+  type OpenVersionScan,
+  type ReadSource,
+  type RowSink,
+  rangeFrom,
+  type ScanRange,
+  type VersionRow,
+  type VersionScan,
 } from "../scanner/version_scan.js";
 import type { MvccCursor } from "../snapshot.js";
 import { AFTER_VERSIONS, versioned } from "../visible.js";
@@ -179,6 +180,11 @@ class KernelVersionScan implements VersionScan {
     return !this.ended && this.rest === undefined;
   }
 
+  remaining(): ScanRange {
+    if (!this.started) return this.range;
+    return this.rest?.remaining() ?? this.undecided();
+  }
+
   close(): void {
     this.writes.close();
     this.locks?.close();
@@ -220,7 +226,7 @@ class KernelVersionScan implements VersionScan {
   /** Fills the blocks, calls the kernel, takes its rows. */
   private advance(scope: Scope, rows: RowSink, rowsWanted: number): void {
     if (!this.fill(scope)) {
-      this.openRest(scope);
+      this.rest = this.fallback(this.source, this.undecided(scope), this.point);
       return;
     }
     const { writes, locks, call } = scope;
@@ -376,24 +382,20 @@ class KernelVersionScan implements VersionScan {
     else this.locks?.seek(key);
   }
 
-  /** Leaves the rest of the range to the walks. */
-  private openRest({ writes, locks }: Scope): void {
-    const { reverse } = this.range;
+  /** Returns the keys that are not yet decided. In a scope, its blocks hold the first of their entries. */
+  private undecided(scope?: Scope): ScanRange {
+    const { range, skip } = this;
     const heads: Uint8Array[] = [];
-    if (writes.length > 0) heads.push(writes.userKeyOf(0));
-    else if (this.writes.valid) {
-      heads.push(keyTruncateTs(this.writes.key()));
-    }
-    if (locks.length > 0) heads.push(locks.keyOf(0));
+    if (scope !== undefined && scope.writes.length > 0) heads.push(scope.writes.userKeyOf(0));
+    else if (this.writes.valid) heads.push(keyTruncateTs(this.writes.key()));
+    if (scope !== undefined && scope.locks.length > 0) heads.push(scope.locks.keyOf(0));
     else if (this.locks?.valid === true) heads.push(this.locks.key());
-    heads.sort((a, b) => (reverse ? compareBytes(b, a) : compareBytes(a, b)));
-    const first = heads[0] as Uint8Array;
-    const isSkipped = this.skip.length > 0;
-    const bound = isSkipped ? this.skip : first;
-    const range = reverse
-      ? { ...this.range, upper: isSkipped ? bound : versioned(bound, AFTER_VERSIONS) }
-      : { ...this.range, lower: isSkipped ? versioned(bound, AFTER_VERSIONS) : bound };
-    this.rest = this.fallback(this.source, range, this.point);
+    heads.sort((a, b) => (range.reverse ? compareBytes(b, a) : compareBytes(a, b)));
+    const [first] = heads;
+    if (first === undefined || compareBytes(first, skip) !== 0) return rangeFrom(range, first);
+    return range.reverse
+      ? { ...range, upper: skip }
+      : { ...range, lower: versioned(skip, AFTER_VERSIONS) };
   }
 
   private forwards(): EntryCursor {

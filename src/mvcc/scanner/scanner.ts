@@ -27,6 +27,8 @@ export interface ScannerOptions extends ScanRange {
   readonly keyOnly: boolean;
   /** Takes every nth key that has a value, from the first on; 0 and 1 = all. */
   readonly sampleStep: number;
+  /** Keys with a value that came before the range; samples go on from them. Absent: none. */
+  readonly sampled?: number;
 }
 
 /** Takes the first rows of a scan where they lie in linear memory, so that they need no objects. */
@@ -56,7 +58,7 @@ export class Scanner {
   /** What ended the read as a whole: a write conflict, GC, or damage. */
   error: ReadError | undefined;
   private readonly scan: VersionScan;
-  private values = 0;
+  private values: number;
   /** Rows that the encoder has taken. */
   private encoded = 0;
 
@@ -68,6 +70,7 @@ export class Scanner {
     open: OpenVersionScan = openVersionScan,
     private readonly encoder?: RowsEncoder,
   ) {
+    this.values = options.sampled ?? 0;
     this.scan = open(this, options, point);
   }
 
@@ -100,6 +103,12 @@ export class Scanner {
       }
       this.pairs.push(pair);
     }
+  }
+
+  /** Returns the options of a scan that finds what this one would still find. */
+  remaining(): ScannerOptions {
+    const { lower, upper } = this.scan.remaining();
+    return { ...this.options, lower, upper, limit: this.left, sampled: this.values };
   }
 
   close(): void {

@@ -17,6 +17,7 @@ import type { Kernels } from "../../kernel/index.js";
 import type { ReadError, ReadPoint } from "../lock_check.js";
 import type { MvccSnapshot } from "../snapshot.js";
 import type { Statistics } from "../statistics.js";
+import { AFTER_VERSIONS, versioned } from "../visible.js";
 
 /**
  * The result of a read for one key: a value or an error. `key` is encoded. Only a value that expires
@@ -65,6 +66,16 @@ export interface ScanRange {
   readonly keyOnly?: boolean;
 }
 
+/** Returns the part of a range from an encoded key on, in the order of its scan; without a key, nothing. */
+export function rangeFrom(range: ScanRange, key: Uint8Array | undefined): ScanRange {
+  if (key === undefined) return { ...range, lower: NO_KEY, upper: NO_KEY };
+  if (!range.reverse) return { ...range, lower: key };
+  return { ...range, upper: versioned(key, AFTER_VERSIONS) };
+}
+
+/** Both bounds of an empty range. As an upper bound, the empty key would mean the end of the region. */
+const NO_KEY = Uint8Array.of(0);
+
 /** Takes the rows of a scan, in order. An array is one. */
 export interface RowSink {
   /** Rows that were taken. */
@@ -106,6 +117,8 @@ export interface VersionScan {
   readonly sawNewest?: boolean;
   /** As `step`, for a sink that may spare objects. Absent where rows are objects anyway. */
   stepInto?(maxEntries: number, maxRows: number, sink: RowSink): void;
+  /** Returns the part of the range whose keys are not yet decided. Call it between two steps. */
+  remaining(): ScanRange;
   /** Closes the cursors; before the snapshot, once. */
   close(): void;
 }

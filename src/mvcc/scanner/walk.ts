@@ -7,7 +7,13 @@ import { keyTruncateTs } from "../../codec/index.js";
 import { EntryCursor } from "../entry_cursor.js";
 import type { ReadPoint } from "../lock_check.js";
 import { rowOfLockRecord } from "../point_getter.js";
-import type { ReadSource, ScanRange, VersionRow, VersionScan } from "./version_scan.js";
+import {
+  type ReadSource,
+  rangeFrom,
+  type ScanRange,
+  type VersionRow,
+  type VersionScan,
+} from "./version_scan.js";
 
 /** Entries of the first block after a seek: most seeks of a scan are followed by further reads. */
 const FIRST_BLOCK = 16;
@@ -58,6 +64,15 @@ export abstract class VersionWalk implements VersionScan {
       if (this.entriesSeen() >= end) break;
     }
     return rows;
+  }
+
+  remaining(): ScanRange {
+    if (!this.started) return this.range;
+    const { locks, writes } = this;
+    const keys = writes.valid ? [keyTruncateTs(writes.key)] : [];
+    if (locks?.valid === true) keys.push(locks.key);
+    keys.sort((a, b) => this.sign * compareBytes(a, b));
+    return rangeFrom(this.range, keys[0]);
   }
 
   close(): void {

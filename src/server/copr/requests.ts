@@ -1,10 +1,8 @@
 /** What the coprocessor is asked to do, from protobuf; and the checks before any data is read. */
 import { compareBytes, EMPTY_BYTES, type KeyRange } from "../../base/index.js";
 import { API_VERSION, keyspaceBytesOf } from "../../codec/index.js";
-import { type coprocessor, toNumber } from "../../pb/index.js";
-
-/** Kinds of requests (Request.tp). */
-export const REQUEST = { dag: 103, analyze: 104, checksum: 105 } as const;
+import { type coprocessor, toNumber, toNumberSaturating } from "../../pb/index.js";
+import { type Query, REQUEST } from "../../storage/index.js";
 
 /** Returns TiKV's name of a request in metrics: what it does, and to rows or to an index. */
 export function nameOf({ ranges, tp }: coprocessor.Request): string {
@@ -46,10 +44,19 @@ export function rangesProblem({ context, ranges }: coprocessor.Request): string 
   return undefined;
 }
 
-/** Returns the prefix of the keyspace that the ranges lie in; it is empty without keyspaces. */
-export function keyspaceOf({ ranges }: coprocessor.Request): Uint8Array {
-  const first = ranges[0]?.start ?? EMPTY_BYTES;
-  return first.subarray(0, keyspaceBytesOf(first));
+/** Returns what a request asks for, apart from its ranges and its timestamp. */
+export function queryOf(request: coprocessor.Request, looksUpRows: boolean): Query {
+  const first = request.ranges[0]?.start ?? EMPTY_BYTES;
+  return {
+    tp: toNumber(request.tp),
+    data: request.data,
+    keyspace: first.subarray(0, keyspaceBytesOf(first)),
+    pagingSize: toNumberSaturating(request.pagingSize),
+    pagingSizeBytes: toNumberSaturating(request.pagingSizeBytes),
+    maxKeysRead: toNumberSaturating(request.maxKeysRead),
+    cachedVersion: request.isCacheEnabled ? toNumber(request.cacheIfMatchVersion) : undefined,
+    looksUpRows,
+  };
 }
 
 /** Returns the ranges; they were checked. */

@@ -6,13 +6,7 @@
 import type { ServerWritableStream, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { type Clock, errorMessage, type Logger } from "../../base/index.js";
 import { coprocessor, kvrpcpb, StrictReader, toBigInt } from "../../pb/index.js";
-import type {
-  Caller,
-  OpenRangeJob,
-  Storage,
-  TxnReply,
-  TxnStorageError,
-} from "../../storage/index.js";
+import type { Caller, Storage, TxnStorageError } from "../../storage/index.js";
 import { isOtherCluster } from "../context.js";
 import { regionErrorToProto } from "../error_map.js";
 import { CLUSTER_ID_MISMATCH, internal, invalidArgument } from "../grpc_status.js";
@@ -21,10 +15,8 @@ import { txnContext } from "../txn/context.js";
 import { txnErrorText } from "../txn/error_text.js";
 import { lockInfoToProto } from "../txn/key_error.js";
 import { TxnCall } from "../txn/rpc.js";
-import type { JobResult } from "./jobs.js";
-import { type CoprThreads, runInThread } from "./long_request.js";
 import type { Built, ObserveCopr } from "./metrics.js";
-import { nameOf, rangesOf, rangesProblem } from "./requests.js";
+import { nameOf, queryOf, rangesOf, rangesProblem } from "./requests.js";
 
 type CoprStream = ServerWritableStream<Uint8Array, Uint8Array>;
 
@@ -55,7 +47,6 @@ export interface CoprDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly observe: ObserveCopr;
-  readonly threads: CoprThreads;
   /** Whether a plan may read rows outside its ranges. Access rules see only the ranges. */
   readonly looksUpRows: boolean;
 }
@@ -108,41 +99,27 @@ function faultAnswer({ logger }: CoprDeps, request: coprocessor.Request, error: 
   return { otherError: "internal error in the coprocessor, see the log of the store" };
 }
 
-/** A request that begins again counts each key once: TiDB charges them to the budget of its statement. */
-function forgetProcessed({ details: { statistics } }: TxnCall): void {
-  statistics.write.processedKeys = 0;
-  statistics.processedSize = 0;
-}
-
 /** Most stores never see a request. An import of a loaded module still resolves its path, so it is kept. */
-let jobs: typeof import("./jobs.js") | undefined;
+let jobs: typeof import("../../storage/query/internal.js") | undefined;
 
 async function answerOf(
-  { clock, looksUpRows, threads }: CoprDeps,
+  { clock, looksUpRows }: CoprDeps,
   call: TxnCall,
   request: coprocessor.Request,
   built: Built,
 ): Promise<Answer> {
   const problem = rangesProblem(request);
   if (problem !== undefined) return { otherError: problem };
-  jobs ??= await import("./jobs.js");
-  const { briefly, jobOf, RefusedRequest } = jobs;
+  jobs ??= await import("../../storage/query/internal.js");
+  const { jobOf, RefusedRequest } = jobs;
   try {
     const startMs = clock.monotonicMs();
-    const open = jobOf(request, clock, looksUpRows, built);
+    const open = jobOf(queryOf(request, looksUpRows), clock, built);
     built.ms = clock.monotonicMs() - startMs;
     const ranges = { ranges: rangesOf(request.ranges), version: toBigInt(request.startTs) };
     const given = txnContext(request.context, call.caller);
     const ctx = { ...given, maxExecutionMs: given.maxExecutionMs || DEADLINE_DEFAULT_MS };
-    const read = (job: OpenRangeJob<JobResult>): Promise<TxnReply<JobResult>> =>
-      call.storage.readRanges(ctx, ranges, call.details, job);
-    let reply = await read(threads.canRun ? briefly(open, clock) : open);
-    if (reply.ok && reply.value.isLong === true) {
-      forgetProcessed(call);
-      const inThread = await runInThread(threads, call, ctx, ranges, request);
-      if (inThread === undefined) forgetProcessed(call);
-      reply = inThread ?? (await read(open));
-    }
+    const reply = await call.storage.readRanges(ctx, ranges, call.details, open);
     const execDetailsV2 = call.readDetails();
     const details = { execDetailsV2, execDetails: oldDetails(execDetailsV2) };
     if (!reply.ok) return { ...failed(reply.error), ...details };

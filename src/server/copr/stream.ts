@@ -7,7 +7,8 @@ import { compareBytes, type KeyRange } from "../../base/index.js";
 import { pacedWrite } from "../../net/index.js";
 import { coprocessor, toNumber } from "../../pb/index.js";
 import { decodePlan, tipb } from "../../pb/tipb/index.js";
-import { REQUEST, rangesOf } from "./requests.js";
+import { REQUEST } from "../../storage/index.js";
+import { rangesOf } from "./requests.js";
 
 type Answer = coprocessor.IResponse;
 type Stream = ServerWritableStream<Uint8Array, Uint8Array>;

@@ -25,7 +25,7 @@ import type { KeySpan } from "../../region/index.js";
 import { keyFailure } from "../errors.js";
 import { type ReadPool, type SlicedRead, type ThreadRead, TURN_KEYS_MAX } from "../read_pool.js";
 import { keysFailure, scanStartFailure } from "../region/key_check.js";
-import { EMPTY_RANGE, type RegionSnapshot } from "../region/kv_engine.js";
+import { EMPTY_RANGE, type LentRegion, type RegionSnapshot } from "../region/kv_engine.js";
 import type { ReadReply, Reply, RequestContext } from "../request.js";
 import type { ChecksumResult, KvPair, RawScanOptions } from "../types.js";
 import { FoundPairs, RawBatchGetRead, storedOn } from "./batch_get.js";
@@ -174,14 +174,14 @@ export class RawReads {
     return {
       bytes: 0,
       step: (items: number, bytes: number) => sum.step(items, bytes),
-      result: () => resultOf(sum),
+      result: () => resultOf(sum.sums),
       close: () => {
         sum.close();
         snapshot.close();
       },
-      forThread: () => ({
-        read: { kind: "rawChecksum", apiVersion, cf, ranges, nowSeconds: now },
-        snapshot,
+      lend: () => snapshot.lend(),
+      rest: () => ({
+        read: { kind: "rawChecksum", apiVersion, cf, ranges, nowSeconds: now, from: sum.position },
         result: (_pairs, { sums }) => resultOf(sums as RawSums),
       }),
     };
@@ -363,13 +363,17 @@ class RawScanRead implements SlicedRead<KvPair[]> {
     this.open.snapshot.close();
   }
 
-  forThread(): ThreadRead<KvPair[]> {
-    const { cf, ranges, snapshot } = this.open;
+  lend(): LentRegion | undefined {
+    return this.open.snapshot.lend();
+  }
+
+  rest(): ThreadRead<KvPair[]> {
+    const { limits, open, scan } = this;
+    const { cf, ranges } = open;
     const { apiVersion } = this.deps.options;
     return {
-      read: { kind: "rawScan", apiVersion, cf, ranges, limits: this.limits },
-      snapshot,
-      result: (pairs, _findings, bytes) => this.result(pairs as KvPair[], bytes),
+      read: { kind: "rawScan", apiVersion, cf, ranges, limits, from: scan.position },
+      result: (pairs, _findings, bytes) => this.result(scan.pairs.concat(pairs as KvPair[]), bytes),
     };
   }
 }

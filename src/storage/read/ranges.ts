@@ -22,13 +22,16 @@ import {
   type ReadPoint,
   type ReadSource,
   type RowSink,
+  type ScanRange,
   type VersionRow,
   type VersionScan,
 } from "../../mvcc/index.js";
 import type { RangesRead } from "../txn/types.js";
 
-/** Entries of the engine that one call scans, about. */
-const ENTRIES_PER_CALL = 1024;
+/** Entries of the engine that one step of a scan reads, about. */
+const ENTRIES_PER_STEP = 1024;
+/** Bounds a call where a range has few rows among its entries, as after a large delete. */
+const SCANS_PER_CALL = 4;
 /** Bytes of the key of a row with an integer handle, without a keyspace. */
 const INT_ROW_KEY_BYTES = 19;
 
@@ -55,12 +58,26 @@ function isPoint({ start, end }: KeyRange, { hasIntHandles }: PairSourceOptions)
   return true;
 }
 
+/** How far the ranges were read, as plain data. Another reader of the same snapshot can go on from there. */
+export interface RangesPosition {
+  readonly place: number;
+  /** What is left of the range at that place; undefined: all of it. */
+  readonly remaining: ScanRange | undefined;
+  readonly counts: readonly number[];
+  readonly isNewest: boolean;
+  readonly firstKey: Uint8Array | undefined;
+  readonly lastKey: Uint8Array | undefined;
+  readonly readBytes: number;
+}
+
 export class RangePairs implements PairSource, RangesRead {
   /** Pairs read of each range, in the order of the request. */
   readonly counts: number[];
   private readonly order: readonly number[];
   private place = 0;
   private scan: VersionScan | undefined;
+  /** What another reader has left of the current range. */
+  private remaining: ScanRange | undefined;
   private getter: PointGetter | undefined;
   private sawNewest = true;
   private firstKey: Uint8Array | undefined;
@@ -74,11 +91,24 @@ export class RangePairs implements PairSource, RangesRead {
     private readonly ranges: readonly KeyRange[],
     private readonly options: PairSourceOptions,
     private readonly openScan: OpenVersionScan,
+    from?: RangesPosition,
   ) {
-    this.bytesBefore = source.statistics.processedSize;
-    this.counts = ranges.map(() => 0);
+    this.bytesBefore = source.statistics.processedSize - (from?.readBytes ?? 0);
+    this.counts = ranges.map((_, i) => from?.counts[i] ?? 0);
     const order = ranges.map((_, i) => i);
     this.order = options.desc ? order.reverse() : order;
+    if (from === undefined) return;
+    this.place = from.place;
+    this.remaining = from.remaining;
+    this.sawNewest = from.isNewest;
+    this.firstKey = from.firstKey;
+    this.lastKey = from.lastKey;
+  }
+
+  get position(): RangesPosition {
+    const { counts, firstKey, isNewest, lastKey, place, readBytes } = this;
+    const remaining = this.scan?.remaining() ?? this.remaining;
+    return { counts, firstKey, isNewest, lastKey, place, readBytes, remaining };
   }
 
   get isDrained(): boolean {
@@ -104,6 +134,7 @@ export class RangePairs implements PairSource, RangesRead {
     if (refused !== undefined) throw new RangeReadError(refused);
     const sink = new PairSink(this.source, this.options);
     const { pairs } = sink;
+    let scans = 0;
     for (let calls = 0; sink.length < count && !this.isDrained && calls < count; calls++) {
       const range = this.rangeAt(this.place);
       this.firstKey ??= this.options.desc ? range.end : range.start;
@@ -111,6 +142,7 @@ export class RangePairs implements PairSource, RangesRead {
       if (isPoint(range, this.options)) this.readPoints(pairs, wanted);
       else this.readRange(sink, range, wanted);
       if (sink.decodedLast !== undefined) break;
+      if (this.scan !== undefined && ++scans >= SCANS_PER_CALL) break;
     }
     if (sink.decodedLast !== undefined) this.lastKey = keyToRaw(sink.decodedLast);
     else if (pairs.length > 0) this.lastKey = pairs.key(pairs.length - 1);
@@ -157,13 +189,22 @@ export class RangePairs implements PairSource, RangesRead {
 
   private readRange(sink: PairSink, { start, end }: KeyRange, count: number): void {
     const { desc, keyOnly } = this.options;
-    const range = { lower: keyFromRaw(start), upper: keyFromRaw(end), reverse: desc, keyOnly };
-    this.scan ??= this.openScan(this.source, range, this.point);
+    this.scan ??= this.openScan(
+      this.source,
+      this.remaining ?? {
+        lower: keyFromRaw(start),
+        upper: keyFromRaw(end),
+        reverse: desc,
+        keyOnly,
+      },
+      this.point,
+    );
+    this.remaining = undefined;
     const before = sink.length;
     if (this.scan.stepInto === undefined) {
-      const rows = this.scan.step(ENTRIES_PER_CALL, count);
+      const rows = this.scan.step(ENTRIES_PER_STEP, count);
       for (const pair of pairsOf(this.source, rows, keyOnly)) take(sink.pairs, pair);
-    } else this.scan.stepInto(ENTRIES_PER_CALL, count, sink);
+    } else this.scan.stepInto(ENTRIES_PER_STEP, count, sink);
     this.count(this.place, sink.length - before);
     if (!this.scan.done) return;
     this.sawNewest &&= this.scan.sawNewest === true;

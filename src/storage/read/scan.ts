@@ -5,7 +5,7 @@
  * Source: tikv src/storage/mod.rs scan, scan_lock.
  */
 
-import { EMPTY_BYTES, ok } from "../../base/index.js";
+import { assert, EMPTY_BYTES, ok } from "../../base/index.js";
 import { keyFromRaw, keyToRaw, type Lock } from "../../codec/index.js";
 import type { ReadLocalRows } from "../../copr/index.js";
 import {
@@ -13,11 +13,11 @@ import {
   MvccReader,
   PointGetter,
   type ReadError,
+  type ReadPair,
   type ReadPoint,
   type RowsEncoder,
   Scanner,
   type ScannerOptions,
-  type Statistics,
 } from "../../mvcc/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { LockInfo, MvccInfo } from "../../txn/index.js";
@@ -25,14 +25,13 @@ import type { Failure } from "../errors.js";
 import type { MemoryLockKeeper } from "../lock/keeper.js";
 import type { ReadPool, SlicedRead, ThreadRead } from "../read_pool.js";
 import { keysFailure, rangesFailure, scanStartFailure } from "../region/key_check.js";
-import { EMPTY_RANGE, type RegionSnapshot } from "../region/kv_engine.js";
+import { EMPTY_RANGE, type LentRegion, type RegionSnapshot } from "../region/kv_engine.js";
 import type { ReadReply, Reply } from "../request.js";
 import { newExecDetails } from "../txn/details.js";
 import { deadlineFailure, failed, type TxnFailure } from "../txn/errors.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import type {
   ExecDetails,
-  LentRanges,
   OpenRangeJob,
   RangeJob,
   RangesRequest,
@@ -121,32 +120,9 @@ export class TxnScans {
 
   readRanges<T>(
     ctx: TxnContext,
-    request: RangesRequest,
-    details: ExecDetails,
-    open: OpenRangeJob<T>,
-  ): Promise<TxnReply<T>> {
-    const { ranges } = request;
-    return this.onRanges(ctx, request, details, (run, point, snapshot) => {
-      const readLocal = this.localRows.readerFor(run, point);
-      return new RangesReading(this.deps, run, snapshot, { point, ranges, open, readLocal });
-    });
-  }
-
-  lendRanges(
-    ctx: TxnContext,
-    request: RangesRequest,
-    details: ExecDetails,
-  ): Promise<TxnReply<LentRanges | undefined>> {
-    return this.onRanges(ctx, request, details, (run, point, snapshot) => {
-      return new RangesLending(run, snapshot, point, this.pool.mostBytes);
-    });
-  }
-
-  private onRanges<T>(
-    ctx: TxnContext,
     { ranges, version }: RangesRequest,
     details: ExecDetails,
-    begin: (run: ReadRun, point: ReadPoint, snapshot: RegionSnapshot) => SlicedRead<TxnReply<T>>,
+    open: OpenRangeJob<T>,
   ): Promise<TxnReply<T>> {
     const encoded = ranges.map(({ start, end }) => ({
       start: keyFromRaw(start),
@@ -163,7 +139,11 @@ export class TxnScans {
         : refuseRange(this.deps, run.tag, ctx, first.start, last.end);
     return this.pooled<T>(run, version, { place, outside, refused }, (point) => {
       const blocked = this.preparer.blocked(run, point, place);
-      return blocked ?? ((snapshot) => begin(run, point, snapshot));
+      if (blocked !== undefined) return blocked;
+      return (snapshot) => {
+        const readLocal = this.localRows.readerFor(run, point);
+        return new RangesReading(this.deps, run, snapshot, { point, ranges, open, readLocal });
+      };
     });
   }
 
@@ -349,8 +329,8 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
     private readonly run: ReadRun,
     private readonly snapshot: RegionSnapshot,
     private readonly point: ReadPoint,
-    private readonly options: ScannerOptions,
-    private readonly encoder: RowsEncoder | undefined,
+    options: ScannerOptions,
+    encoder: RowsEncoder | undefined,
   ) {
     const view = new TxnSnapshot(snapshot, run.ctx.fillCache);
     this.scanner = new Scanner(view, run.details.statistics, point, options, openScan, encoder);
@@ -378,23 +358,31 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
     this.snapshot.close();
   }
 
-  forThread(): ThreadRead<TxnReply<readonly TxnPair[]>> {
-    const { options, point, run, snapshot } = this;
+  lend(): LentRegion | undefined {
+    return this.snapshot.lend();
+  }
+
+  rest(): ThreadRead<TxnReply<readonly TxnPair[]>> {
+    const { point, run, scanner } = this;
     return {
-      read: { kind: "scan", point, options, fillCache: run.ctx.fillCache },
-      snapshot,
+      read: { kind: "scan", point, options: scanner.remaining(), fillCache: run.ctx.fillCache },
       isLate: () => run.isLate,
       result: (pairs, { costs, error }) => {
-        // The thread has read everything again, so its rows and costs replace the first slices'.
-        this.encoder?.clear();
-        Object.assign(run.details.statistics, costs);
-        return error === undefined ? ok(pairs as TxnPair[]) : failed(error);
+        if (costs !== undefined) run.details.statistics.add(costs);
+        return error === undefined ? ok(scanner.pairs.concat(pairs as ReadPair[])) : failed(error);
       },
     };
   }
 }
 
 const NOTHING_READ = { counts: [], scanned: undefined, isNewest: false } as const;
+
+interface RangesWork<T> {
+  readonly point: ReadPoint;
+  readonly ranges: RangesRequest["ranges"];
+  readonly open: OpenRangeJob<T>;
+  readonly readLocal: ReadLocalRows | undefined;
+}
 
 /** A job over ranges. */
 class RangesReading<T> implements SlicedRead<TxnReply<T>> {
@@ -407,18 +395,9 @@ class RangesReading<T> implements SlicedRead<TxnReply<T>> {
     { openScan }: Pick<ReadPreparerDeps, "openScan">,
     private readonly run: ReadRun,
     private readonly snapshot: RegionSnapshot,
-    {
-      point,
-      ranges,
-      open,
-      readLocal,
-    }: {
-      readonly point: ReadPoint;
-      readonly ranges: RangesRequest["ranges"];
-      readonly open: OpenRangeJob<T>;
-      readonly readLocal: ReadLocalRows | undefined;
-    },
+    private readonly work: RangesWork<T>,
   ) {
+    const { open, point, ranges, readLocal } = work;
     const { ctx, details } = run;
     const source = {
       snapshot: new TxnSnapshot(snapshot, ctx.fillCache),
@@ -465,42 +444,31 @@ class RangesReading<T> implements SlicedRead<TxnReply<T>> {
     this.pairs?.close();
     this.snapshot.close();
   }
-}
 
-/** Hands the snapshot over: the receiver of the answer releases it. */
-class RangesLending implements SlicedRead<TxnReply<LentRanges | undefined>> {
-  readonly bytes = 0;
-  private isLent = false;
-
-  constructor(
-    private readonly run: ReadRun,
-    private readonly snapshot: RegionSnapshot,
-    private readonly point: ReadPoint,
-    private readonly bytesMax: number,
-  ) {}
-
-  step(): boolean {
-    return true;
+  get isLong(): boolean {
+    return this.job.isLong === true;
   }
 
-  result(): TxnReply<LentRanges | undefined> {
-    const { bytesMax, point, run, snapshot } = this;
-    const region = snapshot.lend();
-    if (region === undefined) return ok(undefined);
-    this.isLent = true;
-    const { peer } = snapshot;
-    const release = ({ processedSize, write }: Statistics): void => {
-      snapshot.close();
-      peer.onRead(write.processedKeys, processedSize);
-      run.sample(write.processedKeys, processedSize);
-      // The run ended when the data was lent, before the work.
-      run.logIfSlow();
+  lend(): LentRegion | undefined {
+    return this.job.canSave === true ? this.snapshot.lend() : undefined;
+  }
+
+  rest(): ThreadRead<TxnReply<T>> {
+    const { pairs, run } = this;
+    const { point, ranges } = this.work;
+    const job = this.job.save?.();
+    assert(job !== undefined && pairs !== undefined, "a job that can be saved reads data");
+    const { fillCache } = run.ctx;
+    return {
+      read: { kind: "query", point, ranges, from: pairs.position, job, fillCache },
+      takesResult: true,
+      isLate: () => run.isLate,
+      result: (_pairs, { costs, error, refused, result }) => {
+        if (costs !== undefined) run.details.statistics.add(costs);
+        if (refused !== undefined) return failed({ kind: "invalidRequest", message: refused });
+        return error === undefined ? ok(result as T) : failed(error);
+      },
     };
-    return ok({ region, point, bytesMax, dataVersion: snapshot.appliedIndex(), release });
-  }
-
-  close(): void {
-    if (!this.isLent) this.snapshot.close();
   }
 }
 

@@ -2,10 +2,20 @@
 import type { KeyRange } from "../../base/index.js";
 import type { CfName } from "../../engine/index.js";
 import type { ReadError, ReadPoint, ScannerOptions, Statistics } from "../../mvcc/index.js";
-import type { RawScanLimits, RawSums } from "../../raw/index.js";
+import type {
+  RawChecksumPosition,
+  RawRangesPosition,
+  RawScanLimits,
+  RawSums,
+} from "../../raw/index.js";
+import type { RangesPosition } from "../read/ranges.js";
 import type { LentRegion } from "../region/kv_engine.js";
+import type { SavedJob } from "../txn/types.js";
 import type { ApiVersion } from "../types.js";
 import type { PackedPairs } from "./packed_pairs.js";
+
+/** The first message of a thread. */
+export const LOADED = null;
 
 interface RawRanges {
   readonly apiVersion: ApiVersion;
@@ -13,14 +23,30 @@ interface RawRanges {
   readonly ranges: readonly KeyRange[];
 }
 
-/** A read that has passed all checks. */
+/** The rest of a read that has passed all checks. */
 export type LongRead =
-  | (RawRanges & { readonly kind: "rawScan"; readonly limits: RawScanLimits })
-  | (RawRanges & { readonly kind: "rawChecksum"; readonly nowSeconds: number })
+  | (RawRanges & {
+      readonly kind: "rawScan";
+      readonly limits: RawScanLimits;
+      readonly from: RawRangesPosition;
+    })
+  | (RawRanges & {
+      readonly kind: "rawChecksum";
+      readonly nowSeconds: number;
+      readonly from: RawChecksumPosition;
+    })
   | {
       readonly kind: "scan";
       readonly point: ReadPoint;
       readonly options: ScannerOptions;
+      readonly fillCache: boolean;
+    }
+  | {
+      readonly kind: "query";
+      readonly point: ReadPoint;
+      readonly ranges: readonly KeyRange[];
+      readonly from: RangesPosition;
+      readonly job: SavedJob;
       readonly fillCache: boolean;
     };
 
@@ -39,10 +65,13 @@ export interface Findings {
   readonly sums?: RawSums;
   readonly costs?: ReadCosts;
   readonly error?: ReadError | undefined;
+  /** Of a query: what its job returned, or why it cannot run. */
+  readonly result?: unknown;
+  readonly refused?: string;
 }
 
 export interface ReadAnswer {
-  /** Of the result, as SlicedRead counts them. */
+  /** Of the thread's result, as SlicedRead counts them. */
   readonly bytes: number;
   /** Absent: the thread gave up. */
   readonly found?: Findings & { readonly pairs: PackedPairs };

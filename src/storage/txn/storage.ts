@@ -70,7 +70,6 @@ import { COMMANDS_SHOWN, type TxnStatusSources } from "./status.js";
 import type {
   ExecDetails,
   GetResult,
-  LentRanges,
   LockWait,
   OpenRangeJob,
   RangesRequest,
@@ -230,14 +229,6 @@ export class RaftTxnStorage implements TxnStorage {
     open: OpenRangeJob<T>,
   ): Promise<TxnReply<T>> {
     return this.scans.readRanges(ctx, request, details, open);
-  }
-
-  lendRanges(
-    ctx: TxnContext,
-    request: RangesRequest,
-    details: ExecDetails,
-  ): Promise<TxnReply<LentRanges | undefined>> {
-    return this.scans.lendRanges(ctx, request, details);
   }
 
   scanLock(

@@ -4,12 +4,11 @@
  * data. Reads raise max_ts, then check memory locks, then take their snapshot.
  */
 import type { KeyRange, Result } from "../../base/index.js";
-import type { OpenPairs, ReadLocalRows } from "../../copr/index.js";
+import type { OpenPairs, ReadLocalRows, SavedRun } from "../../copr/index.js";
 import type {
   IsolationLevel,
   PointList,
   PointSink,
-  ReadPoint,
   RowsEncoder,
   Statistics,
 } from "../../mvcc/index.js";
@@ -26,7 +25,7 @@ import type {
   TxnError,
   WaitForEntry,
 } from "../../txn/index.js";
-import type { LentRegion } from "../region/kv_engine.js";
+import type { Query } from "../query/request.js";
 import type { Reply, RequestContext } from "../request.js";
 
 export type { IsolationLevel };
@@ -121,15 +120,12 @@ export interface RangesRead {
   readonly isNewest: boolean;
 }
 
-/** What another thread needs to read ranges; all but `release` can be sent there. */
-export interface LentRanges {
-  readonly region: LentRegion;
-  readonly point: ReadPoint;
-  readonly dataVersion: number;
-  /** Bytes that the result may have. */
-  readonly bytesMax: number;
-  /** Call it when the other thread has closed what it opened, with what it read. */
-  release(read: Statistics): void;
+/** A job between two steps, as plain data for a thread. */
+export interface SavedJob {
+  readonly query: Query;
+  readonly dataVersion?: number | undefined;
+  /** Absent: the job has not begun. */
+  readonly run?: SavedRun;
 }
 
 /** Work on what ranges hold, in slices. */
@@ -139,6 +135,12 @@ export interface RangeJob<T> {
   /** Does a slice of work, of a millisecond or two. Returns whether the job is finished. */
   step(): boolean;
   result(read: RangesRead): T;
+  /** Whether it is known to be long before it begins. */
+  readonly isLong?: boolean;
+  /** Whether a thread can take it over now, by `save` here and `restore` there. */
+  readonly canSave?: boolean;
+  save?(): SavedJob;
+  restore?(saved: SavedJob): void;
 }
 
 /**
@@ -229,12 +231,6 @@ export interface TxnStorage {
     details: ExecDetails,
     open: OpenRangeJob<T>,
   ): Promise<TxnReply<T>>;
-  /** As `readRanges`, for a job that another thread runs; undefined: the engine cannot lend its data. */
-  lendRanges(
-    ctx: TxnContext,
-    request: RangesRequest,
-    details: ExecDetails,
-  ): Promise<TxnReply<LentRanges | undefined>>;
   /** Locks in memory and stored with startTs <= maxVersion, in key order. */
   scanLock(
     ctx: TxnContext,

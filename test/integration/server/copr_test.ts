@@ -28,7 +28,8 @@ import { crc64 } from "../../../src/kernel/index.js";
 import { PromMetrics } from "../../../src/node/metrics/registry.js";
 import { coprocessor, fromBigInt, kvrpcpb, toBigInt } from "../../../src/pb/index.js";
 import { tipb } from "../../../src/pb/tipb/index.js";
-import { ReadThreads, STORAGE_DEFAULTS, spareThreads } from "../../../src/storage/index.js";
+import { STORAGE_DEFAULTS, spareThreads } from "../../../src/storage/index.js";
+import { ReadThreads } from "../../../src/storage/threads/pool.js";
 import {
   clusteredKey,
   indexEntry,
@@ -52,6 +53,7 @@ import {
 } from "../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../support/time/clocks.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
+import { TickingClock } from "../../support/time/ticking_clock.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const DAG = 103;
@@ -368,8 +370,7 @@ test("the context says which locks a query, statistics and a checksum pass or re
 });
 
 test("an answer counts the keys that it has read, and a row has its commit timestamp", async () => {
-  // The first request turns out to be long, and begins again.
-  const served = await startServed({ clock: new LeapingClock() });
+  const served = await startServed({ clock: new TickingClock() });
   for (const [startTs, from, to] of [
     [10n, 1, 41],
     [20n, 40, 42],
@@ -728,22 +729,11 @@ test("a long request runs in a thread, and sees the same as a short one", async 
   await served.stop();
 });
 
-/** By this clock each step of a request takes so long that a thread gets the request. */
-class LeapingClock extends FakeClock {
-  private leapsMs = 0;
-
-  override monotonicMs(): number {
-    this.leapsMs += 100;
-    return super.monotonicMs() + this.leapsMs;
-  }
-}
-
 test("a long request in a keyspace runs in a thread, and reads the keys of that keyspace alone", async () => {
   if (!bindingPresent("librocksdb") || spareThreads() === 0) return;
   const engine = await openDiskEngine("librocksdb", join(tmpDir("copr"), "db"));
-  const storage = { apiVersion: API_VERSION.V2 };
-  const serverDeps = { clock: new LeapingClock() };
-  const served = await startServed({ engine, storage, serverDeps, clock: REAL_CLOCK });
+  const storage = { apiVersion: API_VERSION.V2, readThreadAfterMs: 0 };
+  const served = await startServed({ engine, storage, clock: REAL_CLOCK });
   const context = { ...served.context, apiVersion: kvrpcpb.APIVersion.V2 };
   const keyIn = (id: number, key: Uint8Array): Uint8Array =>
     concatBytes(keyspacePrefix("txn", id), key);

@@ -10,7 +10,7 @@ import { encodeI64 } from "../../../src/codec/index.js";
 import { handleOf } from "../../../src/copr/datum/table_key.js";
 import { coprocessor } from "../../../src/pb/index.js";
 import { tipb } from "../../../src/pb/tipb/index.js";
-import { REQUEST } from "../../../src/server/copr/requests.js";
+import { REQUEST } from "../../../src/storage/index.js";
 import { INT, rowKey, tableOf, tableScan } from "../../support/copr/plans.js";
 import { type Served, startServed } from "../../support/store/tikv_server.js";
 import { Laws } from "../../support/tidb/relay/laws.js";

@@ -7,7 +7,7 @@ import { readDecimal } from "../../../src/copr/datum/decimal.js";
 import { readReal } from "../../../src/copr/datum/real.js";
 import { HANDLE_AT, rowKeyOf } from "../../../src/copr/datum/table_key.js";
 import { TYPE } from "../../../src/copr/field_type.js";
-import type { OpenPairs } from "../../../src/copr/index.js";
+import type { OpenPairs, PairSource } from "../../../src/copr/index.js";
 import { PairBlock } from "../../../src/mvcc/index.js";
 import { tipb } from "../../../src/pb/tipb/index.js";
 import { intCell } from "./rows.js";
@@ -126,14 +126,17 @@ export interface PlanResult {
 
 /** The fields of a request, and what the store adds to them. */
 export type PlanOptions = tipb.IDAGRequest &
-  Partial<Pick<RunOptions, "budget" | "pagingSize" | "readLocal">>;
+  Partial<Pick<RunOptions, "budget" | "pagingSize" | "readLocal">> & {
+    /** After each step a new run takes over, as in a thread. */
+    readonly handsOver?: boolean;
+  };
 
 /** Runs a plan to its end, or to the end of its page; rows are printed unless they come in chunks. */
 export function runPlan(
   executors: readonly tipb.IExecutor[],
   outputOffsets: readonly number[],
   open: OpenPairs,
-  { budget = {}, pagingSize = 0, readLocal, ...request }: PlanOptions = {},
+  { budget = {}, handsOver = false, pagingSize = 0, readLocal, ...request }: PlanOptions = {},
 ): PlanResult {
   const given = {
     executors: [...executors],
@@ -141,17 +144,28 @@ export function runPlan(
     flags: 482,
     ...request,
   };
-  const run = new DagRun(tipb.DAGRequest.decode(tipb.DAGRequest.encode(given).finish()), {
-    open,
-    budget,
-    pagingSize,
-    readLocal,
-    nowNanos: () => 0,
-    nowMicros: () => 0,
-    random: (size) => new Uint8Array(size),
-  });
+  let source: PairSource | undefined;
+  const begin = (): DagRun =>
+    new DagRun(tipb.DAGRequest.decode(tipb.DAGRequest.encode(given).finish()), {
+      open: (options) => {
+        source ??= open(options);
+        return source;
+      },
+      budget,
+      pagingSize,
+      readLocal,
+      nowNanos: () => 0,
+      nowMicros: () => 0,
+      random: (size) => new Uint8Array(size),
+    });
+  let run = begin();
   let steps = 1;
-  while (!run.step()) steps++;
+  for (; !run.step(); steps++) {
+    if (!handsOver) continue;
+    const saved = structuredClone(run.save());
+    run = begin();
+    run.restore(saved);
+  }
   const response = tipb.SelectResponse.decode(run.response([]));
   const rows: (string | null)[][] = [];
   const datums = response.encodeType === tipb.EncodeType.TypeChunk ? [] : response.chunks;

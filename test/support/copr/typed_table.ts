@@ -86,7 +86,10 @@ export class TypedTable<Name extends string> {
     return runPlan([this.scan, ...executors], offsets, arraySource(this.pairs, slice), options);
   }
 
-  /** Returns the rows as in "1 a|2 NULL", or the code of the error. Batches of any size have to agree. */
+  /**
+   * Returns the rows as in "1 a|2 NULL", or the code of the error. Batches of any size have to agree,
+   * and so has a run that a new one takes over after each step.
+   */
   answer(executors: readonly tipb.IExecutor[], width = 1): string {
     const [whole, ...others] = [1000, 1, 3].map((slice) => {
       const { response, rows } = this.run(executors, width, {}, slice);
@@ -95,6 +98,11 @@ export class TypedTable<Name extends string> {
       return Buffer.from(text, "latin1").toString();
     });
     assert.equal(others, [whole, whole], "the size of batches changes no answer");
+    for (const pagingSize of [0, 2]) {
+      const options = { pagingSize, collectExecutionSummaries: true };
+      const handedOver = this.run(executors, width, { handsOver: true, ...options }, 1);
+      assert.equal(handedOver, this.run(executors, width, options, 1), "nor does a hand-over");
+    }
     return whole as string;
   }
 }

@@ -57,7 +57,6 @@ export class FakeTxnStorage implements TxnStorage {
   readonly bufferBatchGet = this.later("bufferBatchGet");
   readonly scan = this.later("scan");
   readonly readRanges = this.later("readRanges");
-  readonly lendRanges = this.later("lendRanges");
   readonly scanLock = this.later("scanLock");
   readonly mvccByKey = this.later("mvccByKey");
   readonly mvccByStartTs = this.later("mvccByStartTs");

@@ -180,6 +180,45 @@ test("the kernel's scan is the walk", () => {
   assert.ok(pairs > 150, `${pairs} pairs`);
 });
 
+test("a new scan that goes on after each step finds the same, and reads no row twice", () => {
+  const arbitrary = fc.tuple(historyArbitrary(40), readerArbitrary, optionsArbitrary, fc.nat(3));
+  const openers = [openVersionScan, ...KERNELS.map((it) => openKernelScan(it, openVersionScan))];
+  let handOvers = 0;
+  forAll(
+    arbitrary,
+    ([history, reader, { reverse, limit, slice }, sampleStep]) => {
+      const [data, point] = [new Data(history), pointOf(reader)];
+      const range = { lower: EMPTY_BYTES, upper: EMPTY_BYTES, reverse };
+      const whole = { ...range, limit, keyOnly: reader.keyOnly, sampleStep };
+      for (const open of openers) {
+        const want = data.scan(open, point, whole, slice);
+        const got: typeof want = { pairs: [], error: undefined, statistics: new Statistics() };
+        withView(data, (view) => {
+          let options: ScannerOptions | undefined = whole;
+          for (let steps = 0; options !== undefined; steps++, handOvers++) {
+            assert.ok(steps < 5000, "the scan comes to an end");
+            const scanner: Scanner = new Scanner(view, got.statistics, point, options, open);
+            // A first step may end among the versions of one key, and has decided nothing then.
+            const before = JSON.stringify(options.lower) + JSON.stringify(options.upper);
+            do {
+              scanner.step(slice);
+              options = scanner.done ? undefined : scanner.remaining();
+            } while (JSON.stringify(options?.lower) + JSON.stringify(options?.upper) === before);
+            got.pairs.push(...scanner.pairs);
+            got.error = scanner.error;
+            scanner.close();
+          }
+        });
+        assert.equal(comparable(got, reverse), comparable(want, reverse));
+        if (want.error !== undefined || (sampleStep > 1 && limit < 1000)) continue;
+        assert.is(got.statistics.write.processedKeys, want.statistics.write.processedKeys);
+      }
+    },
+    200,
+  );
+  assert.ok(handOvers > 900, `${handOvers} scans`);
+});
+
 test("point reads by kernel, each at its own timestamp, are the getter's", () => {
   const itemsArbitrary = fc.array(fc.tuple(fc.nat(9), fc.bigInt({ min: 0n, max: 30n })), {
     maxLength: 40,

@@ -22,6 +22,7 @@ import {
 } from "../../../../src/base/index.js";
 import { librocksdbPresent } from "../../../../src/engine/librocksdb/api.js";
 import type { coprocessor } from "../../../../src/pb/index.js";
+import { spareThreads } from "../../../../src/storage/index.js";
 import { openDiskEngine } from "../../engine/harness.js";
 import { memoryEngine } from "../../store/fixture.js";
 import { tmpDirInMemory } from "../../tmp.js";
@@ -88,16 +89,21 @@ export class Laws {
   private constructor(
     private readonly withKernels: Mirror,
     private readonly withoutKernels: Mirror,
-    readonly hasThreads: boolean,
+    private readonly withThreads: Mirror | undefined,
   ) {}
 
+  get hasThreads(): boolean {
+    return this.withThreads !== undefined;
+  }
+
   static async start(): Promise<Laws> {
-    const hasThreads = librocksdbPresent();
-    const engine = hasThreads
-      ? await openDiskEngine("librocksdb", tmpDirInMemory("mirror"))
-      : await memoryEngine();
-    const plain = await Mirror.start(await memoryEngine(), false);
-    return new Laws(await Mirror.start(engine, true), plain, hasThreads);
+    const onDisk = () => openDiskEngine("librocksdb", tmpDirInMemory("mirror"));
+    const hasThreads = librocksdbPresent() && spareThreads() > 0;
+    return new Laws(
+      await Mirror.start(await memoryEngine(), true),
+      await Mirror.start(await memoryEngine(), false),
+      hasThreads ? await Mirror.start(await onDisk(), true, true) : undefined,
+    );
   }
 
   /** Asks a request again in each way, and notes what differs. Never rejects. */
@@ -120,6 +126,7 @@ export class Laws {
     await Promise.all(this.running);
     await this.withKernels.close();
     await this.withoutKernels.close();
+    await this.withThreads?.close();
   }
 
   private async checkWays(
@@ -169,7 +176,7 @@ export class Laws {
   }
 
   private async waysOf(question: Question, content: Content, prng: Prng): Promise<Way[]> {
-    const { withKernels, withoutKernels } = this;
+    const { withKernels, withoutKernels, withThreads } = this;
     const ask: Ask = (request) => question.store.coprocess(request);
     const cuts = (): Uint8Array[] => randomCuts(prng, question, content);
     const pageSize = (): number => (hasOverlaps(question.request) ? 0 : prng.pick(PAGE_SIZES));
@@ -184,17 +191,18 @@ export class Laws {
     const ways: Way[] = [
       { ...whole, name: "in pages", ask, pageSize: pageSize(), hasOtherEncoding: true },
       { ...whole, name: "as batched tasks", ask, cuts: cuts(), isBatched: true },
-      { ...any(), ...fast, name: "in a keyspace", ask: (each) => withKernels.askOnLoop(each) },
+      { ...any(), ...fast, name: "in a keyspace", ask: (each) => withKernels.ask(each) },
       {
         ...any(),
         ...plain,
         name: "without kernels",
-        ask: (each) => withoutKernels.askOnLoop(each),
+        ask: (each) => withoutKernels.ask(each),
       },
     ];
-    if (!this.hasThreads) return ways;
-    const inThread: Ask = (each) => withKernels.askInThread(each);
-    return [...ways, { ...any(), ...fast, name: "in a thread", ask: inThread, isBatched: false }];
+    if (withThreads === undefined) return ways;
+    const lent = await withThreads.copy(content);
+    const inThread: Ask = (each) => withThreads.askInThread(each);
+    return [...ways, { ...any(), ...lent, name: "in a thread", ask: inThread, isBatched: false }];
   }
 
   /** Splits the Region of a request, which TiDB then finds out. Returns the way to ask the new ones. */

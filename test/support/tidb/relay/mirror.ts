@@ -25,22 +25,14 @@ import {
 import type { Engine } from "../../../../src/engine/index.js";
 import { loadKernels } from "../../../../src/kernel/index.js";
 import { coprocessor } from "../../../../src/pb/index.js";
-import { type CoprThreads, runInThread } from "../../../../src/server/copr/long_request.js";
 import { coprMetrics } from "../../../../src/server/copr/metrics.js";
-import { rangesOf } from "../../../../src/server/copr/requests.js";
 import { coprRpcs } from "../../../../src/server/copr/service.js";
 import { isStatus, type Rpc } from "../../../../src/server/rpc.js";
-import { txnContext } from "../../../../src/server/txn/context.js";
-import { TxnCall } from "../../../../src/server/txn/rpc.js";
-import { ReadThreads } from "../../../../src/storage/index.js";
 import { type Fixture, startFixture } from "../../store/fixture.js";
 
 const START_TS = 5n;
 const COMMIT_TS = 6n;
 export const READ_TS = 7n;
-/** A thread reads the real clock, and must not give up on a machine that stalls. */
-const PATIENCE_MS = 3_600_000;
-const THREAD = new URL("../../../../src/server/copr/thread.js", import.meta.url);
 
 /** Pairs of a table, and a name that only the same pairs have. */
 export interface Content {
@@ -73,7 +65,7 @@ export async function writeCommitted(
 
 export class Mirror {
   private readonly copies = new Map<string, Promise<Copy>>();
-  private readonly threads: CoprThreads = new ReadThreads(THREAD, 1);
+  private lastInThread: Promise<unknown> = Promise.resolve();
   private readonly rpc: Rpc;
   /** What the store has logged as faults since the last answer. */
   private readonly faults: unknown[] = [];
@@ -85,13 +77,18 @@ export class Mirror {
     };
     [this.rpc] = coprRpcs({
       ...{ clock, storage: store.storage, logger: { ...NULL_LOGGER, error } },
-      ...{ observe: coprMetrics(NULL_METRICS), threads: this.threads, looksUpRows: true },
+      ...{ observe: coprMetrics(NULL_METRICS), looksUpRows: true },
     }) as [Rpc];
   }
 
-  /** The clock of the fixture stands still, so no request moves to a thread by itself. */
-  static async start(engine: Engine, hasKernels: boolean): Promise<Mirror> {
-    const storage = { apiVersion: API_VERSION.V2, enableRequestBatch: hasKernels };
+  /** The clock of the fixture stands still, so a request moves to a thread at once, or never. */
+  static async start(engine: Engine, hasKernels: boolean, inThread = false): Promise<Mirror> {
+    const readThreadAfterMs = inThread ? 0 : Number.POSITIVE_INFINITY;
+    const storage = {
+      apiVersion: API_VERSION.V2,
+      enableRequestBatch: hasKernels,
+      readThreadAfterMs,
+    };
     const deps = { kernels: loadKernels({ memoryBytes: 24 * MIB }) };
     return new Mirror(await startFixture({ engine, storage, deps }));
   }
@@ -102,7 +99,7 @@ export class Mirror {
     return copy;
   }
 
-  async askOnLoop(request: coprocessor.IRequest): Promise<coprocessor.IResponse> {
+  async ask(request: coprocessor.IRequest): Promise<coprocessor.IResponse> {
     const { clock, store } = this.fixture;
     const context = { clock, storage: store.storage, logger: NULL_LOGGER };
     const served = await this.rpc.serve(context, coprocessor.Request.encode(request).finish());
@@ -111,24 +108,14 @@ export class Mirror {
     return coprocessor.Response.decode(served);
   }
 
-  /** Hands a request to a thread as the store does with a long one, however short it is. */
-  async askInThread(given: coprocessor.IRequest): Promise<coprocessor.IResponse> {
-    const { clock, store } = this.fixture;
-    const request = coprocessor.Request.decode(coprocessor.Request.encode(given).finish());
-    const reply = await runInThread(
-      this.threads,
-      new TxnCall(store.storage.txn, clock),
-      txnContext(request.context),
-      { ranges: rangesOf(request.ranges), version: READ_TS },
-      request,
-    );
-    assert(reply !== undefined, "the engine lends its data to threads");
-    if (!reply.ok) return { otherError: JSON.stringify(reply.error) };
-    return { data: reply.value.data, range: reply.value.range ?? null };
+  /** For a mirror that sends every request to a thread. One at a time, so that each finds a free one. */
+  askInThread(request: coprocessor.IRequest): Promise<coprocessor.IResponse> {
+    const answer = this.lastInThread.then(() => this.ask(request));
+    this.lastInThread = answer.catch(() => {});
+    return answer;
   }
 
   async close(): Promise<void> {
-    await this.threads.close();
     await this.fixture.store.stop();
     const { engine } = this.fixture;
     await engine.close();
@@ -146,7 +133,6 @@ export class Mirror {
       peer: { id: ctx.peerId, storeId: ctx.storeId },
       apiVersion: ctx.apiVersion,
       keyspaceId,
-      maxExecutionDurationMs: PATIENCE_MS,
     };
     return { prefix, fields: { context, startTs: Number(READ_TS) } };
   }

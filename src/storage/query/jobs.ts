@@ -1,4 +1,4 @@
-/** Jobs of the coprocessor, by the kind of a request. Loaded with the first request. */
+/** Jobs of the coprocessor, by the kind of a request, for the event loop and for threads alike. */
 import { randomBytes } from "node:crypto";
 import {
   type Clock,
@@ -16,11 +16,9 @@ import {
   PlanError,
   type RunOptions,
 } from "../../copr/index.js";
-import { type coprocessor, toNumber, toNumberSaturating } from "../../pb/index.js";
 import { decodePlan, tipb } from "../../pb/tipb/index.js";
-import type { OpenRangeJob, RangeJob, RangesRead } from "../../storage/index.js";
-import type { Built } from "./metrics.js";
-import { keyspaceOf, REQUEST } from "./requests.js";
+import type { OpenRangeJob, RangeJob, RangesRead, SavedJob } from "../txn/types.js";
+import { type Query, REQUEST } from "./request.js";
 
 /** What a job answers: the response's data, and what was read if the client has to go on. */
 export interface JobResult {
@@ -32,19 +30,13 @@ export interface JobResult {
   readonly canBeCached?: boolean;
   /** The client has the answer for this version already. */
   readonly isCacheHit?: boolean;
-  /** There is no answer: the request takes so long that a thread should run it. */
-  readonly isLong?: boolean;
 }
 
 /** A request that cannot run, with the text that the client shows. */
 export class RefusedRequest extends Error {}
 
-interface Job extends RangeJob<JobResult> {
-  /** It reads other Regions, which a thread does not get. */
-  readonly staysOnLoop?: boolean;
-}
-
-type OpenJob = (...sources: Parameters<OpenRangeJob<JobResult>>) => Job;
+type Job = RangeJob<JobResult>;
+type OpenJob = OpenRangeJob<JobResult>;
 
 const { ExecType } = tipb;
 const EXECUTOR_NAMES: Readonly<Record<number, string>> = {
@@ -68,32 +60,32 @@ function executorName({ aggregation, tp }: tipb.IExecutor): string {
 
 /** Returns how to begin a request, and names its executors in `built`. Throws RefusedRequest. */
 export function jobOf(
-  request: coprocessor.Request,
+  query: Query,
   clock: Clock,
-  looksUpRows = false,
-  built?: Built,
+  built?: { executors: readonly string[] },
 ): OpenJob {
-  const tp = toNumber(request.tp);
+  const { cachedVersion, data, tp } = query;
   switch (tp) {
     case REQUEST.dag: {
-      const plan = decoded(tipb.DAGRequest, request.data);
+      const plan = decoded(tipb.DAGRequest, data);
       if (built !== undefined) built.executors = plan.executors.map(executorName);
       return refusing((open, version, readLocal) => {
-        const dataVersion = request.isCacheEnabled ? version() : undefined;
-        if (dataVersion !== undefined && toNumber(request.cacheIfMatchVersion) === dataVersion)
+        const dataVersion = cachedVersion === undefined ? undefined : version();
+        if (dataVersion !== undefined && dataVersion === cachedVersion) {
           return new CachedJob(dataVersion);
-        const sources = { open, readLocal: looksUpRows ? readLocal : undefined };
-        return new DagJob(dagRun(plan, request, sources, clock), dataVersion);
+        }
+        const sources = { open, readLocal: query.looksUpRows ? readLocal : undefined };
+        return new DagJob(query, dagRun(plan, query, sources, clock), dataVersion);
       });
     }
     case REQUEST.analyze: {
-      const analyze = decoded(tipb.AnalyzeReq, request.data);
+      const analyze = decoded(tipb.AnalyzeReq, data);
       const seed = randomBytes(8).readBigUInt64LE();
-      return refusing((open) => new WholeJob(openAnalyze(analyze, { open, seed })));
+      return refusing((open) => new WholeJob(query, openAnalyze(analyze, { open, seed })));
     }
     case REQUEST.checksum: {
-      const checksum = decoded(tipb.ChecksumRequest, request.data);
-      return refusing((open) => new WholeJob(new ChecksumRun(checksum, open)));
+      const checksum = decoded(tipb.ChecksumRequest, data);
+      return refusing((open) => new WholeJob(query, new ChecksumRun(checksum, open)));
     }
     default:
       throw new RefusedRequest(`unsupported tp ${tp}`);
@@ -110,20 +102,16 @@ function decoded<T>(codec: Parameters<typeof decodePlan<T>>[0], bytes: Uint8Arra
 
 function dagRun(
   plan: tipb.DAGRequest,
-  request: coprocessor.Request,
+  { keyspace, maxKeysRead, pagingSize, pagingSizeBytes }: Query,
   { open, readLocal }: Pick<RunOptions, "open" | "readLocal">,
   clock: Clock,
 ): DagRun {
-  const keyspace = keyspaceOf(request);
   return new DagRun(plan, {
     open,
     // A lookup makes keys from the ids of tables; its rows lie in the keyspace of the index.
     readLocal: readLocal && ((keys) => readLocal(keys.map((key) => concatBytes(keyspace, key)))),
-    pagingSize: toNumberSaturating(request.pagingSize),
-    budget: {
-      keys: toNumberSaturating(request.maxKeysRead),
-      bytes: toNumberSaturating(request.pagingSizeBytes),
-    },
+    pagingSize,
+    budget: { keys: maxKeysRead, bytes: pagingSizeBytes },
     nowNanos: () => clock.monotonicMs() * 1e6,
     nowMicros: () => clock.nowMs() * 1000,
     random: (size) => new Uint8Array(randomBytes(size)),
@@ -144,45 +132,8 @@ function refusing(open: OpenJob): OpenJob {
   return (...sources) => orRefuse(() => open(...sources));
 }
 
-/** Work on the event loop after which a request is long, ms. What was done until then is lost. */
-const BRIEF_MS = 4;
-
-/** Returns a job that gives up when it turns out to be long. */
-export function briefly(open: OpenJob, clock: Clock): OpenJob {
-  return (...sources) => {
-    const job = open(...sources);
-    return job.staysOnLoop === true ? job : new BriefJob(job, clock);
-  };
-}
-
-class BriefJob implements RangeJob<JobResult> {
-  private spentMs = 0;
-  private isLong = false;
-
-  constructor(
-    private readonly job: RangeJob<JobResult>,
-    private readonly clock: Clock,
-  ) {}
-
-  get bytes(): number {
-    return this.job.bytes;
-  }
-
-  step(): boolean {
-    const startMs = this.clock.monotonicMs();
-    if (this.job.step()) return true;
-    this.spentMs += this.clock.monotonicMs() - startMs;
-    this.isLong = this.spentMs > BRIEF_MS;
-    return this.isLong;
-  }
-
-  result(read: RangesRead): JobResult {
-    return this.isLong ? { data: EMPTY_BYTES, isLong: true } : this.job.result(read);
-  }
-}
-
 /** A request whose answer the client has. */
-class CachedJob implements RangeJob<JobResult> {
+class CachedJob implements Job {
   readonly bytes = 0;
 
   constructor(private readonly dataVersion: number) {}
@@ -198,12 +149,21 @@ class CachedJob implements RangeJob<JobResult> {
 
 class DagJob implements Job {
   constructor(
+    private readonly query: Query,
     private readonly run: DagRun,
     private readonly dataVersion: number | undefined,
   ) {}
 
-  get staysOnLoop(): boolean {
-    return this.run.readsElsewhere;
+  get canSave(): boolean {
+    return this.run.canSave;
+  }
+
+  save(): SavedJob {
+    return { query: this.query, dataVersion: this.dataVersion, run: this.run.save() };
+  }
+
+  restore({ run }: SavedJob): void {
+    if (run !== undefined) this.run.restore(run);
   }
 
   get bytes(): number {
@@ -222,15 +182,29 @@ class DagJob implements Job {
   }
 }
 
-/** A job without pages, whose errors refuse the request. */
-class WholeJob implements RangeJob<JobResult> {
-  constructor(private readonly run: AnalyzeRun) {}
+/**
+ * A job without pages, whose errors refuse the request. It reads whole Regions, so a thread gets it before
+ * its first step, or not at all.
+ */
+class WholeJob implements Job {
+  readonly isLong = true;
+  canSave = true;
+
+  constructor(
+    private readonly query: Query,
+    private readonly run: AnalyzeRun,
+  ) {}
+
+  save(): SavedJob {
+    return { query: this.query };
+  }
 
   get bytes(): number {
     return this.run.bytes;
   }
 
   step(): boolean {
+    this.canSave = false;
     return orRefuse(() => this.run.step());
   }
 
