@@ -97,6 +97,7 @@ export function blockCacheBytes(
  */
 const MEMORY_SHARES = {
   "rocksdb.defaultcf.write-buffer-size": 1 / 32,
+  "in-memory-engine.capacity": 1 / 16,
   "storage.memory-quota": 1 / 8,
   "storage.scheduler-pending-write-threshold": 1 / 16,
   "pessimistic-txn.in-memory-instance-size-limit": 1 / 16,

@@ -115,6 +115,16 @@ export const TIKV_FIELDS = {
     "1PiB",
     "RocksDB's block cache; 0B = an eighth of the memory (or of a cgroup's limit), at most 1GiB.",
   ),
+  "in-memory-engine.enable": bool(
+    true,
+    "Keep the key ranges that are read in memory, in front of RocksDB. TiKV's default is false.",
+  ),
+  "in-memory-engine.capacity": size(
+    "256MiB",
+    "1MiB",
+    "64GiB",
+    "Most memory for those ranges. If not set, at most 1/16 of the memory.",
+  ),
   "rocksdb.defaultcf.write-buffer-size": size(
     "128MiB",
     "64KiB",

@@ -2,7 +2,7 @@
  * Rutile's column families: a one-byte key prefix inside one RocksDB column family.
  * PERSISTED: do not renumber.
  */
-import type { CfName } from "./types.js";
+import { CF_NAMES, type CfName } from "./types.js";
 
 export const CF_PREFIX: Readonly<Record<CfName, number>> = {
   default: 0x64, // "d"
@@ -10,6 +10,11 @@ export const CF_PREFIX: Readonly<Record<CfName, number>> = {
   raft: 0x72, // "r"
   write: 0x77, // "w"
 };
+
+/** Returns the CF whose keys begin with the byte `prefix`; undefined if there is none. */
+export function cfOfPrefix(prefix: number | undefined): CfName | undefined {
+  return CF_NAMES.find((name) => CF_PREFIX[name] === prefix);
+}
 
 /** Returns the prefix byte of `cf` followed by `key`. */
 export function cfKey(cf: CfName, key: Uint8Array): Uint8Array {

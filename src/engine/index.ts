@@ -1,3 +1,4 @@
+export { rangeCacheLimits } from "./cache/limits.js";
 export { CF_PREFIX, cfKey, cfUpperBound } from "./cf.js";
 export { noSpaceError } from "./disk_full.js";
 export { EngineFaults, FaultEngine } from "./fault.js";

@@ -13,6 +13,7 @@
  */
 
 import type { KeyRange } from "../base/index.js";
+import type { RangeCacheLimits } from "./cache/limits.js";
 import type { EnginePressure } from "./pressure.js";
 
 export const CF_NAMES = ["default", "lock", "write", "raft"] as const;
@@ -27,8 +28,13 @@ export interface IterOptions {
   readonly upper: Uint8Array;
   /** Whether to skip loading values; `value` is then empty. */
   readonly keysOnly?: boolean;
-  /** False for long scans, which would displace hot blocks from the block cache. */
+  /** False for long scans, which would displace hot data from the block cache and the range cache. */
   readonly fillCache?: boolean;
+  /**
+   * Most deleted entries that one move should pass. Beyond that the move throws, where the binding
+   * can count them.
+   */
+  readonly skipMax?: number | undefined;
 }
 
 /**
@@ -129,6 +135,9 @@ export interface Snapshot {
   close(): void;
 }
 
+/** The reads of single keys, which snapshots and engines share. */
+export type PointReads = Pick<Snapshot, "get" | "multiGet" | "multiGetArena">;
+
 /** A snapshot by its native addresses; good until its owner closes it. */
 export interface LentSnapshot {
   readonly path: string;
@@ -185,6 +194,19 @@ export interface ArenaGetResult {
   readonly outUsedEnd: number;
 }
 
+/** The counters and sizes of the range cache (cache/README.md). */
+export interface RangeCacheStats {
+  /** Gets and seeks that pages have answered, and those that went to RocksDB. */
+  readonly hits: number;
+  readonly misses: number;
+  /** Pages that were read from RocksDB, and pages that had to make room. */
+  readonly loads: number;
+  readonly evictions: number;
+  readonly pages: number;
+  readonly sizeBytes: number;
+  readonly capacityBytes: number;
+}
+
 /** Counters since open, for metrics. */
 export interface EngineStats {
   /** Native writes; each applies one merged batch. */
@@ -200,6 +222,8 @@ export interface EngineStats {
    * Locks whose keys are in memory; absent while reads iterate over the lock CF (locks/keys.ts).
    */
   readonly lockKeys?: number | undefined;
+  /** Absent without a range cache. */
+  readonly rangeCache?: RangeCacheStats | undefined;
   /** Approximate bytes on disk, 0 for memory. */
   readonly sizeBytes: number;
   /** The backlog of flushes and compactions. */
@@ -310,6 +334,8 @@ export interface EngineOptions {
   readonly binding: "auto" | EngineBinding;
   readonly blockCacheBytes: number;
   readonly writeBufferBytes: number;
+  /** Absent: no range cache. The memory engine never has one. */
+  readonly rangeCache?: RangeCacheLimits;
   /** Most table files that are kept open; default OPEN_TABLES_MAX. */
   readonly openTablesMax?: number;
   /** Called once with the first write or sync error, or a missed deadline of the bridge. */

@@ -133,6 +133,20 @@ export function recordsOf(representation: Uint8Array, cf: CfName): WriteRecord[]
   return found;
 }
 
+/** Receives records as offsets into their representation; keys carry the CF prefix byte. */
+export interface RecordVisitor {
+  put(keyAt: number, keyEnd: number, valueAt: number, valueEnd: number): void;
+  delete(keyAt: number, keyEnd: number): void;
+  deleteRange(startAt: number, startEnd: number, endAt: number, endEnd: number): void;
+}
+
+/** Passes the records to `visitor` in order, without an object for each. Throws as `writeRecords`. */
+export function visitRecords(representation: Uint8Array, visitor: RecordVisitor): void {
+  const reader = new WriteBatchReader(representation);
+  while (reader.more()) reader.visit(visitor);
+  reader.finish();
+}
+
 /** What batches do to the size of a region. */
 export interface DataChanges {
   /** Keys that they add or overwrite: versions in CF write, or raw entries. */
@@ -220,6 +234,18 @@ class WriteBatchReader {
       default:
         throw damaged(`unknown tag ${tag}`, start);
     }
+  }
+
+  visit(visitor: RecordVisitor): void {
+    const start = this.at;
+    const tag = this.bytes[this.at++];
+    this.seen++;
+    const keyAt = this.skip();
+    const keyEnd = this.at;
+    if (tag === WRITE_BATCH_PUT) visitor.put(keyAt, keyEnd, this.skip(), this.at);
+    else if (tag === WRITE_BATCH_DELETE) visitor.delete(keyAt, keyEnd);
+    else if (tag !== WRITE_BATCH_DELETE_RANGE) throw damaged(`unknown tag ${tag}`, start);
+    else visitor.deleteRange(keyAt, keyEnd, this.skip(), this.at);
   }
 
   /** Skips a record whose key or start does not begin with `prefix`; returns whether it did. */

@@ -1,6 +1,6 @@
 /** Maps a store's configuration keys to the options of the folders below. Mapping only. */
 import { blockCacheBytes, type TikvConfig } from "../config/index.js";
-import type { EngineOptions } from "../engine/index.js";
+import { type EngineOptions, rangeCacheLimits } from "../engine/index.js";
 import { RAFTSTORE_DEFAULTS, type RaftstoreOptions } from "../raftstore/index.js";
 import {
   RAFT_TRANSPORT_DEFAULTS,
@@ -35,6 +35,9 @@ export function engineOptions(
     path,
     binding: path === "" ? "memory" : config["engine.binding"],
     blockCacheBytes: blockCacheBytes(config),
+    rangeCache: rangeCacheLimits(
+      config["in-memory-engine.enable"] ? config["in-memory-engine.capacity"] : 0,
+    ),
     writeBufferBytes: config["rocksdb.defaultcf.write-buffer-size"],
     openTablesMax: fileShares().storeTables,
     onFatal,

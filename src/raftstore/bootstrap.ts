@@ -44,7 +44,7 @@ function firstKey(
   lower: Uint8Array,
   upper: Uint8Array,
 ): Uint8Array | undefined {
-  const iter = snapshot.iterate(cf, { lower, upper, keysOnly: true });
+  const iter = snapshot.iterate(cf, { lower, upper, keysOnly: true, fillCache: false });
   try {
     return iter.seekToFirst() ? iter.key() : undefined;
   } finally {

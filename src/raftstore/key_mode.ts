@@ -42,7 +42,7 @@ function isTidbMeta(key: Uint8Array): boolean {
 function hasBoundKey(snapshot: Snapshot, keepsTidb: boolean): boolean {
   for (const cf of DATA_CFS) {
     for (const range of keepsTidb ? OUTSIDE_TABLES : ALL_DATA) {
-      const iter = snapshot.iterate(cf, { keysOnly: true, ...range });
+      const iter = snapshot.iterate(cf, { keysOnly: true, fillCache: false, ...range });
       try {
         for (let found = iter.seekToFirst(); found; found = iter.next()) {
           if (!keepsTidb || !isTidbMeta(iter.key())) return true;

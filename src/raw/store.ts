@@ -27,7 +27,14 @@ export interface RawPointReader {
 
 /** `[lower, upper)` in region keys, empty upper = end of the region. */
 export interface RawReader extends RawPointReader {
-  cursor(cf: CfName, lower: Uint8Array, upper: Uint8Array, keysOnly: boolean): RawCursor;
+  /** `fillCache` false: a pass over all data, which must not displace what clients read. */
+  cursor(
+    cf: CfName,
+    lower: Uint8Array,
+    upper: Uint8Array,
+    keysOnly: boolean,
+    fillCache?: boolean,
+  ): RawCursor;
 }
 
 /** Returns the newest stored value of a V2 key, dead or alive. */

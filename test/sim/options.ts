@@ -4,7 +4,9 @@
  * makes others frequent, so that runs differ in kind and not only in order. Separate random streams
  * keep the parts of a run independent of each other.
  */
+
 import { Prng } from "../../src/base/index.js";
+import type { RangeCacheLimits } from "../../src/engine/cache/limits.js";
 import type { Drawn } from "./draw/draw.js";
 
 export const FAULT_KINDS = [
@@ -74,6 +76,8 @@ export interface SimOptions {
   readonly livenessMaxUs: number;
   readonly network: NetworkWeights;
   readonly disk: DiskWeights;
+  /** Of the stores' engines; absent: they have none. It changes no event of a run. */
+  readonly rangeCache?: RangeCacheLimits | undefined;
   /** Mean time between faults. */
   readonly faultMeanUs: number;
   /** Relative weights; 0 = never in this seed. */
@@ -184,6 +188,19 @@ function faultsOf(prng: Prng): Record<FaultKind, number> {
   return weights as Record<FaultKind, number>;
 }
 
+/** Two seeds in three have a range cache, most of them one that splits and evicts all the time. */
+function rangeCacheOf(prng: Prng): RangeCacheLimits | undefined {
+  // The first number hardly depends on a small seed.
+  prng.nextU32();
+  if (prng.ratio(1, 3)) return undefined;
+  const capacityBytes = prng.pick([16, 64, 1024]) * 1024;
+  return {
+    capacityBytes,
+    pageBytes: prng.pick([128, 512, 4096]),
+    missesPerLoad: prng.pick([1, 8]),
+  };
+}
+
 /** Returns the options of a seed with the plain cluster. The same seed gives the same options. */
 export function optionsOf(seed: bigint): SimOptions {
   const prng = stream(seed, 0n);
@@ -208,6 +225,7 @@ export function optionsOf(seed: bigint): SimOptions {
       reorderPerMille: calm ? 0 : prng.pick([0, 0, 100, 500]),
     },
     disk: { writeMeanUs: prng.range(20, 500), syncMeanUs: prng.range(200, 6_000) },
+    rangeCache: rangeCacheOf(stream(seed, 40n)),
     faultMeanUs: prng.pick([600_000, 1_000_000, 2_000_000]),
     faults: {
       ...faultsOf(prng),

@@ -5,6 +5,7 @@
  * Not here: the marker of the directory (format.ts) and its checks (check/). Hot path.
  */
 import { compareBytes, type KeyRange } from "../../base/index.js";
+import { RangeCache } from "../cache/range_cache.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import { checkDirectory } from "../check/directory_check.js";
 import { ManifestNote } from "../check/manifest_seen.js";
@@ -21,6 +22,7 @@ import type {
   Engine,
   EngineOptions,
   EngineStats,
+  PointReads,
   Snapshot,
   TableFiles,
 } from "../types.js";
@@ -43,7 +45,7 @@ export async function openLibrocksdbEngine(options: EngineOptions): Promise<Engi
   const db = await withNativeOptions(api, options, (native) =>
     openNative(api, native, options.path),
   );
-  const engine = new LibrocksdbEngine(new NativeDatabase(api, options.path, db), options.onFatal);
+  const engine = new LibrocksdbEngine(new NativeDatabase(api, options.path, db), options);
   engine.note.update();
   await engine.locks.load();
   return engine;
@@ -96,6 +98,13 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   protected override readonly queue: WriteQueue;
   private readonly handles = new OpenHandles();
   readonly locks = new LockKeys(this.handles, () => this.engineSnapshot());
+  private readonly cache: RangeCache;
+  /** Reads of the newest state that pass the cache by. */
+  private readonly uncached: PointReads = {
+    get: (cf, key) => this.database.get(this.readOptions, cf, key),
+    multiGet: (cf, keys) => this.multi.list(this.readOptions, cf, keys),
+    multiGetArena: (request) => this.multi.arena(request, this.readOptions),
+  };
   private readonly multi: MultiGet;
   private readonly readOptions: number;
   private readonly writeOptions: number;
@@ -103,7 +112,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   private readonly compactor: Compactor;
   readonly tables: TableFiles;
 
-  constructor(database: NativeDatabase, onFatal: (error: Error) => void) {
+  constructor(database: NativeDatabase, { onFatal, rangeCache }: EngineOptions) {
     super();
     const { api } = database;
     this.database = database;
@@ -117,7 +126,8 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     api.rocksdb_writeoptions_set_sync(this.writeOptionsSync, 1);
     const syncLog = (): Promise<void> => database.callAsync("rocksdb_flush_wal", database.db, 1);
     const port = { apply: this.apply.bind(this), syncLog };
-    this.queue = new WriteQueue(this.locks.watch(port), onFatal);
+    this.cache = new RangeCache(this.handles, rangeCache);
+    this.queue = new WriteQueue(this.cache.watch(this.locks.watch(port)), onFatal);
     this.compactor = new Compactor(database, this.note);
     this.tables = new RocksdbTables(this, this.handles, {
       property: (name) => database.propertyText(name),
@@ -129,21 +139,21 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
     this.handles.mustBeOpen();
-    return this.database.get(this.readOptions, cf, key);
+    return this.cache.newest(this.uncached).get(cf, key);
   }
 
   multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
     this.handles.mustBeOpen();
-    return this.multi.list(this.readOptions, cf, keys);
+    return this.cache.newest(this.uncached).multiGet(cf, keys);
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
     this.handles.mustBeOpen();
-    return this.multi.arena(request, this.readOptions);
+    return this.cache.newest(this.uncached).multiGetArena(request);
   }
 
   snapshot(): Snapshot {
-    return this.locks.snapshot();
+    return this.cache.snapshot(this.locks.snapshot());
   }
 
   private engineSnapshot(): Snapshot {
@@ -160,6 +170,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
       snapshotsOpen: this.handles.snapshots,
       iteratorsOpen: this.handles.iterators,
       lockKeys: this.locks.count,
+      rangeCache: this.cache.stats(),
       sizeBytes: property("rocksdb.total-sst-files-size"),
       pressure: pressureOf(property),
     };
@@ -193,6 +204,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   async close(): Promise<void> {
     if (this.handles.closed) return;
     this.handles.markClosed();
+    this.cache.stop();
     await this.queue.close();
     await this.compactor.stop();
     const { api, db } = this.database;

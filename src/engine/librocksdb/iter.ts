@@ -19,12 +19,6 @@ import { allocateFixed, type FixedBlock } from "./api.js";
 import { PieceBlock } from "./block.js";
 import type { NativeDatabase } from "./native.js";
 
-/** Options that only this binding has. */
-export interface NativeIterOptions extends IterOptions {
-  /** Most deleted entries that one move may skip; after that `isProvenEmpty` gives up. */
-  readonly skipMax?: number;
-}
-
 /** See Iter in engine/types.ts. */
 export class LibrocksdbIter implements Iter {
   private readonly database: NativeDatabase;
@@ -46,7 +40,7 @@ export class LibrocksdbIter implements Iter {
     database: NativeDatabase,
     snapshot: number,
     cf: CfName,
-    options: NativeIterOptions,
+    options: IterOptions,
     handles: OpenHandles,
     onClose: () => void,
   ) {

@@ -14,7 +14,7 @@ import type {
   Snapshot,
 } from "../types.js";
 import { loadLibrocksdb } from "./api.js";
-import { LibrocksdbIter, type NativeIterOptions } from "./iter.js";
+import { LibrocksdbIter } from "./iter.js";
 import { MultiGet } from "./multi_get.js";
 import { NativeDatabase } from "./native.js";
 
@@ -78,7 +78,7 @@ export class LibrocksdbSnapshot implements Snapshot {
     }
   }
 
-  private iterator(cf: CfName, options: NativeIterOptions): LibrocksdbIter {
+  private iterator(cf: CfName, options: IterOptions): LibrocksdbIter {
     this.mustBeOpen();
     this.iterators++;
     return new LibrocksdbIter(this.database, this.handle, cf, options, this.handles, () => {

@@ -6,6 +6,7 @@
  * path.
  */
 import { compareBytes, type KeyRange, MIB, TikvError } from "../../base/index.js";
+import { RangeCache } from "../cache/range_cache.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import { lockedError } from "../lock_holder.js";
 import { LockKeys } from "../locks/keys.js";
@@ -21,6 +22,7 @@ import type {
   Engine,
   EngineOptions,
   EngineStats,
+  PointReads,
   Snapshot,
   TableFiles,
   TableSpan,
@@ -83,23 +85,34 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   private readonly handles = new OpenHandles();
   readonly locks = new LockKeys(this.handles, () => this.engineSnapshot());
   private readonly snapshots: Snapshots;
+  private readonly cache: RangeCache;
+  /** Reads of the newest state that pass the cache by. */
+  private readonly uncached: PointReads = {
+    get: (cf, key) => this.uncached.multiGet(cf, [key])[0],
+    multiGet: (cf, keys) => readMany(this.bridge, this.snapshots.frame, PIN_NONE, cf, keys),
+    multiGetArena: (request) => readManyArena(this.bridge, this.snapshots.frame, PIN_NONE, request),
+  };
   readonly tables: TableFiles;
   private opening = true;
 
   constructor(options: EngineOptions, tuning: RocksdbTuning) {
     super();
     this.path = options.path;
+    this.cache = new RangeCache(this.handles, options.rangeCache);
     this.bridge = new RocksdbBridge(tuning.workerUrl, {
       ...tuning,
-      // While opening, the caller gets the error; onFatal is not called.
-      onFatal: (error) => (this.opening ? undefined : this.queue.fail(error)),
+      onFatal: (error) => {
+        this.cache.stop();
+        // While opening, the caller gets the error; onFatal is not called.
+        if (!this.opening) this.queue.fail(error);
+      },
     });
     this.snapshots = new Snapshots(this.bridge, this.handles, tuning.snapshotsMax);
     const port = {
       apply: (representation: Uint8Array, sync: boolean) => this.apply(representation, sync),
       syncLog: () => this.bridge.write(new Uint8Array(0), true, PIN_NONE),
     };
-    this.queue = new WriteQueue(this.locks.watch(port), options.onFatal);
+    this.queue = new WriteQueue(this.cache.watch(this.locks.watch(port)), options.onFatal);
     this.tables = new RocksdbTables(this, this.handles, {
       property: (name) => this.property(name),
       // The binding cannot rewrite the last level on request.
@@ -123,21 +136,22 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
-    return this.multiGet(cf, [key])[0];
+    this.handles.mustBeOpen();
+    return this.cache.newest(this.uncached).get(cf, key);
   }
 
   multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
     this.handles.mustBeOpen();
-    return readMany(this.bridge, this.snapshots.frame, PIN_NONE, cf, keys);
+    return this.cache.newest(this.uncached).multiGet(cf, keys);
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
     this.handles.mustBeOpen();
-    return readManyArena(this.bridge, this.snapshots.frame, PIN_NONE, request);
+    return this.cache.newest(this.uncached).multiGetArena(request);
   }
 
   snapshot(): Snapshot {
-    return this.locks.snapshot();
+    return this.cache.snapshot(this.locks.snapshot());
   }
 
   private engineSnapshot(): Snapshot {
@@ -154,6 +168,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
       snapshotsOpen: this.handles.snapshots,
       iteratorsOpen: this.handles.iterators,
       lockKeys: this.locks.count,
+      rangeCache: this.cache.stats(),
       sizeBytes: property("rocksdb.total-sst-files-size"),
       pressure: pressureOf(property),
     };
@@ -180,6 +195,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   async close(): Promise<void> {
     if (this.handles.closed) return;
     this.handles.markClosed();
+    this.cache.stop();
     await this.queue.close();
     await this.bridge.close();
   }

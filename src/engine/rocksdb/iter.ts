@@ -5,7 +5,7 @@
  * request names the key from which to continue. Hot path.
  */
 import { assert, compareBytes, EMPTY_BYTES, U32_MAX } from "../../base/index.js";
-import { ARENA_ENTRY_BYTES, arenaTakeByMoves, checkArenaSeek } from "../arena_take.js";
+import { ARENA_ENTRY_BYTES, checkArenaSeek, checkArenaTake } from "../arena_take.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import type { OpenHandles } from "../open_handles.js";
 import type {
@@ -43,28 +43,38 @@ export interface PinRef {
   snapshots: number;
 }
 
+/** What iterators need of the engine's snapshots. */
+export interface PinOwner {
+  readonly bridge: RocksdbBridge;
+  readonly frame: FrameWriter;
+  readonly handles: OpenHandles;
+  beforeRead(pin: PinRef): void;
+}
+
 /**
  * Entries that single moves read ahead: the first number, and the most; it grows by a factor of 8.
  */
 const AHEAD_FIRST = 8;
 const AHEAD_MAX = 512;
 const AHEAD_BYTES = 256 * 1024;
+/** Numbers in `places` for each entry. */
+const PLACES = 4;
 
 /** See Iter in engine/types.ts. */
 export class RocksdbIter implements Iter {
-  private readonly bridge: RocksdbBridge;
-  private readonly frame: FrameWriter;
+  private readonly owner: PinOwner;
   private readonly pin: PinRef;
-  private readonly handles: OpenHandles;
   private readonly onClose: () => void;
   private readonly cf: CfName;
   /** Bounds with the CF prefix byte. */
   private readonly lower: Uint8Array;
   private readonly upper: Uint8Array;
   private readonly keysOnly: boolean;
-  /** The chunk: entries in the direction of `reverse`; keys without the prefix byte. */
-  private keys: Uint8Array[] = [];
-  private values: Uint8Array[] = [];
+  /** The chunk: a copy of the worker's answer, with entries in the direction of `reverse`. */
+  private chunk = EMPTY_BYTES;
+  /** For each entry: where its key begins and ends, with the prefix byte, and where its value does. */
+  private places: number[] = [];
+  /** Index of the current entry's first place. */
   private at = 0;
   private reverse = false;
   /** Whether no entry follows the chunk within the bounds. */
@@ -72,29 +82,19 @@ export class RocksdbIter implements Iter {
   private ahead = AHEAD_FIRST;
   private closed = false;
 
-  constructor(
-    bridge: RocksdbBridge,
-    frame: FrameWriter,
-    pin: PinRef,
-    handles: OpenHandles,
-    cf: CfName,
-    options: IterOptions,
-    onClose: () => void,
-  ) {
-    this.bridge = bridge;
-    this.frame = frame;
+  constructor(owner: PinOwner, pin: PinRef, cf: CfName, options: IterOptions, onClose: () => void) {
+    this.owner = owner;
     this.pin = pin;
-    this.handles = handles;
     this.cf = cf;
     this.lower = cfKey(cf, options.lower);
     this.upper = cfUpperBound(cf, options.upper);
     this.keysOnly = options.keysOnly === true;
     this.onClose = onClose;
-    handles.iterators++;
+    owner.handles.iterators++;
   }
 
   get valid(): boolean {
-    return this.at < this.keys.length;
+    return this.at < this.places.length;
   }
 
   seekToFirst(): boolean {
@@ -126,12 +126,12 @@ export class RocksdbIter implements Iter {
 
   key(): Uint8Array {
     assert(this.valid, "key() of a valid iterator");
-    return (this.keys[this.at] as Uint8Array).slice();
+    return this.chunk.slice(this.place(0) + 1, this.place(1));
   }
 
   value(): Uint8Array {
     assert(this.valid, "value() of a valid iterator");
-    return (this.values[this.at] as Uint8Array).slice();
+    return this.chunk.slice(this.place(2), this.place(3));
   }
 
   take(maxItems: number, maxBytes: number, reverse = false): Entries {
@@ -140,20 +140,38 @@ export class RocksdbIter implements Iter {
     const values: Uint8Array[] = [];
     let bytes = 0;
     while (this.valid && keys.length < maxItems && bytes < maxBytes) {
-      const key = this.keys[this.at] as Uint8Array;
-      const value = this.values[this.at] as Uint8Array;
+      const key = this.chunk.subarray(this.place(0) + 1, this.place(1));
+      const value = this.chunk.subarray(this.place(2), this.place(3));
       keys.push(key);
       values.push(value);
       bytes += key.length + value.length;
-      if (reverse === this.reverse && this.at + 1 < this.keys.length) this.at++;
-      else this.continueFrom(key, reverse, maxItems - keys.length, maxBytes - bytes);
+      this.advance(reverse, maxItems - keys.length, maxBytes - bytes);
     }
     return { keys, values };
   }
 
   takeArena(request: ArenaTake): ArenaTakeResult {
     assert(!this.closed, "the iterator is open");
-    return arenaTakeByMoves(request, this.cf, this);
+    checkArenaTake(request);
+    const { itemsMax, memory, outEnd, reverse } = request;
+    const view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
+    let end = request.out;
+    let items = 0;
+    for (let row = request.table; this.valid && items < itemsMax; row += ARENA_ENTRY_BYTES) {
+      const keyLength = this.place(1) - this.place(0);
+      const valueLength = this.place(3) - this.place(2);
+      if (end + keyLength + valueLength > outEnd) break;
+      memory.set(this.chunk.subarray(this.place(0), this.place(1)), end);
+      memory.set(this.chunk.subarray(this.place(2), this.place(3)), end + keyLength);
+      view.setUint32(row, end, true);
+      view.setUint32(row + 4, keyLength, true);
+      view.setUint32(row + 8, end + keyLength, true);
+      view.setUint32(row + 12, valueLength, true);
+      end += keyLength + valueLength;
+      items++;
+      this.advance(reverse, itemsMax - items, outEnd - end);
+    }
+    return { items, outUsedEnd: end };
   }
 
   seekArena(request: ArenaSeek): ArenaTakeResult {
@@ -162,20 +180,16 @@ export class RocksdbIter implements Iter {
     const { memory, count, keyTable, table, outEnd } = request;
     const view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
     this.clear();
-    this.frame
-      .start()
-      .u32(OP_SEEK_MANY)
-      .u32(this.pin.id)
-      .u32(this.commonFlags)
+    const frame = this.request(OP_SEEK_MANY, 0)
       .u32(outEnd - request.out)
       .sized(this.upper)
       .u32(count);
     for (let item = 0; item < count; item++) {
       const at = view.getUint32(keyTable + item * 8, true);
       const key = memory.subarray(at, at + view.getUint32(keyTable + item * 8 + 4, true));
-      this.frame.sized(compareBytes(key, this.lower) < 0 ? this.lower : key);
+      frame.sized(compareBytes(key, this.lower) < 0 ? this.lower : key);
     }
-    const answer = this.ask(this.frame.frame());
+    const answer = new FrameReader(this.ask(frame));
     const items = answer.u32();
     let end = request.out;
     const place = (row: number): void => {
@@ -196,23 +210,35 @@ export class RocksdbIter implements Iter {
     if (this.closed) return;
     this.closed = true;
     this.clear();
-    this.handles.iterators--;
+    this.owner.handles.iterators--;
     this.onClose();
   }
 
-  private get commonFlags(): number {
-    return (this.keysOnly ? SCAN_KEYS_ONLY : 0) | (this.pin.opened ? 0 : SCAN_OPEN_PIN);
+  private place(index: number): number {
+    return this.places[this.at + index] as number;
+  }
+
+  /** Begins a request for the pin. */
+  private request(op: number, flags: number): FrameWriter {
+    const { owner, pin } = this;
+    owner.beforeRead(pin);
+    const common = (this.keysOnly ? SCAN_KEYS_ONLY : 0) | (pin.opened ? 0 : SCAN_OPEN_PIN);
+    return owner.frame
+      .start()
+      .u32(op)
+      .u32(pin.id)
+      .u32(flags | common);
   }
 
   /** The worker opens the pin first, so it is open even if the read fails. */
-  private ask(request: Uint8Array): FrameReader {
+  private ask(request: FrameWriter): Uint8Array {
     this.pin.opened = true;
-    return new FrameReader(this.bridge.read(request));
+    return this.owner.bridge.read(request.frame());
   }
 
   private clear(): void {
-    this.keys = [];
-    this.values = [];
+    this.chunk = EMPTY_BYTES;
+    this.places = [];
     this.at = 0;
   }
 
@@ -226,30 +252,22 @@ export class RocksdbIter implements Iter {
   private move(reverse: boolean): boolean {
     assert(!this.closed, "the iterator is open");
     if (!this.valid) return false;
-    if (reverse === this.reverse && this.at + 1 < this.keys.length) {
-      this.at++;
-      return true;
-    }
-    this.continueFrom(this.keys[this.at] as Uint8Array, reverse, this.ahead, AHEAD_BYTES);
-    this.ahead = Math.min(this.ahead * 8, AHEAD_MAX);
+    this.advance(reverse, this.ahead, AHEAD_BYTES);
+    if (this.at === 0) this.ahead = Math.min(this.ahead * 8, AHEAD_MAX);
     return this.valid;
   }
 
   /**
-   * Replaces the chunk by the entries after `key`: one more than the limits, so that `valid` is
-   * known without another request.
+   * Moves by one entry. At the end of the chunk it fetches the entries that the caller still wants,
+   * and one more, so that `valid` is known without another request.
    */
-  private continueFrom(
-    key: Uint8Array,
-    reverse: boolean,
-    maxItems: number,
-    maxBytes: number,
-  ): void {
-    if (reverse === this.reverse && this.atEnd) {
-      this.clear();
+  private advance(reverse: boolean, maxItems: number, maxBytes: number): void {
+    if (reverse === this.reverse && (this.atEnd || this.at + PLACES < this.places.length)) {
+      this.at += PLACES;
       return;
     }
-    this.fetch(cfKey(this.cf, key), SCAN_LOOKAHEAD, reverse, maxItems, maxBytes);
+    const key = this.chunk.subarray(this.place(0), this.place(1));
+    this.fetch(key, SCAN_LOOKAHEAD, reverse, maxItems, maxBytes);
   }
 
   private fetch(
@@ -259,30 +277,21 @@ export class RocksdbIter implements Iter {
     maxItems: number,
     maxBytes: number,
   ): void {
-    const flags = startFlags | this.commonFlags | (reverse ? SCAN_REVERSE : 0);
-    const request = this.frame
-      .start()
-      .u32(OP_SCAN)
-      .u32(this.pin.id)
-      .u32(flags)
+    const request = this.request(OP_SCAN, startFlags | (reverse ? SCAN_REVERSE : 0))
       .u32(Math.max(0, Math.min(maxItems, U32_MAX)))
       .u32(Math.max(0, Math.min(maxBytes, U32_MAX)))
       .sized(start)
       .sized(reverse ? this.lower : this.upper);
     this.clear();
-    const answer = this.ask(request.frame());
+    const chunk = this.ask(request).slice();
+    const answer = new FrameReader(chunk);
+    this.chunk = chunk;
     this.reverse = reverse;
     this.atEnd = (answer.u32() & SCAN_AT_END) !== 0;
-    this.at = 0;
-    const count = answer.u32();
-    this.keys = new Array<Uint8Array>(count);
-    this.values = new Array<Uint8Array>(count);
-    for (let i = 0; i < count; i++) {
-      const keyLength = answer.u32() - 1;
-      answer.skip(1);
-      this.keys[i] = answer.slice(keyLength);
-      const valueLength = answer.u32();
-      this.values[i] = valueLength === 0 ? EMPTY_BYTES : answer.slice(valueLength);
+    for (let parts = 2 * answer.u32(); parts > 0; parts--) {
+      const length = answer.u32();
+      const at = answer.skip(length);
+      this.places.push(at, at + length);
     }
   }
 }

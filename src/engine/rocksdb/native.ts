@@ -67,10 +67,10 @@ const native = loadBinding((workerData as WorkerStart).binding) as Native;
 
 const GET_OPTIONS = { asBuffer: true, fillCache: true } as const;
 /**
- * Size at which the binding ends one `next`, bytes: about 250 entries of 116 B. A larger value
+ * Size at which the binding ends one `next`, bytes: about 70 entries of 116 B. A larger value
  * makes small scans slower; with a smaller value long scans use the thread pool more often.
  */
-const ITERATOR_CHUNK_BYTES = 32 * 1024;
+const ITERATOR_CHUNK_BYTES = 8 * 1024;
 
 function promised(start: (done: Done) => void): Promise<void> {
   return new Promise((resolve, reject) => {

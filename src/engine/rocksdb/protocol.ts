@@ -225,7 +225,9 @@ export class FrameReader {
     return this.bytes.subarray(start, this.at);
   }
 
-  skip(length: number): void {
+  /** Skips `length` bytes and returns their offset. */
+  skip(length: number): number {
     this.at += length;
+    return this.at - length;
   }
 }

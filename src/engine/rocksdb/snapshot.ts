@@ -3,7 +3,11 @@
  * an iterator pair in the worker (pins.ts). Snapshots taken between two writes share one pin, which
  * is opened only when necessary: before the next write, or for an iterator. Until then the newest
  * state is their state, and reads are batched point reads. So a snapshot that lasts for one turn
- * costs nothing. Hot path.
+ * costs nothing.
+ *
+ * A snapshot that is taken while a write is running may show the state before that write or after
+ * it. Its first read decides which, so it costs nothing either if the range cache answers all its
+ * reads. Hot path.
  */
 import { assert, TikvError } from "../../base/index.js";
 import { ARENA_NOT_FOUND, ARENA_ROW_BYTES, checkArenaGet } from "../arena_get.js";
@@ -11,7 +15,7 @@ import { CF_PREFIX } from "../cf.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { ArenaGet, ArenaGetResult, CfName, Iter, IterOptions, Snapshot } from "../types.js";
 import type { RocksdbBridge } from "./bridge.js";
-import { type PinRef, RocksdbIter } from "./iter.js";
+import { type PinOwner, type PinRef, RocksdbIter } from "./iter.js";
 import { FrameReader, FrameWriter, NOT_FOUND, OP_GET_MANY, OP_PIN, PIN_NONE } from "./protocol.js";
 
 /** Returns the values of `keys` in the state of `pin`; PIN_NONE: in the newest state. */
@@ -76,7 +80,7 @@ function fillValues(request: ArenaGet, view: DataView, answer: FrameReader): Are
 }
 
 /** The open snapshots of one engine, and their pins. */
-export class Snapshots {
+export class Snapshots implements PinOwner {
   readonly bridge: RocksdbBridge;
   readonly handles: OpenHandles;
   readonly frame = new FrameWriter();
@@ -98,9 +102,19 @@ export class Snapshots {
       const text = `${this.handles.snapshots} snapshots are open, at most ${this.snapshotsMax} may be`;
       throw new TikvError("RUTILE:Engine:Busy", text);
     }
-    const pin = this.isWriting ? this.pinNow() : this.pinCurrent();
-    pin.snapshots++;
-    return new RocksdbSnapshot(this, pin);
+    this.current ??= { id: this.newId(), opened: false, newest: true, snapshots: 0 };
+    this.current.snapshots++;
+    return new RocksdbSnapshot(this, this.current);
+  }
+
+  /** Must be called before each read of `pin`: a write that is running may take effect at any time. */
+  beforeRead(pin: PinRef): void {
+    if (!this.isWriting || pin.opened) return;
+    this.bridge.read(this.frame.start().u32(OP_PIN).u32(pin.id).frame());
+    pin.opened = true;
+    pin.newest = false;
+    // A later snapshot must not share the pin: by then a read may have seen the write.
+    this.current = undefined;
   }
 
   /** Must be called before a write is sent. Returns the pin that the worker must open first. */
@@ -127,17 +141,6 @@ export class Snapshots {
     if (pin.opened) this.bridge.post({ kind: "unpin", pin: pin.id });
   }
 
-  private pinCurrent(): PinRef {
-    this.current ??= { id: this.newId(), opened: false, newest: true, snapshots: 0 };
-    return this.current;
-  }
-
-  private pinNow(): PinRef {
-    const pin = { id: this.newId(), opened: true, newest: false, snapshots: 0 };
-    this.bridge.read(this.frame.start().u32(OP_PIN).u32(pin.id).frame());
-    return pin;
-  }
-
   private newId(): number {
     const id = this.nextPin;
     this.nextPin = id === 0xffff_ffff ? PIN_NONE + 1 : id + 1;
@@ -162,22 +165,17 @@ class RocksdbSnapshot implements Snapshot {
   }
 
   multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
-    assert(!this.closed, "the snapshot is open");
-    const { bridge, frame } = this.owner;
-    return readMany(bridge, frame, this.pin.newest ? PIN_NONE : this.pin.id, cf, keys);
+    return readMany(this.owner.bridge, this.owner.frame, this.pinForPoints(), cf, keys);
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
-    assert(!this.closed, "the snapshot is open");
-    const { bridge, frame } = this.owner;
-    return readManyArena(bridge, frame, this.pin.newest ? PIN_NONE : this.pin.id, request);
+    return readManyArena(this.owner.bridge, this.owner.frame, this.pinForPoints(), request);
   }
 
   iterate(cf: CfName, options: IterOptions): Iter {
     assert(!this.closed, "the snapshot is open");
     this.iterators++;
-    const { bridge, handles, frame } = this.owner;
-    return new RocksdbIter(bridge, frame, this.pin, handles, cf, options, () => {
+    return new RocksdbIter(this.owner, this.pin, cf, options, () => {
       this.iterators--;
     });
   }
@@ -193,5 +191,11 @@ class RocksdbSnapshot implements Snapshot {
     this.closed = true;
     this.owner.handles.snapshots--;
     this.owner.release(this.pin);
+  }
+
+  private pinForPoints(): number {
+    assert(!this.closed, "the snapshot is open");
+    this.owner.beforeRead(this.pin);
+    return this.pin.newest ? PIN_NONE : this.pin.id;
   }
 }

@@ -63,6 +63,7 @@ const pins = new Pins(db);
 const applier = new Applier(db, randomBytes(8).readBigUInt64LE());
 
 let note: ManifestNote | undefined;
+let isWriting = false;
 
 /** Frames that are being received or sent in pieces. */
 let incoming: { readonly whole: Uint8Array; received: number } | undefined;
@@ -141,7 +142,8 @@ async function answerTo(request: FrameReader): Promise<void> {
     case OP_SEEK_MANY:
       return seekMany(request);
     case OP_PIN:
-      return pins.pinDuringWrite(request.u32());
+      // The write that the main thread waits for has often ended here.
+      return isWriting ? pins.pinDuringWrite(request.u32()) : pins.pin(request.u32());
     case OP_APPROXIMATE_SIZE: {
       const start = request.slice(request.u32());
       const size = await db.approximateSize(start, request.slice(request.u32()));
@@ -270,7 +272,9 @@ async function act(message: Exclude<ToWorker, { kind: "unpin" }>): Promise<void>
     case "write":
       if (message.pin !== PIN_NONE) pins.pin(message.pin);
       if (message.representation.length === 0) return applier.syncLog();
+      isWriting = true;
       await applier.apply(message.representation, message.sync);
+      isWriting = false;
       note?.wrote(message.representation.length);
       return;
     case "compact":

@@ -4,10 +4,10 @@
  * the sizes of the values and however well they compress.
  */
 import { closeSync, openSync, readSync } from "node:fs";
-import { CF_PREFIX } from "../cf.js";
+import { cfOfPrefix } from "../cf.js";
 import { crc32c } from "../check/crc32c.js";
 import { entriesOf, TableReader, TRAILER } from "../check/table_reader.js";
-import { CF_NAMES, type TableSample } from "../types.js";
+import type { TableSample } from "../types.js";
 
 /** Draws per file. The estimate of a share is then off by less than a tenth, as a rule. */
 const DRAWS = 32;
@@ -83,7 +83,7 @@ function* drawInBlock(
     const start = end;
     end += stored.length + value.length;
     const hits = shares.filter((share) => start <= share * total && share * total < end).length;
-    const cf = CF_NAMES.find((name) => CF_PREFIX[name] === stored[0]);
+    const cf = cfOfPrefix(stored[0]);
     if (hits === 0 || cf === undefined) continue;
     const kindAt = stored.length - KEY_TRAILER_BYTES;
     const sizeBytes = hits * partBytes;

@@ -1,6 +1,6 @@
 /** Copies the plain counters of engines into metrics at scrape time. */
 import { type MetricsRegistry, totalOf } from "../../base/index.js";
-import type { Engine } from "../../engine/index.js";
+import type { Engine, RangeCacheStats } from "../../engine/index.js";
 
 /**
  * Registers metrics for an engine's counters; `db` distinguishes PD's engine ("pd") from the
@@ -25,8 +25,10 @@ export function bindEngineMetrics(metrics: MetricsRegistry, engine: Engine, db: 
     "rutile_engine_lock_keys",
     "Locks whose keys are in memory; -1: too many, reads pass over deleted locks.",
   );
+  const reportCache = db === "kv" ? rangeCacheReporter(metrics) : undefined;
   metrics.onCollect(() => {
     const stats = engine.stats();
+    if (stats.rangeCache !== undefined) reportCache?.(stats.rangeCache);
     writes(stats.writes, { db });
     batches(stats.batches, { db });
     syncs(stats.syncs, { db });
@@ -36,4 +38,33 @@ export function bindEngineMetrics(metrics: MetricsRegistry, engine: Engine, db: 
     iterators.set(stats.iteratorsOpen, { db });
     if (engine.binding !== "memory") locks.set(stats.lockKeys ?? -1, { db });
   });
+}
+
+/** Registers the metrics of the store's range cache, and returns what updates them. */
+function rangeCacheReporter(metrics: MetricsRegistry): (stats: RangeCacheStats) => void {
+  const reads = totalOf(
+    metrics.counter({
+      name: "rutile_in_memory_engine_reads_total",
+      help: "Gets and seeks that the range cache answered (hit) or left to RocksDB (miss).",
+      labelNames: ["type"],
+    }),
+  );
+  const pages = totalOf(
+    metrics.counter({
+      name: "rutile_in_memory_engine_pages_total",
+      help: "Pages of the range cache that were loaded or evicted.",
+      labelNames: ["type"],
+    }),
+  );
+  const size = metrics.gauge({
+    name: "tikv_in_memory_engine_memory_usage_bytes",
+    help: "Bytes of the range cache.",
+  });
+  return (stats) => {
+    reads(stats.hits, { type: "hit" });
+    reads(stats.misses, { type: "miss" });
+    pages(stats.loads, { type: "load" });
+    pages(stats.evictions, { type: "evict" });
+    size.set(stats.sizeBytes);
+  };
 }

@@ -40,7 +40,7 @@ export function holdsData(engine: Engine, { endKey, startKey }: KeySpan): boolea
   const snapshot = engine.snapshot();
   try {
     return DATA_CFS.some((cf) => {
-      const iter = snapshot.iterate(cf, { lower, upper, keysOnly: true });
+      const iter = snapshot.iterate(cf, { lower, upper, keysOnly: true, fillCache: false });
       const isFound = iter.seekToFirst();
       iter.close();
       return isFound;

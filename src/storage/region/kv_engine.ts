@@ -145,8 +145,14 @@ export class BoundedSnapshot implements RegionSnapshot {
     return this.inner.multiGet(cf, keys.map(dataKey));
   }
 
-  cursor(cf: CfName, lower: Uint8Array, upper: Uint8Array, keysOnly: boolean): RawCursor {
-    return new RegionCursor(this.iterate(cf, lower, upper, { keysOnly, fillCache: false }));
+  cursor(
+    cf: CfName,
+    lower: Uint8Array,
+    upper: Uint8Array,
+    keysOnly: boolean,
+    fillCache = true,
+  ): RawCursor {
+    return new RegionCursor(this.iterate(cf, lower, upper, { keysOnly, fillCache }));
   }
 
   iterate(

@@ -240,7 +240,8 @@ export class SimStore implements FaultStore, StoreView {
       host,
       options.drawn !== undefined,
     );
-    const engine = new SimEngine(disk, { host, prng, weights: options.disk, onFatal });
+    const { disk: weights, rangeCache } = options;
+    const engine = new SimEngine(disk, { host, prng, weights, rangeCache, onFatal });
     this.engine = engine;
     this.process = kind.start({
       number,

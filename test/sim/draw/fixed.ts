@@ -52,6 +52,8 @@ export const NOT_DRAWN: Readonly<Record<string, readonly string[]>> = {
     "engine.binding",
     "rocksdb.defaultcf.write-buffer-size",
     "storage.block-cache.capacity",
+    "in-memory-engine.enable",
+    "in-memory-engine.capacity",
     "storage.flow-control.enable",
     "storage.flow-control.memtables-threshold",
     "storage.flow-control.l0-files-threshold",

@@ -7,6 +7,8 @@
  * the store. Full disk: writes fail, and the free space that the store sees is below its reserve.
  */
 import { assert, type KeyRange, type Prng } from "../../../src/base/index.js";
+import type { RangeCacheLimits } from "../../../src/engine/cache/limits.js";
+import { RangeCache } from "../../../src/engine/cache/range_cache.js";
 import type {
   ArenaGet,
   ArenaGetResult,
@@ -114,6 +116,7 @@ export interface SimEngineDeps {
   readonly host: SimHost;
   readonly prng: Prng;
   readonly weights: DiskWeights;
+  readonly rangeCache?: RangeCacheLimits | undefined;
   readonly onFatal: (error: Error) => void;
 }
 
@@ -126,6 +129,7 @@ export class SimEngine extends QueuedEngine implements Engine {
   private readonly reader: MemoryEngine;
   /** As in the engines on disk, so that the simulator tests it too. */
   private readonly locks: LockKeys;
+  private readonly cache: RangeCache;
   private readonly disk: SimDisk;
   private readonly deps: SimEngineDeps;
 
@@ -140,27 +144,28 @@ export class SimEngine extends QueuedEngine implements Engine {
       apply: (representation: Uint8Array, sync: boolean) => this.nativeWrite(representation, sync),
       syncLog: () => this.nativeSync(),
     };
-    this.queue = new WriteQueue(this.locks.watch(port), deps.onFatal);
+    this.cache = new RangeCache(new OpenHandles(), deps.rangeCache);
+    this.queue = new WriteQueue(this.cache.watch(this.locks.watch(port)), deps.onFatal);
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
-    return this.reader.get(cf, key);
+    return this.cache.newest(this.reader).get(cf, key);
   }
 
   multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
-    return this.reader.multiGet(cf, keys);
+    return this.cache.newest(this.reader).multiGet(cf, keys);
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
-    return this.reader.multiGetArena(request);
+    return this.cache.newest(this.reader).multiGetArena(request);
   }
 
   snapshot(): Snapshot {
-    return this.locks.snapshot();
+    return this.cache.snapshot(this.locks.snapshot());
   }
 
   stats(): EngineStats {
-    return { ...this.reader.stats(), ...this.queue.stats() };
+    return { ...this.reader.stats(), ...this.queue.stats(), rangeCache: this.cache.stats() };
   }
 
   approximateSize(cf: CfName, range: KeyRange): number {

@@ -14,6 +14,7 @@ import {
   MemoryDisk,
   openEngine,
   openMemoryEngine,
+  rangeCacheLimits,
 } from "../../../src/engine/index.js";
 import { requires } from "../requires.js";
 import { tmpDir } from "../tmp.js";
@@ -35,9 +36,10 @@ export function openDiskEngine(
   binding: EngineOptions["binding"],
   path: string,
   onFatal: (error: Error) => void = unexpectedFatal,
+  rangeCache = rangeCacheLimits(0),
 ): Promise<Engine> {
-  const blockCacheBytes = 8 * MIB;
-  return openEngine({ path, binding, blockCacheBytes, writeBufferBytes: 8 * MIB, onFatal });
+  const sizes = { blockCacheBytes: 8 * MIB, writeBufferBytes: 8 * MIB, rangeCache };
+  return openEngine({ path, binding, onFatal, ...sizes });
 }
 
 /** Returns whether the library of `binding` is here; prints a SKIP line if not. */
@@ -72,14 +74,17 @@ export function memoryHarness(
 }
 
 /** Returns a harness over directories. */
-export function diskHarness(binding: "rocksdb" | "librocksdb"): EngineHarness {
+export function diskHarness(
+  binding: "rocksdb" | "librocksdb",
+  rangeCache = rangeCacheLimits(0),
+): EngineHarness {
   const parent = tmpDir(`engine-${binding}`);
   let count = 0;
   return {
     binding,
     supports: ENGINE_SUPPORTS[binding],
     newPath: () => join(parent, `${count++}`),
-    open: (path, onFatal) => openDiskEngine(binding, path, onFatal),
+    open: (path, onFatal) => openDiskEngine(binding, path, onFatal, rangeCache),
   };
 }
 

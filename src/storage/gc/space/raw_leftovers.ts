@@ -66,7 +66,12 @@ export class RawLeftovers {
   private hasNewerVersion(key: Uint8Array): boolean {
     const lower = key.subarray(0, key.length - TS_SUFFIX_BYTES);
     const snapshot = this.engine.snapshot();
-    const iter = snapshot.iterate("default", { lower, upper: key, keysOnly: true });
+    const iter = snapshot.iterate("default", {
+      lower,
+      upper: key,
+      keysOnly: true,
+      fillCache: false,
+    });
     try {
       return iter.seekToFirst();
     } finally {

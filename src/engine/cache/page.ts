@@ -1,0 +1,248 @@
+/**
+ * A page of the range cache: all keys of one range, sorted. README.md states what a page promises.
+ *
+ *   one ArrayBuffer
+ *   ┌ stamps: f64 per slot ┬ slots: u32 offset, key length, value length ┬ key value key value … ┐
+ *
+ * Keys carry the CF prefix byte and each value follows its key, as in the blocks that the kernels
+ * read, so consecutive entries reach linear memory in one copy. Invariant: the bytes of an entry
+ * never change. A write appends, and a page without room is replaced. Hot path.
+ */
+import { assert } from "../../base/index.js";
+
+/** The value length of a key that was deleted. */
+export const DELETED = 0xffff_ffff;
+/** The stamp of a key whose value is too large to keep: it is newer than every reader. */
+export const NEVER_KNOWN = Number.POSITIVE_INFINITY;
+
+const SLOT_WORDS = 3;
+const STAMP_BYTES = 8;
+export const SLOT_BYTES = STAMP_BYTES + 4 * SLOT_WORDS;
+/** What the objects of a page cost on the JavaScript heap, rounded up. */
+const PAGE_OBJECT_BYTES = 1536;
+
+/**
+ * Compares `a[aAt, aEnd)` with `b[bAt, bEnd)`, whose first `same` bytes are known to be equal.
+ * Returns 0 if they are equal. Otherwise the sign is their order, and the magnitude is one more than
+ * the length of their common prefix.
+ */
+export function compareParts(
+  a: Uint8Array,
+  aAt: number,
+  aEnd: number,
+  b: Uint8Array,
+  bAt: number,
+  bEnd: number,
+  same: number,
+): number {
+  const common = Math.min(aEnd - aAt, bEnd - bAt);
+  for (let i = same; i < common; i++) {
+    const difference = (a[aAt + i] as number) - (b[bAt + i] as number);
+    if (difference !== 0) return difference < 0 ? -i - 1 : i + 1;
+  }
+  const longer = aEnd - aAt - (bEnd - bAt);
+  return longer === 0 ? 0 : longer < 0 ? -common - 1 : common + 1;
+}
+
+export class Page {
+  readonly bytes: Uint8Array;
+  private readonly slots: Uint32Array;
+  private readonly stamps: Float64Array;
+  private used = 0;
+  count = 0;
+  /** Reads raise it, and the search for a page to evict lowers it. */
+  heat = 0;
+  /** Bytes that were written to the range since it was last read. */
+  unreadBytes = 0;
+
+  /** The page holds the keys `[start, end)` for readers of state `since` or later. */
+  constructor(
+    readonly start: Uint8Array,
+    readonly end: Uint8Array,
+    readonly since: number,
+    slotsMax: number,
+    bytesMax: number,
+  ) {
+    const buffer = new ArrayBuffer(slotsMax * SLOT_BYTES + bytesMax);
+    this.stamps = new Float64Array(buffer, 0, slotsMax);
+    this.slots = new Uint32Array(buffer, slotsMax * STAMP_BYTES, slotsMax * SLOT_WORDS);
+    this.bytes = new Uint8Array(buffer, slotsMax * SLOT_BYTES, bytesMax);
+  }
+
+  /** All memory that the page occupies. It never changes. */
+  get sizeBytes(): number {
+    const bounds = this.start.length + this.end.length;
+    return PAGE_OBJECT_BYTES + bounds + this.bytes.byteOffset + this.bytes.length;
+  }
+
+  keyAt(slot: number): number {
+    return this.slots[slot * SLOT_WORDS] as number;
+  }
+
+  keyLength(slot: number): number {
+    return this.slots[slot * SLOT_WORDS + 1] as number;
+  }
+
+  /** Returns the length of the value, or DELETED. */
+  valueLength(slot: number): number {
+    return this.slots[slot * SLOT_WORDS + 2] as number;
+  }
+
+  /** Returns the number of the last write that changed the key, or of an earlier state. */
+  stamp(slot: number): number {
+    return this.stamps[slot] as number;
+  }
+
+  /** Returns the bytes that the key and the value of a slot need. */
+  entryBytes(slot: number): number {
+    const valueLength = this.valueLength(slot);
+    return this.keyLength(slot) + (valueLength === DELETED ? 0 : valueLength);
+  }
+
+  /** Returns a copy of the key. */
+  key(slot: number): Uint8Array {
+    const at = this.keyAt(slot);
+    return this.bytes.slice(at, at + this.keyLength(slot));
+  }
+
+  /** Returns the first slot whose key is at or after `source[at, end)`; `count` if there is none. */
+  search(source: Uint8Array, at: number, end: number): number {
+    let low = 0;
+    let high = this.count;
+    // All keys between two keys share the prefix that both of them share with the target.
+    let sameBelow = 0;
+    let sameAbove = 0;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const order = this.compare(middle, source, at, end, Math.min(sameBelow, sameAbove));
+      if (order === 0) return middle;
+      if (order < 0) {
+        low = middle + 1;
+        sameBelow = -order - 1;
+      } else {
+        high = middle;
+        sameAbove = order - 1;
+      }
+    }
+    return low;
+  }
+
+  /** Returns whether `slot` exists and has the key `source[at, end)`. */
+  hasKey(slot: number, source: Uint8Array, at: number, end: number): boolean {
+    if (slot >= this.count || this.keyLength(slot) !== end - at) return false;
+    return this.compare(slot, source, at, end, 0) === 0;
+  }
+
+  /**
+   * Records that write `stamp` has set the key `source[keyAt, keyEnd)` to the value at `valueAt`, or
+   * has deleted it. Returns false, and changes nothing, if there is no room.
+   */
+  set(
+    source: Uint8Array,
+    keyAt: number,
+    keyEnd: number,
+    valueAt: number,
+    valueLength: number,
+    stamp: number,
+  ): boolean {
+    const { slots, stamps } = this;
+    const slot = this.search(source, keyAt, keyEnd);
+    const exists = this.hasKey(slot, source, keyAt, keyEnd);
+    if (exists && valueLength === DELETED) {
+      this.fillSlot(slot, this.keyAt(slot), keyEnd - keyAt, DELETED, stamp);
+      return true;
+    }
+    const valueBytes = valueLength === DELETED ? 0 : valueLength;
+    if (this.used + keyEnd - keyAt + valueBytes > this.bytes.length) return false;
+    if (!exists) {
+      if (this.count === stamps.length) return false;
+      stamps.copyWithin(slot + 1, slot, this.count);
+      slots.copyWithin((slot + 1) * SLOT_WORDS, slot * SLOT_WORDS, this.count * SLOT_WORDS);
+      this.count++;
+    }
+    this.fillSlot(slot, this.used, keyEnd - keyAt, valueLength, stamp);
+    this.appendBytes(source, keyAt, keyEnd);
+    this.appendBytes(source, valueAt, valueAt + valueBytes);
+    return true;
+  }
+
+  /** Adds a slot after all others, for an entry whose bytes are appended `ahead` bytes from now. */
+  appendSlot(ahead: number, keyLength: number, valueLength: number, stamp: number): void {
+    assert(this.count < this.stamps.length, "a page is built with room for its slots");
+    this.fillSlot(this.count++, this.used + ahead, keyLength, valueLength, stamp);
+  }
+
+  appendBytes(source: Uint8Array, at: number, end: number): void {
+    if (at === end) return;
+    this.bytes.set(source.subarray(at, end), this.used);
+    this.used += end - at;
+  }
+
+  /**
+   * Returns a new page for `[start, end)`, a part of this range, with room to grow and for an entry
+   * of `extraBytes`. It leaves out the keys that were deleted up to write `ended`, and therefore
+   * does not serve the readers that are older than those deletes.
+   */
+  part(start: Uint8Array, end: Uint8Array, ended: number, extraBytes: number): Page {
+    const kept: number[] = [];
+    let { since } = this;
+    let bytes = 0;
+    const limit = this.search(end, 0, end.length);
+    for (let slot = this.search(start, 0, start.length); slot < limit; slot++) {
+      if (this.valueLength(slot) === DELETED && this.stamp(slot) <= ended) {
+        since = Math.max(since, this.stamp(slot));
+      } else {
+        kept.push(slot);
+        bytes += this.entryBytes(slot);
+      }
+    }
+    const page = new Page(start, end, since, withRoom(kept.length, 1), withRoom(bytes, extraBytes));
+    page.heat = this.heat;
+    page.unreadBytes = this.unreadBytes;
+    let runAt = 0;
+    let runEnd = 0;
+    for (const slot of kept) {
+      if (this.keyAt(slot) !== runEnd) {
+        page.appendBytes(this.bytes, runAt, runEnd);
+        runAt = runEnd = this.keyAt(slot);
+      }
+      const ahead = runEnd - runAt;
+      page.appendSlot(ahead, this.keyLength(slot), this.valueLength(slot), this.stamp(slot));
+      runEnd += this.entryBytes(slot);
+    }
+    page.appendBytes(this.bytes, runAt, runEnd);
+    return page;
+  }
+
+  /** Returns the bytes that the keys with a value need, with their slots. */
+  liveBytes(): number {
+    let bytes = 0;
+    for (let slot = 0; slot < this.count; slot++) {
+      if (this.valueLength(slot) !== DELETED) bytes += SLOT_BYTES + this.entryBytes(slot);
+    }
+    return bytes;
+  }
+
+  private compare(slot: number, source: Uint8Array, at: number, end: number, same: number): number {
+    const keyAt = this.keyAt(slot);
+    return compareParts(this.bytes, keyAt, keyAt + this.keyLength(slot), source, at, end, same);
+  }
+
+  private fillSlot(
+    slot: number,
+    at: number,
+    keyLength: number,
+    valueLength: number,
+    stamp: number,
+  ): void {
+    this.slots[slot * SLOT_WORDS] = at;
+    this.slots[slot * SLOT_WORDS + 1] = keyLength;
+    this.slots[slot * SLOT_WORDS + 2] = valueLength;
+    this.stamps[slot] = stamp;
+  }
+}
+
+/** Returns a capacity for `used` units and one more item, so that copying is rare enough. */
+function withRoom(used: number, item: number): number {
+  return used + Math.max(item, used >>> 1, Math.min(32 * item, 4096));
+}

@@ -1,0 +1,122 @@
+/**
+ * The pages of the range cache in key order, and their eviction. Invariant: their ranges do not
+ * overlap. Hot path.
+ */
+import { assert, compareBytes, type KeyRange } from "../../base/index.js";
+import { compareParts, type Page } from "./page.js";
+
+export class Pages {
+  private readonly sorted: Page[] = [];
+  /** The place where the search for a page to evict goes on. */
+  private hand = 0;
+  sizeBytes = 0;
+  evictions = 0;
+
+  get count(): number {
+    return this.sorted.length;
+  }
+
+  /** Returns the page whose range holds the key `source[at, end)`. */
+  holding(source: Uint8Array, at: number, end: number): Page | undefined {
+    const page = this.sorted[this.firstEndingAfter(source, at, end)];
+    if (page === undefined) return undefined;
+    const { start } = page;
+    return compareParts(start, 0, start.length, source, at, end, 0) <= 0 ? page : undefined;
+  }
+
+  /** Returns the page whose range holds the keys directly below `key`. */
+  below(key: Uint8Array): Page | undefined {
+    const index = this.firstEndingAfter(key, 0, key.length);
+    const page = this.sorted[index];
+    if (page !== undefined && compareBytes(page.start, key) < 0) return page;
+    const previous = index > 0 ? this.sorted[index - 1] : undefined;
+    return previous !== undefined && compareBytes(previous.end, key) === 0 ? previous : undefined;
+  }
+
+  /**
+   * Returns the largest part of `within` that no page overlaps and that holds `key`, or with `isBelow`
+   * the keys directly below it. No page may hold that place.
+   */
+  gapAt(key: Uint8Array, isBelow: boolean, within: KeyRange): KeyRange {
+    const index = this.firstEndingAfter(key, 0, key.length);
+    const after = (index > 0 ? this.sorted[index - 1]?.end : undefined) ?? within.start;
+    const before = this.sorted[index]?.start ?? within.end;
+    const start = compareBytes(after, within.start) > 0 ? after : within.start;
+    const end = compareBytes(before, within.end) < 0 ? before : within.end;
+    assert(compareBytes(isBelow ? start : key, isBelow ? key : end) < 0, "no page holds the place");
+    return { start, end };
+  }
+
+  /** Returns the pages that overlap `[start, end)`. */
+  overlapping(start: Uint8Array, end: Uint8Array): Page[] {
+    const found: Page[] = [];
+    for (let index = this.firstEndingAfter(start, 0, start.length); index < this.count; index++) {
+      const page = this.sorted[index] as Page;
+      if (compareBytes(page.start, end) >= 0) break;
+      found.push(page);
+    }
+    return found;
+  }
+
+  /** Replaces `old`, which are neighbours, by `fresh`, which are in order. One may be empty. */
+  replace(old: readonly Page[], fresh: readonly Page[]): void {
+    const { sorted } = this;
+    const { start } = (old[0] ?? fresh[0]) as Page;
+    const index = this.firstEndingAfter(start, 0, start.length);
+    assert(old.length === 0 || sorted[index] === old[0], "a page that is replaced is in the cache");
+    sorted.splice(index, old.length, ...fresh);
+    for (const page of old) this.sizeBytes -= page.sizeBytes;
+    for (const page of fresh) this.sizeBytes += page.sizeBytes;
+    const last = Math.min(index + fresh.length, sorted.length - 1);
+    for (let at = Math.max(index, 1); at <= last; at++) {
+      const order = compareBytes((sorted[at - 1] as Page).end, (sorted[at] as Page).start);
+      assert(order <= 0, "pages do not overlap");
+    }
+  }
+
+  /** Evicts pages that were not read lately, until the rest fits: the CLOCK algorithm. */
+  shrinkTo(bytesMax: number): void {
+    const { sorted } = this;
+    while (this.sizeBytes > bytesMax) {
+      if (this.hand >= sorted.length) this.hand = 0;
+      const page = sorted[this.hand] as Page;
+      if (page.heat > 0) {
+        page.heat--;
+        this.hand++;
+      } else {
+        this.replace([page], []);
+        this.evictions++;
+      }
+    }
+  }
+
+  clear(): void {
+    this.sorted.length = 0;
+    this.sizeBytes = 0;
+  }
+
+  /** Returns the index of the first page that ends after the key `source[at, end)`. */
+  private firstEndingAfter(source: Uint8Array, at: number, end: number): number {
+    const { sorted } = this;
+    let low = 0;
+    let high = sorted.length;
+    // As in Page.search.
+    let sameBelow = 0;
+    let sameAbove = 0;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const bound = (sorted[middle] as Page).end;
+      const same = Math.min(sameBelow, sameAbove);
+      const order = compareParts(bound, 0, bound.length, source, at, end, same);
+      if (order === 0) return middle + 1;
+      if (order < 0) {
+        low = middle + 1;
+        sameBelow = -order - 1;
+      } else {
+        high = middle;
+        sameAbove = order - 1;
+      }
+    }
+    return low;
+  }
+}

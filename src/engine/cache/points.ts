@@ -1,0 +1,68 @@
+/** Point reads that ask the pages first, and the engine for all other keys at once. Hot path. */
+import { CF_PREFIX, cfKey } from "../cf.js";
+import type { ArenaGet, ArenaGetResult, CfName, PointReads } from "../types.js";
+import { type Finder, getTable } from "./arena.js";
+import { DELETED, type Page } from "./page.js";
+import type { CacheReader } from "./reader.js";
+import type { Outcome } from "./walk.js";
+
+export class CachedPoints implements PointReads, Finder {
+  page: Page | undefined;
+  slot = 0;
+
+  constructor(
+    private readonly reader: CacheReader,
+    private readonly engine: PointReads,
+  ) {}
+
+  get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
+    const outcome = this.find(cfKey(cf, key), 0, key.length + 1);
+    if (outcome === "unknown") return this.engine.get(cf, key);
+    return outcome === "found" ? this.value() : undefined;
+  }
+
+  multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
+    if (cf === "raft") return this.engine.multiGet(cf, keys);
+    const misses: number[] = [];
+    const values = keys.map((key, item) => {
+      const outcome = this.find(cfKey(cf, key), 0, key.length + 1);
+      if (outcome === "unknown") misses.push(item);
+      return outcome === "found" ? this.value() : undefined;
+    });
+    if (misses.length === 0) return values;
+    const missed = misses.map((item) => keys[item] as Uint8Array);
+    this.engine.multiGet(cf, missed).forEach((value, miss) => {
+      values[misses[miss] as number] = value;
+    });
+    return values;
+  }
+
+  multiGetArena(request: ArenaGet): ArenaGetResult {
+    return getTable(request, this, (misses) => this.engine.multiGetArena(misses));
+  }
+
+  /** Looks up the key `bytes[at, end)`; "end" means that it is absent. */
+  find(bytes: Uint8Array, at: number, end: number): Outcome {
+    const { reader } = this;
+    const page = reader.holding(bytes, at, end, "sought");
+    if (page !== undefined) {
+      const slot = page.search(bytes, at, end);
+      const hasSlot = page.hasKey(slot, bytes, at, end);
+      if (!hasSlot || page.stamp(slot) <= reader.state) {
+        reader.host.hits++;
+        this.page = page;
+        this.slot = slot;
+        return hasSlot && page.valueLength(slot) !== DELETED ? "found" : "end";
+      }
+    }
+    // The store's reads of its own state are no misses that an operator could do something about.
+    if (bytes[at] !== CF_PREFIX.raft) reader.onMiss("sought");
+    return "unknown";
+  }
+
+  private value(): Uint8Array {
+    const page = this.page as Page;
+    const at = page.keyAt(this.slot) + page.keyLength(this.slot);
+    return page.bytes.slice(at, at + page.valueLength(this.slot));
+  }
+}

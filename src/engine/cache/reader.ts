@@ -1,0 +1,142 @@
+/**
+ * Finds the pages that may answer for one state of the engine, and decides when a miss loads a
+ * page. Hot path.
+ */
+import { compareBytes, EMPTY_BYTES, type KeyRange } from "../../base/index.js";
+import { cfKey, cfOfPrefix, cfUpperBound } from "../cf.js";
+import type { CfName, Snapshot } from "../types.js";
+import type { RangeCacheLimits } from "./limits.js";
+import { type LoadRequest, type PageLoader, pageOfKey } from "./load.js";
+import type { Page } from "./page.js";
+import type { Pages } from "./pages.js";
+
+/** What readers need of the cache. */
+export interface ReaderHost {
+  readonly pages: Pages;
+  readonly limits: RangeCacheLimits;
+  readonly loader: PageLoader;
+  /** Native writes that have started. Slots move only when this number grows. */
+  readonly started: number;
+  hits: number;
+  misses: number;
+  /** Counts misses towards the next load of a full cache. */
+  earn(misses: number): void;
+  /** Returns whether a reader of `state` may load a page now, and charges for it. */
+  beginLoad(state: number): boolean;
+  /** Adds a page that was loaded in this turn, where there is none. */
+  add(page: Page): void;
+}
+
+/** Whether a miss may load a page: never, at a place that was sought, or as a scan goes on. */
+export type Loading = "never" | "sought" | "onward";
+
+/** Most pages that one snapshot loads at places that it seeks; each load holds up the event loop. */
+const SOUGHT_LOADS_MAX = 4;
+/** One snapshot loads at most this share of the capacity, so that one scan cannot fill the cache. */
+const CAPACITY_SHARE_MAX = 1 / 4;
+/** Most deleted entries that a load passes outside the reader's bounds, where the binding can tell. */
+const SKIP_MAX = 4096;
+const HEAT_MAX = 3;
+
+export class CacheReader {
+  private soughtLoads = 0;
+  private loads = 0;
+
+  /**
+   * `state`: the number of native writes that had ended when the read began. `source`: the snapshot
+   * from which pages are loaded; without it none are.
+   */
+  constructor(
+    readonly host: ReaderHost,
+    readonly state: number,
+    private readonly source: Snapshot | undefined,
+  ) {}
+
+  /** Returns the page that holds the key `bytes[at, end)` and serves this state. */
+  holding(
+    bytes: Uint8Array,
+    at: number,
+    end: number,
+    loading: Loading,
+    bounds?: KeyRange,
+  ): Page | undefined {
+    const { pages } = this.host;
+    const page = pages.holding(bytes, at, end);
+    if (page !== undefined) return this.use(page, loading);
+    if (!this.mayLoad(loading)) return undefined;
+    this.load(new Uint8Array(bytes.subarray(at, end)), false, bounds);
+    return this.use(pages.holding(bytes, at, end), "never");
+  }
+
+  /** Returns the page that holds the keys directly below `key` and serves this state. */
+  below(key: Uint8Array, loading: Loading, bounds: KeyRange): Page | undefined {
+    const { pages } = this.host;
+    const page = pages.below(key);
+    if (page !== undefined) return this.use(page, loading);
+    if (!this.mayLoad(loading)) return undefined;
+    this.load(key, true, bounds);
+    return this.use(pages.below(key), "never");
+  }
+
+  /** Counts a read that the engine has to answer. */
+  onMiss(loading: Loading): void {
+    this.host.misses++;
+    if (loading !== "never" && this.source !== undefined) this.host.earn(1);
+  }
+
+  private use(page: Page | undefined, loading: Loading): Page | undefined {
+    if (page === undefined || page.since > this.state) return undefined;
+    if (loading !== "never") {
+      if (page.heat < HEAT_MAX) page.heat++;
+      page.unreadBytes = 0;
+    }
+    return page;
+  }
+
+  private mayLoad(loading: Loading): boolean {
+    if (loading === "never" || this.source === undefined) return false;
+    if (loading === "sought" && this.soughtLoads >= SOUGHT_LOADS_MAX) return false;
+    const { capacityBytes, pageBytes } = this.host.limits;
+    if (this.loads * pageBytes > capacityBytes * CAPACITY_SHARE_MAX) return false;
+    if (!this.host.beginLoad(this.state)) return false;
+    if (loading === "sought") this.soughtLoads++;
+    this.loads++;
+    return true;
+  }
+
+  private load(key: Uint8Array, reverse: boolean, bounds: KeyRange | undefined): void {
+    const { host, source, state } = this;
+    const cf = cfOfPrefix((reverse ? bounds?.start : key)?.[0]);
+    if (cf === undefined || source === undefined) return;
+    if (cf === "raft") {
+      // The neighbours of a Region's state are log entries, which nobody reads twice.
+      const value = source.get(cf, key.subarray(1));
+      if ((value?.length ?? 0) <= host.limits.pageBytes) host.add(pageOfKey(key, value, state));
+      return;
+    }
+    const gap = host.pages.gapAt(key, reverse, wholeCf(cf));
+    const request = { source, state, cf, key, reverse };
+    let page = this.tryLoad({ gap, skipMax: SKIP_MAX, ...request });
+    if (page === undefined && bounds !== undefined) {
+      // The reader has to pass the deleted entries ahead anyway. With a page, the next one need not.
+      const start = compareBytes(gap.start, bounds.start) > 0 ? gap.start : bounds.start;
+      const end = compareBytes(gap.end, bounds.end) < 0 ? gap.end : bounds.end;
+      const ahead = reverse ? { start, end: key } : { start: key, end };
+      page = this.tryLoad({ gap: ahead, skipMax: undefined, ...request });
+    }
+    if (page !== undefined) host.add(page);
+  }
+
+  private tryLoad(request: LoadRequest): Page | undefined {
+    try {
+      return this.host.loader.load(request);
+    } catch {
+      // A load reads more than the reader needs. If the error concerns the reader, it meets it itself.
+      return undefined;
+    }
+  }
+}
+
+function wholeCf(cf: CfName): KeyRange {
+  return { start: cfKey(cf, EMPTY_BYTES), end: cfUpperBound(cf, EMPTY_BYTES) };
+}

@@ -1,0 +1,136 @@
+/**
+ * Walks over the pages to the next entry of one state, within bounds. It stops where the cache does
+ * not know that state: at a range without a page, or at a key that was changed later. Hot path.
+ */
+import { compareBytes, EMPTY_BYTES, type KeyRange, nextKey } from "../../base/index.js";
+import { compareParts, DELETED, type Page } from "./page.js";
+import type { CacheReader, Loading } from "./reader.js";
+
+/** The walk is at an entry; no entry follows within the bounds; or only the engine can tell. */
+export type Outcome = "found" | "end" | "unknown";
+
+export class Walk {
+  /** After "found": the entry. */
+  page: Page | undefined;
+  slot = 0;
+  /**
+   * After "unknown": no entry lies between the place where the walk began and this key. Forward the
+   * engine must seek it, and in reverse the last entry below it. It lies within the bounds.
+   */
+  edge = EMPTY_BYTES;
+  /** The first slot outside the bounds, in the direction of the walk. */
+  private limit = 0;
+  private readonly sought: Loading;
+  private readonly onward: Loading;
+
+  /** `bounds` carry the CF prefix byte. */
+  constructor(
+    private readonly reader: CacheReader,
+    private readonly bounds: KeyRange,
+    fillCache: boolean,
+  ) {
+    this.sought = fillCache ? "sought" : "never";
+    this.onward = fillCache ? "onward" : "never";
+  }
+
+  /** Goes to the first entry at or after the key `bytes[at, end)`. */
+  seek(bytes: Uint8Array, at: number, end: number, loading = this.sought): Outcome {
+    const { start, end: upper } = this.bounds;
+    if (compareParts(bytes, at, end, start, 0, start.length, 0) < 0) {
+      return this.seek(start, 0, start.length, loading);
+    }
+    if (compareParts(bytes, at, end, upper, 0, upper.length, 0) >= 0) return "end";
+    const page = this.reader.holding(bytes, at, end, loading, this.bounds);
+    if (page === undefined) return this.unknown(bytes.subarray(at, end));
+    this.enter(page, page.search(bytes, at, end) - 1, false);
+    return this.next();
+  }
+
+  /** Goes to the last entry below `key`. */
+  seekBelow(key: Uint8Array, loading = this.sought): Outcome {
+    const { start, end } = this.bounds;
+    const bound = compareBytes(key, end) > 0 ? end : key;
+    if (compareBytes(bound, start) <= 0) return "end";
+    const page = this.reader.below(bound, loading, this.bounds);
+    if (page === undefined) return this.unknown(bound);
+    this.enter(page, page.search(bound, 0, bound.length), true);
+    return this.previous();
+  }
+
+  /** Like `seek`, and counts the outcome. */
+  find(bytes: Uint8Array, at: number, end: number): Outcome {
+    const outcome = this.seek(bytes, at, end);
+    this.count(outcome);
+    return outcome;
+  }
+
+  /** Goes on from `key`, inclusive, where a scan has been reading the engine. */
+  resume(key: Uint8Array, reverse: boolean): Outcome {
+    const { onward } = this;
+    return reverse ? this.seekBelow(nextKey(key), onward) : this.seek(key, 0, key.length, onward);
+  }
+
+  /** Goes to the next entry. The last move went forward, and no write has started since. */
+  next(): Outcome {
+    const { bounds, reader } = this;
+    for (let page = this.page as Page; ; ) {
+      for (let slot = this.slot + 1; slot < this.limit; slot++) {
+        if (page.stamp(slot) > reader.state) return this.unknown(page.key(slot));
+        if (page.valueLength(slot) === DELETED) continue;
+        this.slot = slot;
+        return "found";
+      }
+      const { end } = page;
+      if (compareBytes(end, bounds.end) >= 0) return "end";
+      const following = reader.holding(end, 0, end.length, this.onward, bounds);
+      if (following === undefined) return this.unknown(end);
+      page = following;
+      // It may begin earlier, if the page that was left has been evicted meanwhile.
+      this.enter(page, page.search(end, 0, end.length) - 1, false);
+    }
+  }
+
+  /** Goes to the previous entry. The last move went in reverse, and no write has started since. */
+  previous(): Outcome {
+    const { bounds, reader } = this;
+    for (let page = this.page as Page; ; ) {
+      for (let slot = this.slot - 1; slot > this.limit; slot--) {
+        if (page.stamp(slot) > reader.state) return this.unknown(nextKey(page.key(slot)));
+        if (page.valueLength(slot) === DELETED) continue;
+        this.slot = slot;
+        return "found";
+      }
+      const { start } = page;
+      if (compareBytes(start, bounds.start) <= 0) return "end";
+      const preceding = reader.below(start, this.onward, bounds);
+      if (preceding === undefined) return this.unknown(start);
+      page = preceding;
+      this.enter(page, page.search(start, 0, start.length), true);
+    }
+  }
+
+  /** Counts the outcome of a seek, or of a move that the cache could not answer. */
+  count(outcome: Outcome): void {
+    if (outcome === "unknown") this.reader.onMiss(this.sought);
+    else this.reader.host.hits++;
+  }
+
+  private enter(page: Page, slotBehind: number, reverse: boolean): void {
+    const { start, end } = this.bounds;
+    this.page = page;
+    this.slot = slotBehind;
+    if (reverse) {
+      const isWhole = compareBytes(start, page.start) <= 0;
+      this.limit = (isWhole ? 0 : page.search(start, 0, start.length)) - 1;
+    } else {
+      const isWhole = compareBytes(page.end, end) <= 0;
+      this.limit = isWhole ? page.count : page.search(end, 0, end.length);
+    }
+  }
+
+  private unknown(edge: Uint8Array): Outcome {
+    this.page = undefined;
+    this.edge = edge;
+    return "unknown";
+  }
+}

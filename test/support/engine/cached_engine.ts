@@ -1,0 +1,79 @@
+/** An engine with the range cache in front of another one, composed as the bindings on disk do it. */
+import type { KeyRange } from "../../../src/base/index.js";
+import type { RangeCacheLimits } from "../../../src/engine/cache/limits.js";
+import { RangeCache } from "../../../src/engine/cache/range_cache.js";
+import type {
+  ArenaGet,
+  ArenaGetResult,
+  CfName,
+  Engine,
+  EngineStats,
+  Snapshot,
+} from "../../../src/engine/index.js";
+import { OpenHandles } from "../../../src/engine/open_handles.js";
+import { QueuedEngine } from "../../../src/engine/queued_engine.js";
+import { WriteQueue } from "../../../src/engine/write_queue.js";
+
+export class CachedEngine extends QueuedEngine implements Engine {
+  readonly binding = "memory";
+  readonly description = "memory behind the range cache";
+  readonly path = "";
+  readonly cache: RangeCache;
+  /** Runs before a native write becomes visible, and again before it ends. */
+  pause: () => Promise<void> = async () => {};
+  protected override readonly queue: WriteQueue;
+  private readonly handles = new OpenHandles();
+
+  constructor(
+    readonly inner: Engine,
+    limits: RangeCacheLimits,
+  ) {
+    super();
+    this.cache = new RangeCache(this.handles, limits);
+    const apply = async (representation: Uint8Array, sync: boolean): Promise<void> => {
+      await this.pause();
+      await inner.writeBytes(representation, { sync });
+      await this.pause();
+    };
+    this.queue = new WriteQueue(this.cache.watch({ apply, syncLog: () => inner.sync() }), () => {});
+  }
+
+  get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
+    return this.cache.newest(this.inner).get(cf, key);
+  }
+
+  multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
+    return this.cache.newest(this.inner).multiGet(cf, keys);
+  }
+
+  multiGetArena(request: ArenaGet): ArenaGetResult {
+    return this.cache.newest(this.inner).multiGetArena(request);
+  }
+
+  snapshot(): Snapshot {
+    return this.cache.snapshot(this.inner.snapshot());
+  }
+
+  stats(): EngineStats {
+    const inner = this.inner.stats();
+    const iteratorsOpen = inner.iteratorsOpen + this.handles.iterators;
+    return { ...inner, ...this.queue.stats(), iteratorsOpen, rangeCache: this.cache.stats() };
+  }
+
+  approximateSize(cf: CfName, range: KeyRange): number {
+    return this.inner.approximateSize(cf, range);
+  }
+
+  compact(): Promise<void> {
+    return this.inner.compact();
+  }
+
+  async close(): Promise<void> {
+    // With open snapshots `inner` refuses with an error that says why.
+    if (this.inner.stats().snapshotsOpen === 0) {
+      this.cache.stop();
+      await this.queue.close();
+    }
+    await this.inner.close();
+  }
+}

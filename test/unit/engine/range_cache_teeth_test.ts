@@ -1,0 +1,72 @@
+/**
+ * The model of the range cache finds planted bugs: one for each step of the argument in
+ * src/engine/cache/README.md. Each runs in a thread of its own, without the file's asserts.
+ * @seconds 6
+ */
+import { once } from "node:events";
+import { register } from "node:module";
+import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import type { Bug } from "../../sim/bugs/bug.js";
+
+const SEEDS = 60;
+
+function bug(what: string, file: string, find: string, replace: string): Bug {
+  return { name: what, what, file: `src/engine/cache/${file}.ts`, edits: [{ find, replace }] };
+}
+
+const BUGS: readonly Bug[] = [
+  bug(
+    "a write counts as ended at its start",
+    "update",
+    "length, this.stamp)",
+    "length, this.stamp - 1)",
+  ),
+  bug("an old snapshot loads pages", "range_cache", "state !== this.ended", "false"),
+  bug("a load ignores the running write", "range_cache", "this.update(this.running, page)", "{}"),
+  bug("a page serves snapshots before it", "reader", "page.since > this.state", "false"),
+  bug(
+    "a copy forgets when keys were deleted",
+    "page",
+    "Math.max(since, this.stamp(slot))",
+    "since",
+  ),
+  bug(
+    "a range delete shows early",
+    "update",
+    "(start, end, stamp, 0, 0)",
+    "(start, end, stamp - 1, 0, 0)",
+  ),
+  bug(
+    "an iterator keeps its slot across a write",
+    "iter",
+    "this.started === this.reader.host.started",
+    "true",
+  ),
+];
+
+/** Returns the first difference that the model finds with the bug, or undefined. */
+async function search(planted: Bug): Promise<string | undefined> {
+  register("../../sim/bugs/hooks.js", import.meta.url, { data: planted });
+  const { runCacheModel } = await import("../../support/engine/cache_model.js");
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const error = await runCacheModel(seed).then(() => undefined, String);
+    if (error !== undefined) return error;
+  }
+  return undefined;
+}
+
+if (isMainThread) {
+  for (const planted of BUGS) {
+    test(`the model notices that ${planted.what}`, async () => {
+      const worker = new Worker(new URL(import.meta.url), { workerData: planted });
+      const [found] = await once(worker, "message");
+      await worker.terminate();
+      assert.match(String(found), /differs: the cache shows/);
+    });
+  }
+  test.run();
+} else {
+  parentPort?.postMessage(await search(workerData as Bug));
+}

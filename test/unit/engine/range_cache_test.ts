@@ -1,0 +1,135 @@
+/** The range cache: equal to the engine below in random runs, and what it loads, keeps and drops. */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { EMPTY_BYTES, MIB, utf8 } from "../../../src/base/index.js";
+import {
+  type CfName,
+  EngineFaults,
+  FaultEngine,
+  openMemoryEngine,
+  type RangeCacheStats,
+  rangeCacheLimits,
+} from "../../../src/engine/index.js";
+import { apply, bounds, getText, NO_BOUNDS, scanText } from "../../conformance/engine_case.js";
+import { runCacheModel } from "../../support/engine/cache_model.js";
+import { CachedEngine } from "../../support/engine/cached_engine.js";
+import { IS_REPLAY, seedsFrom } from "../../support/seeds.js";
+
+const SEEDS = 60;
+const name = (i: number): string => `k${String(i).padStart(6, "0")}`;
+
+/** Returns an engine with `count` entries of about 100 bytes, and the switch for the reads below. */
+async function filled(count: number, capacityBytes = 8 * MIB) {
+  const faults = new EngineFaults();
+  const ignore = (): void => {};
+  const inner = new FaultEngine(openMemoryEngine(ignore), faults, ignore);
+  const engine = new CachedEngine(inner, rangeCacheLimits(capacityBytes));
+  await putMany(engine, 0, count);
+  return { engine, faults, stats: () => engine.cache.stats() as RangeCacheStats };
+}
+
+function putMany(engine: CachedEngine, from: number, to: number): Promise<void> {
+  const batch = engine.newWriteBatch();
+  for (let i = from; i < to; i++) batch.put("write", utf8(name(i)), new Uint8Array(93));
+  return engine.write(batch, { sync: false });
+}
+
+function scan(engine: CachedEngine, options = NO_BOUNDS, cf: CfName = "write"): number {
+  const snapshot = engine.snapshot();
+  try {
+    return scanText(snapshot, cf, options).length;
+  } finally {
+    snapshot.close();
+  }
+}
+
+const ASKED = new Error("the engine was asked");
+
+test("every read equals the engine's, whatever the writes, snapshots and sizes", async () => {
+  const sums = { hits: 0, misses: 0, loads: 0, evictions: 0 };
+  for (const seed of seedsFrom(1, SEEDS)) {
+    const stats = await runCacheModel(seed);
+    for (const key of ["hits", "misses", "loads", "evictions"] as const) sums[key] += stats[key];
+  }
+  if (!IS_REPLAY) assert.ok(Math.min(...Object.values(sums)) > 1000, JSON.stringify(sums));
+});
+
+test("a range that was read answers scans, absent keys and later writes by itself", async () => {
+  const { engine, faults } = await filled(2000);
+  assert.is(scan(engine), 2000);
+  await putMany(engine, 2000, 2500);
+  await apply(engine, [["delete", "write", name(7)]]);
+  faults.failReads(ASKED);
+  assert.is(scan(engine), 2499);
+  assert.is(getText(engine, "write", name(7)), undefined);
+  assert.is(getText(engine, "write", "absent"), undefined);
+});
+
+test("while a write runs, only the keys that it changes go to the engine", async () => {
+  const { engine, faults } = await filled(100);
+  scan(engine);
+  faults.holdWrites();
+  const written = apply(engine, [["put", "write", name(50), "new"]]);
+  faults.failReads(ASKED);
+  assert.is(scan(engine, bounds("", name(50))), 50);
+  assert.is(scan(engine, bounds(name(51), "")), 49);
+  assert.throws(() => getText(engine, "write", name(50)), /was asked/);
+  faults.releaseWrites();
+  await written;
+  assert.is(getText(engine, "write", name(50)), "new");
+});
+
+test("writes, reads of the newest state and passes over all data load nothing", async () => {
+  const { engine, stats } = await filled(5000);
+  getText(engine, "write", name(1));
+  assert.is(scan(engine, { ...NO_BOUNDS, fillCache: false }), 5000);
+  assert.is(stats().sizeBytes, 0);
+});
+
+test("a range that is written and not read leaves the cache", async () => {
+  const { engine, stats } = await filled(0);
+  scan(engine);
+  for (let i = 0; i < 20; i++) await putMany(engine, 1000 * i, 1000 * (i + 1));
+  assert.ok(stats().sizeBytes < MIB / 2, `${stats().sizeBytes} bytes`);
+});
+
+test("long scans do not displace a hot range", async () => {
+  const { engine, faults, stats } = await filled(40_000, MIB);
+  const hot = bounds(name(20_000), name(21_000));
+  for (let round = 0; round < 5; round++) {
+    for (let i = 0; i < 3; i++) assert.is(scan(engine, hot), 1000);
+    assert.is(scan(engine), 40_000);
+  }
+  assert.ok(stats().evictions > 0 && stats().sizeBytes <= MIB);
+  faults.failReads(ASKED);
+  assert.is(scan(engine, hot), 1000);
+});
+
+test("a full cache turns to a range that has become hot", async () => {
+  const { engine, faults } = await filled(20_000, MIB);
+  for (let i = 0; i < 8; i++) scan(engine, bounds("", name(15_000)));
+  const hot = bounds(name(18_000), name(19_000));
+  for (let i = 0; i < 200; i++) scan(engine, hot);
+  faults.failReads(ASKED);
+  assert.is(scan(engine, hot), 1000);
+});
+
+test("no read asks the engine about a range that was deleted as a whole", async () => {
+  const { engine, faults } = await filled(5000);
+  await apply(engine, [["range", "write", name(10), ""]]);
+  await apply(engine, [["put", "write", name(20), "again"]]);
+  faults.failReads(ASKED);
+  assert.is(scan(engine, { lower: utf8(name(10)), upper: EMPTY_BYTES }), 1);
+});
+
+test("a write that fails is never shown, and ends the cache", async () => {
+  const { engine, faults, stats } = await filled(10);
+  scan(engine);
+  faults.failWrite(new Error("no space left on device"));
+  await apply(engine, [["put", "write", "lost", "v"]]).catch(() => {});
+  assert.is(getText(engine, "write", "lost"), undefined);
+  assert.is(scan(engine), 10);
+  assert.is(stats().sizeBytes, 0);
+});
+
+test.run();
