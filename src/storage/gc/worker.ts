@@ -15,15 +15,25 @@
  * Why while clients read: the store's safe point (raftstore/shared/gc_safe_point.ts) is raised
  * before the first delete of a pass, and reads below it are refused.
  *
+ * A pass reads little where there is nothing to collect. It skims the keys (mvcc/gc_skim.ts), and
+ * remembers for each region the safe point at which a version could first be deleted. Until then it
+ * does not read the region again, unless a log entry or a snapshot has been applied there.
+ *
  * The progress of a pass is not persisted: after a restart the first pass starts from the
  * beginning. Raw data is not collected here.
  * Source: tikv src/server/gc_worker/gc_manager.rs; the slices are ours, TiKV has a thread for it.
  */
 
 import { type Clock, errorMessage, type Logger, type Timers } from "../../base/index.js";
-import { dataKey } from "../../codec/index.js";
+import { dataKey, TS_MAX } from "../../codec/index.js";
 import type { Engine } from "../../engine/index.js";
-import { type GcSlice, gcSlice, type MvccSnapshot } from "../../mvcc/index.js";
+import {
+  GcSkimmer,
+  type GcSlice,
+  gcSlice,
+  type MvccSnapshot,
+  type ReadSource,
+} from "../../mvcc/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import type { PdReply } from "../../region/index.js";
 import type { GcMetrics } from "./metrics.js";
@@ -52,7 +62,16 @@ export interface GcWorkerDeps {
   readonly metrics: GcMetrics;
 }
 
+/** A state of a region in which GC can delete nothing below the safe point `dueTs`. */
+interface Settled {
+  readonly version: number;
+  readonly applied: number;
+  readonly dueTs: bigint;
+}
+
 export class GcWorker {
+  /** By peer, so that an entry ends with its peer. */
+  private readonly settled = new WeakMap<ReadDelegate, Settled>();
   private cancelTimer = (): void => {};
   private stopped = false;
   private round: Promise<void> = Promise.resolve();
@@ -129,6 +148,7 @@ export class GcWorker {
     metrics.onPass(safePoint);
     logger.info("gc starts", { safe_point: safePoint });
     const seen = new Set<number>();
+    const skimmer = new GcSkimmer();
     let failed = false;
     // A split during the pass creates a new region: repeat until there is none.
     for (;;) {
@@ -140,7 +160,7 @@ export class GcWorker {
         // Small regions end in their first slice, without a pause of their own.
         if (seen.size % REGIONS_PER_TURN === 0) await this.turn();
         try {
-          await this.collectRegion(region.id, safePoint);
+          await this.collectRegion(region.id, safePoint, skimmer);
         } catch (error) {
           failed = true;
           metrics.failures++;
@@ -159,40 +179,70 @@ export class GcWorker {
     return new Promise((resolve) => void this.deps.timers.after(0, resolve));
   }
 
-  private async collectRegion(regionId: number, safePoint: bigint): Promise<void> {
-    const { clock, engine, metrics, router } = this.deps;
+  private async collectRegion(
+    regionId: number,
+    safePoint: bigint,
+    skimmer: GcSkimmer,
+  ): Promise<void> {
+    const { clock, metrics, router } = this.deps;
     const started = clock.monotonicMs();
+    /** The peer's state before the first read: the engine holds at least that. */
+    let first: { readonly peer: ReadDelegate; version: number; applied: number } | undefined;
     let from: Uint8Array | undefined;
+    let dueTs = TS_MAX;
     while (!this.stopped) {
       const peer = router.delegate(regionId);
       if (peer === undefined || !peer.dataReady) {
         metrics.onRegion("skipped", clock.monotonicMs() - started);
         return;
       }
+      if (first === undefined && this.isSettled(peer, safePoint)) break;
+      first ??= { peer, version: peer.region.version, applied: peer.applied };
+      const bounds = { from: from ?? peer.region.startKey, upper: peer.region.endKey, safePoint };
       const sliceStarted = clock.monotonicMs();
-      const slice = this.slice(peer, from ?? peer.region.startKey, safePoint);
-      const batch = engine.newWriteBatch();
-      for (const { cf, key } of slice.deletes) batch.delete(cf, dataKey(key));
-      // In the same turn as the read: nothing can be submitted between the two.
-      const written = batch.count === 0 ? undefined : engine.write(batch, { sync: false });
-      metrics.onSlice(slice, clock.monotonicMs() - sliceStarted);
-      await written;
-      if (written !== undefined)
-        router.send(regionId, { kind: "deleted", deleted: { keys: slice.deletes.length } });
-      if (slice.nextKey === undefined) break;
-      from = slice.nextKey;
+      const skim = this.read(peer, bounds.from, (source) => skimmer.skim(source, bounds));
+      if (skim.dueTs < dueTs) dueTs = skim.dueTs;
+      from = skim.nextKey;
+      if (from !== undefined && skim.isDue) {
+        // What a slice leaves is not known, so the next pass looks again.
+        dueTs = 0n;
+        const request = { ...bounds, from, maxKeys: GC_SLICE_KEYS, maxBytes: GC_SLICE_BYTES };
+        const slice = this.read(peer, from, (source) => gcSlice(source, request));
+        await this.deleteVersions(regionId, slice, sliceStarted);
+        from = slice.nextKey;
+      }
+      if (from === undefined) {
+        this.settled.set(first.peer, { version: first.version, applied: first.applied, dueTs });
+        break;
+      }
       await this.turn();
     }
     metrics.onRegion("collected", clock.monotonicMs() - started);
   }
 
-  private slice(peer: ReadDelegate, from: Uint8Array, safePoint: bigint): GcSlice {
+  private isSettled(peer: ReadDelegate, safePoint: bigint): boolean {
+    const settled = this.settled.get(peer);
+    if (settled === undefined || settled.dueTs <= safePoint) return false;
+    return settled.applied === peer.applied && settled.version === peer.region.version;
+  }
+
+  /** Must be called in the turn that read the slice: nothing can be submitted between the two. */
+  private async deleteVersions(regionId: number, slice: GcSlice, startedMs: number): Promise<void> {
+    const { clock, engine, metrics, router } = this.deps;
+    const batch = engine.newWriteBatch();
+    for (const { cf, key } of slice.deletes) batch.delete(cf, dataKey(key));
+    const written = batch.count === 0 ? undefined : engine.write(batch, { sync: false });
+    metrics.onSlice(slice, clock.monotonicMs() - startedMs);
+    if (written === undefined) return;
+    await written;
+    router.send(regionId, { kind: "deleted", deleted: { keys: slice.deletes.length } });
+  }
+
+  /** Reads a region from the key `from` on, and names that key in an error. */
+  private read<T>(peer: ReadDelegate, from: Uint8Array, use: (source: ReadSource) => T): T {
     const { close, snapshot } = this.deps.view(peer);
     try {
-      const bounds = { from, upper: peer.region.endKey, safePoint };
-      const limits = { maxKeys: GC_SLICE_KEYS, maxBytes: GC_SLICE_BYTES };
-      const source = { snapshot, statistics: this.deps.metrics.scanned };
-      return gcSlice(source, { ...bounds, ...limits });
+      return use({ snapshot, statistics: this.deps.metrics.scanned });
     } catch (error) {
       throw new Error(`gc at ${Buffer.from(from).toString("hex")}: ${errorMessage(error)}`, {
         cause: error,

@@ -19,6 +19,7 @@ import {
 } from "../../../../src/codec/index.js";
 import type { Engine } from "../../../../src/engine/index.js";
 import {
+  gcSlice,
   type Modify,
   MvccTxn,
   PointGetter,
@@ -209,6 +210,60 @@ test("a pass takes slices of 256 keys and lets others run between them", () =>
     assert.is(store.metrics.slices, Math.ceil(1000 / GC_SLICE_KEYS));
     assert.equal([store.metrics.deleted.write, store.metrics.deleted.default], [1000, 0]);
     assert.ok(turns >= 3, `${turns} turns of others`);
+  }));
+
+test("passes at rising safe points leave what a pass without skimming or memory leaves", async () => {
+  const prng = testPrng(78);
+  for (let round = 0; round < 150; round++) {
+    await withStore(async (store) => {
+      await write(store.engine, modifiesOf(randomHistory(prng, "possible")));
+      const peer = store.regions.add(1, EMPTY_BYTES, EMPTY_BYTES);
+      for (let safePoint = 1n; safePoint < 150n; safePoint += BigInt(prng.range(1, 12))) {
+        await store.worker.collect(safePoint);
+        const { close, snapshot } = store.view(peer);
+        const whole = { from: EMPTY_BYTES, upper: EMPTY_BYTES, maxKeys: 1e6, maxBytes: 1e9 };
+        const left = gcSlice({ snapshot, statistics: new Statistics() }, { safePoint, ...whole });
+        close();
+        assert.equal(left.deletes, [], `round ${round}, safe point ${safePoint}`);
+      }
+    });
+  }
+});
+
+test("a region is not read again until it is written or one of its versions is due", () =>
+  withStore(async ({ engine, metrics, regions, worker }) => {
+    const txn = new MvccTxn(0n);
+    const put = { type: WRITE_TYPE.put, startTs: 1n, shortValue: utf8("v") };
+    txn.putWrite(keyFromRaw(utf8("k03000")), 50n, newWrite(put));
+    txn.putWrite(keyFromRaw(utf8("short-lived")), 10n, newWrite({ expiresTs: 70n, ...put }));
+    await write(engine, [...puts(5000, [10n]), ...txn.modifies]);
+    const peer = regions.add(1, EMPTY_BYTES, EMPTY_BYTES);
+    const pass = async (safePoint: bigint): Promise<[hasRead: boolean, entries: number]> => {
+      const before = metrics.scanned.write.seek;
+      await worker.collect(safePoint);
+      return [metrics.scanned.write.seek > before, countOf(engine, "write")];
+    };
+    assert.equal(await pass(20n), [true, 5002]);
+    assert.is(metrics.slices, 0);
+    assert.equal(await pass(49n), [false, 5002]);
+    assert.equal(await pass(50n), [true, 5001]);
+    assert.equal(await pass(51n), [true, 5001]);
+    assert.equal(await pass(69n), [false, 5001]);
+    assert.equal(await pass(70n), [true, 5000]);
+    assert.equal(await pass(71n), [true, 5000]);
+    assert.equal(await pass(1000n), [false, 5000]);
+    await write(engine, puts(1, [1005n]));
+    peer.applied++;
+    assert.equal(await pass(1010n), [true, 5000]);
+  }));
+
+test("a pass gets past a key with more versions than it skims at once", () =>
+  withStore(async (store) => {
+    const newer = Array.from({ length: 3000 }, (_, i) => BigInt(100 + i));
+    await write(store.engine, [...puts(1, newer), ...puts(2, [10n, 20n])]);
+    store.regions.add(1, EMPTY_BYTES, EMPTY_BYTES);
+    await store.worker.collect(20n);
+    assert.is(countOf(store.engine, "write"), 3002);
   }));
 
 test("a follower collects too; a region whose data is being replaced is left alone", () =>
