@@ -27,7 +27,7 @@ export interface RawPointReader {
 
 /** `[lower, upper)` in region keys, empty upper = end of the region. */
 export interface RawReader extends RawPointReader {
-  /** `fillCache` false: a pass over all data, which must not displace what clients read. */
+  /** `fillCache`: a client's get or scan. Passes over all data must not displace what those read. */
   cursor(
     cf: CfName,
     lower: Uint8Array,
@@ -46,7 +46,7 @@ function newestVersion(
   // No other key starts with a whole encoded key, so these bounds hold its versions only.
   const upper = new Uint8Array(encodedKey.length + 9).fill(0xff);
   upper.set(encodedKey);
-  const cursor = reader.cursor(cf, encodedKey, upper, false);
+  const cursor = reader.cursor(cf, encodedKey, upper, false, true);
   try {
     if (!cursor.seekToFirst()) return undefined;
     const { keys, values } = cursor.take(1, 1);

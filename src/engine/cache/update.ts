@@ -3,7 +3,7 @@
  * changes gets the number of the write as its stamp, so no reader trusts that key until the write
  * has ended. Hot path.
  */
-import { assert, compareBytes, type KeyRange } from "../../base/index.js";
+import { assert, compareBytes, equalBytes, type KeyRange } from "../../base/index.js";
 import { CF_PREFIX } from "../cf.js";
 import type { RecordVisitor } from "../write_batch.js";
 import type { RangeCacheLimits } from "./limits.js";
@@ -48,6 +48,11 @@ export class PageUpdate implements RecordVisitor {
     if (only !== undefined && compareBytes(start, only.start) < 0) start = only.start;
     if (only !== undefined && compareBytes(end, only.end) > 0) end = only.end;
     if (compareBytes(start, end) >= 0) return;
+    // A range that is deleted in slices ends up as one page.
+    const previous = pages.below(start);
+    if (only === undefined && previous?.count === 0 && equalBytes(previous.end, start)) {
+      start = previous.start;
+    }
     const old = pages.overlapping(start, end);
     if (old.length === 0 && start[0] === CF_PREFIX.raft) return;
     const [first, last] = [old[0], old.at(-1)];

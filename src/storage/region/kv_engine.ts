@@ -150,7 +150,7 @@ export class BoundedSnapshot implements RegionSnapshot {
     lower: Uint8Array,
     upper: Uint8Array,
     keysOnly: boolean,
-    fillCache = true,
+    fillCache = false,
   ): RawCursor {
     return new RegionCursor(this.iterate(cf, lower, upper, { keysOnly, fillCache }));
   }

@@ -180,6 +180,31 @@ test("a snapshot taken while a write is under way shows one state in all directi
   await engine.close();
 });
 
+test("a snapshot taken during a write and first read after later ones shows none of those", async () => {
+  const engine = await open();
+  const put = (value: number): Promise<void> => {
+    const batch = engine.newWriteBatch();
+    batch.put("default", key(0), Uint8Array.of(value));
+    return engine.write(batch, { sync: false });
+  };
+  await put(1);
+  const writes = [put(2), put(3)];
+  const [early, late] = [engine.snapshot(), engine.snapshot()];
+  await Promise.all(writes);
+  const running = put(4);
+  const first = engine.snapshot();
+  const seenFirst = first.get("default", key(0));
+  // The main thread learns of the write's end only in a later turn.
+  while (engine.get("default", key(0))?.[0] !== 4);
+  const second = engine.snapshot();
+  assert.equal(second.get("default", key(0)), Uint8Array.of(4));
+  await running;
+  assert.equal(first.get("default", key(0)), seenFirst);
+  for (const snapshot of [early, late]) assert.ok((snapshot.get("default", key(0))?.[0] ?? 3) < 3);
+  for (const snapshot of [early, late, first, second]) snapshot.close();
+  await engine.close();
+});
+
 test("a large range delete goes in chunks; an older snapshot keeps the range", async () => {
   const engine = await open();
   const keys = 20_000;
