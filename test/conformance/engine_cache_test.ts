@@ -5,9 +5,10 @@
  * @variants RUTILE_ENGINE=memory,librocksdb,rocksdb
  * @seconds 8
  */
-import { test } from "uvu";
+import { type Test, test } from "uvu";
 import { MIB } from "../../src/base/index.js";
-import { rangeCacheLimits } from "../../src/engine/index.js";
+import type { RangeCacheLimits } from "../../src/engine/cache/limits.js";
+import { type EngineBinding, rangeCacheLimits } from "../../src/engine/index.js";
 import { CachedEngine } from "../support/engine/cached_engine.js";
 import {
   bindingOfEnvironment,
@@ -22,15 +23,21 @@ const TINY = { capacityBytes: 24 * 1024, pageBytes: 256, missesPerLoad: 2 };
 /** Each load is several calls of the engine, so on disk there are fewer. */
 const SMALL = { capacityBytes: 64 * 1024, pageBytes: 2048, missesPerLoad: 32 };
 
-const binding = bindingOfEnvironment();
-if (binding === "memory") {
-  for (const [name, limits] of Object.entries({ tiny: TINY, usual: rangeCacheLimits(8 * MIB) })) {
-    const harness = memoryHarness((engine) => new CachedEngine(engine, limits));
-    engineSuite(`${name} range cache`, harness).run();
-  }
-} else if (bindingPresent(binding)) {
-  engineSuite(`${binding} behind a small range cache`, diskHarness(binding, SMALL)).run();
-} else {
-  test.skip("engine conformance: the library is missing", () => {});
-  test.run();
+function inMemory(name: string, limits: RangeCacheLimits): Test {
+  return engineSuite(
+    name,
+    memoryHarness((engine) => new CachedEngine(engine, limits)),
+  );
 }
+
+function suiteOf(binding: EngineBinding): Test {
+  if (binding === "memory") return inMemory("a tiny range cache", TINY);
+  return engineSuite(`${binding} behind a small range cache`, diskHarness(binding, SMALL));
+}
+
+const binding = bindingOfEnvironment();
+if (binding === "memory") inMemory("the usual range cache", rangeCacheLimits(8 * MIB)).run();
+const isPresent = bindingPresent(binding);
+if (!isPresent) test.skip("engine conformance: the library is missing", () => {});
+const cases = isPresent ? suiteOf(binding) : test;
+cases.run();

@@ -6,12 +6,12 @@
 import { ARENA_NOT_FOUND, ARENA_ROW_BYTES, checkArenaGet } from "../arena_get.js";
 import { ARENA_ENTRY_BYTES, checkArenaSeek } from "../arena_take.js";
 import type { ArenaGet, ArenaGetResult, ArenaSeek, ArenaTakeResult } from "../types.js";
-import type { Page } from "./page.js";
+import type { CachePage } from "./page.js";
 import type { Outcome, Walk } from "./walk.js";
 
 /** Looks keys up. After "found", `page` and `slot` are the entry. */
 export interface Finder {
-  readonly page: Page | undefined;
+  readonly page: CachePage | undefined;
   readonly slot: number;
   find(bytes: Uint8Array, at: number, end: number): Outcome;
 }
@@ -37,7 +37,7 @@ class Answers {
       const end = at + this.view.getUint32(keyTable + item * ARENA_ROW_BYTES + 4, true);
       const outcome = finder.find(memory, at, end);
       if (outcome === "found") {
-        const page = finder.page as Page;
+        const page = finder.page as CachePage;
         const keyAt = page.keyAt(finder.slot);
         const valueAt = keyAt + page.keyLength(finder.slot);
         this.sources.push(page.bytes);

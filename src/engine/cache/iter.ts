@@ -17,7 +17,7 @@ import type {
 } from "../types.js";
 import { seekTable } from "./arena.js";
 import { seekBelow } from "./load.js";
-import type { Page } from "./page.js";
+import type { CachePage } from "./page.js";
 import type { CacheReader } from "./reader.js";
 import { type Outcome, Walk } from "./walk.js";
 
@@ -222,7 +222,7 @@ export class CachedIter implements Iter {
   private settle(outcome: Outcome, reverse: boolean): boolean {
     const { walk } = this;
     if (outcome === "found") {
-      const page = walk.page as Page;
+      const page = walk.page as CachePage;
       this.position = "page";
       this.bytes = page.bytes;
       this.keyAt = page.keyAt(walk.slot);

@@ -3,7 +3,7 @@ import { compareBytes, type KeyRange, nextKey } from "../../base/index.js";
 import { ARENA_ENTRY_BYTES } from "../arena_take.js";
 import { CF_PREFIX, cfKey } from "../cf.js";
 import type { CfName, Iter, Snapshot } from "../types.js";
-import { NEVER_KNOWN, Page } from "./page.js";
+import { CachePage, NEVER_KNOWN } from "./page.js";
 
 /** A page has at most one entry for this many of its usual bytes. */
 const ENTRY_BYTES_MIN = 64;
@@ -53,7 +53,7 @@ export class PageLoader {
    * Returns the page. It also reaches back from the key, because the next read of a key with versions
    * seeks a newer timestamp, which sorts earlier. Throws what the engine's iterator throws.
    */
-  load({ cf, gap, key, reverse, skipMax, source, state }: LoadRequest): Page {
+  load({ cf, gap, key, reverse, skipMax, source, state }: LoadRequest): CachePage {
     const lower = gap.start.subarray(1);
     // The end of the CF is the next prefix byte alone, which leaves the empty key: no bound.
     const upper = gap.end.subarray(1);
@@ -96,12 +96,12 @@ export class PageLoader {
     return { ...none, large: next, bound: reverse ? next : nextKey(next) };
   }
 
-  private build(below: Side, above: Side, state: number): Page {
+  private build(below: Side, above: Side, state: number): CachePage {
     const { memory, words } = this;
     const slots = (side: Side): number => (side.large === undefined ? side.count : 1);
     const bytes = (side: Side): number => side.large?.length ?? side.bytesEnd - side.bytesAt;
     const [slotsMax, bytesMax] = [slots(below) + slots(above), bytes(below) + bytes(above)];
-    const page = new Page(below.bound, above.bound, state, slotsMax, bytesMax);
+    const page = new CachePage(below.bound, above.bound, state, slotsMax, bytesMax);
     appendLarge(page, below);
     for (let item = below.count - 1; item >= 0; item--) {
       const row = below.rows + 4 * item;
@@ -121,16 +121,20 @@ export class PageLoader {
   }
 }
 
-function appendLarge(page: Page, { large }: Side): void {
+function appendLarge(page: CachePage, { large }: Side): void {
   if (large === undefined) return;
   page.appendSlot(0, large.length, 0, NEVER_KNOWN);
   page.appendBytes(large, 0, large.length);
 }
 
 /** Returns a page that holds one key alone, whose value is `value` in `state`. */
-export function pageOfKey(key: Uint8Array, value: Uint8Array | undefined, state: number): Page {
-  if (value === undefined) return new Page(key, nextKey(key), state, 0, 0);
-  const page = new Page(key, nextKey(key), state, 1, key.length + value.length);
+export function pageOfKey(
+  key: Uint8Array,
+  value: Uint8Array | undefined,
+  state: number,
+): CachePage {
+  if (value === undefined) return new CachePage(key, nextKey(key), state, 0, 0);
+  const page = new CachePage(key, nextKey(key), state, 1, key.length + value.length);
   page.appendSlot(0, key.length, value.length, state);
   page.appendBytes(key, 0, key.length);
   page.appendBytes(value, 0, value.length);

@@ -44,7 +44,7 @@ export function compareParts(
   return longer === 0 ? 0 : longer < 0 ? -common - 1 : common + 1;
 }
 
-export class Page {
+export class CachePage {
   readonly bytes: Uint8Array;
   private readonly slots: Uint32Array;
   private readonly stamps: Float64Array;
@@ -183,7 +183,7 @@ export class Page {
    * of `extraBytes`. It leaves out the keys that were deleted up to write `ended`, and therefore
    * does not serve the readers that are older than those deletes.
    */
-  part(start: Uint8Array, end: Uint8Array, ended: number, extraBytes: number): Page {
+  part(start: Uint8Array, end: Uint8Array, ended: number, extraBytes: number): CachePage {
     const kept: number[] = [];
     let { since } = this;
     let bytes = 0;
@@ -196,7 +196,13 @@ export class Page {
         bytes += this.entryBytes(slot);
       }
     }
-    const page = new Page(start, end, since, withRoom(kept.length, 1), withRoom(bytes, extraBytes));
+    const page = new CachePage(
+      start,
+      end,
+      since,
+      withRoom(kept.length, 1),
+      withRoom(bytes, extraBytes),
+    );
     page.heat = this.heat;
     page.unreadBytes = this.unreadBytes;
     let runAt = 0;

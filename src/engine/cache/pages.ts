@@ -3,10 +3,10 @@
  * overlap. Hot path.
  */
 import { assert, compareBytes, type KeyRange } from "../../base/index.js";
-import { compareParts, type Page } from "./page.js";
+import { type CachePage, compareParts } from "./page.js";
 
 export class Pages {
-  private readonly sorted: Page[] = [];
+  private readonly sorted: CachePage[] = [];
   /** The place where the search for a page to evict goes on. */
   private hand = 0;
   sizeBytes = 0;
@@ -17,7 +17,7 @@ export class Pages {
   }
 
   /** Returns the page whose range holds the key `source[at, end)`. */
-  holding(source: Uint8Array, at: number, end: number): Page | undefined {
+  holding(source: Uint8Array, at: number, end: number): CachePage | undefined {
     const page = this.sorted[this.firstEndingAfter(source, at, end)];
     if (page === undefined) return undefined;
     const { start } = page;
@@ -25,7 +25,7 @@ export class Pages {
   }
 
   /** Returns the page whose range holds the keys directly below `key`. */
-  below(key: Uint8Array): Page | undefined {
+  below(key: Uint8Array): CachePage | undefined {
     const index = this.firstEndingAfter(key, 0, key.length);
     const page = this.sorted[index];
     if (page !== undefined && compareBytes(page.start, key) < 0) return page;
@@ -48,10 +48,10 @@ export class Pages {
   }
 
   /** Returns the pages that overlap `[start, end)`. */
-  overlapping(start: Uint8Array, end: Uint8Array): Page[] {
-    const found: Page[] = [];
+  overlapping(start: Uint8Array, end: Uint8Array): CachePage[] {
+    const found: CachePage[] = [];
     for (let index = this.firstEndingAfter(start, 0, start.length); index < this.count; index++) {
-      const page = this.sorted[index] as Page;
+      const page = this.sorted[index] as CachePage;
       if (compareBytes(page.start, end) >= 0) break;
       found.push(page);
     }
@@ -59,9 +59,9 @@ export class Pages {
   }
 
   /** Replaces `old`, which are neighbours, by `fresh`, which are in order. One may be empty. */
-  replace(old: readonly Page[], fresh: readonly Page[]): void {
+  replace(old: readonly CachePage[], fresh: readonly CachePage[]): void {
     const { sorted } = this;
-    const { start } = (old[0] ?? fresh[0]) as Page;
+    const { start } = (old[0] ?? fresh[0]) as CachePage;
     const index = this.firstEndingAfter(start, 0, start.length);
     assert(old.length === 0 || sorted[index] === old[0], "a page that is replaced is in the cache");
     sorted.splice(index, old.length, ...fresh);
@@ -69,7 +69,10 @@ export class Pages {
     for (const page of fresh) this.sizeBytes += page.sizeBytes;
     const last = Math.min(index + fresh.length, sorted.length - 1);
     for (let at = Math.max(index, 1); at <= last; at++) {
-      const order = compareBytes((sorted[at - 1] as Page).end, (sorted[at] as Page).start);
+      const order = compareBytes(
+        (sorted[at - 1] as CachePage).end,
+        (sorted[at] as CachePage).start,
+      );
       assert(order <= 0, "pages do not overlap");
     }
   }
@@ -79,7 +82,7 @@ export class Pages {
     const { sorted } = this;
     while (this.sizeBytes > bytesMax) {
       if (this.hand >= sorted.length) this.hand = 0;
-      const page = sorted[this.hand] as Page;
+      const page = sorted[this.hand] as CachePage;
       if (page.heat > 0) {
         page.heat--;
         this.hand++;
@@ -100,12 +103,12 @@ export class Pages {
     const { sorted } = this;
     let low = 0;
     let high = sorted.length;
-    // As in Page.search.
+    // As in CachePage.search.
     let sameBelow = 0;
     let sameAbove = 0;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const bound = (sorted[middle] as Page).end;
+      const bound = (sorted[middle] as CachePage).end;
       const same = Math.min(sameBelow, sameAbove);
       const order = compareParts(bound, 0, bound.length, source, at, end, same);
       if (order === 0) return middle + 1;

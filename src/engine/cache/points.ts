@@ -2,12 +2,12 @@
 import { CF_PREFIX, cfKey } from "../cf.js";
 import type { ArenaGet, ArenaGetResult, CfName, PointReads } from "../types.js";
 import { type Finder, getTable } from "./arena.js";
-import { DELETED, type Page } from "./page.js";
+import { type CachePage, DELETED } from "./page.js";
 import type { CacheReader } from "./reader.js";
 import type { Outcome } from "./walk.js";
 
 export class CachedPoints implements PointReads, Finder {
-  page: Page | undefined;
+  page: CachePage | undefined;
   slot = 0;
 
   constructor(
@@ -61,7 +61,7 @@ export class CachedPoints implements PointReads, Finder {
   }
 
   private value(): Uint8Array {
-    const page = this.page as Page;
+    const page = this.page as CachePage;
     const at = page.keyAt(this.slot) + page.keyLength(this.slot);
     return page.bytes.slice(at, at + page.valueLength(this.slot));
   }

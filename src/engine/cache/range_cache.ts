@@ -10,7 +10,7 @@ import { visitRecords } from "../write_batch.js";
 import type { WritePort } from "../write_queue.js";
 import { type RangeCacheLimits, rangeCacheLimits } from "./limits.js";
 import { PageLoader } from "./load.js";
-import type { Page } from "./page.js";
+import type { CachePage } from "./page.js";
 import { Pages } from "./pages.js";
 import { CachedPoints } from "./points.js";
 import { CacheReader, type ReaderHost } from "./reader.js";
@@ -110,7 +110,7 @@ export class RangeCache implements ReaderHost {
     return true;
   }
 
-  add(page: Page): void {
+  add(page: CachePage): void {
     assert(page.since === this.ended, "a page is loaded from the newest state");
     // Room is made first, so that the reader finds the page that it has loaded.
     const room = this.limits.capacityBytes - page.sizeBytes;

@@ -7,7 +7,7 @@ import { cfKey, cfOfPrefix, cfUpperBound } from "../cf.js";
 import type { CfName, Snapshot } from "../types.js";
 import type { RangeCacheLimits } from "./limits.js";
 import { type LoadRequest, type PageLoader, pageOfKey } from "./load.js";
-import type { Page } from "./page.js";
+import type { CachePage } from "./page.js";
 import type { Pages } from "./pages.js";
 
 /** What readers need of the cache. */
@@ -24,7 +24,7 @@ export interface ReaderHost {
   /** Returns whether a reader of `state` may load a page now, and charges for it. */
   beginLoad(state: number): boolean;
   /** Adds a page that was loaded in this turn, where there is none. */
-  add(page: Page): void;
+  add(page: CachePage): void;
 }
 
 /** Whether a miss may load a page: never, at a place that was sought, or as a scan goes on. */
@@ -59,7 +59,7 @@ export class CacheReader {
     end: number,
     loading: Loading,
     bounds?: KeyRange,
-  ): Page | undefined {
+  ): CachePage | undefined {
     const { pages } = this.host;
     const page = pages.holding(bytes, at, end);
     if (page !== undefined) return this.use(page, loading);
@@ -69,7 +69,7 @@ export class CacheReader {
   }
 
   /** Returns the page that holds the keys directly below `key` and serves this state. */
-  below(key: Uint8Array, loading: Loading, bounds: KeyRange): Page | undefined {
+  below(key: Uint8Array, loading: Loading, bounds: KeyRange): CachePage | undefined {
     const { pages } = this.host;
     const page = pages.below(key);
     if (page !== undefined) return this.use(page, loading);
@@ -84,7 +84,7 @@ export class CacheReader {
     if (loading !== "never" && this.source !== undefined) this.host.earn(1);
   }
 
-  private use(page: Page | undefined, loading: Loading): Page | undefined {
+  private use(page: CachePage | undefined, loading: Loading): CachePage | undefined {
     if (page === undefined || page.since > this.state) return undefined;
     if (loading !== "never") {
       if (page.heat < HEAT_MAX) page.heat++;
@@ -127,7 +127,7 @@ export class CacheReader {
     if (page !== undefined) host.add(page);
   }
 
-  private tryLoad(request: LoadRequest): Page | undefined {
+  private tryLoad(request: LoadRequest): CachePage | undefined {
     try {
       return this.host.loader.load(request);
     } catch {

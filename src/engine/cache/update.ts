@@ -7,7 +7,7 @@ import { assert, compareBytes, equalBytes, type KeyRange } from "../../base/inde
 import { CF_PREFIX } from "../cf.js";
 import type { RecordVisitor } from "../write_batch.js";
 import type { RangeCacheLimits } from "./limits.js";
-import { compareParts, DELETED, NEVER_KNOWN, Page, SLOT_BYTES } from "./page.js";
+import { CachePage, compareParts, DELETED, NEVER_KNOWN, SLOT_BYTES } from "./page.js";
 import type { Pages } from "./pages.js";
 
 /** A page is dropped when this many times the usual size of a page is written without a read. */
@@ -56,7 +56,7 @@ export class PageUpdate implements RecordVisitor {
     const old = pages.overlapping(start, end);
     if (old.length === 0 && start[0] === CF_PREFIX.raft) return;
     const [first, last] = [old[0], old.at(-1)];
-    const fresh = [new Page(start, end, stamp, 0, 0)];
+    const fresh = [new CachePage(start, end, stamp, 0, 0)];
     if (first !== undefined && compareBytes(first.start, start) < 0) {
       fresh.unshift(first.part(first.start, start, stamp - 1, 0));
     }
@@ -86,10 +86,10 @@ export class PageUpdate implements RecordVisitor {
   }
 
   /** Returns the pages that replace a full one: none, a larger one, or its halves. */
-  private successorsOf(page: Page, extraBytes: number): Page[] {
+  private successorsOf(page: CachePage, extraBytes: number): CachePage[] {
     const { pageBytes } = this.limits;
     if (page.unreadBytes > UNREAD_PAGES_MAX * pageBytes) return [];
-    const part = (start: Uint8Array, end: Uint8Array): Page =>
+    const part = (start: Uint8Array, end: Uint8Array): CachePage =>
       page.part(start, end, this.stamp - 1, extraBytes);
     if (page.count < 2 || page.liveBytes() < SPLIT_PAGES * pageBytes) {
       return [part(page.start, page.end)];

@@ -3,7 +3,7 @@
  * not know that state: at a range without a page, or at a key that was changed later. Hot path.
  */
 import { compareBytes, EMPTY_BYTES, type KeyRange, nextKey } from "../../base/index.js";
-import { compareParts, DELETED, type Page } from "./page.js";
+import { type CachePage, compareParts, DELETED } from "./page.js";
 import type { CacheReader, Loading } from "./reader.js";
 
 /** The walk is at an entry; no entry follows within the bounds; or only the engine can tell. */
@@ -11,7 +11,7 @@ export type Outcome = "found" | "end" | "unknown";
 
 export class Walk {
   /** After "found": the entry. */
-  page: Page | undefined;
+  page: CachePage | undefined;
   slot = 0;
   /**
    * After "unknown": no entry lies between the place where the walk began and this key. Forward the
@@ -73,7 +73,7 @@ export class Walk {
   /** Goes to the next entry. The last move went forward, and no write has started since. */
   next(): Outcome {
     const { bounds, reader } = this;
-    for (let page = this.page as Page; ; ) {
+    for (let page = this.page as CachePage; ; ) {
       for (let slot = this.slot + 1; slot < this.limit; slot++) {
         if (page.stamp(slot) > reader.state) return this.unknown(page.key(slot));
         if (page.valueLength(slot) === DELETED) continue;
@@ -93,7 +93,7 @@ export class Walk {
   /** Goes to the previous entry. The last move went in reverse, and no write has started since. */
   previous(): Outcome {
     const { bounds, reader } = this;
-    for (let page = this.page as Page; ; ) {
+    for (let page = this.page as CachePage; ; ) {
       for (let slot = this.slot - 1; slot > this.limit; slot--) {
         if (page.stamp(slot) > reader.state) return this.unknown(nextKey(page.key(slot)));
         if (page.valueLength(slot) === DELETED) continue;
@@ -115,7 +115,7 @@ export class Walk {
     else this.reader.host.hits++;
   }
 
-  private enter(page: Page, slotBehind: number, reverse: boolean): void {
+  private enter(page: CachePage, slotBehind: number, reverse: boolean): void {
     const { start, end } = this.bounds;
     this.page = page;
     this.slot = slotBehind;

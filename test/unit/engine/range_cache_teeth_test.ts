@@ -66,7 +66,8 @@ if (isMainThread) {
       assert.match(String(found), /differs: the cache shows/);
     });
   }
-  test.run();
 } else {
   parentPort?.postMessage(await search(workerData as Bug));
 }
+
+if (isMainThread) test.run();
