@@ -174,6 +174,13 @@ export const RAFTSTORE_FIELDS = {
     "1GiB",
     "As apply-reschedule-duration, in bytes written.",
   ),
+  "raftstore.max-apply-unpersisted-log-limit": int(
+    1024,
+    0,
+    COUNT_MAX,
+    "Most log entries that a Region with one replica applies together with their log write, instead " +
+      "of after it; 0 = none. Nothing is visible or acknowledged before it is on disk.",
+  ),
   "coprocessor.region-split-size": size("256MiB", "1B", "1TiB", "Size of the parts of a split."),
   "coprocessor.region-max-size": size(
     "384MiB",

@@ -17,6 +17,7 @@ export {
   addDataChanges,
   checkRepresentation,
   type DataChanges,
+  hasRangeDelete,
   mergeRepresentations,
   noDataChanges,
   representationCount,

@@ -165,7 +165,10 @@ export interface WriteBatch {
 }
 
 export interface WriteOptions {
-  /** Whether the returned promise waits for fdatasync of the write-ahead log. */
+  /**
+   * Whether the returned promise waits for fdatasync of the write-ahead log. No read sees such a batch
+   * before it is durable.
+   */
   readonly sync: boolean;
 }
 

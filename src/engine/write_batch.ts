@@ -147,6 +147,17 @@ export function visitRecords(representation: Uint8Array, visitor: RecordVisitor)
   reader.finish();
 }
 
+/** Returns whether a representation deletes a range, in any CF. */
+export function hasRangeDelete(representation: Uint8Array): boolean {
+  let isFound = false;
+  const ignore = (): void => {};
+  const deleteRange = (): void => {
+    isFound = true;
+  };
+  visitRecords(representation, { put: ignore, delete: ignore, deleteRange });
+  return isFound;
+}
+
 /** What batches do to the size of a region. */
 export interface DataChanges {
   /** Keys that they add or overwrite: versions in CF write, or raw entries. */

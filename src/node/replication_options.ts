@@ -40,6 +40,7 @@ function regionOptions(config: TikvConfig): Partial<ReplicationOptions> {
     maxLeaderMissingDurationMs: config["raftstore.max-leader-missing-duration"],
     maxPeerDownDurationMs: config["raftstore.max-peer-down-duration"],
     applyYieldWriteSizeBytes: config["raftstore.apply-yield-write-size"],
+    maxApplyUnpersistedLogLimit: config["raftstore.max-apply-unpersisted-log-limit"],
     concurrentSendSnapLimit: config["server.concurrent-send-snap-limit"],
     concurrentRecvSnapLimit: config["server.concurrent-recv-snap-limit"],
     snapIoMaxBytesPerSec: config["server.snap-io-max-bytes-per-sec"],

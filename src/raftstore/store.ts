@@ -4,6 +4,7 @@
  * (start.ts), data (storage/). Source: tikv src/server/raft_server.rs,
  * raftstore/store/fsm/store.rs.
  */
+
 import {
   assert,
   type Capability,
@@ -22,6 +23,7 @@ import { ApplySystem } from "./apply/fsm.js";
 import { ApplyMetrics, bindApplyMetrics } from "./apply/metrics.js";
 import { newRaftSystem, type RaftSystem } from "./fsm/raft.js";
 import { HibernatedPeers } from "./hibernate/hibernated_peers.js";
+import { JoiningPort } from "./log/joining_port.js";
 import { RoundWriter } from "./log/write_task.js";
 import type { PeerContext, StorageHooks } from "./peer/context.js";
 import { bindRaftMetrics, RaftMetrics } from "./peer/metrics.js";
@@ -113,6 +115,7 @@ export class Store implements RegionRouter {
   };
   private readonly peers = new StorePeers(this.router, this.storage);
   private readonly ticker: Ticker;
+  private readonly joiner: JoiningPort;
   private readonly apply: ApplySystem;
   private readonly reports: StoreReports;
   private readonly logGc: RaftLogGc;
@@ -146,6 +149,7 @@ export class Store implements RegionRouter {
       this.ctx.hibernated.tick(this.ctx.transport);
     });
     this.snapshots = this.newSnapshots();
+    this.joiner = new JoiningPort(port);
     this.apply = this.newApplySystem(runner);
     this.reports = this.newReports();
     this.logGc = new RaftLogGc(port, timers);
@@ -290,7 +294,7 @@ export class Store implements RegionRouter {
   }
 
   private newApplySystem(runner: Runner): ApplySystem {
-    const { clock, metrics, port } = this.deps;
+    const { clock, metrics } = this.deps;
     const { applyBatch: batch, applyYieldWriteSizeBytes } = this.options.replication;
     const applyMetrics = new ApplyMetrics();
     bindApplyMetrics(metrics, applyMetrics);
@@ -298,7 +302,7 @@ export class Store implements RegionRouter {
       { batch, yieldWriteSizeBytes: applyYieldWriteSizeBytes },
       {
         storeId: this.storeId,
-        port,
+        port: this.joiner,
         creates: this.meta.creates,
         catchUps: this.meta.catchUps,
         isBeforeMerge: (region) => this.meta.isBeforeMerge(region),
@@ -376,7 +380,8 @@ export class Store implements RegionRouter {
       hibernated: new HibernatedPeers(this.options.replication, notify),
       router,
       transport: transport({ storeId, clusterId, events: router, snapshots }),
-      writer: new RoundWriter({ port, clock, kernels, notify, resume }),
+      writer: new RoundWriter({ port: this.joiner, clock, kernels, notify, resume }),
+      joiner: this.joiner,
       apply: this.apply,
       snapshots,
       logGc: this.logGc,

@@ -317,7 +317,7 @@ export class ApplySystem {
     notify(source.id, { kind: "catchUp" });
   }
 
-  /** Runs one poll round; for tests and simulators. */
+  /** Runs one poll round now, without waiting for the runner. */
   poll(): boolean {
     return this.system.poll();
   }

@@ -2,7 +2,8 @@
  * Submits the writes of both lanes' apply rounds to the engine. After each write it answers
  * proposals, then sends results to the peers, then runs the callbacks that wait for it. The writes
  * are not synced: after a crash the synced raft log replays what was lost, and the applied index is
- * in the same batch as its data.
+ * in the same batch as its data. A write may end up in one batch with the log of its entries
+ * (raftstore/fsm/apply_ahead.ts); in any case they are durable when it has ended.
  *
  * Bounded: above APPLY_PENDING_BYTES_MAX, delegates stop applying entries until writes are done.
  */

@@ -41,15 +41,24 @@ export function onApplied(peer: Peer, ctx: PeerContext, result: ApplyRes): void 
   }
   const { appliedIndex } = result.applyState;
   peer.storage.onApplied(result.applyState, result.appliedTerm);
-  peer.rawNode.onApplied(appliedIndex);
+  advanceApplied(peer);
   peer.barrier.onApplied(appliedIndex);
   peer.split.onApplied(result);
-  peer.storage.log.trimCache(cacheLimit(peer, appliedIndex));
   renewFirstLease(peer);
   retryTakeover(peer);
   answerReads(peer);
   endIfCaughtUp(peer, ctx);
   if (peer.lifecycle.isMarked && peer.isCaughtUp) startDestroy(peer, ctx);
+}
+
+/**
+ * Tells Raft how far the peer has applied, and drops the cached entries that nobody needs any more.
+ * What was applied ahead counts only once Raft has handed it out, for which it reads the cache.
+ */
+export function advanceApplied(peer: Peer): void {
+  const index = Math.min(peer.applied, peer.ready.lastCommittedIndex);
+  peer.rawNode.onApplied(index);
+  peer.storage.log.trimCache(cacheLimit(peer, index));
 }
 
 /**

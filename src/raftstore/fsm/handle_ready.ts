@@ -4,6 +4,7 @@
  * is described in log/ready.ts and raft/raw_node.ts.
  * Source: tikv raftstore/store/peer.rs handle_raft_ready_append, on_persist_ready.
  */
+
 import { assert } from "../../base/index.js";
 import { type Entry, type Ready, Role } from "../../raft/index.js";
 import { hasContext, PROPOSAL_CONTEXT } from "../log/cmd_codec.js";
@@ -14,7 +15,9 @@ import type { PeerContext } from "../peer/context.js";
 import type { Peer } from "../peer/peer.js";
 import { dropReads } from "../peer/reads.js";
 import { sendMessages } from "../peer/send.js";
-import type { Proposal } from "../types/messages.js";
+import type { ApplyTask, Proposal } from "../types/messages.js";
+import { advanceApplied } from "./applied.js";
+import { entriesAhead } from "./apply_ahead.js";
 
 /** Handles all Readies of a peer, or leaves them to Raft while too many writes are under way. */
 export function handleReady(peer: Peer, ctx: PeerContext): void {
@@ -27,6 +30,7 @@ export function handleReady(peer: Peer, ctx: PeerContext): void {
     }
     handleOne(peer, ctx, rawNode.ready());
   }
+  if (peer.isActive) applyAhead(peer, ctx);
   renewLease(peer);
   const changed = peer.publish();
   if (peer.noteServing() || changed) ctx.peers.onViewChanged(peer);
@@ -83,9 +87,32 @@ function persist(peer: Peer, ctx: PeerContext, ready: Ready): void {
   ctx.writer.addReady(row, peer.incarnation, part.number);
 }
 
-/** Hands committed entries to the delegate, with the proposals whose outcome they decide. */
-function applyCommitted(peer: Peer, ctx: PeerContext, entries: readonly Entry[]): void {
-  const last = entries[entries.length - 1] as Entry;
+/** Hands committed entries to the delegate, unless it has got them ahead. */
+function applyCommitted(peer: Peer, ctx: PeerContext, committed: readonly Entry[]): void {
+  ctx.metrics.ready.commit++;
+  const entries = peer.ready.onCommitted(committed);
+  if (entries.length < committed.length) advanceApplied(peer);
+  if (entries.length === 0) return;
+  const task = taskOf(peer, entries);
+  notifyCommitted(task.proposals, entries);
+  ctx.apply.send(peer.regionId, { kind: "apply", task });
+}
+
+/**
+ * Hands entries to the delegate that are not durable yet, if it may have any. Their proposals get no
+ * `onCommitted`, which would acknowledge them.
+ */
+function applyAhead(peer: Peer, ctx: PeerContext): void {
+  const entries = entriesAhead(peer, ctx);
+  if (entries.length === 0) return;
+  ctx.metrics.appliedAhead += entries.length;
+  ctx.apply.send(peer.regionId, { kind: "apply", task: taskOf(peer, entries) });
+  ctx.joiner.request();
+}
+
+/** Returns the task that applies the next entries, with the proposals whose outcome they decide. */
+function taskOf(peer: Peer, entries: readonly Entry[]): ApplyTask {
+  const { index, term } = entries[entries.length - 1] as Entry;
   assert(
     peer.snapshot.incoming === undefined,
     "no entry is applied while a snapshot replaces the data",
@@ -94,17 +121,8 @@ function applyCommitted(peer: Peer, ctx: PeerContext, entries: readonly Entry[])
     peer.ready.onHandedOut(entry);
     if (hasContext(entry, PROPOSAL_CONTEXT.PrepareMerge)) peer.merge.preparedIndex = entry.index;
   }
-  ctx.metrics.ready.commit++;
-  const proposals = peer.proposals.takeUpTo(last.term, last.index);
-  notifyCommitted(proposals, entries);
-  const task = {
-    regionId: peer.regionId,
-    entries,
-    proposals,
-    commitIndex: last.index,
-    commitTerm: last.term,
-  };
-  ctx.apply.send(peer.regionId, { kind: "apply", task });
+  const proposals = peer.proposals.takeUpTo(term, index);
+  return { regionId: peer.regionId, entries, proposals, commitIndex: index, commitTerm: term };
 }
 
 /**

@@ -47,7 +47,16 @@ class RaftPoller implements PollHandler<PeerFsm, PeerMsg, StoreFsm, StoreMsg> {
   }
 
   end(): void {
-    this.ctx.writer.submit();
+    const { apply, joiner, writer } = this.ctx;
+    if (!joiner.isRequested) {
+      writer.submit();
+      return;
+    }
+    // Entries are applied ahead: their effects follow the log in the same batch.
+    joiner.join(() => {
+      writer.submit();
+      apply.poll();
+    });
   }
 
   pause(): void {}

@@ -7,7 +7,14 @@
  *   apply `committed`                       at once: durable here by an earlier Ready
  */
 import { assert } from "../../base/index.js";
-import type { Entry, HardState, Message, Ready, Snapshot } from "../../raft/index.js";
+import {
+  type Entry,
+  EntryType,
+  type HardState,
+  type Message,
+  type Ready,
+  type Snapshot,
+} from "../../raft/index.js";
 import { hasContext, PROPOSAL_CONTEXT } from "./cmd_codec.js";
 
 /** The part of a Ready that must be written. */
@@ -61,11 +68,15 @@ export class ReadyProgress {
   /** Readies that are not durable yet. */
   readonly unpersisted: UnpersistedReady[] = [];
   private _splitIndex = 0;
+  private _confChangeIndex = 0;
+  private _lastCommittedIndex: number;
 
   constructor(
     private _hardState: HardState,
     private _lastApplyingIndex: number,
-  ) {}
+  ) {
+    this._lastCommittedIndex = _lastApplyingIndex;
+  }
 
   /** The hard state of the newest Ready that had one. */
   get hardState(): HardState {
@@ -77,6 +88,19 @@ export class ReadyProgress {
     return this._lastApplyingIndex;
   }
 
+  /**
+   * Index of the last entry that Raft has handed out as committed. It is below `lastApplyingIndex`
+   * while entries are applied ahead (fsm/apply_ahead.ts).
+   */
+  get lastCommittedIndex(): number {
+    return this._lastCommittedIndex;
+  }
+
+  /** Index of the newest change of members that was handed to the delegate. */
+  get confChangeIndex(): number {
+    return this._confChangeIndex;
+  }
+
   /** Index of the newest committed split; until it is applied, the lease must not be used. */
   get splitIndex(): number {
     return this._splitIndex;
@@ -86,15 +110,25 @@ export class ReadyProgress {
     if (hardState !== null) this._hardState = hardState;
   }
 
-  /** Notes a committed entry that goes to the delegate. */
+  /** Notes entries that Raft has committed; returns those that the delegate has not got yet. */
+  onCommitted(entries: readonly Entry[]): readonly Entry[] {
+    const known = this._lastApplyingIndex - this._lastCommittedIndex;
+    assert(entries[0]?.index === this._lastCommittedIndex + 1, "entries are committed in order");
+    this._lastCommittedIndex += entries.length;
+    return known === 0 ? entries : entries.slice(known);
+  }
+
+  /** Notes an entry that goes to the delegate. */
   onHandedOut(entry: Entry): void {
     assert(entry.index === this._lastApplyingIndex + 1, "entries are handed out in order");
     this._lastApplyingIndex = entry.index;
+    if (entry.type !== EntryType.Normal) this._confChangeIndex = entry.index;
     if (hasContext(entry, PROPOSAL_CONTEXT.Split)) this._splitIndex = entry.index;
   }
 
   /** The delegate starts again from a snapshot at `index`. */
   onSnapshotApplied(index: number): void {
     this._lastApplyingIndex = index;
+    this._lastCommittedIndex = index;
   }
 }

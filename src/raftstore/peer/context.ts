@@ -2,10 +2,12 @@
  * What the peers of a store share: its tables, routes to other peers, and the workers. Peers call
  * workers directly; a worker answers with a message to the peer. Built by raftstore/store.ts.
  */
+
 import type { Clock, Logger, Prng } from "../../base/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import type { Region } from "../../region/index.js";
 import type { ApplySystem } from "../apply/fsm.js";
+import type { JoiningPort } from "../log/joining_port.js";
 import type { RoundWriter } from "../log/write_task.js";
 import type { StoreMeta } from "../shared/meta.js";
 import type { RegionSnapshots } from "../snapshot/manager.js";
@@ -77,8 +79,10 @@ export interface PeerContext {
   readonly transport: Transport;
   /** Writes what the peers of a round persist. */
   readonly writer: RoundWriter;
+  /** The port of `writer` and of the delegates, whose writes it can join. */
+  readonly joiner: JoiningPort;
   /** The delegates, which apply committed entries. */
-  readonly apply: Pick<ApplySystem, "send">;
+  readonly apply: Pick<ApplySystem, "send" | "poll">;
   readonly snapshots: RegionSnapshots;
   readonly logGc: Pick<RaftLogGc, "gc" | "forget">;
   readonly splitCheck: Pick<SplitCheckWorker, "check" | "halve">;

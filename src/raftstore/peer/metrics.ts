@@ -54,6 +54,8 @@ export class RaftMetrics {
   readonly proposals = zeros(PROPOSAL_KINDS);
   /** By how many entries the slowest follower lags, observed at each log gc tick of a leader. */
   logLag: Histogram = NULL_METRICS.histogram(LOG_LAG);
+  /** Entries that went to the delegate before they were durable. */
+  appliedAhead = 0;
   readonly ready = { message: 0, commit: 0, append: 0, snapshot: 0, pendingRegion: 0 };
 }
 
@@ -86,7 +88,12 @@ export function bindRaftMetrics(
   const ready = labeled("tikv_raftstore_raft_ready_handled_total", "Parts of Readies handled.");
   const written = plain("tikv_raftstore_store_write_bytes_total", "Bytes of raft log writes.");
   const count = plain("tikv_raftstore_store_write_total", "Synced raft log writes, one a round.");
+  const ahead = plain(
+    "rutile_raftstore_applied_ahead_total",
+    "Entries of Regions with one replica that were applied without waiting for their log write.",
+  );
   registry.onCollect(() => {
+    ahead(counters.appliedAhead);
     for (const [type, label] of Object.entries(SENT_LABELS)) {
       sent(counters.sent[Number(type)] as number, { type: label });
     }

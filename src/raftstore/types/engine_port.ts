@@ -13,7 +13,8 @@ export interface EnginePort {
   /**
    * Submits a write batch representation, which is copied before the call returns. Writes take
    * effect in the order of the calls. `onDone` is called when the write is applied; with `sync`,
-   * when it and all earlier writes are durable. It is never called from inside `write`.
+   * when it and all earlier writes are durable. It is never called from inside `write`. No read sees
+   * a write with `sync` before it is durable.
    */
   write(representation: Uint8Array, sync: boolean, onDone: () => void): void;
 }

@@ -143,7 +143,10 @@ export interface CatchUp {
   readonly done: () => void;
 }
 
-/** Committed entries, durable here, with the proposals that belong to them. */
+/**
+ * Entries with the proposals that belong to them. They are committed and durable here, or will be
+ * both before any write of the delegate takes effect (raftstore/fsm/apply_ahead.ts).
+ */
 export interface ApplyTask {
   readonly regionId: number;
   readonly entries: readonly Entry[];

@@ -39,6 +39,8 @@ export interface ReplicationOptions {
   readonly maxLeaderMissingDurationMs: number;
   readonly maxPeerDownDurationMs: number;
   readonly applyYieldWriteSizeBytes: number;
+  /** Most entries that a region with one replica applies before they are durable; 0 = none. */
+  readonly maxApplyUnpersistedLogLimit: number;
   readonly concurrentSendSnapLimit: number;
   readonly concurrentRecvSnapLimit: number;
   /**
@@ -84,6 +86,7 @@ export const REPLICATION_DEFAULTS: ReplicationOptions = {
   maxLeaderMissingDurationMs: 7_200_000,
   maxPeerDownDurationMs: 600_000,
   applyYieldWriteSizeBytes: 32 * 1024,
+  maxApplyUnpersistedLogLimit: 1024,
   concurrentSendSnapLimit: 32,
   concurrentRecvSnapLimit: 32,
   snapIoMaxBytesPerSec: 100 * MIB,

@@ -14,6 +14,19 @@ export const APPLY_BUGS: readonly Bug[] = [
     ],
   },
   {
+    name: "joined_write_not_synced",
+    what: "the batch that holds both log entries and their effects is not synced",
+    file: "src/raftstore/log/joining_port.ts",
+    edits: [{ find: "joined.sync ||= sync;", replace: "joined.sync = sync;" }],
+  },
+  {
+    name: "applied_ahead_of_quorum",
+    what: "a leader that has followers applies its entries before they are committed",
+    file: "src/raftstore/fsm/apply_ahead.ts",
+    quiet: ["src/raftstore/log/ready.ts"],
+    edits: [{ find: "region.peers.length === 1", replace: "true" }],
+  },
+  {
     name: "stale_epoch_applied",
     what: "a write is applied although its epoch is stale: the key may belong to another region",
     file: "src/raftstore/apply/delegate.ts",

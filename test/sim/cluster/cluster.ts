@@ -241,7 +241,9 @@ export class SimStore implements FaultStore, StoreView {
       options.drawn !== undefined,
     );
     const { disk: weights, rangeCache } = options;
-    const engine = new SimEngine(disk, { host, prng, weights, rangeCache, onFatal });
+    const aheadMax = options.drawn?.settings["raftstore.max-apply-unpersisted-log-limit"] ?? 0;
+    const syncsFirst = aheadMax > 0;
+    const engine = new SimEngine(disk, { host, prng, weights, rangeCache, syncsFirst, onFatal });
     this.engine = engine;
     this.process = kind.start({
       number,

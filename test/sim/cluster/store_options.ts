@@ -53,6 +53,8 @@ export function replicationOptions(prng: Prng, isTiny: boolean): ReplicationOpti
     maxLeaderMissingDurationMs: 10_000,
     maxPeerDownDurationMs: 5_000,
     applyYieldWriteSizeBytes: isTiny ? 1 : 1_024,
+    // Drawn clusters apply ahead; the plain one has three replicas.
+    maxApplyUnpersistedLogLimit: 0,
     concurrentSendSnapLimit: isTiny ? 1 : 4,
     concurrentRecvSnapLimit: isTiny ? 1 : 4,
     storeBatch: batch,

@@ -68,6 +68,7 @@ const BATCHES: readonly Choice[] = [
   oneOf("raftstore.store-reschedule-duration", 1, 5_000),
   oneOf("raftstore.apply-reschedule-duration", 1, 5_000),
   oneOf("raftstore.apply-yield-write-size", 1, KIB, 32 * KIB),
+  oneOf("raftstore.max-apply-unpersisted-log-limit", 0, 1, 1024, 1024),
 ];
 
 const STORAGE: readonly Choice[] = [

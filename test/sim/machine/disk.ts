@@ -1,6 +1,6 @@
 /**
  * The disk of a store and its engine: production's memory engine and write queue on virtual time. A
- * write is visible before it is durable. A crash keeps a prefix of the batches since the last sync,
+ * write without sync is visible before it is durable. A crash keeps a prefix of the batches since the last sync,
  * including the one being written; each is whole or absent.
  *
  * Slow disk: writes and syncs take longer. Failing disk: the next sync fails, which is fatal for
@@ -117,6 +117,11 @@ export interface SimEngineDeps {
   readonly prng: Prng;
   readonly weights: DiskWeights;
   readonly rangeCache?: RangeCacheLimits | undefined;
+  /**
+   * Whether a synced write becomes visible only once it is durable, as in RocksDB. Only stores that
+   * apply ahead may rely on that, so all others get a disk that shows it sooner.
+   */
+  readonly syncsFirst?: boolean;
   readonly onFatal: (error: Error) => void;
 }
 
@@ -185,16 +190,18 @@ export class SimEngine extends QueuedEngine implements Engine {
     if (this.disk.isFull) throw new Error("no space left on device");
     this.disk.begin(representation);
     await this.wait(this.deps.weights.writeMeanUs);
-    this.disk.show();
-    if (sync) await this.nativeSync();
+    const showsLast = sync && this.deps.syncsFirst === true;
+    if (!showsLast) this.disk.show();
+    if (sync) await this.nativeSync(showsLast);
   }
 
-  private async nativeSync(): Promise<void> {
+  private async nativeSync(showsLast = false): Promise<void> {
     await this.wait(this.deps.weights.syncMeanUs);
     if (this.disk.failNextSync) {
       this.disk.failNextSync = false;
       throw new Error("fdatasync: input/output error");
     }
+    if (showsLast) this.disk.show();
     this.disk.syncAll();
   }
 

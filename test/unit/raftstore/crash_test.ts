@@ -31,8 +31,8 @@ async function restartFrom(batches: readonly Uint8Array[], kept: number): Promis
   return cluster;
 }
 
-test("a store alone: restart from every prefix of its batches", async () => {
-  const cluster = await RaftCluster.open({ stores: 1 });
+async function restartFromEveryPrefix(maxApplyUnpersistedLogLimit: number): Promise<void> {
+  const cluster = await RaftCluster.open({ stores: 1, options: { maxApplyUnpersistedLogLimit } });
   const [store] = cluster.stores as [TestStore];
   const batches = store.journal;
   let durable = batches.length;
@@ -58,7 +58,7 @@ test("a store alone: restart from every prefix of its batches", async () => {
   for (let i = 0; i < 6; i++) await put(`k${i}`, "3");
   await cluster.tick(3);
   cluster.shutdown();
-  assert.ok(batches.length > 40, `${batches.length} batches`);
+  assert.ok(batches.length > acknowledged.length, `${batches.length} batches`);
   for (let kept = 1; kept <= batches.length; kept++) {
     const again = await restartFrom(batches, kept);
     const expected = new Map<string, string>();
@@ -75,7 +75,11 @@ test("a store alone: restart from every prefix of its batches", async () => {
     await again.mustPut("k5", "9");
     again.shutdown();
   }
-});
+}
+
+test("a store alone: restart from every prefix of its batches", () => restartFromEveryPrefix(1024));
+
+test("the same when log and data are written apart", () => restartFromEveryPrefix(0));
 
 test("three stores: crashes that keep any prefix lose nothing acknowledged", async () => {
   const prng = testPrng(7);

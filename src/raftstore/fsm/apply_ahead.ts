@@ -1,0 +1,69 @@
+/**
+ * Applies the writes of a region with one replica in the same synced batch that appends them to its
+ * log. Hot path.
+ *
+ * Normally an entry is written, then committed, then applied by a second write. A leader that is the
+ * only replica needs nobody's answer, so its entry is committed at the moment it is durable. It may
+ * therefore hand the entry to its delegate at once, ahead of Raft. That is safe for three reasons:
+ *
+ * 1. The delegate runs only after the round has submitted its log write, and the engine keeps the
+ *    order of writes. So a crash never keeps the effects of an entry without the entry.
+ * 2. The engine shows a synced batch only when it is durable, and later batches only after it. So no
+ *    read sees what a crash could take back.
+ * 3. Proposals are answered when the delegate's write has ended, as always.
+ *
+ * Raft commits the entry when it learns that the log write is durable, and the peer skips it then
+ * (handle_ready.ts). Everything that is not an ordinary write takes the normal way, and so do the
+ * entries behind it until it is committed.
+ */
+import { hasRangeDelete } from "../../engine/index.js";
+import { type Entry, EntryType, Role } from "../../raft/index.js";
+import { decodeCommand } from "../log/cmd_codec.js";
+import type { PeerContext } from "../peer/context.js";
+import type { Peer } from "../peer/peer.js";
+
+/**
+ * Whether the peer is the only replica, and will be until further entries are committed.
+ *
+ * A learner has no vote, but it counts here too. The engine shows a batch a moment before Raft learns
+ * of it, and in that moment the leader would give a learner a read index below what a reader of the
+ * leader has already seen.
+ */
+function decidesAlone({ applied, rawNode, ready, region, storage }: Peer): boolean {
+  return (
+    region.peers.length === 1 &&
+    ready.confChangeIndex <= applied &&
+    rawNode.role === Role.Leader &&
+    storage.appliedTerm === rawNode.term
+  );
+}
+
+/**
+ * A range delete is no ordinary write: the npm binding deletes most of a large range before it writes
+ * the batch, so the entry that completes the deletion after a crash must be durable first.
+ */
+function isOrdinaryWrite({ context, data, type }: Entry): boolean {
+  if (type !== EntryType.Normal || context.length > 0 || data.length === 0) return false;
+  const command = decodeCommand(data);
+  return command.kind === "write" && !hasRangeDelete(command.data);
+}
+
+/**
+ * Returns the entries that are on their way to the disk and may be applied now. They follow the last
+ * one that the delegate has got.
+ */
+export function entriesAhead(peer: Peer, { options }: PeerContext): readonly Entry[] {
+  const { lastApplyingIndex, lastCommittedIndex, unpersisted } = peer.ready;
+  const ahead: Entry[] = [];
+  if (unpersisted.length === 0 || !decidesAlone(peer)) return ahead;
+  const indexMax = lastCommittedIndex + options.maxApplyUnpersistedLogLimit;
+  for (const { write } of unpersisted) {
+    for (const entry of write?.entries ?? []) {
+      if (entry.index <= lastApplyingIndex) continue;
+      const isNext = entry.index === lastApplyingIndex + ahead.length + 1;
+      if (!isNext || entry.index > indexMax || !isOrdinaryWrite(entry)) return ahead;
+      ahead.push(entry);
+    }
+  }
+  return ahead;
+}
