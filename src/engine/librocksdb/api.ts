@@ -75,6 +75,7 @@ const LIBROCKSDB = {
   rocksdb_writeoptions_create: [POINTER],
   rocksdb_writeoptions_destroy: ["void", POINTER],
   rocksdb_writeoptions_set_sync: ["void", POINTER, BYTE],
+  rocksdb_writeoptions_set_no_slowdown: ["void", POINTER, BYTE],
   rocksdb_options_create: [POINTER],
   rocksdb_options_destroy: ["void", POINTER],
   rocksdb_options_set_create_if_missing: ["void", POINTER, BYTE],

@@ -1,10 +1,12 @@
 /**
  * The engine on the system's librocksdb: native snapshots, native range deletes, batched reads into
  * linear memory. Reads are synchronous calls; writes, log syncs, compactions, opening and closing
- * run on koffi's thread pool. One native write is in flight at a time (write_queue.ts).
+ * run on koffi's thread pool, except for small writes without a sync. One native write is in flight
+ * at a time (write_queue.ts).
  * Not here: the marker of the directory (format.ts) and its checks (check/). Hot path.
  */
-import { compareBytes, type KeyRange } from "../../base/index.js";
+
+import { compareBytes, type KeyRange, KIB } from "../../base/index.js";
 import { RangeCache } from "../cache/range_cache.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import { checkDirectory } from "../check/directory_check.js";
@@ -26,6 +28,7 @@ import type {
   Snapshot,
   TableFiles,
 } from "../types.js";
+import { representationCount } from "../write_batch.js";
 import { WriteQueue } from "../write_queue.js";
 import { allocateFixed, type Librocksdb, loadLibrocksdb } from "./api.js";
 import { Compactor } from "./compactor.js";
@@ -71,6 +74,13 @@ function openError(path: string, text: string): Error {
     : cause;
 }
 
+/**
+ * A write without a sync that has at most so many records and bytes runs on the event loop. It takes
+ * less of the loop's time there than the trip to the pool, and its caller waits for no other thread.
+ */
+const INLINE_RECORDS_MAX = 8;
+const INLINE_BYTES_MAX = 16 * KIB;
+
 /** The open databases of this process; see stopAtExit(). */
 const openDatabases = new Set<NativeDatabase>();
 let exitHooked = false;
@@ -109,6 +119,8 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   private readonly readOptions: number;
   private readonly writeOptions: number;
   private readonly writeOptionsSync: number;
+  /** With these RocksDB refuses a write that it would otherwise delay for a flush or a compaction. */
+  private readonly writeOptionsInline: number;
   private readonly compactor: Compactor;
   readonly tables: TableFiles;
 
@@ -124,6 +136,8 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     this.writeOptions = api.rocksdb_writeoptions_create();
     this.writeOptionsSync = api.rocksdb_writeoptions_create();
     api.rocksdb_writeoptions_set_sync(this.writeOptionsSync, 1);
+    this.writeOptionsInline = api.rocksdb_writeoptions_create();
+    api.rocksdb_writeoptions_set_no_slowdown(this.writeOptionsInline, 1);
     const syncLog = (): Promise<void> => database.callAsync("rocksdb_flush_wal", database.db, 1);
     const port = { apply: this.apply.bind(this), syncLog };
     this.cache = new RangeCache(this.handles, rangeCache);
@@ -211,6 +225,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     api.rocksdb_readoptions_destroy(this.readOptions);
     api.rocksdb_writeoptions_destroy(this.writeOptions);
     api.rocksdb_writeoptions_destroy(this.writeOptionsSync);
+    api.rocksdb_writeoptions_destroy(this.writeOptionsInline);
     openDatabases.delete(this.database);
     await new Promise<void>((resolve, reject) => {
       api.rocksdb_close.async(db, (error) => (error === null ? resolve() : reject(error)));
@@ -222,11 +237,22 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     const { api, db } = this.database;
     const batch = api.rocksdb_writebatch_create_from(representation, representation.length);
     const options = sync ? this.writeOptionsSync : this.writeOptions;
+    const isSmall =
+      representation.length <= INLINE_BYTES_MAX &&
+      representationCount(representation) <= INLINE_RECORDS_MAX;
     try {
-      await this.database.callAsync("rocksdb_write", db, options, batch);
+      const isWritten = !sync && isSmall && this.writeInline(batch);
+      if (!isWritten) await this.database.callAsync("rocksdb_write", db, options, batch);
       this.note.wrote(representation.length);
     } finally {
       api.rocksdb_writebatch_destroy(batch);
     }
+  }
+
+  /** Writes a native batch on this thread. Returns false, and writes nothing, while writes stall. */
+  private writeInline(batch: number): boolean {
+    const { api, db, errorAddress } = this.database;
+    api.rocksdb_write(db, this.writeOptionsInline, batch, errorAddress);
+    return this.database.checkComplete();
   }
 }
