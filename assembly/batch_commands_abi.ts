@@ -6,7 +6,7 @@
  *
  *   FRAMES ──decode──> CONTEXTS, COMMANDS, SUBS ──(host checks contexts)──plan──>
  *     GETS (key table) ──(engine multi-get)──collect──> RESPONSES ──encode──> OUT FRAMES
- *     WRITES (rows of writeBatchBuild), SLOW (commands that the host handles one by one)
+ *     WRITES (rows of writeBatchBuild), REST (commands that are left to the host)
  */
 
 /*
@@ -32,7 +32,7 @@ export const BATCH_STATUS_MISMATCH = 2;
 export const BATCH_STATUS_TOO_MANY = 3;
 
 /*
- * CONTEXT, 96 bytes: one distinct kvrpcpb.Context; commands in a row share it.
+ * CONTEXT, 96 bytes: one distinct kvrpcpb.Context; commands that follow closely share it.
  *   +0 pointer · +4 length · then low and high words: +8 region id · +16 conf_ver · +24 version
  *   +32 peer id · +40 store id · +48 term · +56 cluster id · +64 api version · +68 keyspace id
  *   +72 flags (BATCH_CONTEXT_) · filled by the host: +76 verdict (BATCH_VERDICT_)
@@ -60,65 +60,67 @@ export const BATCH_CONTEXT_END_LENGTH = 92;
 /** The context asks for something that only the slow path knows (replica read, stale read …). */
 export const BATCH_CONTEXT_UNUSUAL = 1;
 
-/** The host handles the commands of this context one by one. */
+/** The raw commands of this context take the slow path. */
 export const BATCH_VERDICT_SLOW = 0;
 /** The context matches a region that this store serves. */
 export const BATCH_VERDICT_FAST = 1;
 
 /*
- * COMMAND, 64 bytes: one request.
+ * COMMAND, 152 bytes: one request.
  *   +0 stream · +4 id low · +8 id high · +12 cmd (field number in the oneof, 0 = none or unknown)
- *   +16 body pointer · +20 body length · +24 context index or BATCH_NO_CONTEXT · +28 flags
- *   +32 key pointer · +36 length · +40 value pointer · +44 length · +48 ttl low · +52 high
- *   +56 first sub row · +60 sub rows
- * For RawScan and RawDeleteRange, key and value are start and end; ttl low is a scan's limit.
+ *   +16 body pointer · +20 body length · +24 group (BATCH_GROUP_)
+ * Only a command with a group has the rest:
+ *   +28 context index · +32 first sub row · +36 sub rows
+ *   +40 fields 2 to 15 of its message, 8 bytes each: pointer and length, or low and high word; 0 = absent
  */
-export const BATCH_COMMAND_BYTES = 64;
+export const BATCH_COMMAND_BYTES = 152;
 export const BATCH_COMMAND_STREAM = 0;
 export const BATCH_COMMAND_ID_LOW = 4;
 export const BATCH_COMMAND_ID_HIGH = 8;
 export const BATCH_COMMAND_CMD = 12;
 export const BATCH_COMMAND_BODY_PTR = 16;
 export const BATCH_COMMAND_BODY_LENGTH = 20;
-export const BATCH_COMMAND_CONTEXT = 24;
-export const BATCH_COMMAND_FLAGS = 28;
-export const BATCH_COMMAND_KEY_PTR = 32;
-export const BATCH_COMMAND_KEY_LENGTH = 36;
-export const BATCH_COMMAND_VALUE_PTR = 40;
-export const BATCH_COMMAND_VALUE_LENGTH = 44;
-export const BATCH_COMMAND_TTL_LOW = 48;
-export const BATCH_COMMAND_TTL_HIGH = 52;
-export const BATCH_COMMAND_SUB_FIRST = 56;
-export const BATCH_COMMAND_SUB_COUNT = 60;
+export const BATCH_COMMAND_GROUP = 24;
+export const BATCH_COMMAND_CONTEXT = 28;
+export const BATCH_COMMAND_SUB_FIRST = 32;
+export const BATCH_COMMAND_SUB_COUNT = 36;
+/** Field n lies at this offset plus 8 n. */
+export const BATCH_COMMAND_FIELDS = 24;
+/** Field 2 of a command with one key. In a RawPut the value follows it, as in a sub row. */
+export const BATCH_COMMAND_KEY = 40;
+/** Field 5 of a RawPut; 0 in all other raw commands. */
+export const BATCH_COMMAND_TTL = 64;
 
 export const BATCH_NO_CONTEXT = 0xffffffff;
 
-export const BATCH_FLAG_FOR_CAS = 1;
-/** A column family other than "" and "default". */
-export const BATCH_FLAG_OTHER_CF = 2;
-/** The ttls field is present. */
-export const BATCH_FLAG_TTLS = 4;
-export const BATCH_FLAG_KEY_ONLY = 8;
-export const BATCH_FLAG_REVERSE = 16;
-/** A second context, which protobuf merges into the first: left to the host. */
-export const BATCH_FLAG_IRREGULAR = 32;
+/* The groups of batch_commands_table.ts. A command without a group is served alone. */
+export const BATCH_GROUP_NONE = 0;
+export const BATCH_GROUP_RAW_READS = 1;
+export const BATCH_GROUP_RAW_WRITES = 2;
+export const BATCH_GROUP_TXN_READS = 3;
+export const BATCH_GROUP_TXN_WRITES = 4;
 
 /*
- * SUB, 16 bytes: one key, pair or range of a batch command.
- *   +0 key (or start) pointer · +4 length · +8 value (or end) pointer · +12 length
+ * SUB, 24 bytes: one key, pair or mutation of a command.
+ *   +0 key pointer · +4 length · +8 value pointer · +12 length · +16 op · +20 assertion
  */
-export const BATCH_SUB_BYTES = 16;
+export const BATCH_SUB_BYTES = 24;
+export const BATCH_SUB_VALUE = 8;
+export const BATCH_SUB_OP = 16;
+export const BATCH_SUB_ASSERTION = 20;
+/** In place of an op: the row is a secondary key of an async commit. */
+export const BATCH_OP_SECONDARY = 128;
 
 /* Field numbers in the oneof of BatchCommandsRequest.Request and .Response. */
+export const CMD_KV_GET = 1;
+export const CMD_KV_PREWRITE = 3;
+export const CMD_KV_COMMIT = 4;
 export const CMD_RAW_GET = 13;
 export const CMD_RAW_BATCH_GET = 14;
 export const CMD_RAW_PUT = 15;
 export const CMD_RAW_BATCH_PUT = 16;
 export const CMD_RAW_DELETE = 17;
 export const CMD_RAW_BATCH_DELETE = 18;
-export const CMD_RAW_SCAN = 19;
-export const CMD_RAW_DELETE_RANGE = 20;
-export const CMD_RAW_BATCH_SCAN = 21;
 export const CMD_EMPTY = 255;
 
 /*
@@ -186,19 +188,17 @@ export const BATCH_PARAM_WRITE_COUNT = 88;
 /** u32 for each command that is answered when the writes are synced. */
 export const BATCH_PARAM_WRITE_COMMANDS = 92;
 export const BATCH_PARAM_WRITE_COMMAND_COUNT = 96;
-/** u32 for each command that the host handles. */
-export const BATCH_PARAM_SLOW_COMMANDS = 100;
-export const BATCH_PARAM_SLOW_COUNT = 104;
-/** 1 = values carry an 8-byte expiry time (API V1TTL). */
-export const BATCH_PARAM_TTL = 108;
+/** u32 for each command that is left to the host. */
+export const BATCH_PARAM_REST_COMMANDS = 100;
+export const BATCH_PARAM_REST_COUNT = 104;
+/** The store's key mode, a BATCH_MODE_; decode and collect read it too. */
+export const BATCH_PARAM_MODE = 108;
 /** Seconds since the epoch. */
 export const BATCH_PARAM_NOW_LOW = 112;
 export const BATCH_PARAM_NOW_HIGH = 116;
 export const BATCH_PARAM_KEY_MAX = 120;
 /** Largest key + value that the hot path writes, bytes. */
 export const BATCH_PARAM_ENTRY_MAX = 124;
-/** Bytes of keys and values in the write rows. */
-export const BATCH_PARAM_WRITE_BYTES = 128;
 /* collect */
 export const BATCH_PARAM_VALUE_TABLE = 132;
 export const BATCH_PARAM_GET_FROM = 136;
@@ -224,7 +224,12 @@ export const BATCH_PARAM_MESSAGE_BYTES = 188;
 export const BATCH_PARAM_TAIL = 192;
 export const BATCH_PARAM_TAIL_LENGTH = 196;
 
-/** Most keys of a command on the fast path; the slow path serves longer ones in slices. */
+/* Key modes, numbered as in kvrpcpb.APIVersion. src/raw/format.ts has their formats. */
+export const BATCH_MODE_V1 = 0;
+export const BATCH_MODE_V1TTL = 1;
+export const BATCH_MODE_V2 = 2;
+
+/** Most sub rows of a command in a group; the slow path serves longer ones in slices. */
 export const BATCH_HOT_KEYS_MAX = 4096;
 
 /** Deepest nesting of groups in a skipped field. */

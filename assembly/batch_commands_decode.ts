@@ -1,7 +1,7 @@
 /**
  * Decodes BatchCommandsRequest messages to tables of contexts, commands and sub rows. Checks every
- * length against its container before it reads on. Not here: the meaning of commands; the host
- * decodes all but Raw ones, from their offset.
+ * length against its container before it reads on. It decodes the fields of the commands in
+ * batch_commands_table.ts; of all others it notes only where their message lies.
  */
 import {
   BATCH_COMMAND_BODY_LENGTH,
@@ -9,18 +9,13 @@ import {
   BATCH_COMMAND_BYTES,
   BATCH_COMMAND_CMD,
   BATCH_COMMAND_CONTEXT,
-  BATCH_COMMAND_FLAGS,
-  BATCH_COMMAND_ID_HIGH,
+  BATCH_COMMAND_FIELDS,
+  BATCH_COMMAND_GROUP,
   BATCH_COMMAND_ID_LOW,
-  BATCH_COMMAND_KEY_LENGTH,
-  BATCH_COMMAND_KEY_PTR,
+  BATCH_COMMAND_KEY,
   BATCH_COMMAND_STREAM,
   BATCH_COMMAND_SUB_COUNT,
   BATCH_COMMAND_SUB_FIRST,
-  BATCH_COMMAND_TTL_HIGH,
-  BATCH_COMMAND_TTL_LOW,
-  BATCH_COMMAND_VALUE_LENGTH,
-  BATCH_COMMAND_VALUE_PTR,
   BATCH_CONTEXT_API_VERSION,
   BATCH_CONTEXT_BYTES,
   BATCH_CONTEXT_CLUSTER_ID,
@@ -31,16 +26,8 @@ import {
   BATCH_CONTEXT_PEER_ID,
   BATCH_CONTEXT_PTR,
   BATCH_CONTEXT_REGION_ID,
-  BATCH_CONTEXT_STORE_ID,
   BATCH_CONTEXT_TERM,
   BATCH_CONTEXT_UNUSUAL,
-  BATCH_CONTEXT_VERSION,
-  BATCH_FLAG_FOR_CAS,
-  BATCH_FLAG_IRREGULAR,
-  BATCH_FLAG_KEY_ONLY,
-  BATCH_FLAG_OTHER_CF,
-  BATCH_FLAG_REVERSE,
-  BATCH_FLAG_TTLS,
   BATCH_FRAME_BYTES,
   BATCH_FRAME_COUNT,
   BATCH_FRAME_FIRST,
@@ -48,7 +35,11 @@ import {
   BATCH_FRAME_PTR,
   BATCH_FRAME_STATUS,
   BATCH_FRAME_STREAM,
+  BATCH_GROUP_NONE,
+  BATCH_HOT_KEYS_MAX,
+  BATCH_MODE_V2,
   BATCH_NO_CONTEXT,
+  BATCH_OP_SECONDARY,
   BATCH_PARAM_COMMANDS,
   BATCH_PARAM_COMMAND_CAPACITY,
   BATCH_PARAM_COMMAND_COUNT,
@@ -57,6 +48,7 @@ import {
   BATCH_PARAM_CONTEXT_COUNT,
   BATCH_PARAM_FRAMES,
   BATCH_PARAM_FRAME_COUNT,
+  BATCH_PARAM_MODE,
   BATCH_PARAM_REQUESTS_MAX,
   BATCH_PARAM_SUBS,
   BATCH_PARAM_SUB_CAPACITY,
@@ -65,43 +57,33 @@ import {
   BATCH_STATUS_MISMATCH,
   BATCH_STATUS_OK,
   BATCH_STATUS_TOO_MANY,
+  BATCH_SUB_ASSERTION,
   BATCH_SUB_BYTES,
+  BATCH_SUB_OP,
+  BATCH_SUB_VALUE,
   CMD_EMPTY,
 } from "./batch_commands_abi";
+import {
+  BYTES,
+  CF,
+  CONTEXT,
+  entryOf,
+  groupOf,
+  KEYS,
+  kindOf,
+  MUTATIONS,
+  NUMBER,
+  SECONDARIES,
+  SMALL,
+} from "./batch_commands_table";
 import { high, low, pos, readLength, readTag, readVarint, seek, skipField } from "./protobuf";
 
 /** The tables are full; not a BATCH_STATUS, because the frame is decoded again later. */
 const FULL: i32 = -1;
-
-/* Roles of the fields of a Raw request, 4 bits for each field number from 1 to 7. */
-const ROLE_CONTEXT: u32 = 1;
-const ROLE_KEY: u32 = 2;
-const ROLE_VALUE: u32 = 3;
-const ROLE_CF: u32 = 4;
-const ROLE_TTL: u32 = 5;
-const ROLE_FOR_CAS: u32 = 6;
-const ROLE_KEYS: u32 = 7;
-const ROLE_PAIRS: u32 = 8;
-const ROLE_TTLS: u32 = 9;
-const ROLE_RANGES: u32 = 10;
-const ROLE_KEY_ONLY: u32 = 11;
-const ROLE_REVERSE: u32 = 12;
-
-/** Roles of RawGet (13) to RawBatchScan (21); read from the right: nibble 1 is field 1. */
-function rolesOf(cmd: u32): u32 {
-  switch (cmd) {
-    case 13: return 0x00004210;
-    case 14: return 0x00004710;
-    case 15: return 0x06543210;
-    case 16: return 0x09604810;
-    case 17: return 0x00064210;
-    case 18: return 0x00064710;
-    case 19: return 0x3c4b5210;
-    case 20: return 0x00043210;
-    case 21: return 0x0c4b5a10;
-    default: return 0;
-  }
-}
+/** The command has something that only the slow path knows; not a BATCH_STATUS either. */
+const ALONE: i32 = -2;
+/** Rows that are searched for an equal context: the commands of several regions alternate. */
+const CONTEXTS_SEARCHED: u32 = 16;
 
 // @ts-ignore: decorator
 @inline
@@ -168,24 +150,20 @@ function decodeContext(row: usize, end: usize): bool {
   return true;
 }
 
-/**
- * Assigns the context at `pos` to the command; adds a row unless the last one has the same bytes.
- */
+/** Assigns the context at `pos` to the command; adds a row unless a recent one has the same bytes. */
 function attachContext(params: usize, row: usize, end: usize): i32 {
+  // Protobuf merges a second context into the first.
+  if (load<u32>(row, BATCH_COMMAND_CONTEXT) != BATCH_NO_CONTEXT) return ALONE;
   const length = end - pos;
   const count = load<u32>(params, BATCH_PARAM_CONTEXT_COUNT);
-  if (load<u32>(row, BATCH_COMMAND_CONTEXT) != BATCH_NO_CONTEXT) {
-    const flags = load<u32>(row, BATCH_COMMAND_FLAGS);
-    store<u32>(row, flags | BATCH_FLAG_IRREGULAR, BATCH_COMMAND_FLAGS);
-  }
   const table = <usize>load<u32>(params, BATCH_PARAM_CONTEXTS);
-  if (count > 0) {
-    const last = table + <usize>(count - 1) * BATCH_CONTEXT_BYTES;
+  for (let i = count; i > 0 && count - i < CONTEXTS_SEARCHED; i--) {
+    const known = table + <usize>(i - 1) * BATCH_CONTEXT_BYTES;
     if (
-      <usize>load<u32>(last, BATCH_CONTEXT_LENGTH) == length &&
-      sameBytes(<usize>load<u32>(last, BATCH_CONTEXT_PTR), pos, length)
+      <usize>load<u32>(known, BATCH_CONTEXT_LENGTH) == length &&
+      sameBytes(<usize>load<u32>(known, BATCH_CONTEXT_PTR), pos, length)
     ) {
-      store<u32>(row, count - 1, BATCH_COMMAND_CONTEXT);
+      store<u32>(row, i - 1, BATCH_COMMAND_CONTEXT);
       seek(end);
       return BATCH_STATUS_OK;
     }
@@ -200,117 +178,99 @@ function attachContext(params: usize, row: usize, end: usize): i32 {
   return decodeContext(context, end) ? BATCH_STATUS_OK : BATCH_STATUS_MALFORMED;
 }
 
-/** Fills a sub row from a KvPair (fields 2, 3) or a KeyRange (1, 2). */
-function decodePair(sub: usize, end: usize, keyTag: u32): bool {
-  while (pos < end) {
-    if (!readTag(end)) return false;
-    const tag = low;
-    if (tag == keyTag || tag == keyTag + 8) {
-      if (!readLength(end)) return false;
-      const at = tag == keyTag ? sub : sub + 8;
-      store<u32>(at, <u32>pos);
-      store<u32>(at, low, 4);
-      seek(pos + <usize>low);
-    } else if (!skipField(tag, end, 0)) return false;
-  }
-  return true;
+// @ts-ignore: decorator
+@inline
+/** Stores where the `length` bytes at `pos` lie, and skips them. */
+function takeBytes(to: usize, length: usize): void {
+  store<u32>(to, <u32>pos);
+  store<u32>(to, <u32>length, 4);
+  seek(pos + length);
 }
 
-/** Appends a sub row for the `length` bytes at `pos`: a key, a pair or a range. */
-function addSub(params: usize, row: usize, role: u32, length: usize): i32 {
+/** Fills a sub row from a KvPair or a Mutation; both have the key in field 2, the value in 3. */
+function decodePair(sub: usize, end: usize, isMutation: bool): i32 {
+  while (pos < end) {
+    if (!readTag(end)) return BATCH_STATUS_MALFORMED;
+    const tag = low;
+    if (tag == 0x12 || tag == 0x1a) {
+      if (!readLength(end)) return BATCH_STATUS_MALFORMED;
+      takeBytes(tag == 0x12 ? sub : sub + BATCH_SUB_VALUE, <usize>low);
+    } else if (isMutation && (tag == 0x08 || tag == 0x20)) {
+      if (!readVarint(end)) return BATCH_STATUS_MALFORMED;
+      if (high != 0 || low >= 128) return ALONE;
+      store<u32>(sub + (tag == 0x08 ? BATCH_SUB_OP : BATCH_SUB_ASSERTION), low);
+    } else return ALONE;
+  }
+  return BATCH_STATUS_OK;
+}
+
+/** Appends a sub row for the `length` bytes at `pos`. */
+function addSub(params: usize, row: usize, kind: u32, length: usize): i32 {
+  const own = load<u32>(row, BATCH_COMMAND_SUB_COUNT);
+  if (own == <u32>BATCH_HOT_KEYS_MAX) return ALONE;
   const count = load<u32>(params, BATCH_PARAM_SUB_COUNT);
   if (count == load<u32>(params, BATCH_PARAM_SUB_CAPACITY)) return FULL;
   const sub = <usize>load<u32>(params, BATCH_PARAM_SUBS) + <usize>count * BATCH_SUB_BYTES;
   store<u64>(sub, 0);
-  store<u64>(sub, 0, 8);
+  store<u64>(sub, 0, BATCH_SUB_VALUE);
+  store<u64>(sub, kind == SECONDARIES ? BATCH_OP_SECONDARY : 0, BATCH_SUB_OP);
   store<u32>(params, count + 1, BATCH_PARAM_SUB_COUNT);
-  store<u32>(row, load<u32>(row, BATCH_COMMAND_SUB_COUNT) + 1, BATCH_COMMAND_SUB_COUNT);
-  if (role == ROLE_KEYS) {
-    store<u32>(sub, <u32>pos);
-    store<u32>(sub, <u32>length, 4);
-    seek(pos + length);
+  store<u32>(row, own + 1, BATCH_COMMAND_SUB_COUNT);
+  if (kind != KEYS && kind != SECONDARIES) return decodePair(sub, pos + length, kind == MUTATIONS);
+  takeBytes(sub, length);
+  return BATCH_STATUS_OK;
+}
+
+/** Whether the `length` bytes at `pos` name the default column family. API V2 takes no name. */
+function isDefaultCf(params: usize, length: usize): bool {
+  if (length == 0) return true;
+  if (load<u32>(params, BATCH_PARAM_MODE) == BATCH_MODE_V2) return false;
+  // "default" as two overlapping little-endian words: "defa", "ault"
+  return length == 7 && load<u32>(pos) == 0x61666564 && load<u32>(pos, 3) == 0x746c7561;
+}
+
+/** Decodes a field whose tag was read; `kind` is what the table says of it. */
+function decodeField(params: usize, row: usize, tag: u32, kind: u32, end: usize): i32 {
+  if (kind == 0 || (tag & 7) != (kind < NUMBER ? 2 : 0)) return ALONE;
+  const slot = row + BATCH_COMMAND_FIELDS + <usize>(tag & ~7);
+  if (kind >= NUMBER) {
+    if (!readVarint(end)) return BATCH_STATUS_MALFORMED;
+    if (kind != NUMBER && (high != 0 || low > <u32>(kind == SMALL ? 127 : 0))) return ALONE;
+    storeVarint(slot);
     return BATCH_STATUS_OK;
   }
-  const decoded = decodePair(sub, pos + length, role == ROLE_PAIRS ? 0x12 : 0x0a);
-  return decoded ? BATCH_STATUS_OK : BATCH_STATUS_MALFORMED;
-}
-
-/** Whether the `length` bytes at `from` say "default". */
-function isDefaultCf(from: usize, length: usize): bool {
-  if (length == 0) return true;
-  // "default" as two overlapping little-endian words: "defa", "ault"
-  return length == 7 && load<u32>(from) == 0x61666564 && load<u32>(from, 3) == 0x746c7561;
-}
-
-/** Handles a length-delimited field of a Raw request; `pos` is at its content. */
-function onBytes(params: usize, row: usize, role: u32, length: usize): i32 {
-  if (role == ROLE_CONTEXT) return attachContext(params, row, pos + length);
-  if (role == ROLE_KEYS || role == ROLE_PAIRS || role == ROLE_RANGES) {
-    return addSub(params, row, role, length);
-  }
-  if (role == ROLE_KEY || role == ROLE_VALUE) {
-    const at = row + (role == ROLE_KEY ? BATCH_COMMAND_KEY_PTR : BATCH_COMMAND_VALUE_PTR);
-    store<u32>(at, <u32>pos);
-    store<u32>(at, <u32>length, 4);
-  } else if (role == ROLE_CF || role == ROLE_TTLS) {
-    const flag: u32 = role == ROLE_CF ? BATCH_FLAG_OTHER_CF : BATCH_FLAG_TTLS;
-    let flags = load<u32>(row, BATCH_COMMAND_FLAGS) & ~flag;
-    if (role == ROLE_TTLS || !isDefaultCf(pos, length)) flags |= flag;
-    store<u32>(row, flags, BATCH_COMMAND_FLAGS);
-  }
-  seek(pos + length);
+  if (!readLength(end)) return BATCH_STATUS_MALFORMED;
+  const length = <usize>low;
+  if (kind == CONTEXT) return attachContext(params, row, pos + length);
+  if (kind == BYTES) {
+    if (load<u32>(slot) != 0) return ALONE;
+    takeBytes(slot, length);
+  } else if (kind == CF) {
+    if (!isDefaultCf(params, length)) return ALONE;
+    seek(pos + length);
+  } else return addSub(params, row, kind, length);
   return BATCH_STATUS_OK;
 }
 
-/** Handles a varint field of a Raw request; its value is in low and high. */
-function onVarint(row: usize, role: u32): void {
-  if (role == ROLE_TTL) {
-    storeVarint(row + BATCH_COMMAND_TTL_LOW);
-    return;
+/** Decodes the message of a command, which ends at `end`, and gives the command its group. */
+function decodeCommand(params: usize, row: usize, entry: u64, end: usize): i32 {
+  const firstSub = load<u32>(params, BATCH_PARAM_SUB_COUNT);
+  store<u32>(row, BATCH_NO_CONTEXT, BATCH_COMMAND_CONTEXT);
+  store<u32>(row, firstSub, BATCH_COMMAND_SUB_FIRST);
+  store<u32>(row, 0, BATCH_COMMAND_SUB_COUNT);
+  for (let at: usize = BATCH_COMMAND_KEY; at < <usize>BATCH_COMMAND_BYTES; at += 8) {
+    store<u64>(row + at, 0);
   }
-  let flag: u32 = 0;
-  if (role == ROLE_FOR_CAS) flag = BATCH_FLAG_FOR_CAS;
-  else if (role == ROLE_KEY_ONLY) flag = BATCH_FLAG_KEY_ONLY;
-  else if (role == ROLE_REVERSE) flag = BATCH_FLAG_REVERSE;
-  else if (role == ROLE_TTLS) flag = BATCH_FLAG_TTLS;
-  let flags = load<u32>(row, BATCH_COMMAND_FLAGS) & ~flag;
-  if ((low | high) != 0 || role == ROLE_TTLS) flags |= flag;
-  store<u32>(row, flags, BATCH_COMMAND_FLAGS);
-}
-
-/** Decodes the Raw request that ends at `end` into its row. */
-function decodeRaw(params: usize, row: usize, cmd: u32, end: usize): i32 {
-  const roles = rolesOf(cmd);
-  while (pos < end) {
+  let status: i32 = BATCH_STATUS_OK;
+  while (pos < end && status == BATCH_STATUS_OK) {
     if (!readTag(end)) return BATCH_STATUS_MALFORMED;
-    const tag = low;
-    const field = tag >>> 3;
-    const role = field < 8 ? (roles >>> (field << 2)) & 15 : 0;
-    const wireType = tag & 7;
-    if (wireType == 2 && isBytesRole(role)) {
-      if (!readLength(end)) return BATCH_STATUS_MALFORMED;
-      const status = onBytes(params, row, role, <usize>low);
-      if (status != BATCH_STATUS_OK) return status;
-    } else if (wireType == 0 && isVarintRole(role)) {
-      if (!readVarint(end)) return BATCH_STATUS_MALFORMED;
-      onVarint(row, role);
-    } else if (!skipField(tag, end, 0)) return BATCH_STATUS_MALFORMED;
+    status = decodeField(params, row, low, kindOf(entry, low >>> 3), end);
   }
+  if (status != BATCH_STATUS_OK && status != ALONE) return status;
+  if (status == ALONE || load<u32>(row, BATCH_COMMAND_CONTEXT) == BATCH_NO_CONTEXT) {
+    store<u32>(params, firstSub, BATCH_PARAM_SUB_COUNT);
+  } else store<u32>(row, groupOf(entry), BATCH_COMMAND_GROUP);
   return BATCH_STATUS_OK;
-}
-
-// @ts-ignore: decorator
-@inline
-function isBytesRole(role: u32): bool {
-  // CONTEXT KEY VALUE CF KEYS PAIRS TTLS RANGES
-  return ((0x79e >>> role) & 1) != 0;
-}
-
-// @ts-ignore: decorator
-@inline
-function isVarintRole(role: u32): bool {
-  // TTL FOR_CAS TTLS KEY_ONLY REVERSE
-  return ((0x1a60 >>> role) & 1) != 0;
 }
 
 // @ts-ignore: decorator
@@ -319,21 +279,11 @@ function isKnownCmd(field: u32): bool {
   return (field >= 1 && field <= 26) || (field >= 33 && field <= 40) || field == CMD_EMPTY;
 }
 
-/** Resets the fields that an earlier cmd may have set; the last cmd of a request wins. */
-function resetCommand(row: usize): void {
-  store<u32>(row, BATCH_NO_CONTEXT, BATCH_COMMAND_CONTEXT);
-  store<u32>(row, 0, BATCH_COMMAND_FLAGS);
-  store<u64>(row, 0, BATCH_COMMAND_KEY_PTR);
-  store<u64>(row, 0, BATCH_COMMAND_VALUE_PTR);
-  store<u64>(row, 0, BATCH_COMMAND_TTL_LOW);
-  store<u32>(row, 0, BATCH_COMMAND_SUB_COUNT);
-}
-
-/** Decodes one BatchCommandsRequest.Request that ends at `end` into its row. */
+/** Decodes one BatchCommandsRequest.Request that ends at `end`; its last command wins. */
 function decodeRequest(params: usize, row: usize, end: usize): i32 {
   store<u32>(row, 0, BATCH_COMMAND_CMD);
   store<u64>(row, 0, BATCH_COMMAND_BODY_PTR);
-  resetCommand(row);
+  store<u32>(row, BATCH_GROUP_NONE, BATCH_COMMAND_GROUP);
   while (pos < end) {
     if (!readTag(end)) return BATCH_STATUS_MALFORMED;
     const tag = low;
@@ -344,12 +294,13 @@ function decodeRequest(params: usize, row: usize, end: usize): i32 {
       store<u32>(row, <u32>pos, BATCH_COMMAND_BODY_PTR);
       store<u32>(row, low, BATCH_COMMAND_BODY_LENGTH);
       const bodyEnd = pos + <usize>low;
-      if (rolesOf(cmd) != 0) {
-        resetCommand(row);
-        store<u32>(row, load<u32>(params, BATCH_PARAM_SUB_COUNT), BATCH_COMMAND_SUB_FIRST);
-        const status = decodeRaw(params, row, cmd, bodyEnd);
+      store<u32>(row, BATCH_GROUP_NONE, BATCH_COMMAND_GROUP);
+      const entry = entryOf(cmd);
+      if (groupOf(entry) != BATCH_GROUP_NONE) {
+        const status = decodeCommand(params, row, entry, bodyEnd);
         if (status != BATCH_STATUS_OK) return status;
-      } else seek(bodyEnd);
+      }
+      seek(bodyEnd);
     } else if (!skipField(tag, end, 0)) return BATCH_STATUS_MALFORMED;
   }
   return BATCH_STATUS_OK;

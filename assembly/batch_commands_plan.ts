@@ -1,7 +1,7 @@
 /**
- * Sorts the commands of a turn: point reads become engine keys, simple writes become rows for
- * writeBatchBuild, everything else is left to the host. After the multi-get, collect turns values
- * into response rows. In doubt a command takes the slow path, which handles everything.
+ * Sorts the commands of a turn: raw reads become keys for the engine, raw writes become rows for
+ * writeBatchBuild, and the rest is left to the host. After the multi-get, collect turns values into
+ * response rows. In API V2 the keys stay user keys, to which the host applies keyAppendTs.
  */
 import {
   SLICE_ABSENT,
@@ -20,31 +20,28 @@ import {
   BATCH_COMMAND_BYTES,
   BATCH_COMMAND_CMD,
   BATCH_COMMAND_CONTEXT,
-  BATCH_COMMAND_FLAGS,
+  BATCH_COMMAND_GROUP,
   BATCH_COMMAND_ID_HIGH,
   BATCH_COMMAND_ID_LOW,
-  BATCH_COMMAND_KEY_LENGTH,
-  BATCH_COMMAND_KEY_PTR,
+  BATCH_COMMAND_KEY,
   BATCH_COMMAND_STREAM,
   BATCH_COMMAND_SUB_COUNT,
   BATCH_COMMAND_SUB_FIRST,
-  BATCH_COMMAND_TTL_HIGH,
-  BATCH_COMMAND_TTL_LOW,
-  BATCH_COMMAND_VALUE_LENGTH,
-  BATCH_COMMAND_VALUE_PTR,
+  BATCH_COMMAND_TTL,
   BATCH_CONTEXT_BYTES,
   BATCH_CONTEXT_END_LENGTH,
   BATCH_CONTEXT_END_PTR,
   BATCH_CONTEXT_START_LENGTH,
   BATCH_CONTEXT_START_PTR,
   BATCH_CONTEXT_VERDICT,
+  BATCH_GROUP_RAW_READS,
+  BATCH_GROUP_RAW_WRITES,
   BATCH_KIND_NOT_FOUND,
   BATCH_KIND_PAIRS,
   BATCH_KIND_VALUE,
-  BATCH_HOT_KEYS_MAX,
-  BATCH_NO_CONTEXT,
-  BATCH_PARAM_SLOW_COMMANDS,
-  BATCH_PARAM_SLOW_COUNT,
+  BATCH_MODE_V1,
+  BATCH_MODE_V1TTL,
+  BATCH_MODE_V2,
   BATCH_PARAM_COMMANDS,
   BATCH_PARAM_COMMAND_COUNT,
   BATCH_PARAM_CONTEXTS,
@@ -58,18 +55,18 @@ import {
   BATCH_PARAM_KEYS_END,
   BATCH_PARAM_KEY_MAX,
   BATCH_PARAM_KEY_TABLE,
-  BATCH_PARAM_NOW_HIGH,
+  BATCH_PARAM_MODE,
   BATCH_PARAM_NOW_LOW,
   BATCH_PARAM_PREFIX,
   BATCH_PARAM_PREFIX_LENGTH,
   BATCH_PARAM_RESPONSES,
   BATCH_PARAM_RESPONSE_CAPACITY,
   BATCH_PARAM_RESPONSE_COUNT,
+  BATCH_PARAM_REST_COMMANDS,
+  BATCH_PARAM_REST_COUNT,
   BATCH_PARAM_SUBS,
-  BATCH_PARAM_TTL,
   BATCH_PARAM_VALUE_TABLE,
   BATCH_PARAM_WRITES,
-  BATCH_PARAM_WRITE_BYTES,
   BATCH_PARAM_WRITE_CAPACITY,
   BATCH_PARAM_WRITE_COMMANDS,
   BATCH_PARAM_WRITE_COMMAND_COUNT,
@@ -84,19 +81,17 @@ import {
   BATCH_RESPONSE_STREAM,
   BATCH_SUB_BYTES,
   BATCH_VERDICT_FAST,
-  CMD_RAW_BATCH_DELETE,
   CMD_RAW_BATCH_GET,
   CMD_RAW_BATCH_PUT,
-  CMD_RAW_DELETE,
-  CMD_RAW_GET,
   CMD_RAW_PUT,
 } from "./batch_commands_abi";
 import { copyBytes, isBefore } from "./bytes";
 
-/** Length of the expiry time after a V1TTL value. */
+/** Length of the expiry time after a value. */
 const TTL_BYTES: usize = 8;
-/** Distance of the last cmd with a hot path from the first, RawGet. */
-const LAST_HOT: u32 = CMD_RAW_BATCH_DELETE - CMD_RAW_GET;
+/** The byte that ends a value of API V2. PERSISTED: see src/codec/raw_value.ts. */
+const V2_EXPIRES: u32 = 1;
+const V2_DELETED: u32 = 2;
 
 /** Whether the key has a valid length and is inside the region of the context. */
 function isKeyHot(params: usize, context: usize, ptr: usize, length: usize): bool {
@@ -133,106 +128,78 @@ function addGet(params: usize, command: u32, ptr: usize, length: usize): bool {
   return true;
 }
 
-/** The expiry time of a put in seconds: 0 = never. */
-function expiryOf(params: usize, row: usize): u64 {
-  const ttl = load<u64>(row, BATCH_COMMAND_TTL_LOW);
-  return ttl == 0 ? 0 : load<u64>(params, BATCH_PARAM_NOW_LOW) + ttl;
+/** Stores what follows the value of a write in the store's key mode; returns its length. */
+function putSuffix(params: usize, row: usize, isPut: bool, to: usize): usize {
+  const mode = load<u32>(params, BATCH_PARAM_MODE);
+  if (mode == BATCH_MODE_V1) return 0;
+  const ttl = load<u64>(row, BATCH_COMMAND_TTL);
+  store<u64>(to, ttl == 0 ? 0 : bswap<u64>(load<u64>(params, BATCH_PARAM_NOW_LOW) + ttl));
+  if (mode == BATCH_MODE_V1TTL) return isPut ? TTL_BYTES : 0;
+  if (ttl == 0) {
+    store<u8>(to, isPut ? 0 : V2_DELETED);
+    return 1;
+  }
+  store<u8>(to + TTL_BYTES, V2_EXPIRES);
+  return TTL_BYTES + 1;
 }
 
-/** Appends a row for writeBatchBuild; false when the table is full. */
-function addWrite(params: usize, row: usize, op: u32, sub: usize): bool {
-  const count = load<u32>(params, BATCH_PARAM_WRITE_COUNT);
-  if (count == load<u32>(params, BATCH_PARAM_WRITE_CAPACITY)) return false;
-  const write = <usize>load<u32>(params, BATCH_PARAM_WRITES) + <usize>count * WRITE_ROW_BYTES;
-  const withTtl = op == WRITE_BATCH_PUT && load<u32>(params, BATCH_PARAM_TTL) != 0;
-  store<u32>(write, op);
-  store<u8>(write, withTtl ? <u8>TTL_BYTES : 0, WRITE_ROW_SUFFIX_LENGTH);
-  store<u32>(write, load<u32>(sub), WRITE_ROW_KEY_PTR);
-  store<u32>(write, load<u32>(sub, 4), WRITE_ROW_KEY_LENGTH);
-  store<u32>(write, load<u32>(sub, 8), WRITE_ROW_VALUE_PTR);
-  store<u32>(write, op == WRITE_BATCH_PUT ? load<u32>(sub, 12) : 0, WRITE_ROW_VALUE_LENGTH);
-  if (withTtl) store<u64>(write, bswap<u64>(expiryOf(params, row)), WRITE_ROW_SUFFIX);
-  store<u32>(params, count + 1, BATCH_PARAM_WRITE_COUNT);
-  const bytes = load<u32>(params, BATCH_PARAM_WRITE_BYTES);
-  store<u32>(params, bytes + load<u32>(sub, 4) + load<u32>(sub, 12), BATCH_PARAM_WRITE_BYTES);
-  return true;
-}
-
-/** Whether a write uses only the default column family and has a valid TTL. */
-function isSimpleWrite(params: usize, row: usize): bool {
-  if (load<u32>(row, BATCH_COMMAND_FLAGS) != 0) return false;
-  const ttl = load<u64>(row, BATCH_COMMAND_TTL_LOW);
+/** Whether the store keeps the TTL of a write as it is. */
+function isTtlValid(params: usize, row: usize): bool {
+  const ttl = load<u64>(row, BATCH_COMMAND_TTL);
   if (ttl == 0) return true;
-  if (load<u32>(params, BATCH_PARAM_TTL) == 0) return false;
-  // The host refuses an expiry time that overflows.
+  if (load<u32>(params, BATCH_PARAM_MODE) == BATCH_MODE_V1) return false;
   return ttl <= U64.MAX_VALUE - load<u64>(params, BATCH_PARAM_NOW_LOW);
 }
 
-/** Plans a command with one key. */
-function planOne(params: usize, index: u32, row: usize, context: usize): bool {
-  const cmd = load<u32>(row, BATCH_COMMAND_CMD);
-  const ptr = <usize>load<u32>(row, BATCH_COMMAND_KEY_PTR);
-  const length = load<u32>(row, BATCH_COMMAND_KEY_LENGTH);
-  if (!isKeyHot(params, context, ptr, <usize>length)) return false;
-  if (cmd == CMD_RAW_GET) {
-    return load<u32>(row, BATCH_COMMAND_FLAGS) == 0 && addGet(params, index, ptr, <usize>length);
-  }
-  if (!isSimpleWrite(params, row)) return false;
-  const bytes = length + load<u32>(row, BATCH_COMMAND_VALUE_LENGTH);
-  if (bytes > load<u32>(params, BATCH_PARAM_ENTRY_MAX)) return false;
-  const op: u32 = cmd == CMD_RAW_PUT ? WRITE_BATCH_PUT : WRITE_BATCH_DELETE;
-  return addWrite(params, row, op, row + BATCH_COMMAND_KEY_PTR);
-}
-
-/** Plans a command with sub rows: all of them, or none. */
-function planMany(params: usize, index: u32, row: usize, context: usize): bool {
-  const cmd = load<u32>(row, BATCH_COMMAND_CMD);
-  const subCount = load<u32>(row, BATCH_COMMAND_SUB_COUNT);
-  if (subCount == 0 || subCount > <u32>BATCH_HOT_KEYS_MAX) return false;
-  const first =
-    <usize>load<u32>(params, BATCH_PARAM_SUBS) +
-    <usize>load<u32>(row, BATCH_COMMAND_SUB_FIRST) * BATCH_SUB_BYTES;
-  const end = first + <usize>subCount * BATCH_SUB_BYTES;
-  let bytes: u64 = 0;
-  for (let sub = first; sub < end; sub += BATCH_SUB_BYTES) {
-    const length = load<u32>(sub, 4);
-    if (!isKeyHot(params, context, <usize>load<u32>(sub), <usize>length)) return false;
-    bytes += <u64>length + <u64>load<u32>(sub, 12);
-  }
-  return cmd == CMD_RAW_BATCH_GET
-    ? planGets(params, index, row, first, end)
-    : planWrites(params, row, first, end, bytes);
-}
-
-/** Appends a get for each sub row. */
-function planGets(params: usize, index: u32, row: usize, first: usize, end: usize): bool {
-  if (load<u32>(row, BATCH_COMMAND_FLAGS) != 0) return false;
-  const count = load<u32>(params, BATCH_PARAM_GET_COUNT);
-  const keys = load<u32>(params, BATCH_PARAM_KEYS);
-  for (let sub = first; sub < end; sub += BATCH_SUB_BYTES) {
-    if (addGet(params, index, <usize>load<u32>(sub), <usize>load<u32>(sub, 4))) continue;
-    store<u32>(params, count, BATCH_PARAM_GET_COUNT);
-    store<u32>(params, keys, BATCH_PARAM_KEYS);
-    return false;
-  }
-  return true;
-}
-
-/** Appends a write for each sub row. */
-function planWrites(params: usize, row: usize, first: usize, end: usize, bytes: u64): bool {
-  if (!isSimpleWrite(params, row)) return false;
-  if (bytes > <u64>load<u32>(params, BATCH_PARAM_ENTRY_MAX)) return false;
-  const cmd = load<u32>(row, BATCH_COMMAND_CMD);
-  const op: u32 = cmd == CMD_RAW_BATCH_PUT ? WRITE_BATCH_PUT : WRITE_BATCH_DELETE;
+/** Appends a row for writeBatchBuild; false when the table is full. */
+function addWrite(params: usize, row: usize, sub: usize): bool {
   const count = load<u32>(params, BATCH_PARAM_WRITE_COUNT);
-  const before = load<u32>(params, BATCH_PARAM_WRITE_BYTES);
-  for (let sub = first; sub < end; sub += BATCH_SUB_BYTES) {
-    if (addWrite(params, row, op, sub)) continue;
-    store<u32>(params, count, BATCH_PARAM_WRITE_COUNT);
-    store<u32>(params, before, BATCH_PARAM_WRITE_BYTES);
-    return false;
-  }
+  if (count == load<u32>(params, BATCH_PARAM_WRITE_CAPACITY)) return false;
+  const write = <usize>load<u32>(params, BATCH_PARAM_WRITES) + <usize>count * WRITE_ROW_BYTES;
+  const cmd = load<u32>(row, BATCH_COMMAND_CMD);
+  const isPut = cmd == CMD_RAW_PUT || cmd == CMD_RAW_BATCH_PUT;
+  // API V2 deletes by writing a version.
+  const isKept = isPut || load<u32>(params, BATCH_PARAM_MODE) == BATCH_MODE_V2;
+  store<u32>(write, isKept ? WRITE_BATCH_PUT : WRITE_BATCH_DELETE);
+  const suffixLength = putSuffix(params, row, isPut, write + WRITE_ROW_SUFFIX);
+  store<u8>(write + WRITE_ROW_SUFFIX_LENGTH, suffixLength);
+  store<u32>(write, load<u32>(sub), WRITE_ROW_KEY_PTR);
+  store<u32>(write, load<u32>(sub, 4), WRITE_ROW_KEY_LENGTH);
+  store<u32>(write, load<u32>(sub, 8), WRITE_ROW_VALUE_PTR);
+  store<u32>(write, load<u32>(sub, 12), WRITE_ROW_VALUE_LENGTH);
+  store<u32>(params, count + 1, BATCH_PARAM_WRITE_COUNT);
   return true;
+}
+
+/** Plans all keys of a raw command, or none. */
+function planKeys(params: usize, index: u32, row: usize, isRead: bool): bool {
+  const contexts = <usize>load<u32>(params, BATCH_PARAM_CONTEXTS);
+  const context = contexts + <usize>load<u32>(row, BATCH_COMMAND_CONTEXT) * BATCH_CONTEXT_BYTES;
+  if (load<u32>(context, BATCH_CONTEXT_VERDICT) != BATCH_VERDICT_FAST) return false;
+  if (!isTtlValid(params, row)) return false;
+  const subCount = <usize>load<u32>(row, BATCH_COMMAND_SUB_COUNT);
+  const subs = <usize>load<u32>(params, BATCH_PARAM_SUBS);
+  // The fields of a command with one key serve as its sub row. A batch without keys has no key there.
+  let sub = row + BATCH_COMMAND_KEY;
+  if (subCount > 0) sub = subs + <usize>load<u32>(row, BATCH_COMMAND_SUB_FIRST) * BATCH_SUB_BYTES;
+  const end = sub + (subCount > 0 ? subCount : 1) * BATCH_SUB_BYTES;
+  const gets = load<u32>(params, BATCH_PARAM_GET_COUNT);
+  const keys = load<u32>(params, BATCH_PARAM_KEYS);
+  const writes = load<u32>(params, BATCH_PARAM_WRITE_COUNT);
+  let bytes: usize = 0;
+  for (; sub < end; sub += BATCH_SUB_BYTES) {
+    const key = <usize>load<u32>(sub);
+    const length = <usize>load<u32>(sub, 4);
+    if (!isKeyHot(params, context, key, length)) break;
+    bytes += length + <usize>load<u32>(sub, 12);
+    if (!isRead && bytes > <usize>load<u32>(params, BATCH_PARAM_ENTRY_MAX)) break;
+    if (!(isRead ? addGet(params, index, key, length) : addWrite(params, row, sub))) break;
+  }
+  if (sub == end) return true;
+  store<u32>(params, gets, BATCH_PARAM_GET_COUNT);
+  store<u32>(params, keys, BATCH_PARAM_KEYS);
+  store<u32>(params, writes, BATCH_PARAM_WRITE_COUNT);
+  return false;
 }
 
 /** Appends a command index to a u32 list of the params. */
@@ -243,53 +210,58 @@ function append(params: usize, list: usize, counter: usize, index: u32): void {
 }
 
 /**
- * Plans all commands of the table; returns how many take the fast path. The lists of the params hold at most
+ * Plans the raw commands of the table and returns their number. The lists of the params hold at most
  * one u32 for each command, so they are never full. KEYS moves to the end of the keys built.
  */
 export function batchCommandsPlan(params: usize): i32 {
   const count = load<u32>(params, BATCH_PARAM_COMMAND_COUNT);
-  const contexts = <usize>load<u32>(params, BATCH_PARAM_CONTEXTS);
   let row = <usize>load<u32>(params, BATCH_PARAM_COMMANDS);
-  let fastCount = 0;
   store<u32>(params, 0, BATCH_PARAM_GET_COUNT);
   store<u32>(params, 0, BATCH_PARAM_WRITE_COUNT);
-  store<u32>(params, 0, BATCH_PARAM_WRITE_BYTES);
   store<u32>(params, 0, BATCH_PARAM_WRITE_COMMAND_COUNT);
-  store<u32>(params, 0, BATCH_PARAM_SLOW_COUNT);
+  store<u32>(params, 0, BATCH_PARAM_REST_COUNT);
   for (let i: u32 = 0; i < count; i++, row += BATCH_COMMAND_BYTES) {
-    const cmd = load<u32>(row, BATCH_COMMAND_CMD);
-    const contextIndex = load<u32>(row, BATCH_COMMAND_CONTEXT);
-    let fast = false;
-    if (cmd - CMD_RAW_GET <= LAST_HOT && contextIndex != BATCH_NO_CONTEXT) {
-      const context = contexts + <usize>contextIndex * BATCH_CONTEXT_BYTES;
-      if (load<u32>(context, BATCH_CONTEXT_VERDICT) == BATCH_VERDICT_FAST) {
-        const isSingle = cmd == CMD_RAW_GET || cmd == CMD_RAW_PUT || cmd == CMD_RAW_DELETE;
-        fast = isSingle ? planOne(params, i, row, context) : planMany(params, i, row, context);
-      }
+    const group = load<u32>(row, BATCH_COMMAND_GROUP);
+    const isRead = group == BATCH_GROUP_RAW_READS;
+    if (!(isRead || group == BATCH_GROUP_RAW_WRITES) || !planKeys(params, i, row, isRead)) {
+      append(params, BATCH_PARAM_REST_COMMANDS, BATCH_PARAM_REST_COUNT, i);
+    } else if (!isRead) {
+      append(params, BATCH_PARAM_WRITE_COMMANDS, BATCH_PARAM_WRITE_COMMAND_COUNT, i);
     }
-    if (!fast) {
-      append(params, BATCH_PARAM_SLOW_COMMANDS, BATCH_PARAM_SLOW_COUNT, i);
-      continue;
-    }
-    fastCount++;
-    if (cmd == CMD_RAW_GET || cmd == CMD_RAW_BATCH_GET) continue;
-    append(params, BATCH_PARAM_WRITE_COMMANDS, BATCH_PARAM_WRITE_COMMAND_COUNT, i);
   }
-  return fastCount;
+  return count - load<u32>(params, BATCH_PARAM_REST_COUNT);
+}
+
+/** Whether the expiry time at `at` has come; V1TTL writes 0 for a value that never expires. */
+function hasExpired(params: usize, at: usize): bool {
+  const expiry = bswap<u64>(load<u64>(at));
+  if (expiry == 0) return load<u32>(params, BATCH_PARAM_MODE) == BATCH_MODE_V2;
+  return expiry <= load<u64>(params, BATCH_PARAM_NOW_LOW);
 }
 
 /**
- * Removes the expiry time from a value; an expired value becomes absent. False if the value is
- * damaged.
+ * Removes what the key mode has appended to a value; a deleted or expired value becomes absent. Returns
+ * false if the value is damaged.
  */
-function stripTtl(value: usize, now: u64): bool {
-  const length = load<u32>(value, 4);
-  if (length == SLICE_ABSENT) return true;
-  if (<usize>length < TTL_BYTES) return false;
-  const end = <usize>load<u32>(value) + <usize>length;
-  const expiry = bswap<u64>(load<u64>(end - TTL_BYTES));
-  const expired = expiry != 0 && expiry <= now;
-  store<u32>(value, expired ? SLICE_ABSENT : length - <u32>TTL_BYTES, 4);
+function stripSuffix(params: usize, value: usize): bool {
+  const mode = load<u32>(params, BATCH_PARAM_MODE);
+  const ptr = <usize>load<u32>(value);
+  let length = <usize>load<u32>(value, 4);
+  if (mode == BATCH_MODE_V1 || length == <usize>SLICE_ABSENT) return true;
+  let flags = V2_EXPIRES;
+  if (mode == BATCH_MODE_V2) {
+    if (length == 0) return false;
+    length--;
+    flags = load<u8>(ptr + length);
+    if (flags > (V2_EXPIRES | V2_DELETED)) return false;
+  }
+  let isGone = (flags & V2_DELETED) != 0;
+  if ((flags & V2_EXPIRES) != 0) {
+    if (length < TTL_BYTES) return false;
+    length -= TTL_BYTES;
+    isGone = isGone || hasExpired(params, ptr + length);
+  }
+  store<u32>(value, isGone ? SLICE_ABSENT : <u32>length, 4);
   return true;
 }
 
@@ -330,8 +302,6 @@ export function batchCommandsCollect(params: usize): i32 {
   const total = load<u32>(params, BATCH_PARAM_GET_COUNT);
   const owners = <usize>load<u32>(params, BATCH_PARAM_GET_COMMANDS);
   const values = <usize>load<u32>(params, BATCH_PARAM_VALUE_TABLE);
-  const ttl = load<u32>(params, BATCH_PARAM_TTL) != 0;
-  const now = load<u64>(params, BATCH_PARAM_NOW_LOW);
   const capacity = load<u32>(params, BATCH_PARAM_RESPONSE_CAPACITY);
   let get = load<u32>(params, BATCH_PARAM_GET_FROM);
   while (get < done && load<u32>(params, BATCH_PARAM_RESPONSE_COUNT) < capacity) {
@@ -340,13 +310,11 @@ export function batchCommandsCollect(params: usize): i32 {
     while (end < total && load<u32>(owners + ((<usize>end) << 2)) == command) end++;
     if (end > done) break;
     let sound = true;
-    if (ttl) {
-      for (let i = get; i < end; i++) {
-        sound = stripTtl(values + <usize>i * SLICE_BYTES, now) && sound;
-      }
+    for (let i = get; i < end; i++) {
+      sound = stripSuffix(params, values + <usize>i * SLICE_BYTES) && sound;
     }
     if (sound) respond(params, command, get, end);
-    else append(params, BATCH_PARAM_SLOW_COMMANDS, BATCH_PARAM_SLOW_COUNT, command);
+    else append(params, BATCH_PARAM_REST_COMMANDS, BATCH_PARAM_REST_COUNT, command);
     get = end;
   }
   return <i32>get;

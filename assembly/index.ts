@@ -13,8 +13,8 @@ export {
 } from "./batch_commands";
 export { columnsDecode } from "./columns";
 export { crc64Pairs } from "./crc";
-export { keyAppendTs, keySplitTs } from "./key";
-export { memcomparableDecode, memcomparableEncode } from "./memcomparable";
+export { keyAppendTs } from "./key";
+export { memcomparableEncode } from "./memcomparable";
 export { mvccPoint, mvccScan } from "./mvcc_scan";
 export { pairsEncode } from "./pairs";
 export {

@@ -1,12 +1,12 @@
 /**
  * Versioned keys in batches: prefix · memcomparable(user key) · big-endian NOT(ts), so that newer
  * versions sort first. Hot path. Twin: test/diff/twins/key.ts.
- * Source: tikv txn_types/src/types.rs (append_ts, split_on_ts_for).
+ * Source: tikv txn_types/src/types.rs (append_ts).
  */
-import { CORRUPT, OUT_FULL, TS_BYTES } from "./abi";
-import { setErrItem, setNeeded, setOutEnd } from "./arena";
+import { OUT_FULL, TS_BYTES } from "./abi";
+import { setNeeded, setOutEnd } from "./arena";
 import { setSlice, sliceLength, slicePtr, sliceRow } from "./block";
-import { copyBytes, loadU64Be, storeU64Be } from "./bytes";
+import { copyBytes, storeU64Be } from "./bytes";
 import { encodedLength, encodeOne } from "./memcomparable";
 
 /**
@@ -44,31 +44,5 @@ export function keyAppendTs(
     to += TS_BYTES;
   }
   setOutEnd(to);
-  return count;
-}
-
-/**
- * Splits `count` keys without copying: `outTable` gets the slices between prefix and timestamp,
- * `tsTable` the timestamps. Returns items done, or CORRUPT for a key that is too short.
- */
-export function keySplitTs(
-  table: usize,
-  count: i32,
-  prefixLength: usize,
-  outTable: usize,
-  tsTable: usize,
-): i32 {
-  for (let item = 0; item < count; item++) {
-    const row = sliceRow(table, item);
-    const length = sliceLength(row);
-    if (length < prefixLength + TS_BYTES) {
-      setErrItem(item);
-      return CORRUPT;
-    }
-    const from = slicePtr(row);
-    const kept = length - prefixLength - TS_BYTES;
-    setSlice(sliceRow(outTable, item), from + prefixLength, kept);
-    store<u64>(tsTable + (<usize>item << 3), ~loadU64Be(from + length - TS_BYTES));
-  }
   return count;
 }

@@ -8,12 +8,11 @@
  * bytes (Node 20, x86-64).
  */
 import {
-  CORRUPT,
   MEMCOMPARABLE_GROUP,
   MEMCOMPARABLE_GROUP_ENCODED,
   OUT_FULL,
 } from "./abi";
-import { setErrItem, setNeeded, setOutEnd } from "./arena";
+import { setNeeded, setOutEnd } from "./arena";
 import { setSlice, sliceLength, slicePtr, sliceRow } from "./block";
 
 // @ts-ignore: decorator
@@ -97,40 +96,4 @@ export function decodeOne(to: usize, from: usize, length: usize, flip: u64): isi
     return to - start + <usize>data;
   }
   return -1;
-}
-
-/**
- * Decodes `count` strings, each filling its slice, into `[out, outEnd)` and fills `outTable`. An
- * item needs 8/9 of its length as output. Returns items done, OUT_FULL, or CORRUPT.
- */
-export function memcomparableDecode(
-  table: usize,
-  count: i32,
-  outTable: usize,
-  out: usize,
-  outEnd: usize,
-  desc: i32,
-): i32 {
-  const flip: u64 = desc ? -1 : 0;
-  let to = out;
-  for (let item = 0; item < count; item++) {
-    const row = sliceRow(table, item);
-    const length = sliceLength(row);
-    const needed = (length / MEMCOMPARABLE_GROUP_ENCODED) * MEMCOMPARABLE_GROUP;
-    if (needed > outEnd - to) {
-      setOutEnd(to);
-      setNeeded(item, needed);
-      return item == 0 ? OUT_FULL : item;
-    }
-    const decoded = decodeOne(to, slicePtr(row), length, flip);
-    if (decoded < 0) {
-      setOutEnd(to);
-      setErrItem(item);
-      return CORRUPT;
-    }
-    setSlice(sliceRow(outTable, item), to, <usize>decoded);
-    to += <usize>decoded;
-  }
-  setOutEnd(to);
-  return count;
 }

@@ -7,44 +7,22 @@ import {
   BATCH_CONTEXT_VERDICT,
   BATCH_FRAME_BYTES,
   BATCH_OUT_BYTES,
-  BATCH_PARAM_COMMAND_CAPACITY,
-  BATCH_PARAM_COMMANDS,
-  BATCH_PARAM_CONTEXT_CAPACITY,
   BATCH_PARAM_CONTEXT_COUNT,
-  BATCH_PARAM_CONTEXTS,
   BATCH_PARAM_ENCODED,
   BATCH_PARAM_ENTRY_MAX,
   BATCH_PARAM_FRAME_COUNT,
-  BATCH_PARAM_FRAMES,
-  BATCH_PARAM_GET_CAPACITY,
-  BATCH_PARAM_GET_COMMANDS,
   BATCH_PARAM_GET_COUNT,
   BATCH_PARAM_GET_DONE,
   BATCH_PARAM_GET_FROM,
   BATCH_PARAM_KEY_MAX,
-  BATCH_PARAM_KEY_TABLE,
   BATCH_PARAM_KEYS,
-  BATCH_PARAM_KEYS_END,
   BATCH_PARAM_MESSAGE_BYTES,
   BATCH_PARAM_MESSAGE_MAX,
-  BATCH_PARAM_ORDER,
-  BATCH_PARAM_OUT,
-  BATCH_PARAM_OUT_END,
-  BATCH_PARAM_OUT_FRAME_CAPACITY,
-  BATCH_PARAM_OUT_FRAMES,
   BATCH_PARAM_PREFIX,
   BATCH_PARAM_PREFIX_LENGTH,
   BATCH_PARAM_REQUESTS_MAX,
-  BATCH_PARAM_RESPONSE_CAPACITY,
   BATCH_PARAM_RESPONSE_COUNT,
-  BATCH_PARAM_RESPONSES,
-  BATCH_PARAM_SLOW_COMMANDS,
   BATCH_PARAM_STREAM_COUNT,
-  BATCH_PARAM_SUB_CAPACITY,
-  BATCH_PARAM_SUBS,
-  BATCH_PARAM_VALUE_TABLE,
-  BATCH_PARAM_WRITE_COMMANDS,
-  BATCH_PARAM_WRITES,
   BATCH_VERDICT_FAST,
   batchCommandsCollect,
   batchCommandsDecode,
@@ -54,7 +32,7 @@ import {
   SLICE_BYTES,
 } from "../../src/kernel/index.js";
 import { fromBigInt, kvrpcpb, tikvpb, toBigInt } from "../../src/pb/index.js";
-import { layOut, turnSizes } from "../../src/server/batch/layout.js";
+import { fillParams, layOut, turnSizes } from "../../src/server/batch/layout.js";
 import { type BenchContext, type Report, randomBytes, seededU32 } from "../harness.js";
 import { benchKernel, type KernelWork } from "./support.js";
 
@@ -110,39 +88,17 @@ class PlacedTurn {
     const sizes = turnSizes(arena);
     const layout = layOut(arena, sizes);
     this.layout = layout;
-    arena.u8.fill(0, layout.params, layout.params + 256);
+    fillParams(arena, layout, sizes);
     const prefix = arena.scratch.reserve(PREFIX.length);
     arena.u8.set(PREFIX, prefix);
     const params: readonly (readonly [number, number])[] = [
-      [BATCH_PARAM_FRAMES, layout.frames],
       [BATCH_PARAM_FRAME_COUNT, frames.length],
-      [BATCH_PARAM_CONTEXTS, layout.contexts],
-      [BATCH_PARAM_CONTEXT_CAPACITY, sizes.contexts],
-      [BATCH_PARAM_COMMANDS, layout.commands],
-      [BATCH_PARAM_COMMAND_CAPACITY, sizes.commands],
-      [BATCH_PARAM_SUBS, layout.subs],
-      [BATCH_PARAM_SUB_CAPACITY, sizes.subs],
       [BATCH_PARAM_REQUESTS_MAX, 4096],
-      [BATCH_PARAM_KEY_TABLE, layout.keyTable],
-      [BATCH_PARAM_GET_COMMANDS, layout.getCommands],
-      [BATCH_PARAM_GET_CAPACITY, sizes.gets],
-      [BATCH_PARAM_KEYS_END, layout.keysEnd],
       [BATCH_PARAM_PREFIX, prefix],
       [BATCH_PARAM_PREFIX_LENGTH, PREFIX.length],
-      [BATCH_PARAM_WRITES, layout.writes],
-      [BATCH_PARAM_WRITE_COMMANDS, layout.writeCommands],
-      [BATCH_PARAM_SLOW_COMMANDS, layout.slowCommands],
       [BATCH_PARAM_KEY_MAX, 8192],
       [BATCH_PARAM_ENTRY_MAX, 1 << 23],
-      [BATCH_PARAM_VALUE_TABLE, layout.valueTable],
-      [BATCH_PARAM_RESPONSES, layout.responses],
-      [BATCH_PARAM_RESPONSE_CAPACITY, sizes.commands],
       [BATCH_PARAM_STREAM_COUNT, 1],
-      [BATCH_PARAM_ORDER, layout.order],
-      [BATCH_PARAM_OUT, arena.output.next],
-      [BATCH_PARAM_OUT_END, arena.output.end],
-      [BATCH_PARAM_OUT_FRAMES, layout.outFrames],
-      [BATCH_PARAM_OUT_FRAME_CAPACITY, sizes.frames],
       [BATCH_PARAM_MESSAGE_MAX, MESSAGE_MAX],
       [BATCH_PARAM_MESSAGE_BYTES, 1 << 20],
     ];

@@ -1,8 +1,7 @@
-/** key: encoding and decoding of MVCC keys, "z" · memcomparable(24 bytes) · ts. */
+/** key: encoding of MVCC keys, "z" · memcomparable(24 bytes) · ts. */
 import {
   type Kernels,
   keyAppendTs,
-  keySplitTs,
   memcomparableEncodeInto,
   memcomparableLength,
   readSlices,
@@ -81,60 +80,7 @@ function appendWork({ keys, ts }: Versioned): KernelWork {
   };
 }
 
-/** The result of a split: the timestamps only, since the table holds addresses. */
-function splitWork(versions: Versioned): KernelWork {
-  const count = versions.keys.length;
-  const stored = versions.keys.map((key, i) => appendPlain(key, versions.ts, i * TS_BYTES));
-  const fill = (kernels: Kernels): { run(): void; table: number; out: number; ts: number } => {
-    const { arena } = kernels;
-    const table = writeSlices(arena, arena.input, stored);
-    const out = arena.scratch.reserve(count * SLICE_BYTES);
-    const ts = arena.output.reserve(count * TS_BYTES);
-    return {
-      run: () => {
-        keySplitTs(kernels, table, count, PREFIX.length, out, ts);
-      },
-      table,
-      out,
-      ts,
-    };
-  };
-  return {
-    place(kernels) {
-      const { arena } = kernels;
-      const { run, table, ts } = fill(kernels);
-      const inputAt = table + count * SLICE_BYTES;
-      return {
-        inputAt,
-        input: arena.u8.slice(inputAt, arena.input.next),
-        call: run,
-        output: () => arena.u8.subarray(ts, ts + count * TS_BYTES),
-      };
-    },
-    copied(kernels) {
-      const { arena } = kernels;
-      const { run, out, ts } = fill(kernels);
-      run();
-      return [...readSlices(arena, out, count), arena.u8.slice(ts, ts + count * TS_BYTES)];
-    },
-    plain() {
-      const ts = new Uint8Array(count * TS_BYTES);
-      const keys = stored.map((key, item) => {
-        const at = key.length - TS_BYTES;
-        for (let i = 0; i < TS_BYTES; i++) {
-          ts[item * TS_BYTES + i] = (key[at + TS_BYTES - 1 - i] as number) ^ 0xff;
-        }
-        return key.slice(PREFIX.length, at);
-      });
-      return [...keys, ts];
-    },
-  };
-}
-
 /** Bench entry. */
 export function run(context: BenchContext): Report[] {
-  return [
-    ...benchKernel(context, "key append ts", (items) => appendWork(versionsOf(items))),
-    ...benchKernel(context, "key split ts", (items) => splitWork(versionsOf(items))),
-  ];
+  return benchKernel(context, "key append ts", (items) => appendWork(versionsOf(items)));
 }

@@ -1,8 +1,6 @@
 /** memcomparable: keys of 24 bytes, as in a table's row key. */
 import {
   type Kernels,
-  memcomparableDecode,
-  memcomparableDecodeInto,
   memcomparableEncode,
   memcomparableEncodeInto,
   memcomparableLength,
@@ -15,28 +13,17 @@ import { benchKernel, type KernelWork } from "./support.js";
 
 const KEY_BYTES = 24;
 
-type Codec = typeof memcomparableEncode;
-
 function encodePlain(key: Uint8Array): Uint8Array {
   const out = new Uint8Array(memcomparableLength(key.length));
   memcomparableEncodeInto(out, 0, key, 0, key.length, 0);
   return out;
 }
 
-function decodePlain(key: Uint8Array): Uint8Array {
-  const out = new Uint8Array((key.length / 9) * 8);
-  return out.subarray(0, memcomparableDecodeInto(out, 0, key, 0, key.length, 0));
-}
-
-function workOf(
-  codec: Codec,
-  keys: readonly Uint8Array[],
-  plain: (key: Uint8Array) => Uint8Array,
-): KernelWork {
+function workOf(keys: readonly Uint8Array[]): KernelWork {
   const count = keys.length;
   const call = (kernels: Kernels, table: number, outTable: number): void => {
     const { start, end } = kernels.arena.output;
-    codec(kernels, table, count, outTable, start, end, false);
+    memcomparableEncode(kernels, table, count, outTable, start, end, false);
   };
   return {
     place(kernels) {
@@ -58,7 +45,7 @@ function workOf(
       call(kernels, table, outTable);
       return readSlices(arena, outTable, count);
     },
-    plain: () => keys.map(plain),
+    plain: () => keys.map(encodePlain),
   };
 }
 
@@ -69,12 +56,5 @@ function keysOf(items: number): Uint8Array[] {
 
 /** Bench entry. */
 export function run(context: BenchContext): Report[] {
-  return [
-    ...benchKernel(context, "memcomparable encode", (items) =>
-      workOf(memcomparableEncode, keysOf(items), encodePlain),
-    ),
-    ...benchKernel(context, "memcomparable decode", (items) =>
-      workOf(memcomparableDecode, keysOf(items).map(encodePlain), decodePlain),
-    ),
-  ];
+  return benchKernel(context, "memcomparable encode", (items) => workOf(keysOf(items)));
 }

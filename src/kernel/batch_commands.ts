@@ -24,7 +24,7 @@ export function batchCommandsDecode(kernels: Kernels, params: number): number {
 }
 
 /**
- * Sorts decoded commands into gets, writes and those for the slow path. The host must have checked their
+ * Sorts decoded commands into raw reads, raw writes and the rest. The host must have checked their
  * contexts.
  */
 export function batchCommandsPlan(kernels: Kernels, params: number): number {

@@ -16,14 +16,6 @@ export interface KernelFunctions {
     outEnd: number,
     desc: number,
   ): number;
-  memcomparableDecode(
-    table: number,
-    count: number,
-    outTable: number,
-    out: number,
-    outEnd: number,
-    desc: number,
-  ): number;
   keyAppendTs(
     table: number,
     tsTable: number,
@@ -34,13 +26,6 @@ export interface KernelFunctions {
     out: number,
     outEnd: number,
     encode: number,
-  ): number;
-  keySplitTs(
-    table: number,
-    count: number,
-    prefixLength: number,
-    outTable: number,
-    tsTable: number,
   ): number;
   writeBatchBuild(
     rows: number,
@@ -91,8 +76,6 @@ export const KERNEL_NAMES = [
   "columnsDecode",
   "crc64Pairs",
   "keyAppendTs",
-  "keySplitTs",
-  "memcomparableDecode",
   "memcomparableEncode",
   "mvccPoint",
   "mvccScan",

@@ -24,7 +24,7 @@ export {
   type KernelName,
 } from "./functions.js";
 export type { Kernels } from "./kernels.js";
-export { type KeyPrefix, keyAppendTs, keySplitTs } from "./key.js";
+export { type KeyPrefix, keyAppendTs } from "./key.js";
 export {
   chooseBuild,
   DEFAULT_BACKEND,
@@ -32,7 +32,7 @@ export {
   type KernelOptions,
   loadKernels,
 } from "./loader.js";
-export { memcomparableDecode, memcomparableEncode } from "./memcomparable.js";
+export { memcomparableEncode } from "./memcomparable.js";
 export {
   memcomparableDecodedLength,
   memcomparableDecodeInto,

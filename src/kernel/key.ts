@@ -1,4 +1,4 @@
-/** Façade of the versioned-key kernels; strings and timestamps lie in linear memory. Hot path. */
+/** Façade of the versioned-key kernel; strings and timestamps lie in linear memory. Hot path. */
 import { assert } from "../base/index.js";
 import { KEY_PREFIX_MAX } from "./abi.js";
 import { checkPlaces, type Kernels } from "./kernels.js";
@@ -41,22 +41,4 @@ export function keyAppendTs(
     outEnd,
     encode ? 1 : 0,
   );
-}
-
-/**
- * Splits `count` keys without copying: `outTable` gets the slices between prefix and timestamp,
- * `tsTable` the timestamps. `outTable` may be `table`. Returns items done, or CORRUPT for a key
- * shorter than prefix and timestamp (`arena.errItem`).
- */
-export function keySplitTs(
-  kernels: Kernels,
-  table: number,
-  count: number,
-  prefixLength: number,
-  outTable: number,
-  tsTable: number,
-): number {
-  assert(((table | tsTable | outTable) & 3) === 0, "tables are aligned");
-  kernels.calls.keySplitTs++;
-  return kernels.functions.keySplitTs(table, count, prefixLength, outTable, tsTable);
 }

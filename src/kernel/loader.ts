@@ -156,7 +156,7 @@ function instantiate(build: KernelBuild, bytes: number): ReturnType<KernelBacken
 
 /**
  * Returns the exports in an ordinary object. The exports object itself is in V8's dictionary mode:
- * with it, keySplitTs of one item takes 114 ns instead of 60 ns (Node 20).
+ * with it, a short call takes 114 ns instead of 60 ns (Node 20).
  */
 function functionsOf(exports: KernelFunctions): KernelFunctions {
   const functions: Partial<Record<KernelName, unknown>> = {};

@@ -1,4 +1,4 @@
-/** Façade of the memcomparable kernels: batches of byte strings inside linear memory. Hot path. */
+/** Façade of the memcomparable kernel: batches of byte strings inside linear memory. Hot path. */
 import { checkPlaces, type Kernels } from "./kernels.js";
 
 /**
@@ -19,23 +19,4 @@ export function memcomparableEncode(
   checkPlaces(kernels, table | outTable, out, outEnd);
   kernels.calls.memcomparableEncode++;
   return kernels.functions.memcomparableEncode(table, count, outTable, out, outEnd, desc ? 1 : 0);
-}
-
-/**
- * Decodes the `count` encodings of slice table `table`, each filling its slice exactly. As
- * `memcomparableEncode`; CORRUPT when one is malformed: `arena.errItem` says which, items before it
- * are done. The output area may contain garbage after `arena.outEnd`.
- */
-export function memcomparableDecode(
-  kernels: Kernels,
-  table: number,
-  count: number,
-  outTable: number,
-  out: number,
-  outEnd: number,
-  desc: boolean,
-): number {
-  checkPlaces(kernels, table | outTable, out, outEnd);
-  kernels.calls.memcomparableDecode++;
-  return kernels.functions.memcomparableDecode(table, count, outTable, out, outEnd, desc ? 1 : 0);
 }

@@ -84,6 +84,8 @@ export interface NewestRecord {
 export interface PrefetchedKeys {
   /** Returns the records of a key. It is found by the identity of the array, not by its bytes. */
   of(key: Uint8Array): PrefetchedKey | undefined;
+  /** Reads the newest records of `keys` too, for a command that has found out that it needs them. */
+  readNewest?(keys: readonly Uint8Array[]): void;
 }
 
 /** Locks that are not in the engine; each hides the stored lock of its key. Keys are encoded. */

@@ -39,6 +39,8 @@ export interface Rpc {
    * INTERNAL.
    */
   serve(context: RpcContext, bytes: Uint8Array, caller?: Caller): Served | Promise<Served>;
+  /** As `serve`, for a request that is decoded already. */
+  run(context: RpcContext, request: object, caller?: Caller): Served | Promise<Served>;
 }
 
 /** Returns whether `serve` gave a status instead of a response. */
@@ -94,7 +96,8 @@ function undecodable(error: unknown): GrpcStatus {
   return invalidArgument(`cannot decode the request: ${errorMessage(error)}`);
 }
 
-function onThrown(context: RpcContext, path: string, error: unknown): GrpcStatus {
+/** Returns the status of a request whose handler has thrown, and logs what is a bug. */
+export function onThrown(context: RpcContext, path: string, error: unknown): GrpcStatus {
   if (error instanceof MalformedWire) return invalidArgument(error.message);
   context.logger.error("request handler failed", { path }, error);
   return internal("internal error, see the log of the store");
@@ -150,6 +153,7 @@ export function rpc<M extends MethodName<"tikvpb.Tikv">>(
     method,
     cmd,
     metric,
+    run,
     serve(context, bytes, caller) {
       try {
         const request = decodeInSlices(info.request, bytes) as Decoded | Promise<Decoded>;

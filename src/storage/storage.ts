@@ -3,7 +3,7 @@
  * the whole store. Not here: gRPC (server/), regions (raftstore/), formats (raw/).
  */
 import { assert, type Clock, type MetricsRegistry, ok, type Timers } from "../base/index.js";
-import { keyFromRaw } from "../codec/index.js";
+import { API_VERSION, keyFromRaw, keyToRawVersioned } from "../codec/index.js";
 import type { ArenaGet, ArenaGetResult, Engine } from "../engine/index.js";
 import { CF_PREFIX, representationCount } from "../engine/index.js";
 import { type Kernels, SLICE_BYTES } from "../kernel/index.js";
@@ -31,6 +31,7 @@ import type { StorageOptions } from "./options.js";
 import { CausalTs } from "./raw/causal_ts.js";
 import { checksumWith } from "./raw/checksum.js";
 import { nowSeconds, type RawDeps } from "./raw/context.js";
+import { newestVersions } from "./raw/newest_versions.js";
 import { RawReads } from "./raw/read.js";
 import { TtlChecker, type TtlCheckerDeps } from "./raw/ttl_checker.js";
 import { RawWrites } from "./raw/write.js";
@@ -188,7 +189,7 @@ function flowLimiter({ flowControl }: StorageOptions, deps: StorageDeps): FlowLi
   return flow;
 }
 
-/** Returns the user key of one get: its entry in the table is the offset and length of the engine key. */
+/** Returns the region key of one get: its entry in the table is the offset and length of the engine key. */
 function arenaKey({ keyTable, memory }: ArenaGet, index: number): Uint8Array {
   const entry = new DataView(memory.buffer, memory.byteOffset + keyTable + index * SLICE_BYTES);
   const offset = entry.getUint32(0, true);
@@ -214,6 +215,7 @@ export class RaftStorage implements Storage, BatchPath {
   readonly gcWorker: GcWorker | undefined;
   private readonly reclaimer: SpaceReclaimer | undefined;
   private readonly kv: RaftKv;
+  private readonly causalTs: CausalTs;
   private readonly pool: ReadPool;
   private readonly quota: WriteQuota;
   private readonly flow: FlowLimiter;
@@ -249,6 +251,7 @@ export class RaftStorage implements Storage, BatchPath {
     const raw: RawDeps = { format, options, kv: this.kv, clock, metrics, slow };
     const reads = new RawReads(raw, this.pool, checksumWith(deps.kernels));
     const causalTs = new CausalTs(pd);
+    this.causalTs = causalTs;
     this.raw = rawStorage(reads, new RawWrites(raw, latches, causalTs));
     this.txn = new RaftTxnStorage(options, {
       ...deps,
@@ -356,6 +359,10 @@ export class RaftStorage implements Storage, BatchPath {
     return this.closed ? undefined : this.views.region(id);
   }
 
+  get isDiskFull(): boolean {
+    return this.deps.disk.refuses(false);
+  }
+
   nowSeconds(): number {
     return nowSeconds(this.deps.clock);
   }
@@ -363,13 +370,26 @@ export class RaftStorage implements Storage, BatchPath {
   multiGetArena(request: ArenaGet): ArenaGetResult {
     const { clock, engine } = this.deps;
     const started = clock.monotonicMs();
-    const result = engine.multiGetArena(request);
+    const isVersioned = this.apiVersion === API_VERSION.V2;
+    const result = isVersioned ? newestVersions(engine, request) : engine.multiGetArena(request);
     // TiKV's name for gets that were batched across requests.
     this.metrics.onBatch("raw_batch_get_command", result.done, clock.monotonicMs() - started);
     this.deps.keyLoad?.onRead(result.done, result.outUsedEnd - request.out, (index) =>
-      arenaKey(request, index),
+      isVersioned ? keyToRawVersioned(arenaKey(request, index)) : arenaKey(request, index),
     );
     return result;
+  }
+
+  writeVersions(
+    region: RegionView,
+    count: number,
+    build: (firstTs: bigint) => Uint8Array,
+  ): Promise<Reply<void>> | undefined {
+    // With the term, the write is refused if another store can have written its keys since.
+    const header = { ...region.header, term: region.peer.term };
+    return this.causalTs.tryWith(region.peer, count, (firstTs) =>
+      this.writeBytes({ ...region, header }, build(firstTs)),
+    );
   }
 
   async writeBytes(region: RegionView, representation: Uint8Array): Promise<Reply<void>> {

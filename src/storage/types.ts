@@ -123,10 +123,9 @@ export interface BatchPath {
   readonly keySizeMaxBytes: number;
   /** Largest key + value of one command. Larger commands go to `RawStorage` as well. */
   readonly entrySizeMaxBytes: number;
-  /**
-   * The CF-prefixed data key prefix of raw user keys: cf byte, then "z". V1 and V1TTL only: in V2, keys are
-   * encoded and versioned, so the caller hands every V2 command to `RawStorage`.
-   */
+  /** Whether the disk is so full that puts are refused. */
+  readonly isDiskFull: boolean;
+  /** What the engine's keys of raw data start with: the CF byte, then "z". */
   readonly rawKeyPrefix: Uint8Array;
   /**
    * Returns the region if its peer here leads it and holds the lease now. Call it once for each
@@ -138,6 +137,7 @@ export interface BatchPath {
   nowSeconds(): number;
   /**
    * Reads keys whose regions were checked in this turn; the caller counts the flow of each region.
+   * In API V2 each key ends with the greatest timestamp, and gets the value of its newest version.
    */
   multiGetArena(request: ArenaGet): ArenaGetResult;
   /**
@@ -145,6 +145,15 @@ export interface BatchPath {
    * bytes are copied. They count against the write quota; above it the answer is ServerIsBusy.
    */
   writeBytes(region: RegionView, representation: Uint8Array): Promise<Reply<void>>;
+  /**
+   * As `writeBytes`, in API V2: `build` gets the first of `count` new timestamps in a row. Returns
+   * undefined if the store has too few at hand; `RawStorage` then asks PD for more.
+   */
+  writeVersions(
+    region: RegionView,
+    count: number,
+    build: (firstTs: bigint) => Uint8Array,
+  ): Promise<Reply<void>> | undefined;
 }
 
 /**

@@ -7,50 +7,43 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, toHex, utf8 } from "../../src/base/index.js";
 import {
+  API_VERSION,
+  type ApiVersion,
+  encodeRawValue,
+  expireTsOf,
+  rawValueSuffix,
+} from "../../src/codec/index.js";
+import {
   type Arena,
   BATCH_CONTEXT_BYTES,
   BATCH_CONTEXT_VERDICT,
-  BATCH_FLAG_FOR_CAS,
-  BATCH_FLAG_KEY_ONLY,
-  BATCH_FLAG_OTHER_CF,
-  BATCH_FLAG_REVERSE,
-  BATCH_FLAG_TTLS,
+  BATCH_GROUP_NONE,
+  BATCH_GROUP_RAW_READS,
+  BATCH_GROUP_RAW_WRITES,
+  BATCH_GROUP_TXN_READS,
+  BATCH_GROUP_TXN_WRITES,
   BATCH_KIND_BYTES,
   BATCH_KIND_NONE,
+  BATCH_OP_SECONDARY,
   BATCH_PARAM_ENCODED,
   BATCH_PARAM_ENTRY_MAX,
-  BATCH_PARAM_GET_CAPACITY,
-  BATCH_PARAM_GET_COMMANDS,
   BATCH_PARAM_GET_COUNT,
   BATCH_PARAM_GET_DONE,
   BATCH_PARAM_GET_FROM,
   BATCH_PARAM_KEY_MAX,
-  BATCH_PARAM_KEY_TABLE,
-  BATCH_PARAM_KEYS,
-  BATCH_PARAM_KEYS_END,
   BATCH_PARAM_MESSAGE_BYTES,
   BATCH_PARAM_MESSAGE_MAX,
+  BATCH_PARAM_MODE,
   BATCH_PARAM_NOW_LOW,
-  BATCH_PARAM_ORDER,
   BATCH_PARAM_OUT,
   BATCH_PARAM_OUT_END,
-  BATCH_PARAM_OUT_FRAME_CAPACITY,
-  BATCH_PARAM_OUT_FRAMES,
   BATCH_PARAM_PREFIX,
   BATCH_PARAM_PREFIX_LENGTH,
-  BATCH_PARAM_RESPONSE_CAPACITY,
   BATCH_PARAM_RESPONSE_COUNT,
-  BATCH_PARAM_RESPONSES,
-  BATCH_PARAM_SLOW_COMMANDS,
-  BATCH_PARAM_SLOW_COUNT,
+  BATCH_PARAM_REST_COUNT,
   BATCH_PARAM_STREAM_COUNT,
-  BATCH_PARAM_TTL,
-  BATCH_PARAM_VALUE_TABLE,
-  BATCH_PARAM_WRITE_CAPACITY,
   BATCH_PARAM_WRITE_COMMAND_COUNT,
-  BATCH_PARAM_WRITE_COMMANDS,
   BATCH_PARAM_WRITE_COUNT,
-  BATCH_PARAM_WRITES,
   BATCH_STATUS_MALFORMED,
   BATCH_STATUS_MISMATCH,
   BATCH_STATUS_OK,
@@ -62,8 +55,13 @@ import {
   WRITE_ROW_BYTES,
 } from "../../src/kernel/index.js";
 import { fromBigInt, type kvrpcpb, tikvpb, toBigInt, type Wire64 } from "../../src/pb/index.js";
+import { rawFormat } from "../../src/raw/index.js";
 import { splitFrame } from "../../src/server/batch/oversize.js";
-import { BatchTables, type DecodedCommand } from "../support/server/batch_tables.js";
+import {
+  BatchTables,
+  type DecodedCommand,
+  type DecodedSub,
+} from "../support/server/batch_tables.js";
 import { agree, bytesArbitrary, forAll } from "./support.js";
 
 type Request = tikvpb.BatchCommandsRequest.IRequest;
@@ -75,7 +73,8 @@ const u64 = fc.oneof(
 );
 const wire64 = u64.map(fromBigInt);
 const u32 = fc.oneof(fc.constantFrom(0, 1, 127, 128, 0xffff_ffff), fc.nat(0xffff_ffff));
-const cf = fc.constantFrom("", "default", "write", "defaulT", "lock");
+const seldom = fc.constantFrom(false, false, false, true);
+const cf = fc.constantFrom("", "", "", "default", "write", "defaulT", "lock");
 const optional = <T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T | null> =>
   fc.option(arbitrary, { freq: 4 });
 
@@ -98,14 +97,14 @@ const fewContexts = fc.array(contextArbitrary, { minLength: 1, maxLength: 3 });
 
 function rawRequest(context: fc.Arbitrary<kvrpcpb.IContext | null>): fc.Arbitrary<Request> {
   const key = bytesArbitrary;
-  const pair = fc.record({ key, value: bytesArbitrary, commitTs: wire64 });
+  const pair = fc.record({ key, value: bytesArbitrary });
   const range = fc.record({ startKey: key, endKey: key });
   const many = { maxLength: 5 };
   return fc.oneof(
     fc.record({ RawGet: fc.record({ context, key, cf }) }),
     fc.record({ RawBatchGet: fc.record({ context, keys: fc.array(key, many), cf }) }),
     fc.record({
-      RawPut: fc.record({ context, key, value: key, cf, ttl: wire64, forCas: fc.boolean() }),
+      RawPut: fc.record({ context, key, value: key, cf, ttl: wire64, forCas: seldom }),
     }),
     fc.record({
       RawBatchPut: fc.record({
@@ -113,13 +112,13 @@ function rawRequest(context: fc.Arbitrary<kvrpcpb.IContext | null>): fc.Arbitrar
         pairs: fc.array(pair, many),
         cf,
         ttl: wire64,
-        forCas: fc.boolean(),
+        forCas: seldom,
         ttls: fc.array(wire64, { maxLength: 2 }),
       }),
     }),
-    fc.record({ RawDelete: fc.record({ context, key, cf, forCas: fc.boolean() }) }),
+    fc.record({ RawDelete: fc.record({ context, key, cf, forCas: seldom }) }),
     fc.record({
-      RawBatchDelete: fc.record({ context, keys: fc.array(key, many), cf, forCas: fc.boolean() }),
+      RawBatchDelete: fc.record({ context, keys: fc.array(key, many), cf, forCas: seldom }),
     }),
     fc.record({
       RawScan: fc.record({
@@ -146,6 +145,53 @@ function rawRequest(context: fc.Arbitrary<kvrpcpb.IContext | null>): fc.Arbitrar
   ) as fc.Arbitrary<Request>;
 }
 
+function txnRequest(context: fc.Arbitrary<kvrpcpb.IContext | null>): fc.Arbitrary<Request> {
+  const key = bytesArbitrary;
+  const keys = fc.array(key, { maxLength: 3 });
+  const op = fc.constantFrom(0, 0, 0, 1, 2, 4, 6, 127, 1001);
+  const mutation = fc.record({ op, key, value: key, assertion: fc.nat(3) }, { requiredKeys: [] });
+  const some = { requiredKeys: ["context" as const] };
+  const Prewrite = fc.record(
+    {
+      context,
+      mutations: fc.array(mutation, { maxLength: 3 }),
+      primaryLock: key,
+      startVersion: wire64,
+      lockTtl: wire64,
+      skipConstraintCheck: fc.boolean(),
+      pessimisticActions: fc.array(fc.nat(3), { maxLength: 3 }),
+      txnSize: wire64,
+      forUpdateTs: wire64,
+      minCommitTs: wire64,
+      useAsyncCommit: fc.boolean(),
+      secondaries: keys,
+      tryOnePc: fc.boolean(),
+      maxCommitTs: wire64,
+      assertionLevel: fc.nat(3),
+      txnFileChunks: seldom.map((has) => (has ? [0] : [])),
+    },
+    some,
+  );
+  const Commit = fc.record(
+    {
+      context,
+      startVersion: wire64,
+      keys,
+      commitVersion: wire64,
+      commitRole: fc.nat(2),
+      primaryKey: key,
+      useAsyncCommit: fc.boolean(),
+    },
+    some,
+  );
+  const Get = fc.record({ context, key, version: wire64, needCommitTs: seldom }, some);
+  return fc.oneof(
+    fc.record({ Prewrite }),
+    fc.record({ Commit }),
+    fc.record({ Get }),
+  ) as fc.Arbitrary<Request>;
+}
+
 const otherRequest: fc.Arbitrary<Request> = fc.oneof(
   fc.constant<Request>({}),
   fc.record({ Empty: fc.record({ testId: wire64 }) }),
@@ -164,6 +210,7 @@ const framesArbitrary: fc.Arbitrary<Frame[]> = fewContexts.chain((contexts) => {
   const context = fc.oneof(fc.constant(null), fc.constantFrom(...contexts));
   const request = fc.oneof(
     { weight: 5, arbitrary: rawRequest(context) },
+    { weight: 3, arbitrary: txnRequest(context) },
     { weight: 1, arbitrary: otherRequest },
   );
   const frame = fc
@@ -197,6 +244,8 @@ function decodeAll(
 
 const cmdNumbers: Readonly<Record<string, number>> = {
   Get: 1,
+  Prewrite: 3,
+  Commit: 4,
   RawGet: 13,
   RawBatchGet: 14,
   RawPut: 15,
@@ -230,36 +279,67 @@ function contextOf(context: kvrpcpb.Context | null | undefined): object | undefi
   };
 }
 
-interface AnyRaw {
-  readonly context?: kvrpcpb.Context | null;
-  readonly key?: Uint8Array;
-  readonly value?: Uint8Array;
-  readonly startKey?: Uint8Array;
-  readonly endKey?: Uint8Array;
-  readonly cf?: string;
-  readonly ttl?: Wire64;
-  readonly limit?: number;
-  readonly eachLimit?: number;
-  readonly forCas?: boolean;
-  readonly keyOnly?: boolean;
-  readonly reverse?: boolean;
-  readonly keys?: Uint8Array[];
-  readonly pairs?: kvrpcpb.KvPair[];
-  readonly ranges?: kvrpcpb.KeyRange[];
-  readonly ttls?: Wire64[];
-}
-
 const hexOf = (bytes: Uint8Array | undefined): string => (bytes === undefined ? "" : toHex(bytes));
 
-function flagsOf(raw: AnyRaw): number {
-  const otherCf = raw.cf !== undefined && raw.cf !== "" && raw.cf !== "default";
-  return (
-    (raw.forCas === true ? BATCH_FLAG_FOR_CAS : 0) |
-    (otherCf ? BATCH_FLAG_OTHER_CF : 0) |
-    ((raw.ttls?.length ?? 0) > 0 ? BATCH_FLAG_TTLS : 0) |
-    (raw.keyOnly === true ? BATCH_FLAG_KEY_ONLY : 0) |
-    (raw.reverse === true ? BATCH_FLAG_REVERSE : 0)
-  );
+/** By command, its group and the names of its fields from number 2 on; "" for one that fills no slot. */
+const GROUPED: Readonly<Record<string, readonly [group: number, names: string]>> = {
+  RawGet: [BATCH_GROUP_RAW_READS, "key"],
+  RawBatchGet: [BATCH_GROUP_RAW_READS, ""],
+  RawPut: [BATCH_GROUP_RAW_WRITES, "key,value,,ttl"],
+  RawBatchPut: [BATCH_GROUP_RAW_WRITES, ",,ttl"],
+  RawDelete: [BATCH_GROUP_RAW_WRITES, "key"],
+  RawBatchDelete: [BATCH_GROUP_RAW_WRITES, ""],
+  Get: [BATCH_GROUP_TXN_READS, "key,version"],
+  Commit: [
+    BATCH_GROUP_TXN_WRITES,
+    "startVersion,,commitVersion,,commitRole,primaryKey,useAsyncCommit",
+  ],
+  Prewrite: [
+    BATCH_GROUP_TXN_WRITES,
+    ",primaryLock,startVersion,lockTtl,skipConstraintCheck,pessimisticActions,txnSize,forUpdateTs," +
+      "minCommitTs,useAsyncCommit,,tryOnePc,maxCommitTs,assertionLevel",
+  ],
+};
+
+type AnyRequest = Partial<
+  kvrpcpb.RawBatchPutRequest & kvrpcpb.PrewriteRequest & kvrpcpb.GetRequest
+> & { readonly keys?: Uint8Array[] };
+
+/** Whether a request has something that only the slow path knows. */
+function isUnusual(request: AnyRequest): boolean {
+  const {
+    cf: name = "",
+    context,
+    forCas,
+    mutations = [],
+    needCommitTs,
+    ttls = [],
+    txnFileChunks = [],
+  } = request;
+  if (context == null || forCas || needCommitTs || ttls.length + txnFileChunks.length > 0)
+    return true;
+  return (name !== "" && name !== "default") || mutations.some(({ op }) => op > 127);
+}
+
+function slotOf(value: unknown): string | bigint {
+  if (value instanceof Uint8Array || Array.isArray(value)) return toHex(Uint8Array.from(value));
+  return typeof value === "boolean" ? BigInt(value) : toBigInt((value ?? 0) as Wire64);
+}
+
+function subsOf({
+  keys = [],
+  mutations = [],
+  pairs = [],
+  secondaries = [],
+}: AnyRequest): DecodedSub[] {
+  return [
+    ...keys.map((key): DecodedSub => [hexOf(key), "", 0, 0]),
+    ...pairs.map(({ key, value }): DecodedSub => [hexOf(key), hexOf(value), 0, 0]),
+    ...mutations.map(
+      (each): DecodedSub => [hexOf(each.key), hexOf(each.value), each.op, each.assertion],
+    ),
+    ...secondaries.map((key): DecodedSub => [hexOf(key), "", BATCH_OP_SECONDARY, 0]),
+  ];
 }
 
 /** What the table must say about a request, according to protobufjs. */
@@ -273,35 +353,17 @@ function expectedOf(stream: number, id: bigint, request: Request): DecodedComman
   );
   assert.ok(Array.isArray(requests));
   const body = hexOf(requests[0]?.body);
-  const plain = {
-    stream,
-    id,
-    cmd,
-    body,
-    context: undefined,
-    flags: 0,
-    key: "",
-    value: "",
-    ttl: 0n,
-  };
-  if (name === undefined || cmd < 13 || cmd > 21) return { ...plain, subs: [] };
+  const plain = { stream, id, cmd, body, group: BATCH_GROUP_NONE };
   const decoded = tikvpb.BatchCommandsRequest.Request.decode(encoded);
-  const raw = (decoded as unknown as Record<string, AnyRaw>)[name] as AnyRaw;
-  const ttl = cmd === 16 ? 0n : raw.ttl === undefined ? undefined : toBigInt(raw.ttl);
-  const subs =
-    raw.keys?.map((key) => [hexOf(key), ""] as const) ??
-    raw.pairs?.map(({ key, value }) => [hexOf(key), hexOf(value)] as const) ??
-    raw.ranges?.map(({ startKey, endKey }) => [hexOf(startKey), hexOf(endKey)] as const) ??
-    [];
-  return {
-    ...plain,
-    context: contextOf(raw.context) as DecodedCommand["context"],
-    flags: flagsOf(raw),
-    key: hexOf(raw.key ?? raw.startKey),
-    value: hexOf(raw.value ?? raw.endKey),
-    ttl: ttl ?? BigInt(raw.limit ?? raw.eachLimit ?? 0),
-    subs,
-  };
+  const message = (decoded as unknown as Record<string, AnyRequest>)[name ?? ""] as AnyRequest;
+  const [group, names = ""] = GROUPED[name ?? ""] ?? [];
+  if (group === undefined || isUnusual(message)) return plain;
+  const slots = names
+    .split(",")
+    .map((field, i) => [i + 2, slotOf(message[field as keyof AnyRequest])] as const);
+  const fields = Object.fromEntries(slots.filter(([, value]) => value !== "" && value !== 0n));
+  const context = contextOf(message.context) as NonNullable<DecodedCommand["context"]>;
+  return { ...plain, group, context, fields, subs: subsOf(message) };
 }
 
 function lengthOf(bytes: Uint8Array): Uint8Array {
@@ -459,10 +521,11 @@ test("named refusals", () => {
 });
 
 test("full tables stop before the frame that does not fit, and nothing of it stays", () => {
+  let term = 0n;
   const frame = (count: number): Uint8Array =>
     encodeFrame({
-      requests: Array.from({ length: count }, (_, i) => ({
-        RawBatchGet: { context: { term: fromBigInt(BigInt(i)) }, keys: [utf8("a"), utf8("b")] },
+      requests: Array.from({ length: count }, () => ({
+        RawBatchGet: { context: { term: fromBigInt(term++) }, keys: [utf8("a"), utf8("b")] },
       })),
       ids: Array.from({ length: count }, (_, i) => BigInt(i)),
     });
@@ -493,39 +556,31 @@ test("full tables stop before the frame that does not fit, and nothing of it sta
 
 const PREFIX = utf8("dz");
 const NOW = 1000;
+const modeArbitrary = fc.constantFrom(...Object.values(API_VERSION));
+
+/** Returns the keys and values of a raw command, in hex. */
+function entriesOf({ cmd, fields = {}, subs = [] }: DecodedCommand): (readonly [string, string])[] {
+  if (cmd === 14 || cmd === 16 || cmd === 18) return subs.map(([key, value]) => [key, value]);
+  return [[String(fields[2] ?? ""), String(fields[3] ?? "")]];
+}
+
+const ttlOf = ({ fields }: DecodedCommand): bigint => BigInt(fields?.[5] ?? 0n);
 
 /** Fills what plan, collect and encode need; every context is hot over all keys. */
-function prepare(tables: BatchTables, ttl: boolean): void {
-  const { layout, sizes, arena } = tables;
+function prepare(tables: BatchTables, mode: ApiVersion): void {
+  const { layout, arena } = tables;
   const prefix = arena.scratch.reserve(PREFIX.length);
   arena.u8.set(PREFIX, prefix);
   const values: readonly (readonly [number, number])[] = [
-    [BATCH_PARAM_KEY_TABLE, layout.keyTable],
-    [BATCH_PARAM_GET_COMMANDS, layout.getCommands],
-    [BATCH_PARAM_GET_CAPACITY, sizes.gets],
-    [BATCH_PARAM_KEYS, layout.keys],
-    [BATCH_PARAM_KEYS_END, layout.keysEnd],
     [BATCH_PARAM_PREFIX, prefix],
     [BATCH_PARAM_PREFIX_LENGTH, PREFIX.length],
-    [BATCH_PARAM_WRITES, layout.writes],
-    [BATCH_PARAM_WRITE_CAPACITY, sizes.writes],
-    [BATCH_PARAM_WRITE_COMMANDS, layout.writeCommands],
-    [BATCH_PARAM_SLOW_COMMANDS, layout.slowCommands],
-    [BATCH_PARAM_TTL, ttl ? 1 : 0],
+    [BATCH_PARAM_MODE, mode],
     [BATCH_PARAM_NOW_LOW, NOW],
     [BATCH_PARAM_KEY_MAX, 300],
     [BATCH_PARAM_ENTRY_MAX, 600],
-    [BATCH_PARAM_VALUE_TABLE, layout.valueTable],
-    [BATCH_PARAM_RESPONSES, layout.responses],
-    [BATCH_PARAM_RESPONSE_CAPACITY, sizes.commands],
     [BATCH_PARAM_STREAM_COUNT, 8],
-    [BATCH_PARAM_ORDER, layout.order],
-    [BATCH_PARAM_OUT_FRAMES, layout.outFrames],
-    [BATCH_PARAM_OUT_FRAME_CAPACITY, sizes.frames],
     [BATCH_PARAM_MESSAGE_MAX, 128],
     [BATCH_PARAM_MESSAGE_BYTES, 1 << 20],
-    [BATCH_PARAM_OUT, arena.output.next],
-    [BATCH_PARAM_OUT_END, arena.output.end],
   ];
   for (const [param, value] of values) tables.set(param, value);
   for (let i = 0; i < tables.counts().contexts; i++) {
@@ -539,35 +594,35 @@ function list(tables: BatchTables, at: number, count: number): number[] {
 }
 
 /** What plan must do with a command, by plain code. */
-function classOf(command: DecodedCommand, ttl: boolean): "get" | "write" | "slow" {
-  const { cmd, flags, key, value, subs } = command;
-  if (command.context === undefined || cmd < 13 || cmd > 18 || flags !== 0) return "slow";
-  const many = cmd === 14 || cmd === 16 || cmd === 18;
-  const entries = many ? subs : [[key, value] as const];
+function classOf(command: DecodedCommand, mode: ApiVersion): "get" | "write" | "slow" {
+  const { cmd, group } = command;
+  if (group !== BATCH_GROUP_RAW_READS && group !== BATCH_GROUP_RAW_WRITES) return "slow";
+  const entries = entriesOf(command);
   if (entries.length === 0) return "slow";
   if (entries.some(([k]) => k.length === 0 || k.length > 600)) return "slow";
   if (cmd === 13 || cmd === 14) return "get";
   const bytes = entries.reduce((sum, [k, v]) => sum + (k.length + v.length) / 2, 0);
   if (bytes > 600) return "slow";
-  if (command.ttl !== 0n && (!ttl || command.ttl + BigInt(NOW) >= 1n << 64n)) return "slow";
+  const ttl = ttlOf(command);
+  if (ttl !== 0n && (mode === API_VERSION.V1 || ttl + BigInt(NOW) >= 1n << 64n)) return "slow";
   return "write";
 }
 
 test("plan sorts commands and builds engine keys and write rows", () => {
   forAll(
-    fc.tuple(framesArbitrary, fc.boolean()),
-    ([frames, ttl]) => {
+    fc.tuple(framesArbitrary, modeArbitrary),
+    ([frames, mode]) => {
       const encoded = frames.map(encodeFrame);
       agree((functions, arena) => {
         const { tables } = decodeAll(functions, arena, encoded, 0);
-        prepare(tables, ttl);
+        prepare(tables, mode);
         const hot = functions.batchCommandsPlan(tables.layout.params);
         const { layout } = tables;
         const commands = tables.commands();
-        const classes = commands.map((command) => classOf(command, ttl));
+        const classes = commands.map((command) => classOf(command, mode));
         const indices = (wanted: string): number[] =>
           classes.flatMap((name, i) => (name === wanted ? [i] : []));
-        const slow = list(tables, layout.slowCommands, tables.get(BATCH_PARAM_SLOW_COUNT));
+        const slow = list(tables, layout.restCommands, tables.get(BATCH_PARAM_REST_COUNT));
         const writes = list(
           tables,
           layout.writeCommands,
@@ -586,9 +641,9 @@ test("plan sorts commands and builds engine keys and write rows", () => {
           ] as const;
         });
         const expectedGets = indices("get").flatMap((i) => {
-          const { cmd, key, subs } = commands[i] as DecodedCommand;
-          const keys = cmd === 13 ? [key] : subs.map(([k]) => k);
-          return keys.map((k) => [i, toHex(PREFIX) + k] as const);
+          return entriesOf(commands[i] as DecodedCommand).map(
+            ([k]) => [i, toHex(PREFIX) + k] as const,
+          );
         });
         assert.equal(gets, expectedGets);
         const rows = Array.from({ length: tables.get(BATCH_PARAM_WRITE_COUNT) }, (_, i) => {
@@ -603,12 +658,12 @@ test("plan sorts commands and builds engine keys and write rows", () => {
           ];
         });
         const expectedRows = indices("write").flatMap((i) => {
-          const { cmd, key, value, subs, ttl: seconds } = commands[i] as DecodedCommand;
-          const isPut = cmd === 15 || cmd === 16;
-          const expiry = seconds === 0n ? 0n : seconds + BigInt(NOW);
-          const suffix = isPut && ttl ? expiry.toString(16).padStart(16, "0") : "";
-          const entries = cmd === 15 || cmd === 17 ? [[key, value] as const] : subs;
-          return entries.map(([k, v]) => [isPut ? 1 : 0, k, isPut ? v : "", suffix]);
+          const command = commands[i] as DecodedCommand;
+          const isPut = command.cmd === 15 || command.cmd === 16;
+          const isKept = isPut || mode === API_VERSION.V2;
+          const expiry = expireTsOf(ttlOf(command), BigInt(NOW));
+          const suffix = isKept ? toHex(rawValueSuffix(mode, expiry, !isPut)) : "";
+          return entriesOf(command).map(([k, v]) => [isKept ? 1 : 0, k, v, suffix]);
         });
         assert.equal(rows, expectedRows);
         return { gets, rows };
@@ -631,14 +686,14 @@ test("a key outside of the region takes the slow path", () => {
   for (const [start, end, outside] of bounds) {
     agree((functions, arena) => {
       const { tables } = decodeAll(functions, arena, [frame], 0);
-      prepare(tables, false);
+      prepare(tables, API_VERSION.V1);
       const at = arena.scratch.reserve(8);
       arena.u8.set(utf8(start), at);
       arena.u8.set(utf8(end), at + 4);
       const row = tables.layout.contexts >>> 2;
       arena.u32.set([at, start.length, at + 4, end.length], row + 20);
       functions.batchCommandsPlan(tables.layout.params);
-      const slow = list(tables, tables.layout.slowCommands, tables.get(BATCH_PARAM_SLOW_COUNT));
+      const slow = list(tables, tables.layout.restCommands, tables.get(BATCH_PARAM_REST_COUNT));
       assert.equal(
         slow.map((i) => keys[i]),
         outside,
@@ -649,19 +704,10 @@ test("a key outside of the region takes the slow path", () => {
   }
 });
 
-/** Values by key as stored; expiry suffixes in TTL mode. */
-interface Stored {
-  readonly value: Uint8Array;
-  readonly expiry: bigint;
-}
+/** Values by key, as they are stored. */
+type Stored = ReadonlyMap<string, Uint8Array>;
 
-function fillValues(
-  tables: BatchTables,
-  store: ReadonlyMap<string, Stored>,
-  from: number,
-  count: number,
-  ttl: boolean,
-): void {
+function fillValues(tables: BatchTables, store: Stored, from: number, count: number): void {
   const { arena, layout } = tables;
   let out = layout.values;
   for (let i = from; i < from + count; i++) {
@@ -672,13 +718,9 @@ function fillValues(
     arena.u32[row + 1] = SLICE_ABSENT;
     if (found === undefined) continue;
     arena.u32[row] = out;
-    arena.u8.set(found.value, out);
-    out += found.value.length;
-    if (ttl) {
-      arena.view.setBigUint64(out, found.expiry, false);
-      out += 8;
-    }
-    arena.u32[row + 1] = found.value.length + (ttl ? 8 : 0);
+    arena.u8.set(found, out);
+    out += found.length;
+    arena.u32[row + 1] = found.length;
   }
 }
 
@@ -697,17 +739,16 @@ function decodeMessages(messages: readonly { stream: number; bytes: Uint8Array }
 }
 
 function expectedAnswer(
-  { cmd, key, subs }: DecodedCommand,
-  store: ReadonlyMap<string, Stored>,
-  ttl: boolean,
+  { cmd, fields, subs = [] }: DecodedCommand,
+  store: Stored,
+  mode: ApiVersion,
 ): unknown {
   const live = (k: string): Uint8Array | undefined => {
     const found = store.get(k);
-    const expired = ttl && found !== undefined && found.expiry !== 0n && found.expiry <= NOW;
-    return expired ? undefined : found?.value;
+    return found && rawFormat(mode).liveValue(found, NOW);
   };
   if (cmd === 13) {
-    const value = live(key);
+    const value = live(String(fields?.[2] ?? ""));
     const RawGet = value === undefined ? { notFound: true } : { value };
     return tikvpb.BatchCommandsResponse.Response.encode({ RawGet }).finish();
   }
@@ -723,7 +764,8 @@ const getsArbitrary = fc
     fc.tuple(
       bytesArbitrary,
       bytesArbitrary,
-      fc.constantFrom(0n, 1n, 999n, 1000n, 1001n, 1n << 40n),
+      fc.constantFrom(undefined, 0n, 1n, 999n, 1000n, 1001n, 1n << 40n),
+      seldom,
     ),
     {
       minLength: 1,
@@ -752,20 +794,25 @@ test("collect and encode answer every get with what is stored, however the work 
   forAll(
     fc.tuple(
       getsArbitrary,
-      fc.boolean(),
+      modeArbitrary,
       fc.array(fc.nat(3), { minLength: 4, maxLength: 4 }),
       fc.constantFrom(1, 2, 5, 1000),
       fc.record({ max: fc.constantFrom(1, 3, 128), bytes: fc.constantFrom(1, 300, 1 << 20) }),
       fc.constantFrom(0, 3000),
     ),
-    ([{ stored, frames }, ttl, streams, step, message, room]) => {
-      const store = new Map(stored.map(([k, value, expiry]) => [toHex(k), { value, expiry }]));
+    ([{ stored, frames }, mode, streams, step, message, room]) => {
+      const store = new Map(
+        stored.map(([k, value, expireTs, isDelete]) => [
+          toHex(k),
+          encodeRawValue(mode, { value, expireTs, isDelete }),
+        ]),
+      );
       const encoded = frames.map(encodeFrame);
       agree((functions, arena) => {
         const tables = new BatchTables(arena);
         tables.addFrames(encoded, 0, streams);
         assert.is(functions.batchCommandsDecode(tables.layout.params), frames.length);
-        prepare(tables, ttl);
+        prepare(tables, mode);
         tables.set(BATCH_PARAM_MESSAGE_MAX, message.max);
         tables.set(BATCH_PARAM_MESSAGE_BYTES, message.bytes);
         if (room > 0) tables.set(BATCH_PARAM_OUT_END, tables.get(BATCH_PARAM_OUT) + room);
@@ -775,7 +822,7 @@ test("collect and encode answer every get with what is stored, however the work 
         for (let from = 0; from < total; ) {
           // A command with four keys needs four values at once.
           const done = Math.min(total - from, step < 4 ? step + 3 : step);
-          fillValues(tables, store, from, done, ttl);
+          fillValues(tables, store, from, done);
           tables.set(BATCH_PARAM_GET_FROM, from);
           tables.set(BATCH_PARAM_GET_DONE, from + done);
           const next = functions.batchCommandsCollect(tables.layout.params);
@@ -785,11 +832,11 @@ test("collect and encode answer every get with what is stored, however the work 
         }
         const commands = tables.commands();
         const expected = commands
-          .filter((command) => classOf(command, ttl) === "get")
+          .filter((command) => classOf(command, mode) === "get")
           .map((command) => ({
             id: command.id,
             stream: command.stream,
-            body: JSON.stringify(expectedAnswer(command, store, ttl)),
+            body: JSON.stringify(expectedAnswer(command, store, mode)),
           }));
         const byPlace = (a: Answer, b: Answer): number =>
           a.stream - b.stream || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0);
@@ -831,7 +878,7 @@ test("encode: bodies and empty responses of several streams, with a tail", () =>
   forAll(fc.array(row, { maxLength: 60 }), (rows) => {
     agree((functions, arena) => {
       const tables = new BatchTables(arena);
-      prepare(tables, false);
+      prepare(tables, API_VERSION.V1);
       rows.forEach(({ stream, id, cmd, body }, i) => {
         const ptr = body === null ? 0 : arena.input.reserve(body.length, 1);
         if (body !== null) arena.u8.set(body, ptr);

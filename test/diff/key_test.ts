@@ -1,15 +1,9 @@
-/** key kernels: all builds against the twin; split undoes append; newer versions sort first. */
+/** key kernels: all builds against the twin; newer versions sort first. */
 import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { toHex, U64_MAX } from "../../src/base/index.js";
-import {
-  type Arena,
-  CORRUPT,
-  memcomparableLength,
-  SLICE_BYTES,
-  TS_BYTES,
-} from "../../src/kernel/index.js";
+import { U64_MAX } from "../../src/base/index.js";
+import { type Arena, memcomparableLength, SLICE_BYTES, TS_BYTES } from "../../src/kernel/index.js";
 import {
   agree,
   bytesArbitrary,
@@ -92,38 +86,6 @@ test("append writes prefix, key and NOT(ts)", () => {
   assert.equal(encoded, ["647a6162630000000000faffffffffffffff9b"]);
   const plain = append({ items, prefix: bytesOf(""), placement: ROOMY, encode: 0 });
   assert.equal(plain, ["616263ffffffffffffff9b"]);
-});
-
-test("split undoes append in place", () => {
-  forAll(casesArbitrary, (value) => {
-    const keys = append({ ...value, placement: ROOMY, encode: 0 }).map(bytesOf);
-    const seen = agree((functions, arena) => {
-      const table = place(arena, keys, value.placement.inputOffset);
-      const ts = arena.scratch.reserve(keys.length * TS_BYTES);
-      const code = functions.keySplitTs(table, keys.length, value.prefix.length, table, ts);
-      return {
-        code,
-        slices: slicesHex(arena, table, keys.length),
-        ts: keys.map((_, i) => arena.view.getBigUint64(ts + i * TS_BYTES, true)),
-      };
-    });
-    assert.equal(seen, {
-      code: keys.length,
-      slices: value.items.map(([key]) => toHex(key)),
-      ts: value.items.map(([, ts]) => ts),
-    });
-  });
-});
-
-test("split refuses a key shorter than prefix and timestamp", () => {
-  const seen = agree((functions, arena) => {
-    const keys = [new Uint8Array(10), new Uint8Array(9)];
-    const table = place(arena, keys, 0);
-    const out = arena.scratch.reserve(64);
-    const code = functions.keySplitTs(table, 2, 2, out, out + 32);
-    return { code, item: arena.errItem, first: slicesHex(arena, out, 1) };
-  });
-  assert.equal(seen, { code: CORRUPT, item: 1, first: [""] });
 });
 
 test("a newer version sorts before an older one of the same key", () => {

@@ -2,7 +2,6 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { codeOf, filesBelow, textOf } from "./sources.js";
-import { UNCALLED_KERNELS } from "./uncalled_kernels.js";
 
 /** Returns the names that an AssemblyScript module exports, except `init`. */
 function kernelsOf(code: string): string[] {
@@ -34,7 +33,7 @@ test("the product calls every kernel", () => {
   const bundle = filesBelow("build/app", ".js");
   assert.equal(
     uncalled(KERNELS, callers.map(codeOf).join("\n"), bundle.map(textOf).join("\n")),
-    UNCALLED_KERNELS,
+    [],
   );
 });
 
@@ -50,10 +49,7 @@ test("the table of kernels lists those that run", () => {
   const listed = [...section.matchAll(/^\|[^|]*\|([^|]*)\|/gm)].flatMap(([, cell = ""]) =>
     [...cell.matchAll(/`(\w+)`/g)].map(([, name]) => name),
   );
-  assert.equal(
-    listed.sort(),
-    KERNELS.filter((name) => !UNCALLED_KERNELS.includes(name)),
-  );
+  assert.equal(listed.sort(), KERNELS);
 });
 
 test.run();

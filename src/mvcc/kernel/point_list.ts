@@ -4,11 +4,7 @@
  * an object. Hot path.
  */
 import { assert, U32_MAX } from "../../base/index.js";
-import {
-  MVCC_PREFIX_BYTES,
-  memcomparableEncodeInto,
-  memcomparableLength,
-} from "../../kernel/index.js";
+import { type LinearMemory, MVCC_PREFIX_BYTES } from "../../kernel/index.js";
 import { DATA, TS_BYTES, WRITE_CF } from "./point_keys.js";
 
 /** u32 words of a row: where its seek key ends, high and low word of its timestamp. */
@@ -16,6 +12,9 @@ const ROW_WORDS = 3;
 
 /** Points to read. Each seek key is CF, data prefix, encoded key, inverted timestamp. */
 export class PointList implements Iterable<Uint8Array> {
+  /** What each seek key starts with. */
+  static readonly PREFIX = Uint8Array.of(WRITE_CF, DATA);
+
   bytes: Uint8Array;
   private rows: Uint32Array;
   private count = 0;
@@ -42,17 +41,13 @@ export class PointList implements Iterable<Uint8Array> {
     return this.count;
   }
 
-  /** Adds the user key in `[from, from + length)` of `source`, at a timestamp in two words. */
-  addUserKey(
-    source: Uint8Array,
-    from: number,
-    length: number,
-    tsHigh: number,
-    tsLow: number,
-  ): void {
-    const at = this.open(memcomparableLength(length));
-    memcomparableEncodeInto(this.bytes, at, source, from, length, 0);
-    this.close(tsHigh, tsLow);
+  /** Adds the seek key in `[from, from + length)` of linear memory, which keyAppendTs has built. */
+  addSeekKey({ u8, view }: LinearMemory, from: number, length: number): void {
+    const ts = from + length - TS_BYTES;
+    let to = this.open(length - MVCC_PREFIX_BYTES - TS_BYTES);
+    const { bytes } = this;
+    for (let at = from + MVCC_PREFIX_BYTES; at < ts; at++) bytes[to++] = u8[at] as number;
+    this.close(~view.getUint32(ts) >>> 0, ~view.getUint32(ts + 4) >>> 0);
   }
 
   /** Adds an encoded key. */

@@ -14,7 +14,6 @@ import type { HealthController } from "../health.js";
 import type { BatchCounters, ServerMetrics } from "../metrics.js";
 import type { ServerOptions } from "../options.js";
 import type { Rpc, RpcContext } from "../rpc.js";
-import type { AckBatch } from "./acks.js";
 import { SlowPath } from "./slow_path.js";
 import { BatchStream, type StreamEvents } from "./stream.js";
 import { TurnRunner } from "./turn.js";
@@ -44,7 +43,6 @@ export class BatchCommands implements StreamEvents {
   /** Watches the paused streams above `streamBufferedMaxBytes`. */
   private readonly watchdog: ReaderWatchdog<BatchStream>;
   private awake: BatchStream[] = [];
-  private acks: AckBatch[] = [];
   private scheduled = false;
   private draining = false;
 
@@ -60,10 +58,6 @@ export class BatchCommands implements StreamEvents {
       logger: deps.logger,
       enableRequestBatch: options.enableRequestBatch,
       requestsMax: options.batchRequestsMax,
-      onAcks: (acks) => {
-        this.acks.push(acks);
-        for (const stream of acks.streams) this.wake(stream);
-      },
     });
     this.watchdog = new ReaderWatchdog({
       timeoutMs: options.slowReaderTimeoutMs,
@@ -163,15 +157,14 @@ export class BatchCommands implements StreamEvents {
     const streams = this.awake;
     const { requests, responses } = counters;
     // Streams stay marked as awake, so that answers of this turn do not schedule another turn.
-    this.runner.run(streams, this.acks);
+    this.runner.run(streams);
     this.awake = [];
     this.scheduled = false;
     metrics.observeTurn(counters.requests - requests, counters.responses - responses);
     for (const stream of streams) {
       stream.awake = false;
-      if (stream.hasAnswers || stream.peek(0) !== undefined) this.wake(stream);
+      if (stream.completions.length > 0 || stream.peek(0) !== undefined) this.wake(stream);
     }
-    for (const ack of this.acks) for (const stream of ack.streams) this.wake(stream);
     for (const stream of streams) {
       stream.afterTurn();
       this.drained(stream);

@@ -1,9 +1,10 @@
 /**
- * Compares the distinct contexts of a turn with the regions of this store. A context is fast when
+ * Compares the distinct contexts of a turn with the regions of this store, for raw commands. A context is fast when
  * ids, epoch and peer are equal and the term is not stale. All others go to the slow path, which
  * finds out what is wrong and reports it in TiKV's words. Hot path: no BigInt.
  */
-import { HIGH_UNSAFE, TWO_32, u64High, u64Low } from "../../base/index.js";
+import { compareBytes, HIGH_UNSAFE, TWO_32, u64High, u64Low } from "../../base/index.js";
+import { keyToRaw } from "../../codec/index.js";
 import {
   type Arena,
   BATCH_CONTEXT_API_VERSION,
@@ -24,6 +25,7 @@ import {
   BATCH_VERDICT_FAST,
   BATCH_VERDICT_SLOW,
 } from "../../kernel/index.js";
+import type { KeySpan } from "../../region/index.js";
 import { API_VERSION, type BatchPath, type RegionView, type Storage } from "../../storage/index.js";
 import type { TurnLayout } from "./layout.js";
 
@@ -31,6 +33,9 @@ import type { TurnLayout } from "./layout.js";
 const NO_NUMBER = -1;
 /** Regions of one turn, a list that is searched linearly; commands of further regions take the slow path. */
 const REGIONS_MAX = 256;
+/** The raw keys of API V2 lie in `["r", "s")`. */
+const V2_RAW_START = Uint8Array.of(0x72);
+const V2_RAW_END = Uint8Array.of(0x73);
 
 export class ContextChecker {
   private readonly arena: Arena;
@@ -44,6 +49,7 @@ export class ContextChecker {
   /** For each slot, the address of its region's start key; the end key follows it. */
   private readonly bounds: number[] = [];
   private boundsNext = 0;
+  private readonly v2Spans = new WeakMap<RegionView, KeySpan>();
 
   /** `contextsMax` = rows of the context table. */
   constructor(arena: Arena, storage: Storage, contextsMax: number) {
@@ -70,7 +76,9 @@ export class ContextChecker {
     const { u32 } = this.arena;
     if (u32[(row + BATCH_CONTEXT_FLAGS) >>> 2] !== 0) return false;
     if (!this.isOurCluster(row)) return false;
-    if (!this.isSimpleVersion(u32[(row + BATCH_CONTEXT_API_VERSION) >>> 2] as number)) return false;
+    // Stores of V1 and V1TTL take requests of V1.
+    const version = this.batch.apiVersion === API_VERSION.V2 ? API_VERSION.V2 : API_VERSION.V1;
+    if (u32[(row + BATCH_CONTEXT_API_VERSION) >>> 2] !== version) return false;
     const regionId = this.number(row + BATCH_CONTEXT_REGION_ID);
     const view = regionId <= 0 ? undefined : this.batch.region(regionId);
     if (view === undefined || !this.matches(row, view)) return false;
@@ -79,7 +87,7 @@ export class ContextChecker {
     this.slots[index] = slot;
     const startPtr = this.bounds[slot] as number;
     u32[(row + BATCH_CONTEXT_START_PTR) >>> 2] = startPtr;
-    const { startKey, endKey } = view.region;
+    const { startKey, endKey } = this.spanOf(view);
     u32[(row + BATCH_CONTEXT_START_LENGTH) >>> 2] = startKey.length;
     u32[(row + BATCH_CONTEXT_END_PTR) >>> 2] = startPtr + startKey.length;
     u32[(row + BATCH_CONTEXT_END_LENGTH) >>> 2] = endKey.length;
@@ -104,12 +112,12 @@ export class ContextChecker {
     return low === this.clusterLow && high === this.clusterHigh;
   }
 
-  /**
-   * V1 and V1TTL stores take V1 requests. V2 keys are encoded and versioned, so they always
-   * take the slow path.
-   */
-  private isSimpleVersion(version: number): boolean {
-    return version === API_VERSION.V1 && this.batch.apiVersion !== API_VERSION.V2;
+  /** Returns the user keys that raw commands may name in a region. */
+  private spanOf(view: RegionView): KeySpan {
+    if (this.batch.apiVersion !== API_VERSION.V2) return view.region;
+    const span = this.v2Spans.get(view) ?? v2SpanOf(view.region);
+    this.v2Spans.set(view, span);
+    return span;
   }
 
   /** Returns the region's slot, or -1 when there is no room for its bounds. */
@@ -119,7 +127,7 @@ export class ContextChecker {
     // Contexts come in runs of one region, and a turn has few regions.
     const known = regions[last] === view ? last : regions.indexOf(view);
     if (known >= 0) return known;
-    const { startKey, endKey } = view.region;
+    const { startKey, endKey } = this.spanOf(view);
     const startPtr = this.boundsNext;
     const endPtr = startPtr + startKey.length;
     if (endPtr + endKey.length > layout.boundsEnd || regions.length === REGIONS_MAX) return -1;
@@ -137,4 +145,22 @@ export class ContextChecker {
     if (high >= HIGH_UNSAFE) return NO_NUMBER;
     return high * TWO_32 + (u32[at >>> 2] as number);
   }
+}
+
+/**
+ * Returns the raw user keys of a region of API V2, whose bounds are encoded keys. The encoding keeps
+ * the order, so a user key can be compared with the decoded bounds.
+ */
+function v2SpanOf({ startKey, endKey }: KeySpan): KeySpan {
+  const isBelowRaw = compareBytes(startKey, V2_RAW_START) <= 0;
+  const isAboveRaw = endKey.length === 0 || compareBytes(endKey, V2_RAW_END) >= 0;
+  try {
+    const start = isBelowRaw ? V2_RAW_START : keyToRaw(startKey);
+    const end = isAboveRaw ? V2_RAW_END : keyToRaw(endKey);
+    // An empty end would stand for the end of all keys.
+    if (end.length > 0) return { startKey: start, endKey: end };
+  } catch {
+    // A bound that is no encoded key: the slow path compares encoded keys with it.
+  }
+  return { startKey: V2_RAW_START, endKey: V2_RAW_START };
 }

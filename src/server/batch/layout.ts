@@ -3,7 +3,7 @@
  * arena alone, so every turn reserves the same and nothing has to grow. Hot path.
  *
  *   input     frames
- *   scratch   params · frame, context, command and sub tables · gets · writes · lists · responses
+ *   scratch   params · frame, context, command and sub tables · gets · writes · lists · responses · keys
  *   output    values | response messages, later the write batch
  */
 import { assert, MIB } from "../../base/index.js";
@@ -14,18 +14,45 @@ import {
   BATCH_FRAME_BYTES,
   BATCH_OUT_BYTES,
   BATCH_PARAM_BYTES,
+  BATCH_PARAM_COMMAND_CAPACITY,
+  BATCH_PARAM_COMMANDS,
+  BATCH_PARAM_CONTEXT_CAPACITY,
+  BATCH_PARAM_CONTEXTS,
+  BATCH_PARAM_FRAMES,
+  BATCH_PARAM_GET_CAPACITY,
+  BATCH_PARAM_GET_COMMANDS,
+  BATCH_PARAM_KEY_TABLE,
+  BATCH_PARAM_KEYS,
+  BATCH_PARAM_KEYS_END,
+  BATCH_PARAM_ORDER,
+  BATCH_PARAM_OUT,
+  BATCH_PARAM_OUT_END,
+  BATCH_PARAM_OUT_FRAME_CAPACITY,
+  BATCH_PARAM_OUT_FRAMES,
+  BATCH_PARAM_RESPONSE_CAPACITY,
+  BATCH_PARAM_RESPONSES,
+  BATCH_PARAM_REST_COMMANDS,
+  BATCH_PARAM_SUB_CAPACITY,
+  BATCH_PARAM_SUBS,
+  BATCH_PARAM_VALUE_TABLE,
+  BATCH_PARAM_WRITE_CAPACITY,
+  BATCH_PARAM_WRITE_COMMANDS,
+  BATCH_PARAM_WRITES,
   BATCH_RESPONSE_BYTES,
   BATCH_SUB_BYTES,
   SLICE_BYTES,
+  TS_BYTES,
   WRITE_ROW_BYTES,
 } from "../../kernel/index.js";
 
 /** Scratch bytes that a multi-get needs for each key (engine/types.ts). */
 const ENGINE_SCRATCH_BYTES = 48;
 /** Scratch bytes that all tables together need for each command of the capacity, rounded up. */
-const SCRATCH_PER_COMMAND = 640;
+const SCRATCH_PER_COMMAND = 864;
 /** Scratch bytes for params, the key prefix and alignment. */
 const SCRATCH_FIXED_BYTES = 4096;
+/** Most bytes that encoding adds to a key, besides an eighth of its length: prefix, group, timestamp. */
+const ENCODED_KEY_OVERHEAD_BYTES = 19;
 const COMMANDS_MAX = 16_384;
 const FRAMES_MAX = 4096;
 const CONTEXTS_MAX = 4096;
@@ -44,6 +71,7 @@ export interface TurnSizes {
   readonly gets: number;
   readonly writes: number;
   readonly keyBytes: number;
+  readonly encodedBytes: number;
   readonly valueBytes: number;
 }
 
@@ -59,11 +87,17 @@ export interface TurnLayout {
   readonly getCommands: number;
   readonly keys: number;
   readonly keysEnd: number;
+  /** Of keys.ts: the slices of user keys, their timestamps, the slices of the results, their bytes. */
+  readonly userKeys: number;
+  readonly timestamps: number;
+  readonly encodedKeys: number;
+  readonly encoded: number;
+  readonly encodedEnd: number;
   readonly bounds: number;
   readonly boundsEnd: number;
   readonly writes: number;
   readonly writeCommands: number;
-  readonly slowCommands: number;
+  readonly restCommands: number;
   readonly responses: number;
   readonly order: number;
   readonly outFrames: number;
@@ -82,11 +116,11 @@ export function turnSizes(arena: Arena): TurnSizes {
     (input.end - input.start) >> 1,
     (scratchBytes >> 2) - BOUNDS_BYTES,
   );
+  const encodedFrameBytes = frameBytes + (frameBytes >> 3);
+  const fixedBytes = frameBytes + encodedFrameBytes + BOUNDS_BYTES + SCRATCH_FIXED_BYTES;
   const commands = Math.min(
     COMMANDS_MAX,
-    Math.floor(
-      (scratchBytes - frameBytes - BOUNDS_BYTES - SCRATCH_FIXED_BYTES) / SCRATCH_PER_COMMAND,
-    ),
+    Math.floor((scratchBytes - fixedBytes) / SCRATCH_PER_COMMAND),
   );
   assert(commands >= 64, "the arena has room for a turn");
   const subs = commands * 2;
@@ -99,6 +133,7 @@ export function turnSizes(arena: Arena): TurnSizes {
     gets: commands + subs,
     writes: commands + subs,
     keyBytes: frameBytes + 4 * (commands + subs),
+    encodedBytes: encodedFrameBytes + ENCODED_KEY_OVERHEAD_BYTES * (commands + subs),
     valueBytes: Math.floor((output.end - output.start) / 3),
   };
 }
@@ -121,13 +156,14 @@ export function layOut(arena: Arena, sizes: TurnSizes): TurnLayout {
   const getCommands = table(sizes.gets, 4);
   const writes = table(sizes.writes, WRITE_ROW_BYTES);
   const writeCommands = table(sizes.commands, 4);
-  const slowCommands = table(sizes.commands, 4);
+  const restCommands = table(sizes.commands, 4);
   const responses = table(sizes.commands, BATCH_RESPONSE_BYTES);
   const order = table(sizes.commands + sizes.frames + 1, 4);
   const outFrames = table(sizes.frames, BATCH_OUT_BYTES);
   const engineScratch = table(sizes.gets, ENGINE_SCRATCH_BYTES);
   const bounds = table(1, BOUNDS_BYTES);
   const keys = table(1, sizes.keyBytes);
+  const encoded = table(1, sizes.encodedBytes);
   const values = output.reserve(sizes.valueBytes);
   assert(values !== 0, "the values take a third of the output");
   return {
@@ -141,11 +177,16 @@ export function layOut(arena: Arena, sizes: TurnSizes): TurnLayout {
     getCommands,
     keys,
     keysEnd: keys + sizes.keyBytes,
+    userKeys: table(sizes.gets, SLICE_BYTES),
+    timestamps: table(sizes.gets, TS_BYTES),
+    encodedKeys: table(sizes.gets, SLICE_BYTES),
+    encoded,
+    encodedEnd: encoded + sizes.encodedBytes,
     bounds,
     boundsEnd: bounds + BOUNDS_BYTES,
     writes,
     writeCommands,
-    slowCommands,
+    restCommands,
     responses,
     order,
     outFrames,
@@ -154,4 +195,37 @@ export function layOut(arena: Arena, sizes: TurnSizes): TurnLayout {
     values,
     valuesEnd: values + sizes.valueBytes,
   };
+}
+
+/** Tells the kernels where the tables lie and how large they are; all other params become 0. */
+export function fillParams({ output, u32 }: Arena, layout: TurnLayout, sizes: TurnSizes): void {
+  const at = layout.params >>> 2;
+  const set = (param: number, value: number): void => {
+    u32[at + (param >>> 2)] = value;
+  };
+  u32.fill(0, at, at + (BATCH_PARAM_BYTES >>> 2));
+  set(BATCH_PARAM_FRAMES, layout.frames);
+  set(BATCH_PARAM_CONTEXTS, layout.contexts);
+  set(BATCH_PARAM_CONTEXT_CAPACITY, sizes.contexts);
+  set(BATCH_PARAM_COMMANDS, layout.commands);
+  set(BATCH_PARAM_COMMAND_CAPACITY, sizes.commands);
+  set(BATCH_PARAM_SUBS, layout.subs);
+  set(BATCH_PARAM_SUB_CAPACITY, sizes.subs);
+  set(BATCH_PARAM_KEY_TABLE, layout.keyTable);
+  set(BATCH_PARAM_GET_COMMANDS, layout.getCommands);
+  set(BATCH_PARAM_GET_CAPACITY, sizes.gets);
+  set(BATCH_PARAM_KEYS, layout.keys);
+  set(BATCH_PARAM_KEYS_END, layout.keysEnd);
+  set(BATCH_PARAM_WRITES, layout.writes);
+  set(BATCH_PARAM_WRITE_CAPACITY, sizes.writes);
+  set(BATCH_PARAM_WRITE_COMMANDS, layout.writeCommands);
+  set(BATCH_PARAM_REST_COMMANDS, layout.restCommands);
+  set(BATCH_PARAM_VALUE_TABLE, layout.valueTable);
+  set(BATCH_PARAM_RESPONSES, layout.responses);
+  set(BATCH_PARAM_RESPONSE_CAPACITY, sizes.commands);
+  set(BATCH_PARAM_ORDER, layout.order);
+  set(BATCH_PARAM_OUT_FRAMES, layout.outFrames);
+  set(BATCH_PARAM_OUT_FRAME_CAPACITY, sizes.frames);
+  set(BATCH_PARAM_OUT, output.next);
+  set(BATCH_PARAM_OUT_END, output.end);
 }

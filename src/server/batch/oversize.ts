@@ -9,6 +9,7 @@ import {
   BATCH_STATUS_MALFORMED,
   BATCH_STATUS_MISMATCH,
   BATCH_STATUS_TOO_MANY,
+  CMD_EMPTY,
 } from "../../kernel/index.js";
 import { MalformedWire, WireReader } from "../../pb/index.js";
 import { type GrpcStatus, invalidArgument, resourceExhausted } from "../grpc_status.js";
@@ -23,8 +24,6 @@ export interface SplitRequest {
   idLow: number;
   idHigh: number;
 }
-
-const CMD_EMPTY = 255;
 
 function isKnownCmd(cmd: number): boolean {
   return cmd <= 26 || (cmd >= 33 && cmd <= 40) || cmd === CMD_EMPTY;
@@ -113,7 +112,7 @@ export function serveFrame(
   for (const { idLow, idHigh, cmd, body } of requests) {
     // A request that waits must not keep the whole frame in memory.
     const own = 2 * body.length < frame.length ? new Uint8Array(body) : body;
-    slowPath.dispatch(cmd, { stream, idLow, idHigh, body: own });
+    slowPath.dispatch({ origin: { stream, idLow, idHigh, cmd }, body: own });
   }
 }
 

@@ -8,20 +8,14 @@ import { tikvpb } from "../../pb/index.js";
 import { type GrpcStatus, invalidArgument } from "../grpc_status.js";
 import type { ServerMetrics } from "../metrics.js";
 import { isStatus, type Rpc, type RpcContext, type Served } from "../rpc.js";
-import type { BatchStream } from "./stream.js";
+import type { Origin } from "./stream.js";
 import { UNSUPPORTED_RPCS } from "./unsupported.js";
 
 const CMD_GET_HEALTH_FEEDBACK = 39;
-export const CMD_KV_GET = 1;
-export const CMD_KV_PREWRITE = 3;
-export const CMD_KV_COMMIT = 4;
-export const CMD_KV_BATCH_GET = 7;
 
 /** A request of a stream, with a copy of its bytes. */
 export interface SlowRequest {
-  readonly stream: BatchStream;
-  readonly idLow: number;
-  readonly idHigh: number;
+  readonly origin: Origin;
   readonly body: Uint8Array;
 }
 
@@ -56,29 +50,29 @@ export class SlowPath {
    * Serves one request, which gets its answer as a completion of its stream, now or later. Its bytes
    * belong to this call from here on.
    */
-  dispatch(cmd: number, request: SlowRequest): void {
+  dispatch(request: SlowRequest): void {
     const startMs = this.context.clock.monotonicMs();
-    const served = this.serve(cmd, request);
-    if (served instanceof Promise) {
-      void served.then((later) => this.answer(cmd, request, startMs, later));
-    } else this.answer(cmd, request, startMs, served);
+    this.answerWhenServed(request.origin, startMs, this.serve(request));
+  }
+
+  /** As `dispatch`, for a request that is decoded already. */
+  resume(origin: Origin, request: object): void {
+    const startMs = this.context.clock.monotonicMs();
+    const served = this.rpcs.get(origin.cmd)?.run(this.context, request, origin.stream);
+    this.answerWhenServed(origin, startMs, served);
   }
 
   /**
    * Queues the answer to a request on its stream. A status ends the stream, as in TiKV. `startMs`:
    * when the request began.
    */
-  answer(
-    cmd: number,
-    { idHigh, idLow, stream }: SlowRequest,
-    startMs: number,
-    served: Served | undefined,
-  ): void {
+  answer(origin: Origin, startMs: number, served: Served | undefined): void {
+    const { cmd, stream } = origin;
     this.observe(cmd, this.context.clock.monotonicMs() - startMs, 1);
     const isFailed = served !== undefined && isStatus(served);
     if (isFailed) stream.fail(served);
     // A closed stream drops the answer, but it still counts as given.
-    stream.complete({ idLow, idHigh, cmd, body: isFailed ? undefined : served });
+    stream.complete({ origin, body: isFailed ? undefined : served });
   }
 
   /** Counts `count` requests that each took `ms` to answer. */
@@ -87,7 +81,17 @@ export class SlowPath {
     if (type !== undefined) this.metrics.observeCalls(type, ms / 1000, count);
   }
 
-  private serve(cmd: number, { body, stream }: SlowRequest): Served | undefined | Promise<Served> {
+  private answerWhenServed(
+    origin: Origin,
+    startMs: number,
+    served: Served | undefined | Promise<Served>,
+  ): void {
+    if (served instanceof Promise) void served.then((later) => this.answer(origin, startMs, later));
+    else this.answer(origin, startMs, served);
+  }
+
+  private serve({ body, origin }: SlowRequest): Served | undefined | Promise<Served> {
+    const { cmd, stream } = origin;
     if (cmd === 0) return undefined;
     if (cmd === CMD_EMPTY) return emptyBody(body);
     if (cmd === CMD_GET_HEALTH_FEEDBACK) this.feedbackWanted = true;

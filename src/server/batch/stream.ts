@@ -10,11 +10,17 @@ import { assert } from "../../base/index.js";
 import { http2Stream, takenBytes } from "../../net/index.js";
 import { type GrpcStatus, OK } from "../grpc_status.js";
 
-/** An answer that was computed outside a turn. */
-export interface Completion {
+/** Where a request came from, which is where its answer goes. */
+export interface Origin {
+  readonly stream: BatchStream;
   readonly idLow: number;
   readonly idHigh: number;
   readonly cmd: number;
+}
+
+/** An answer that waits for the next turn. */
+export interface Completion {
+  readonly origin: Origin;
   /** The encoded response message of the command; undefined = a Response without a command. */
   readonly body: Uint8Array | undefined;
 }
@@ -44,10 +50,6 @@ export class BatchStream {
   private leftBytes = 0;
   /** Answers for the next turn, in order of completion. */
   completions: Completion[] = [];
-  /** Answers for the next turn that lie in blocks (blocks.ts). */
-  blockAnswers = 0;
-  /** Index of this stream in the current turn. */
-  turnIndex = 0;
   /** Whether the next turn has this stream in its list. */
   awake = false;
 
@@ -88,11 +90,6 @@ export class BatchStream {
     return this._pendingBytes;
   }
 
-  /** Whether answers wait for the next turn. */
-  get hasAnswers(): boolean {
-    return this.completions.length > 0 || this.blockAnswers > 0;
-  }
-
   /** Takes the call over. The last event of the stream is `closed`. */
   open(): void {
     this.call.start({
@@ -121,6 +118,9 @@ export class BatchStream {
 
   /** Marks the oldest frame as done; `requests` = the answers that it needs. */
   take(requests: number): void {
+    this._inflight += requests;
+    // A refused frame closes the stream, which forgets the frames that the turn has decoded after it.
+    if (this.closed) return;
     const frame = this.frames[this.head];
     assert(frame !== undefined, "a frame is taken once");
     this._pendingBytes -= frame.length;
@@ -129,7 +129,6 @@ export class BatchStream {
       this.frames = [];
       this.head = 0;
     }
-    this._inflight += requests;
   }
 
   /** Sends one message, whose bytes are copied before this returns. */

@@ -1,251 +1,208 @@
 /**
- * KvPrewrites and KvCommits of one turn of BatchCommands. Simple requests with the same context run
- * as a group (storage/txn/scheduler.ts) and are answered one by one as their writes are applied.
- * The slow path serves the others, like unary calls. Hot path.
+ * The KvCommits and KvPrewrites of a turn. Their commands are built from the rows of the decode kernel.
+ * Those of one kind and context run as a group (storage/txn/scheduler.ts), and each is answered when
+ * its write is applied. Hot path.
  */
-import { type Clock, EMPTY_BYTES, errorMessage } from "../../base/index.js";
-import { bytesSize, kvrpcpb, toBigInt, u64FieldSize, WireWriter } from "../../pb/index.js";
+import { EMPTY_BYTES } from "../../base/index.js";
 import {
-  type ExecDetails,
-  type GroupedCommand,
-  type GroupedKind,
-  newExecDetails,
-  type TxnContext,
-  type TxnReply,
-} from "../../storage/index.js";
-import type { CommitResult, PrewriteResult, RequestOf, ResultOf } from "../../txn/index.js";
-import { isOtherCluster } from "../context.js";
-import { internal } from "../grpc_status.js";
-import type { Served } from "../rpc.js";
-import { txnContext } from "../txn/context.js";
-import { writeDetailsToProto } from "../txn/exec_details.js";
+  BATCH_COMMAND_BODY_PTR,
+  BATCH_COMMAND_SUB_COUNT,
+  BATCH_OP_SECONDARY,
+  BATCH_SUB_ASSERTION,
+  BATCH_SUB_BYTES,
+  BATCH_SUB_OP,
+  BATCH_SUB_VALUE,
+  CMD_KV_COMMIT,
+} from "../../kernel/index.js";
+import { kvrpcpb, toBigInt } from "../../pb/index.js";
+import type { GroupedCommand, GroupedKind, TxnContext, TxnReply } from "../../storage/index.js";
+import type {
+  CommitRequest,
+  Mutation,
+  PrewriteRequest,
+  RequestOf,
+  ResultOf,
+} from "../../txn/index.js";
+import { onThrown } from "../rpc.js";
+import { ACTIONS, ASSERTION_LEVELS, ASSERTIONS, OPS } from "../txn/requests.js";
+import { TxnCall } from "../txn/rpc.js";
 import { brokenOff, commitResponse, prewriteResponse } from "../txn/write_handlers.js";
-import { CMD_KV_COMMIT, CMD_KV_PREWRITE, type SlowPath, type SlowRequest } from "./slow_path.js";
-import {
-  CommitFields,
-  type ContextFields,
-  PrewriteFields,
-  type RequestFields,
-} from "./txn_parse.js";
+import type { TurnDeps } from "./deps.js";
+import { TurnKeys } from "./keys.js";
+import type { SlowRequest } from "./slow_path.js";
+import type { Origin } from "./stream.js";
+import type { TurnTables } from "./tables.js";
+import type { DecodedContext } from "./txn_contexts.js";
 
-/** Tags of PrewriteResponse: min_commit_ts 3, one_pc_commit_ts 4, exec_details_v2 5. */
-const TAG_MIN_COMMIT_TS = 0x18;
-const TAG_ONE_PC_COMMIT_TS = 0x20;
-const TAG_PREWRITE_DETAILS = 0x2a;
-/** Tags of CommitResponse: commit_version 3, exec_details_v2 4. */
-const TAG_COMMIT_VERSION = 0x18;
-const TAG_COMMIT_DETAILS = 0x22;
+/** Numbers of the fields of CommitRequest and PrewriteRequest. */
+const COMMIT = { startVersion: 2, commitVersion: 4 } as const;
+const PREWRITE = {
+  primaryLock: 3,
+  startVersion: 4,
+  lockTtl: 5,
+  skipConstraintCheck: 6,
+  pessimisticActions: 7,
+  txnSize: 8,
+  forUpdateTs: 9,
+  minCommitTs: 10,
+  useAsyncCommit: 11,
+  tryOnePc: 13,
+  maxCommitTs: 14,
+  assertionLevel: 15,
+} as const;
 
-/** Requests that were sent with the same context. */
-interface Group<K extends GroupedKind> extends ContextFields {
-  readonly ctx: TxnContext;
-  readonly commands: GroupedCommand<K>[];
-}
+type Groups<K extends GroupedKind> = Map<TxnContext, GroupedCommand<K>[]>;
+type Encode<K extends GroupedKind> = (call: TxnCall, reply: TxnReply<ResultOf<K>>) => Uint8Array;
 
-/** How requests of one kind are read and answered. */
-interface Kind<K extends GroupedKind> {
-  /** Its number in BatchCommands. */
-  readonly cmd: number;
-  readonly fields: RequestFields<RequestOf<K>>;
-  encode(reply: TxnReply<ResultOf<K>>, details: ExecDetails, costs: Costs): Uint8Array;
-}
+const encodeCommit: Encode<"commit"> = (call, reply) =>
+  kvrpcpb.CommitResponse.encode(commitResponse(call, reply)).finish();
+const encodePrewrite: Encode<"prewrite"> = (call, reply) =>
+  kvrpcpb.PrewriteResponse.encode(prewriteResponse(call, reply)).finish();
 
-export const PREWRITE: Kind<"prewrite"> = {
-  cmd: CMD_KV_PREWRITE,
-  fields: new PrewriteFields(),
-  encode: encodePrewrite,
-};
-export const COMMIT: Kind<"commit"> = {
-  cmd: CMD_KV_COMMIT,
-  fields: new CommitFields(),
-  encode: encodeCommit,
-};
+export class GroupedTxnWrites {
+  private readonly taken: { readonly command: number; readonly context: DecodedContext }[] = [];
+  private readonly commits: Groups<"commit"> = new Map();
+  private readonly prewrites: Groups<"prewrite"> = new Map();
 
-/** The requests of one kind. */
-export class TxnWrites<K extends GroupedKind> {
-  /** Those of the current turn. */
-  private requests: SlowRequest[] = [];
+  constructor(private readonly deps: TurnDeps) {}
 
-  constructor(
-    private readonly slowPath: SlowPath,
-    private readonly kind: Kind<K>,
-  ) {}
-
-  /** Keeps a request until `serve`. */
-  take(request: SlowRequest): void {
-    this.requests.push(request);
+  take(command: number, context: DecodedContext): void {
+    this.taken.push({ command, context });
   }
 
-  /** Serves the requests that were taken. The turn must have released the arena. */
-  serve(): void {
-    const { slowPath, requests } = this;
-    if (requests.length === 0) return;
-    this.requests = [];
-    const { cmd, fields } = this.kind;
-    const { clock, storage } = slowPath.context;
-    const scheduler = storage.txn?.scheduler;
-    const groups = new Groups<K>(storage.clusterId);
-    const costs = new Costs(clock);
-    const others: SlowRequest[] = [];
-    for (const request of requests) {
-      const isSimple = scheduler !== undefined && fields.read(request.body);
-      const group = isSimple ? groups.of(fields.contextBytes) : undefined;
-      if (group === undefined) others.push(request);
-      else group.commands.push(this.command(request, fields.command(group), costs));
+  /** Encodes the keys and builds the commands. An invalid request goes to `alone`, which reports why. */
+  gather(tables: TurnTables, alone: SlowRequest[]): void {
+    if (this.taken.length === 0) return;
+    const list = new TurnKeys(this.deps.kernels, tables);
+    const subsOfEach = this.taken.map(({ command }) => subsOf(tables, command));
+    for (const { keyed } of subsOfEach) for (const sub of keyed) list.add(sub);
+    const encoded = list.encoded();
+    let next = 0;
+    for (const [i, { command, context }] of this.taken.entries()) {
+      const subs = subsOfEach[i] as Subs;
+      const keys = encoded.slice(next, next + subs.keyed.length);
+      next += keys.length;
+      const origin = tables.originOf(command);
+      if (origin.cmd === CMD_KV_COMMIT) {
+        this.add(this.commits, context, origin, commitOf(tables, command, keys), encodeCommit);
+        continue;
+      }
+      const request = prewriteOf(tables, command, subs, keys, context.message);
+      if (request === undefined) alone.push(tables.requestOf(command));
+      else this.add(this.prewrites, context, origin, request, encodePrewrite);
     }
-    for (const { commands, ctx } of groups.all) scheduler?.runGroup(ctx, commands);
-    for (const request of others) slowPath.dispatch(cmd, request);
   }
 
-  /** Returns the command of a request, which answers the request. */
-  private command(from: SlowRequest, request: RequestOf<K>, costs: Costs): GroupedCommand<K> {
-    const { slowPath, kind } = this;
-    const details = newExecDetails();
-    const fail = (error: unknown): void => {
-      slowPath.context.logger.error(
-        "request handler failed",
-        { reason: errorMessage(error) },
-        error,
-      );
-      const status = internal("internal error, see the log of the store");
-      slowPath.answer(kind.cmd, from, costs.startMs, status);
-    };
+  /** Runs the groups, commits first: they release locks. The turn must have left the arena. */
+  serve(): void {
+    const { scheduler } = this.deps.storage.txn;
+    for (const [ctx, commands] of this.commits) scheduler.runGroup(ctx, commands);
+    for (const [ctx, commands] of this.prewrites) scheduler.runGroup(ctx, commands);
+  }
+
+  private add<K extends GroupedKind>(
+    groups: Groups<K>,
+    { ctx }: DecodedContext,
+    origin: Origin,
+    request: RequestOf<K>,
+    encode: Encode<K>,
+  ): void {
+    const { slowPath, storage } = this.deps;
+    const { context } = slowPath;
+    const call = new TxnCall(storage.txn, context.clock);
+    const fail = (error: unknown): void =>
+      slowPath.answer(origin, call.startMs, onThrown(context, request.kind, error));
     const answer = (reply: TxnReply<ResultOf<K>>): void => {
-      let served: Served;
       try {
-        served = brokenOff(reply)?.status ?? kind.encode(reply, details, costs);
+        slowPath.answer(origin, call.startMs, brokenOff(reply)?.status ?? encode(call, reply));
       } catch (error) {
         fail(error);
-        return;
       }
-      slowPath.answer(kind.cmd, from, costs.startMs, served);
     };
-    return { request, details, answer, fail };
+    const command = { request, details: call.details, answer, fail };
+    const group = groups.get(ctx);
+    if (group === undefined) groups.set(ctx, [command]);
+    else group.push(command);
   }
 }
 
-/** Groups requests by the bytes of their context. */
-class Groups<K extends GroupedKind> {
-  readonly all: Group<K>[] = [];
-  private readonly byBytes = new Map<string, Group<K> | undefined>();
-  private lastBytes: Uint8Array | undefined;
-  private last: Group<K> | undefined;
-
-  constructor(private readonly clusterId: bigint) {}
-
-  /**
-   * Returns the group of a context; undefined if the context is damaged or names another cluster.
-   */
-  of(bytes: Uint8Array): Group<K> | undefined {
-    if (this.lastBytes !== undefined && Buffer.compare(this.lastBytes, bytes) === 0) {
-      return this.last;
-    }
-    const name = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
-    let group = this.byBytes.get(name);
-    if (group === undefined && !this.byBytes.has(name)) {
-      group = this.open(bytes);
-      this.byBytes.set(name, group);
-    }
-    this.lastBytes = bytes;
-    this.last = group;
-    return group;
-  }
-
-  private open(bytes: Uint8Array): Group<K> | undefined {
-    let context: kvrpcpb.Context;
-    try {
-      context = kvrpcpb.Context.decode(bytes);
-    } catch {
-      return undefined;
-    }
-    if (isOtherCluster(context, this.clusterId)) return undefined;
-    const group: Group<K> = {
-      ctx: txnContext(context),
-      isRetryRequest: context.isRetryRequest,
-      txnSource: toBigInt(context.txnSource),
-      commands: [],
-    };
-    this.all.push(group);
-    return group;
-  }
+/** The sub rows of a command: its keys or mutations, and its secondary keys, which stay user keys. */
+interface Subs {
+  readonly keyed: number[];
+  readonly secondaries: number[];
 }
 
-/**
- * Encodes what commands cost. Commands of one write cost the same, so they share the encoded bytes.
- */
-class Costs {
-  /** When the requests began. */
-  readonly startMs: number;
-  private last: ExecDetails | undefined;
-  private lastBytes: Uint8Array = EMPTY_BYTES;
-
-  constructor(private readonly clock: Clock) {
-    this.startMs = clock.monotonicMs();
+function subsOf(tables: TurnTables, command: number): Subs {
+  const subs: Subs = { keyed: [], secondaries: [] };
+  const first = tables.firstSub(command);
+  const end = first + tables.word(command + BATCH_COMMAND_SUB_COUNT) * BATCH_SUB_BYTES;
+  for (let sub = first; sub < end; sub += BATCH_SUB_BYTES) {
+    const isSecondary = tables.word(sub + BATCH_SUB_OP) === BATCH_OP_SECONDARY;
+    (isSecondary ? subs.secondaries : subs.keyed).push(sub);
   }
-
-  /** Returns the encoded details of a command that is answered now. */
-  bytesOf(details: ExecDetails): Uint8Array {
-    if (this.last === undefined || !isSameCost(this.last, details)) {
-      this.last = details;
-      this.lastBytes = kvrpcpb.ExecDetailsV2.encode(this.of(details)).finish();
-    }
-    return this.lastBytes;
-  }
-
-  of(details: ExecDetails): kvrpcpb.IExecDetailsV2 {
-    return writeDetailsToProto(details, this.clock.monotonicMs() - this.startMs);
-  }
+  return subs;
 }
 
-/**
- * Returns whether two commands cost the same, to the nanosecond: then they were written together.
- */
-function isSameCost(a: ExecDetails, b: ExecDetails): boolean {
-  return (
-    a.writeMs === b.writeMs &&
-    a.waitMs === b.waitMs &&
-    a.processMs === b.processMs &&
-    a.latchWaitMs === b.latchWaitMs &&
-    a.statistics.write.processedKeys === b.statistics.write.processedKeys &&
-    a.statistics.processedSize === b.statistics.processedSize &&
-    a.statistics.totalVersions === b.statistics.totalVersions
-  );
+function u64Of(tables: TurnTables, command: number, field: number): bigint {
+  return tables.arena.view.getBigUint64(tables.field(command, field), true);
 }
 
-function encodePrewrite(
-  reply: TxnReply<PrewriteResult>,
-  details: ExecDetails,
-  costs: Costs,
-): Uint8Array {
-  if (!reply.ok || reply.value.locks.length > 0) {
-    const message = prewriteResponse({ writeDetails: () => costs.of(details) }, reply);
-    return kvrpcpb.PrewriteResponse.encode(message).finish();
-  }
-  const { minCommitTs, onePcCommitTs } = reply.value;
-  const encodedDetails = costs.bytesOf(details);
-  const size =
-    u64FieldSize(minCommitTs) + u64FieldSize(onePcCommitTs) + bytesSize(encodedDetails.length);
-  const writer = new WireWriter(new Uint8Array(size));
-  writer.u64Field(TAG_MIN_COMMIT_TS, minCommitTs);
-  writer.u64Field(TAG_ONE_PC_COMMIT_TS, onePcCommitTs);
-  writer.bytesField(TAG_PREWRITE_DETAILS, encodedDetails);
-  return writer.finish();
+function commitOf(tables: TurnTables, command: number, keys: Uint8Array[]): CommitRequest {
+  const startTs = u64Of(tables, command, COMMIT.startVersion);
+  return { kind: "commit", keys, startTs, commitTs: u64Of(tables, command, COMMIT.commitVersion) };
 }
 
-function encodeCommit(
-  reply: TxnReply<CommitResult>,
-  details: ExecDetails,
-  costs: Costs,
-): Uint8Array {
-  if (!reply.ok) {
-    const message = commitResponse({ writeDetails: () => costs.of(details) }, reply);
-    return kvrpcpb.CommitResponse.encode(message).finish();
+/** As `prewriteRequest` of txn/requests.ts; undefined: only that function can judge the request. */
+function prewriteOf(
+  tables: TurnTables,
+  command: number,
+  subs: Subs,
+  keys: readonly Uint8Array[],
+  { isRetryRequest, txnSource }: kvrpcpb.Context,
+): PrewriteRequest | undefined {
+  // Values and user keys are views of one copy of the request.
+  const body = tables.copyOf(command + BATCH_COMMAND_BODY_PTR);
+  const bytesAt = (slice: number): Uint8Array => {
+    const from = tables.word(slice) - tables.word(command + BATCH_COMMAND_BODY_PTR);
+    const length = tables.word(slice + 4);
+    return length === 0 ? EMPTY_BYTES : body.subarray(from, from + length);
+  };
+  const small = (field: number): number => tables.word(tables.field(command, field));
+  const forUpdateTs = u64Of(tables, command, PREWRITE.forUpdateTs);
+  // A known action is a varint of one byte.
+  const actions = bytesAt(tables.field(command, PREWRITE.pessimisticActions));
+  if (actions.some((action) => action >= ACTIONS.length)) return undefined;
+  const mutations: Mutation[] = [];
+  for (const [i, sub] of subs.keyed.entries()) {
+    const op = OPS.get(tables.word(sub + BATCH_SUB_OP));
+    const pessimisticAction = ACTIONS[forUpdateTs === 0n ? 0 : (actions[i] ?? ACTIONS.length)];
+    if (op === undefined || pessimisticAction === undefined) return undefined;
+    mutations.push({
+      op,
+      key: keys[i] as Uint8Array,
+      value: op === "put" || op === "insert" ? bytesAt(sub + BATCH_SUB_VALUE) : EMPTY_BYTES,
+      assertion: ASSERTIONS[tables.word(sub + BATCH_SUB_ASSERTION)] ?? "none",
+      pessimisticAction,
+      expectedForUpdateTs: 0n,
+    });
   }
-  const { commitTs } = reply.value;
-  const encodedDetails = costs.bytesOf(details);
-  const size = u64FieldSize(commitTs) + bytesSize(encodedDetails.length);
-  const writer = new WireWriter(new Uint8Array(size));
-  writer.u64Field(TAG_COMMIT_VERSION, commitTs);
-  writer.bytesField(TAG_COMMIT_DETAILS, encodedDetails);
-  return writer.finish();
+  const useAsyncCommit = small(PREWRITE.useAsyncCommit) !== 0;
+  return {
+    kind: "prewrite",
+    mutations,
+    primary: bytesAt(tables.field(command, PREWRITE.primaryLock)),
+    startTs: u64Of(tables, command, PREWRITE.startVersion),
+    lockTtlMs: u64Of(tables, command, PREWRITE.lockTtl),
+    forUpdateTs,
+    txnSize: u64Of(tables, command, PREWRITE.txnSize),
+    minCommitTs: u64Of(tables, command, PREWRITE.minCommitTs),
+    maxCommitTs: u64Of(tables, command, PREWRITE.maxCommitTs),
+    skipConstraintCheck: small(PREWRITE.skipConstraintCheck) !== 0,
+    isRetryRequest,
+    secondaries: useAsyncCommit ? subs.secondaries.map(bytesAt) : undefined,
+    useAsyncCommit,
+    tryOnePc: small(PREWRITE.tryOnePc) !== 0,
+    assertionLevel: ASSERTION_LEVELS[small(PREWRITE.assertionLevel)] ?? "off",
+    txnSource: toBigInt(txnSource),
+  };
 }

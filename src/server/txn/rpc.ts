@@ -24,7 +24,7 @@ import { keyErrorToProto } from "./key_error.js";
 /** One running request and its costs so far. */
 export class TxnCall {
   readonly details: ExecDetails = newExecDetails();
-  private readonly startMs: number;
+  readonly startMs: number;
 
   constructor(
     readonly storage: TxnStorage,

@@ -85,7 +85,31 @@ export class CausalTs {
         return busyFailure("PD gives no timestamp", `causal timestamp: ${problem}`);
       }
     }
-    const ts = this.next++;
+    return this.take(1, write);
+  }
+
+  /**
+   * As `with`, for `count` timestamps in a row, of which `write` gets the first. Returns undefined, and
+   * does not call `write`, if that would have to wait for PD.
+   */
+  tryWith(
+    leader: ReadDelegate,
+    count: number,
+    write: (firstTs: bigint) => Promise<Reply<void>>,
+  ): Promise<Reply<void>> | undefined {
+    if (this.batchRequest < this.leadershipOf(leader).firstRequest) return undefined;
+    // While a batch is on its way, writes may wait for it, and none may overtake them.
+    if (this.renewal !== undefined || this.next + BigInt(count - 1) > this.last) return undefined;
+    return this.take(count, write);
+  }
+
+  /** The first timestamp stands for all of them while the write is under way. */
+  private async take(
+    count: number,
+    write: (firstTs: bigint) => Promise<Reply<void>>,
+  ): Promise<Reply<void>> {
+    const ts = this.next;
+    this.next += BigInt(count);
     assert(!this.pending.has(ts), "a timestamp is used once");
     this.pending.add(ts);
     try {

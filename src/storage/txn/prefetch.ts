@@ -1,36 +1,49 @@
-/** Reads in one go what the rules of several commands will read first. Hot path. */
+/** Reads in one go what the rules of commands will read first of their keys. Hot path. */
 import type { Kernels } from "../../kernel/index.js";
-import { LockProbe, prefetchKeys } from "../../mvcc/index.js";
+import { LockProbe, type PrefetchedKeys, prefetchKeys } from "../../mvcc/index.js";
 import type { TxnCommandKind } from "../../txn/index.js";
 import type { TxnSnapshot } from "./snapshot.js";
 import type { Member } from "./task.js";
 
-/** With fewer commands, one read for all costs as much as separate reads. */
-const MEMBERS_MIN = 2;
+/** With fewer keys, one read for all costs as much as separate reads. */
+const KEYS_MIN = 2;
 
 export class Prefetch {
   private readonly lockProbe = new LockProbe();
 
   constructor(private readonly kernels: Kernels) {}
 
-  /** Gives the snapshot the records that its members will read first, unless there is just one. */
+  /** Gives the snapshot the records that its members will read first, and a way to ask for more. */
   read<K extends TxnCommandKind>(snapshot: TxnSnapshot, members: readonly Member<K>[]): void {
-    if (members.length < MEMBERS_MIN) return;
     const sought: Uint8Array[] = [];
     const locked: Uint8Array[] = [];
     for (const { task } of members) {
       const seeks = task.command.seeksNewest?.(task.request) === true;
       for (const key of task.keys) (seeks ? sought : locked).push(key);
     }
-    const { kernels, lockProbe } = this;
-    const readKeys = (keys: readonly Uint8Array[], withNewest: boolean) =>
-      keys.length > 0 ? prefetchKeys(kernels, snapshot, keys, withNewest, lockProbe) : undefined;
+    if (sought.length + locked.length < KEYS_MIN) return;
+    const newest = this.readKeys(snapshot, sought, true);
+    const locks = this.readKeys(snapshot, locked, false);
+    let asked: PrefetchedKeys | undefined;
+    snapshot.prefetched = {
+      of: (key) => asked?.of(key) ?? newest?.of(key) ?? locks?.of(key),
+      readNewest: (keys) => {
+        asked = this.readKeys(snapshot, keys, true);
+      },
+    };
+  }
+
+  private readKeys(
+    snapshot: TxnSnapshot,
+    keys: readonly Uint8Array[],
+    withNewest: boolean,
+  ): PrefetchedKeys | undefined {
+    if (keys.length === 0) return undefined;
     try {
-      const newest = readKeys(sought, true);
-      const locks = readKeys(locked, false);
-      snapshot.prefetched = { of: (key) => newest?.of(key) ?? locks?.of(key) };
+      return prefetchKeys(this.kernels, snapshot, keys, withNewest, this.lockProbe);
     } catch {
       // Damaged data: the command that needs it meets it again, and fails alone.
+      return undefined;
     }
   }
 }

@@ -199,7 +199,7 @@ export interface TxnStorage {
    * `sink` gets the results, `details` the sum of their costs. False: they cannot. Then ignore what
    * `sink` got, and call `get` for each. Enters the arena.
    */
-  getMany?(ctx: TxnContext, list: PointList, details: ExecDetails, sink: PointSink): boolean;
+  getMany(ctx: TxnContext, list: PointList, details: ExecDetails, sink: PointSink): boolean;
   /** Missing keys are left out, as in TiKV; a pair may hold the error of its key. */
   batchGet(
     ctx: TxnContext,
@@ -243,8 +243,7 @@ export interface TxnStorage {
     request: RequestOf<K>,
     details: ExecDetails,
   ): Promise<TxnReply<ResultOf<K>>>;
-  /** Absent: commands do not run in groups. */
-  readonly scheduler?: GroupScheduler;
+  readonly scheduler: GroupScheduler;
   /**
    * Makes the region refuse everything but the flashback of the range, and ends all transactions in
    * it.

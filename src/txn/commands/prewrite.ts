@@ -92,6 +92,7 @@ class Prewriter {
       mutations = [...mutations].sort((a, b) => compareBytes(a.key, b.key));
       const keys = mutations.map(({ key }) => key);
       skipConstraintCheck ||= isRangeEmpty(context.snapshot, keys);
+      if (!skipConstraintCheck) context.snapshot.prefetched?.readNewest?.(keys);
     }
     this.mutations = mutations;
     const commitKind = commitKindOf(request);

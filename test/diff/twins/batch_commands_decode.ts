@@ -10,14 +10,13 @@ import {
   BATCH_COMMAND_BYTES,
   BATCH_COMMAND_CMD,
   BATCH_COMMAND_CONTEXT,
-  BATCH_COMMAND_FLAGS,
+  BATCH_COMMAND_FIELDS,
+  BATCH_COMMAND_GROUP,
   BATCH_COMMAND_ID_LOW,
-  BATCH_COMMAND_KEY_PTR,
+  BATCH_COMMAND_KEY,
   BATCH_COMMAND_STREAM,
   BATCH_COMMAND_SUB_COUNT,
   BATCH_COMMAND_SUB_FIRST,
-  BATCH_COMMAND_TTL_LOW,
-  BATCH_COMMAND_VALUE_PTR,
   BATCH_CONTEXT_API_VERSION,
   BATCH_CONTEXT_BYTES,
   BATCH_CONTEXT_CLUSTER_ID,
@@ -30,12 +29,6 @@ import {
   BATCH_CONTEXT_REGION_ID,
   BATCH_CONTEXT_TERM,
   BATCH_CONTEXT_UNUSUAL,
-  BATCH_FLAG_FOR_CAS,
-  BATCH_FLAG_IRREGULAR,
-  BATCH_FLAG_KEY_ONLY,
-  BATCH_FLAG_OTHER_CF,
-  BATCH_FLAG_REVERSE,
-  BATCH_FLAG_TTLS,
   BATCH_FRAME_BYTES,
   BATCH_FRAME_COUNT,
   BATCH_FRAME_FIRST,
@@ -43,7 +36,15 @@ import {
   BATCH_FRAME_PTR,
   BATCH_FRAME_STATUS,
   BATCH_FRAME_STREAM,
+  BATCH_GROUP_NONE,
+  BATCH_GROUP_RAW_READS,
+  BATCH_GROUP_RAW_WRITES,
+  BATCH_GROUP_TXN_READS,
+  BATCH_GROUP_TXN_WRITES,
+  BATCH_HOT_KEYS_MAX,
+  BATCH_MODE_V2,
   BATCH_NO_CONTEXT,
+  BATCH_OP_SECONDARY,
   BATCH_PARAM_COMMAND_CAPACITY,
   BATCH_PARAM_COMMAND_COUNT,
   BATCH_PARAM_COMMANDS,
@@ -52,6 +53,7 @@ import {
   BATCH_PARAM_CONTEXTS,
   BATCH_PARAM_FRAME_COUNT,
   BATCH_PARAM_FRAMES,
+  BATCH_PARAM_MODE,
   BATCH_PARAM_REQUESTS_MAX,
   BATCH_PARAM_SUB_CAPACITY,
   BATCH_PARAM_SUB_COUNT,
@@ -60,8 +62,20 @@ import {
   BATCH_STATUS_MISMATCH,
   BATCH_STATUS_OK,
   BATCH_STATUS_TOO_MANY,
+  BATCH_SUB_ASSERTION,
   BATCH_SUB_BYTES,
+  BATCH_SUB_OP,
+  BATCH_SUB_VALUE,
   CMD_EMPTY,
+  CMD_KV_COMMIT,
+  CMD_KV_GET,
+  CMD_KV_PREWRITE,
+  CMD_RAW_BATCH_DELETE,
+  CMD_RAW_BATCH_GET,
+  CMD_RAW_BATCH_PUT,
+  CMD_RAW_DELETE,
+  CMD_RAW_GET,
+  CMD_RAW_PUT,
 } from "../../../src/kernel/abi.js";
 import type { LinearMemory } from "../../../src/kernel/arena.js";
 import { byteAt, fill, put, use, word } from "./linear.js";
@@ -70,46 +84,65 @@ import { high, low, pos, readLength, readTag, readVarint, seek, skipField } from
 /** The tables are full; not a BATCH_STATUS, because the frame is decoded again later. */
 const FULL = -1;
 const DEFAULT_CF = utf8("default");
+/** The command has something that only the slow path knows; not a BATCH_STATUS either. */
+const ALONE: number = -2;
+/** Rows that are searched for an equal context: the commands of several regions alternate. */
+const CONTEXTS_SEARCHED: number = 16;
 
-/* Roles of the fields of a Raw request, 4 bits for each field number from 1 to 7. */
-const ROLE_CONTEXT = 1;
-const ROLE_KEY = 2;
-const ROLE_VALUE = 3;
-const ROLE_CF = 4;
-const ROLE_TTL = 5;
-const ROLE_FOR_CAS = 6;
-const ROLE_KEYS = 7;
-const ROLE_PAIRS = 8;
-const ROLE_TTLS = 9;
-const ROLE_RANGES = 10;
-const ROLE_KEY_ONLY = 11;
-const ROLE_REVERSE = 12;
+const VARINTS = ["number", "small", "unset"] as const;
+type Kind =
+  | (typeof VARINTS)[number]
+  | "context"
+  | "bytes"
+  | "cf"
+  | "keys"
+  | "pairs"
+  | "mutations"
+  | "secondaries"
+  | undefined;
 
-/** Roles of RawGet (13) to RawBatchScan (21); read from the right: nibble 1 is field 1. */
-function rolesOf(cmd: number): number {
-  switch (cmd) {
-    case 13:
-      return 0x00004210;
-    case 14:
-      return 0x00004710;
-    case 15:
-      return 0x06543210;
-    case 16:
-      return 0x09604810;
-    case 17:
-      return 0x00064210;
-    case 18:
-      return 0x00064710;
-    case 19:
-      return 0x3c4b5210;
-    case 20:
-      return 0x00043210;
-    case 21:
-      return 0x0c4b5a10;
-    default:
-      return 0;
-  }
-}
+/** A line of assembly/batch_commands_table.ts: the group, then what each field is. */
+type Entry = readonly [group: number, ...fields: Kind[]];
+
+const PREWRITE_FIELDS: readonly Kind[] = [
+  "context",
+  "mutations",
+  "bytes",
+  "number",
+  "number",
+  "small",
+  "bytes",
+  "number",
+  "number",
+  "number",
+  "small",
+  "secondaries",
+  "small",
+  "number",
+  "small",
+];
+
+const TABLE: Readonly<Record<number, Entry>> = {
+  [CMD_RAW_GET]: [BATCH_GROUP_RAW_READS, "context", "bytes", "cf"],
+  [CMD_RAW_BATCH_GET]: [BATCH_GROUP_RAW_READS, "context", "keys", "cf"],
+  [CMD_RAW_PUT]: [BATCH_GROUP_RAW_WRITES, "context", "bytes", "bytes", "cf", "number", "unset"],
+  [CMD_RAW_BATCH_PUT]: [BATCH_GROUP_RAW_WRITES, "context", "pairs", "cf", "number", "unset"],
+  [CMD_RAW_DELETE]: [BATCH_GROUP_RAW_WRITES, "context", "bytes", "cf", "unset"],
+  [CMD_RAW_BATCH_DELETE]: [BATCH_GROUP_RAW_WRITES, "context", "keys", "cf", "unset"],
+  [CMD_KV_GET]: [BATCH_GROUP_TXN_READS, "context", "bytes", "number", "unset"],
+  [CMD_KV_COMMIT]: [
+    BATCH_GROUP_TXN_WRITES,
+    "context",
+    "number",
+    "keys",
+    "number",
+    undefined,
+    "small",
+    "bytes",
+    "small",
+  ],
+  [CMD_KV_PREWRITE]: [BATCH_GROUP_TXN_WRITES, ...PREWRITE_FIELDS],
+};
 
 /** Stores low and high of the varint read last. */
 function storeVarint(to: number): void {
@@ -167,24 +200,20 @@ function decodeContext(row: number, end: number): boolean {
   return true;
 }
 
-/**
- * Assigns the context at `pos` to the command; adds a row unless the last one has the same bytes.
- */
+/** Assigns the context at `pos` to the command; adds a row unless a recent one has the same bytes. */
 function attachContext(params: number, row: number, end: number): number {
+  // Protobuf merges a second context into the first.
+  if (word(row + BATCH_COMMAND_CONTEXT) !== BATCH_NO_CONTEXT) return ALONE;
   const length = end - pos;
   const count = word(params + BATCH_PARAM_CONTEXT_COUNT);
-  if (word(row + BATCH_COMMAND_CONTEXT) !== BATCH_NO_CONTEXT) {
-    const flags = word(row + BATCH_COMMAND_FLAGS);
-    put(row + BATCH_COMMAND_FLAGS, flags | BATCH_FLAG_IRREGULAR);
-  }
   const table = word(params + BATCH_PARAM_CONTEXTS);
-  if (count > 0) {
-    const last = table + (count - 1) * BATCH_CONTEXT_BYTES;
+  for (let i = count; i > 0 && count - i < CONTEXTS_SEARCHED; i--) {
+    const known = table + (i - 1) * BATCH_CONTEXT_BYTES;
     if (
-      word(last + BATCH_CONTEXT_LENGTH) === length &&
-      sameBytes(word(last + BATCH_CONTEXT_PTR), pos, length)
+      word(known + BATCH_CONTEXT_LENGTH) === length &&
+      sameBytes(word(known + BATCH_CONTEXT_PTR), pos, length)
     ) {
-      put(row + BATCH_COMMAND_CONTEXT, count - 1);
+      put(row + BATCH_COMMAND_CONTEXT, i - 1);
       seek(end);
       return BATCH_STATUS_OK;
     }
@@ -199,143 +228,106 @@ function attachContext(params: number, row: number, end: number): number {
   return decodeContext(context, end) ? BATCH_STATUS_OK : BATCH_STATUS_MALFORMED;
 }
 
-/** Fills a sub row from a KvPair (fields 2, 3) or a KeyRange (1, 2). */
-function decodePair(sub: number, end: number, keyTag: number): boolean {
-  while (pos < end) {
-    if (!readTag(end)) return false;
-    const tag = low;
-    if (tag === keyTag || tag === keyTag + 8) {
-      if (!readLength(end)) return false;
-      const at = tag === keyTag ? sub : sub + 8;
-      put(at, pos);
-      put(at + 4, low);
-      seek(pos + low);
-    } else if (!skipField(tag, end, 0)) return false;
-  }
-  return true;
-}
-
-/** Appends a sub row for the `length` bytes at `pos`: a key, a pair or a range. */
-function addSub(params: number, row: number, role: number, length: number): number {
-  const count = word(params + BATCH_PARAM_SUB_COUNT);
-  if (count === word(params + BATCH_PARAM_SUB_CAPACITY)) return FULL;
-  const sub = word(params + BATCH_PARAM_SUBS) + count * BATCH_SUB_BYTES;
-  put(sub, 0);
-  put(sub + 4, 0);
-  put(sub + 8, 0);
-  put(sub + 8 + 4, 0);
-  put(params + BATCH_PARAM_SUB_COUNT, count + 1);
-  put(row + BATCH_COMMAND_SUB_COUNT, word(row + BATCH_COMMAND_SUB_COUNT) + 1);
-  if (role === ROLE_KEYS) {
-    put(sub, pos);
-    put(sub + 4, length);
-    seek(pos + length);
-    return BATCH_STATUS_OK;
-  }
-  const decoded = decodePair(sub, pos + length, role === ROLE_PAIRS ? 0x12 : 0x0a);
-  return decoded ? BATCH_STATUS_OK : BATCH_STATUS_MALFORMED;
-}
-
-/** Whether the `length` bytes at `from` say "default". */
-function isDefaultCf(from: number, length: number): boolean {
-  if (length === 0) return true;
-  if (length !== DEFAULT_CF.length) return false;
-  for (let i = 0; i < length; i++) {
-    if (byteAt(from + i) !== DEFAULT_CF[i]) return false;
-  }
-  return true;
-}
-
-/** Handles a length-delimited field of a Raw request; `pos` is at its content. */
-function onBytes(params: number, row: number, role: number, length: number): number {
-  if (role === ROLE_CONTEXT) return attachContext(params, row, pos + length);
-  if (role === ROLE_KEYS || role === ROLE_PAIRS || role === ROLE_RANGES) {
-    return addSub(params, row, role, length);
-  }
-  if (role === ROLE_KEY || role === ROLE_VALUE) {
-    const at = row + (role === ROLE_KEY ? BATCH_COMMAND_KEY_PTR : BATCH_COMMAND_VALUE_PTR);
-    put(at, pos);
-    put(at + 4, length);
-  } else if (role === ROLE_CF || role === ROLE_TTLS) {
-    const flag: number = role === ROLE_CF ? BATCH_FLAG_OTHER_CF : BATCH_FLAG_TTLS;
-    let flags = word(row + BATCH_COMMAND_FLAGS) & ~flag;
-    if (role === ROLE_TTLS || !isDefaultCf(pos, length)) flags |= flag;
-    put(row + BATCH_COMMAND_FLAGS, flags);
-  }
+/** Stores where the `length` bytes at `pos` lie, and skips them. */
+function takeBytes(to: number, length: number): void {
+  put(to, pos);
+  put(to + 4, length);
   seek(pos + length);
-  return BATCH_STATUS_OK;
 }
 
-/** Handles a varint field of a Raw request; its value is in low and high. */
-function onVarint(row: number, role: number): void {
-  if (role === ROLE_TTL) {
-    storeVarint(row + BATCH_COMMAND_TTL_LOW);
-    return;
-  }
-  let flag: number = 0;
-  if (role === ROLE_FOR_CAS) flag = BATCH_FLAG_FOR_CAS;
-  else if (role === ROLE_KEY_ONLY) flag = BATCH_FLAG_KEY_ONLY;
-  else if (role === ROLE_REVERSE) flag = BATCH_FLAG_REVERSE;
-  else if (role === ROLE_TTLS) flag = BATCH_FLAG_TTLS;
-  let flags = word(row + BATCH_COMMAND_FLAGS) & ~flag;
-  if ((low | high) !== 0 || role === ROLE_TTLS) flags |= flag;
-  put(row + BATCH_COMMAND_FLAGS, flags);
-}
-
-/** Decodes the Raw request that ends at `end` into its row. */
-function decodeRaw(params: number, row: number, cmd: number, end: number): number {
-  const roles = rolesOf(cmd);
+/** Fills a sub row from a KvPair or a Mutation; both have the key in field 2, the value in 3. */
+function decodePair(sub: number, end: number, isMutation: boolean): number {
   while (pos < end) {
     if (!readTag(end)) return BATCH_STATUS_MALFORMED;
     const tag = low;
-    const field = tag >>> 3;
-    const role = field < 8 ? (roles >>> (field << 2)) & 15 : 0;
-    const wireType = tag & 7;
-    if (wireType === 2 && isBytesRole(role)) {
+    if (tag === 0x12 || tag === 0x1a) {
       if (!readLength(end)) return BATCH_STATUS_MALFORMED;
-      const status = onBytes(params, row, role, low);
-      if (status !== BATCH_STATUS_OK) return status;
-    } else if (wireType === 0 && isVarintRole(role)) {
+      takeBytes(tag === 0x12 ? sub : sub + BATCH_SUB_VALUE, low);
+    } else if (isMutation && (tag === 0x08 || tag === 0x20)) {
       if (!readVarint(end)) return BATCH_STATUS_MALFORMED;
-      onVarint(row, role);
-    } else if (!skipField(tag, end, 0)) return BATCH_STATUS_MALFORMED;
+      if (high !== 0 || low >= 128) return ALONE;
+      put(sub + (tag === 0x08 ? BATCH_SUB_OP : BATCH_SUB_ASSERTION), low);
+    } else return ALONE;
   }
   return BATCH_STATUS_OK;
 }
 
-function isBytesRole(role: number): boolean {
-  // CONTEXT KEY VALUE CF KEYS PAIRS TTLS RANGES
-  return ((0x79e >>> role) & 1) !== 0;
+/** Appends a sub row for the `length` bytes at `pos`. */
+function addSub(params: number, row: number, kind: Kind, length: number): number {
+  const own = word(row + BATCH_COMMAND_SUB_COUNT);
+  if (own === BATCH_HOT_KEYS_MAX) return ALONE;
+  const count = word(params + BATCH_PARAM_SUB_COUNT);
+  if (count === word(params + BATCH_PARAM_SUB_CAPACITY)) return FULL;
+  const sub = word(params + BATCH_PARAM_SUBS) + count * BATCH_SUB_BYTES;
+  fill(sub, 0, BATCH_SUB_BYTES);
+  if (kind === "secondaries") put(sub + BATCH_SUB_OP, BATCH_OP_SECONDARY);
+  put(params + BATCH_PARAM_SUB_COUNT, count + 1);
+  put(row + BATCH_COMMAND_SUB_COUNT, own + 1);
+  if (kind !== "keys" && kind !== "secondaries")
+    return decodePair(sub, pos + length, kind === "mutations");
+  takeBytes(sub, length);
+  return BATCH_STATUS_OK;
 }
 
-function isVarintRole(role: number): boolean {
-  // TTL FOR_CAS TTLS KEY_ONLY REVERSE
-  return ((0x1a60 >>> role) & 1) !== 0;
+/** Whether the `length` bytes at `pos` name the default column family. API V2 takes no name. */
+function isDefaultCf(params: number, length: number): boolean {
+  if (length === 0) return true;
+  if (word(params + BATCH_PARAM_MODE) === BATCH_MODE_V2) return false;
+  return length === DEFAULT_CF.length && DEFAULT_CF.every((byte, i) => byteAt(pos + i) === byte);
+}
+
+/** Decodes a field whose tag was read; `kind` is what the table says of it. */
+function decodeField(params: number, row: number, tag: number, kind: Kind, end: number): number {
+  const isVarint = (VARINTS as readonly Kind[]).includes(kind);
+  if (kind === undefined || (tag & 7) !== (isVarint ? 0 : 2)) return ALONE;
+  const slot = row + BATCH_COMMAND_FIELDS + (tag & ~7);
+  if (isVarint) {
+    if (!readVarint(end)) return BATCH_STATUS_MALFORMED;
+    if (kind !== "number" && (high !== 0 || low > (kind === "small" ? 127 : 0))) return ALONE;
+    storeVarint(slot);
+    return BATCH_STATUS_OK;
+  }
+  if (!readLength(end)) return BATCH_STATUS_MALFORMED;
+  const length = low;
+  if (kind === "context") return attachContext(params, row, pos + length);
+  if (kind === "bytes") {
+    if (word(slot) !== 0) return ALONE;
+    takeBytes(slot, length);
+  } else if (kind === "cf") {
+    if (!isDefaultCf(params, length)) return ALONE;
+    seek(pos + length);
+  } else return addSub(params, row, kind, length);
+  return BATCH_STATUS_OK;
+}
+
+/** Decodes the message of a command, which ends at `end`, and gives the command its group. */
+function decodeCommand(params: number, row: number, entry: Entry, end: number): number {
+  const firstSub = word(params + BATCH_PARAM_SUB_COUNT);
+  put(row + BATCH_COMMAND_CONTEXT, BATCH_NO_CONTEXT);
+  put(row + BATCH_COMMAND_SUB_FIRST, firstSub);
+  put(row + BATCH_COMMAND_SUB_COUNT, 0);
+  fill(row + BATCH_COMMAND_KEY, 0, BATCH_COMMAND_BYTES - BATCH_COMMAND_KEY);
+  let status: number = BATCH_STATUS_OK;
+  while (pos < end && status === BATCH_STATUS_OK) {
+    if (!readTag(end)) return BATCH_STATUS_MALFORMED;
+    status = decodeField(params, row, low, entry[low >>> 3] as Kind, end);
+  }
+  if (status !== BATCH_STATUS_OK && status !== ALONE) return status;
+  if (status === ALONE || word(row + BATCH_COMMAND_CONTEXT) === BATCH_NO_CONTEXT) {
+    put(params + BATCH_PARAM_SUB_COUNT, firstSub);
+  } else put(row + BATCH_COMMAND_GROUP, entry[0]);
+  return BATCH_STATUS_OK;
 }
 
 function isKnownCmd(field: number): boolean {
   return (field >= 1 && field <= 26) || (field >= 33 && field <= 40) || field === CMD_EMPTY;
 }
 
-/** Resets the fields that an earlier cmd may have set; the last cmd of a request wins. */
-function resetCommand(row: number): void {
-  put(row + BATCH_COMMAND_CONTEXT, BATCH_NO_CONTEXT);
-  put(row + BATCH_COMMAND_FLAGS, 0);
-  put(row + BATCH_COMMAND_KEY_PTR, 0);
-  put(row + BATCH_COMMAND_KEY_PTR + 4, 0);
-  put(row + BATCH_COMMAND_VALUE_PTR, 0);
-  put(row + BATCH_COMMAND_VALUE_PTR + 4, 0);
-  put(row + BATCH_COMMAND_TTL_LOW, 0);
-  put(row + BATCH_COMMAND_TTL_LOW + 4, 0);
-  put(row + BATCH_COMMAND_SUB_COUNT, 0);
-}
-
-/** Decodes one BatchCommandsRequest.Request that ends at `end` into its row. */
+/** Decodes one BatchCommandsRequest.Request that ends at `end`; its last command wins. */
 function decodeRequest(params: number, row: number, end: number): number {
   put(row + BATCH_COMMAND_CMD, 0);
-  put(row + BATCH_COMMAND_BODY_PTR, 0);
-  put(row + BATCH_COMMAND_BODY_PTR + 4, 0);
-  resetCommand(row);
+  fill(row + BATCH_COMMAND_BODY_PTR, 0, 8);
+  put(row + BATCH_COMMAND_GROUP, BATCH_GROUP_NONE);
   while (pos < end) {
     if (!readTag(end)) return BATCH_STATUS_MALFORMED;
     const tag = low;
@@ -346,12 +338,13 @@ function decodeRequest(params: number, row: number, end: number): number {
       put(row + BATCH_COMMAND_BODY_PTR, pos);
       put(row + BATCH_COMMAND_BODY_LENGTH, low);
       const bodyEnd = pos + low;
-      if (rolesOf(cmd) !== 0) {
-        resetCommand(row);
-        put(row + BATCH_COMMAND_SUB_FIRST, word(params + BATCH_PARAM_SUB_COUNT));
-        const status = decodeRaw(params, row, cmd, bodyEnd);
+      put(row + BATCH_COMMAND_GROUP, BATCH_GROUP_NONE);
+      const entry = TABLE[cmd];
+      if (entry !== undefined) {
+        const status = decodeCommand(params, row, entry, bodyEnd);
         if (status !== BATCH_STATUS_OK) return status;
-      } else seek(bodyEnd);
+      }
+      seek(bodyEnd);
     } else if (!skipField(tag, end, 0)) return BATCH_STATUS_MALFORMED;
   }
   return BATCH_STATUS_OK;

@@ -1,34 +1,34 @@
 /**
  * Twin of assembly/batch_commands_plan.ts and its specification: sorts the commands of a turn into
- * gets, writes and those for the slow path, and turns values into response rows.
+ * gets, writes and the rest, and turns values into response rows.
  */
-import { U32_MAX } from "../../../src/base/index.js";
+import { U64_MAX, u64FromParts, u64High, u64Low } from "../../../src/base/index.js";
 import {
   BATCH_COMMAND_BYTES,
   BATCH_COMMAND_CMD,
   BATCH_COMMAND_CONTEXT,
-  BATCH_COMMAND_FLAGS,
+  BATCH_COMMAND_GROUP,
   BATCH_COMMAND_ID_HIGH,
   BATCH_COMMAND_ID_LOW,
-  BATCH_COMMAND_KEY_LENGTH,
-  BATCH_COMMAND_KEY_PTR,
+  BATCH_COMMAND_KEY,
   BATCH_COMMAND_STREAM,
   BATCH_COMMAND_SUB_COUNT,
   BATCH_COMMAND_SUB_FIRST,
-  BATCH_COMMAND_TTL_HIGH,
-  BATCH_COMMAND_TTL_LOW,
-  BATCH_COMMAND_VALUE_LENGTH,
+  BATCH_COMMAND_TTL,
   BATCH_CONTEXT_BYTES,
   BATCH_CONTEXT_END_LENGTH,
   BATCH_CONTEXT_END_PTR,
   BATCH_CONTEXT_START_LENGTH,
   BATCH_CONTEXT_START_PTR,
   BATCH_CONTEXT_VERDICT,
-  BATCH_HOT_KEYS_MAX,
+  BATCH_GROUP_RAW_READS,
+  BATCH_GROUP_RAW_WRITES,
   BATCH_KIND_NOT_FOUND,
   BATCH_KIND_PAIRS,
   BATCH_KIND_VALUE,
-  BATCH_NO_CONTEXT,
+  BATCH_MODE_V1,
+  BATCH_MODE_V1TTL,
+  BATCH_MODE_V2,
   BATCH_PARAM_COMMAND_COUNT,
   BATCH_PARAM_COMMANDS,
   BATCH_PARAM_CONTEXTS,
@@ -42,19 +42,17 @@ import {
   BATCH_PARAM_KEY_TABLE,
   BATCH_PARAM_KEYS,
   BATCH_PARAM_KEYS_END,
-  BATCH_PARAM_NOW_HIGH,
+  BATCH_PARAM_MODE,
   BATCH_PARAM_NOW_LOW,
   BATCH_PARAM_PREFIX,
   BATCH_PARAM_PREFIX_LENGTH,
   BATCH_PARAM_RESPONSE_CAPACITY,
   BATCH_PARAM_RESPONSE_COUNT,
   BATCH_PARAM_RESPONSES,
-  BATCH_PARAM_SLOW_COMMANDS,
-  BATCH_PARAM_SLOW_COUNT,
+  BATCH_PARAM_REST_COMMANDS,
+  BATCH_PARAM_REST_COUNT,
   BATCH_PARAM_SUBS,
-  BATCH_PARAM_TTL,
   BATCH_PARAM_VALUE_TABLE,
-  BATCH_PARAM_WRITE_BYTES,
   BATCH_PARAM_WRITE_CAPACITY,
   BATCH_PARAM_WRITE_COMMAND_COUNT,
   BATCH_PARAM_WRITE_COMMANDS,
@@ -70,11 +68,8 @@ import {
   BATCH_RESPONSE_STREAM,
   BATCH_SUB_BYTES,
   BATCH_VERDICT_FAST,
-  CMD_RAW_BATCH_DELETE,
   CMD_RAW_BATCH_GET,
   CMD_RAW_BATCH_PUT,
-  CMD_RAW_DELETE,
-  CMD_RAW_GET,
   CMD_RAW_PUT,
   SLICE_ABSENT,
   SLICE_BYTES,
@@ -91,8 +86,11 @@ import {
 import type { LinearMemory } from "../../../src/kernel/arena.js";
 import { byteAt, copyBytes, put, putByte, putU32Be, u32Be, use, word } from "./linear.js";
 
-/** Length of the expiry time after a V1TTL value. */
-const TTL_BYTES = 8;
+/** Length of the expiry time after a value. */
+const TTL_BYTES: number = 8;
+/** The byte that ends a value of API V2. PERSISTED: see src/codec/raw_value.ts. */
+const V2_EXPIRES: number = 1;
+const V2_DELETED: number = 2;
 
 /** Whether the key at (ptr, length) sorts before the bound. */
 function isBefore(ptr: number, length: number, bound: number, boundLength: number): boolean {
@@ -137,118 +135,83 @@ function addGet(params: number, command: number, ptr: number, length: number): b
   return true;
 }
 
-/** Writes the expiry time of a put, big-endian seconds, 0 = never. */
-function putExpiry(params: number, row: number, to: number): void {
-  const ttlLow = word(row + BATCH_COMMAND_TTL_LOW);
-  const ttlHigh = word(row + BATCH_COMMAND_TTL_HIGH);
-  const forEver = ttlLow === 0 && ttlHigh === 0;
-  const sum = ttlLow + word(params + BATCH_PARAM_NOW_LOW);
-  const carry = sum > U32_MAX ? 1 : 0;
-  putU32Be(to, forEver ? 0 : ttlHigh + word(params + BATCH_PARAM_NOW_HIGH) + carry);
-  putU32Be(to + 4, forEver ? 0 : sum);
+function u64At(at: number): bigint {
+  return u64FromParts(word(at), word(at + 4));
+}
+
+/** Stores what follows the value of a write in the store's key mode; returns its length. */
+function putSuffix(params: number, row: number, isPut: boolean, to: number): number {
+  const mode = word(params + BATCH_PARAM_MODE);
+  if (mode === BATCH_MODE_V1) return 0;
+  const ttl = u64At(row + BATCH_COMMAND_TTL);
+  const expiry = ttl === 0n ? 0n : ttl + u64At(params + BATCH_PARAM_NOW_LOW);
+  putU32Be(to, u64High(expiry));
+  putU32Be(to + 4, u64Low(expiry));
+  if (mode === BATCH_MODE_V1TTL) return isPut ? TTL_BYTES : 0;
+  if (ttl === 0n) {
+    putByte(to, isPut ? 0 : V2_DELETED);
+    return 1;
+  }
+  putByte(to + TTL_BYTES, V2_EXPIRES);
+  return TTL_BYTES + 1;
+}
+
+/** Whether the store keeps the TTL of a write as it is. */
+function isTtlValid(params: number, row: number): boolean {
+  if (word(row + BATCH_COMMAND_TTL) === 0 && word(row + BATCH_COMMAND_TTL + 4) === 0) return true;
+  if (word(params + BATCH_PARAM_MODE) === BATCH_MODE_V1) return false;
+  return u64At(row + BATCH_COMMAND_TTL) + u64At(params + BATCH_PARAM_NOW_LOW) <= U64_MAX;
 }
 
 /** Appends a row for writeBatchBuild; false when the table is full. */
-function addWrite(params: number, row: number, op: number, sub: number): boolean {
+function addWrite(params: number, row: number, sub: number): boolean {
   const count = word(params + BATCH_PARAM_WRITE_COUNT);
   if (count === word(params + BATCH_PARAM_WRITE_CAPACITY)) return false;
   const write = word(params + BATCH_PARAM_WRITES) + count * WRITE_ROW_BYTES;
-  const withTtl = op === WRITE_BATCH_PUT && word(params + BATCH_PARAM_TTL) !== 0;
-  put(write, op);
-  putByte(write + WRITE_ROW_SUFFIX_LENGTH, withTtl ? TTL_BYTES : 0);
+  const cmd = word(row + BATCH_COMMAND_CMD);
+  const isPut = cmd === CMD_RAW_PUT || cmd === CMD_RAW_BATCH_PUT;
+  // API V2 deletes by writing a version.
+  const isKept = isPut || word(params + BATCH_PARAM_MODE) === BATCH_MODE_V2;
+  put(write, isKept ? WRITE_BATCH_PUT : WRITE_BATCH_DELETE);
+  const suffixLength = putSuffix(params, row, isPut, write + WRITE_ROW_SUFFIX);
+  putByte(write + WRITE_ROW_SUFFIX_LENGTH, suffixLength);
   put(write + WRITE_ROW_KEY_PTR, word(sub));
   put(write + WRITE_ROW_KEY_LENGTH, word(sub + 4));
   put(write + WRITE_ROW_VALUE_PTR, word(sub + 8));
-  put(write + WRITE_ROW_VALUE_LENGTH, op === WRITE_BATCH_PUT ? word(sub + 12) : 0);
-  if (withTtl) putExpiry(params, row, write + WRITE_ROW_SUFFIX);
+  put(write + WRITE_ROW_VALUE_LENGTH, word(sub + 12));
   put(params + BATCH_PARAM_WRITE_COUNT, count + 1);
-  const bytes = word(params + BATCH_PARAM_WRITE_BYTES);
-  put(params + BATCH_PARAM_WRITE_BYTES, bytes + word(sub + 4) + word(sub + 12));
   return true;
 }
 
-/** Whether a write uses only the default column family and has a valid TTL. */
-function isSimpleWrite(params: number, row: number): boolean {
-  if (word(row + BATCH_COMMAND_FLAGS) !== 0) return false;
-  const ttlLow = word(row + BATCH_COMMAND_TTL_LOW);
-  const ttlHigh = word(row + BATCH_COMMAND_TTL_HIGH);
-  if (ttlLow === 0 && ttlHigh === 0) return true;
-  if (word(params + BATCH_PARAM_TTL) === 0) return false;
-  // The host refuses an expiry time that overflows.
-  const carry = ttlLow + word(params + BATCH_PARAM_NOW_LOW) > U32_MAX ? 1 : 0;
-  return ttlHigh + word(params + BATCH_PARAM_NOW_HIGH) + carry <= U32_MAX;
-}
-
-/** Plans a command with one key. */
-function planOne(params: number, index: number, row: number, context: number): boolean {
-  const cmd = word(row + BATCH_COMMAND_CMD);
-  const ptr = word(row + BATCH_COMMAND_KEY_PTR);
-  const length = word(row + BATCH_COMMAND_KEY_LENGTH);
-  if (!isKeyHot(params, context, ptr, length)) return false;
-  if (cmd === CMD_RAW_GET) {
-    return word(row + BATCH_COMMAND_FLAGS) === 0 && addGet(params, index, ptr, length);
-  }
-  if (!isSimpleWrite(params, row)) return false;
-  const bytes = length + word(row + BATCH_COMMAND_VALUE_LENGTH);
-  if (bytes > word(params + BATCH_PARAM_ENTRY_MAX)) return false;
-  const op: number = cmd === CMD_RAW_PUT ? WRITE_BATCH_PUT : WRITE_BATCH_DELETE;
-  return addWrite(params, row, op, row + BATCH_COMMAND_KEY_PTR);
-}
-
-/** Plans a command with sub rows: all of them, or none. */
-function planMany(params: number, index: number, row: number, context: number): boolean {
-  const cmd = word(row + BATCH_COMMAND_CMD);
+/** Plans all keys of a raw command, or none. */
+function planKeys(params: number, index: number, row: number, isRead: boolean): boolean {
+  const contexts = word(params + BATCH_PARAM_CONTEXTS);
+  const context = contexts + word(row + BATCH_COMMAND_CONTEXT) * BATCH_CONTEXT_BYTES;
+  if (word(context + BATCH_CONTEXT_VERDICT) !== BATCH_VERDICT_FAST) return false;
+  if (!isTtlValid(params, row)) return false;
   const subCount = word(row + BATCH_COMMAND_SUB_COUNT);
-  if (subCount === 0 || subCount > BATCH_HOT_KEYS_MAX) return false;
-  const first =
-    word(params + BATCH_PARAM_SUBS) + word(row + BATCH_COMMAND_SUB_FIRST) * BATCH_SUB_BYTES;
-  const end = first + subCount * BATCH_SUB_BYTES;
-  let bytes: number = 0;
-  for (let sub = first; sub < end; sub += BATCH_SUB_BYTES) {
-    const length = word(sub + 4);
-    if (!isKeyHot(params, context, word(sub), length)) return false;
-    bytes += length + word(sub + 12);
-  }
-  return cmd === CMD_RAW_BATCH_GET
-    ? planGets(params, index, row, first, end)
-    : planWrites(params, row, first, end, bytes);
-}
-
-/** Appends a get for each sub row. */
-function planGets(params: number, index: number, row: number, first: number, end: number): boolean {
-  if (word(row + BATCH_COMMAND_FLAGS) !== 0) return false;
-  const count = word(params + BATCH_PARAM_GET_COUNT);
+  const subs = word(params + BATCH_PARAM_SUBS);
+  // The fields of a command with one key serve as its sub row. A batch without keys has no key there.
+  let sub = row + BATCH_COMMAND_KEY;
+  if (subCount > 0) sub = subs + word(row + BATCH_COMMAND_SUB_FIRST) * BATCH_SUB_BYTES;
+  const end = sub + (subCount > 0 ? subCount : 1) * BATCH_SUB_BYTES;
+  const gets = word(params + BATCH_PARAM_GET_COUNT);
   const keys = word(params + BATCH_PARAM_KEYS);
-  for (let sub = first; sub < end; sub += BATCH_SUB_BYTES) {
-    if (addGet(params, index, word(sub), word(sub + 4))) continue;
-    put(params + BATCH_PARAM_GET_COUNT, count);
-    put(params + BATCH_PARAM_KEYS, keys);
-    return false;
+  const writes = word(params + BATCH_PARAM_WRITE_COUNT);
+  let bytes: number = 0;
+  for (; sub < end; sub += BATCH_SUB_BYTES) {
+    const key = word(sub);
+    const length = word(sub + 4);
+    if (!isKeyHot(params, context, key, length)) break;
+    bytes += length + word(sub + 12);
+    if (!isRead && bytes > word(params + BATCH_PARAM_ENTRY_MAX)) break;
+    if (!(isRead ? addGet(params, index, key, length) : addWrite(params, row, sub))) break;
   }
-  return true;
-}
-
-/** Appends a write for each sub row. */
-function planWrites(
-  params: number,
-  row: number,
-  first: number,
-  end: number,
-  bytes: number,
-): boolean {
-  if (!isSimpleWrite(params, row)) return false;
-  if (bytes > word(params + BATCH_PARAM_ENTRY_MAX)) return false;
-  const cmd = word(row + BATCH_COMMAND_CMD);
-  const op: number = cmd === CMD_RAW_BATCH_PUT ? WRITE_BATCH_PUT : WRITE_BATCH_DELETE;
-  const count = word(params + BATCH_PARAM_WRITE_COUNT);
-  const before = word(params + BATCH_PARAM_WRITE_BYTES);
-  for (let sub = first; sub < end; sub += BATCH_SUB_BYTES) {
-    if (addWrite(params, row, op, sub)) continue;
-    put(params + BATCH_PARAM_WRITE_COUNT, count);
-    put(params + BATCH_PARAM_WRITE_BYTES, before);
-    return false;
-  }
-  return true;
+  if (sub === end) return true;
+  put(params + BATCH_PARAM_GET_COUNT, gets);
+  put(params + BATCH_PARAM_KEYS, keys);
+  put(params + BATCH_PARAM_WRITE_COUNT, writes);
+  return false;
 }
 
 /** Appends a command index to a u32 list of the params. */
@@ -259,56 +222,59 @@ function append(params: number, list: number, counter: number, index: number): v
 }
 
 /**
- * Plans all commands of the table; returns how many take the fast path. The lists of the params hold at most
+ * Plans the raw commands of the table and returns their number. The lists of the params hold at most
  * one u32 for each command, so they are never full. KEYS moves to the end of the keys built.
  */
 export function batchCommandsPlan(memory: LinearMemory, params: number): number {
   use(memory);
   const count = word(params + BATCH_PARAM_COMMAND_COUNT);
-  const contexts = word(params + BATCH_PARAM_CONTEXTS);
   let row = word(params + BATCH_PARAM_COMMANDS);
-  let fastCount = 0;
   put(params + BATCH_PARAM_GET_COUNT, 0);
   put(params + BATCH_PARAM_WRITE_COUNT, 0);
-  put(params + BATCH_PARAM_WRITE_BYTES, 0);
   put(params + BATCH_PARAM_WRITE_COMMAND_COUNT, 0);
-  put(params + BATCH_PARAM_SLOW_COUNT, 0);
+  put(params + BATCH_PARAM_REST_COUNT, 0);
   for (let i: number = 0; i < count; i++, row += BATCH_COMMAND_BYTES) {
-    const cmd = word(row + BATCH_COMMAND_CMD);
-    const contextIndex = word(row + BATCH_COMMAND_CONTEXT);
-    let fast = false;
-    if (cmd >= CMD_RAW_GET && cmd <= CMD_RAW_BATCH_DELETE && contextIndex !== BATCH_NO_CONTEXT) {
-      const context = contexts + contextIndex * BATCH_CONTEXT_BYTES;
-      if (word(context + BATCH_CONTEXT_VERDICT) === BATCH_VERDICT_FAST) {
-        const isSingle = cmd === CMD_RAW_GET || cmd === CMD_RAW_PUT || cmd === CMD_RAW_DELETE;
-        fast = isSingle ? planOne(params, i, row, context) : planMany(params, i, row, context);
-      }
+    const group = word(row + BATCH_COMMAND_GROUP);
+    const isRead = group === BATCH_GROUP_RAW_READS;
+    if (!(isRead || group === BATCH_GROUP_RAW_WRITES) || !planKeys(params, i, row, isRead)) {
+      append(params, BATCH_PARAM_REST_COMMANDS, BATCH_PARAM_REST_COUNT, i);
+    } else if (!isRead) {
+      append(params, BATCH_PARAM_WRITE_COMMANDS, BATCH_PARAM_WRITE_COMMAND_COUNT, i);
     }
-    if (!fast) {
-      append(params, BATCH_PARAM_SLOW_COMMANDS, BATCH_PARAM_SLOW_COUNT, i);
-      continue;
-    }
-    fastCount++;
-    if (cmd === CMD_RAW_GET || cmd === CMD_RAW_BATCH_GET) continue;
-    append(params, BATCH_PARAM_WRITE_COMMANDS, BATCH_PARAM_WRITE_COMMAND_COUNT, i);
   }
-  return fastCount;
+  return count - word(params + BATCH_PARAM_REST_COUNT);
+}
+
+/** Whether the expiry time at `at` has come; V1TTL writes 0 for a value that never expires. */
+function hasExpired(params: number, at: number): boolean {
+  const expiry = u64FromParts(u32Be(at + 4), u32Be(at));
+  if (expiry === 0n) return word(params + BATCH_PARAM_MODE) === BATCH_MODE_V2;
+  return expiry <= u64At(params + BATCH_PARAM_NOW_LOW);
 }
 
 /**
- * Removes the expiry time from a value; an expired value becomes absent. False if the value is
- * damaged.
+ * Removes what the key mode has appended to a value; a deleted or expired value becomes absent. Returns
+ * false if the value is damaged.
  */
-function stripTtl(value: number, nowLow: number, nowHigh: number): boolean {
-  const length = word(value + 4);
-  if (length === SLICE_ABSENT) return true;
-  if (length < TTL_BYTES) return false;
-  const end = word(value) + length;
-  const low = u32Be(end - 4);
-  const high = u32Be(end - TTL_BYTES);
-  const past = high < nowHigh || (high === nowHigh && low <= nowLow);
-  const expired = (high !== 0 || low !== 0) && past;
-  put(value + 4, expired ? SLICE_ABSENT : length - TTL_BYTES);
+function stripSuffix(params: number, value: number): boolean {
+  const mode = word(params + BATCH_PARAM_MODE);
+  const ptr = word(value);
+  let length = word(value + 4);
+  if (mode === BATCH_MODE_V1 || length === SLICE_ABSENT) return true;
+  let flags = V2_EXPIRES;
+  if (mode === BATCH_MODE_V2) {
+    if (length === 0) return false;
+    length--;
+    flags = byteAt(ptr + length);
+    if (flags > (V2_EXPIRES | V2_DELETED)) return false;
+  }
+  let isGone = (flags & V2_DELETED) !== 0;
+  if ((flags & V2_EXPIRES) !== 0) {
+    if (length < TTL_BYTES) return false;
+    length -= TTL_BYTES;
+    isGone = isGone || hasExpired(params, ptr + length);
+  }
+  put(value + 4, isGone ? SLICE_ABSENT : length);
   return true;
 }
 
@@ -348,9 +314,6 @@ export function batchCommandsCollect(memory: LinearMemory, params: number): numb
   const total = word(params + BATCH_PARAM_GET_COUNT);
   const owners = word(params + BATCH_PARAM_GET_COMMANDS);
   const values = word(params + BATCH_PARAM_VALUE_TABLE);
-  const ttl = word(params + BATCH_PARAM_TTL) !== 0;
-  const nowLow = word(params + BATCH_PARAM_NOW_LOW);
-  const nowHigh = word(params + BATCH_PARAM_NOW_HIGH);
   const capacity = word(params + BATCH_PARAM_RESPONSE_CAPACITY);
   let get = word(params + BATCH_PARAM_GET_FROM);
   while (get < done && word(params + BATCH_PARAM_RESPONSE_COUNT) < capacity) {
@@ -359,13 +322,11 @@ export function batchCommandsCollect(memory: LinearMemory, params: number): numb
     while (end < total && word(owners + (end << 2)) === command) end++;
     if (end > done) break;
     let sound = true;
-    if (ttl) {
-      for (let i = get; i < end; i++) {
-        sound = stripTtl(values + i * SLICE_BYTES, nowLow, nowHigh) && sound;
-      }
+    for (let i = get; i < end; i++) {
+      sound = stripSuffix(params, values + i * SLICE_BYTES) && sound;
     }
     if (sound) respond(params, command, get, end);
-    else append(params, BATCH_PARAM_SLOW_COMMANDS, BATCH_PARAM_SLOW_COUNT, command);
+    else append(params, BATCH_PARAM_REST_COMMANDS, BATCH_PARAM_REST_COUNT, command);
     get = end;
   }
   return get;

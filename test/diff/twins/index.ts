@@ -17,8 +17,8 @@ import {
 } from "./batch_commands.js";
 import { columnsDecode } from "./columns.js";
 import { crc64Pairs } from "./crc.js";
-import { keyAppendTs, keySplitTs } from "./key.js";
-import { memcomparableDecode, memcomparableEncode } from "./memcomparable.js";
+import { keyAppendTs } from "./key.js";
+import { memcomparableEncode } from "./memcomparable.js";
 import { mvccPoint, mvccScan } from "./mvcc_scan.js";
 import { pairsEncode } from "./pairs.js";
 import { raftEntryDecode, raftEntryEncode } from "./raft_entry.js";
@@ -49,8 +49,6 @@ function bindTwins(memory: LinearMemory): KernelFunctions {
     columnsDecode: columnsDecode.bind(undefined, memory),
     crc64Pairs: crc64Pairs.bind(undefined, memory),
     keyAppendTs: keyAppendTs.bind(undefined, memory),
-    keySplitTs: keySplitTs.bind(undefined, memory),
-    memcomparableDecode: memcomparableDecode.bind(undefined, memory),
     memcomparableEncode: memcomparableEncode.bind(undefined, memory),
     mvccPoint: mvccPoint.bind(undefined, memory),
     mvccScan: mvccScan.bind(undefined, memory),

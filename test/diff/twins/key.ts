@@ -1,9 +1,8 @@
 /**
  * Twin of assembly/key.ts: prefix · memcomparable(user key) · big-endian NOT(ts).
- * Source: tikv txn_types/src/types.rs (append_ts, split_on_ts_for).
+ * Source: tikv txn_types/src/types.rs (append_ts).
  */
 import {
-  CORRUPT,
   HEADER_ERR_ITEM,
   HEADER_NEEDED,
   HEADER_OUT_END,
@@ -55,31 +54,5 @@ export function keyAppendTs(
     to += TS_BYTES;
   }
   u32[HEADER_OUT_END >> 2] = to;
-  return count;
-}
-
-/** Twin of the kernel of this name. */
-export function keySplitTs(
-  memory: LinearMemory,
-  table: number,
-  count: number,
-  prefixLength: number,
-  outTable: number,
-  tsTable: number,
-): number {
-  const { u32, view } = memory;
-  for (let item = 0; item < count; item++) {
-    const from = u32[(table >> 2) + item * 2] as number;
-    const length = u32[(table >> 2) + item * 2 + 1] as number;
-    if (length < prefixLength + TS_BYTES) {
-      u32[HEADER_ERR_ITEM >> 2] = item;
-      return CORRUPT;
-    }
-    u32[(outTable >> 2) + item * 2] = from + prefixLength;
-    u32[(outTable >> 2) + item * 2 + 1] = length - prefixLength - TS_BYTES;
-    const at = from + length - TS_BYTES;
-    u32[(tsTable >> 2) + item * 2] = ~view.getUint32(at + 4);
-    u32[(tsTable >> 2) + item * 2 + 1] = ~view.getUint32(at);
-  }
   return count;
 }

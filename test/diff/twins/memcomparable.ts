@@ -1,19 +1,14 @@
 /** Twin of assembly/memcomparable.ts: the functions for single strings, applied to a table. */
 import {
-  CORRUPT,
   HEADER_ERR_ITEM,
   HEADER_NEEDED,
   HEADER_OUT_END,
-  MEMCOMPARABLE_GROUP,
-  MEMCOMPARABLE_GROUP_ENCODED,
   OUT_FULL,
 } from "../../../src/kernel/abi.js";
 import type { LinearMemory } from "../../../src/kernel/arena.js";
 import {
-  memcomparableDecodeInto,
   memcomparableEncodeInto,
   memcomparableLength,
-  memcomparableScan,
 } from "../../../src/kernel/memcomparable_single.js";
 
 /** Twin of the kernel of this name. */
@@ -43,45 +38,6 @@ export function memcomparableEncode(
     u32[outRow] = to;
     u32[outRow + 1] = needed;
     to = memcomparableEncodeInto(u8, to, u8, u32[row] as number, length, flip);
-  }
-  u32[HEADER_OUT_END >> 2] = to;
-  return count;
-}
-
-/** Twin of the kernel of this name. */
-export function memcomparableDecode(
-  memory: LinearMemory,
-  table: number,
-  count: number,
-  outTable: number,
-  out: number,
-  outEnd: number,
-  desc: number,
-): number {
-  const { u8, u32 } = memory;
-  const flip = desc === 0 ? 0 : 0xff;
-  let to = out;
-  for (let item = 0; item < count; item++) {
-    const row = (table >> 2) + item * 2;
-    const from = u32[row] as number;
-    const length = u32[row + 1] as number;
-    const needed = Math.floor(length / MEMCOMPARABLE_GROUP_ENCODED) * MEMCOMPARABLE_GROUP;
-    if (needed > outEnd - to) {
-      u32[HEADER_OUT_END >> 2] = to;
-      u32[HEADER_ERR_ITEM >> 2] = item;
-      u32[HEADER_NEEDED >> 2] = needed;
-      return item === 0 ? OUT_FULL : item;
-    }
-    if (memcomparableScan(u8, from, from + length, flip) !== length) {
-      u32[HEADER_OUT_END >> 2] = to;
-      u32[HEADER_ERR_ITEM >> 2] = item;
-      return CORRUPT;
-    }
-    const end = memcomparableDecodeInto(u8, to, u8, from, length, flip);
-    const outRow = (outTable >> 2) + item * 2;
-    u32[outRow] = to;
-    u32[outRow + 1] = end - to;
-    to = end;
   }
   u32[HEADER_OUT_END >> 2] = to;
   return count;

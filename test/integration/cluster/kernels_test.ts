@@ -10,13 +10,10 @@ import { Cluster } from "../../../src/testing/index.js";
 import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { scrape } from "../../support/metrics/page.js";
-import { UNCALLED_KERNELS } from "../../tidy/uncalled_kernels.js";
 
 const STORES = [0, 1, 2];
 const KEYS = Array.from({ length: 64 }, (_, i) => `key/${String(i).padStart(2, "0")}`);
-const KEY_KERNELS = KERNEL_NAMES.filter(
-  (name) => /^(key|memcomparable)/.test(name) && !UNCALLED_KERNELS.includes(name),
-);
+const KEY_KERNELS = KERNEL_NAMES.filter((name) => /^(key|memcomparable)/.test(name));
 
 const test = suite("kernels");
 const cluster = new Cluster({
@@ -58,7 +55,7 @@ test("raw commands and transactions run all four hot paths in WebAssembly", asyn
     assert.equal(values, written);
   });
 
-  assert.ok(KEY_KERNELS.length + UNCALLED_KERNELS.length > 0, "there is a kernel for keys");
+  assert.ok(KEY_KERNELS.length > 0, "there is a kernel for keys");
   const hot: readonly KernelName[] = [
     ...KEY_KERNELS,
     ...(["mvccPoint", "mvccScan"] as const),

@@ -7,25 +7,31 @@ import { toHex, u64FromParts } from "../../../src/base/index.js";
 import {
   type Arena,
   BATCH_COMMAND_BYTES,
+  BATCH_COMMAND_CMD,
+  BATCH_COMMAND_CONTEXT,
+  BATCH_COMMAND_FIELDS,
+  BATCH_COMMAND_GROUP,
+  BATCH_COMMAND_SUB_COUNT,
+  BATCH_COMMAND_SUB_FIRST,
   BATCH_CONTEXT_BYTES,
   BATCH_FRAME_BYTES,
-  BATCH_NO_CONTEXT,
+  BATCH_GROUP_NONE,
   BATCH_OUT_BYTES,
-  BATCH_PARAM_COMMAND_CAPACITY,
   BATCH_PARAM_COMMAND_COUNT,
-  BATCH_PARAM_COMMANDS,
-  BATCH_PARAM_CONTEXT_CAPACITY,
   BATCH_PARAM_CONTEXT_COUNT,
-  BATCH_PARAM_CONTEXTS,
   BATCH_PARAM_FRAME_COUNT,
-  BATCH_PARAM_FRAMES,
   BATCH_PARAM_REQUESTS_MAX,
-  BATCH_PARAM_SUB_CAPACITY,
   BATCH_PARAM_SUB_COUNT,
-  BATCH_PARAM_SUBS,
   BATCH_SUB_BYTES,
+  CMD_KV_COMMIT,
+  CMD_KV_GET,
+  CMD_KV_PREWRITE,
+  CMD_RAW_DELETE,
+  CMD_RAW_GET,
+  CMD_RAW_PUT,
 } from "../../../src/kernel/index.js";
 import {
+  fillParams,
   layOut,
   type TurnLayout,
   type TurnSizes,
@@ -34,18 +40,30 @@ import {
 
 const CONTEXT_NAMES = ["region", "confVer", "version", "peer", "store", "term", "cluster"] as const;
 
+export type DecodedSub = readonly [key: string, value: string, op: number, assertion: number];
+
+/** By cmd, the fields that hold bytes. */
+const BYTES_FIELDS: Readonly<Record<number, readonly number[]>> = {
+  [CMD_KV_GET]: [2],
+  [CMD_KV_PREWRITE]: [3, 7],
+  [CMD_KV_COMMIT]: [7],
+  [CMD_RAW_GET]: [2],
+  [CMD_RAW_PUT]: [2, 3],
+  [CMD_RAW_DELETE]: [2],
+};
+
 /** One decoded command with its bytes, comparable with what protobufjs decodes. */
 export interface DecodedCommand {
   readonly stream: number;
   readonly id: bigint;
   readonly cmd: number;
   readonly body: string;
-  readonly context: Readonly<Record<string, bigint | number>> | undefined;
-  readonly flags: number;
-  readonly key: string;
-  readonly value: string;
-  readonly ttl: bigint;
-  readonly subs: readonly (readonly [string, string])[];
+  readonly group: number;
+  /** The rest is that of commands with a group. */
+  readonly context?: Readonly<Record<string, bigint | number>>;
+  /** By number, those that are neither 0 nor empty; bytes in hex. */
+  readonly fields?: Readonly<Record<number, string | bigint>>;
+  readonly subs?: readonly DecodedSub[];
 }
 
 /** A turn's tables in an arena whose regions are reset. */
@@ -59,14 +77,7 @@ export class BatchTables {
   ) {
     this.sizes = { ...turnSizes(arena), ...sizes };
     this.layout = layOut(arena, turnSizes(arena));
-    arena.u8.fill(0, this.layout.params, this.layout.params + 256);
-    this.set(BATCH_PARAM_FRAMES, this.layout.frames);
-    this.set(BATCH_PARAM_CONTEXTS, this.layout.contexts);
-    this.set(BATCH_PARAM_CONTEXT_CAPACITY, this.sizes.contexts);
-    this.set(BATCH_PARAM_COMMANDS, this.layout.commands);
-    this.set(BATCH_PARAM_COMMAND_CAPACITY, this.sizes.commands);
-    this.set(BATCH_PARAM_SUBS, this.layout.subs);
-    this.set(BATCH_PARAM_SUB_CAPACITY, this.sizes.subs);
+    fillParams(arena, this.layout, this.sizes);
     this.set(BATCH_PARAM_REQUESTS_MAX, 4096);
   }
 
@@ -146,22 +157,32 @@ export class BatchTables {
 
   command(index: number): DecodedCommand {
     const row = this.layout.commands + index * BATCH_COMMAND_BYTES;
-    const context = this.word(row + 24);
-    const first = this.word(row + 56);
-    return {
+    const cmd = this.word(row + BATCH_COMMAND_CMD);
+    const group = this.word(row + BATCH_COMMAND_GROUP);
+    const plain = {
       stream: this.word(row),
       id: this.u64(row + 4),
-      cmd: this.word(row + 12),
+      cmd,
       body: this.hex(row + 16),
-      context: context === BATCH_NO_CONTEXT ? undefined : this.context(context),
-      flags: this.word(row + 28),
-      key: this.hex(row + 32),
-      value: this.hex(row + 40),
-      ttl: this.u64(row + 48),
-      subs: Array.from({ length: this.word(row + 60) }, (_, i) => {
-        const sub = this.layout.subs + (first + i) * BATCH_SUB_BYTES;
-        return [this.hex(sub), this.hex(sub + 8)] as const;
-      }),
+      group,
+    };
+    if (group === BATCH_GROUP_NONE) return plain;
+    const fields: Record<number, string | bigint> = {};
+    for (let number = 2; number < 16; number++) {
+      const at = row + BATCH_COMMAND_FIELDS + 8 * number;
+      const value = BYTES_FIELDS[cmd]?.includes(number) ? this.hex(at) : this.u64(at);
+      if (value !== "" && value !== 0n) fields[number] = value;
+    }
+    const first = this.word(row + BATCH_COMMAND_SUB_FIRST);
+    const subs = Array.from({ length: this.word(row + BATCH_COMMAND_SUB_COUNT) }, (_, i) => {
+      const sub = this.layout.subs + (first + i) * BATCH_SUB_BYTES;
+      return [this.hex(sub), this.hex(sub + 8), this.word(sub + 16), this.word(sub + 20)] as const;
+    });
+    return {
+      ...plain,
+      context: this.context(this.word(row + BATCH_COMMAND_CONTEXT)),
+      fields,
+      subs,
     };
   }
 

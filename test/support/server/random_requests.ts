@@ -24,6 +24,8 @@ const u64 = fromBigInt;
 export interface Regions {
   readonly border: string;
   readonly contexts: readonly [Context, Context];
+  /** What all keys of a kind start with; `border` has its prefix too. */
+  readonly prefixes: Readonly<Record<Kind, string>>;
 }
 
 /** The transaction that used a key last. */
@@ -58,14 +60,15 @@ export class RandomRequests {
   raise(): Request {
     this.maxTs += TS_A_MESSAGE;
     this.begun = 0;
-    const [context] = this.regions.contexts;
-    return { Get: { context, key: Buffer.from("b"), version: u64(this.maxTs) } };
+    const key = `${this.regions.prefixes.txn}b`;
+    const context = this.regions.contexts[this.side(key)] as Context;
+    return { Get: { context, key: bytes(key), version: u64(this.maxTs) } };
   }
 
   /** The requests of one message. */
   message(): Request[] {
     const { prng } = this;
-    this.free = { raw: [...KEYS.raw], txn: [...KEYS.txn] };
+    this.free = { raw: this.keysOf("raw"), txn: this.keysOf("txn") };
     const free = Object.values(this.free);
     for (const keys of free) prng.shuffle(keys);
     if (prng.ratio(1, 20)) return [this.wide()];
@@ -149,11 +152,14 @@ export class RandomRequests {
     const [key, txn] = this.takeTxn();
     const { startTs } = txn;
     const context = this.contextOf(key);
+    const { raw } = this.regions.prefixes;
     return this.prng.pick<Request>([
       { ResolveLock: { context, startVersion: u64(startTs), commitVersion: this.commitTs() } },
       { ResolveLock: { context, txnInfos: [{ txn: u64(startTs), status: 0 }] } },
-      { RawDeleteRange: { context, startKey: bytes("a"), endKey: bytes("a3") } },
-      { RawBatchScan: { context, ranges: [{ startKey: bytes("a") }], eachLimit: this.few() } },
+      { RawDeleteRange: { context, startKey: bytes(`${raw}a`), endKey: bytes(`${raw}a3`) } },
+      {
+        RawBatchScan: { context, ranges: [{ startKey: bytes(`${raw}a`) }], eachLimit: this.few() },
+      },
     ]);
   }
 
@@ -307,7 +313,10 @@ export class RandomRequests {
       { ...context, regionEpoch: null },
       { ...context, term: 1 },
       { ...context, term: 1000 },
-      { ...context, apiVersion: prng.pick([APIVersion.V1TTL, APIVersion.V2, -1 as never]) },
+      {
+        ...context,
+        apiVersion: prng.pick([APIVersion.V1, APIVersion.V1TTL, APIVersion.V2, -1 as never]),
+      },
       { ...context, replicaRead: true },
       { ...context, staleRead: true },
       { ...context, isolationLevel: prng.pick([IsolationLevel.RC, IsolationLevel.RCCheckTS]) },
@@ -323,18 +332,23 @@ export class RandomRequests {
 
   private any(kind: Kind): string {
     const { prng } = this;
-    if (!prng.ratio(1, 40)) return prng.pick(KEYS[kind]);
-    return prng.pick(["", this.tooLong()]);
+    if (!prng.ratio(1, 40)) return prng.pick(this.keysOf(kind));
+    // Keys at the edges of API V2's raw keys.
+    return prng.pick(["", "q", "r", "s", this.tooLong(kind)]);
   }
 
-  private tooLong(): string {
-    return "a".repeat(this.keyMax + 1);
+  private keysOf(kind: Kind): string[] {
+    return KEYS[kind].map((key) => this.regions.prefixes[kind] + key);
+  }
+
+  private tooLong(kind: Kind): string {
+    return this.regions.prefixes[kind] + "a".repeat(this.keyMax + 1);
   }
 
   /** Takes a key for one request of the message. */
   private take(kind: Kind): string {
     // Others may have the one that is too long, too: nothing is written to it.
-    return this.prng.ratio(1, 40) ? this.tooLong() : (this.free[kind].pop() as string);
+    return this.prng.ratio(1, 40) ? this.tooLong(kind) : (this.free[kind].pop() as string);
   }
 
   private takeSome(kind: Kind): [string, ...string[]] {

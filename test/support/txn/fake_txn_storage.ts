@@ -68,6 +68,16 @@ export class FakeTxnStorage implements TxnStorage {
     return this.later(kind)(context, fields, details) as never;
   };
 
+  /** Each get goes on alone, and each command of a group is recorded by itself. */
+  readonly getMany = (): boolean => false;
+  readonly scheduler: TxnStorage["scheduler"] = {
+    runGroup: (context, commands) => {
+      for (const { answer, details, fail, request } of commands) {
+        this.run(context, request, details).then(answer, fail);
+      }
+    },
+  };
+
   /** What other stores' detectors asked of this one. */
   readonly detected: DeadlockRequest[] = [];
   /** What they are answered. */

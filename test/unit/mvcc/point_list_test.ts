@@ -3,23 +3,25 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, concatBytes, utf8 } from "../../../src/base/index.js";
 import { dataKey, keyAppendTs, keyFromRaw, TS_MAX } from "../../../src/codec/index.js";
+import { linearMemory } from "../../../src/kernel/index.js";
 import { LockProbe, type MvccSnapshot, PointList } from "../../../src/mvcc/index.js";
 import { testPrng } from "../../support/seeds.js";
 import { MvccEngine } from "../../support/txn/mvcc_engine.js";
 
 test("a list gives back keys and timestamps, its ends and its newest timestamp", () => {
   const prng = testPrng(7);
+  const memory = linearMemory(new ArrayBuffer(64));
   for (let round = 0; round < 50; round++) {
     const list = new PointList(1 + prng.below(4));
     const points = Array.from({ length: 1 + prng.below(200) }, () => {
       const user = Uint8Array.from({ length: prng.below(20) }, () => prng.pick([0, 97, 255]));
       const ts = prng.pick([0n, 1n, 77n, 1n << 32n, (440n << 50n) + 3n, TS_MAX]);
-      return { user, ts, key: keyFromRaw(user) };
+      return { ts, key: keyFromRaw(user) };
     });
-    points.forEach(({ user, key, ts }, i) => {
-      const source = concatBytes(utf8("xyz"), user, utf8("w"));
-      const [high, low] = [Number(ts >> 32n), Number(ts & 0xffff_ffffn)];
-      if (i % 2 === 0) list.addUserKey(source, 3, user.length, high, low);
+    points.forEach(({ key, ts }, i) => {
+      const seek = concatBytes(PointList.PREFIX, keyAppendTs(key, ts));
+      memory.u8.set(seek, 3);
+      if (i % 2 === 0) list.addSeekKey(memory, 3, seek.length);
       else list.add(key, ts);
     });
     assert.is(list.length, points.length);

@@ -1,16 +1,18 @@
 /**
  * Random commands go through BatchCommands to two stores, one with `server.enable-request-batch`, one
- * without: they answer alike and hold the same data. A failure names its seed, which SEED runs alone.
+ * without, in every key mode and in frames of random shapes: they answer alike and hold the same data.
+ * A failure names its seed, which SEED runs alone.
  */
 import { inspect, isDeepStrictEqual } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng, utf8 } from "../../../../src/base/index.js";
-import { API_VERSION } from "../../../../src/codec/index.js";
+import { API_VERSION, type ApiVersion } from "../../../../src/codec/index.js";
 import { type KernelName, type Kernels, loadKernels } from "../../../../src/kernel/index.js";
 import { kvrpcpb, type tikvpb } from "../../../../src/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { seedsFrom } from "../../../support/seeds.js";
+import { frameShaper } from "../../../support/server/frame_shapes.js";
 import { RandomRequests, type Regions } from "../../../support/server/random_requests.js";
 import { dumpEngine } from "../../../support/store/fixture.js";
 import {
@@ -24,7 +26,27 @@ const SEEDS = [...seedsFrom(1, 2)].map(BigInt);
 const MESSAGES_PER_SEED = 60;
 const KEY_MAX_BYTES = 32;
 const ENTRY_MAX_BYTES = 20_000;
-const BORDER = "m";
+const NO_PREFIXES = { raw: "", txn: "" };
+const KEYSPACE = { raw: "r\0\0\0", txn: "x\0\0\0" };
+
+type Mode = Pick<Regions, "border" | "prefixes"> & { readonly apiVersion: ApiVersion };
+
+const MODES: Readonly<Record<string, Mode>> = {
+  V1: { apiVersion: API_VERSION.V1, prefixes: NO_PREFIXES, border: "m" },
+  V1TTL: { apiVersion: API_VERSION.V1TTL, prefixes: NO_PREFIXES, border: "m" },
+  "V2, split among raw keys": {
+    apiVersion: API_VERSION.V2,
+    prefixes: KEYSPACE,
+    border: `${KEYSPACE.raw}m`,
+  },
+  "V2, split among transactional keys": {
+    apiVersion: API_VERSION.V2,
+    prefixes: KEYSPACE,
+    border: `${KEYSPACE.txn}m`,
+  },
+};
+/** Raw keys of API V2 end with a timestamp of PD, which differs from store to store. */
+const RAW_VERSION = /^(default 7a72\w+)\w{16} /;
 /** Above PD's timestamps, below those of random requests. */
 const READY_TS = 500_000;
 /** Of data; the rest of an engine is raftstore's. */
@@ -37,6 +59,8 @@ const FAST: readonly KernelName[] = [
   "batchCommandsDecode",
   "batchCommandsPlan",
   "batchCommandsCollect",
+  "keyAppendTs",
+  "memcomparableEncode",
   "mvccPoint",
   "mvccScan",
 ];
@@ -51,7 +75,9 @@ interface Side {
 }
 
 /** Starts a store with two regions. */
-async function start(enableRequestBatch: boolean, apiVersion: 0 | 1): Promise<Side> {
+async function start(enableRequestBatch: boolean, mode: Mode, seed: bigint): Promise<Side> {
+  const { apiVersion, border, prefixes } = mode;
+  const sentVersion = apiVersion === API_VERSION.V2 ? API_VERSION.V2 : API_VERSION.V1;
   const storage = {
     apiVersion,
     maxKeySizeBytes: KEY_MAX_BYTES,
@@ -61,20 +87,30 @@ async function start(enableRequestBatch: boolean, apiVersion: 0 | 1): Promise<Si
   const deps = { kernels };
   const served = await startServed({ enableRequestBatch, storage, deps, serverDeps: deps });
   const client = served.connect();
-  const splitKeys = [utf8(BORDER)];
+  const splitKeys = [utf8(border)];
   const { context } = served;
   const { regions } = await unary(client, "SplitRegion", { context, splitKeys, isRawKv: true });
   const [left, right] = regions.map(({ id, regionEpoch, peers }) => {
-    return { regionId: id, regionEpoch, peer: peers[0] } as kvrpcpb.IContext;
+    return {
+      regionId: id,
+      regionEpoch,
+      peer: peers[0],
+      apiVersion: sentVersion,
+    } as kvrpcpb.IContext;
   }) as [kvrpcpb.IContext, kvrpcpb.IContext];
   const batch = new BatchClient(client);
-  for (const [context, key] of [
-    [left, "b"],
-    [right, "y"],
-  ] as const) {
+  for (const key of ["b", "y"].map((name) => prefixes.txn + name)) {
+    const context = key < border ? left : right;
     await eventually(`region of ${key}`, () => isReady(batch, context, utf8(key)));
   }
-  return { served, kernels, batch, regions: { border: BORDER, contexts: [left, right] } };
+  await eventually("a leader of the first region", async () => {
+    const [answer] = await batch.call({ RawGet: { context: left, key: utf8(`${prefixes.raw}a`) } });
+    return answer?.RawGet?.regionError == null;
+  });
+  // Both stores get the same shapes: ids are packed into one field, however many there were before.
+  const shape = frameShaper(new Prng(seed));
+  batch.sendBytes = (bytes) => void batch.stream.write(shape(bytes));
+  return { served, kernels, batch, regions: { border, prefixes, contexts: [left, right] } };
 }
 
 /** A part of a split leads a moment later, and needs a timestamp of PD for 1PC. */
@@ -105,8 +141,8 @@ function shown(message: object): string {
   return inspect(message, { depth: 20, breakLength: 120 });
 }
 
-async function compare(seed: bigint, apiVersion: 0 | 1): Promise<void> {
-  const sides = [await start(true, apiVersion), await start(false, apiVersion)] as const;
+async function compare(seed: bigint, mode: Mode): Promise<void> {
+  const sides = [await start(true, mode, seed), await start(false, mode, seed)] as const;
   try {
     const [{ regions }] = sides;
     const prng = new Prng(seed);
@@ -116,15 +152,17 @@ async function compare(seed: bigint, apiVersion: 0 | 1): Promise<void> {
       await compareAnswers(sides, requests.message(), `message ${i}`);
     }
     const [together, alone] = sides.map(({ served }) =>
-      dumpEngine(served.fixture.engine).filter((line) => DATA_KEY.test(line)),
+      dumpEngine(served.fixture.engine)
+        .filter((line) => DATA_KEY.test(line))
+        .map((line) => line.replace(RAW_VERSION, "$1 ")),
     ) as [string[], string[]];
     assert.ok(together.length > 0);
     assert.equal(together, alone);
     const [usedTogether, usedAlone] = sides.map(({ kernels: { calls } }) =>
       FAST.filter((name) => calls[name] > 0),
     );
-    const isTxn = apiVersion === API_VERSION.V1;
-    assert.equal(usedTogether, isTxn ? FAST : FAST.slice(0, 3));
+    // V1TTL refuses transactions, after their keys are encoded.
+    assert.equal(usedTogether, mode.apiVersion === API_VERSION.V1TTL ? FAST.slice(0, 5) : FAST);
     assert.equal(usedAlone, []);
   } finally {
     for (const { served } of sides) await served.stop();
@@ -146,12 +184,9 @@ async function compareAnswers(
 }
 
 for (const seed of SEEDS) {
-  for (const [name, apiVersion] of [
-    ["V1", API_VERSION.V1],
-    ["V1TTL", API_VERSION.V1TTL],
-  ] as const) {
+  for (const [name, mode] of Object.entries(MODES)) {
     test(`stores that serve together and alone answer alike: ${name}, seed ${seed}`, () =>
-      compare(seed, apiVersion));
+      compare(seed, mode));
   }
 }
 

@@ -6,6 +6,7 @@ import { dataKey, keyAppendTs } from "../../../../src/codec/index.js";
 import type { Engine } from "../../../../src/engine/index.js";
 import { PromMetrics } from "../../../../src/node/metrics/registry.js";
 import { STORAGE_DEFAULTS, type TxnContext, type TxnReply } from "../../../../src/storage/index.js";
+import { RegionCursor } from "../../../../src/storage/region/cursor.js";
 import type {
   CommitRequest,
   CommitResult,
@@ -304,6 +305,38 @@ test("too much under way: some are refused as busy, the others go on", async () 
     }, options);
   }
 });
+
+for (const count of [3, 40]) {
+  test(`a prewrite of ${count} keys that exist seeks all of them in one call`, async () => {
+    await withTxnRegions(async (setup) => {
+      await sync(setup);
+      const keys = Array.from({ length: count }, (_, i) => `k${i}`);
+      const write = async (startTs: bigint) => {
+        const mutations = keys.map((key) => put(key, `${startTs}`));
+        const request = prewriteOf(startTs, mutations, { primary: utf8("k0"), ...ONE_PC });
+        return at(await alone(setup, setup.ctx, [request]), 0);
+      };
+      const { onePcCommitTs } = mustOk(await write(2000n));
+      assert.is(mustFail(await write(1999n)).kind, "writeConflict");
+      const { seek, seekBlock } = RegionCursor.prototype;
+      const calls: string[] = [];
+      RegionCursor.prototype.seek = function (target) {
+        calls.push("one key");
+        return seek.call(this, target);
+      };
+      RegionCursor.prototype.seekBlock = function (request) {
+        calls.push(`${request.count} keys`);
+        return seekBlock.call(this, request);
+      };
+      try {
+        mustOk(await write(onePcCommitTs + 1n));
+      } finally {
+        Object.assign(RegionCursor.prototype, { seek, seekBlock });
+      }
+      assert.equal(calls, [`${count} keys`]);
+    });
+  });
+}
 
 test("a timestamp far ahead of PD's clock is asked about, alone", async () => {
   await withTxnRegions(async (setup) => {

@@ -1,0 +1,109 @@
+/**
+ * The commands of BatchCommands that are served in groups, in every key mode, and the fields that they
+ * may have. A request with any other field is served alone by the slow path, which knows them all. So
+ * a field that is added to the protocol is never dropped here.
+ */
+import {
+  BATCH_GROUP_NONE,
+  BATCH_GROUP_RAW_READS,
+  BATCH_GROUP_RAW_WRITES,
+  BATCH_GROUP_TXN_READS,
+  BATCH_GROUP_TXN_WRITES,
+  CMD_KV_COMMIT,
+  CMD_KV_GET,
+  CMD_KV_PREWRITE,
+  CMD_RAW_BATCH_DELETE,
+  CMD_RAW_BATCH_GET,
+  CMD_RAW_BATCH_PUT,
+  CMD_RAW_DELETE,
+  CMD_RAW_GET,
+  CMD_RAW_PUT,
+} from "./batch_commands_abi";
+
+/* What a field is. 0 = the field is unknown. */
+export const CONTEXT: u32 = 1;
+/** Bytes that occur once. */
+export const BYTES: u32 = 2;
+/** The name of a column family, which must be the default one. */
+export const CF: u32 = 3;
+/** Repeated, each a sub row: a key, a KvPair, a Mutation, a secondary key. */
+export const KEYS: u32 = 4;
+export const PAIRS: u32 = 5;
+export const MUTATIONS: u32 = 6;
+export const SECONDARIES: u32 = 7;
+/** From here on, varints: any u64, a bool or an enum below 128, and a flag that must not be set. */
+export const NUMBER: u32 = 8;
+export const SMALL: u32 = 9;
+export const UNSET: u32 = 10;
+
+/** Returns the group of a command and what its fields are, from field 1 on; see `entry`. */
+export function entryOf(cmd: u32): u64 {
+  switch (cmd) {
+    case CMD_RAW_GET: // key, cf
+      return entry(BATCH_GROUP_RAW_READS, CONTEXT, BYTES, CF);
+    case CMD_RAW_BATCH_GET: // keys, cf
+      return entry(BATCH_GROUP_RAW_READS, CONTEXT, KEYS, CF);
+    case CMD_RAW_PUT: // key, value, cf, ttl, for_cas
+      return entry(BATCH_GROUP_RAW_WRITES, CONTEXT, BYTES, BYTES, CF, NUMBER, UNSET);
+    case CMD_RAW_BATCH_PUT: // pairs, cf, a deprecated ttl without effect, for_cas
+      return entry(BATCH_GROUP_RAW_WRITES, CONTEXT, PAIRS, CF, NUMBER, UNSET);
+    case CMD_RAW_DELETE: // key, cf, for_cas
+      return entry(BATCH_GROUP_RAW_WRITES, CONTEXT, BYTES, CF, UNSET);
+    case CMD_RAW_BATCH_DELETE: // keys, cf, for_cas
+      return entry(BATCH_GROUP_RAW_WRITES, CONTEXT, KEYS, CF, UNSET);
+    case CMD_KV_GET: // key, version, need_commit_ts
+      return entry(BATCH_GROUP_TXN_READS, CONTEXT, BYTES, NUMBER, UNSET);
+    case CMD_KV_COMMIT:
+      // start_version, keys, commit_version, a reserved field, and three hints without effect
+      return entry(BATCH_GROUP_TXN_WRITES, CONTEXT, NUMBER, KEYS, NUMBER, 0, SMALL, BYTES, SMALL);
+    case CMD_KV_PREWRITE:
+      return entry(
+        BATCH_GROUP_TXN_WRITES,
+        CONTEXT,
+        MUTATIONS,
+        BYTES, // primary_lock
+        NUMBER, // start_version
+        NUMBER, // lock_ttl
+        SMALL, // skip_constraint_check
+        BYTES, // pessimistic_actions, packed
+        NUMBER, // txn_size
+        NUMBER, // for_update_ts
+        NUMBER, // min_commit_ts
+        SMALL, // use_async_commit
+        SECONDARIES,
+        SMALL, // try_one_pc
+        NUMBER, // max_commit_ts
+        SMALL, // assertion_level
+      );
+    default:
+      return entry(BATCH_GROUP_NONE);
+  }
+}
+
+// @ts-ignore: decorator
+@inline
+export function groupOf(entry: u64): u32 {
+  return <u32>entry & 15;
+}
+
+// @ts-ignore: decorator
+@inline
+/** Returns what field number `field` of a command is. */
+export function kindOf(entry: u64, field: u32): u32 {
+  return field < 16 ? <u32>(entry >>> (<u64>field << 2)) & 15 : 0;
+}
+
+// @ts-ignore: decorator
+@inline
+/** Packs a line of the table into a constant, four bits for each argument. */
+function entry(
+  group: u64, f1: u64 = 0, f2: u64 = 0, f3: u64 = 0, f4: u64 = 0, f5: u64 = 0, f6: u64 = 0,
+  f7: u64 = 0, f8: u64 = 0, f9: u64 = 0, f10: u64 = 0, f11: u64 = 0, f12: u64 = 0, f13: u64 = 0,
+  f14: u64 = 0, f15: u64 = 0,
+): u64 {
+  return (
+    group | (f1 << 4) | (f2 << 8) | (f3 << 12) | (f4 << 16) | (f5 << 20) | (f6 << 24) |
+    (f7 << 28) | (f8 << 32) | (f9 << 36) | (f10 << 40) | (f11 << 44) | (f12 << 48) |
+    (f13 << 52) | (f14 << 56) | (f15 << 60)
+  );
+}

@@ -1,0 +1,161 @@
+/**
+ * The KvGets of a turn. Those of one context share its check, a snapshot and a call of the mvccPoint
+ * kernel. A get that must wait, or that meets a lock, goes on alone. Hot path.
+ */
+import { EMPTY_BYTES } from "../../base/index.js";
+import { keyToRaw } from "../../codec/index.js";
+import { BATCH_COMMAND_KEY, CMD_KV_GET, SLICE_BYTES } from "../../kernel/index.js";
+import { PointList, type PointSink, type ReadPair } from "../../mvcc/index.js";
+import { bytesSize, fromBigInt, kvrpcpb, WireWriter } from "../../pb/index.js";
+import { newExecDetails, type TxnContext } from "../../storage/index.js";
+import { readDetailsToProto } from "../txn/exec_details.js";
+import type { TurnDeps } from "./deps.js";
+import { TurnKeys } from "./keys.js";
+import type { Origin } from "./stream.js";
+import type { TurnTables } from "./tables.js";
+import type { DecodedContext } from "./txn_contexts.js";
+
+/** Number of GetRequest.version. */
+const FIELD_VERSION = 3;
+/** Tags of GetResponse: value 3, not_found 4. */
+const TAG_VALUE = 0x1a;
+const TAG_NOT_FOUND = 0x20;
+/** Stands for the length of a value that does not exist. */
+const ABSENT = -1;
+
+export class GroupedTxnReads {
+  private readonly taken: { readonly command: number; readonly context: DecodedContext }[] = [];
+  private readonly groups = new Map<TxnContext, GetGroup>();
+
+  constructor(private readonly deps: TurnDeps) {}
+
+  take(command: number, context: DecodedContext): void {
+    this.taken.push({ command, context });
+  }
+
+  /** Builds the keys to seek, and copies them out of the arena. */
+  gather(tables: TurnTables): void {
+    const { deps, groups, taken } = this;
+    if (taken.length === 0) return;
+    const keys = new TurnKeys(deps.kernels, tables);
+    for (const { command } of taken) {
+      const version = tables.field(command, FIELD_VERSION);
+      keys.add(command + BATCH_COMMAND_KEY, tables.word(version), tables.word(version + 4));
+    }
+    let slice = keys.versioned(tables.place(PointList.PREFIX));
+    for (const { command, context } of taken) {
+      const group = groups.get(context.ctx) ?? new GetGroup(deps, context, taken.length);
+      groups.set(context.ctx, group);
+      group.list.addSeekKey(tables.arena, tables.word(slice), tables.word(slice + 4));
+      group.origins.push(tables.originOf(command));
+      slice += SLICE_BYTES;
+    }
+  }
+
+  /** Reads and answers. The turn must have left the arena. */
+  serve(): void {
+    for (const group of this.groups.values()) group.serve();
+  }
+}
+
+/** Gets of one context. Their responses are written while the values lie in the arena. */
+class GetGroup implements PointSink {
+  readonly list: PointList;
+  readonly origins: Origin[] = [];
+  private readonly bodies: (Uint8Array | undefined)[] = [];
+  private readonly details = newExecDetails();
+  /** The encoded field exec_details_v2, by bytes of key and value. */
+  private readonly detailsBySize = new Map<number, Uint8Array>();
+  private startMs = 0;
+  private totalMs = 0;
+
+  constructor(
+    private readonly deps: TurnDeps,
+    private readonly context: DecodedContext,
+    gets: number,
+  ) {
+    // A turn may have as many groups as gets, so a list starts small.
+    this.list = new PointList(Math.min(gets, 32));
+  }
+
+  serve(): void {
+    const { counters, slowPath } = this.deps;
+    const { list, origins } = this;
+    const bodies = this.read() ? this.bodies : [];
+    let answered = 0;
+    for (const [item, origin] of origins.entries()) {
+      const body = bodies[item];
+      if (body !== undefined) {
+        origin.stream.complete({ origin, body });
+        answered++;
+        continue;
+      }
+      counters.cold++;
+      const [key, version] = [keyToRaw(list.key(item)), fromBigInt(list.ts(item))];
+      slowPath.resume(
+        origin,
+        new kvrpcpb.GetRequest({ context: this.context.message, key, version }),
+      );
+    }
+    if (answered > 0) slowPath.observe(CMD_KV_GET, this.totalMs, answered);
+  }
+
+  onResults(): void {
+    this.totalMs = this.deps.slowPath.context.clock.monotonicMs() - this.startMs;
+    this.detailsBySize.clear();
+  }
+
+  value(item: number, { u8 }: { readonly u8: Uint8Array }, at: number, length: number): void {
+    const details = this.detailsOf(length === ABSENT ? ABSENT : this.list.keyLength(item) + length);
+    const size = (length === ABSENT ? 2 : bytesSize(length)) + details.length;
+    // From Node's pool: the next turn sends it.
+    const writer = new WireWriter(Buffer.allocUnsafe(size));
+    if (length === ABSENT) writer.field(TAG_NOT_FOUND, 1);
+    else if (length > 0) {
+      writer.open(TAG_VALUE, length);
+      writer.copy(u8, at, length);
+    }
+    writer.copy(details, 0, details.length);
+    this.bodies[item] = writer.finish();
+  }
+
+  none(item: number): void {
+    this.value(item, { u8: EMPTY_BYTES }, 0, ABSENT);
+  }
+
+  /** An error is left out here: the get then goes on alone, which reports the error. */
+  pair(item: number, pair: ReadPair): void {
+    if (!("error" in pair)) this.value(item, { u8: pair.value }, 0, pair.value.length);
+  }
+
+  /** Returns false if each get must go on alone. */
+  private read(): boolean {
+    const { clock, storage } = this.deps.slowPath.context;
+    this.startMs = clock.monotonicMs();
+    try {
+      return storage.txn.getMany(this.context.ctx, this.list, this.details, this);
+    } catch {
+      // Damaged data: the get that met it meets it again alone, and reports it to client and log.
+      return false;
+    }
+  }
+
+  /** Returns the encoded details of one get with `size` bytes of key and value. */
+  private detailsOf(size: number): Uint8Array {
+    const known = this.detailsBySize.get(size);
+    if (known !== undefined) return known;
+    const details = newExecDetails();
+    const { statistics } = details;
+    statistics.write.seek = 1;
+    if (size !== ABSENT) {
+      statistics.write.processedKeys = 1;
+      statistics.processedSize = size;
+    }
+    details.waitMs = this.details.waitMs;
+    details.processMs = Math.max(0, this.totalMs - details.waitMs);
+    const execDetailsV2 = readDetailsToProto(details, this.totalMs);
+    const encoded = kvrpcpb.GetResponse.encode({ execDetailsV2 }).finish();
+    this.detailsBySize.set(size, encoded);
+    return encoded;
+  }
+}
