@@ -275,6 +275,14 @@ export const ERROR_CODES = {
     cause: "A key is no text, or a value is not the text or JSON that the call asked for.",
     remedy: "Read it as bytes: without .text or .json.",
   },
+  "RUTILE:Client:WatchTooOld": {
+    cause: "GC has deleted changes that a watch would have to report.",
+    remedy: "Begin anew with initial: true; to resume from further back, raise PD's gc.life-time.",
+  },
+  "RUTILE:Client:WatchUnsupported": {
+    cause: "The stores, or this kind of keys, have no change feed for a watch.",
+    remedy: "Upgrade all stores to Rutile 0.3.0 or later; raw pairs also need API V2.",
+  },
   "RUTILE:Client:NotANumber": {
     cause: "A value that was to be incremented is no whole number, or the sum is too large.",
     remedy: "Use another key, or put a number of decimal digits within ±9,007,199,254,740,991.",

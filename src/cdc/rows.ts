@@ -103,6 +103,22 @@ export class RowBuilder {
     };
   }
 
+  /** Returns the row of a version as a standing value; undefined if it is a deletion. */
+  standing({ key, ts, write }: WriteVersion): FeedRow | undefined {
+    if (write.type !== WRITE_TYPE.put) return undefined;
+    return {
+      type: "committed",
+      key: key.user,
+      startTs: write.startTs,
+      commitTs: ts,
+      value: this.valueOf(key, write),
+      oldValue: undefined,
+      txnSource: write.txnSource,
+      generation: 0n,
+      isStanding: true,
+    };
+  }
+
   /** Returns whether the value that a key had at `readTs` has expired by `commitTs`. */
   expiresBetween(key: FeedKey, readTs: bigint, commitTs: bigint): boolean {
     const old = this.reader.getWrite(key.encoded, readTs)?.write;

@@ -159,8 +159,15 @@ export class IncrementalScan implements FeedScan {
   private takeVersion(cursor: EntryCursor): FeedRow | undefined {
     const { subscription } = this;
     const { key, value } = cursor;
-    if (key.length >= TS_SUFFIX_BYTES && keyTs(key) <= subscription.request.checkpointTs) {
+    const { checkpointTs, standing, untilTs } = subscription.request;
+    const ts = key.length >= TS_SUFFIX_BYTES ? keyTs(key) : undefined;
+    if (ts !== undefined && ts <= checkpointTs) {
+      if (standing !== undefined) return this.takeStanding(cursor);
       skipOlderVersions(cursor);
+      return undefined;
+    }
+    if (ts !== undefined && ts > (untilTs ?? ts)) {
+      cursor.next();
       return undefined;
     }
     if (subscription.request.isRaw) return this.takeRawVersion(cursor);
@@ -169,6 +176,28 @@ export class IncrementalScan implements FeedScan {
     if (version === undefined || !isChange(version.write)) return undefined;
     const isWanted = subscription.wantsCommit(version.ts, version.write.txnSource);
     return isWanted ? this.reader.committed(version) : undefined;
+  }
+
+  /** Takes a record at or below the checkpoint. The first change among them is the key's state there. */
+  private takeStanding(cursor: EntryCursor): FeedRow | undefined {
+    const { subscription } = this;
+    const { key, value } = cursor;
+    if (subscription.request.isRaw) {
+      const { key: encoded, ts } = keySplitTs(key);
+      const row = rawRow(feedKeyOf(encoded), ts, value);
+      skipOlderVersions(cursor);
+      const isWanted = row.value !== undefined && subscription.wantsStanding(row.value.expiresTs);
+      return isWanted ? { isStanding: true, ...row } : undefined;
+    }
+    const version = writeVersionOf(key, value);
+    if (version === undefined || !isChange(version.write)) {
+      cursor.next();
+      return undefined;
+    }
+    const isWanted = subscription.wantsStanding(version.write.expiresTs);
+    const row = isWanted ? this.reader.standing(version) : undefined;
+    skipOlderVersions(cursor);
+    return row;
   }
 
   /** A watch gets every version with its old value. TiKV's protocol has only the newest. */

@@ -69,7 +69,15 @@ export class Subscription implements EventOwner {
 
   /** Returns whether a commit is sent. TiCDC stops at one that is not above its checkpoint. */
   wantsCommit(commitTs: bigint, txnSource: bigint): boolean {
-    return commitTs > this.request.checkpointTs && this.wantsSource(txnSource);
+    const { checkpointTs, standing } = this.request;
+    return (commitTs > checkpointTs || standing !== undefined) && this.wantsSource(txnSource);
+  }
+
+  /** Returns whether the value that a key has at the checkpoint is sent, given its expiry. */
+  wantsStanding(expiresTs: bigint): boolean {
+    const { checkpointTs, standing, untilTs = expiresTs } = this.request;
+    if (expiresTs !== 0n && expiresTs <= checkpointTs) return false;
+    return standing === "all" || (expiresTs !== 0n && expiresTs <= untilTs);
   }
 
   /** Begins the scan of a snapshot that holds the entries up to `appliedIndex`. */

@@ -23,6 +23,13 @@ export interface FeedRequest {
    * its checkpoint.
    */
   readonly isWatch: boolean;
+  /**
+   * A watch may ask for the values that the keys have at its checkpoint: all, or those that will
+   * expire. It then also gets the commits at or below the checkpoint that come after its snapshot.
+   */
+  readonly standing?: "expiring" | "all" | undefined;
+  /** The scan leaves out the commits and the expiries above this timestamp. */
+  readonly untilTs?: bigint | undefined;
 }
 
 /** A value with its expiry. */
@@ -50,6 +57,8 @@ export interface FeedRow {
   readonly txnSource: bigint;
   /** Orders the prewrites of a pipelined transaction for one key; 0n in all other rows. */
   readonly generation: bigint;
+  /** Set if the row is no change, but the value of its key at the checkpoint. It has no old value. */
+  readonly isStanding?: true;
 }
 
 /** Why a subscription has ended, or has not begun. */

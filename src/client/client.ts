@@ -3,6 +3,7 @@
  * with keys and values as bytes, text or JSON. The single calls of connect() work on raw pairs, those of
  * open() on the pairs of transactions.
  */
+import type { KeyPart } from "../codec/index.js";
 import type { PdClient } from "../pd_client/index.js";
 import {
   type BytesForm,
@@ -20,12 +21,16 @@ import { PairOperations } from "./pairs/operations.js";
 import type { Snapshot } from "./txn/snapshot.js";
 import type { Transaction } from "./txn/transaction.js";
 import type { Transactions } from "./txn/transactions.js";
-import type { OperationOptions } from "./types.js";
+import type { BytesLike, OperationOptions } from "./types.js";
+import type { WatchArguments } from "./watch/arguments.js";
+import { beginWatch, type Watch } from "./watch/watch.js";
+import type { Watches } from "./watch/watches.js";
 
 /** What the views of one client share. */
 export interface Shared {
   readonly pairs: PairAccess;
   readonly transactions: Transactions;
+  readonly watches: Watches;
   /** Throws if this client cannot use transactions. */
   readonly admitTransactions: () => void;
   readonly apiVersion: ApiVersionName;
@@ -95,13 +100,31 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
     return this.#transactions().snapshot(this.#coding, ts, options);
   }
 
+  /**
+   * Reports each change of a key, or of the keys with a prefix or in a range: once, in the order of the
+   * commits, and those of one transaction next to each other. An expiry is a "delete". The watch begins
+   * with this call, so it reports every write that this client begins afterwards; for other clients,
+   * await its `ready`. `signal`, `break` and close() end the loop over it without an error. Keys come
+   * as in scan(). After connect(), it watches raw pairs, which needs API V2.
+   */
+  watch<V extends F["value"] = F["value"], K = F["key"]>(
+    ...given: WatchArguments<BytesLike>
+  ): Watch<NoInfer<K>, NoInfer<V>>;
+  /** The same for a key or range that is given by arrays. Its keys come as arrays. */
+  watch<V extends F["value"] = F["value"], K = KeyPart[]>(
+    ...given: WatchArguments
+  ): Watch<NoInfer<K>, NoInfer<V>>;
+  watch(...given: WatchArguments): Watch<unknown, unknown> {
+    return beginWatch(this.#shared.watches, this.#coding, given);
+  }
+
   /** Returns a timestamp above all earlier ones. */
   async timestamp(options: OperationOptions = {}): Promise<bigint> {
     return this.#shared.transactions.timestamp(options);
   }
 
   /**
-   * Closes the client and all its views: waits for what commits have left to do, at most
+   * Closes the client and all its views: ends its watches, and waits for what commits have left to do, at most
    * closeTimeoutMs; then pending operations throw.
    */
   close(): Promise<void> {

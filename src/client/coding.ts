@@ -88,7 +88,7 @@ function read<T>(what: string, wireKey: Uint8Array, mode: KeyMode, parse: () => 
 }
 
 /** Returns a key for the caller: with `givesArrays` an array if it is one. Throws Undecodable. */
-function keyFor<F extends Form>(
+export function keyFor<F extends Form>(
   coding: Coding<F>,
   wireKey: Uint8Array,
   mode: KeyMode,

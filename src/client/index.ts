@@ -39,3 +39,6 @@ export type {
   Scan,
   ScanOptions,
 } from "./types.js";
+export type { WatchOptions } from "./watch/arguments.js";
+export { WatchTooOldError } from "./watch/errors.js";
+export type { Change, Watch } from "./watch/watch.js";

@@ -14,6 +14,7 @@ import type {
 import type { PdReply } from "../region/index.js";
 import type { SendReply } from "./rpc/batch_conn.js";
 import type { CommandName } from "./rpc/commands.js";
+import type { FeedCall, FeedListener } from "./rpc/feed_call.js";
 
 /** Regions, stores and timestamps. */
 export type PdPort = Pick<
@@ -50,6 +51,8 @@ export interface StoreRpc {
     signal?: AbortSignal,
     mostMs?: number,
   ): Promise<SendReply>;
+  /** Opens a stream of the change feed to a store. Without it, the client has no watches. */
+  openFeed?(address: string, listener: FeedListener): FeedCall;
   /** Closes all connections; pending requests fail. */
   close(): void;
 }

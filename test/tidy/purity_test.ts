@@ -13,6 +13,7 @@ const PURE = [
   "src/txn/",
   "src/raw/",
   "src/cdc/",
+  "src/client/watch/timeline.ts",
   "src/pd/core/",
   "src/pd/schedule/",
   "src/pd/tso/",

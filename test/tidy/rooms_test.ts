@@ -37,6 +37,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["connect.ts", "patient_pd.ts"],
     ["pairs"],
     ["raw", "txn"],
+    ["watch"],
     ["client.ts"],
     ["setup"],
     [TOP],

@@ -6,6 +6,7 @@
 import { EMPTY_BYTES } from "../../base/index.js";
 import { toNumberSaturating } from "../../pb/index.js";
 import { mapKey } from "../arguments.js";
+import { beforeEnd } from "../connect.js";
 import { refusal } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import { NO_SNAPSHOT } from "../option_rules.js";
@@ -14,6 +15,7 @@ import type { PairAccess, Swap } from "../pairs/access.js";
 import type { WirePair } from "../pairs/arguments.js";
 import type { CasResult, RawChecksum } from "../pairs/types.js";
 import type { Keyed } from "../region/chunks.js";
+import { Gate } from "../region/gate.js";
 import { RELOAD } from "../region/request.js";
 import type { PagePair, ScanPlan } from "../region/scan.js";
 import type { OperationOptions, PutOptions } from "../types.js";
@@ -27,8 +29,11 @@ export class RawPairs implements PairAccess {
   readonly readRule = NO_SNAPSHOT;
   readonly #requests: RawRequests;
   readonly #counters: Counters;
+  readonly #gate: Gate;
 
-  constructor(requests: RawRequests) {
+  /** Writes wait at `gate` while a watch of their keys begins. */
+  constructor(requests: RawRequests, gate = new Gate()) {
+    this.#gate = gate;
     this.mode = requests.parts.mode;
     this.#requests = requests;
     this.#counters = new Counters(requests);
@@ -68,15 +73,35 @@ export class RawPairs implements PairAccess {
   async put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void> {
     const { atomic: forCas, cf } = this.#requests.options;
     const body = { key, value, cf, ttl: options.ttlSeconds ?? 0, forCas };
-    await this.#requests.point("RawPut", key, body, options);
+    await this.#write([key], options, (rest) => this.#requests.point("RawPut", key, body, rest));
   }
 
   async delete(key: Uint8Array, options: OperationOptions): Promise<void> {
     const { atomic: forCas, cf } = this.#requests.options;
-    await this.#requests.point("RawDelete", key, { key, cf, forCas }, options);
+    const body = { key, cf, forCas };
+    await this.#write([key], options, (rest) => this.#requests.point("RawDelete", key, body, rest));
   }
 
-  async write(
+  write(puts: readonly WirePair[], deletes: readonly Keyed[], options: PutOptions): Promise<void> {
+    const keys = [...puts, ...deletes].map(({ key }) => key);
+    return this.#write(keys, options, (rest) => this.#writeAll(puts, deletes, rest));
+  }
+
+  /** Runs a write once it has passed the gate, with the time that is left then. */
+  #write<T>(
+    keys: readonly Uint8Array[],
+    options: PutOptions,
+    write: (options: PutOptions) => Promise<T>,
+  ): Promise<T> {
+    const opening = this.#gate.opening(keys);
+    if (opening === undefined) return write(options);
+    const op = this.#requests.op(options);
+    return beforeEnd(op, this.#requests.parts.time, opening).then(() =>
+      write({ ...options, timeoutMs: op.leftMs() }),
+    );
+  }
+
+  async #writeAll(
     puts: readonly WirePair[],
     deletes: readonly Keyed[],
     options: PutOptions,
@@ -91,7 +116,7 @@ export class RawPairs implements PairAccess {
   }
 
   increment(key: Uint8Array, by: number, options: PutOptions): Promise<number> {
-    return this.#counters.add(key, by, options);
+    return this.#write([key], options, (rest) => this.#counters.add(key, by, rest));
   }
 
   async swap({ expected, key, value }: Swap, options: PutOptions): Promise<CasResult> {
@@ -105,7 +130,9 @@ export class RawPairs implements PairAccess {
       ttl: options.ttlSeconds ?? 0,
       ...(value === undefined && { delete: true }),
     };
-    const response = await this.#requests.point("RawCompareAndSwap", key, body, options);
+    const response = await this.#write([key], options, (rest) =>
+      this.#requests.point("RawCompareAndSwap", key, body, rest),
+    );
     const previous = response.previousNotExist ? undefined : response.previousValue;
     return { swapped: response.succeed, previous };
   }

@@ -126,6 +126,11 @@ export class RegionSender {
     }
   }
 
+  /** Returns the address of the store that has last served a region; undefined if that is gone. */
+  async leaderAddress({ leader }: CachedRegion, op: Backoffer): Promise<string | undefined> {
+    return leader && this.#deps.stores.resolve(leader.storeId, op);
+  }
+
   #attempt(region: CachedRegion, peer: PeerInfo, attempts?: Attempts): kvrpcpb.IContext {
     const routing = this.#context(region, peer);
     if (attempts === undefined) return routing;

@@ -1,6 +1,6 @@
 /** Holds one connection to each store, opened at its first request. */
 import { type Client, status } from "@grpc/grpc-js";
-import { err, MIB } from "../../base/index.js";
+import { assert, err, MIB } from "../../base/index.js";
 import { type CallFailure, callUnary, openChannel } from "../../pd_client/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import { Arrivals } from "./arrivals.js";
@@ -12,6 +12,7 @@ import {
   type SendReply,
 } from "./batch_conn.js";
 import { type CommandName, isBatched, unaryMethod } from "./commands.js";
+import { type FeedCall, type FeedListener, openFeedCall } from "./feed_call.js";
 import { requestBytes } from "./request_bytes.js";
 import { UnaryDeadline } from "./unary_deadline.js";
 
@@ -98,6 +99,12 @@ export class RpcPool {
       return err({ kind: "timeout", message: "no answer in time", sent: true });
     }
     return err(sendFailure(reply.error));
+  }
+
+  /** See StoreRpc.openFeed(). Watches end before their pool is closed. */
+  openFeed(address: string, listener: FeedListener): FeedCall {
+    assert(!this.#isClosed, "a closed pool opens no stream");
+    return openFeedCall(this.#connection(address).channel, listener);
   }
 
   /** Closes all connections; pending requests fail. */

@@ -7,7 +7,7 @@ import { assembleParts, type Connection, newBackoffer, openConnection } from "..
 import { ClientError, invalidArgument } from "../errors.js";
 import { type KeyMode, keyModeOf } from "../key_mode.js";
 import { clientOptions } from "../option_kinds.js";
-import { checkNoColumnFamily } from "../option_rules.js";
+import { checkNoColumnFamily, isDefaultCf } from "../option_rules.js";
 import {
   CONNECT_TIMEOUT_MS,
   type ConnectOptions,
@@ -27,7 +27,10 @@ import type { RawClient } from "../raw/client.js";
 import { RawPairs } from "../raw/pairs.js";
 import { RawRequests } from "../raw/requests.js";
 import { REAL_TIME } from "../real_time.js";
+import { Gate } from "../region/gate.js";
 import { Transactions } from "../txn/transactions.js";
+import { rawPairsUnwatchable, watchUnsupported } from "../watch/errors.js";
+import { Watches } from "../watch/watches.js";
 import { Contact } from "./contact.js";
 import { KeyKinds } from "./key_kinds.js";
 
@@ -169,18 +172,32 @@ function clientOn(
       : assembleParts({ ...connection, mode: rawMode }, raw, spans);
   const admit = (): void => kinds.admit("raw pairs");
   const transactions = new Transactions(parts, txn);
+  const gate = new Gate();
+  const admitWatch = (): void => {
+    if (apiVersion !== "V2") throw rawPairsUnwatchable(apiVersion);
+    if (!isDefaultCf(raw.cf))
+      throw watchUnsupported(
+        `the column family "${raw.cf}" has no change feed`,
+        "Leave the option cf out.",
+      );
+  };
+  const watches = new Watches(transactions, { parts: rawParts, gate, admit: admitWatch });
   const close = async (): Promise<void> => {
+    watches.close();
     await transactions.close();
     closing.abort();
     rpc.close();
     pd.close();
   };
-  const pairs = new RawPairs(new RawRequests(rawParts, raw, closing.signal, admit));
+  const pairs = new RawPairs(new RawRequests(rawParts, raw, closing.signal, admit), gate);
   const admitTransactions = (): void => {
     checkNoColumnFamily(raw.cf);
     kinds.admit("transactions");
   };
-  return new Client({ pairs, transactions, admitTransactions, apiVersion, pd, close }, BYTES);
+  return new Client(
+    { pairs, transactions, watches, admitTransactions, apiVersion, pd, close },
+    BYTES,
+  );
 }
 
 function checkHasTransactions(apiVersion: ApiVersionOption): void {
@@ -204,12 +221,16 @@ function transactionalOn(connection: Connection, txn: TxnClientOptions, store?: 
   const ports = { ...connection, mode: modeOf(connection, "txn", "found") };
   const transactions = new Transactions(assembleParts(ports, txn, spans), txn);
   const pairs = transactions.newPairs();
+  const watches = new Watches(transactions);
   const onFailure = (): void => {
-    transactions.abort(storeFailure(store?.failed.reason));
+    const failure = storeFailure(store?.failed.reason);
+    watches.abort(failure);
+    transactions.abort(failure);
     disconnect();
   };
   store?.failed.addEventListener("abort", onFailure);
   const finish = async (): Promise<void> => {
+    watches.close();
     await pairs.close();
     await transactions.close();
     disconnect();
@@ -219,7 +240,10 @@ function transactionalOn(connection: Connection, txn: TxnClientOptions, store?: 
   let closed: Promise<void> | undefined;
   const close = (): Promise<void> => (closed ??= finish());
   const admitTransactions = (): void => {};
-  return new Client({ pairs, transactions, admitTransactions, apiVersion, pd, close }, BYTES);
+  return new Client(
+    { pairs, transactions, watches, admitTransactions, apiVersion, pd, close },
+    BYTES,
+  );
 }
 
 function storeFailure(cause: unknown): ClientError {

@@ -1,10 +1,11 @@
 /** What all transactions of one client share. */
 
-import { type ClientParts, newBackoffer, untilAnswered } from "../connect.js";
+import { beforeEnd, type ClientParts, newBackoffer, untilAnswered } from "../connect.js";
 import { TXN_BATCH_BYTES_MAX, type TxnClientOptions } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
+import { Gate } from "../region/gate.js";
 import type { Attempts, RELOAD } from "../region/request.js";
 import type { OperationOptions } from "../types.js";
 import { Background } from "./commit/background.js";
@@ -30,6 +31,7 @@ export class TxnClientContext {
   readonly expirySupport: ExpirySupport;
   /** Fires when the client is closed. */
   readonly closing: AbortSignal;
+  readonly #gate = new Gate();
 
   constructor(parts: ClientParts, options: TxnClientOptions, closing: AbortSignal) {
     this.parts = parts;
@@ -53,7 +55,20 @@ export class TxnClientContext {
   }
 
   /** Returns a new timestamp. */
-  async timestamp(op: Backoffer): Promise<bigint> {
+  timestamp(op: Backoffer): Promise<bigint> {
+    const opening = this.#gate.opening();
+    if (opening === undefined) return this.#askTimestamp(op);
+    return beforeEnd(op, this.parts.time, opening).then(() => this.#askTimestamp(op));
+  }
+
+  /** Returns a new timestamp below those of all later calls of timestamp(), even if PD fails at first. */
+  leadingTimestamp(op: Backoffer): Promise<bigint> {
+    const ts = beforeEnd(op, this.parts.time, this.#askTimestamp(op));
+    this.#gate.shut(ts);
+    return ts;
+  }
+
+  async #askTimestamp(op: Backoffer): Promise<bigint> {
     const ts = await untilAnswered(op, () => this.parts.pd.getTimestamps(1));
     this.gcHold.onTimestamp(ts);
     return ts;

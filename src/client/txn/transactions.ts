@@ -34,6 +34,11 @@ export class Transactions {
     this.#resolver = new LockResolver(this.#context);
   }
 
+  /** What a watch needs for timestamps, reads and the locks of dead writers. */
+  get machinery(): { readonly context: TxnClientContext; readonly resolver: LockResolver } {
+    return { context: this.#context, resolver: this.#resolver };
+  }
+
   /** Returns a timestamp above all earlier ones. */
   async timestamp(options: OperationOptions): Promise<bigint> {
     checkOptions(options);

@@ -1,11 +1,16 @@
 /** The messages of rutilepb.ChangeFeed, on which the client's `watch` runs. rutilepb.proto explains them. */
 import { unreachable } from "../../base/index.js";
-import type { FeedEnd, FeedEvent, FeedRow, FeedValue } from "../../cdc/index.js";
+import type { FeedEnd, FeedEvent, FeedRequest, FeedRow, FeedValue } from "../../cdc/index.js";
 import { fromBigInt, rutilepb, toBigInt, toNearestNumber } from "../../pb/index.js";
 import type { FeedStream } from "../../storage/index.js";
 import { regionErrorToProto } from "../error_map.js";
 import { CLUSTER_ID_MISMATCH, type GrpcStatus, invalidArgument } from "../grpc_status.js";
 import type { FeedProtocol } from "./protocol.js";
+
+const STANDING: Readonly<Record<number, FeedRequest["standing"]>> = {
+  [rutilepb.WatchRequest.Standing.EXPIRING]: "expiring",
+  [rutilepb.WatchRequest.Standing.ALL]: "all",
+};
 
 function valueToProto(value: FeedValue | undefined): rutilepb.IWatchValue | null {
   if (value === undefined) return null;
@@ -20,6 +25,7 @@ function changeToProto(row: FeedRow): rutilepb.IWatchChange {
     commitTs: fromBigInt(row.commitTs),
     current: valueToProto(row.value),
     previous: valueToProto(row.oldValue),
+    isStanding: row.isStanding ?? null,
   };
 }
 
@@ -84,6 +90,8 @@ export class WatchProtocol implements FeedProtocol<rutilepb.WatchRequest, rutile
         isRaw: subscribe.isRaw,
         ignoredSources: 0n,
         isWatch: true,
+        standing: STANDING[subscribe.standing],
+        untilTs: toBigInt(subscribe.untilTs) || undefined,
       });
     } else if (unsubscribe) stream.unsubscribe(requestId, toNearestNumber(unsubscribe.regionId));
     else if (advance) stream.advance(requestId, toBigInt(advance.ts));

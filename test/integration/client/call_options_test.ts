@@ -133,8 +133,8 @@ const TABLE = {
   },
 } satisfies Record<string, Rows>;
 
-/** Methods that take no options, and those that are protected. */
-const WITHOUT_OPTIONS = ["constructor", "close", "rollback", "readView", "readPairs"];
+/** Methods that take no options or are protected, and watch, whose options integration/watch checks. */
+const WITHOUT_OPTIONS = ["constructor", "close", "rollback", "readView", "readPairs", "watch"];
 
 function methodsOf(object: object): string[] {
   const prototype: object = Object.getPrototypeOf(object);

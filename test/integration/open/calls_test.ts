@@ -13,6 +13,7 @@ import { assembleParts, connectParts } from "../../../src/client/connect.js";
 import { keyModeOf } from "../../../src/client/key_mode.js";
 import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../../../src/client/options/txn.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
+import { Watches } from "../../../src/client/watch/watches.js";
 import { CommitUndeterminedError, connect, open, RawClient } from "../../../src/open/index.js";
 import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
@@ -59,7 +60,10 @@ async function onWire(
   const close = () => transactions.close();
   try {
     await body(
-      new Client({ ...shared, apiVersion: "V2", pd, close }, BYTES),
+      new Client(
+        { ...shared, watches: new Watches(transactions), apiVersion: "V2", pd, close },
+        BYTES,
+      ),
       wire,
       () => timestamps,
     );

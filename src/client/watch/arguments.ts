@@ -1,0 +1,118 @@
+/** The arguments of watch(), and their checks. */
+import {
+  BOOLEAN,
+  compareBytes,
+  integerFrom,
+  MIB,
+  nextKey,
+  type OptionKind,
+  optionsProblem,
+} from "../../base/index.js";
+import { givesArrays, isArrayKey, isBytes, toWireKey, toWireRange } from "../arguments.js";
+import { invalidArgument } from "../errors.js";
+import type { KeyMode, WireRange } from "../key_mode.js";
+import { CALL_KINDS } from "../option_kinds.js";
+import { checkOptions, isGiven, type OptionRule, WITH_VALUES } from "../option_rules.js";
+import type { KeyLike, KeyRange } from "../types.js";
+import type { WatchPlan } from "./types.js";
+
+const BUFFER_BYTES_DEFAULT = 32 * MIB;
+
+/** Without `key`, `prefix`, `start` and `end`, a watch covers all keys. */
+export interface WatchOptions<B extends KeyLike = KeyLike> extends KeyRange<B> {
+  /** Watches this key alone. */
+  readonly key?: B;
+  /**
+   * Begins with a "put" for each pair that is there, in key order.
+   * @default false
+   */
+  readonly initial?: boolean;
+  /**
+   * Reports the changes after this timestamp, such as the `checkpoint` of an earlier watch.
+   * @default the moment of the call
+   */
+  readonly since?: bigint | undefined;
+  /** Ends the watch. The loop over it then ends without an error. */
+  readonly signal?: AbortSignal;
+  /**
+   * Longest wait for PD, and for the leader of a region, while the watch begins, ms. Once it is ready,
+   * it waits for an unavailable cluster without a limit.
+   * @default the client's timeoutMs
+   */
+  readonly timeoutMs?: number;
+  /**
+   * Most memory for changes that the reader has not taken, and for values that will expire. What does
+   * not fit is read again from the stores later.
+   * @default 32 MiB
+   */
+  readonly bufferBytes?: number;
+}
+
+/** A key, or an object with the key or range; then further options. */
+export type WatchArguments<B extends KeyLike = KeyLike> = [
+  target?: B | WatchOptions<B>,
+  options?: WatchOptions<B>,
+];
+
+const TIMESTAMP: OptionKind = {
+  expected: "a bigint, such as the checkpoint of a watch or what timestamp() returns",
+  accepts: (given) => typeof given === "bigint" && given >= 0n,
+};
+
+const WATCH_KINDS = {
+  ...CALL_KINDS,
+  key: CALL_KINDS.prefix,
+  initial: BOOLEAN,
+  since: TIMESTAMP,
+  bufferBytes: integerFrom(1),
+};
+
+const IN_COMMIT_ORDER: OptionRule = ({ limit, reverse }) => {
+  if (isGiven(limit)) return "limit: a watch has none; leave the loop with break";
+  return reverse ? "reverse: a watch reports changes in the order of their commits" : undefined;
+};
+
+/** Returns both arguments as one object. Throws InvalidArgument. */
+function joined([target = {}, more = {}]: WatchArguments): WatchOptions {
+  const first = isBytes(target) || isArrayKey(target) ? { key: target } : target;
+  const all: Record<string, unknown> = {};
+  for (const part of [first, more]) {
+    const problem = optionsProblem("options", part, WATCH_KINDS);
+    if (problem !== undefined) throw invalidArgument(problem);
+    for (const [name, value] of Object.entries(part)) {
+      // A key that is missing by mistake must not turn into a watch of all keys.
+      if (!isGiven(value) && name !== "key") continue;
+      if (name in all && all[name] !== value) throw invalidArgument(`${name} is given twice`);
+      all[name] = value;
+    }
+  }
+  return all;
+}
+
+function rangeOf(mode: KeyMode, options: WatchOptions): WireRange {
+  if ("key" in options) {
+    if (isGiven(options.prefix ?? options.start ?? options.end)) {
+      throw invalidArgument("key: a watch takes a key, or a range by prefix, start and end");
+    }
+    const start = toWireKey(mode, options.key as KeyLike);
+    return { start, end: nextKey(start) };
+  }
+  const range = toWireRange(mode, options);
+  if (range.end.length === 0 || compareBytes(range.start, range.end) < 0) return range;
+  throw invalidArgument("the range holds no key, so the watch would never report a change");
+}
+
+/** Returns what a call asks for, and whether keys come back as arrays. Throws InvalidArgument. */
+export function toWatchCall(
+  mode: KeyMode,
+  given: WatchArguments,
+): { readonly plan: WatchPlan; readonly givesArrays: boolean } {
+  const options = joined(given);
+  const { bufferBytes = BUFFER_BYTES_DEFAULT, initial = false, key, since, ...shared } = options;
+  checkOptions(shared, WITH_VALUES, IN_COMMIT_ORDER);
+  const { signal, timeoutMs } = shared;
+  return {
+    plan: { range: rangeOf(mode, options), initial, since, bufferBytes, signal, timeoutMs },
+    givesArrays: givesArrays(mode, key === undefined ? shared : { prefix: key }),
+  };
+}

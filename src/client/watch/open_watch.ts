@@ -1,0 +1,251 @@
+/**
+ * One running watch: its beginning, the way from the feed through the timeline to the reader, and its
+ * end. It receives from the moment of its creation, whether the reader has asked yet or not.
+ *
+ * Memory: the timeline may take one share of `bufferBytes`. While the queue holds a share or more,
+ * nothing further is released into it, so it holds less than two. The watch then unsubscribes, and
+ * subscribes again at its position when the reader has caught up.
+ */
+import { setMaxListeners } from "node:events";
+import { assert } from "../../base/index.js";
+import { ClientError, invalidArgument } from "../errors.js";
+import type { Backoffer } from "../region/backoff.js";
+import { GcTooEarlyError } from "../txn/errors.js";
+import { WatchTooOldError } from "./errors.js";
+import { initialPairs } from "./initial.js";
+import { type FeedDeps, RangeFeed } from "./range_feed.js";
+import { Timeline } from "./timeline.js";
+import { changeBytes, type WatchPlan, type WireChange } from "./types.js";
+
+const SHARES = 3;
+
+/** The hold on GC follows the position of a watch after so many ticks. */
+const HOLD_TICKS = 10;
+
+/** Gives a change the form of a view. Throws Undecodable. */
+export type ChangeReader<T> = (change: WireChange) => T;
+
+export class OpenWatch {
+  /** Resolves with the timestamp after which the watch reports changes, once it is subscribed. */
+  readonly ready: Promise<bigint>;
+  readonly #plan: WatchPlan;
+  readonly #deps: FeedDeps;
+  readonly #onEnded: () => void;
+  readonly #shareBytes: number;
+  readonly #ended = new AbortController();
+  #settleReady = { resolve: (_: bigint): void => {}, reject: (_: unknown): void => {} };
+  #isReady = false;
+  /** Both are known once PD has given the first timestamp. */
+  #timeline: Timeline | undefined;
+  #began = { fromTs: 0n, nowTs: 0n };
+  /** Undefined while the watch waits for its reader. */
+  #feed: RangeFeed | undefined;
+  /** Released changes. The reader has taken those before #head. */
+  #queue: (WireChange | undefined)[] = [];
+  #head = 0;
+  #queuedBytes = 0;
+  #hasInitialLeft: boolean;
+  #wakeReader: (() => void) | undefined;
+  #failure: { readonly error: unknown } | undefined;
+  /** The checkpoint at the moment when the rest of the queue was dropped. */
+  #closedAt: { readonly checkpoint: bigint | undefined } | undefined;
+  #hold: { readonly ts: bigint; readonly release: () => void } | undefined;
+  #ticks = 0;
+
+  constructor(plan: WatchPlan, deps: FeedDeps, onEnded: () => void) {
+    this.#plan = plan;
+    this.#deps = deps;
+    this.#onEnded = onEnded;
+    this.#shareBytes = plan.bufferBytes / SHARES;
+    this.#hasInitialLeft = plan.initial;
+    setMaxListeners(0, this.#ended.signal);
+    this.ready = new Promise((resolve, reject) => {
+      this.#settleReady = { resolve, reject };
+    });
+    // Nobody has to await it, because the reader gets the same error.
+    this.ready.catch(() => {});
+    this.#begin().catch((error: unknown) => this.fail(error));
+  }
+
+  /** The reader has taken all changes up to this timestamp, and `initial` completely. */
+  get checkpoint(): bigint | undefined {
+    if (this.#closedAt !== undefined) return this.#closedAt.checkpoint;
+    if (this.#hasInitialLeft) return undefined;
+    const next = this.#queue[this.#head];
+    if (next !== undefined) return next.timestamp - 1n;
+    return this.#timeline?.position ?? this.#plan.since;
+  }
+
+  /** The bytes of changes that it holds. */
+  get bytes(): number {
+    return this.#queuedBytes + (this.#timeline?.bytes ?? 0);
+  }
+
+  /** Yields the changes until the watch is closed. After a failure it yields what is queued, and throws. */
+  async *changes<T>(read: ChangeReader<T>): AsyncGenerator<T, void> {
+    try {
+      if (this.#hasInitialLeft) yield* this.#initial(read);
+      while (this.#closedAt === undefined) {
+        const next = this.#queue[this.#head];
+        if (next !== undefined) {
+          // A change that cannot be decoded stays, so that the checkpoint does not pass it.
+          const change = read(next);
+          this.#dequeue(next);
+          yield change;
+        } else if (this.#failure !== undefined) throw this.#failure.error;
+        else await new Promise<void>((resolve) => (this.#wakeReader = resolve));
+      }
+    } catch (error) {
+      if (this.#closedAt === undefined) throw this.#failure?.error ?? this.#ownError(error);
+    } finally {
+      this.close();
+    }
+  }
+
+  /** Called about once a second. */
+  tick(): void {
+    this.#feed?.tick();
+    if (++this.#ticks % HOLD_TICKS !== 0 || this.#timeline === undefined) return;
+    const ts = this.#hasInitialLeft ? this.#began.fromTs : this.#timeline.position;
+    // If GC has passed, the stores say so when the watch needs what is gone.
+    if (ts !== this.#hold?.ts) this.#holdGc(ts).catch(() => {});
+  }
+
+  /** Ends the watch without an error for its reader. `why` is for those who await `ready`. */
+  close(why = new ClientError("RUTILE:Client:Aborted", "the watch was ended")): void {
+    this.#closedAt ??= { checkpoint: this.checkpoint };
+    this.#queue = [];
+    this.#queuedBytes = 0;
+    this.#end(why);
+  }
+
+  /** Ends the watch with an error for its reader. */
+  fail(cause: unknown): void {
+    if (this.#ended.signal.aborted) return;
+    this.#failure = { error: this.#ownError(cause) };
+    this.#end(this.#failure.error);
+  }
+
+  #ownError(error: unknown): unknown {
+    if (!(error instanceof GcTooEarlyError)) return error;
+    return new WatchTooOldError(error.startTs, error.gcSafePoint);
+  }
+
+  #end(why: unknown): void {
+    this.#wakeReader?.();
+    if (this.#ended.signal.aborted) return;
+    this.#ended.abort(why);
+    this.#settleReady.reject(why);
+    this.#pause();
+    this.#hold?.release();
+    this.#onEnded();
+  }
+
+  #newOp(signal: AbortSignal): Backoffer {
+    const { timeoutMs } = this.#plan;
+    const isLimited = timeoutMs !== undefined && !this.#isReady;
+    return this.#deps.context.newOp(isLimited ? { signal, timeoutMs } : { signal });
+  }
+
+  /** Asks for its timestamp before it returns, so that later writes of this client get greater ones. */
+  async #begin(): Promise<void> {
+    const { context } = this.#deps;
+    const { since } = this.#plan;
+    const op = this.#newOp(this.#ended.signal);
+    const nowTs = await context.leadingTimestamp(op);
+    if (since !== undefined && since > nowTs) {
+      throw invalidArgument(`since is ${since}, which is after the cluster's present ${nowTs}`);
+    }
+    const fromTs = since ?? nowTs;
+    await this.#holdGc(fromTs);
+    if (this.#ended.signal.aborted) return;
+    this.#began = { fromTs, nowTs };
+    this.#timeline = new Timeline(fromTs, this.#shareBytes);
+    this.#subscribe(this.#timeline);
+  }
+
+  /** Keeps GC from passing `ts`, in place of the timestamp that was held before. Throws GcTooEarly. */
+  async #holdGc(ts: bigint): Promise<void> {
+    const release = await this.#deps.context.gcHold.addOld(this, ts);
+    this.#hold?.release();
+    this.#hold = { ts, release };
+    if (this.#ended.signal.aborted) release();
+  }
+
+  #subscribe(timeline: Timeline): void {
+    assert(this.#feed === undefined, "a watch has one feed at a time");
+    const feed: RangeFeed = new RangeFeed(this.#plan.range, this.#began.nowTs, this.#deps, {
+      standing: "expiring",
+      window: () => ({ checkpointTs: timeline.position, untilTs: timeline.horizon }),
+      newOp: (signal) => this.#newOp(signal),
+      isPatient: () => this.#isReady,
+      onChanges: (changes) => {
+        for (const change of changes) timeline.add(change);
+      },
+      onReset: (range) => timeline.forget(range),
+      onProgress: () => this.#onProgress(feed, timeline),
+      onFailed: (error) => this.fail(error),
+    });
+    this.#feed = feed;
+  }
+
+  #pause(): void {
+    this.#feed?.stop();
+    this.#feed = undefined;
+    this.#timeline?.restart();
+  }
+
+  #onProgress(feed: RangeFeed, timeline: Timeline): void {
+    if (!this.#isReady && feed.isInitialized) {
+      this.#isReady = true;
+      this.#settleReady.resolve(this.#began.fromTs);
+    }
+    const { resolvedTs } = feed;
+    if (resolvedTs <= timeline.position) return;
+    if (this.#queuedBytes >= this.#shareBytes) {
+      this.#pause();
+      return;
+    }
+    for (const change of timeline.release(resolvedTs)) {
+      this.#queue.push(change);
+      this.#queuedBytes += changeBytes(change);
+    }
+    if (this.#head < this.#queue.length) this.#wakeReader?.();
+    if (timeline.position < timeline.horizon) return;
+    this.#pause();
+    this.#resume();
+  }
+
+  /** Subscribes again if the watch has paused and the queue has room. */
+  #resume(): void {
+    if (this.#feed !== undefined || this.#ended.signal.aborted) return;
+    if (this.#queuedBytes <= this.#shareBytes / 2) this.#subscribe(this.#timeline as Timeline);
+  }
+
+  #dequeue(change: WireChange): void {
+    this.#queue[this.#head++] = undefined;
+    this.#queuedBytes -= changeBytes(change);
+    if (2 * this.#head >= this.#queue.length) {
+      this.#queue = this.#queue.slice(this.#head);
+      this.#head = 0;
+    }
+    this.#resume();
+  }
+
+  /** Reads one pair ahead, so that the checkpoint is there when the reader gets the last one. */
+  async *#initial<T>(read: ChangeReader<T>): AsyncGenerator<T, void> {
+    const ts = await this.ready;
+    const { signal } = this.#ended;
+    const { range } = this.#plan;
+    const pairs = initialPairs({ range, ts, bytesMax: this.#shareBytes, signal }, this.#deps);
+    for (let next = await pairs.next(); next.done !== true; ) {
+      const { key, value } = next.value;
+      const change = read({ key, timestamp: ts, value, previous: undefined });
+      next = await pairs.next();
+      signal.throwIfAborted();
+      this.#hasInitialLeft = next.done !== true;
+      yield change;
+    }
+    this.#hasInitialLeft = false;
+  }
+}

@@ -1,0 +1,261 @@
+/**
+ * Keeps a range of keys subscribed, whatever happens to its regions, leaders and writers. It divides
+ * the range into spans, one for each region, and subscribes a span again when its subscription ends.
+ *
+ * Invariants: the spans cover the range without overlapping. A span that is not subscribed has resolved
+ * nothing, so the owner's checkpoint stands still until the span has caught up.
+ */
+import { setMaxListeners } from "node:events";
+import { compareBytes, errorMessage } from "../../base/index.js";
+import { TS_MAX } from "../../codec/index.js";
+import type { ClientParts } from "../connect.js";
+import { ClientError, refusal } from "../errors.js";
+import type { WireRange } from "../key_mode.js";
+import { BACKOFFS, type Backoffer, backoffMs } from "../region/backoff.js";
+import type { CachedRegion } from "../region/cache.js";
+import { earlierEnd } from "../region/locator.js";
+import { RELOAD } from "../region/request.js";
+import type { TxnClientContext } from "../txn/context.js";
+import type { LockResolver } from "../txn/lock/resolver.js";
+import { lockPages } from "../txn/lock/scan.js";
+import { WatchTooOldError, watchUnsupported } from "./errors.js";
+import type {
+  FeedStreams,
+  StoreSubscription,
+  SubscribeRequest,
+  SubscriptionEnd,
+} from "./streams.js";
+import type { FeedChange } from "./types.js";
+
+/** What all watches of a client share. */
+export interface FeedDeps {
+  /** The parts for the watched kind of keys. */
+  readonly parts: ClientParts;
+  readonly isRaw: boolean;
+  readonly context: TxnClientContext;
+  readonly resolver: LockResolver;
+  readonly streams: FeedStreams;
+}
+
+export interface FeedOwner {
+  readonly standing: SubscribeRequest["standing"];
+  /** Returns the stretch of time for a new subscription. */
+  window(): Pick<SubscribeRequest, "checkpointTs" | "untilTs">;
+  /** Returns the limits of one attempt to find a leader. */
+  newOp(signal: AbortSignal): Backoffer;
+  /** Returns whether the feed goes on trying when such an attempt finds the cluster unavailable. */
+  isPatient(): boolean;
+  onChanges(changes: readonly FeedChange[]): void;
+  /** What has arrived for a range may be incomplete, and will be sent again. */
+  onReset(range: WireRange): void;
+  /** `resolvedTs` or `isInitialized` may have changed. */
+  onProgress(): void;
+  /** The feed has stopped. */
+  onFailed(error: unknown): void;
+}
+
+interface Span {
+  range: WireRange;
+  subscription: StoreSubscription | undefined;
+  isInitialized: boolean;
+  resolvedTs: bigint;
+  /** The resolved timestamp at the last tick, and whether a lock keeps it from rising. */
+  tickedTs: bigint;
+  isHeldByLock: boolean;
+  /** Subscriptions in a row that have ended before they were initialized. */
+  failures: number;
+}
+
+/** Errors of a cluster that may recover. */
+const PASSING: ReadonlySet<string> = new Set([
+  "RUTILE:Client:Timeout",
+  "RUTILE:Client:StoreUnavailable",
+  "RUTILE:Client:RegionUnavailable",
+  "RUTILE:Client:PdUnavailable",
+  "RUTILE:Client:TooManyPending",
+]);
+
+/** A store refuses a whole stream for one of its watches. The others get through at a later try. */
+const REFUSALS_MAX = 5;
+
+function spanOf(range: WireRange, failures = 0): Span {
+  const progress = { isInitialized: false, resolvedTs: 0n, tickedTs: 0n, isHeldByLock: false };
+  return { range, subscription: undefined, failures, ...progress };
+}
+
+export class RangeFeed {
+  readonly #deps: FeedDeps;
+  readonly #owner: FeedOwner;
+  readonly #watchId: number;
+  readonly #spans = new Set<Span>();
+  readonly #stopping = new AbortController();
+  /** The owner waits for all spans to be resolved this far. */
+  #wantedTs: bigint;
+  #isResolvingLocks = false;
+
+  /** Subscribes. The owner is called in later turns only. */
+  constructor(range: WireRange, wantedTs: bigint, deps: FeedDeps, owner: FeedOwner) {
+    this.#deps = deps;
+    this.#owner = owner;
+    this.#watchId = deps.streams.newWatchId();
+    this.#wantedTs = wantedTs;
+    setMaxListeners(0, this.#stopping.signal);
+    this.#add(spanOf(range));
+  }
+
+  /** All commits in the range at or below this timestamp have arrived. */
+  get resolvedTs(): bigint {
+    let least = TS_MAX;
+    for (const { resolvedTs } of this.#spans) if (resolvedTs < least) least = resolvedTs;
+    return least;
+  }
+
+  /** Whether every span is subscribed and has sent what was there before. */
+  get isInitialized(): boolean {
+    for (const span of this.#spans) if (!span.isInitialized) return false;
+    return true;
+  }
+
+  /** Looks for a span that a lock has held back since the last tick. */
+  tick(): void {
+    const stuck = [...this.#spans].filter((it) => it.isHeldByLock && it.resolvedTs === it.tickedTs);
+    for (const span of this.#spans) span.tickedTs = span.resolvedTs;
+    if (stuck.length === 0 || this.#isResolvingLocks) return;
+    this.#isResolvingLocks = true;
+    // A failure does no harm, because the next tick tries again.
+    void Promise.allSettled(stuck.map((span) => this.#resolveLocks(span))).then(() => {
+      this.#isResolvingLocks = false;
+    });
+  }
+
+  /** Ends all subscriptions. The owner is not called again. */
+  stop(): void {
+    this.#stopping.abort();
+    for (const { subscription } of this.#spans) subscription?.cancel();
+  }
+
+  #add(span: Span): void {
+    this.#spans.add(span);
+    this.#keepTrying(span).catch((error: unknown) => this.#fail(error));
+  }
+
+  #fail(error: unknown): void {
+    if (this.#stopping.signal.aborted) return;
+    this.stop();
+    this.#owner.onFailed(error);
+  }
+
+  async #keepTrying(span: Span): Promise<void> {
+    const { context, parts } = this.#deps;
+    const { signal } = this.#stopping;
+    for (;;) {
+      if (span.failures > 0) {
+        const ms = backoffMs(BACKOFFS.regionMiss, span.failures, parts.time.random());
+        await parts.time.sleep(ms, [signal]);
+      }
+      try {
+        return await this.#subscribe(span, this.#owner.newOp(signal));
+      } catch (error) {
+        const isPassing = error instanceof ClientError && PASSING.has(error.code);
+        if (!isPassing || !this.#owner.isPatient()) throw error;
+        context.options.log.warn("a watch waits for the cluster", { message: errorMessage(error) });
+        span.failures++;
+      }
+    }
+  }
+
+  async #subscribe(span: Span, op: Backoffer): Promise<void> {
+    const { isRaw, parts, streams } = this.#deps;
+    for (;;) {
+      const region = await parts.locator.locate(span.range.start, op);
+      op.check();
+      const { end, start } = span.range;
+      const cut = earlierEnd(region.endKey, end);
+      if (compareBytes(cut, end) !== 0) {
+        span.range = { start, end: cut };
+        this.#add(spanOf({ start: cut, end }));
+      }
+      const address = await this.#findLeader(region, span.range, op);
+      op.check();
+      if (address === undefined) continue;
+      const { range } = span;
+      const { standing } = this.#owner;
+      const window = this.#owner.window();
+      const request = { watchId: this.#watchId, region, range, isRaw, standing, ...window };
+      span.subscription = streams.subscribe(address, request, {
+        onChanges: (changes) => this.#onChanges(changes),
+        onInitialized: () => {
+          span.isInitialized = true;
+          span.failures = 0;
+        },
+        onResolved: (ts, isHeldByLock) => {
+          span.resolvedTs = ts;
+          span.isHeldByLock = isHeldByLock;
+        },
+        onEnd: (why) => this.#onEnd(span, why, address, window.checkpointTs),
+        afterMessage: this.#afterMessage,
+      });
+      return;
+    }
+  }
+
+  /**
+   * Returns the address of the region's leader; undefined if the region has changed. A scan for no
+   * pairs finds it with the time-outs and retries of any request. It also meets the access rules and
+   * the check of the key mode, so that a watch that breaks them fails alone and not with its stream.
+   */
+  async #findLeader(
+    region: CachedRegion,
+    { end, start }: WireRange,
+    op: Backoffer,
+  ): Promise<string | undefined> {
+    const { isRaw, parts } = this.#deps;
+    const body = { startKey: start, endKey: end, limit: 0 };
+    const answer = await parts.sender.send(region, isRaw ? "RawScan" : "Scan", body, op);
+    if (answer === RELOAD) return undefined;
+    const error = "kvs" in answer ? answer.kvs[0]?.error : answer.error;
+    if (error?.abort) throw refusal("watch", error.abort);
+    return parts.sender.leaderAddress(region, op);
+  }
+
+  #onChanges(changes: readonly FeedChange[]): void {
+    for (const { commitTs } of changes) if (commitTs > this.#wantedTs) this.#wantedTs = commitTs;
+    this.#owner.onChanges(changes);
+  }
+
+  /** A store resolves its own changes at once. The other stores have to be told of them. */
+  readonly #afterMessage = (): void => {
+    if (this.#stopping.signal.aborted) return;
+    for (const { isInitialized, resolvedTs, subscription } of this.#spans) {
+      if (isInitialized && resolvedTs < this.#wantedTs) subscription?.advance(this.#wantedTs);
+    }
+    this.#owner.onProgress();
+  };
+
+  #onEnd(span: Span, why: SubscriptionEnd, address: string, checkpointTs: bigint): void {
+    if (why.kind === "tooOld") this.#fail(new WatchTooOldError(checkpointTs, why.safePoint));
+    else if (why.kind === "unsupported") {
+      this.#fail(watchUnsupported(`the store at ${address} cannot serve it: ${why.message}`));
+    } else if (why.kind === "refused" && span.failures >= REFUSALS_MAX) {
+      this.#fail(refusal("watch", `the store at ${address}: ${why.message}`));
+    } else {
+      this.#spans.delete(span);
+      this.#owner.onReset(span.range);
+      this.#add(spanOf(span.range, span.isInitialized ? 0 : span.failures + 1));
+    }
+  }
+
+  /** Finishes the transactions of dead writers in a span, as a writer would that met their locks. */
+  async #resolveLocks({ range, resolvedTs }: Span): Promise<void> {
+    const { context, resolver } = this.#deps;
+    const newOp = (): Backoffer => context.newOp({ signal: this.#stopping.signal });
+    for await (const page of lockPages(context, range, await context.timestamp(newOp()))) {
+      const locks = page.locks.filter(({ isPessimistic }) => !isPessimistic);
+      const holding = locks.filter(({ startTs }) => startTs <= resolvedTs);
+      // While the oldest writer lives, the others make no difference, and it may have many locks.
+      if ((await resolver.forWrite(holding, newOp())) > 0) return;
+      const younger = locks.filter(({ startTs }) => startTs > resolvedTs);
+      await resolver.forWrite(younger, newOp());
+    }
+  }
+}

@@ -1,0 +1,226 @@
+/**
+ * The streams of rutilepb.ChangeFeed: one to each store, shared by all watches of a client, and open
+ * while it has a subscription. This file knows the messages; rutilepb.proto explains them.
+ *
+ * A stream is always read at full speed. A watch that has too much unsubscribes, so a slow reader
+ * holds up neither the store nor other watches.
+ */
+import { errorMessage } from "../../base/index.js";
+import { TS_MAX } from "../../codec/index.js";
+import { fromBigInt, rutilepb, toBigInt, toNearestNumber } from "../../pb/index.js";
+import { mapKey } from "../arguments.js";
+import type { WireRange } from "../key_mode.js";
+import type { StoreRpc } from "../ports.js";
+import type { CachedRegion } from "../region/cache.js";
+import { regionErrorText } from "../region/error.js";
+import type { FeedBreak, FeedCall } from "../rpc/feed_call.js";
+import type { FeedChange } from "./types.js";
+
+export interface SubscribeRequest {
+  /** Subscriptions with the same id are resolved together by their store. */
+  readonly watchId: number;
+  readonly region: CachedRegion;
+  readonly range: WireRange;
+  readonly isRaw: boolean;
+  readonly checkpointTs: bigint;
+  /** The store may leave out what happens later. */
+  readonly untilTs: bigint;
+  /** Which of the values at the checkpoint are wanted. */
+  readonly standing: "expiring" | "all";
+}
+
+export type SubscriptionEnd = FeedBreak | { readonly kind: "tooOld"; readonly safePoint: bigint };
+
+export interface SubscriptionListener {
+  onChanges(changes: readonly FeedChange[]): void;
+  onInitialized(): void;
+  onResolved(ts: bigint, isHeldByLock: boolean): void;
+  /** Nothing follows. It is not called after cancel(). */
+  onEnd(end: SubscriptionEnd): void;
+  /** Called after all events of a message, and once if several subscriptions share the function. */
+  readonly afterMessage: () => void;
+}
+
+export interface StoreSubscription {
+  /** Asks the store to resolve it up to `ts` soon, unless the store knows that already. */
+  advance(ts: bigint): void;
+  cancel(): void;
+}
+
+/** The subscriptions of one watch id on one stream. */
+interface Group {
+  /** By region. One that is cancelled has no listener, and stays until the store has ended it. */
+  readonly listeners: Map<number, SubscriptionListener | undefined>;
+  /** The store will resolve the group this far without being asked. */
+  askedTs: bigint;
+}
+
+interface Stream {
+  readonly address: string;
+  readonly call: FeedCall;
+  readonly groups: Map<number, Group>;
+  /** The number of subscriptions that have a listener. */
+  count: number;
+}
+
+/** Copies the bytes, because a view would keep the whole message in memory. */
+function changeOf(change: rutilepb.WatchChange): FeedChange {
+  const { current, isStanding, key, previous } = change;
+  return {
+    key: new Uint8Array(key),
+    name: mapKey(key),
+    startTs: toBigInt(change.startTs),
+    commitTs: toBigInt(change.commitTs),
+    value: current ? new Uint8Array(current.value) : undefined,
+    expiresTs: current ? toBigInt(current.expiresTs) : 0n,
+    previous: previous ? new Uint8Array(previous.value) : undefined,
+    isStanding,
+  };
+}
+
+function endOf({ reason, regionError, safePoint }: rutilepb.WatchEnd): SubscriptionEnd {
+  const { Reason } = rutilepb.WatchEnd;
+  if (reason === Reason.CHECKPOINT_TOO_OLD) {
+    return { kind: "tooOld", safePoint: toBigInt(safePoint) };
+  }
+  if (reason === Reason.UNSUPPORTED_KEYS) {
+    return { kind: "unsupported", message: "it keeps no versions of raw keys" };
+  }
+  const message = regionError ? regionErrorText(regionError) : `${Reason[reason]}`;
+  return { kind: "interrupted", message };
+}
+
+export class FeedStreams {
+  readonly #rpc: StoreRpc;
+  readonly #clusterId: bigint;
+  readonly #streams = new Map<string, Stream>();
+  #lastWatchId = 0;
+
+  constructor(rpc: StoreRpc, clusterId: bigint) {
+    this.#rpc = rpc;
+    this.#clusterId = clusterId;
+  }
+
+  newWatchId(): number {
+    return ++this.#lastWatchId;
+  }
+
+  /** Subscribes at the store with this address. The listener is called in later turns only. */
+  subscribe(
+    address: string,
+    request: SubscribeRequest,
+    listener: SubscriptionListener,
+  ): StoreSubscription {
+    const stream = this.#streams.get(address) ?? this.#open(address);
+    const regionId = request.region.id;
+    // After a merge, two parts of a watch lie in one region. A store tells them apart by their ids.
+    const isTaken = stream.groups.get(request.watchId)?.listeners.has(regionId) === true;
+    const watchId = isTaken ? this.newWatchId() : request.watchId;
+    const group: Group = stream.groups.get(watchId) ?? { listeners: new Map(), askedTs: 0n };
+    stream.groups.set(watchId, group);
+    group.listeners.set(regionId, listener);
+    // The store forgets what a group has asked for when its last subscription ends.
+    group.askedTs = 0n;
+    stream.count++;
+    send(stream, { watchId, subscribe: this.#subscribeOf(request) });
+    const isActive = (): boolean => group.listeners.get(regionId) === listener;
+    return {
+      advance: (ts) => {
+        if (ts <= group.askedTs || !isActive()) return;
+        group.askedTs = ts;
+        send(stream, { watchId, advance: { ts: fromBigInt(ts) } });
+      },
+      cancel: () => {
+        if (!isActive()) return;
+        group.listeners.set(regionId, undefined);
+        if (stream.count > 1) send(stream, { watchId, unsubscribe: { regionId } });
+        this.#countDown(stream);
+      },
+    };
+  }
+
+  #subscribeOf(request: SubscribeRequest): rutilepb.WatchRequest.ISubscribe {
+    const { checkpointTs, isRaw, range, region, standing, untilTs } = request;
+    const { Standing } = rutilepb.WatchRequest;
+    return {
+      clusterId: fromBigInt(this.#clusterId),
+      regionId: region.id,
+      regionVersion: region.version,
+      checkpointTs: fromBigInt(checkpointTs),
+      startKey: range.start,
+      endKey: range.end,
+      isRaw,
+      standing: standing === "all" ? Standing.ALL : Standing.EXPIRING,
+      untilTs: untilTs === TS_MAX ? null : fromBigInt(untilTs),
+    };
+  }
+
+  #open(address: string): Stream {
+    const call = (this.#rpc as Required<StoreRpc>).openFeed(address, {
+      onMessage: (bytes) => this.#onMessage(stream, bytes),
+      onBroken: (why) => this.#onBroken(stream, why),
+    });
+    const stream: Stream = { address, call, groups: new Map(), count: 0 };
+    this.#streams.set(address, stream);
+    return stream;
+  }
+
+  #countDown(stream: Stream): void {
+    if (--stream.count > 0) return;
+    this.#streams.delete(stream.address);
+    stream.call.close();
+  }
+
+  #onMessage(stream: Stream, bytes: Uint8Array): void {
+    let events: readonly rutilepb.WatchEvent[];
+    try {
+      ({ events } = rutilepb.WatchResponse.decode(bytes));
+    } catch (error) {
+      this.#onBroken(stream, { kind: "refused", message: errorMessage(error) });
+      return;
+    }
+    const touched = new Set<() => void>();
+    for (const event of events) {
+      const listener = this.#dispatch(stream, event);
+      if (listener !== undefined) touched.add(listener.afterMessage);
+    }
+    for (const afterMessage of touched) afterMessage();
+  }
+
+  /** Passes an event to its listener, and returns that. */
+  #dispatch(stream: Stream, event: rutilepb.WatchEvent): SubscriptionListener | undefined {
+    const [watchId, regionId] = [toNearestNumber(event.watchId), toNearestNumber(event.regionId)];
+    const group = stream.groups.get(watchId);
+    if (group === undefined) return undefined;
+    const listener = group.listeners.get(regionId);
+    if (event.end) {
+      group.listeners.delete(regionId);
+      if (group.listeners.size === 0) stream.groups.delete(watchId);
+      if (listener !== undefined) this.#countDown(stream);
+    }
+    if (listener === undefined) return undefined;
+    if (event.end) listener.onEnd(endOf(event.end));
+    else if (event.isInitialized) listener.onInitialized();
+    else if (event.changes.length > 0) {
+      const changes = event.changes.map(changeOf);
+      for (const { commitTs } of changes) if (commitTs > group.askedTs) group.askedTs = commitTs;
+      listener.onChanges(changes);
+    } else listener.onResolved(toBigInt(event.resolvedTs), event.isHeldByLock);
+    return listener;
+  }
+
+  #onBroken(stream: Stream, why: FeedBreak): void {
+    for (const { listeners } of stream.groups.values()) {
+      for (const [regionId, listener] of listeners) {
+        listeners.delete(regionId);
+        if (listener === undefined) continue;
+        this.#countDown(stream);
+        listener.onEnd(why);
+      }
+    }
+  }
+}
+
+function send({ call }: Stream, request: rutilepb.IWatchRequest): void {
+  call.send(rutilepb.WatchRequest.encode(request).finish());
+}

@@ -1,0 +1,45 @@
+/** What the parts of a watch pass to each other. Keys are in the form of requests. */
+import type { WireRange } from "../key_mode.js";
+
+/** A change as a store sends it. It owns its bytes. */
+export interface FeedChange {
+  readonly key: Uint8Array;
+  /** The key as a map key, which sorts like its bytes. */
+  readonly name: string;
+  readonly startTs: bigint;
+  readonly commitTs: bigint;
+  /** Undefined for a deletion. */
+  readonly value: Uint8Array | undefined;
+  /** The value is gone for reads from this timestamp on; 0n means never. */
+  readonly expiresTs: bigint;
+  readonly previous: Uint8Array | undefined;
+  /** Whether this is no change, but a value that the key had at the checkpoint. */
+  readonly isStanding: boolean;
+}
+
+/** A change as the reader gets it, before a view has given it its form. */
+export interface WireChange {
+  readonly key: Uint8Array;
+  readonly timestamp: bigint;
+  /** Undefined for a deletion or an expiry. */
+  readonly value: Uint8Array | undefined;
+  readonly previous: Uint8Array | undefined;
+}
+
+/** The checked arguments of a watch. */
+export interface WatchPlan {
+  readonly range: WireRange;
+  readonly initial: boolean;
+  readonly since: bigint | undefined;
+  readonly bufferBytes: number;
+  readonly signal: AbortSignal | undefined;
+  readonly timeoutMs: number | undefined;
+}
+
+/** What a change takes in memory besides its key and values, bytes. */
+const OVERHEAD_BYTES = 400;
+
+/** Returns the bytes that a change counts against the bound of a watch. */
+export function changeBytes({ key, previous, value }: Omit<WireChange, "timestamp">): number {
+  return OVERHEAD_BYTES + 2 * key.length + (value?.length ?? 0) + (previous?.length ?? 0);
+}

@@ -1,0 +1,107 @@
+/** The published face of a watch: the changes in the form of a view, for `for await`. */
+import { type Coding, type Form, keyFor } from "../coding.js";
+import { toWatchCall, type WatchArguments } from "./arguments.js";
+import type { WireChange } from "./types.js";
+import type { Watches } from "./watches.js";
+
+/** A committed change of one key, an expiry, or with `initial` a pair that was there. */
+export type Change<K = Uint8Array, V = Uint8Array> = (
+  | { readonly type: "put"; readonly value: V }
+  | { readonly type: "delete"; readonly value: undefined }
+) & {
+  readonly key: K;
+  /** What the key held just before; undefined if nothing, and for the pairs of `initial`. */
+  readonly previous: V | undefined;
+  /** Of the commit or of the expiry. The pairs of `initial` have the one at which the watch began. */
+  readonly timestamp: bigint;
+};
+
+/** The changes of some keys in the order of their commits. Leaving a loop over it ends it. */
+export interface Watch<K = Uint8Array, V = Uint8Array>
+  extends AsyncIterableIterator<Change<K, V>>,
+    AsyncDisposable {
+  /**
+   * Resolves with the timestamp after which the watch reports changes. Each write that anybody begins
+   * from then on is reported. The writes of the same client are reported from the call of watch() on.
+   */
+  readonly ready: Promise<bigint>;
+  /**
+   * The reader has been given all changes up to this timestamp, so it is the `since` with which
+   * another watch goes on. It stays below a transaction until the last of its changes, and rises also
+   * while nothing changes. It is undefined before the watch has begun, and until `initial` is complete.
+   */
+  readonly checkpoint: bigint | undefined;
+  next(): Promise<IteratorResult<Change<K, V>, undefined>>;
+  /** Ends the watch, also while a call of next() waits. */
+  return(): Promise<IteratorResult<Change<K, V>, undefined>>;
+}
+
+interface Source<T> {
+  readonly ready: Promise<bigint>;
+  readonly changes: AsyncGenerator<T, void>;
+  checkpoint(): bigint | undefined;
+  close(): void;
+}
+
+function sourceOf<F extends Form>(
+  watches: Watches,
+  coding: Coding<F>,
+  given: WatchArguments,
+): Source<Change<unknown, unknown>> {
+  const { mode } = watches;
+  const { givesArrays, plan } = toWatchCall(mode, given);
+  const watch = watches.begin(plan);
+  const read = ({ key, previous, timestamp, value }: WireChange): Change<unknown, unknown> =>
+    ({
+      type: value === undefined ? "delete" : "put",
+      key: keyFor(coding, key, mode, givesArrays),
+      value: value && coding.value(value, key, mode),
+      previous: previous && coding.value(previous, key, mode),
+      timestamp,
+    }) as Change<unknown, unknown>;
+  return {
+    ready: watch.ready,
+    changes: watch.changes(read),
+    checkpoint: () => watch.checkpoint,
+    close: () => watch.close(),
+  };
+}
+
+/** As with a scan, the error of a call that is refused reaches the code that reads. */
+function refusedSource<T>(error: unknown): Source<T> {
+  const ready = Promise.reject<bigint>(error);
+  ready.catch(() => {});
+  async function* changes(): AsyncGenerator<T, void> {
+    yield await Promise.reject<T>(error);
+  }
+  return { ready, changes: changes(), checkpoint: () => undefined, close: () => {} };
+}
+
+/** Begins a watch for a view. */
+export function beginWatch<F extends Form>(
+  watches: Watches,
+  coding: Coding<F>,
+  given: WatchArguments,
+): Watch<unknown, unknown> {
+  type Step = Promise<IteratorResult<Change<unknown, unknown>, undefined>>;
+  let source: Source<Change<unknown, unknown>>;
+  try {
+    source = sourceOf(watches, coding, given);
+  } catch (error) {
+    source = refusedSource(error);
+  }
+  const watch: Watch<unknown, unknown> = {
+    ready: source.ready,
+    get checkpoint() {
+      return source.checkpoint();
+    },
+    next: () => source.changes.next() as Step,
+    return: () => {
+      source.close();
+      return source.changes.return() as Step;
+    },
+    [Symbol.asyncIterator]: () => watch,
+    [Symbol.asyncDispose]: async () => void (await watch.return()),
+  };
+  return watch;
+}

@@ -1,0 +1,91 @@
+/** The watches of one client: begins them, gives them their ticks, and ends them with the client. */
+import { setMaxListeners } from "node:events";
+import type { ClientParts } from "../connect.js";
+import { ClientError } from "../errors.js";
+import type { KeyMode } from "../key_mode.js";
+import type { Gate } from "../region/gate.js";
+import type { Transactions } from "../txn/transactions.js";
+import { watchUnsupported } from "./errors.js";
+import { OpenWatch } from "./open_watch.js";
+import type { FeedDeps } from "./range_feed.js";
+import { FeedStreams } from "./streams.js";
+import type { WatchPlan } from "./types.js";
+
+const TICK_MS = 1000;
+
+/** For a client that watches raw pairs. */
+export interface RawWatching {
+  readonly parts: ClientParts;
+  /** Its raw writes pass this gate. */
+  readonly gate: Gate;
+  /** Throws if its raw pairs have no change feed. */
+  readonly admit: () => void;
+}
+
+export class Watches {
+  readonly mode: KeyMode;
+  readonly #deps: FeedDeps;
+  readonly #raw: RawWatching | undefined;
+  readonly #open = new Set<OpenWatch>();
+  #cancelTick: (() => void) | undefined;
+  #closedBy: ClientError | undefined;
+
+  /** Without `raw`, it watches the pairs of transactions. */
+  constructor(transactions: Transactions, raw?: RawWatching) {
+    const { context, resolver } = transactions.machinery;
+    const parts = raw?.parts ?? context.parts;
+    const streams = new FeedStreams(parts.rpc, parts.clusterId);
+    this.mode = parts.mode;
+    this.#deps = { parts, isRaw: raw !== undefined, context, resolver, streams };
+    this.#raw = raw;
+  }
+
+  /** Begins a watch. Throws WatchUnsupported, or Closed. */
+  begin(plan: WatchPlan): OpenWatch {
+    if (this.#closedBy !== undefined) throw this.#closedBy;
+    this.#raw?.admit();
+    if (this.#deps.parts.rpc.openFeed === undefined) {
+      throw watchUnsupported("the client's port to the stores has no openFeed", "");
+    }
+    const { range, signal } = plan;
+    const onAbort = (): void => watch.close();
+    const watch = new OpenWatch(plan, this.#deps, () => {
+      signal?.removeEventListener("abort", onAbort);
+      this.#open.delete(watch);
+      if (this.#open.size === 0) this.#stopTicks();
+    });
+    this.#open.add(watch);
+    this.#cancelTick ??= this.#scheduleTick();
+    // A store stamps raw writes from a supply of timestamps that may be older than the watch. It takes
+    // a new supply before it initializes a subscription.
+    this.#raw?.gate.shut(watch.ready, range);
+    if (signal instanceof EventTarget) setMaxListeners(0, signal);
+    if (signal?.aborted === true) onAbort();
+    else signal?.addEventListener("abort", onAbort);
+    return watch;
+  }
+
+  /** Ends all watches without an error for their readers. */
+  close(): void {
+    this.#closedBy ??= new ClientError("RUTILE:Client:Closed", "the client was closed");
+    for (const watch of [...this.#open]) watch.close(this.#closedBy);
+  }
+
+  /** Makes the readers of all watches, and of later ones, throw `reason`. */
+  abort(reason: ClientError): void {
+    this.#closedBy ??= reason;
+    for (const watch of [...this.#open]) watch.fail(reason);
+  }
+
+  #scheduleTick(): () => void {
+    return this.#deps.parts.time.after(TICK_MS, () => {
+      this.#cancelTick = this.#scheduleTick();
+      for (const watch of this.#open) watch.tick();
+    });
+  }
+
+  #stopTicks(): void {
+    this.#cancelTick?.();
+    this.#cancelTick = undefined;
+  }
+}
