@@ -5,7 +5,7 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { assert, ok } from "../../base/index.js";
-import { dataEndKey, dataKey, keyAppendTs } from "../../codec/index.js";
+import { dataKey, keyAppendTs } from "../../codec/index.js";
 import type { CfName, WriteBatch } from "../../engine/index.js";
 import type { ReadDelegate, RequestHeader } from "../../raftstore/index.js";
 import {
@@ -34,6 +34,7 @@ import {
   rangeVersionFailure,
   versionFailure,
 } from "./context.js";
+import { writeRangeDelete } from "./delete_range.js";
 
 /** One change of an encoded key; `value` undefined = delete. */
 interface Change {
@@ -124,10 +125,8 @@ export class RawWrites {
     }
     const outside = rangeFailure(start, end, peer.value.region);
     if (outside !== undefined) return outside;
-    const batch = deps.kv.newBatch();
-    batch.deleteRange(cf.cf, dataKey(start), dataEndKey(end));
     return this.timed(command, [start], () =>
-      deps.kv.write(peer.value, ctx, batch, { frees: true }),
+      writeRangeDelete(deps.kv, ctx, cf.cf, { start, end }),
     );
   }
 

@@ -108,6 +108,8 @@ export interface KvEngine {
   latest(): RawPointReader;
   /** Takes a snapshot, for `use` of `read`. */
   snapshot(peer: ReadDelegate): RegionSnapshot;
+  /** Whether the engine deletes a range of any size at a constant cost. */
+  readonly isRangeDeleteCheap: boolean;
   newBatch(): WriteBatch;
   /**
    * Replicates a batch whose keys were checked with this header; the batch then belongs to the

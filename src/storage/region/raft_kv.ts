@@ -9,7 +9,7 @@
  */
 import { assert, ok } from "../../base/index.js";
 import { dataKey } from "../../codec/index.js";
-import type { Engine, WriteBatch } from "../../engine/index.js";
+import { ENGINE_SUPPORTS, type Engine, type WriteBatch } from "../../engine/index.js";
 import {
   type CommandResult,
   checkRequest,
@@ -156,6 +156,10 @@ export class RaftKv implements KvEngine {
   snapshot(peer: ReadDelegate): RegionSnapshot {
     const { engine, router } = this.deps;
     return new BoundedSnapshot(peer, engine.snapshot(), router.gcSafePoint.value);
+  }
+
+  get isRangeDeleteCheap(): boolean {
+    return ENGINE_SUPPORTS[this.deps.engine.binding].rangeDeleteCheap;
   }
 
   newBatch(): WriteBatch {

@@ -302,6 +302,24 @@ test("scans, ranges and keys end at the region's bounds", async () => {
   });
 });
 
+test("without cheap range deletes, other writes pass between the slices of a large one", async () => {
+  await withRegions(async ({ storage, ctx }) => {
+    const pairs = Array.from({ length: 7000 }, (_, i) => pair(`k${1000 + i}`, "v"));
+    await storage.raw.batchPut(ctx, "", [pair("a", "v"), ...pairs, pair("l", "v")], false);
+    const has = async (key: string): Promise<boolean> => {
+      const reply = await storage.raw.get(ctx, "", utf8(key));
+      return reply.ok && reply.value !== undefined;
+    };
+    const deleted = storage.raw.deleteRange(ctx, "", utf8("b"), utf8("l"));
+    assert.ok((await storage.raw.put(ctx, "", pair("k1000", "later"), false)).ok);
+    assert.ok(await has("k7999"), "the put has not waited for the whole range");
+    assert.ok((await deleted).ok);
+    const sum = await storage.raw.checksum(ctx, [{ startKey: utf8("a"), endKey: utf8("m") }]);
+    assert.is(sum.ok && sum.value.totalKvs, 3n);
+    assert.equal([await has("a"), await has("k1000"), await has("l")], [true, true, true]);
+  });
+});
+
 test("a snapshot keeps the bounds that its region had", async () => {
   await withRegions(
     async ({ storage, left, ctx }) => {
