@@ -2,6 +2,7 @@
  * Rutile's column families: a one-byte key prefix inside one RocksDB column family.
  * PERSISTED: do not renumber.
  */
+import { EMPTY_BYTES, type KeyRange } from "../base/index.js";
 import { CF_NAMES, type CfName } from "./types.js";
 
 export const CF_PREFIX: Readonly<Record<CfName, number>> = {
@@ -27,4 +28,9 @@ export function cfKey(cf: CfName, key: Uint8Array): Uint8Array {
 /** Returns the exclusive upper bound of a CF for `end`, where an empty `end` means +inf. */
 export function cfUpperBound(cf: CfName, end: Uint8Array): Uint8Array {
   return end.length === 0 ? Uint8Array.of(CF_PREFIX[cf] + 1) : cfKey(cf, end);
+}
+
+/** Returns the range of all keys of a CF, with their prefix byte. */
+export function wholeCf(cf: CfName): KeyRange {
+  return { start: cfKey(cf, EMPTY_BYTES), end: cfUpperBound(cf, EMPTY_BYTES) };
 }

@@ -1,5 +1,5 @@
 /** Reads the entries around a key from a snapshot of the engine, and builds a page of them. */
-import { compareBytes, type KeyRange, nextKey } from "../../base/index.js";
+import { compareBytes, EMPTY_BYTES, type KeyRange, nextKey } from "../../base/index.js";
 import { ARENA_ENTRY_BYTES } from "../arena_take.js";
 import { CF_PREFIX, cfKey } from "../cf.js";
 import type { CfName, Iter, Snapshot } from "../types.js";
@@ -132,12 +132,14 @@ export function pageOfKey(
   key: Uint8Array,
   value: Uint8Array | undefined,
   state: number,
+  valueBytesMax: number,
 ): CachePage {
   if (value === undefined) return new CachePage(key, nextKey(key), state, 0, 0);
-  const page = new CachePage(key, nextKey(key), state, 1, key.length + value.length);
-  page.appendSlot(0, key.length, value.length, state);
+  const kept = value.length > valueBytesMax ? EMPTY_BYTES : value;
+  const page = new CachePage(key, nextKey(key), state, 1, key.length + kept.length);
+  page.appendSlot(0, key.length, kept.length, kept === value ? state : NEVER_KNOWN);
   page.appendBytes(key, 0, key.length);
-  page.appendBytes(value, 0, value.length);
+  page.appendBytes(kept, 0, kept.length);
   return page;
 }
 

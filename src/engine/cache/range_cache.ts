@@ -8,6 +8,7 @@ import type { OpenHandles } from "../open_handles.js";
 import type { PointReads, RangeCacheStats, Snapshot } from "../types.js";
 import { visitRecords } from "../write_batch.js";
 import type { WritePort } from "../write_queue.js";
+import { loadFlanks } from "./flanks.js";
 import { type RangeCacheLimits, rangeCacheLimits } from "./limits.js";
 import { PageLoader } from "./load.js";
 import type { CachePage } from "./page.js";
@@ -49,12 +50,16 @@ export class RangeCache implements ReaderHost {
     return this._loader;
   }
 
-  /** Returns a port that updates the cache with every write to `port`. All writes must pass it. */
-  watch(port: WritePort): WritePort {
+  /**
+   * Returns a port that updates the cache with every write to `port`. All writes must pass it. A
+   * binding whose iterators run past their bounds gives `takeSnapshot`, for flanks.ts.
+   */
+  watch(port: WritePort, takeSnapshot?: () => Snapshot): WritePort {
     if (this.isStopped) return port;
     return {
       syncLog: () => port.syncLog(),
       apply: (representation, sync) => {
+        if (takeSnapshot !== undefined) loadFlanks(this, this.ended, takeSnapshot, representation);
         this.beforeWrite(representation);
         const applied = port.apply(representation, sync);
         // These callbacks run before the caller's, so whoever learns of the write can read it here.

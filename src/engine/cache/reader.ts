@@ -2,9 +2,9 @@
  * Finds the pages that may answer for one state of the engine, and decides when a miss loads a
  * page. Hot path.
  */
-import { compareBytes, EMPTY_BYTES, type KeyRange } from "../../base/index.js";
-import { cfKey, cfOfPrefix, cfUpperBound } from "../cf.js";
-import type { CfName, Snapshot } from "../types.js";
+import { compareBytes, type KeyRange } from "../../base/index.js";
+import { cfOfPrefix, wholeCf } from "../cf.js";
+import type { Snapshot } from "../types.js";
 import type { RangeCacheLimits } from "./limits.js";
 import { type LoadRequest, type PageLoader, pageOfKey } from "./load.js";
 import type { CachePage } from "./page.js";
@@ -35,7 +35,8 @@ const SOUGHT_LOADS_MAX = 4;
 /** One snapshot loads at most this share of the capacity, so that one scan cannot fill the cache. */
 const CAPACITY_SHARE_MAX = 1 / 4;
 /** Most deleted entries that a load passes outside the reader's bounds, where the binding can tell. */
-const SKIP_MAX = 4096;
+const SKIP_MAX = 1024;
+const TIMESTAMP_BYTES = 8;
 const HEAT_MAX = 3;
 
 export class CacheReader {
@@ -104,27 +105,36 @@ export class CacheReader {
     return true;
   }
 
+  /** `bounds`: those of an iterator; a get has none. */
   private load(key: Uint8Array, reverse: boolean, bounds: KeyRange | undefined): void {
     const { host, source, state } = this;
     const cf = cfOfPrefix((reverse ? bounds?.start : key)?.[0]);
     if (cf === undefined || source === undefined) return;
-    if (cf === "raft") {
-      // The neighbours of a Region's state are log entries, which nobody reads twice.
-      const value = source.get(cf, key.subarray(1));
-      if ((value?.length ?? 0) <= host.limits.pageBytes) host.add(pageOfKey(key, value, state));
-      return;
-    }
-    const gap = host.pages.gapAt(key, reverse, wholeCf(cf));
-    const request = { source, state, cf, key, reverse };
-    let page = this.tryLoad({ gap, skipMax: SKIP_MAX, ...request });
-    if (page === undefined && bounds !== undefined) {
-      // The reader has to pass the deleted entries ahead anyway. With a page, the next one need not.
-      const start = compareBytes(gap.start, bounds.start) > 0 ? gap.start : bounds.start;
-      const end = compareBytes(gap.end, bounds.end) < 0 ? gap.end : bounds.end;
-      const ahead = reverse ? { start, end: key } : { start: key, end };
-      page = this.tryLoad({ gap: ahead, skipMax: undefined, ...request });
-    }
+    // The neighbours of a Region's state are log entries, which nobody reads twice.
+    const page =
+      cf === "raft" ? undefined : this.around({ source, state, cf, key, reverse }, bounds);
     if (page !== undefined) host.add(page);
+    else if (bounds === undefined) {
+      const value = source.get(cf, key.subarray(1));
+      host.add(pageOfKey(key, value, state, host.limits.pageBytes));
+    }
+  }
+
+  /** Returns a page around the key; a narrower one if that would mean passing many deleted entries. */
+  private around(
+    place: Omit<LoadRequest, "gap" | "skipMax">,
+    bounds: KeyRange | undefined,
+  ): CachePage | undefined {
+    const { cf, key, reverse } = place;
+    const gap = this.host.pages.gapAt(key, reverse, wholeCf(cf));
+    const page = this.tryLoad({ gap, skipMax: SKIP_MAX, ...place });
+    if (page !== undefined) return page;
+    // The newer versions of a key begin like it, up to the timestamp.
+    const versions = key.subarray(0, Math.max(1, key.length - TIMESTAMP_BYTES));
+    const ahead = reverse ? { start: gap.start, end: key } : { start: versions, end: gap.end };
+    // An iterator has to pass the deleted entries ahead anyway. With a page, the next one need not.
+    const skipMax = bounds === undefined ? SKIP_MAX : undefined;
+    return this.tryLoad({ gap: overlap(ahead, overlap(gap, bounds ?? gap)), skipMax, ...place });
   }
 
   private tryLoad(request: LoadRequest): CachePage | undefined {
@@ -137,6 +147,7 @@ export class CacheReader {
   }
 }
 
-function wholeCf(cf: CfName): KeyRange {
-  return { start: cfKey(cf, EMPTY_BYTES), end: cfUpperBound(cf, EMPTY_BYTES) };
+function overlap(a: KeyRange, b: KeyRange): KeyRange {
+  const start = compareBytes(a.start, b.start) > 0 ? a.start : b.start;
+  return { start, end: compareBytes(a.end, b.end) < 0 ? a.end : b.end };
 }

@@ -112,7 +112,8 @@ class RocksdbEngine extends QueuedEngine implements Engine {
       apply: (representation: Uint8Array, sync: boolean) => this.apply(representation, sync),
       syncLog: () => this.bridge.write(new Uint8Array(0), true, PIN_NONE),
     };
-    this.queue = new WriteQueue(this.cache.watch(this.locks.watch(port)), options.onFatal);
+    const watched = this.cache.watch(this.locks.watch(port), () => this.engineSnapshot());
+    this.queue = new WriteQueue(watched, options.onFatal);
     this.tables = new RocksdbTables(this, this.handles, {
       property: (name) => this.property(name),
       // The binding cannot rewrite the last level on request.

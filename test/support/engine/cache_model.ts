@@ -123,7 +123,15 @@ class ModelRun {
 
   private openReader(): void {
     if (this.readers.length >= 4) this.closeReader();
-    const snapshots = [this.engine.snapshot(), this.engine.inner.snapshot()] as const;
+    const { cache, inner } = this.engine;
+    const source = inner.snapshot();
+    const iterate = source.iterate.bind(source);
+    // As librocksdb does where many entries were deleted.
+    source.iterate = (cf, options) => {
+      if (options.skipMax !== undefined && this.prng.ratio(1, 4)) throw new Error("incomplete");
+      return iterate(cf, options);
+    };
+    const snapshots = [cache.snapshot(source), inner.snapshot()] as const;
     this.readers.push({ snapshots, iterators: [] });
   }
 

@@ -35,7 +35,8 @@ export class CachedEngine extends QueuedEngine implements Engine {
       await inner.writeBytes(representation, { sync });
       await this.pause();
     };
-    this.queue = new WriteQueue(this.cache.watch({ apply, syncLog: () => inner.sync() }), () => {});
+    const port = this.cache.watch({ apply, syncLog: () => inner.sync() }, () => inner.snapshot());
+    this.queue = new WriteQueue(port, () => {});
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {

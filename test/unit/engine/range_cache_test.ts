@@ -1,7 +1,7 @@
 /** The range cache: equal to the engine below in random runs, and what it loads, keeps and drops. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { EMPTY_BYTES, MIB, utf8 } from "../../../src/base/index.js";
+import { MIB, utf8 } from "../../../src/base/index.js";
 import {
   type CfName,
   EngineFaults,
@@ -114,12 +114,13 @@ test("a full cache turns to a range that has become hot", async () => {
   assert.is(scan(engine, hot), 1000);
 });
 
-test("no read asks the engine about a range that was deleted as a whole", async () => {
+test("no read asks the engine about a range that was deleted in slices, or about its flanks", async () => {
   const { engine, faults } = await filled(5000);
-  await apply(engine, [["range", "write", name(10), ""]]);
+  await apply(engine, [["range", "write", name(10), name(2000)]]);
+  await apply(engine, [["range", "write", name(2000), name(4990)]]);
   await apply(engine, [["put", "write", name(20), "again"]]);
   faults.failReads(ASKED);
-  assert.is(scan(engine, { lower: utf8(name(10)), upper: EMPTY_BYTES }), 1);
+  assert.is(scan(engine), 21);
 });
 
 test("a write that fails is never shown, and ends the cache", async () => {

@@ -1,0 +1,45 @@
+/**
+ * Loads the pages on both sides of a range before a write deletes it. An iterator of the npm binding
+ * knows no bounds: one that reads next to a deleted range runs through all its deleted entries, which
+ * can take seconds. With these pages no iterator comes near them.
+ */
+import { cfOfPrefix, wholeCf } from "../cf.js";
+import type { Snapshot } from "../types.js";
+import { visitRecords } from "../write_batch.js";
+import { CacheReader, type ReaderHost } from "./reader.js";
+
+/** Most ranges of one write whose flanks are loaded. */
+const RANGES_MAX = 8;
+
+/** Must be called between writes; `state` is the number of the last one. */
+export function loadFlanks(
+  host: ReaderHost,
+  state: number,
+  takeSnapshot: () => Snapshot,
+  representation: Uint8Array,
+): void {
+  let source: Snapshot | undefined;
+  let ranges = 0;
+  const deleteRange = (startAt: number, startEnd: number, endAt: number, endEnd: number): void => {
+    const prefix = representation[startAt];
+    const cf = cfOfPrefix(prefix);
+    // Locks are found by their keys in memory, and the log is never read through the cache.
+    if (cf !== "default" && cf !== "write") return;
+    if (++ranges > RANGES_MAX) return;
+    source ??= takeSnapshot();
+    const reader = new CacheReader(host, state, source);
+    host.earn(2 * host.limits.missesPerLoad);
+    const start = new Uint8Array(representation.subarray(startAt, startEnd));
+    if (start.length > 1) reader.below(start, "onward", wholeCf(cf));
+    if (representation[endAt] === prefix) reader.holding(representation, endAt, endEnd, "onward");
+  };
+  try {
+    visitRecords(representation, { put: ignore, delete: ignore, deleteRange });
+  } catch {
+    // No snapshot is free, or the records are damaged. The write does not depend on these pages.
+  } finally {
+    source?.close();
+  }
+}
+
+function ignore(): void {}
