@@ -19,6 +19,11 @@ function ctl({ pd, tls }: ReadyInfo): string {
   return `${line} --cacert ${tls.ca} --cert ${tls.cert} --key ${tls.key}`;
 }
 
+/** Returns a command that writes a pair which open() reads, where the stores have transactions. */
+function tryIt(info: ReadyInfo): string {
+  return `${ctl(info)} put hello world${info.key_mode === "V1TTL" ? "" : " --txn"}`;
+}
+
 const IN_MEMORY = "in memory, gone with the process";
 
 /** Returns the block; `seconds` is the time from the start of the process to the first request. */
@@ -34,7 +39,7 @@ export function readyBlock(info: ReadyInfo, seconds: number): string {
   if (info.key_mode !== undefined) rows.push(["keys", info.key_mode]);
   if (info.warning !== undefined) rows.push(["WARNING", info.warning]);
   if (pd !== null && info.store !== null) {
-    rows.push(["try it", `${ctl({ ...info, pd })} put hello world`]);
+    rows.push(["try it", tryIt({ ...info, pd })]);
   } else if (pd !== null) {
     rows.push(["try it", `${RUTILE} store --pd-endpoints ${pd}`]);
   }
@@ -57,7 +62,7 @@ export function upBlock(info: UpInfo, seconds: number): string {
   if (info.engine !== null) rows.push(["engine", info.engine]);
   if (info.hint !== undefined) rows.push(["hint", info.hint]);
   if (info.test_api !== null) rows.push(["test api", `http://${info.test_api}/cluster`]);
-  rows.push(["try it", `${ctl(info)} put hello world`]);
+  rows.push(["try it", tryIt(info)]);
   return block(rows, seconds, info.not_ready);
 }
 

@@ -99,7 +99,8 @@ async function regions({ http, view }: ApiDeps, query: URLSearchParams): Promise
 }
 
 function placeIn(query: URLSearchParams): KeyPlace {
-  return { kind: oneOf(query, "kind", KINDS), keyspace: query.get("keyspace") || undefined };
+  const kind = query.has("kind") ? oneOf(query, "kind", KINDS) : undefined;
+  return { kind, keyspace: query.get("keyspace") || undefined };
 }
 
 async function load({ http, nowMs, view }: ApiDeps): Promise<LoadJson> {

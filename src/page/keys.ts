@@ -2,9 +2,16 @@
  * Reads keys and values for the page, as any client does: raw ones, and the committed state of
  * transactional ones, past their locks. It writes nothing.
  */
-import { EMPTY_BYTES, fromHex, MIB, toHex } from "../base/index.js";
-import { type Client, connect, type KvPair, type Transaction } from "../client/index.js";
+import { EMPTY_BYTES, fromHex, MIB, TikvError, toHex, utf8Decode } from "../base/index.js";
+import {
+  type Client,
+  connect,
+  type KeyRange,
+  type KvPair,
+  type Transaction,
+} from "../client/index.js";
 import { connectTxnAdmin, scanWithExpiry, secondsLeft, tlsOptionOf } from "../client/internal.js";
+import { arrayKeyText, arrayPrefixRange, parseArrayKey } from "../codec/index.js";
 import { kvrpcpb, toBigInt } from "../pb/index.js";
 import type { ClientTls } from "../tls/index.js";
 import type { KeysJson, PairJson, ValueJson, VersionJson } from "./web/types.js";
@@ -13,7 +20,8 @@ export type KeyKind = "raw" | "txn";
 
 /** Which keys are meant. */
 export interface KeyPlace {
-  readonly kind: KeyKind;
+  /** undefined = raw ones, unless the cluster is one of transactional keys. */
+  readonly kind: KeyKind | undefined;
   /** Its name; undefined = the default one, or none outside API V2. */
   readonly keyspace: string | undefined;
 }
@@ -21,6 +29,7 @@ export interface KeyPlace {
 /** Empty bytes leave no key out. */
 export interface KeyQuery {
   readonly start: Uint8Array;
+  /** If no key begins with it and it is spelled as an array, it stands for that array. */
   readonly prefix: Uint8Array;
   /** Bytes that the key or the value must contain. */
   readonly contains: Uint8Array;
@@ -58,10 +67,42 @@ export interface KeyReaderDeps {
 export class ClientKeyReader implements KeyReader {
   constructor(private readonly deps: KeyReaderDeps) {}
 
-  async list({ keyspace, kind }: KeyPlace, query: KeyQuery): Promise<KeysJson> {
-    const { contains, limit, prefix, start } = query;
+  async list(place: KeyPlace, query: KeyQuery): Promise<KeysJson> {
+    const { keyspace } = place;
+    const kind = place.kind ?? (await this.usualKind(keyspace));
+    const { prefix, start } = query;
+    const found = await this.listIn(keyspace, kind, { start, prefix }, query);
+    const parts = found.examined === 0 ? parseArrayKey(utf8Decode(prefix)) : undefined;
+    if (parts === undefined) return { kind, ...found };
+    const { end, start: first } = arrayPrefixRange(parts);
+    return { kind, ...(await this.listIn(keyspace, kind, { start, end, prefix: first }, query)) };
+  }
+
+  /** In API V1, raw requests also see the long values of transactions: there they prove nothing. */
+  private async usualKind(keyspace: string | undefined): Promise<KeyKind> {
+    const first = { limit: 1, keyOnly: true };
+    const hasOnlyTransactional = async (client: Client): Promise<boolean> => {
+      if (client.apiVersion === "V2" && (await client.count(first)) > 0) return false;
+      return (await client.transaction((txn) => txn.scan(first).toArray())).length > 0;
+    };
+    try {
+      return (await this.withClient(keyspace, hasOnlyTransactional)) ? "txn" : "raw";
+    } catch (error) {
+      // Stores that hold raw keys may refuse the question.
+      if (error instanceof TikvError) return "raw";
+      throw error;
+    }
+  }
+
+  private async listIn(
+    keyspace: string | undefined,
+    kind: KeyKind,
+    range: KeyRange<Uint8Array>,
+    query: KeyQuery,
+  ): Promise<KeysJson> {
+    const { contains, limit } = query;
     const pageSize = contains.length > 0 ? SEARCH_PAGE_SIZE : Math.min(PAGE_SIZE, limit + 1);
-    const options = { start, prefix, pageSize };
+    const options = { ...range, pageSize };
     return this.withClient(keyspace, async (client) => {
       const hasKeyspaces = client.apiVersion === "V2";
       if (kind === "raw") {
@@ -75,7 +116,7 @@ export class ClientKeyReader implements KeyReader {
       // A read-only transaction that reads past locks neither waits for them nor resolves them.
       const txn = await client.begin({ isolation: "readCommitted" });
       try {
-        return { ...(await txnPage(txn, query, pageSize)), hasKeyspaces };
+        return { ...(await txnPage(txn, range, query, pageSize)), hasKeyspaces };
       } finally {
         await txn.rollback();
       }
@@ -83,7 +124,12 @@ export class ClientKeyReader implements KeyReader {
   }
 
   async value({ keyspace, kind }: KeyPlace, key: Uint8Array): Promise<ValueJson> {
-    if (kind === "txn") return this.versions(keyspace, key);
+    const isTxn = (kind ?? (await this.usualKind(keyspace))) === "txn";
+    const value = await (isTxn ? this.versions(keyspace, key) : this.rawValue(keyspace, key));
+    return { ...arrayOf(key), ...value };
+  }
+
+  private rawValue(keyspace: string | undefined, key: Uint8Array): Promise<ValueJson> {
     return this.withClient(keyspace, async (client) => {
       const [value, ttl] = await Promise.all([client.get(key), ttlOf(client, key)]);
       if (value === undefined) return { valueBytes: 0, versions: [] };
@@ -125,6 +171,11 @@ export class ClientKeyReader implements KeyReader {
   }
 }
 
+function arrayOf(key: Uint8Array): { array?: string } {
+  const array = arrayKeyText(key);
+  return array === undefined ? {} : { array };
+}
+
 function shown(value: Uint8Array, bytes = VALUE_BYTES): { value: string; valueBytes: number } {
   return { value: toHex(value.subarray(0, bytes)), valueBytes: value.length };
 }
@@ -136,11 +187,15 @@ async function ttlOf(client: Client, key: Uint8Array): Promise<{ ttlSeconds?: nu
 }
 
 /** Returns a page of transactional pairs. It shows expiries only if one of its pairs has one. */
-async function txnPage(txn: Transaction, query: KeyQuery, pageSize: number): Promise<KeysJson> {
-  const { contains, limit, prefix, start } = query;
+async function txnPage(
+  txn: Transaction,
+  range: KeyRange<Uint8Array>,
+  { contains, limit }: KeyQuery,
+  pageSize: number,
+): Promise<KeysJson> {
   const ttls = new Map<string, number>();
   const scanned = async function* (): AsyncGenerator<KvPair> {
-    for await (const pair of scanWithExpiry(txn, { start, prefix }, pageSize)) {
+    for await (const pair of scanWithExpiry(txn, range, pageSize)) {
       const { expiresTs: atTs, key } = pair;
       if (atTs !== 0n) ttls.set(toHex(key), secondsLeft({ atTs }, txn.startTs));
       yield pair;
@@ -178,7 +233,7 @@ export async function pageOf(
     examinedBytes += key.length + value.length;
     if (!includes(key, contains) && !includes(value, contains)) continue;
     bytes += value.length;
-    page.push({ key: toHex(key), ...shown(value, PREVIEW_BYTES) });
+    page.push({ key: toHex(key), ...arrayOf(key), ...shown(value, PREVIEW_BYTES) });
   }
   return { pairs: page, examined };
 }

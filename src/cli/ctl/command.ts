@@ -25,10 +25,12 @@ import { addTxnCommands } from "./txn.js";
 import { addUnsafeCommands } from "./unsafe.js";
 
 const HELP = `
-Keys and values are text, or hex after 0x. Each command has its own --help.
+Keys and values are text, or hex after 0x; a key may be an array such as '["user",10]'.
+Each command has its own --help.
 
 Examples:
-  rutile ctl put hello world && rutile ctl get hello     raw pairs, not those of transactions
+  rutile ctl put --txn hello world                       a pair that open() and transactions read
+  rutile ctl get hello                                   its value, or that of a raw pair
   rutile ctl export pairs.jsonl                          pairs into a file, and from there by ctl import
   rutile ctl mvcc account/alice                          versions of a transactional key, and its lock
   rutile ctl locks && rutile ctl resolve-locks           locks of transactions; resolve those of dead ones

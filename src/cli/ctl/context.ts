@@ -11,7 +11,16 @@ import type { PdClient } from "../../pd_client/index.js";
 import type { PdReply } from "../../region/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import { EXIT } from "../exit.js";
-import { bytesText, type CtlIo, forTerminal, json, piecesOf, type Row, table } from "./output.js";
+import {
+  bytesText,
+  type CtlIo,
+  forTerminal,
+  json,
+  piecesOf,
+  type Row,
+  shownKey,
+  table,
+} from "./output.js";
 
 export interface CtlOptions {
   readonly pdEndpoints: readonly string[];
@@ -143,6 +152,9 @@ export class CtlContext {
 
   /** Returns a key or value as text, or as hex with --hex. A property, so that it can be passed on. */
   readonly show = (bytes: Uint8Array): string => bytesText(bytes, this.options.hex === true);
+
+  /** As `show`, for a key, which may be an array. */
+  readonly showKey = (key: Uint8Array): string => shownKey(key, this.options.hex === true);
 
   /** Prints rows as a table, or as JSON. */
   print(rows: readonly Row[]): void {

@@ -1,5 +1,6 @@
 /** How `rutile ctl` prints: aligned columns for people, one JSON document with --json. */
 import { escapeControls, fromHex, toHex, utf8, utf8Decode } from "../../base/index.js";
+import { arrayKeyText } from "../../codec/index.js";
 
 /** Where output goes and how the process will exit; tests bring their own. */
 export interface CtlIo {
@@ -144,6 +145,11 @@ export function forTerminal(text: string): string {
 /** Returns bytes as text on one line if they are printable UTF-8, otherwise, or with `hex`, as 0x… */
 export function bytesText(bytes: Uint8Array, hex = false): string {
   return textUnless(escapeControls, bytes, hex);
+}
+
+/** As `show`, but a key that is an array is shown as one. */
+export function shownKey(key: Uint8Array, hex = false, show = bytesText): string {
+  return (hex ? undefined : arrayKeyText(key)) ?? show(key, hex);
 }
 
 /** As bytesText, of any number of lines. */

@@ -18,10 +18,18 @@ import {
   withTxnClient,
 } from "../data/index.js";
 import { bytesOf, countFrom, keyOf, rangeOfKey, timestampOf } from "./arguments.js";
+import {
+  ARRAY_HELP,
+  type ArrayFlags,
+  type Bounds,
+  isSpelledAsArray,
+  keyNamed,
+  rangeNamed,
+} from "./array_keys.js";
 import type { CtlContext } from "./context.js";
-import { bytesText, linesText, type Row, wholeText } from "./output.js";
+import { bytesText, linesText, type Row, shownKey, wholeText } from "./output.js";
 
-interface SideFlags {
+interface SideFlags extends ArrayFlags {
   /** True with --txn, false with --no-txn, undefined without either. */
   readonly txn?: boolean;
 }
@@ -49,9 +57,10 @@ interface ScanFlags extends ReadFlags {
 const PUT_HELP = `
 Examples:
   rutile ctl put hello world
+  rutile ctl put --txn --array '["user",10]' '{"name":"Ada"}'
   rutile ctl put picture --raw < picture.png && rutile ctl get picture --raw > copy.png`;
 
-const TXN_HELP = "a transactional key";
+const TXN_HELP = "a transactional key, as those of open() are";
 const AT_HELP = "with --txn: as of this timestamp (default: now)";
 
 const NO_TXN_HELP = "raw keys, without looking whether there are transactional ones";
@@ -72,9 +81,9 @@ async function siteOf(context: CtlContext, { txn }: SideFlags): Promise<Site> {
 }
 
 /** Runs `work`, which uses transactions; if it fails on stores that have none, says that. */
-async function transactional(site: Site, work: () => Promise<void>): Promise<void> {
+async function transactional<T>(site: Site, work: () => Promise<T>): Promise<T> {
   try {
-    await work();
+    return await work();
   } catch (error) {
     const isMismatch =
       error instanceof TikvError && error.code === "KV:Storage:ApiVersionNotMatched";
@@ -100,61 +109,111 @@ function otherKeyText({ txn }: SideFlags): string {
     : "there is a transactional key of this name, which needs --txn";
 }
 
-/** Runs `work` with a reader of raw or of transactional keys. */
-function read(
+/** Returns whether `range` has a key of either kind. */
+async function hasAny({ kinds }: Site, range: KeyRange<Uint8Array>): Promise<boolean> {
+  const known = await kinds();
+  return (await known.hasTransactional(range)) || known.seemsToHaveRaw(range);
+}
+
+function keyIn(site: Site, given: Uint8Array, flags: ArrayFlags): Promise<Uint8Array> {
+  return keyNamed(given, flags, (key) => hasAny(site, rangeOfKey(key)));
+}
+
+/** Returns whether `range` has transactional keys and no raw ones. */
+async function hasOnlyTransactional(site: Site, range: KeyRange<Uint8Array>): Promise<boolean> {
+  // Who names a column family asks for what is stored there.
+  if (site.config.cf) return false;
+  const kinds = await site.kinds();
+  return (await kinds.hasTransactional(range)) && !(await kinds.hasRaw(range, PASSED_MAX));
+}
+
+/** Runs `work` with the cluster of a command that reads. */
+function reading(
   context: CtlContext,
   flags: ReadFlags,
-  work: (from: RawClient | Snapshot, site: Site) => Promise<void>,
+  work: (site: Site) => Promise<void>,
 ): Promise<void> {
   return context.guard(async () => {
-    const { at, txn } = flags;
-    if (txn !== true && at !== undefined) {
+    if (flags.txn !== true && flags.at !== undefined) {
       throw new InvalidArgumentError("--at needs --txn: raw keys have no versions");
     }
-    const site = await siteOf(context, flags);
-    if (txn !== true) return withRawClient(site.config, (client) => work(client, site));
-    return transactional(site, () =>
-      withTxnClient(site.config, async (client) => work(await snapshotAt(client, at), site)),
-    );
+    await work(await siteOf(context, flags));
+  });
+}
+
+/** Runs `work` with a reader of raw or of transactional keys. */
+function read<T>(
+  site: Site,
+  { at, txn }: ReadFlags,
+  work: (from: RawClient | Snapshot) => Promise<T>,
+): Promise<T> {
+  if (txn !== true) return withRawClient(site.config, work);
+  return transactional(site, () =>
+    withTxnClient(site.config, async (client) => work(await snapshotAt(client, at))),
+  );
+}
+
+/** Returns whether all keys are transactional. A write needs no answer to this: a failure counts as no. */
+function isOfTransactions(site: Site): Promise<boolean> {
+  return hasOnlyTransactional(site, {}).catch((error: unknown) => {
+    if (error instanceof TikvError) return false;
+    throw error;
   });
 }
 
 /**
- * Runs `work` with a client of raw keys, or in a transaction, and prints that it is done. Notes if a
- * raw write has missed a transactional key.
+ * Runs `work` with a client of raw keys, or in a transaction, and prints that it is done. Notes if the
+ * write has missed a key that may have been meant.
  */
 function write(
   context: CtlContext,
   flags: SideFlags,
-  key: Uint8Array,
-  work: (to: RawClient | Transaction) => Promise<void>,
+  given: Uint8Array,
+  work: (to: RawClient | Transaction, key: Uint8Array) => Promise<void>,
 ): Promise<void> {
   return context.guard(async () => {
     const site = await siteOf(context, flags);
-    if (flags.txn !== true) await withRawClient(site.config, work);
-    else {
+    const key = await keyIn(site, given, flags);
+    let hadOnlyTxn = false;
+    const writeRaw = async (client: RawClient): Promise<boolean> => {
+      hadOnlyTxn = flags.txn === undefined && (await isOfTransactions(site));
+      // A cluster of API V1 is for one kind of keys: none of its programs would see a raw one.
+      if (hadOnlyTxn && (await site.kinds()).mode === "V1") return false;
+      await work(client, key);
+      return true;
+    };
+    const isTxn = flags.txn === true || !(await withRawClient(site.config, writeRaw));
+    if (isTxn) {
       await transactional(site, () =>
-        withTxnClient(site.config, (client) => client.transaction(work)),
+        withTxnClient(site.config, (client) => client.transaction((txn) => work(txn, key))),
       );
     }
     context.printOne("ok", { ok: true });
-    if (flags.txn !== undefined) return;
+    if (key === given && isSpelledAsArray(given)) {
+      context.note("this key was a text; with --array it is the array");
+    }
+    if (isTxn || flags.txn !== undefined) return;
     // The write is done, so a question that fails must not make the command fail.
     const kinds = await site.kinds().catch(() => undefined);
     if (await kinds?.hasTransactional(rangeOfKey(key))) {
       context.note(`this was a raw key; ${otherKeyText(flags)}`);
-    } else if (kinds?.showsVersions) {
+    } else if (kinds?.showsVersions || hadOnlyTxn) {
       context.note("this was a raw key; the cluster holds transactional keys, which need --txn");
     }
   });
 }
 
-async function get(context: CtlContext, key: Uint8Array, flags: GetFlags): Promise<void> {
-  return read(context, flags, async (client, site) => {
-    const value = await client.get(key);
-    const name = bytesText(key);
+function get(context: CtlContext, given: Uint8Array, flags: GetFlags): Promise<void> {
+  return reading(context, flags, async (site) => {
+    const key = await keyIn(site, given, flags);
+    let value = await read(site, flags, (client) => client.get(key));
+    let isOther = value === undefined && (await hasOtherKind(site, flags, rangeOfKey(key)));
+    if (isOther && flags.txn === undefined && !site.config.cf) {
+      value = await read(site, { txn: true }, (client) => client.get(key));
+      isOther = false;
+    }
+    const name = shownKey(key);
     if (value === undefined) {
-      const isOther = await hasOtherKind(site, flags, rangeOfKey(key));
       const hint = isOther ? otherKeyText(flags) : undefined;
       return context.missing(isOther ? `not found; ${hint}` : "not found", {
         found: false,
@@ -172,38 +231,52 @@ async function get(context: CtlContext, key: Uint8Array, flags: GetFlags): Promi
   });
 }
 
-async function scan(
+function scan(context: CtlContext, given: Bounds, flags: ScanFlags): Promise<void> {
+  return reading(context, flags, async (site) => {
+    const range = await rangeNamed(given, flags, (it) => hasAny(site, it));
+    const isTxn = flags.txn === undefined && (await hasOnlyTransactional(site, range));
+    const chosen = isTxn ? { ...flags, txn: true } : flags;
+    await read(site, chosen, (client) => printScan(context, site, client, range, chosen));
+  });
+}
+
+async function printScan(
   context: CtlContext,
+  site: Site,
+  client: RawClient | Snapshot,
   range: KeyRange<Uint8Array>,
   flags: ScanFlags,
 ): Promise<void> {
   const { keysOnly: keyOnly = false, limit, reverse = false, txn } = flags;
-  return read(context, flags, async (client, site) => {
-    const hidesVersions = txn !== true && (await site.kinds()).showsVersions;
-    const options = { ...range, keyOnly, limit: limit + 1 + (hidesVersions ? PASSED_MAX : 0) };
-    let scanned = 0;
-    const stored = async function* (): AsyncGenerator<KvPair> {
-      for await (const pair of reverse ? client.reverseScan(options) : client.scan(options)) {
-        scanned++;
-        yield pair;
-      }
-    };
-    const pairs = hidesVersions ? rawPairs(site.config, client as RawClient, stored()) : stored();
-    const rows = async function* (): AsyncGenerator<Row> {
-      for await (const pair of pairs) yield pairRow(pair, keyOnly, context);
-    };
-    const count = await context.printUpTo(limit, rows());
-    if (count < limit && scanned === options.limit) {
-      context.note(`stopped after ${PASSED_MAX} values of transactions; more raw keys may follow`);
+  const hidesVersions = txn !== true && (await site.kinds()).showsVersions;
+  const options = {
+    ...range,
+    keyOnly,
+    reverse,
+    limit: limit + 1 + (hidesVersions ? PASSED_MAX : 0),
+  };
+  let scanned = 0;
+  const stored = async function* (): AsyncGenerator<KvPair> {
+    for await (const pair of client.scan(options)) {
+      scanned++;
+      yield pair;
     }
-    // Who asks for transactional keys and finds some does not miss the raw ones.
-    if ((txn === true && count > 0) || !(await hasOtherKind(site, flags, range))) return;
-    context.note(
-      txn
-        ? "the range has raw keys, which a scan without --txn shows"
-        : "the range has transactional keys, which only a scan with --txn shows",
-    );
-  });
+  };
+  const pairs = hidesVersions ? rawPairs(site.config, client as RawClient, stored()) : stored();
+  const rows = async function* (): AsyncGenerator<Row> {
+    for await (const pair of pairs) yield pairRow(pair, keyOnly, context);
+  };
+  const count = await context.printUpTo(limit, rows());
+  if (count < limit && scanned === options.limit) {
+    context.note(`stopped after ${PASSED_MAX} values of transactions; more raw keys may follow`);
+  }
+  // Who asks for transactional keys and finds some does not miss the raw ones.
+  if ((txn === true && count > 0) || !(await hasOtherKind(site, flags, range))) return;
+  context.note(
+    txn
+      ? "the range has raw keys, which a scan without --txn shows"
+      : "the range has transactional keys, which only a scan with --txn shows",
+  );
 }
 
 /** Adds the commands to `ctl`. Keys and values are text, or hex after 0x. */
@@ -215,6 +288,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--raw", "prints only the bytes of the value")
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
+    .option("--array", ARRAY_HELP)
     .option("--at <timestamp>", AT_HELP, timestampOf)
     .action((key: Uint8Array, flags: GetFlags) => get(context, key, flags));
   ctl
@@ -226,6 +300,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--raw", "reads the value from standard input, byte for byte")
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
+    .option("--array", ARRAY_HELP)
     .addHelpText("after", PUT_HELP)
     .action(async (key: Uint8Array, given: Uint8Array | undefined, flags: PutFlags) => {
       if ((given === undefined) !== (flags.raw === true)) {
@@ -234,10 +309,10 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
         );
       }
       let value = given;
-      return write(context, flags, key, async (to) => {
+      return write(context, flags, key, async (to, named) => {
         // A transaction may run twice, but the input can be read only once.
         value ??= await context.input();
-        await to.put(key, value, { ttlSeconds: flags.ttl });
+        await to.put(named, value, { ttlSeconds: flags.ttl });
       });
     });
   ctl
@@ -246,8 +321,9 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .argument("<key>", "text; 0x… for hex", keyOf)
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
+    .option("--array", ARRAY_HELP)
     .action((key: Uint8Array, flags: SideFlags) =>
-      write(context, flags, key, (from) => from.delete(key)),
+      write(context, flags, key, (from, named) => from.delete(named)),
     );
   ctl
     .command("scan")
@@ -260,6 +336,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--keys-only", "without values")
     .option("--txn", "transactional keys")
     .option("--no-txn", NO_TXN_HELP)
+    .option("--array", ARRAY_HELP)
     .option("--at <timestamp>", AT_HELP, timestampOf)
     .action((start = EMPTY_BYTES, end = EMPTY_BYTES, flags: ScanFlags) =>
       scan(context, { start, end, prefix: flags.prefix ?? EMPTY_BYTES }, flags),
@@ -269,6 +346,6 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
 /** A table has one line for each pair; JSON carries any text. */
 function pairRow(pair: KvPair, keyOnly: boolean, { options }: CtlContext): Row {
   const show = options.json === true ? wholeText : bytesText;
-  const key = show(pair.key, options.hex);
+  const key = shownKey(pair.key, options.hex, show);
   return keyOnly ? { key } : { key, value: show(pair.value, options.hex) };
 }

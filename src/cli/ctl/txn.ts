@@ -6,6 +6,7 @@ import { kvrpcpb, toBigInt } from "../../pb/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import { ClusterKinds } from "../data/index.js";
 import { bytesOf, countFrom, keyOf, rangeOfKey, timestampOf } from "./arguments.js";
+import { ARRAY_HELP, type ArrayFlags, keyNamed } from "./array_keys.js";
 import { type CtlContext, mustPd, timeOf } from "./context.js";
 import type { Row } from "./output.js";
 
@@ -36,10 +37,13 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
     .command("mvcc")
     .description("all versions of a transactional key, and its lock")
     .argument("<key>", "key as clients know it; 0x… for hex", keyOf)
+    .option("--array", ARRAY_HELP)
     .addHelpText("after", MVCC_HELP)
-    .action((key: Uint8Array) =>
+    .action((given: Uint8Array, flags: ArrayFlags) =>
       context.withTxn(async (admin) => {
-        const rows = mvccRows(await admin.mvcc(key), show);
+        const versionsOf = async (key: Uint8Array) => mvccRows(await admin.mvcc(key), show);
+        const key = await keyNamed(given, flags, async (it) => (await versionsOf(it)).length > 0);
+        const rows = await versionsOf(key);
         if (rows.length > 0) return context.print(rows);
         const kinds = await ClusterKinds.of(await context.rawOptions());
         const isRaw = await kinds.seemsToHaveRaw(rangeOfKey(key));
@@ -63,7 +67,7 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
       context.withTxn(async (admin, now) => {
         const rows = async function* (): AsyncGenerator<Row> {
           for await (const lock of admin.locks(start, end, flags.before ?? now))
-            yield lockRow(lock, now, show);
+            yield lockRow(lock, now, context.showKey);
         };
         await context.printUpTo(flags.limit, rows());
       }),

@@ -224,6 +224,8 @@ export interface ConfigJson extends FromStores<Settings> {
 
 export interface PairJson {
   readonly key: string;
+  /** The key as text, not hex, if it is an array: `["user",10]`. */
+  readonly array?: string;
   /** The first bytes of the value. */
   readonly value: string;
   readonly valueBytes: number;
@@ -236,6 +238,8 @@ export interface KeyspacesJson {
 }
 
 export interface KeysJson {
+  /** The kind of these keys, which the server chooses if the question names none. */
+  readonly kind?: "raw" | "txn";
   readonly pairs: readonly PairJson[];
   /** Pairs that were read to find these. */
   readonly examined?: number;
@@ -257,6 +261,8 @@ export interface VersionJson {
 }
 
 export interface ValueJson {
+  /** As in PairJson. */
+  readonly array?: string;
   /** Of a raw key; missing when there is none. */
   readonly value?: string;
   readonly valueBytes: number;

@@ -45,12 +45,13 @@ for (const [mode, config] of Object.entries(MODES)) {
       succeeded(await ctl("put", "--txn", "t/short", "1"));
       succeeded(await ctl("put", "--txn", "t/long", LONG));
 
-      assert.match((await ctl("get", "t/short")).error, /^not found; .* needs --txn$/);
-      assert.match(JSON.parse((await ctl("--json", "get", "t/short")).out).hint, "--txn");
+      assert.is(succeeded(await ctl("get", "t/short")), "1");
+      assert.is((await ctl("get", "--no-txn", "t/short")).error, "not found");
       assert.is((await ctl("get", "t/none")).error, "not found");
-      assert.is(succeeded(await ctl("scan"), /--txn/), "(none)");
+      assert.is(succeeded(await ctl("scan", "--keys-only")), "key\nt/long\nt/short");
+      assert.is(succeeded(await ctl("scan", "--no-txn")), "(none)");
       assert.is(succeeded(await ctl("scan", "--prefix", "u")), "(none)");
-      succeeded(await ctl("delete", "t/short"), /--txn/);
+      if (mode === "V2") succeeded(await ctl("delete", "t/short"), /--txn/);
       assert.match(succeeded(await ctl("export", "--no-txn", file)), /^0 pairs/);
 
       for (const name of ["csv", "bin", "jsonl"].map((ending) =>
@@ -72,6 +73,8 @@ for (const [mode, config] of Object.entries(MODES)) {
       assert.is(succeeded(await ctl("scan", "--keys-only", "--reverse"), /--txn/), "key\nu/2\nr/1");
 
       assert.match((await ctl("get", "--txn", "r/1")).error, /^not found; .* without --txn$/);
+      assert.match(JSON.parse((await ctl("--json", "get", "--txn", "r/1")).out).hint, "--txn");
+      succeeded(await ctl("delete", "t/short"), /--txn/);
       assert.match((await ctl("mvcc", "r/1")).error, "this is a raw key");
       succeeded(await ctl("scan", "--txn", "--prefix", "r/"), /without --txn/);
       succeeded(await ctl("export", "--txn", "--prefix", "r/", file), /without --txn/);

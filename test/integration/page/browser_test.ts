@@ -167,6 +167,16 @@ test("a filter finds a value, and its JSON is indented and stays text", async (c
   assert.is(await page.locator("main b").count(), 0);
 });
 
+test("a key that is an array is shown as one, and found by its first parts", async (context) => {
+  const client = await connect(context.address, { connectTimeoutMs: 60_000 });
+  await client.put(["user", 10], "Ada").finally(() => client.close());
+  const page = await open(context, "keys");
+  await page.getByLabel("Key begins with").fill('["user"]');
+  await page.getByRole("button", { name: "Show" }).click();
+  await page.locator("main td a", { hasText: '["user",10]' }).click();
+  await page.locator(".panel h2", { hasText: '["user",10]' }).waitFor();
+});
+
 test("the keyboard is enough", async (context) => {
   const page = await open(context, "overview");
   await page.reload();

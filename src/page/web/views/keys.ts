@@ -48,6 +48,15 @@ function answerTo<T>(query: Query, known: Answered<T> | undefined): T | undefine
   return known?.to === JSON.stringify(query) ? known.answer : undefined;
 }
 
+/** Returns the kind of keys that is shown: without a choice of the reader, that of the server. */
+function kindOf(page: Page): string {
+  return page.query.get("kind") ?? found?.answer.kind ?? "raw";
+}
+
+function keyText(hex: string, array: string | undefined, max?: number): Child {
+  return bytes(array === undefined ? hex : typedToHex(array), max);
+}
+
 function expiry(ttlSeconds: number | undefined): Child {
   if (ttlSeconds === undefined) return "–";
   if (ttlSeconds === 0) return h("span", { class: "muted" }, "never");
@@ -68,8 +77,8 @@ function columns(page: Page, pairs: readonly PairJson[]): readonly Column<PairJs
   return [
     {
       title: "Key",
-      cell: ({ key }) =>
-        h("a", { class: "key", href: hrefOf("keys", given(page, { key })) }, bytes(key)),
+      cell: ({ array, key }) =>
+        h("a", { class: "key", href: hrefOf("keys", given(page, { key })) }, keyText(key, array)),
     },
     { title: "Value", cell: (pair) => bytes(pair.value) },
     ...(pairs.some(({ ttlSeconds }) => ttlSeconds !== undefined) ? [expires] : []),
@@ -130,7 +139,7 @@ function layouts(page: Page, { value, versions }: ValueJson): Child {
 
 function content(page: Page, shown: ValueJson): Child {
   const { ttlSeconds, value, valueBytes, versions } = shown;
-  if (page.query.get("kind") === "txn") {
+  if (kindOf(page) === "txn") {
     const keyOf = ({ kind, startTs }: VersionJson): string => kind + startTs;
     return table("Versions", versionColumns(page, versions), versions, keyOf, "No version.");
   }
@@ -154,7 +163,7 @@ function details(page: Page): Child {
   return h(
     "section",
     { class: "panel" },
-    h("h2", {}, bytes(key, 200), " ", h("small", {}, close)),
+    h("h2", {}, keyText(key, shown?.array, 200), " ", h("small", {}, close)),
     shown === undefined
       ? h("p", {}, "Asking the store …")
       : [layouts(page, shown), content(page, shown)],
@@ -193,7 +202,7 @@ function form(page: Page): Child {
   return h(
     "form",
     { class: "controls", onsubmit, role: "search" },
-    input("prefix", "Key begins with", "user/ or 0x…", page.query.get("prefix")),
+    input("prefix", "Key begins with", 'user/, ["user"] or 0x…', page.query.get("prefix")),
     input("contains", "Key or value contains", "text or 0x…", page.query.get("contains")),
     input("start", "From key", "user/7 or 0x…"),
     hasKeyspaces &&
@@ -208,9 +217,7 @@ function list(page: Page, { examined, next, pairs }: KeysJson): Child {
   const isSearch = Boolean(page.query.get("contains"));
   const none = isSearch || page.query.get("prefix") ? "No key fits." : "No key from here on.";
   const hint =
-    page.query.get("kind") === "txn"
-      ? ""
-      : " Keys that transactions wrote are under Transactional.";
+    kindOf(page) === "txn" ? "" : " Keys that transactions wrote are under Transactional.";
   const empty = next === undefined ? none + hint : "No key fits so far; Next searches further.";
   return [
     table("Keys", columns(page, pairs), pairs, ({ key }) => key, empty),
@@ -245,7 +252,7 @@ export const KEYS: View = {
     const kinds = KINDS.map(({ kind, text }) => ({
       text,
       href: hrefOf("keys", given(page, { kind, start: undefined, key: undefined })),
-      isChosen: kind === (page.query.get("kind") ?? "raw"),
+      isChosen: kind === kindOf(page),
     }));
     const pairs = answerTo(listQuery(page), found);
     return [

@@ -1,0 +1,64 @@
+/**
+ * Arguments of `rutile ctl` that name array keys: `'["user",10]'`. A text key can be spelled like that
+ * too. With --array the argument is the array. Without it, it is the text, unless only the array exists.
+ */
+import { InvalidArgumentError } from "commander";
+import { compareBytes, EMPTY_BYTES, utf8, utf8Decode } from "../../base/index.js";
+import {
+  arrayPrefixRange,
+  encodeArrayKey,
+  type KeyPart,
+  parseArrayKey,
+} from "../../codec/index.js";
+import { bytesText } from "./output.js";
+
+export const ARRAY_HELP = `keys are arrays such as '["user",10,7n,true,0x00ff]' (default: if only those exist)`;
+
+export interface ArrayFlags {
+  readonly array?: boolean;
+}
+
+/** The arguments that give a range; empty ones leave no key out. */
+export type Bounds = Readonly<Record<"start" | "end" | "prefix", Uint8Array>>;
+
+export function isSpelledAsArray(given: Uint8Array): boolean {
+  return parseArrayKey(utf8Decode(given)) !== undefined;
+}
+
+function partsOf(given: Uint8Array): KeyPart[] {
+  const parts = given.length === 0 ? [] : parseArrayKey(utf8Decode(given));
+  if (parts !== undefined) return parts;
+  const expected = `expected texts, numbers, bigints, booleans or bytes, such as '["user",10]'`;
+  throw new InvalidArgumentError(`--array: ${bytesText(given)} is no array; ${expected}`);
+}
+
+/** Returns the key that an argument names: `given` itself, or the bytes of its array. */
+export async function keyNamed(
+  given: Uint8Array,
+  { array = false }: ArrayFlags,
+  exists: (key: Uint8Array) => Promise<boolean>,
+): Promise<Uint8Array> {
+  if (!array && !isSpelledAsArray(given)) return given;
+  const key = encodeArrayKey(partsOf(given));
+  return array || (!(await exists(given)) && (await exists(key))) ? key : given;
+}
+
+/** Returns the range that arguments name. Without --array, those that are given must all be arrays. */
+export async function rangeNamed(
+  given: Bounds,
+  { array = false }: ArrayFlags,
+  hasKeys: (range: Bounds) => Promise<boolean>,
+): Promise<Bounds> {
+  const named = [given.start, given.end, given.prefix].filter(({ length }) => length > 0);
+  if (!array && (named.length === 0 || !named.every(isSpelledAsArray))) return given;
+  let [start, end] = [encodeArrayKey(partsOf(given.start)), encodeArrayKey(partsOf(given.end))];
+  if (given.prefix.length > 0) {
+    const within = arrayPrefixRange(partsOf(given.prefix));
+    if (compareBytes(within.start, start) > 0) start = within.start;
+    if (end.length === 0 || compareBytes(within.end, end) < 0) end = within.end;
+  }
+  const range = { start, end, prefix: EMPTY_BYTES };
+  // Only texts that are spelled as arrays speak for the texts: an open range holds all kinds of keys.
+  const ofTexts = { ...given, prefix: given.prefix.length > 0 ? given.prefix : utf8("[") };
+  return array || (!(await hasKeys(ofTexts)) && (await hasKeys(range))) ? range : given;
+}
