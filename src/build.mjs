@@ -19,6 +19,8 @@ const ENTRIES = [
   "client/index.js",
   "engine/rocksdb/worker.js",
   "open/index.js",
+  "open/keyv.js",
+  "open/level.js",
   "storage/threads/thread.js",
   "testing/index.js",
 ];

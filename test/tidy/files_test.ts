@@ -14,6 +14,8 @@ const ENTRY_POINTS = [
   "src/client/index.ts",
   "src/engine/rocksdb/pack.ts",
   "src/open/index.ts",
+  "src/open/keyv.ts",
+  "src/open/level.ts",
   "src/page/web/main.ts",
   "src/testing/index.ts",
 ];

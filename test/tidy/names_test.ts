@@ -11,6 +11,8 @@ const PUBLISHED = new Set([
   "src/client/index.ts",
   "src/client/txn/index.ts",
   "src/open/index.ts",
+  "src/open/keyv.ts",
+  "src/open/level.ts",
   "src/testing/index.ts",
 ]);
 

@@ -1,0 +1,240 @@
+/** `rutile/level`: an abstract-level database on the pairs of open() that have a prefix. */
+import {
+  type AbstractDatabaseOptions,
+  AbstractIterator,
+  AbstractLevel,
+  AbstractSnapshot,
+} from "abstract-level";
+import {
+  concatBytes,
+  invalidValueText,
+  type KeyRange,
+  keyInRange,
+  nextKey,
+  prefixNext,
+  utf8,
+} from "../base/index.js";
+import type { Client, Scan, ScanOptions, Snapshot } from "../client/index.js";
+import { invalidArgument } from "../client/internal.js";
+import { AdapterClient, type Source } from "./source.js";
+import { IN_MEMORY, type OpenOptions } from "./target.js";
+
+export interface RutileLevelOptions<K, V> extends AbstractDatabaseOptions<K, V> {
+  /**
+   * What all keys of this database begin with in Rutile; not empty.
+   * @default "level/"
+   */
+  readonly prefix?: string;
+  /** The options of open(). */
+  readonly client?: OpenOptions;
+}
+
+/** The options that abstract-level passes on, with keys encoded. */
+interface ReadOptions {
+  readonly snapshot?: LevelSnapshot | null;
+}
+
+interface RangeOptions extends ReadOptions {
+  readonly gt?: Uint8Array;
+  readonly gte?: Uint8Array;
+  readonly lt?: Uint8Array;
+  readonly lte?: Uint8Array;
+  readonly reverse: boolean;
+  /** -1: all. */
+  readonly limit: number;
+  readonly values?: boolean;
+}
+
+type Operation =
+  | { readonly type: "put"; readonly key: Uint8Array; readonly value: Uint8Array }
+  | { readonly type: "del"; readonly key: Uint8Array };
+
+/** Keys that one transaction of clear() deletes. */
+const CLEARED_AT_ONCE = 1024;
+
+/** The package's types show neither this constructor nor that the class can be extended. */
+const SnapshotBase = AbstractSnapshot as unknown as new (options: object) => AbstractSnapshot;
+
+class LevelSnapshot extends SnapshotBase {
+  constructor(
+    readonly taking: Promise<Snapshot>,
+    options: object,
+  ) {
+    super(options);
+  }
+
+  _close(): Promise<void> {
+    return closeTaken(this.taking);
+  }
+}
+
+/** A snapshot that could not be taken has failed the reads that needed it, and needs no closing. */
+async function closeTaken(taking: Promise<Snapshot>): Promise<void> {
+  (await taking.catch(() => undefined))?.close();
+}
+
+export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Array | string, K, V> {
+  private readonly source: AdapterClient;
+  private readonly start: Uint8Array;
+  /** abstract-level passes calls on only after _open() has set it. */
+  private client!: Client;
+  /**
+   * Resolves when all reads so far have fixed what they see. A read must not see a write that is called
+   * after it, so writes wait for this.
+   */
+  private earlierReads: Promise<unknown> = Promise.resolve();
+
+  constructor(source: Source, options: RutileLevelOptions<K, V> = {}) {
+    const { client, prefix = "level/", ...others } = options;
+    // Without a prefix, level's empty key would be no key here.
+    if (typeof prefix !== "string" || prefix === "") {
+      throw invalidArgument(invalidValueText("prefix", prefix, "a text that is not empty"));
+    }
+    const supports = { has: true, explicitSnapshots: true, permanence: source !== IN_MEMORY };
+    super({ ...supports, encodings: { view: true } }, others);
+    this.source = new AdapterClient(source, client);
+    this.start = utf8(prefix);
+  }
+
+  protected async _open(): Promise<void> {
+    this.client = await this.source.get();
+  }
+
+  protected _close(): Promise<void> {
+    return this.source.close();
+  }
+
+  protected async _get(
+    key: Uint8Array,
+    { snapshot }: ReadOptions,
+  ): Promise<Uint8Array | undefined> {
+    if (snapshot) return (await snapshot.taking).get(this.keyOf(key));
+    return this.beforeWrites(this.client.get(this.keyOf(key)));
+  }
+
+  protected async _getMany(
+    keys: readonly Uint8Array[],
+    { snapshot }: ReadOptions,
+  ): Promise<(Uint8Array | undefined)[]> {
+    const own = keys.map((key) => this.keyOf(key));
+    if (snapshot) return (await snapshot.taking).batchGet(own);
+    return this.beforeWrites(this.client.batchGet(own));
+  }
+
+  protected async _has(key: Uint8Array, options: ReadOptions): Promise<boolean> {
+    return (await this._get(key, options)) !== undefined;
+  }
+
+  protected async _hasMany(keys: readonly Uint8Array[], options: ReadOptions): Promise<boolean[]> {
+    return (await this._getMany(keys, options)).map((value) => value !== undefined);
+  }
+
+  protected _put(key: Uint8Array, value: Uint8Array): Promise<void> {
+    return this._batch([{ type: "put", key, value }]);
+  }
+
+  protected _del(key: Uint8Array): Promise<void> {
+    return this._batch([{ type: "del", key }]);
+  }
+
+  protected async _batch(operations: readonly Operation[]): Promise<void> {
+    const batch = this.client.batch();
+    for (const operation of operations) {
+      if (operation.type === "put") batch.put(this.keyOf(operation.key), operation.value);
+      else batch.delete(this.keyOf(operation.key));
+    }
+    await this.earlierReads;
+    await batch.write();
+  }
+
+  protected async _clear(options: RangeOptions): Promise<void> {
+    const { range, taking } = this.scanned(options);
+    try {
+      await this.earlierReads;
+      const keys: Uint8Array[] = [];
+      for await (const { key } of (await taking).scan(range, scanOptions(options, true))) {
+        if (keys.push(key) === CLEARED_AT_ONCE) await this.client.batchDelete(keys.splice(0));
+      }
+      await this.client.batchDelete(keys);
+    } finally {
+      if (!options.snapshot) await closeTaken(taking);
+    }
+  }
+
+  protected _snapshot(options: object): AbstractSnapshot {
+    return new LevelSnapshot(this.beforeWrites(this.client.snapshot()), options);
+  }
+
+  protected _iterator(options: RangeOptions): AbstractIterator<this, Uint8Array, Uint8Array> {
+    return new LevelIterator(this, options, this.scanned(options));
+  }
+
+  private scanned(options: RangeOptions): Scanned {
+    const { gt, gte, lt, lte, snapshot } = options;
+    const from = gte ?? (gt && nextKey(gt));
+    const to = lte ? nextKey(lte) : lt;
+    const range = {
+      start: from ? this.keyOf(from) : this.start,
+      end: to ? this.keyOf(to) : prefixNext(this.start),
+    };
+    const taking = snapshot?.taking ?? this.beforeWrites(this.client.snapshot());
+    return { prefix: this.start, range, taking };
+  }
+
+  private keyOf(key: Uint8Array): Uint8Array {
+    return concatBytes(this.start, key);
+  }
+
+  private beforeWrites<T>(read: Promise<T>): Promise<T> {
+    this.earlierReads = Promise.allSettled([this.earlierReads, read]).then(() => undefined);
+    return read;
+  }
+}
+
+/** What an iterator reads; the keys of `range` have the prefix. */
+interface Scanned {
+  readonly prefix: Uint8Array;
+  readonly range: KeyRange;
+  readonly taking: Promise<Snapshot>;
+}
+
+function scanOptions({ limit, reverse }: RangeOptions, keyOnly: boolean): ScanOptions {
+  return { reverse, keyOnly, limit: limit < 0 ? Infinity : limit };
+}
+
+class LevelIterator<D> extends AbstractIterator<D, Uint8Array, Uint8Array> {
+  /** What the last seek has left of the range; undefined: nothing. */
+  private rest: KeyRange | undefined;
+  private pairs: Scan | undefined;
+
+  constructor(
+    db: D,
+    private readonly options: RangeOptions,
+    private readonly scanned: Scanned,
+  ) {
+    super(db, options as never);
+    this.rest = scanned.range;
+  }
+
+  async _next(): Promise<[Uint8Array, Uint8Array] | undefined> {
+    if (this.rest === undefined) return undefined;
+    const how = scanOptions(this.options, this.options.values === false);
+    this.pairs ??= (await this.scanned.taking).scan(this.rest, how);
+    const { done, value: pair } = await this.pairs.next();
+    return done ? undefined : [pair.key.slice(this.scanned.prefix.length), pair.value];
+  }
+
+  _seek(target: Uint8Array): void {
+    const { end, start } = this.scanned.range;
+    const key = concatBytes(this.scanned.prefix, target);
+    const rest = this.options.reverse ? { start, end: nextKey(key) } : { start: key, end };
+    this.rest = keyInRange(key, start, end) ? rest : undefined;
+    void this.pairs?.return();
+    this.pairs = undefined;
+  }
+
+  async _close(): Promise<void> {
+    await this.pairs?.return();
+    if (!this.options.snapshot) await closeTaken(this.scanned.taking);
+  }
+}

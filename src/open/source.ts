@@ -1,0 +1,37 @@
+/** The client behind an adapter: one that it opens and closes itself, or one that the program lends it. */
+import type { Client } from "../client/index.js";
+import { open } from "./open.js";
+import type { OpenOptions, OpenTarget } from "./target.js";
+
+/** What open() takes, or a client that it has returned. An adapter does not close such a client. */
+export type Source = OpenTarget | Client;
+
+function isClient(source: Source): source is Client {
+  return typeof source === "object" && source !== null && "transaction" in source;
+}
+
+export class AdapterClient {
+  private opening: Promise<Client> | undefined;
+
+  constructor(
+    private readonly source: Source,
+    private readonly options: OpenOptions = {},
+  ) {}
+
+  /** Returns the client. After a failure to open it, or after close(), the next call opens it again. */
+  get(): Promise<Client> {
+    const { source } = this;
+    if (isClient(source)) return Promise.resolve(source);
+    this.opening ??= open(source, this.options).catch((error: unknown) => {
+      this.opening = undefined;
+      throw error;
+    });
+    return this.opening;
+  }
+
+  async close(): Promise<void> {
+    const { opening } = this;
+    this.opening = undefined;
+    await (await opening?.catch(() => undefined))?.close();
+  }
+}

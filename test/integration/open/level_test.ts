@@ -1,0 +1,56 @@
+/**
+ * `rutile/level` passes the test suite of abstract-level, and keeps its data in a directory.
+ *
+ * @seconds 15
+ * @full
+ */
+import { createRequire } from "node:module";
+import type { Readable } from "node:stream";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { open } from "../../../src/open/index.js";
+import { RutileLevel } from "../../../src/open/level.js";
+import { eventually } from "../../support/eventually.js";
+import { tmpDir } from "../../support/tmp.js";
+
+interface Harness {
+  createStream(): Readable;
+}
+
+const require = createRequire(import.meta.url);
+const tape: { createHarness(): Harness } = require("tape");
+const suite: (options: object) => void = require("abstract-level/test");
+
+test("the suite of abstract-level passes", async () => {
+  const client = await open(":memory:");
+  const harness = tape.createHarness();
+  let tap = "";
+  harness.createStream().on("data", (part: string) => {
+    tap += part;
+  });
+  let databases = 0;
+  const factory = (options: object) =>
+    new RutileLevel(client, { ...options, prefix: `${databases++}/` });
+  suite({ test: harness, factory });
+  await eventually("the end of the suite", () => /^# pass /m.test(tap));
+  await client.close();
+  assert.equal(tap.match(/^not ok .*(\n {2}.*)*/gm) ?? [], []);
+  assert.ok(Number(/^# pass +(\d+)$/m.exec(tap)?.[1]) > 4000, tap.slice(-200));
+});
+
+test("a directory keeps the pairs, beside those of open()", async () => {
+  const dir = tmpDir("level");
+  const level = new RutileLevel<string, object>(dir, { valueEncoding: "json" });
+  await level.put("a", { n: 1 });
+  await level.close();
+  await level.open();
+  const db = await open(dir);
+  await db.put("other", "1");
+  assert.equal(await db.json.get("level/a"), { n: 1 });
+  assert.equal(await level.iterator().all(), [["a", { n: 1 }]]);
+  await level.clear();
+  assert.is(await db.count(), 1);
+  await Promise.all([level.close(), db.close()]);
+});
+
+test.run();
