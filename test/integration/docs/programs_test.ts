@@ -15,7 +15,7 @@ import { ROOT } from "../../tidy/sources.js";
 
 const test = suite("programs of the manual");
 
-const BEGINS = /^import \{[^}]*\b(connect|Cluster)\b/m;
+const BEGINS = /^import \{[^}]*\b(open|connect|Cluster)\b/m;
 const ENDPOINT = "127.0.0.1:2379";
 
 interface Program {
@@ -58,6 +58,7 @@ async function run(text: string): Promise<{ out: string; err: string; code: numb
   try {
     writeFileSync(join(folder, "example.mjs"), text);
     const child = spawn(process.execPath, [join(folder, "example.mjs")], {
+      cwd: folder,
       stdio: ["ignore", "pipe", "pipe"],
     });
     const chunks = { out: "", err: "" };
@@ -91,7 +92,7 @@ test("there are programs, and each promises something", () => {
 
 for (const { name, text } of programs) {
   test(name, async () => {
-    if (text.includes('"rutile/testing"')) return assertPrints(text);
+    if (/"rutile\/testing"|open\("(\.\/|:memory:)/.test(text)) return assertPrints(text);
     assert.ok(text.includes(ENDPOINT), "the default address of PD");
     const { cluster } = await sharedCluster();
     // A busy machine may need more than the default 3 s.

@@ -55,7 +55,7 @@ async function assertServes(project: string, binding: string): Promise<void> {
   const config = join(project, "rutile.toml");
   writeFileSync(config, `engine.binding = "${binding}"\n`);
   const main = join(project, "node_modules/.bin/rutile");
-  const args = ["start", ...ANY_PORTS, "--config", config, "--data-dir", join(project, "data")];
+  const args = ["start", ...ANY_PORTS, "--config", config, "--data-dir", join(project, "served")];
   const server = new Rutile(args, { main });
   try {
     const { pd } = await server.ready();
@@ -74,7 +74,43 @@ async function assertServes(project: string, binding: string): Promise<void> {
   }
 }
 
+const EMBEDDED = `
+import { open } from "rutile";
+const db = await open("./embedded", { config: { "engine.binding": process.argv[2] } });
+await db.json.put(["user", 10], "Ada");
+console.log(JSON.stringify(await db.json.scan().toArray()));
+await db.close();
+`;
+
+function assertEmbeds(project: string, binding: string): void {
+  writeFileSync(join(project, "embedded.js"), EMBEDDED);
+  const output = run(project, process.execPath, "embedded.js", binding);
+  assert.is(output, '[{"key":["user",10],"value":"Ada"}]\n');
+}
+
+const ADAPTED = `
+import Keyv from "keyv";
+import { KeyvRutile } from "rutile/keyv";
+import { RutileLevel } from "rutile/level";
+const level = new RutileLevel(":memory:");
+await level.put("k", "level");
+const keyv = new Keyv({ store: new KeyvRutile(":memory:") });
+await keyv.set("k", "keyv");
+console.log(await level.get("k"), await keyv.get("k"));
+await Promise.all([level.close(), keyv.disconnect()]);
+`;
+
+/** Installs the optional peers, which nothing before has needed. */
+function assertAdapters(project: string): void {
+  const flags = ["--no-audit", "--no-fund", "--prefer-offline"];
+  run(project, "npm", "install", ...flags, "abstract-level@3", "keyv@5");
+  writeFileSync(join(project, "adapted.js"), ADAPTED);
+  assert.is(run(project, process.execPath, "adapted.js"), "level keyv\n");
+  assertTypes(project, ADAPTED);
+}
+
 const TYPED = `
+import { type Client, type KeyPart, open } from "rutile";
 import { pino } from "pino";
 import { connect, RawClient, type Transaction, TxnClient } from "rutile/client";
 import { Cluster } from "rutile/testing";
@@ -95,14 +131,21 @@ export const sum: number = await all.json.transaction(async (txn) => {
   await txn.put("a", { b: 1 });
   return (await txn.text.get("a"))?.length ?? 0;
 });
+const db: Client = await open("./data", { config: { "gc.life-time": "1h" } });
+export const users: { key: KeyPart[]; value: { name: string } }[] = await db.json
+  .scan<{ name: string }>({ prefix: ["user", 1], reverse: true })
+  .toArray();
+export const keys: string[] = (await db.json.scan({ prefix: "a" }).toArray()).map(({ key }) => key);
+// @ts-expect-error: null is no part of a key.
+await db.get(["user", null]);
 // @ts-expect-error: a value is bytes unless a view says otherwise.
 export const wrong: string | undefined = await all.get("k");
 // @ts-expect-error: an option that there is not, so types are no "any".
 await raw.get("k", { nonsense: 1 });
 `;
 
-function assertTypes(project: string): void {
-  writeFileSync(join(project, "typed.ts"), TYPED);
+function assertTypes(project: string, program = TYPED): void {
+  writeFileSync(join(project, "typed.ts"), program);
   for (const [module, resolution] of [
     ["nodenext", "nodenext"],
     ["esnext", "bundler"],
@@ -147,7 +190,9 @@ if (registry) {
     assert.not.ok(readdirSync(join(project, "node_modules")).includes("rocksdb"));
     await assertServes(project, "rocksdb");
     assertTypes(project);
+    assertEmbeds(project, "rocksdb");
     await takeTour(project);
+    assertAdapters(project);
   });
 
   test("the Dockerfile's commands work for a user without rights, alone and as in the compose file", async () => {

@@ -13,11 +13,13 @@ const COMMAND = "npx rutile ";
 
 /** Does what the page says, in its order; only ports differ. */
 export async function takeTour(project: string): Promise<void> {
-  const [program = "", tested = "", encrypted = ""] = blocksOf(TOUR, "js").map(({ text }) => text);
+  const [program = "", tested = "", served = "", encrypted = ""] = blocksOf(TOUR, "js").map(
+    ({ text }) => text,
+  );
   const lines = blocksOf(TOUR, "sh").flatMap(({ text }) => text.trim().split("\n"));
   const commands = lines.filter((line) => line.startsWith(COMMAND));
   const main = join(project, "node_modules/.bin/rutile");
-  const [start = [], first = [], second = [], cert = [], restart = []] = commands.map((line) =>
+  const [start = [], scan = [], exported = [], cert = [], restart = []] = commands.map((line) =>
     line.slice(COMMAND.length).split(" "),
   );
   assert.is(commands.length, 5, "what the page runs is run here");
@@ -28,8 +30,9 @@ export async function takeTour(project: string): Promise<void> {
     return stdout;
   };
   const serve = async (args: readonly string[], use: (pd: string) => Promise<void>) => {
-    const data = ["--data-dir", join(project, "tour-data")];
-    const server = new Rutile([...args, ...ANY_PORTS, ...data], { main });
+    // The server does not run in the project's folder.
+    const own = args.map((word) => (/^(data|tls\.toml)$/.test(word) ? join(project, word) : word));
+    const server = new Rutile([...own, ...ANY_PORTS], { main });
     try {
       await use((await server.ready()).pd as string);
       assert.equal(await server.stop(), { code: 0, signal: null });
@@ -38,27 +41,28 @@ export async function takeTour(project: string): Promise<void> {
     }
   };
 
+  const visit = (text: string): string => {
+    writeFileSync(join(project, "first.js"), text);
+    return run(process.execPath, ["first.js"]);
+  };
+  const opening = (lines: string, pd: string): string =>
+    program.replace(/^const db = .*\n/m, lines).replace(ENDPOINT, pd + PATIENCE);
+
+  assert.is(visit(program), "Ada\n1\n");
+  writeFileSync(join(project, "first.test.js"), tested);
+  run(process.execPath, ["--test", "first.test.js"]);
+
   await serve(start, async (pd) => {
-    writeFileSync(join(project, "first.js"), program.replace(ENDPOINT, pd + PATIENCE));
-    assert.is(run(process.execPath, ["first.js"]), "Ada\n1\n");
-    writeFileSync(join(project, "first.test.js"), tested);
-    run(process.execPath, ["--test", "first.test.js"]);
+    assert.is(visit(opening(served, pd)), "Ada\n2\n");
     assert.match(await (await fetch(`http://${pd}/`)).text(), "<title>Rutile</title>");
     const ctl = (args: readonly string[]) => run(main, ["ctl", "--pd", pd, ...args.slice(1)]);
-    ctl(first);
-    assert.match(readFileSync(join(project, "sessions.csv"), "utf8"), /^session\/1,Ada,,,\d+$/m);
-    ctl(second);
-    const visits = readFileSync(join(project, "visits.jsonl"), "utf8");
-    assert.is(visits, '{"key":"visits","value":"1","key_kind":"txn"}\n');
+    assert.match(ctl(scan), /^\["user",10\] +\{"name":"Ada"\}$/m);
+    ctl(exported);
+    const pairs = readFileSync(join(project, "pairs.jsonl"), "utf8");
+    assert.match(pairs, '{"key":"visits","value":"2","key_kind":"txn"}\n');
   });
 
   assert.equal(cert.slice(-2), [">", "tls.toml"]);
   writeFileSync(join(project, "tls.toml"), run(main, cert.slice(0, -2)));
-  const file = restart.map((word) => (word === "tls.toml" ? join(project, word) : word));
-  await serve(file, async (pd) => {
-    const plain = /^const client = .*\n/m;
-    const text = program.replace(plain, encrypted).replace(ENDPOINT, pd + PATIENCE);
-    writeFileSync(join(project, "first.js"), text);
-    assert.is(run(process.execPath, ["first.js"]), "Ada\n2\n");
-  });
+  await serve(restart, async (pd) => assert.is(visit(opening(encrypted, pd)), "Ada\n3\n"));
 }
