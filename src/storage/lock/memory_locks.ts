@@ -85,7 +85,8 @@ export class PessimisticLockTables {
   /** Returns the locks of a leader; undefined if there are none. */
   viewOf(leader: LeaderView): MemoryLocks | undefined {
     const table = this.tableOf(leader);
-    if (table === undefined) return undefined;
+    // A table outlives its locks, and each lookup in it makes a string of the key.
+    if (table === undefined || table.entries.size === 0) return undefined;
     return {
       get: (key) => table.entries.get(latin1(key))?.lock,
       range: (start, end) => locksBetween(table, start, end),
@@ -156,7 +157,7 @@ export class PessimisticLockTables {
   /** Returns the locks in memory that a write replaces; undefined if there are none. */
   replacedBy(leader: LeaderView, modifies: readonly Modify[]): ReplacedLocks | undefined {
     const table = this.tableOf(leader);
-    if (table === undefined) return undefined;
+    if (table === undefined || table.entries.size === 0) return undefined;
     const entries: Entry[] = [];
     for (const { cf, key } of modifies) {
       const held = cf === "lock" ? table.entries.get(latin1(key)) : undefined;
