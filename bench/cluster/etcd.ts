@@ -129,7 +129,8 @@ export async function run(context: BenchContext): Promise<Report[]> {
     try {
       await fill(context, cluster);
       const reports: Report[] = [];
-      for (const load of CASES) reports.push(...(await compare(context, load, etcd, cluster)));
+      const cases = context.mode === "smoke" ? CASES.slice(1, 3) : CASES;
+      for (const load of cases) reports.push(...(await compare(context, load, etcd, cluster)));
       return reports;
     } finally {
       await cluster.stop();

@@ -11,7 +11,7 @@ import { TWINS } from "../../test/diff/twins/index.js";
 import { type BenchContext, measureSync, type Report, type SyncCase } from "../harness.js";
 
 const SIZES = [1, 16, 256, 4096];
-const MEMORY_BYTES = 16 << 20;
+const MEMORY_BYTES = 32 << 20;
 
 /** A kernel call whose input lies in linear memory. */
 export interface Placed {

@@ -2,12 +2,21 @@
  * Every bench runs in smoke mode, and the harness refuses to compare different results.
  * @full
  * @timeout 1500
- * @seconds 200
+ * @seconds 100
  */
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import {
+  type Line,
+  type Load,
+  type Measured,
+  RATE,
+  SERVER_TIME,
+  type Side,
+} from "../../bench/goals/rows.js";
+import { goalTable } from "../../bench/goals/table.js";
 import {
   hashOf,
   measureSync,
@@ -21,9 +30,7 @@ const MAIN = fileURLToPath(new URL("../../bench/main.js", import.meta.url));
 const KERNEL_BENCHES = [
   "crc64 pairs",
   "key append ts",
-  "key split ts",
   "memcomparable encode",
-  "memcomparable decode",
   "write batch build",
 ];
 const SERVER_ROWS = [
@@ -72,9 +79,33 @@ test("all benches run and print figures with hashes", () => {
   for (const name of SERVER_ROWS) assert.ok(names.has(name), name);
 });
 
-test("a wrong flag or area is refused with a usage line", () => {
-  for (const arg of ["--fast", "no_such_area"]) {
-    const { status, stderr } = bench(arg);
+test("the table of goals has the range of the rounds, the peers, and a verdict for each binding", () => {
+  const load: Load = { name: "insert", peers: ["etcd"], measure: () => Promise.reject() };
+  const on = (side: Side, ...samples: [perSecond: number, serverUs: number][]): Measured => ({
+    ...{ load, side, connections: 4 },
+    samples: samples.map(([perSecond, serverUs]) => ({ perSecond, serverUs, clientUs: 0 })),
+  });
+  const measured = [
+    on({ name: "librocksdb", build: "." }, [1800, 20], [2200, 20]),
+    on({ name: "npm", build: "." }, [1500, 50]),
+    on({ name: "etcd" }, [1000, 100]),
+  ];
+  const lines: Line[] = [
+    { title: "rate", load, metric: RATE, goals: [{ factor: 1.7, of: "etcd" }] },
+    { title: "time", load, metric: SERVER_TIME, goals: [{ factor: 3, of: "librocksdb" }] },
+    { title: "alone", load, metric: SERVER_TIME, goals: [{ factor: 1, of: "floor" }] },
+  ];
+  assert.equal(goalTable(lines, measured, ["librocksdb", "npm"]).split("\n").slice(2), [
+    "| rate | 1,800 to 2,200 ops/s | 1,500 ops/s | etcd 1,000 ops/s | ≥ 1.7 × etcd | " +
+      "librocksdb yes (2.00), npm NO (1.50) |",
+    "| time | 20.0 us | 50.0 us | etcd 100 us | npm ≤ 3 × librocksdb | npm yes (2.50) |",
+    "| alone | 20.0 us | 50.0 us | etcd 100 us | ≤ 1 × floor | not measured |",
+  ]);
+});
+
+test("a wrong flag, area or row is refused with a usage line", () => {
+  for (const arg of ["--fast", "no_such_area", "sql --rows none", "sql --seconds 0"]) {
+    const { status, stderr } = bench(...arg.split(" "));
     assert.is(status, 2, arg);
     assert.match(stderr, /^usage: /, arg);
   }

@@ -121,7 +121,8 @@ export async function startEtcd(members = 1): Promise<Etcd> {
   const all = addresses.map((_, index) => startMember(index, addresses, directory, core));
   const stop = async (): Promise<void> => {
     const ended = all.map(({ process }) => new Promise((resolve) => process.once("exit", resolve)));
-    for (const { process } of all) process.kill();
+    // Its data is thrown away, and a leader that stops in order waits seconds for a successor.
+    for (const { process } of all) process.kill("SIGKILL");
     await Promise.all(ended);
     rmSync(directory, { recursive: true, force: true });
   };
