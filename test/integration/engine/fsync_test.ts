@@ -41,11 +41,13 @@ function read(file: string): Trace {
   return { acks, uncovered, syncs };
 }
 
-async function trace(sync: "sync" | "nosync"): Promise<Trace> {
+async function trace(sync: "sync" | "nosync", mode: "acks" | "sightings" = "acks"): Promise<Trace> {
   const directory = tmpDir("fsync");
   const file = join(directory, "trace");
   const before = ["strace", "-f", "-o", file, "-e", "trace=fdatasync,fsync,write", "-s", "16"];
-  const args = ["acks", join(directory, "db"), String(COUNT), sync];
+  // A slow sync gives readers the time to see a batch too early.
+  if (mode === "sightings") before.push("-e", "inject=fdatasync:delay_enter=10000");
+  const args = [mode, join(directory, "db"), String(COUNT), sync];
   const run = startEngine(binding, args, { before });
   const { code } = await run.ended;
   assert.is(code, 0, run.errors());
@@ -58,6 +60,11 @@ if (bindingPresent(binding) && requires("strace", () => hasProgram("strace"))) {
     assert.is(acks, COUNT);
     assert.is(uncovered, 0);
     assert.ok(syncs >= COUNT, `${syncs} syncs`);
+  });
+
+  test("no read sees a synced write before its fdatasync has ended", async () => {
+    const { acks, uncovered } = await trace("sync", "sightings");
+    assert.equal({ acks, uncovered }, { acks: COUNT, uncovered: 0 });
   });
 
   test("the same check fails with sync off", async () => {

@@ -6,11 +6,13 @@
  *   writer   continues the sequence of kill_sequence.ts until killed; prints "ack N" when batch N,
  *            which asked for sync, is acknowledged
  *   acks     writes COUNT batches, one after the other, and prints "ack N" for each
+ *   sightings  the same, but prints "ack N" as soon as a read sees the batch
  *   fill     runs the fixed workload, with COUNT extra keys, and closes
  *   dump     prints the hash of all entries, read in all ways, as JSON
  */
 import { createHash } from "node:crypto";
 import { writeSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { toHex, utf8 } from "../../../src/base/index.js";
 import { CF_NAMES, type Engine, type Snapshot } from "../../../src/engine/index.js";
 import { bindingOfEnvironment, openDiskEngine } from "./harness.js";
@@ -51,6 +53,24 @@ async function writeAcks(engine: Engine, count: number, sync: boolean): Promise<
     batch.put("default", utf8(`key${number}`), utf8("value"));
     await engine.write(batch, { sync });
     say(`ack ${number}`);
+  }
+}
+
+async function writeSightings(engine: Engine, count: number, sync: boolean): Promise<void> {
+  const isSeen = (key: Uint8Array): boolean => {
+    const snapshot = engine.snapshot();
+    const value = snapshot.get("default", key) ?? engine.get("default", key);
+    snapshot.close();
+    return value !== undefined;
+  };
+  for (let number = 0; number < count; number++) {
+    const key = utf8(`key${number}`);
+    const batch = engine.newWriteBatch();
+    batch.put("default", key, utf8("value"));
+    const written = engine.write(batch, { sync });
+    while (!isSeen(key)) await sleep(1);
+    say(`ack ${number}`);
+    await written;
   }
 }
 
@@ -122,6 +142,8 @@ async function run(engine: Engine, mode: string, count: number, sync: boolean): 
       return writeSequence(engine);
     case "acks":
       return writeAcks(engine, count, sync);
+    case "sightings":
+      return writeSightings(engine, count, sync);
     case "fill":
       return fill(engine, count);
     case "dump":
