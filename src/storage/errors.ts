@@ -37,3 +37,6 @@ export function undelivered(why: "full" | "closed" | "notFound", regionId: numbe
     ? serverIsBusy("too many messages wait for the region")
     : regionNotFound(regionId);
 }
+
+/** The text by which clients and metrics recognise a request that took too long. */
+export const DEADLINE_EXCEEDED = "deadline is exceeded";

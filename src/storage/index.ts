@@ -5,7 +5,7 @@ export { KeyLoad } from "./flow/key_load.js";
 export type { Importer, Load } from "./import/importer.js";
 export type { DeadlockHooks, OpenDeadlockTransport } from "./lock/deadlock.js";
 export { apiVersionOf, STORAGE_DEFAULTS, type StorageOptions } from "./options.js";
-export { type Query, REQUEST } from "./query/request.js";
+export { type Query, REQUEST } from "./query_request.js";
 export type { Caller } from "./request.js";
 export type { CheckLeaderPort, LeaderInfo } from "./resolved_ts/leaders.js";
 export { inSlices, SLICE_ITEMS } from "./slices.js";

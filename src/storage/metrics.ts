@@ -6,11 +6,10 @@ import {
   type MetricsRegistry,
   totalOf,
 } from "../base/index.js";
+import { DEADLINE_EXCEEDED } from "./errors.js";
 import type { KeyLoad } from "./flow/key_load.js";
 import type { RefusalLog } from "./flow/refusal_log.js";
-import type { StorageError } from "./request.js";
-import { DEADLINE_EXCEEDED } from "./txn/errors.js";
-import type { TxnStorageError } from "./txn/types.js";
+import type { StorageError, TxnStorageError } from "./request.js";
 
 /** TiKV's name of a command, raw or transactional: "raw_get", "prewrite". */
 export type CommandTag = string;

@@ -1,9 +1,9 @@
 /** Options of storage: TiKV's [storage], [raftstore] and [readpool] keys that raw commands need. */
 import { GIB, LIMITS, MIB } from "../base/index.js";
 import { API_VERSION, type ApiVersion } from "../codec/index.js";
-import { FEED_DEFAULTS, type FeedOptions } from "./feed/options.js";
 import type { FlowControlOptions } from "./flow/controller.js";
-import { TXN_DEFAULTS, type TxnOptions } from "./txn/options.js";
+import { FEED_DEFAULTS, type FeedOptions } from "./options/feed.js";
+import { TXN_DEFAULTS, type TxnOptions } from "./options/txn.js";
 
 export interface StorageOptions {
   /** storage.api-version with storage.enable-ttl; see `apiVersionOf`. */

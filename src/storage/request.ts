@@ -1,6 +1,8 @@
 /** What every request to storage has: its context, and how it is answered. */
+
 import type { Result } from "../base/index.js";
 import type { RegionError } from "../region/index.js";
+import type { TxnError } from "../txn/index.js";
 
 /** The call or stream that a request came by. */
 export interface Caller {
@@ -33,6 +35,11 @@ export interface RequestContext {
 export type StorageError =
   | { readonly type: "region"; readonly error: RegionError }
   | { readonly type: "key"; readonly message: string };
+
+/** A region error (routing) or the error of the command. */
+export type TxnStorageError =
+  | { readonly type: "region"; readonly error: RegionError }
+  | { readonly type: "txn"; readonly error: TxnError };
 
 export type Reply<T> = Result<T, StorageError>;
 /** A promise only when the log must confirm the read. */

@@ -54,7 +54,7 @@ import { spareThreads } from "./threads/pool.js";
 import { LatchQueue } from "./txn/latches.js";
 import { TxnSnapshot } from "./txn/snapshot.js";
 import { txnStatus } from "./txn/status.js";
-import { RaftTxnStorage } from "./txn/storage.js";
+import { RaftTxnStorage } from "./txn_storage.js";
 import type {
   ApiVersion,
   BatchPath,

@@ -4,66 +4,27 @@
  * confirm, and writes answer with a promise. Every method checks the context in TiKV's order before
  * it touches data (raftstore/region/request_check.ts).
  */
+
 import type { ApiVersion } from "../codec/index.js";
 import type { ArenaGet, ArenaGetResult } from "../engine/index.js";
-import type { ReadDelegate, RequestHeader } from "../raftstore/index.js";
-import type { Region } from "../region/index.js";
-import type { LockInfo } from "../txn/index.js";
 import type { ConsistencyCheck } from "./debug/consistency.js";
 import type { StoreDebug } from "./debug/store.js";
 import type { ChangeFeed } from "./feed/endpoint.js";
 import type { ManualCompaction } from "./gc/space/manual.js";
 import type { Importer } from "./import/importer.js";
-import type { ReadCheck } from "./region/read_check.js";
+import type { ChecksumResult, KvPair, RawPair, RawScanOptions } from "./raw/types.js";
+import type { RegionAdmin } from "./region/admin.js";
+import type { RegionView } from "./region/views.js";
 import type { ReadReply, Reply, RequestContext } from "./request.js";
 import type { LeaderInfo } from "./resolved_ts/leaders.js";
 import type { TxnStorage } from "./txn/types.js";
 
 export { API_VERSION, type ApiVersion } from "../codec/index.js";
+export type * from "./raw/types.js";
+export type { ReadIndexResult, RegionAdmin } from "./region/admin.js";
 export type { ReadCheck } from "./region/read_check.js";
+export type { RegionView } from "./region/views.js";
 export type * from "./request.js";
-
-export interface KvPair {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  /** From a scan `withTtl`: the seconds that are left; 0 = lives for ever. */
-  readonly ttlSeconds?: number;
-}
-
-/** `ttl` in seconds; 0 = lives for ever. */
-export interface RawPair extends KvPair {
-  readonly ttl: bigint;
-}
-
-/** `[startKey, endKey)`; with `reverse`, startKey is the exclusive upper and endKey the lower bound. */
-export interface RawScanOptions {
-  readonly startKey: Uint8Array;
-  readonly endKey: Uint8Array;
-  /** u32; 0 returns nothing. */
-  readonly limit: number;
-  readonly keyOnly: boolean;
-  readonly reverse: boolean;
-  /** Whether each pair gets `ttlSeconds`; not with `keyOnly`. */
-  readonly withTtl?: boolean;
-}
-
-export interface ChecksumResult {
-  readonly checksum: bigint;
-  readonly totalKvs: bigint;
-  readonly totalBytes: bigint;
-}
-
-/**
- * The region state against which the batch path compares contexts without per-item calls.
- */
-export interface RegionView {
-  readonly term: number;
-  readonly region: Region;
-  /** The peer that leads it here. */
-  readonly peer: ReadDelegate;
-  /** What a context must name; also the header with which commands of the region are proposed. */
-  readonly header: RequestHeader;
-}
 
 /** Raw commands; `cf` is the wire text, "" = default; another name is a key error. */
 export interface RawStorage {
@@ -154,32 +115,6 @@ export interface BatchPath {
     count: number,
     build: (firstTs: bigint) => Uint8Array,
   ): Promise<Reply<void>> | undefined;
-}
-
-/**
- * The leader's answer to a replica read: the index up to which to apply, or the lock that blocks
- * it.
- */
-export type ReadIndexResult = { readonly readIndex: bigint } | { readonly locked: LockInfo };
-
-/** Commands on regions. */
-export interface RegionAdmin {
-  /**
-   * Splits a region at user keys, raw ones or those of transactions. Resolves with the resulting
-   * regions in key order. Err as the peer answers: not the leader, epoch does not match, keys
-   * outside the region.
-   */
-  split(
-    ctx: RequestContext,
-    userKeys: readonly Uint8Array[],
-    isRaw: boolean,
-  ): Promise<Reply<readonly Region[]>>;
-  /**
-   * Resolves with a log index that covers every acknowledged write; any replica may be asked. With
-   * a check, the leader raises max_ts to its `ts`; if a memory lock of the leader blocks such a
-   * read, that lock is the answer instead.
-   */
-  readIndex(ctx: RequestContext, check?: ReadCheck): Promise<Reply<ReadIndexResult>>;
 }
 
 export interface Storage {

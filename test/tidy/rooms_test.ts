@@ -42,7 +42,29 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["setup"],
     [TOP],
   ],
+  storage: [
+    [
+      "request.ts",
+      "query_request.ts",
+      "errors.ts",
+      "slices.ts",
+      "slow_commands.ts",
+      "scan_details.ts",
+    ],
+    ["flow", "lock", "options", "debug", "resolved_ts"],
+    ["options.ts", "metrics.ts"],
+    ["region"],
+    ["txn"],
+    ["threads", "query", "import"],
+    ["read_pool.ts"],
+    ["raw", "read"],
+    ["gc", "feed"],
+    [TOP],
+  ],
 };
+
+/** The programs of threads. A pool starts them without importing them, so they may import any room. */
+const PROGRAMS = new Set(["src/storage/threads/thread.ts"]);
 
 interface Place {
   readonly folder: string;
@@ -59,7 +81,7 @@ function placeOf(path: string): Place {
 }
 
 function problemOf({ from, specifier, target }: Import): string | undefined {
-  if (target === undefined) return undefined;
+  if (target === undefined || PROGRAMS.has(from)) return undefined;
   const [upper, lower] = [placeOf(from), placeOf(target)];
   if (upper.folder !== lower.folder || upper.room === lower.room) return undefined;
   const areFiles = upper.room.endsWith(".ts") && lower.room.endsWith(".ts");

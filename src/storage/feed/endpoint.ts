@@ -29,11 +29,11 @@ import {
   regionNotFound,
   serverIsBusy,
 } from "../../region/index.js";
+import type { FeedOptions } from "../options/feed.js";
 import type { KvEngine, RegionSnapshot } from "../region/kv_engine.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import { FeedAdvance, type FeedAdvanceDeps } from "./advance.js";
 import { FeedMetrics } from "./metrics.js";
-import type { FeedOptions } from "./options.js";
 import { FeedScans } from "./scans.js";
 import type { Feed, FeedGroup, WatchedRegion } from "./state.js";
 import { type FeedSink, FeedStream, type StreamOwner } from "./stream.js";

@@ -20,11 +20,11 @@ import {
   type ScanStep,
 } from "../../cdc/index.js";
 import { serverIsBusy } from "../../region/index.js";
+import type { FeedOptions } from "../options/feed.js";
 import type { CausalTs } from "../raw/causal_ts.js";
 import type { KvEngine, RegionSnapshot } from "../region/kv_engine.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import type { FeedMetrics } from "./metrics.js";
-import type { FeedOptions } from "./options.js";
 import type { Feed, WatchedRegion } from "./state.js";
 
 /** A scan waits while its stream has this many bytes queued, or its share of the quota. */

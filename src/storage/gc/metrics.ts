@@ -8,7 +8,7 @@ import {
   registerTotal,
 } from "../../base/index.js";
 import { type GcSlice, Statistics } from "../../mvcc/index.js";
-import { scanDetails } from "../read/scan_details.js";
+import { scanDetails } from "../scan_details.js";
 
 /** TiKV's buckets of versions of a key. */
 const VERSION_COUNTS = exponentialBuckets(1, 2, 30);

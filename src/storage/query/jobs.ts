@@ -17,8 +17,8 @@ import {
   type RunOptions,
 } from "../../copr/index.js";
 import { decodePlan, tipb } from "../../pb/tipb/index.js";
+import { type Query, REQUEST } from "../query_request.js";
 import type { OpenRangeJob, RangeJob, RangesRead, SavedJob } from "../txn/types.js";
-import { type Query, REQUEST } from "./request.js";
 
 /** What a job answers: the response's data, and what was read if the client has to go on. */
 export interface JobResult {

@@ -11,7 +11,7 @@ import { regionFailure } from "../errors.js";
 import type { SlicedRead } from "../read_pool.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
 import type { Reply } from "../request.js";
-import type { KvPair } from "../types.js";
+import type { KvPair } from "./types.js";
 
 /** Keys and values that were found, and how many bytes they are. */
 export class FoundPairs {

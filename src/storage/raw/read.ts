@@ -27,7 +27,6 @@ import { type ReadPool, type SlicedRead, type ThreadRead, TURN_KEYS_MAX } from "
 import { keysFailure, scanStartFailure } from "../region/key_check.js";
 import { EMPTY_RANGE, type LentRegion, type RegionSnapshot } from "../region/kv_engine.js";
 import type { ReadReply, Reply, RequestContext } from "../request.js";
-import type { ChecksumResult, KvPair, RawScanOptions } from "../types.js";
 import { FoundPairs, RawBatchGetRead, storedOn } from "./batch_get.js";
 import {
   nowSeconds,
@@ -36,6 +35,7 @@ import {
   rangeVersionFailure,
   versionFailure,
 } from "./context.js";
+import type { ChecksumResult, KvPair, RawScanOptions } from "./types.js";
 
 /** A checked point read: where to read and which encoded keys. */
 interface PointRead {

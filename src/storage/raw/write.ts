@@ -25,7 +25,6 @@ import { readAsLeader } from "../region/leader_read.js";
 import type { ReadReply, Reply, RequestContext } from "../request.js";
 import { SLICE_ITEMS } from "../slices.js";
 import type { LatchQueue } from "../txn/latches.js";
-import type { RawPair } from "../types.js";
 import type { CausalTs } from "./causal_ts.js";
 import {
   nowSeconds,
@@ -35,6 +34,7 @@ import {
   versionFailure,
 } from "./context.js";
 import { writeRangeDelete } from "./delete_range.js";
+import type { RawPair } from "./types.js";
 
 /** One change of an encoded key; `value` undefined = delete. */
 interface Change {

@@ -2,6 +2,7 @@
  * What the ranges of a request hold at its timestamp, in slices: the source that the coprocessor's scans
  * read from. Ranges of one key are read as points, many at once.
  */
+
 import { assert, type KeyRange, nextKey, startsWith } from "../../base/index.js";
 import { keyFromRaw, keyspaceBytesOf, keyToRaw } from "../../codec/index.js";
 import type { PairSource, PairSourceOptions } from "../../copr/index.js";
@@ -26,6 +27,7 @@ import {
   type VersionRow,
   type VersionScan,
 } from "../../mvcc/index.js";
+import type { RangesPosition } from "../threads/task.js";
 import type { RangesRead } from "../txn/types.js";
 
 /** Entries of the engine that one step of a scan reads, about. */
@@ -56,18 +58,6 @@ function isPoint({ start, end }: KeyRange, { hasIntHandles }: PairSourceOptions)
     carry = next >> 8;
   }
   return true;
-}
-
-/** How far the ranges were read, as plain data. Another reader of the same snapshot can go on from there. */
-export interface RangesPosition {
-  readonly place: number;
-  /** What is left of the range at that place; undefined: all of it. */
-  readonly remaining: ScanRange | undefined;
-  readonly counts: readonly number[];
-  readonly isNewest: boolean;
-  readonly firstKey: Uint8Array | undefined;
-  readonly lastKey: Uint8Array | undefined;
-  readonly readBytes: number;
 }
 
 export class RangePairs implements PairSource, RangesRead {

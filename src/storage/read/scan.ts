@@ -22,13 +22,13 @@ import {
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { LockInfo, MvccInfo } from "../../txn/index.js";
 import type { Failure } from "../errors.js";
-import type { MemoryLockKeeper } from "../lock/keeper.js";
 import type { ReadPool, SlicedRead, ThreadRead } from "../read_pool.js";
 import { keysFailure, rangesFailure, scanStartFailure } from "../region/key_check.js";
 import { EMPTY_RANGE, type LentRegion, type RegionSnapshot } from "../region/kv_engine.js";
 import type { ReadReply, Reply } from "../request.js";
 import { newExecDetails } from "../txn/details.js";
 import { deadlineFailure, failed, type TxnFailure } from "../txn/errors.js";
+import type { MemoryLockKeeper } from "../txn/lock_keeper.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import type {
   ExecDetails,

@@ -3,6 +3,7 @@
  * it reads. Not here: PD's operators, which go to the peers directly.
  * Source: tikv src/server/service/kv.rs split_region, read_index.
  */
+
 import { compareBytes, equalBytes, ok } from "../../base/index.js";
 import { keyFromRaw } from "../../codec/index.js";
 import {
@@ -14,9 +15,10 @@ import {
 } from "../../raftstore/index.js";
 import type { RawFormat } from "../../raw/index.js";
 import type { Region } from "../../region/index.js";
+import type { LockInfo } from "../../txn/index.js";
 import { type Failure, regionFailure, undelivered } from "../errors.js";
 import type { Reply, RequestContext } from "../request.js";
-import type { ReadCheck, ReadIndexResult, RegionAdmin } from "../types.js";
+import type { ReadCheck } from "./read_check.js";
 import { decodeVerdict, encodeChecks } from "./read_check.js";
 
 /** Returns region keys, ascending, each once. */
@@ -97,4 +99,30 @@ async function readIndex(
       return locked === undefined ? { readIndex: BigInt(confirmed.readIndex) } : { locked };
     },
   );
+}
+
+/**
+ * The leader's answer to a replica read: the index up to which to apply, or the lock that blocks
+ * it.
+ */
+export type ReadIndexResult = { readonly readIndex: bigint } | { readonly locked: LockInfo };
+
+/** Commands on regions. */
+export interface RegionAdmin {
+  /**
+   * Splits a region at user keys, raw ones or those of transactions. Resolves with the resulting
+   * regions in key order. Err as the peer answers: not the leader, epoch does not match, keys
+   * outside the region.
+   */
+  split(
+    ctx: RequestContext,
+    userKeys: readonly Uint8Array[],
+    isRaw: boolean,
+  ): Promise<Reply<readonly Region[]>>;
+  /**
+   * Resolves with a log index that covers every acknowledged write; any replica may be asked. With
+   * a check, the leader raises max_ts to its `ts`; if a memory lock of the leader blocks such a
+   * read, that lock is the answer instead.
+   */
+  readIndex(ctx: RequestContext, check?: ReadCheck): Promise<Reply<ReadIndexResult>>;
 }

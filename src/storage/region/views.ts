@@ -2,8 +2,8 @@
  * The regions that this store leads, for the batch path: comparing contexts with them needs no
  * BigInt. Hot path.
  */
-import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
-import type { RegionView } from "../types.js";
+import type { ReadDelegate, RegionRouter, RequestHeader } from "../../raftstore/index.js";
+import type { Region } from "../../region/index.js";
 
 interface Viewed {
   /** The state of the router for which `view` was looked up. */
@@ -58,4 +58,16 @@ export class RegionViews {
     };
     return { term, region, peer, header };
   }
+}
+
+/**
+ * The region state against which the batch path compares contexts without per-item calls.
+ */
+export interface RegionView {
+  readonly term: number;
+  readonly region: Region;
+  /** The peer that leads it here. */
+  readonly peer: ReadDelegate;
+  /** What a context must name; also the header with which commands of the region are proposed. */
+  readonly header: RequestHeader;
 }

@@ -1,17 +1,23 @@
 /** What the read pool asks of a thread, and what it gets. */
+
 import type { KeyRange } from "../../base/index.js";
+import type { ApiVersion } from "../../codec/index.js";
 import type { CfName } from "../../engine/index.js";
-import type { ReadError, ReadPoint, ScannerOptions, Statistics } from "../../mvcc/index.js";
+import type {
+  ReadError,
+  ReadPoint,
+  ScannerOptions,
+  ScanRange,
+  Statistics,
+} from "../../mvcc/index.js";
 import type {
   RawChecksumPosition,
   RawRangesPosition,
   RawScanLimits,
   RawSums,
 } from "../../raw/index.js";
-import type { RangesPosition } from "../read/ranges.js";
 import type { LentRegion } from "../region/kv_engine.js";
 import type { SavedJob } from "../txn/types.js";
-import type { ApiVersion } from "../types.js";
 import type { PackedPairs } from "./packed_pairs.js";
 
 /** The first message of a thread. */
@@ -75,4 +81,16 @@ export interface ReadAnswer {
   readonly bytes: number;
   /** Absent: the thread gave up. */
   readonly found?: Findings & { readonly pairs: PackedPairs };
+}
+
+/** How far the ranges were read, as plain data. Another reader of the same snapshot can go on from there. */
+export interface RangesPosition {
+  readonly place: number;
+  /** What is left of the range at that place; undefined: all of it. */
+  readonly remaining: ScanRange | undefined;
+  readonly counts: readonly number[];
+  readonly isNewest: boolean;
+  readonly firstKey: Uint8Array | undefined;
+  readonly lastKey: Uint8Array | undefined;
+  readonly readBytes: number;
 }

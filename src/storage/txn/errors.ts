@@ -1,4 +1,5 @@
 /** Failures of transactional requests, made of region errors and of the errors of commands. */
+
 import {
   maxTimestampNotSynced,
   type RegionError,
@@ -7,7 +8,8 @@ import {
 } from "../../region/index.js";
 import type { TxnError } from "../../txn/index.js";
 import type { Failure } from "../errors.js";
-import type { TxnStorageError } from "./types.js";
+import { DEADLINE_EXCEEDED } from "../errors.js";
+import type { TxnStorageError } from "../request.js";
 
 export type TxnFailure = { readonly ok: false; readonly error: TxnStorageError };
 
@@ -39,8 +41,6 @@ export function invalidRequest(message: string): TxnFailure {
 export function fromFailure({ error }: Failure): TxnFailure {
   return error.type === "region" ? { ok: false, error } : invalidRequest(error.message);
 }
-
-export const DEADLINE_EXCEEDED = "deadline is exceeded";
 
 /** The request took longer than its client waits. Clients recognise it by either text. */
 export function deadlineFailure(): TxnFailure {

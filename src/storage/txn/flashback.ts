@@ -9,9 +9,10 @@ import type { AdminCommand, AdminResult, RegionRouter } from "../../raftstore/in
 import { flashbackNotPrepared } from "../../region/index.js";
 import type { FlashbackRange, FlashbackRequest } from "../../txn/index.js";
 import { ask } from "../region/admin.js";
+import type { TxnStorageError } from "../request.js";
 import { acquireCapability } from "./capabilities.js";
 import { failed, fromFailure, invalidRequest, txnRegionFailure } from "./errors.js";
-import type { ExecDetails, TxnContext, TxnReply, TxnStorage, TxnStorageError } from "./types.js";
+import type { ExecDetails, TxnContext, TxnReply, TxnStorage } from "./types.js";
 
 type Done = Result<undefined, TxnStorageError>;
 

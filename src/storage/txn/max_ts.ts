@@ -9,8 +9,8 @@ import { composeTs, TS_MAX, tsPhysical } from "../../codec/index.js";
 import type { PdPort, ReadDelegate } from "../../raftstore/index.js";
 import type { ConcurrencyManager } from "../../txn/index.js";
 import { type Failure, regionFailure } from "../errors.js";
+import type { TxnOptions } from "../options/txn.js";
 import { invalidMaxTsFailure, type TxnFailure } from "./errors.js";
-import type { TxnOptions } from "./options.js";
 
 export interface MaxTsDeps {
   readonly concurrencyManager: ConcurrencyManager;

@@ -16,8 +16,8 @@ import {
 import { Statistics } from "../../mvcc/index.js";
 import type { TxnError } from "../../txn/index.js";
 import { KEY_COUNTS } from "../metrics.js";
-import { scanDetails } from "../read/scan_details.js";
 import type { Reply } from "../request.js";
+import { scanDetails } from "../scan_details.js";
 import type { TxnReply } from "./types.js";
 
 /** Labels of tikv_scheduler_stage_total. */

@@ -10,7 +10,7 @@
  *
  * Not here: admission (admission.ts), the rules (txn/commands), how changes become one write
  * (write_data.ts), reads for a whole group (prefetch.ts), reads without a write
- * (storage/read/points.ts), waiting for locks (storage/lock/waits.ts).
+ * (storage/read/points.ts), waiting for locks (storage/txn/lock_waits.ts).
  * Hot path. Source: tikv src/storage/txn/scheduler.rs.
  *
  * Invariants:

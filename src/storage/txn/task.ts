@@ -14,8 +14,8 @@ import type {
   WriteOutcome,
 } from "../../txn/index.js";
 import type { WriteQuota } from "../flow/write_quota.js";
-import type { MemoryLockKeeper } from "../lock/keeper.js";
 import type { TxnDeps } from "./deps.js";
+import type { MemoryLockKeeper } from "./lock_keeper.js";
 import type { MaxTs } from "./max_ts.js";
 import type { GroupedCommand, TxnContext, TxnReply } from "./types.js";
 

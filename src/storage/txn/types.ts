@@ -3,6 +3,7 @@
  * txn/requests.ts. Every method checks API version and context in TiKV's order before it touches
  * data. Reads raise max_ts, then check memory locks, then take their snapshot.
  */
+
 import type { KeyRange, Result } from "../../base/index.js";
 import type { OpenPairs, ReadLocalRows, SavedRun } from "../../copr/index.js";
 import type {
@@ -12,7 +13,6 @@ import type {
   RowsEncoder,
   Statistics,
 } from "../../mvcc/index.js";
-import type { RegionError } from "../../region/index.js";
 import type {
   DeadlockFound,
   DeadlockRequest,
@@ -25,8 +25,8 @@ import type {
   TxnError,
   WaitForEntry,
 } from "../../txn/index.js";
-import type { Query } from "../query/request.js";
-import type { Reply, RequestContext } from "../request.js";
+import type { Query } from "../query_request.js";
+import type { Reply, RequestContext, TxnStorageError } from "../request.js";
 
 export type { IsolationLevel };
 
@@ -42,10 +42,6 @@ export interface TxnContext extends RequestContext {
   readonly maxExecutionMs: number;
 }
 
-/** A region error (routing) or the error of the command. */
-export type TxnStorageError =
-  | { readonly type: "region"; readonly error: RegionError }
-  | { readonly type: "txn"; readonly error: TxnError };
 export type TxnReply<T> = Result<T, TxnStorageError>;
 
 /** What a command cost. storage fills it in, server answers it as ExecDetailsV2. Times in ms. */

@@ -6,10 +6,10 @@ import { MIB, ok } from "../../base/index.js";
 import type { WriteBatch } from "../../engine/index.js";
 import type { ResponsePolicy, TxnCommandKind } from "../../txn/index.js";
 import type { ReplacedLocks } from "../lock/memory_locks.js";
+import type { TxnOptions } from "../options/txn.js";
 import type { WriteKind } from "../region/kv_engine.js";
 import { addModifies, modifiesBytes } from "../region/modifies.js";
 import type { LeaderSnapshot } from "./deps.js";
-import type { TxnOptions } from "./options.js";
 import { answerOnce, type Decided, type SchedulerDeps } from "./task.js";
 
 /**

@@ -1,7 +1,7 @@
 /**
  * Lock waits of one store: queues, deadlines, edges for the deadlock detector. Pure: time is an
  * argument (monotonic ms), and the driver calls `tick` at `nextDeadlineMs`. Driven by
- * storage/lock/waits.ts.
+ * storage/txn/lock_waits.ts.
  * Source: tikv src/server/lock_manager/{mod,waiter_manager}.rs.
  *
  * A wait ends once, by the first of: the lock's release, its deadline, a deadlock, `cancel`. Its

@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import { composeTs } from "../../../../src/codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../../src/pb/index.js";
-import { TXN_DEFAULTS } from "../../../../src/storage/txn/options.js";
+import { TXN_DEFAULTS } from "../../../../src/storage/options/txn.js";
 import { encoded, type FeedRig, mutationsOf, withRig } from "../../../support/feed/rig.js";
 import { unary } from "../../../support/store/tikv_server.js";
 

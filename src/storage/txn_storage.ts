@@ -11,22 +11,17 @@ import {
   type Result,
   type Timers,
   toHex,
-} from "../../base/index.js";
-import { dataEndKey, dataKey } from "../../codec/index.js";
-import type { Kernels } from "../../kernel/index.js";
+} from "../base/index.js";
+import { dataEndKey, dataKey } from "../codec/index.js";
+import type { Kernels } from "../kernel/index.js";
 import {
   openKernelScan,
   openVersionScan,
   type PointList,
   type PointSink,
   type RowsEncoder,
-} from "../../mvcc/index.js";
-import {
-  DATA_CFS,
-  type PdPort,
-  type ReadDelegate,
-  type RegionRouter,
-} from "../../raftstore/index.js";
+} from "../mvcc/index.js";
+import { DATA_CFS, type PdPort, type ReadDelegate, type RegionRouter } from "../raftstore/index.js";
 import {
   ConcurrencyManager,
   commandOf,
@@ -40,33 +35,33 @@ import {
   type ResultOf,
   type TxnCommand,
   type TxnCommandKind,
-} from "../../txn/index.js";
-import { keyFailure } from "../errors.js";
-import type { WriteQuota } from "../flow/write_quota.js";
-import { DeadlockDriver, type OpenDeadlockTransport } from "../lock/deadlock.js";
-import { MemoryLockKeeper } from "../lock/keeper.js";
-import { LockManagerMetrics } from "../lock/metrics.js";
-import { LockWaitDriver } from "../lock/waits.js";
-import type { StorageMetrics } from "../metrics.js";
-import type { StorageOptions } from "../options.js";
-import { TxnPoints } from "../read/many_points.js";
-import { TxnReads } from "../read/points.js";
-import { ReadPreparer, type SafeTsSource } from "../read/prepare.js";
-import { TxnScans } from "../read/scan.js";
-import type { ReadPool } from "../read_pool.js";
-import { rangeFailure } from "../region/key_check.js";
-import type { KvEngine } from "../region/kv_engine.js";
-import { judgeChecks } from "../region/read_check.js";
-import type { Reply } from "../request.js";
-import type { SlowCommands } from "../slow_commands.js";
-import { acquireCapability, capabilityFor } from "./capabilities.js";
-import { checkTxnRange, textOfInvalid } from "./check.js";
-import type { TxnDeps } from "./deps.js";
-import { Flashbacks } from "./flashback.js";
-import { MaxTs } from "./max_ts.js";
-import { bindTxnMetrics, type TxnGauges, TxnMetrics } from "./metrics.js";
-import { TxnScheduler } from "./scheduler.js";
-import { COMMANDS_SHOWN, type TxnStatusSources } from "./status.js";
+} from "../txn/index.js";
+import { keyFailure } from "./errors.js";
+import type { WriteQuota } from "./flow/write_quota.js";
+import { DeadlockDriver, type OpenDeadlockTransport } from "./lock/deadlock.js";
+import { LockManagerMetrics } from "./lock/metrics.js";
+import type { StorageMetrics } from "./metrics.js";
+import type { StorageOptions } from "./options.js";
+import { TxnPoints } from "./read/many_points.js";
+import { TxnReads } from "./read/points.js";
+import { ReadPreparer, type SafeTsSource } from "./read/prepare.js";
+import { TxnScans } from "./read/scan.js";
+import type { ReadPool } from "./read_pool.js";
+import { rangeFailure } from "./region/key_check.js";
+import type { KvEngine } from "./region/kv_engine.js";
+import { judgeChecks } from "./region/read_check.js";
+import type { Reply } from "./request.js";
+import type { SlowCommands } from "./slow_commands.js";
+import { acquireCapability, capabilityFor } from "./txn/capabilities.js";
+import { checkTxnRange, textOfInvalid } from "./txn/check.js";
+import type { TxnDeps } from "./txn/deps.js";
+import { Flashbacks } from "./txn/flashback.js";
+import { MemoryLockKeeper } from "./txn/lock_keeper.js";
+import { LockWaitDriver } from "./txn/lock_waits.js";
+import { MaxTs } from "./txn/max_ts.js";
+import { bindTxnMetrics, type TxnGauges, TxnMetrics } from "./txn/metrics.js";
+import { TxnScheduler } from "./txn/scheduler.js";
+import { COMMANDS_SHOWN, type TxnStatusSources } from "./txn/status.js";
 import type {
   ExecDetails,
   GetResult,
@@ -80,7 +75,7 @@ import type {
   TxnScanRequest,
   TxnStatusReport,
   TxnStorage,
-} from "./types.js";
+} from "./txn/types.js";
 
 export interface TxnStorageDeps {
   readonly kv: KvEngine;

@@ -7,11 +7,15 @@ import { encodeLock } from "../../codec/index.js";
 import type { MemoryLocks, Modify } from "../../mvcc/index.js";
 import type { ReadDelegate, RegionRouter, WriteCommand } from "../../raftstore/index.js";
 import type { TxnCommandKind } from "../../txn/index.js";
+import {
+  type LeaderView,
+  PessimisticLockTables,
+  type ReplacedLocks,
+} from "../lock/memory_locks.js";
+import type { TxnOptions } from "../options/txn.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import { addModifies } from "../region/modifies.js";
-import type { LeaderSnapshot } from "../txn/deps.js";
-import type { TxnOptions } from "../txn/options.js";
-import { type LeaderView, PessimisticLockTables, type ReplacedLocks } from "./memory_locks.js";
+import type { LeaderSnapshot } from "./deps.js";
 
 export interface MemoryLockDeps {
   readonly router: RegionRouter;

@@ -13,10 +13,10 @@ import {
   type ReleasedLock,
   type TxnError,
 } from "../../txn/index.js";
-import { txnFailure } from "../txn/errors.js";
-import type { BlockedRequest, LockWaits } from "../txn/task.js";
-import type { LockWait } from "../txn/types.js";
-import type { LockManagerMetrics } from "./metrics.js";
+import type { LockManagerMetrics } from "../lock/metrics.js";
+import { txnFailure } from "./errors.js";
+import type { BlockedRequest, LockWaits } from "./task.js";
+import type { LockWait } from "./types.js";
 
 export interface LockWaitDeps {
   readonly manager: LockManager;

@@ -1,5 +1,5 @@
 /** What reads cost, under TiKV's tags (GcKeysDetail), for every metric that is split by them. */
-import type { CfStatistics, Statistics } from "../../mvcc/index.js";
+import type { CfStatistics, Statistics } from "../mvcc/index.js";
 
 const CFS = ["lock", "write", "default"] as const;
 
