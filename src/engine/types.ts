@@ -43,8 +43,6 @@ export interface IterOptions {
  */
 export interface Iter {
   readonly valid: boolean;
-  /** Whether the current entry comes from the range cache, where steps are far cheaper than seeks. */
-  readonly isCached?: boolean;
   /** Moves to the first entry within the bounds. */
   seekToFirst(): boolean;
   /** Moves to the last entry within the bounds. */

@@ -25,8 +25,6 @@ export interface CursorRange {
 /** A cursor over one CF. It starts invalid; `key()` and `value()` are copies, valid cursors only. */
 export interface MvccCursor {
   readonly valid: boolean;
-  /** As engine Iter.isCached. */
-  readonly isCached?: boolean;
   seekToFirst(): boolean;
   seekToLast(): boolean;
   /** Moves to the first entry with key >= target. */

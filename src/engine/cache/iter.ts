@@ -61,10 +61,6 @@ export class CachedIter implements Iter {
     return this.position === "page" || (this.position === "engine" && this.engine.valid);
   }
 
-  get isCached(): boolean {
-    return this.position === "page";
-  }
-
   seekToFirst(): boolean {
     return this.start(this.lower, false);
   }

@@ -65,11 +65,6 @@ const LONG_KEY_ENTRIES = 32;
  * (bench/hierarchy/mvcc_scan.ts).
  */
 const SEEK_ENTRIES_PER_ROW = 10;
-/**
- * The same for entries in the range cache. Copying one takes some tens of nanoseconds, while a seek
- * still costs a call of the kernel for a single row.
- */
-const CACHED_SEEK_ENTRIES_PER_ROW = 64;
 /** Entries that are fetched of a key if a seek will leave it. */
 const SEEK_FILL = 2;
 /** After this many seeks, a block of LONG_KEY_ENTRIES shows whether the keys are still long. */
@@ -121,8 +116,6 @@ class KernelVersionScan implements VersionScan {
   private sawOthers = false;
   /** Entries that the last calls needed for a row. */
   private entriesPerRow = 1;
-  /** From this many on, seeks pay where the last block came from. */
-  private seekEntriesPerRow = SEEK_ENTRIES_PER_ROW;
 
   constructor(
     private readonly kernels: Kernels,
@@ -180,7 +173,7 @@ class KernelVersionScan implements VersionScan {
 
   /** Whether a seek leaves each key, instead of reading the rest of its entries. */
   private get seeksPastKeys(): boolean {
-    return this.entriesPerRow >= this.seekEntriesPerRow;
+    return this.entriesPerRow >= SEEK_ENTRIES_PER_ROW;
   }
 
   private get hasMore(): boolean {
@@ -264,9 +257,7 @@ class KernelVersionScan implements VersionScan {
       this.skipEntries(scope, writesDone, rows);
     else writes.consume(writesDone);
     if (!this.seeksPastKeys && count > 0) {
-      const { isCached = false } = this.writes;
-      this.seekEntriesPerRow = isCached ? CACHED_SEEK_ENTRIES_PER_ROW : SEEK_ENTRIES_PER_ROW;
-      this.entriesPerRow = Math.min(writesDone / count, 2 * this.seekEntriesPerRow);
+      this.entriesPerRow = Math.min(writesDone / count, 2 * SEEK_ENTRIES_PER_ROW);
     }
     locks.consume(locksDone);
   }
@@ -367,7 +358,7 @@ class KernelVersionScan implements VersionScan {
       this.moveWrites(keyAppendTs(key, this.point.ts));
     } else return;
     if (!seeksPastKeys) return;
-    this.entriesPerRow -= this.seekEntriesPerRow / SEEKS_PER_CHECK;
+    this.entriesPerRow -= SEEK_ENTRIES_PER_ROW / SEEKS_PER_CHECK;
     this.wanted = LONG_KEY_ENTRIES;
   }
 

@@ -12,10 +12,6 @@ export class RegionCursor implements MvccCursor, RawCursor {
     return this.iter.valid;
   }
 
-  get isCached(): boolean {
-    return this.iter.isCached === true;
-  }
-
   seekToFirst(): boolean {
     return this.iter.seekToFirst();
   }

@@ -15,12 +15,7 @@ import {
   newLock,
   newWrite,
 } from "../../../src/codec/index.js";
-import {
-  type Engine,
-  MemoryDisk,
-  openMemoryEngine,
-  rangeCacheLimits,
-} from "../../../src/engine/index.js";
+import { MemoryDisk, openMemoryEngine } from "../../../src/engine/index.js";
 import { type Kernels, loadKernels } from "../../../src/kernel/index.js";
 import {
   KernelPoints,
@@ -44,7 +39,6 @@ import { BoundedSnapshot } from "../../../src/storage/region/kv_engine.js";
 import { TxnSnapshot } from "../../../src/storage/txn/snapshot.js";
 import { forAll } from "../../diff/support.js";
 import { TWINS } from "../../diff/twins/index.js";
-import { CachedEngine } from "../../support/engine/cached_engine.js";
 import {
   historyArbitrary,
   type KeyHistory,
@@ -411,26 +405,6 @@ test("keys with thousands of versions are leapt over, in both directions", () =>
       assert.ok(moves < 4500, `${moves} of 15,002 entries at ${ts}, reverse ${reverse}`);
     }
   }
-});
-
-test("in the range cache, keys with some dozens of versions are read through, not leapt over", () => {
-  const { engine } = new Data(historyOf(200, () => 24, 0x50));
-  const seeksIn = (source: Pick<Engine, "snapshot">): number => {
-    const snapshot = new BoundedSnapshot(WHOLE_REGION as ReadDelegate, source.snapshot(), 0n);
-    const range = { lower: EMPTY_BYTES, upper: EMPTY_BYTES, reverse: false };
-    const options = { ...range, limit: 1000, keyOnly: false, sampleStep: 0 };
-    const open = openKernelScan(KERNELS[0] as Kernels, openVersionScan);
-    const view = new TxnSnapshot(snapshot);
-    const scanner = new Scanner(view, new Statistics(), plainPoint, options, open);
-    while (!scanner.done) scanner.step(1024);
-    scanner.close();
-    snapshot.close();
-    assert.is(scanner.pairs.length, 200);
-    return scanner.statistics.write.seek;
-  };
-  const cached = new CachedEngine(engine, rangeCacheLimits(8 << 20));
-  assert.ok(seeksIn(engine) > 100, "the engine's own seeks pay");
-  assert.ok(seeksIn(cached) < 20, "steps in the cache are cheaper");
 });
 
 test("long rows of locks above the data are walked through", () => {
