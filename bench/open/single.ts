@@ -7,7 +7,7 @@ import { startRutile } from "../../test/support/process/rutile_process.js";
 import { tmpDir } from "../../test/support/tmp.js";
 import type { BenchContext, Report } from "../harness.js";
 
-const CALLS = { smoke: 5, real: 1000 };
+const CALLS = { smoke: 5, real: 300 };
 const VALUE = new Uint8Array(100);
 
 type Call = (db: Client, key: string) => Promise<unknown>;
