@@ -18,6 +18,8 @@ export const CAPABILITIES = {
   hibernate: { isLasting: false },
   /** PrepareMerge, CommitMerge and RollbackMerge in a log, and the messages that go with them. */
   merge: { isLasting: true },
+  /** Old versions and deletions of raw keys stay down to the GC safe point, for change feeds. */
+  "raw-feed": { isLasting: true },
   /** Lock records with several holders. */
   "shared-lock": { isLasting: true },
   /** Lock and write records of transactional values that expire. */

@@ -44,4 +44,5 @@ export {
 } from "./wire/codec.js";
 export type * from "./wire/message.js";
 export type * from "./wire/transport.js";
+export type { HeldBack } from "./workers/capabilities.js";
 export { type DiskUsage, realStatFs, type StatFs } from "./workers/disk.js";

@@ -6,7 +6,7 @@
  * may be removed only together with all of them: if it went first, a read in between would show an
  * older value. For the same reason it stays while a write with an older timestamp is under way.
  */
-import { keyTs } from "../codec/index.js";
+import { keyTs, tsPhysical } from "../codec/index.js";
 import { type RawFormat, sameUserKey } from "./format.js";
 
 /** Consecutive raw entries of a region, in key order. */
@@ -46,4 +46,21 @@ export function removable(format: RawFormat, slice: StoredSlice, nowSeconds: num
     start = end;
   }
   return found;
+}
+
+/**
+ * As `removable` in V2, but keeps what a change feed from `safePoint` on needs: all versions above it,
+ * and the value that a key had there.
+ */
+export function removableUpTo(format: RawFormat, slice: StoredSlice, safePoint: bigint): number[] {
+  const isOld = (key: Uint8Array): boolean => keyTs(key) <= safePoint;
+  const indexes = slice.keys.flatMap((key, i) => (isOld(key) ? [i] : []));
+  const old = {
+    ...slice,
+    keys: indexes.map((i) => slice.keys[i] as Uint8Array),
+    values: indexes.map((i) => slice.values[i] as Uint8Array),
+    before: slice.before !== undefined && isOld(slice.before) ? slice.before : undefined,
+  };
+  const seconds = Number(tsPhysical(safePoint) / 1000n);
+  return removable(format, old, seconds).map((i) => indexes[i] as number);
 }

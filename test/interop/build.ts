@@ -1,5 +1,13 @@
 /** Builds all check programs, ahead of the tests that run them: `node build/js/test/interop/build.js`. */
-import { buildExpressions, buildGo, buildRust, buildTidb, buildYcsb } from "../support/interop.js";
+import {
+  buildExpressions,
+  buildGo,
+  buildRust,
+  buildTidb,
+  buildYcsb,
+  fetchJavaClient,
+  hasJava,
+} from "../support/interop.js";
 
 async function buildAllGo(): Promise<void> {
   for (const checks of ["txn", "raw"] as const) {
@@ -15,4 +23,4 @@ async function buildAllGo(): Promise<void> {
 }
 
 // Each compiler leaves a core idle while it fetches and links.
-await Promise.all([buildAllGo(), buildRust()]);
+await Promise.all([buildAllGo(), buildRust(), hasJava() && fetchJavaClient()]);

@@ -11,6 +11,7 @@
  *     --gc                              runs transactions, with GC a few seconds behind
  *     --expiry                          runs transactions on keys that expire, with GC
  *     --lose                            loses stores for good, and recovers
+ *     --feed                            runs transactions, with readers of the change feed
  *     --bug NAME                        plants a bug; every seed is expected to pass without it
  */
 import { appendFileSync } from "node:fs";
@@ -32,6 +33,7 @@ const { values } = parseArgs({
     gc: { type: "boolean", default: false },
     expiry: { type: "boolean", default: false },
     lose: { type: "boolean", default: false },
+    feed: { type: "boolean", default: false },
     bug: { type: "string" },
   },
 });

@@ -7,6 +7,7 @@
 
 import { Prng } from "../../src/base/index.js";
 import type { RangeCacheLimits } from "../../src/engine/cache/limits.js";
+import type { FeedOptions } from "../../src/storage/options/feed.js";
 import type { Drawn } from "./draw/draw.js";
 
 export const FAULT_KINDS = [
@@ -100,6 +101,8 @@ export interface SimOptions {
   readonly disaster?: "lossless" | "lossy";
   /** Largest deviation of a wall clock. */
   readonly skewMaxMs: number;
+  /** The options of the change feed, in a run that has readers of it. */
+  readonly feed?: FeedOptions;
   /** Undefined for the plain cluster; see draw/draw.ts. */
   readonly drawn?: Drawn;
 }

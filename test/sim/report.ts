@@ -17,6 +17,8 @@ export interface SimReport {
   readonly acknowledgedHottest: number;
   readonly open: number;
   readonly staleReads: number;
+  /** See WorkloadCounts. */
+  readonly feed?: Readonly<Record<string, number>>;
   /** Raw gets, puts and deletes that stores have served on a fast path of BatchCommands. */
   readonly fastRequests: number;
   readonly splits: number;
@@ -69,6 +71,7 @@ export function describeReport(report: SimReport): string {
     `regions ${report.regions} splits ${report.splits} merges ${report.merges}`,
     `leader changes ${report.leaderChanges} snapshots ${report.snapshots}`,
     `faults asleep ${report.faultsAsleep}`,
+    ...(report.feed === undefined ? [] : [`feed ${JSON.stringify(report.feed)}`]),
     faults.join(" "),
   ].join(" · ");
 }

@@ -20,6 +20,9 @@ import {
 } from "./cluster/view.js";
 import { describeCluster } from "./draw/draw.js";
 import { ExpiryWorkload } from "./expiry/workload.js";
+import { CommitLog } from "./feed/model.js";
+import { feedStream } from "./feed/options.js";
+import { FeedWorkload } from "./feed/workload.js";
 import { SimLoop } from "./machine/loop.js";
 import { useVirtualTimers } from "./machine/timers.js";
 import { setTraps } from "./machine/traps.js";
@@ -59,22 +62,28 @@ export type NewWorkload = (
   streams: SimStreams,
 ) => Workload;
 
-const WORKLOAD: NewWorkload = (cluster, options, streams) => {
+/** `log` is given in a run with readers of the change feed. */
+function newWorkload(
+  cluster: SimCluster,
+  streams: SimStreams,
+  log: CommitLog | undefined,
+): Workload {
+  const { options } = cluster.deps;
   const { drawn, isTxn } = options;
   const hosts = cluster.clientHosts;
   const prng = streams.workload;
-  if (options.hasExpiry === true) return new ExpiryWorkload(cluster, hosts, prng);
-  if (drawn?.mode === "V2") {
-    const half = hosts.length >>> 1;
-    return new Together([
-      new TxnWorkload(cluster, hosts.slice(0, half), prng),
-      new CallsWorkload(cluster, hosts.slice(half), prng),
-    ]);
-  }
-  if (isTxn) return new TxnWorkload(cluster, hosts, prng);
-  if (drawn === undefined) return new RawWorkload(cluster, options, streams);
-  return new CallsWorkload(cluster, hosts, prng);
-};
+  if (!isTxn && drawn === undefined) return new RawWorkload(cluster, options, streams);
+  if (!isTxn) return new CallsWorkload(cluster, hosts, prng);
+  const hasRawKeys = drawn?.mode === "V2" && options.hasExpiry !== true;
+  const txnHosts = hasRawKeys ? hosts.length >>> 1 : hosts.length;
+  const Txns = options.hasExpiry === true ? ExpiryWorkload : TxnWorkload;
+  const txn = new Txns(cluster, hosts.slice(0, txnHosts), prng);
+  const parts: Workload[] = [txn];
+  if (hasRawKeys) parts.push(new CallsWorkload(cluster, hosts.slice(txnHosts), prng));
+  if (log !== undefined)
+    parts.push(new FeedWorkload(cluster, log, txn.snapshots, feedStream(options.seed, 1n)));
+  return parts.length === 1 ? txn : new Together(parts);
+}
 
 /** The parts of a run that a test may replace. */
 export interface SimHooks {
@@ -104,13 +113,16 @@ export class Vopr {
     const streams = streamsOf(seed);
     this.prng = streams.nemesis;
     const { loop, trace } = this;
-    const kind = hooks.kind ?? PRODUCTION;
+    const log = options.feed && new CommitLog(options.drawn?.mode === "V2");
+    const plain = hooks.kind ?? PRODUCTION;
+    const kind = log?.following(plain) ?? plain;
     this.cluster = new SimCluster({ loop, trace, options, streams, kind });
     this.nemesis = new Nemesis(this.cluster, loop, streams.nemesis, options, trace);
     this.nemesis.onFault = () => {
       if (this.sleepingLeaders().length > 0) this.faultsAsleep++;
     };
-    this.workload = (hooks.workload ?? WORKLOAD)(this.cluster, options, streams);
+    this.workload =
+      hooks.workload?.(this.cluster, options, streams) ?? newWorkload(this.cluster, streams, log);
   }
 
   /** Executes the run. Rejects with SimFailure. */

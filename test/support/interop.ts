@@ -1,10 +1,11 @@
 /** Runs a check program of test/interop, which prints "PASS name" or "FAIL name: reason" lines. */
 import { type ChildProcessWithoutNullStreams, execFile, spawn } from "node:child_process";
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { hasProgram } from "./requires.js";
 
 export const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 
@@ -83,6 +84,24 @@ export async function buildTidb(): Promise<string> {
   // A library of it links to a function of Go's that newer Go versions protect.
   await build("tidb", "go", ["build", "-ldflags=-w -checklinkname=0", "-o", program, server]);
   return program;
+}
+
+/** Returns whether Java can run a source file, which takes a JDK, and Maven can fetch its libraries. */
+export function hasJava(): boolean {
+  return hasProgram("javac") && hasProgram("mvn");
+}
+
+/** Fetches tikv-client-java into Maven's cache, unless it is there; returns its class path. */
+export async function fetchJavaClient(): Promise<string> {
+  const file = join(BINARIES, "java_class_path");
+  const changedMs = statSync(join(ROOT, "test/interop/java/pom.xml")).mtimeMs;
+  const known =
+    existsSync(file) && statSync(file).mtimeMs > changedMs ? readFileSync(file, "utf8") : "";
+  if (known.split(":").every((jar) => existsSync(jar))) return known;
+  rmSync(file, { force: true });
+  const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath";
+  await build("java", "mvn", ["--batch-mode", "--quiet", goal, `-Dmdep.outputFile=${file}`]);
+  return readFileSync(file, "utf8");
 }
 
 export interface CheckResult {

@@ -49,7 +49,7 @@ export interface RegionRouter {
   /** The GC safe point of this store's data. */
   readonly gcSafePoint: GcSafePoint;
   /** What the other members understand. Absent where there are none. */
-  readonly capabilities?: Pick<StoreCapabilities, "allows" | "acquire">;
+  readonly capabilities?: Pick<StoreCapabilities, "allows" | "acquire" | "isInUse">;
   /**
    * Active peers with data, ordered by region id; a new array after a peer was created, destroyed
    * or changed.

@@ -98,6 +98,14 @@ export class StoreCapabilities {
     return this.heldBack(capability);
   }
 
+  /** Asks PD whether any member has used a capability. Resolves with undefined without an answer. */
+  async isInUse(capability: Capability): Promise<boolean | undefined> {
+    if (this.deps.pd.agreeOnCapabilities === undefined) return false;
+    if (this.stateOf(capability)?.isInUse !== true) await this.ask([]);
+    if (this.stateOf(capability)?.isInUse === true) return true;
+    return this.failure?.kind === "unavailable" ? undefined : false;
+  }
+
   private stateOf(capability: Capability): CapabilityState | undefined {
     return this.states.find(({ name }) => name === capability);
   }

@@ -30,7 +30,8 @@ import {
   serverIsBusy,
 } from "../../region/index.js";
 import type { FeedOptions } from "../options/feed.js";
-import type { KvEngine, RegionSnapshot } from "../region/kv_engine.js";
+import type { RegionSnapshot } from "../region/kv_engine.js";
+import type { RaftKv } from "../region/raft_kv.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import { FeedAdvance, type FeedAdvanceDeps } from "./advance.js";
 import { FeedMetrics } from "./metrics.js";
@@ -41,7 +42,7 @@ import { type FeedSink, FeedStream, type StreamOwner } from "./stream.js";
 export interface ChangeFeedDeps
   extends Pick<FeedAdvanceDeps, "causalTs" | "concurrencyManager" | "nextTurn" | "port" | "tso"> {
   readonly apiVersion: ApiVersion;
-  readonly kv: Pick<KvEngine, "check" | "snapshot">;
+  readonly kv: Pick<RaftKv, "rawHistory" | "check" | "snapshot">;
   readonly router: RegionRouter;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -149,7 +150,7 @@ export class ChangeFeed {
         const tap = (index: number, batch: Uint8Array): void => this.onWrite(region, index, batch);
         deps.router.tapWrites?.(region.peer.regionId, tap, done);
       },
-      historyFrom: () => deps.router.gcSafePoint.value,
+      gcSafePoint: deps.router.gcSafePoint,
       finish: (feed, end) => this.finish(feed, end),
       fail: (region, error) => this.fail(region, error),
       onInitialized: (feed) => this.hurry(feed),

@@ -14,15 +14,17 @@ import {
   FeedDelegate,
   type FeedEnd,
   type FeedQuota,
+  type FeedRequest,
   type FeedScan,
   IncrementalScan,
   LockLoad,
   type ScanStep,
 } from "../../cdc/index.js";
-import { serverIsBusy } from "../../region/index.js";
+import { type RegionError, refusal, serverIsBusy } from "../../region/index.js";
 import type { FeedOptions } from "../options/feed.js";
 import type { CausalTs } from "../raw/causal_ts.js";
-import type { KvEngine, RegionSnapshot } from "../region/kv_engine.js";
+import type { RegionSnapshot } from "../region/kv_engine.js";
+import type { RaftKv } from "../region/raft_kv.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import type { FeedMetrics } from "./metrics.js";
 import type { Feed, WatchedRegion } from "./state.js";
@@ -34,8 +36,9 @@ const STEP_BYTES_MAX = MIB / 4;
 const BLOCKED_MAX_MS = 5000;
 
 export interface FeedScansDeps {
-  readonly kv: Pick<KvEngine, "snapshot">;
+  readonly kv: Pick<RaftKv, "rawHistory" | "snapshot">;
   readonly causalTs: Pick<CausalTs, "passedTs" | "refresh">;
+  readonly gcSafePoint: { readonly value: bigint };
   readonly quota: FeedQuota;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -43,8 +46,6 @@ export interface FeedScansDeps {
   nextTurn(next: () => void): void;
   /** Has the writes of a region passed to its delegate, and calls back when none can be missed. */
   tap(region: WatchedRegion, done: () => void): void;
-  /** Returns the timestamp below which the history of a subscription's keys is not complete. */
-  historyFrom(feed: Feed): bigint;
   finish(feed: Feed, end: FeedEnd): void;
   /** Ends the subscriptions of a region whose data cannot be read. */
   fail(region: WatchedRegion, error: unknown): void;
@@ -63,8 +64,8 @@ interface Reading {
 interface Job {
   readonly startedMs: number;
   reading: Reading | undefined;
-  /** For raw keys: whether the store has taken new timestamps for its writes. */
-  rawClock: "old" | "renewing" | "fresh";
+  /** Only a subscription of raw keys has something to ask PD. */
+  pd: "unasked" | "asked" | "answered";
   /** Since when it waits for its client to read. */
   blockedMs: number | undefined;
 }
@@ -149,7 +150,7 @@ export class FeedScans {
       this.running.set(feed, {
         startedMs,
         reading: undefined,
-        rawClock: "old",
+        pd: feed.subscription.request.isRaw ? "unasked" : "answered",
         blockedMs: undefined,
       });
     }
@@ -163,7 +164,7 @@ export class FeedScans {
   }
 
   private proceed(feed: Feed, job: Job): void {
-    if (!this.prepare(feed.region) || !this.hasFreshRawClock(feed, job)) return;
+    if (!this.prepare(feed.region) || !this.hasAskedPd(feed, job)) return;
     if (this.isBlocked(feed)) {
       job.blockedMs ??= this.deps.clock.monotonicMs();
       return;
@@ -218,29 +219,40 @@ export class FeedScans {
     region.delegate = undefined;
   }
 
-  /**
-   * A raw write takes its timestamp from a batch that may be older than the checkpoint, and would then
-   * be left out. So the store takes a new batch before such a subscription begins.
-   */
-  private hasFreshRawClock(feed: Feed, job: Job): boolean {
-    const { causalTs } = this.deps;
-    const { checkpointTs, isRaw } = feed.subscription.request;
-    if (!isRaw || job.rawClock === "fresh" || causalTs.passedTs >= checkpointTs) return true;
-    if (job.rawClock === "renewing") return false;
-    job.rawClock = "renewing";
-    void causalTs.refresh().then((isRenewed) => {
-      job.rawClock = "fresh";
+  /** Returns whether a job may take its snapshot, and else asks PD what a job of raw keys needs. */
+  private hasAskedPd(feed: Feed, job: Job): boolean {
+    if (job.pd !== "unasked") return job.pd === "answered";
+    job.pd = "asked";
+    void this.prepareRaw(feed.subscription.request).then((error) => {
+      job.pd = "answered";
       this.wake();
-      if (isRenewed || job.reading !== undefined || !this.running.has(feed)) return;
-      this.deps.finish(feed, { type: "region", error: serverIsBusy("PD gives no timestamp") });
+      if (error !== undefined && this.running.has(feed)) {
+        this.deps.finish(feed, { type: "region", error });
+      }
     });
     return false;
+  }
+
+  /**
+   * Has the history of raw keys kept; a watch cannot do without. Also, a raw write takes its timestamp
+   * from a batch that may be older than the checkpoint, and would be left out. So the store takes a new one.
+   */
+  private async prepareRaw({
+    checkpointTs,
+    isWatch,
+  }: FeedRequest): Promise<RegionError | undefined> {
+    const { causalTs, kv } = this.deps;
+    const heldBack = await kv.rawHistory.keep();
+    if (heldBack?.isPassing === true) return serverIsBusy(heldBack.message);
+    if (heldBack !== undefined && isWatch) return refusal(heldBack.message);
+    const isFresh = causalTs.passedTs >= checkpointTs || (await causalTs.refresh());
+    return isFresh ? undefined : serverIsBusy("PD gives no timestamp");
   }
 
   /** Takes the snapshot of a subscription; undefined if that is refused. */
   private begin(feed: Feed): Reading | undefined {
     const { region, subscription } = feed;
-    const safePoint = this.deps.historyFrom(feed);
+    const safePoint = this.deps.gcSafePoint.value;
     if (subscription.request.checkpointTs < safePoint) {
       this.deps.metrics.oldCheckpoints++;
       if (subscription.request.isWatch) {

@@ -1,7 +1,7 @@
 /**
  * The background pass over raw data with a TTL: removes expired entries, which reads already hide.
- * In V2 it also removes versions below the newest, and tombstones with what they cover. The leader
- * of a region does it, through Raft.
+ * In V2 it also removes versions below the newest, and tombstones with what they cover, unless change
+ * feeds need them (region/raw_history.ts). The leader of a region does it, through Raft.
  *
  * A key is removed only if it still holds the value that was found: the pass takes the key's latch,
  * waits until no write of the region is under way (`exclusive`), reads again, and submits the
@@ -26,7 +26,7 @@ import {
 import { dataKey, keyModeOf } from "../../codec/index.js";
 import type { WriteBatch } from "../../engine/index.js";
 import type { ReadDelegate, RequestHeader } from "../../raftstore/index.js";
-import { type RawFormat, removable, sameUserKey } from "../../raw/index.js";
+import { type RawFormat, removable, removableUpTo, sameUserKey } from "../../raw/index.js";
 import type { StorageMetrics } from "../metrics.js";
 import type { RaftKv } from "../region/raft_kv.js";
 import type { Reply } from "../request.js";
@@ -109,6 +109,8 @@ export class TtlChecker {
    */
   sweep(peer: ReadDelegate): Promise<void> {
     const swept = this.lastSweep.then(async () => {
+      const { format, kv } = this.deps;
+      if (peer.isLeader && format.versioned && !(await kv.rawHistory.refresh())) return;
       if (peer.isLeader) await this.checkRegion(peer.regionId, headerOf(peer));
     });
     this.lastSweep = swept.catch(() => {});
@@ -168,7 +170,12 @@ export class TtlChecker {
         ended: ended || head > 0,
         oldestPendingTs: causalTs.oldestPending,
       };
-      const dead = removable(format, slice, nowSeconds(clock)).map((i) => ({
+      const { keptAboveTs } = kv.rawHistory;
+      const indexes =
+        keptAboveTs === undefined
+          ? removable(format, slice, nowSeconds(clock))
+          : removableUpTo(format, slice, keptAboveTs);
+      const dead = indexes.map((i) => ({
         key: slice.keys[i] as Uint8Array,
         value: slice.values[i] as Uint8Array,
       }));

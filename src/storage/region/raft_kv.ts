@@ -45,6 +45,7 @@ import {
   type WriteKind,
 } from "./kv_engine.js";
 import { readAsLeader } from "./leader_read.js";
+import { RawHistory } from "./raw_history.js";
 import { type Confirmed, ReadConfirms } from "./read_confirms.js";
 import { SiblingRegions } from "./siblings.js";
 import { WriteBarriers } from "./write_barriers.js";
@@ -84,6 +85,7 @@ interface Admitted {
 const DONE: Reply<void> = ok(undefined);
 
 export class RaftKv implements KvEngine {
+  readonly rawHistory: RawHistory;
   private readonly barriers = new WriteBarriers();
   private readonly confirms: ReadConfirms;
   private readonly siblings: SiblingRegions;
@@ -94,6 +96,7 @@ export class RaftKv implements KvEngine {
     private readonly options: RaftKvOptions,
     private readonly deps: RaftKvDeps,
   ) {
+    this.rawHistory = new RawHistory(deps.router);
     this.confirms = new ReadConfirms(deps.router);
     this.siblings = new SiblingRegions(deps.router, options.rightDeriveWhenSplit);
   }

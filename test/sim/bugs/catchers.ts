@@ -35,6 +35,12 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
   ...inFile("integration/pd/election/lost_data", {
     empty_etcd_founds_cluster: "no PD founds a cluster in an emptied etcd",
   }),
+  ...inFile("integration/server/feed/raw", {
+    ttl_pass_takes_history: "from the first subscription on",
+  }),
+  ...inFile("integration/server/feed/watch", {
+    watch_ignores_gc: "a checkpoint that GC has passed",
+  }),
   ...inFile("unit/pd/old_copy", {
     last_replica_buried: "a store that the copy shows as empty",
     old_pd_trusts_its_ids: "one store that has heard of a later window",

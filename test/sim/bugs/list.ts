@@ -4,6 +4,7 @@ import { APPLY_BUGS } from "./apply.js";
 import type { Bug } from "./bug.js";
 import { CLIENT_BUGS } from "./client.js";
 import { EXPIRY_BUGS } from "./expiry.js";
+import { FEED_BUGS } from "./feed.js";
 import { HIBERNATE_BUGS } from "./hibernate.js";
 import { MERGE_BUGS } from "./merge.js";
 import { OPERATION_BUGS } from "./operations.js";
@@ -25,4 +26,5 @@ export const BUGS: readonly Bug[] = [
   ...EXPIRY_BUGS,
   ...OPERATION_BUGS,
   ...CLIENT_BUGS,
+  ...FEED_BUGS,
 ];

@@ -8,7 +8,7 @@ import type { RaftEvents, SnapshotManager, Transport } from "../../../src/raftst
 import type { MemorySnapDisk } from "../../../src/raftstore/snapshot/files.js";
 import type { Marks, StoreMemory } from "../../../src/region/index.js";
 import type { BatchCounters } from "../../../src/server/metrics.js";
-import type { CheckLeaderPort, LeaderInfo } from "../../../src/storage/index.js";
+import type { CheckLeaderPort, LeaderInfo, Storage } from "../../../src/storage/index.js";
 import type { SimDisk, SimEngine } from "../machine/disk.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimOptions } from "../options.js";
@@ -52,6 +52,8 @@ export interface StoreProcess {
   /** Undefined while the store starts. */
   readonly events: RaftEvents | undefined;
   readonly snapshots: SnapshotManager | undefined;
+  /** For streams of the change feed; undefined while the store starts. */
+  readonly storage?: Storage | undefined;
   serve(request: KvRequest, answer: (reply: KvReply) => void): void;
   /**
    * Serves a method of tikvpb.Tikv like the gRPC server; does not answer while the store starts.

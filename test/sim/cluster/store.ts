@@ -43,9 +43,9 @@ function comparedCfs({ hasGc, isTxn }: SimOptions): readonly CfName[] {
 
 export class SimStoreProcess implements StoreProcess {
   storeId = 0;
+  storage: RaftStorage | undefined;
   private readonly env: StoreEnv;
   private store: Store | undefined;
-  private storage: RaftStorage | undefined;
   private batch: BatchPort | undefined;
   private hooks: { readonly events: RaftEvents; readonly snapshots: SnapshotManager } | undefined;
 

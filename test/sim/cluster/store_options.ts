@@ -70,7 +70,7 @@ export function simServerOptions(drawn: Drawn): ServerOptions {
   return serverOptions(configOf(drawn));
 }
 
-export function simStorageOptions({ drawn, hasGc }: SimOptions): StorageOptions {
+export function simStorageOptions({ drawn, feed, hasGc }: SimOptions): StorageOptions {
   const options =
     drawn === undefined
       ? {
@@ -82,6 +82,7 @@ export function simStorageOptions({ drawn, hasGc }: SimOptions): StorageOptions 
       : storageOptions(configOf(drawn));
   return {
     ...options,
+    feed: feed ?? options.feed,
     gcPollIntervalMs: hasGc ? options.gcPollIntervalMs : 0,
     // Threads run in real time.
     readThreadAfterMs: Number.POSITIVE_INFINITY,

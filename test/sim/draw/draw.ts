@@ -4,6 +4,7 @@
  */
 import type { Prng } from "../../../src/base/index.js";
 import type { ApiVersionName } from "../../../src/client/options.js";
+import { withFeed } from "../feed/options.js";
 import { withDisaster } from "../nemesis/disaster.js";
 import {
   DRAWN_FROM,
@@ -34,11 +35,12 @@ export interface RunKind {
   readonly gc?: boolean;
   readonly expiry?: boolean;
   readonly lose?: boolean;
+  readonly feed?: boolean;
 }
 
 /** Returns the arguments that ask for a kind of run. */
 export function flagsOf(kind: RunKind): string[] {
-  return (["txn", "gc", "expiry", "lose"] as const)
+  return (["txn", "gc", "expiry", "lose", "feed"] as const)
     .filter((flag) => kind[flag])
     .map((flag) => `--${flag}`);
 }
@@ -52,6 +54,11 @@ const LOSES_EVERY = 10;
 
 /** Returns the options of a run. */
 export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
+  if (kind.feed === true) {
+    // Such a run has transactions, and GC if its seed is odd.
+    const gc = kind.gc === true || seed % 2n === 1n;
+    return withFeed(runOptions(seed, { ...kind, txn: true, gc, feed: false }));
+  }
   const { expiry = false, gc = false, lose = false, txn = false } = kind;
   const hasGc = gc || expiry;
   const plain = { ...optionsOf(seed), isTxn: txn || hasGc, hasGc, hasExpiry: expiry };

@@ -19,7 +19,7 @@ export class ExpiryWorkload implements Workload {
   };
   private readonly options: SimOptions;
   private readonly workers: readonly ExpiryWorker[];
-  private readonly snapshots: OpenSnapshots;
+  readonly snapshots: OpenSnapshots;
   private readonly gc: SimGc;
   private running = 0;
   private isStopping = false;

@@ -84,10 +84,13 @@ export function hashOf(line: FleetLine): string {
 }
 
 /** How many seeds, from 0 on, each gate runs. More are the work of `npm run soak`. */
-export const GATE_SEEDS = { raw: 26, txn: 8, gc: 4, expiry: 2, lose: 12 } as const;
+export const GATE_SEEDS = { raw: 26, txn: 8, gc: 4, expiry: 2, feed: 2, lose: 12 } as const;
 
 /** The seeds `[from, to)` of the gate for drawn clusters (drawn_test.ts). */
 export const DRAWN_GATE: readonly { from: number; to: number; kind: RunKind }[] = [
   { from: 2594, to: 2606, kind: {} },
   { from: 2600, to: 2601, kind: { gc: true } },
 ];
+
+/** The drawn seeds of the gate for the change feed (feed_test.ts). */
+export const FEED_GATE = { from: 2027, to: 2028 } as const;

@@ -40,6 +40,11 @@ export class OpenSnapshots {
     }
   }
 
+  /** Holds GC back at `ts`, in place of what this holder has set before. */
+  hold(holder: object, ts: bigint): void {
+    this.open.set(holder, ts);
+  }
+
   get all(): readonly bigint[] {
     return [...this.open.values()];
   }

@@ -18,6 +18,8 @@ const MOVERS = 2;
 const MOVE_MEAN_US = 400_000;
 
 export class TxnWorkload implements Workload {
+  /** The barriers of GC. */
+  readonly snapshots: OpenSnapshots;
   private readonly shared = new TxnShared();
   private readonly workers: readonly TxnWorker[];
   private readonly options: SimOptions;
@@ -36,6 +38,7 @@ export class TxnWorkload implements Workload {
     this.options = options;
     this.hosts = hosts;
     const snapshots = new OpenSnapshots(options.drawn && (() => cluster.timestamps.newest));
+    this.snapshots = snapshots;
     if (options.hasGc) this.gc = new SimGc(cluster, prng, options, snapshots);
     this.prng = prng;
     this.tokens = options.drawn && new Tokens(prng, snapshots);

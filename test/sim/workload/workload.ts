@@ -14,6 +14,8 @@ export interface WorkloadCounts {
   readonly open: number;
   /** Stale reads that replicas have answered. */
   readonly staleReads: number;
+  /** The changes that readers of the feed have accepted, and the ends of subscriptions by reason. */
+  readonly feed?: Readonly<Record<string, number>>;
 }
 
 export interface Workload {

@@ -8,6 +8,7 @@ import {
   methodInfo,
   rutilepb,
   toBigInt,
+  toNearestNumber,
   toNumber,
 } from "../../../src/pb/index.js";
 import { eventually } from "../eventually.js";
@@ -101,7 +102,7 @@ function rowLine(row: cdcpb.Event.Row): string {
 }
 
 /** Returns the name of the one field of an error that is set. */
-export function errorName(error: object): string {
+function errorName(error: object): string {
   return (
     Object.entries(error).find(([, value]) => typeof value === "object" && value !== null)?.[0] ??
     ""
@@ -129,7 +130,7 @@ export class EventFeedCall extends FeedCall<cdcpb.IChangeDataRequest, cdcpb.Chan
       this.resolved.push({ regionId: toNumber(region), requestId, ts });
     }
     for (const event of events) {
-      const [regionId, requestId] = [toNumber(event.regionId), toNumber(event.requestId)];
+      const [regionId, requestId] = [toNearestNumber(event.regionId), toNumber(event.requestId)];
       if (regionId === NO_REGION) this.barriers++;
       else if (event.error) {
         this.errors.push(event.error);

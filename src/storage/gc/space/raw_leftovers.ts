@@ -24,10 +24,13 @@ const HIDDEN_BYTES_MIN = MIB / 4;
 const NEVER = Number.POSITIVE_INFINITY;
 
 export class RawLeftovers {
+  /** While history is kept: the safe point at the last pass. Before it moves, another finds nothing. */
+  private readonly sweptAt = new WeakMap<ReadDelegate, bigint>();
+
   constructor(
     private readonly engine: Engine,
     private readonly checker: Pick<TtlChecker, "stop" | "sweep">,
-    private readonly deps: Pick<TtlCheckerDeps, "clock" | "format" | "peers">,
+    private readonly deps: Pick<TtlCheckerDeps, "clock" | "format" | "kv" | "peers">,
   ) {}
 
   /** Returns the time from which no read shows a stored entry, seconds since 1970. */
@@ -47,7 +50,11 @@ export class RawLeftovers {
     if (!format.ttlEnabled) return false;
     const hidden = sumByRegion(peers(), survey.hidden(nowSeconds(clock)), "sizeBytes");
     const due = [...hidden].filter((sum) => this.isWorthAPass(...sum));
-    for (const [peer] of due) await this.checker.sweep(peer);
+    for (const [peer] of due) {
+      const { keptAboveTs } = this.deps.kv.rawHistory;
+      if (keptAboveTs !== undefined) this.sweptAt.set(peer, keptAboveTs);
+      await this.checker.sweep(peer);
+    }
     return due.length > 0;
   }
 
@@ -56,8 +63,11 @@ export class RawLeftovers {
     return this.checker.stop();
   }
 
-  private isWorthAPass({ isLeader, region }: ReadDelegate, hiddenBytes: number): boolean {
+  private isWorthAPass(peer: ReadDelegate, hiddenBytes: number): boolean {
+    const { isLeader, region } = peer;
     if (!isLeader || hiddenBytes < HIDDEN_BYTES_MIN) return false;
+    const sweptAt = this.sweptAt.get(peer);
+    if (sweptAt !== undefined && sweptAt === this.deps.kv.rawHistory.keptAboveTs) return false;
     const range = dataRange(region.startKey, region.endKey);
     return hiddenBytes >= this.engine.approximateSize("default", range) * HIDDEN_SHARE_MIN;
   }

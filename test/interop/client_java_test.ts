@@ -1,0 +1,111 @@
+/**
+ * The unmodified CDCClient of tikv-client-java 3.2.0, on which Flink CDC is built, reads a range of
+ * three regions while transactions of every kind write to it.
+ * @full
+ * @registry
+ * @seconds 10
+ * @timeout 900
+ */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { utf8 } from "../../src/base/index.js";
+import { keyFromRaw } from "../../src/codec/index.js";
+import { NO_DEADLINES } from "../support/client/cluster.js";
+import { eventually } from "../support/eventually.js";
+import { fetchJavaClient, hasJava, ROOT } from "../support/interop.js";
+import { requires } from "../support/requires.js";
+import { startTxnCluster, Wire, wiredClient } from "../support/txn/cluster.js";
+
+const present = requires("javac and mvn", hasJava);
+const classPath = present ? await fetchJavaClient() : "";
+const PROGRAM = join(ROOT, "test/interop/java/Feed.java");
+const LONG = "L".repeat(1000);
+
+/** Joins commits to their prewrites, as Flink CDC does. Returns the changes in the order of commit. */
+function changesOf(lines: readonly string[]): string[] {
+  const prewrites = new Map<string, string>();
+  const changes: { readonly commitTs: bigint; readonly text: string }[] = [];
+  let resolvedTs = 0n;
+  for (const line of lines) {
+    if (line.startsWith("RESOLVED ")) resolvedTs = BigInt(line.slice("RESOLVED ".length));
+    if (!line.startsWith("ROW ")) continue;
+    const [type, op, key, value, old, startTs, commitTs = "0"] = line
+      .slice("ROW ".length)
+      .split(",");
+    const [name, own] = [`${key} ${startTs}`, `${op} ${key}: ${old} -> ${value}`];
+    if (type === "PREWRITE") prewrites.set(name, own);
+    if (commitTs === "0") continue;
+    assert.ok(BigInt(commitTs) > resolvedTs, `${line} follows the resolved ${resolvedTs}`);
+    const text = type === "COMMITTED" ? own : (prewrites.get(name) ?? `no prewrite of ${name}`);
+    changes.push({ commitTs: BigInt(commitTs), text });
+  }
+  const ordered = changes.sort(
+    (a, b) => Number(a.commitTs - b.commitTs) || (a.text < b.text ? -1 : 1),
+  );
+  return ordered.map(({ text }) => text);
+}
+
+(present ? test : test.skip)("CDCClient gets what it has missed, then each change", async () => {
+  const { cluster, stop } = await startTxnCluster({ config: { "cdc.min-ts-interval": "100ms" } });
+  const client = await wiredClient(cluster, new Wire(), NO_DEADLINES);
+  const nowTs = async (): Promise<bigint> => (await client.begin()).startTs;
+  const write = (changes: Record<string, string | null>, options = {}) =>
+    client.transaction(async (txn) => {
+      for (const [key, value] of Object.entries(changes)) {
+        await (value === null ? txn.delete(key) : txn.put(key, value));
+      }
+    }, options);
+  // This release subscribes to nothing in the first region, and fails at the last.
+  for (const key of ["b", "f", "m", "x"]) await cluster.splitAt(keyFromRaw(utf8(key)));
+  await write({ c: "0", g: "0" });
+  const checkpointTs = await nowTs();
+  await write({ c: "1", n: LONG });
+  const args = [cluster.pdEndpoints[0] as string, "c", "t", `${checkpointTs}`];
+  const java = spawn("java", ["-XX:TieredStopAtLevel=1", "-cp", classPath, PROGRAM, ...args]);
+  const closed = once(java, "close");
+  const lines: string[] = [];
+  for (const input of [java.stdout, java.stderr]) {
+    createInterface({ input }).on("line", (line) => lines.push(line));
+  }
+  const catchUp = async (): Promise<void> => {
+    const ts = await nowTs();
+    await eventually("the client is resolved", () => {
+      assert.is(java.exitCode, null, lines.join("\n"));
+      return lines.some((line) => BigInt(/^RESOLVED (\d+)/.exec(line)?.[1] ?? 0) >= ts);
+    });
+  };
+  try {
+    await catchUp();
+    await write({ c: "2" });
+    await write({ c: LONG, g: null, n: "3" }, { asyncCommit: false, onePc: false });
+    await write({ d: "4", p: "4", u: "outside of the range" });
+    await write({ g: "5" }, { pessimistic: true });
+    await catchUp();
+    assert.equal(changesOf(lines), [
+      "PUT c: 0 -> 1",
+      `PUT n:  -> ${LONG}`,
+      "PUT c: 1 -> 2",
+      "DELETE g: 0 -> ",
+      `PUT c: 2 -> ${LONG}`,
+      `PUT n: ${LONG} -> 3`,
+      "PUT d:  -> 4",
+      "PUT p:  -> 4",
+      "PUT g:  -> 5",
+    ]);
+    assert.ok(
+      lines.some((line) => line.startsWith("ROW COMMIT,")),
+      "two phases were among them",
+    );
+  } finally {
+    java.stdin.end();
+    await closed;
+    await client.close();
+    await stop();
+  }
+});
+
+test.run();
