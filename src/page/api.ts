@@ -8,6 +8,7 @@ import { overview } from "./overview.js";
 import { PAGE_MAX, type RegionSort, regionsPage } from "./regions.js";
 import type { StoreHttp } from "./stores.js";
 import type {
+  ChangedJson,
   ConfigJson,
   HeatJson,
   KeyLoadJson,
@@ -103,6 +104,18 @@ function placeIn(query: URLSearchParams): KeyPlace {
   return { kind, keyspace: query.get("keyspace") || undefined };
 }
 
+async function changed(deps: ApiDeps, query: URLSearchParams): Promise<ChangedJson> {
+  const keys = keyReader(deps);
+  const since = query.get("since") ?? "";
+  if (!/^\d{1,20}$/.test(since)) throw new BadRequest("since: expected a timestamp");
+  const range = {
+    start: bytesIn(query, "start"),
+    end: bytesIn(query, "end"),
+    prefix: bytesIn(query, "prefix"),
+  };
+  return (await keys.changed?.(placeIn(query), range, BigInt(since))) ?? { hasChanged: false };
+}
+
 async function load({ http, nowMs, view }: ApiDeps): Promise<LoadJson> {
   const { stores } = await http.all(view.stores(), LOAD_PATH, loadOf);
   const shown = stores.map(({ id, problem, value }) => {
@@ -137,5 +150,6 @@ export const API: Readonly<Record<string, Ask>> = {
       contains: bytesIn(query, "contains"),
       limit: Math.max(1, numberIn(query, "count", KEYS_DEFAULT, PAGE_MAX)),
     }),
+  changed,
   value: (deps, query) => keyReader(deps).value(placeIn(query), bytesIn(query, "key")),
 };

@@ -10,11 +10,18 @@ import {
   type KvPair,
   type Transaction,
 } from "../client/index.js";
-import { connectTxnAdmin, scanWithExpiry, secondsLeft, tlsOptionOf } from "../client/internal.js";
+import {
+  connectTransactional,
+  connectTxnAdmin,
+  scanWithExpiry,
+  secondsLeft,
+  tlsOptionOf,
+} from "../client/internal.js";
 import { arrayKeyText, arrayPrefixRange, parseArrayKey } from "../codec/index.js";
 import { kvrpcpb, toBigInt } from "../pb/index.js";
+import { startTimer } from "../timers/index.js";
 import type { ClientTls } from "../tls/index.js";
-import type { KeysJson, PairJson, ValueJson, VersionJson } from "./web/types.js";
+import type { ChangedJson, KeysJson, PairJson, ValueJson, VersionJson } from "./web/types.js";
 
 export type KeyKind = "raw" | "txn";
 
@@ -41,6 +48,8 @@ export interface KeyReader {
   list(place: KeyPlace, query: KeyQuery): Promise<KeysJson>;
   /** Returns the value of a raw key, or all versions of a transactional one. */
   value(place: KeyPlace, key: Uint8Array): Promise<ValueJson>;
+  /** Waits a while for a change of transactional keys after `since`. Without it, the page only polls. */
+  changed?(place: KeyPlace, range: KeyRange<Uint8Array>, since: bigint): Promise<ChangedJson>;
 }
 
 /** Bytes of each value in a list, and of one that is shown alone. */
@@ -56,6 +65,10 @@ const SEARCH_PAIRS = 10_000;
 const SEARCH_BYTES = 16 * MIB;
 const TIMEOUT_MS = 5000;
 const VERSIONS_MAX = 200;
+/** A wait for a change lasts until the page would ask for the list anyway. */
+const FOLLOW_MS = 10_000;
+/** Further waits end at once, so that they leave room for the page's other requests. */
+const FOLLOWERS_MAX = 16;
 
 export interface KeyReaderDeps {
   /** host:port of PD. */
@@ -65,6 +78,8 @@ export interface KeyReaderDeps {
 }
 
 export class ClientKeyReader implements KeyReader {
+  private followers = 0;
+
   constructor(private readonly deps: KeyReaderDeps) {}
 
   async list(place: KeyPlace, query: KeyQuery): Promise<KeysJson> {
@@ -116,7 +131,8 @@ export class ClientKeyReader implements KeyReader {
       // A read-only transaction that reads past locks neither waits for them nor resolves them.
       const txn = await client.begin({ isolation: "readCommitted" });
       try {
-        return { ...(await txnPage(txn, range, query, pageSize)), hasKeyspaces };
+        const page = await txnPage(txn, range, query, pageSize);
+        return { ...page, hasKeyspaces, follow: followOf(range, page.next, txn.startTs) };
       } finally {
         await txn.rollback();
       }
@@ -127,6 +143,34 @@ export class ClientKeyReader implements KeyReader {
     const isTxn = (kind ?? (await this.usualKind(keyspace))) === "txn";
     const value = await (isTxn ? this.versions(keyspace, key) : this.rawValue(keyspace, key));
     return { ...arrayOf(key), ...value };
+  }
+
+  async changed(
+    { keyspace }: KeyPlace,
+    range: KeyRange<Uint8Array>,
+    since: bigint,
+  ): Promise<ChangedJson> {
+    if (this.followers >= FOLLOWERS_MAX) return { hasChanged: false };
+    const { pdEndpoints, ...options } = this.config(keyspace);
+    let client: Client | undefined;
+    const timer = startTimer(() => void client?.close(), FOLLOW_MS);
+    this.followers++;
+    try {
+      client = await connectTransactional(pdEndpoints, {
+        connectTimeoutMs: TIMEOUT_MS,
+        ...options,
+      });
+      const { done } = await client.watch({ ...range, since, bufferBytes: LIST_BYTES }).next();
+      return { hasChanged: done !== true };
+    } catch (error) {
+      // Stores without a feed, or without a leader. The next list tells what the reader must know.
+      if (error instanceof TikvError) return { hasChanged: false };
+      throw error;
+    } finally {
+      timer.stop();
+      this.followers--;
+      await client?.close();
+    }
   }
 
   private rawValue(keyspace: string | undefined, key: Uint8Array): Promise<ValueJson> {
@@ -169,6 +213,15 @@ export class ClientKeyReader implements KeyReader {
       tls: tlsOptionOf(tls),
     } as const;
   }
+}
+
+/** A list that ends before its range does is not concerned by the keys from `next` on. */
+function followOf(
+  { end = EMPTY_BYTES, prefix = EMPTY_BYTES, start = EMPTY_BYTES }: KeyRange<Uint8Array>,
+  next: string | undefined,
+  ts: bigint,
+): NonNullable<KeysJson["follow"]> {
+  return { start: toHex(start), end: next ?? toHex(end), prefix: toHex(prefix), since: `${ts}` };
 }
 
 function arrayOf(key: Uint8Array): { array?: string } {

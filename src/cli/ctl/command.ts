@@ -23,6 +23,7 @@ import { addSchedulerCommands } from "./scheduler.js";
 import { addConfigCommands, addStoreCommands } from "./store.js";
 import { addTxnCommands } from "./txn.js";
 import { addUnsafeCommands } from "./unsafe.js";
+import { addWatchCommand } from "./watch.js";
 
 const HELP = `
 Keys and values are text, or hex after 0x; a key may be an array such as '["user",10]'.
@@ -31,6 +32,7 @@ Each command has its own --help.
 Examples:
   rutile ctl put --txn hello world                       a pair that open() and transactions read
   rutile ctl get hello                                   its value, or that of a raw pair
+  rutile ctl watch hello                                 its changes while they happen
   rutile ctl export pairs.jsonl                          pairs into a file, and from there by ctl import
   rutile ctl mvcc account/alice                          versions of a transactional key, and its lock
   rutile ctl locks && rutile ctl resolve-locks           locks of transactions; resolve those of dead ones
@@ -73,6 +75,7 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     .addHelpText("after", HELP);
   const context = new CtlContext(ctl, io);
   addRawCommands(ctl, context);
+  addWatchCommand(ctl, context);
   addDataCommands(ctl, context);
   addBackupCommands(ctl, context);
   addTxnCommands(ctl, context);

@@ -189,6 +189,13 @@ export class CtlContext {
     this.io.out(this.options.json === true ? json(value) : text);
   }
 
+  /** Prints one line of an endless output. Resolves to false if nobody reads any more. */
+  async printLine(text: string): Promise<boolean> {
+    if (this.io.deliver !== undefined) return this.io.deliver(forTerminal(text));
+    this.io.out(text);
+    return true;
+  }
+
   /** Prints bytes and nothing else. Throws CtlError if a terminal would act on them. */
   printBytes(bytes: Uint8Array): void {
     const text = this.io.isTerminal?.() === true ? utf8Decode(bytes) : "";

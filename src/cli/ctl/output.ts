@@ -9,6 +9,8 @@ export interface CtlIo {
   bytes(bytes: Uint8Array): void;
   /** Resolves when the reader has taken what `out` wrote, or has gone. */
   drained?(): Promise<void>;
+  /** As `out`, and waits until the reader has taken it. Resolves to false if the reader has gone. */
+  deliver?(text: string): Promise<boolean>;
   /** Whether a terminal shows what `out` and `bytes` write. */
   isTerminal?(): boolean;
   /** Returns all of standard input. */
@@ -22,6 +24,8 @@ export const PROCESS_IO: CtlIo = {
   out: (text) => void process.stdout.write(`${text}\n`),
   bytes: (bytes) => void process.stdout.write(bytes),
   drained: () => new Promise((resolve) => process.stdout.write("", () => resolve())),
+  deliver: (text) =>
+    new Promise((resolve) => process.stdout.write(`${text}\n`, (error) => resolve(!error))),
   isTerminal: () => process.stdout.isTTY === true,
   input: () => readWhole(process.stdin),
   error: (text) => void process.stderr.write(`${text}\n`),

@@ -76,11 +76,6 @@ export class OpenWatch {
     return this.#timeline?.position ?? this.#plan.since;
   }
 
-  /** The bytes of changes that it holds. */
-  get bytes(): number {
-    return this.#queuedBytes + (this.#timeline?.bytes ?? 0);
-  }
-
   /** Yields the changes until the watch is closed. After a failure it yields what is queued, and throws. */
   async *changes<T>(read: ChangeReader<T>): AsyncGenerator<T, void> {
     try {

@@ -64,6 +64,8 @@ export class App implements Page {
   overview: OverviewJson | undefined;
   readonly loads: LoadJson[] = [];
   private name = "";
+  /** When the view wants to be loaded ahead of its interval. */
+  private reloadMs = Number.POSITIVE_INFINITY;
   private leaving = new AbortController();
   private readonly viewTask = task(0, async () => this.view.load?.(this));
   private readonly tasks = [
@@ -101,6 +103,10 @@ export class App implements Page {
 
   get<T>(name: string, query: Query = {}): Promise<T> {
     return ask(name, query, this.leaving.signal);
+  }
+
+  reloadIn(ms: number): void {
+    this.reloadMs = Math.min(this.reloadMs, performance.now() + ms);
   }
 
   draw(): void {
@@ -167,6 +173,10 @@ export class App implements Page {
   private tick(): void {
     if (document.hidden) return;
     const nowMs = performance.now();
+    if (this.reloadMs <= nowMs && !this.viewTask.isRunning) {
+      this.reloadMs = Number.POSITIVE_INFINITY;
+      this.viewTask.dueMs = 0;
+    }
     for (const each of this.tasks)
       if (!each.isRunning && each.dueMs <= nowMs) void this.run(each, this.leaving.signal);
   }

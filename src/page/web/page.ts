@@ -15,6 +15,8 @@ export interface Page {
   get<T>(name: string, query?: Query): Promise<T>;
   /** Draws the view again, after a change of its own state. */
   draw(): void;
+  /** Has the view loaded again within so many milliseconds, if it is not due by then anyway. */
+  reloadIn(ms: number): void;
 }
 
 export interface View {

@@ -247,6 +247,13 @@ export interface KeysJson {
   readonly hasKeyspaces?: boolean;
   /** Where to go on; missing at the end. */
   readonly next?: string;
+  /** For transactional keys: the query of `changed` that waits until this list is out of date. */
+  readonly follow?: Readonly<Record<"start" | "end" | "prefix" | "since", string>>;
+}
+
+export interface ChangedJson {
+  /** False if the wait has ended without a change. */
+  readonly hasChanged: boolean;
 }
 
 export interface VersionJson {

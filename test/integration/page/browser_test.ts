@@ -15,7 +15,7 @@ import { connect, RawClient } from "../../../src/client/index.js";
 import { eventually } from "../../support/eventually.js";
 import { regionsOf } from "../../support/page/regions.js";
 import { viewOf, withPage } from "../../support/page/served.js";
-import { Rutile } from "../../support/process/rutile.js";
+import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { hasProgram, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -196,6 +196,37 @@ test("the keyboard is enough", async (context) => {
   await page.locator("#cell", { hasText: `from ${HOSTILE[0][1]} to the last key` }).waitFor();
   for (const landmark of ["banner", "navigation", "main"] as const)
     assert.ok((await page.getByRole(landmark).count()) > 0, landmark);
+});
+
+test("a list of transactional keys follows their changes, which stay text", async (context) => {
+  // The boundaries of the other cluster are raw keys, so it has no transactions.
+  const node = new Rutile(["start", ...ANY_PORTS, "--memory"]);
+  const address = (await node.ready()).pd as string;
+  const client = await connect(address, { connectTimeoutMs: 60_000 });
+  const page = await newPage(context.browser, context.problems);
+  let [waits, isTold] = [0, false];
+  page.on("request", (request) => {
+    if (request.url().includes("/api/changed?")) waits++;
+  });
+  page.on("response", async (answer) => {
+    const text = answer.url().includes("/api/changed?") && (await answer.text().catch(() => ""));
+    isTold ||= text === '{"hasChanged":true}';
+  });
+  try {
+    await open({ ...context, page }, "keys?kind=txn&prefix=live", address);
+    // A wait may end before the write that follows it, so each wait gets a write of its own.
+    for (let written = 0; !isTold; written++) {
+      await eventually("the page waits", () => isTold || waits > written);
+      if (!isTold) await client.transaction((txn) => txn.put("live", "<b>new</b>"));
+    }
+    await shows(page, "<b>new</b>");
+    assert.is(await page.locator("main b").count(), 0);
+    assert.equal(context.problems, []);
+  } finally {
+    await page.close();
+    await client.close();
+    await node.kill();
+  }
 });
 
 test("the heat map divides Regions by the keys that were read", async (context) => {

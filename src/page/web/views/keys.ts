@@ -4,7 +4,14 @@ import { jsonLines } from "../json.js";
 import { hrefOf, type Page, type Query, type View } from "../page.js";
 import { badge, bytes, type Column, choice, table, textLines } from "../parts.js";
 import { count, dateTime, duration, size, timeOfTs, typedToHex } from "../text.js";
-import type { KeysJson, KeyspacesJson, PairJson, ValueJson, VersionJson } from "../types.js";
+import type {
+  ChangedJson,
+  KeysJson,
+  KeyspacesJson,
+  PairJson,
+  ValueJson,
+  VersionJson,
+} from "../types.js";
 
 const KINDS = [
   { kind: "raw", text: "Raw" },
@@ -13,6 +20,10 @@ const KINDS = [
 /** Bytes of a value that is shown alone. */
 const VALUE_BYTES = 65_536;
 const DEFAULT_KEYSPACE = "DEFAULT";
+/** Raw keys are polled: most modes have no feed of them, and in V2 it makes stores keep their history. */
+const RAW_EVERY_MS = 2000;
+/** Keys that change all the time are listed no more often than this allows. */
+const PAUSE_MS = 250;
 
 /** An answer with its question: the answer to another one must not be shown in its place. */
 interface Answered<T> {
@@ -231,6 +242,22 @@ function list(page: Page, { examined, next, pairs }: KeysJson): Child {
   ];
 }
 
+/** Has the list loaded again when one of its keys changes. Only a signal travels, and no key. */
+function follow(page: Page, list: KeysJson): void {
+  // A search may read many keys, so it is repeated only at the interval of the view.
+  if (page.query.get("contains")) return;
+  if (list.follow === undefined) {
+    page.reloadIn(RAW_EVERY_MS);
+    return;
+  }
+  const query = { ...list.follow, keyspace: page.query.get("keyspace") ?? undefined };
+  page.get<ChangedJson>("changed", query).then(
+    ({ hasChanged }) => hasChanged && page.reloadIn(PAUSE_MS),
+    // The reader has gone on, or the next list will report the same failure.
+    () => {},
+  );
+}
+
 export const KEYS: View = {
   title: "Keys",
   everyMs: 10_000,
@@ -243,6 +270,7 @@ export const KEYS: View = {
     ]);
     [found, chosen] = [pairs, one];
     keyspaces = pairs.answer.hasKeyspaces ? spaces.names : [];
+    follow(page, pairs.answer);
   },
   draw(page) {
     if (page.overview?.keyBrowser === false) {

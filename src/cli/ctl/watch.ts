@@ -1,0 +1,107 @@
+/** `rutile ctl watch`: prints the changes of keys as JSON Lines while they happen. */
+import { type Command, InvalidArgumentError } from "commander";
+import { EMPTY_BYTES } from "../../base/index.js";
+import type { Change, Client } from "../../client/index.js";
+import { bytesOf, countFrom, keyOf, timestampOf } from "./arguments.js";
+import { type Bounds, isSpelledAsArray, keyNamed, rangeNamed } from "./array_keys.js";
+import type { CtlContext } from "./context.js";
+import { shownKey, wholeText } from "./output.js";
+
+const WATCH_HELP = `
+Prints one line of JSON for each change, in the order of the commits, until it is interrupted. Keys and
+values are text, or hex after 0x. A key that expires is a "delete". To go on later without a gap, give
+the "checkpoint" of the last line to --since.
+
+Examples:
+  rutile ctl watch hello
+  rutile ctl watch --prefix '["user"]' --initial`;
+
+interface WatchFlags extends Partial<Bounds> {
+  readonly initial?: boolean;
+  readonly since?: bigint;
+  readonly limit?: number;
+  readonly txn?: boolean;
+  readonly array?: boolean;
+}
+
+const SIGNALS = ["SIGINT", "SIGTERM"] as const;
+
+/** Adds the command to `ctl`. */
+export function addWatchCommand(ctl: Command, context: CtlContext): void {
+  ctl
+    .command("watch")
+    .description("changes of a key, a prefix or a range while they happen, as JSON Lines")
+    .argument("[key]", "one key; none: all keys that the flags leave", keyOf)
+    .option("--prefix <bytes>", "keys that begin with it", bytesOf)
+    .option("--start <key>", "first key", bytesOf)
+    .option("--end <key>", "end, exclusive", bytesOf)
+    .option("--initial", "begin with the pairs that are there")
+    .option("--since <timestamp>", "the changes after it (default: now)", timestampOf)
+    .option("--limit <count>", "end after so many lines", countFrom(1))
+    .option("--txn", "transactional keys, as those of open() are (the default)")
+    .option("--no-txn", "raw keys, which needs API V2")
+    .option("--array", `keys are arrays such as '["user",10]' (default: if they are spelled so)`)
+    .option("--no-array", "keys are text, also if they are spelled as arrays")
+    .addHelpText("after", WATCH_HELP)
+    .action((key: Uint8Array | undefined, flags: WatchFlags) =>
+      context.guard(async () => {
+        const target = await targetOf(key, flags);
+        const client = await reach(context, flags);
+        await follow(context, client, target, flags).finally(() => client.close());
+      }),
+    );
+}
+
+type Target = Bounds | { readonly key: Uint8Array };
+
+/** The keys of a watch need not exist yet, so their spelling alone says whether they are arrays. */
+async function targetOf(key: Uint8Array | undefined, flags: WatchFlags): Promise<Target> {
+  const { end = EMPTY_BYTES, prefix = EMPTY_BYTES, start = EMPTY_BYTES } = flags;
+  const named = [key ?? EMPTY_BYTES, start, end, prefix].filter(({ length }) => length > 0);
+  const how = { array: flags.array ?? named.every(isSpelledAsArray) };
+  const nothingExists = async (): Promise<boolean> => false;
+  if (key === undefined) return rangeNamed({ start, end, prefix }, how, nothingExists);
+  if (named.length === 1) return { key: await keyNamed(key, how, nothingExists) };
+  throw new InvalidArgumentError("give a key, or a range by --prefix, --start and --end");
+}
+
+async function reach(context: CtlContext, { txn = true }: WatchFlags): Promise<Client> {
+  const { connectLikeRaw, connectTransactional } = await import("../../client/internal.js");
+  if (!txn) return connectLikeRaw(await context.rawOptions());
+  const { pdEndpoints, ...options } = await context.clientOptions();
+  return connectTransactional(pdEndpoints, { connectTimeoutMs: options.timeoutMs, ...options });
+}
+
+async function follow(
+  context: CtlContext,
+  client: Client,
+  target: Target,
+  { initial = false, limit = Number.POSITIVE_INFINITY, since }: WatchFlags,
+): Promise<void> {
+  const watch = client.watch({ ...target, initial, since });
+  context.note(`watching the changes after ${await watch.ready}`);
+  const end = (): void => void watch.return();
+  for (const signal of SIGNALS) process.once(signal, end);
+  try {
+    let count = 0;
+    for await (const change of watch) {
+      const line = lineOf(change, watch.checkpoint, context.options.hex === true);
+      if (!(await context.printLine(line)) || ++count >= limit) break;
+    }
+  } finally {
+    for (const signal of SIGNALS) process.off(signal, end);
+  }
+}
+
+/** Timestamps are strings, because most readers of JSON would round such numbers. */
+function lineOf(change: Change, checkpoint: bigint | undefined, hex: boolean): string {
+  const { key, previous, timestamp, type, value } = change;
+  return JSON.stringify({
+    type,
+    key: shownKey(key, hex, wholeText),
+    value: value && wholeText(value, hex),
+    previous: previous && wholeText(previous, hex),
+    timestamp: timestamp.toString(),
+    checkpoint: checkpoint?.toString(),
+  });
+}
