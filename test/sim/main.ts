@@ -12,6 +12,7 @@
  *     --expiry                          runs transactions on keys that expire, with GC
  *     --lose                            loses stores for good, and recovers
  *     --feed                            runs transactions, with readers of the change feed
+ *     --watch                           runs transactions, with users of watch; odd seeds have expiry
  *     --bug NAME                        plants a bug; every seed is expected to pass without it
  */
 import { appendFileSync } from "node:fs";
@@ -34,6 +35,7 @@ const { values } = parseArgs({
     expiry: { type: "boolean", default: false },
     lose: { type: "boolean", default: false },
     feed: { type: "boolean", default: false },
+    watch: { type: "boolean", default: false },
     bug: { type: "string" },
   },
 });

@@ -103,6 +103,8 @@ export interface SimOptions {
   readonly skewMaxMs: number;
   /** The options of the change feed, in a run that has readers of it. */
   readonly feed?: FeedOptions;
+  /** Whether those readers are users of the client's `watch`. */
+  readonly hasWatchers?: boolean;
   /** Undefined for the plain cluster; see draw/draw.ts. */
   readonly drawn?: Drawn;
 }

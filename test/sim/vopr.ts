@@ -22,6 +22,7 @@ import { describeCluster } from "./draw/draw.js";
 import { ExpiryWorkload } from "./expiry/workload.js";
 import { CommitLog } from "./feed/model.js";
 import { feedStream } from "./feed/options.js";
+import { WatchWorkload } from "./feed/watchers.js";
 import { FeedWorkload } from "./feed/workload.js";
 import { SimLoop } from "./machine/loop.js";
 import { useVirtualTimers } from "./machine/timers.js";
@@ -80,8 +81,9 @@ function newWorkload(
   const txn = new Txns(cluster, hosts.slice(0, txnHosts), prng);
   const parts: Workload[] = [txn];
   if (hasRawKeys) parts.push(new CallsWorkload(cluster, hosts.slice(txnHosts), prng));
-  if (log !== undefined)
-    parts.push(new FeedWorkload(cluster, log, txn.snapshots, feedStream(options.seed, 1n)));
+  const ofReaders = feedStream(options.seed, 1n);
+  if (log && options.hasWatchers) parts.push(new WatchWorkload(cluster, log, ofReaders));
+  else if (log) parts.push(new FeedWorkload(cluster, log, txn.snapshots, ofReaders));
   return parts.length === 1 ? txn : new Together(parts);
 }
 

@@ -13,6 +13,7 @@ import { RAFTSTORE_BUGS } from "./raftstore.js";
 import { RAW_BUGS } from "./raw.js";
 import { RECOVERY_BUGS } from "./recovery.js";
 import { TXN_BUGS } from "./txn.js";
+import { WATCH_BUGS } from "./watch.js";
 
 export const BUGS: readonly Bug[] = [
   ...RAFT_BUGS,
@@ -27,4 +28,5 @@ export const BUGS: readonly Bug[] = [
   ...OPERATION_BUGS,
   ...CLIENT_BUGS,
   ...FEED_BUGS,
+  ...WATCH_BUGS,
 ];

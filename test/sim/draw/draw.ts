@@ -36,11 +36,12 @@ export interface RunKind {
   readonly expiry?: boolean;
   readonly lose?: boolean;
   readonly feed?: boolean;
+  readonly watch?: boolean;
 }
 
 /** Returns the arguments that ask for a kind of run. */
 export function flagsOf(kind: RunKind): string[] {
-  return (["txn", "gc", "expiry", "lose", "feed"] as const)
+  return (["txn", "gc", "expiry", "lose", "feed", "watch"] as const)
     .filter((flag) => kind[flag])
     .map((flag) => `--${flag}`);
 }
@@ -54,6 +55,13 @@ const LOSES_EVERY = 10;
 
 /** Returns the options of a run. */
 export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
+  if (kind.watch === true) {
+    const expiry = kind.expiry === true || seed % 2n === 1n;
+    return {
+      ...runOptions(seed, { ...kind, expiry, feed: true, watch: false }),
+      hasWatchers: true,
+    };
+  }
   if (kind.feed === true) {
     // Such a run has transactions, and GC if its seed is odd.
     const gc = kind.gc === true || seed % 2n === 1n;

@@ -26,6 +26,8 @@ export interface Change {
   readonly commitTs: bigint;
   readonly value: string | undefined;
   readonly oldValue: string | undefined;
+  /** Of the value of a transaction; 0n if it never expires. */
+  readonly expiresTs?: bigint;
 }
 
 interface Version {
@@ -105,7 +107,8 @@ export class CommitLog {
       newest.set(key, version);
       const oldValue =
         old === undefined || hasExpired(old.write, commitTs) ? undefined : this.valueOf(old);
-      return { key, startTs: write.startTs, commitTs, value: this.valueOf(version), oldValue };
+      const { expiresTs, startTs } = write;
+      return { key, startTs, commitTs, value: this.valueOf(version), oldValue, expiresTs };
     });
   }
 

@@ -84,7 +84,15 @@ export function hashOf(line: FleetLine): string {
 }
 
 /** How many seeds, from 0 on, each gate runs. More are the work of `npm run soak`. */
-export const GATE_SEEDS = { raw: 26, txn: 8, gc: 4, expiry: 2, feed: 2, lose: 12 } as const;
+export const GATE_SEEDS = {
+  raw: 26,
+  txn: 8,
+  gc: 4,
+  expiry: 2,
+  feed: 2,
+  watch: 4,
+  lose: 12,
+} as const;
 
 /** The seeds `[from, to)` of the gate for drawn clusters (drawn_test.ts). */
 export const DRAWN_GATE: readonly { from: number; to: number; kind: RunKind }[] = [
