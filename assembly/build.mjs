@@ -2,10 +2,10 @@
  * Builds build/wasm from assembly/, all targets of asconfig.json at once: `npm run build:wasm`.
  *
  * Nothing is done when neither the sources nor the compiler have changed; the stamp in build/wasm
- * says so.
+ * says so. The release build is copied to build/app, which the package holds.
  */
 import { spawn } from "node:child_process";
-import { readdirSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -35,3 +35,10 @@ await buildIfChanged({ folder: join(ROOT, "build/wasm"), inputs, outputs }, asyn
   const codes = await Promise.all(TARGETS.map(compile));
   if (codes.some((code) => code !== 0)) process.exit(1);
 });
+
+const [built, published] = ["build/wasm", "build/app/wasm"].map((folder) =>
+  join(ROOT, folder, "release.wasm"),
+);
+// Running programs may be reading the copy.
+if (!existsSync(published) || !readFileSync(published).equals(readFileSync(built)))
+  cpSync(built, published);

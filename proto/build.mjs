@@ -1,12 +1,12 @@
 /**
- * Builds build/pb from proto/*.proto: `npm run build:proto`.
+ * Builds build/app/pb from proto/*.proto: `npm run build:proto`.
  *
  *   wire.js, tipb.js          static encoders and decoders (protobufjs-cli), one namespace a package
  *   services.js               every method of every service with its path and its two messages
  *   *.d.ts                    types for these, written by typings.mjs from reflection
  *
  * Nothing is done when neither the inputs nor the versions of the tools have changed; the stamp in
- * build/pb says so.
+ * build/app/pb says so.
  */
 import { readdirSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -21,7 +21,7 @@ const protobuf = require("protobufjs");
 const pbjs = require("protobufjs-cli/pbjs");
 
 const PROTO = dirname(fileURLToPath(import.meta.url));
-const OUT = join(PROTO, "..", "build", "pb");
+const OUT = join(PROTO, "..", "build", "app", "pb");
 /** Packages that Rutile neither serves nor asks: they are checked, but no code is made for them. */
 const UNUSED = new Set(
   [
@@ -125,7 +125,7 @@ function generate(files) {
   };
   for (const [name, text] of Object.entries(texts)) writeFileSync(join(OUT, name), text);
   const seconds = Number(process.hrtime.bigint() - started) / 1e9;
-  console.log(`build/pb: ${files.length} .proto files in ${seconds.toFixed(1)} s`);
+  console.log(`build/app/pb: ${files.length} .proto files in ${seconds.toFixed(1)} s`);
 }
 
 const files = protoFiles(PROTO);

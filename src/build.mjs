@@ -5,8 +5,9 @@
  *
  * Programs, exports and threads keep their paths (build/js/src/cli/main.js is
  * build/app/src/cli/main.js); what they share is in chunks beside them. Dependencies stay outside.
+ * The files of the page are copied as they are. Other steps write pb, wasm, native and types there.
  */
-import { mkdir, readFile, rm, utimes, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rm, utimes, writeFile } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -38,7 +39,14 @@ const OWN_URL = {
   },
 };
 
-const { outputFiles } = await build({
+/** Returns the files of `folder` whose names match `names`, as files of build/app/page. */
+async function pageFiles(folder, names) {
+  const found = (await readdir(folder, { recursive: true })).filter((name) => names.test(name));
+  const read = async (name) => ({ path: join(OUT, "page", name), contents: await readFile(join(folder, name)) });
+  return Promise.all(found.map(read));
+}
+
+const joined = await build({
   write: false,
   absWorkingDir: ROOT,
   entryPoints: ENTRIES.map((entry) => join(MODULES, "src", entry)),
@@ -51,19 +59,25 @@ const { outputFiles } = await build({
   platform: "node",
   target: "node20",
   packages: "external",
-  // Modules of build/pb, which package.json names so.
+  // Modules of build/app/pb, which package.json names so.
   external: ["#pb/*"],
   plugins: [OWN_URL],
   logLevel: "warning",
 });
 
+const outputFiles = [
+  ...joined.outputFiles,
+  ...(await pageFiles(join(MODULES, "src/page/web"), /\.js$/)),
+  ...(await pageFiles(join(ROOT, "src/page/web"), /\.(css|html|svg)$/)),
+];
+
 // A build that changes nothing, as that of `npm pack`, must not take the files from running programs.
 const onDisk = await Promise.all(outputFiles.map(({ path }) => readFile(path).catch(() => undefined)));
 if (outputFiles.some(({ contents }, i) => onDisk[i]?.equals(contents) !== true)) {
-  await rm(OUT, { recursive: true, force: true });
+  for (const folder of ["src", "chunks", "page"]) await rm(join(OUT, folder), { recursive: true, force: true });
   for (const { contents, path, text } of outputFiles) {
     await mkdir(dirname(path), { recursive: true });
-    await writeFile(path, contents, { mode: text.startsWith("#!") ? 0o777 : 0o666 });
+    await writeFile(path, contents, { mode: text?.startsWith("#!") ? 0o777 : 0o666 });
   }
 }
 // The runner of tests compares this time with that of the modules.

@@ -25,8 +25,9 @@ import type { KernelImpl, Kernels } from "./kernels.js";
 const MEMORY_BYTES_DEFAULT = 64 << 20;
 const MEMORY_BYTES_MAX = 1 << 30;
 
-/** The builds in build/wasm. The debug build has assertions, and the package does not contain it. */
-type KernelBuild = "release" | "debug";
+/** The builds, and their paths below build/. The debug build has assertions, and is not published. */
+const BUILD_PATHS = { release: "app/wasm/release.wasm", debug: "wasm/debug.wasm" } as const;
+type KernelBuild = keyof typeof BUILD_PATHS;
 
 /** The values of KERNEL. Deployments set "js" and "simd", so these names stay valid. */
 const BUILD_OF_NAME = new Map<string, KernelBuild>([
@@ -111,7 +112,9 @@ function moduleOf(api: WebAssemblyApi, build: KernelBuild): object {
   let module = compiled.get(build);
   if (module !== undefined) return module;
   try {
-    module = new api.Module(readFileSync(new URL(`../../../wasm/${build}.wasm`, import.meta.url)));
+    module = new api.Module(
+      readFileSync(new URL(`../../../${BUILD_PATHS[build]}`, import.meta.url)),
+    );
   } catch (error) {
     throw unavailable(`cannot load ${build}.wasm: ${errorMessage(error)}`, error);
   }

@@ -1,10 +1,8 @@
-/** The files of the page: modules from the build, and what the build does not change. */
+/** The files of the page, which src/build.mjs gathers in build/app/page. */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 
-/** Both lie at the same place in a checkout and in the package. A browser loads them as they are. */
-const MODULES = new URL("../../../js/src/page/web/", import.meta.url);
-const SOURCES = new URL("../../../../src/page/web/", import.meta.url);
+const FOLDER = new URL("../../../app/page/", import.meta.url);
 
 const TYPES: Readonly<Record<string, string>> = {
   js: "text/javascript; charset=utf-8",
@@ -19,18 +17,15 @@ export interface PageFile {
   readonly etag: string;
 }
 
-function filesOf(folder: URL, endings: readonly string[]): (readonly [string, PageFile])[] {
-  return readdirSync(folder, { encoding: "utf8", recursive: true }).flatMap((name) => {
-    const ending = name.slice(name.lastIndexOf(".") + 1);
-    const type = TYPES[ending];
-    if (type === undefined || !endings.includes(ending)) return [];
-    const body = readFileSync(new URL(name, folder));
-    const etag = `"${createHash("sha256").update(body).digest("base64url").slice(0, 16)}"`;
-    return [[name, { type, body, etag }] as const];
-  });
+function fileOf(name: string): (readonly [string, PageFile])[] {
+  const type = TYPES[name.slice(name.lastIndexOf(".") + 1)];
+  if (type === undefined) return [];
+  const body = readFileSync(new URL(name, FOLDER));
+  const etag = `"${createHash("sha256").update(body).digest("base64url").slice(0, 16)}"`;
+  return [[name, { type, body, etag }]];
 }
 
 /** Returns all files by name. */
 export function readPageFiles(): ReadonlyMap<string, PageFile> {
-  return new Map([...filesOf(MODULES, ["js"]), ...filesOf(SOURCES, ["css", "html", "svg"])]);
+  return new Map(readdirSync(FOLDER, { encoding: "utf8", recursive: true }).flatMap(fileOf));
 }

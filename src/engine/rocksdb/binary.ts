@@ -26,7 +26,10 @@ import { errorMessage, TikvError } from "../../base/index.js";
 import { installCommand } from "../install_hint.js";
 import { correctIterators } from "./edits.js";
 import { damagedBinary, hideSymbols } from "./elf.js";
-import { hasPackedLibrary, NATIVE_DIRECTORY, PACKED_FILE, packedLibrary } from "./packed.js";
+import { hasPackedLibrary, PACKED_FILE, packedLibrary } from "./packed.js";
+
+/** build/native: beside the published directory, so that no copy is ever published. */
+const NATIVE_DIRECTORY = join(PACKED_FILE, "../../../native");
 
 const CONFLICTING = /regex|St8__detail/;
 /**

@@ -5,7 +5,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
-import { NATIVE_DIRECTORY, PACKED_FILE, pack, packedLibrary } from "./packed.js";
+import { PACKED_FILE, pack, packedLibrary } from "./packed.js";
 
 const LICENCES = [
   "LICENSE",
@@ -30,7 +30,7 @@ if (!isUpToDate()) {
   const texts = LICENCES.map(
     (file) => `== ${file}\n\n${readFileSync(join(binding, file), "utf8")}`,
   );
-  mkdirSync(NATIVE_DIRECTORY, { recursive: true });
-  writeFileSync(join(NATIVE_DIRECTORY, "LICENSES"), texts.join("\n"));
+  mkdirSync(dirname(PACKED_FILE), { recursive: true });
+  writeFileSync(join(dirname(PACKED_FILE), "LICENSES"), texts.join("\n"));
   writeFileSync(PACKED_FILE, pack(library));
 }

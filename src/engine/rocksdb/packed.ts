@@ -4,13 +4,12 @@
  * a compiler, so dependents get this file instead of that package (`pack.ts` writes it).
  */
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 
-/** build/native, beside build/js. */
-export const NATIVE_DIRECTORY = fileURLToPath(new URL("../../../../native", import.meta.url));
-export const PACKED_FILE = join(NATIVE_DIRECTORY, "rocksdb-linux-x64-glibc.br");
+export const PACKED_FILE = fileURLToPath(
+  new URL("../../../../app/native/rocksdb-linux-x64-glibc.br", import.meta.url),
+);
 /** Higher qualities save a tenth of the size, and make each build many seconds longer. */
 const QUALITY = 9;
 

@@ -185,8 +185,8 @@ if (registry) {
     assert.ok(bytes < TARBALL_BYTES_MAX, `${bytes} bytes`);
     const project = projectWith(tarball);
     const inside = readdirSync(join(project, "node_modules/rutile")).sort();
-    // `src` has the styles of the page.
-    assert.equal(inside, ["LICENSE", "README.md", "build", "package.json", "src"]);
+    assert.equal(inside, ["LICENSE", "README.md", "build", "package.json"]);
+    assert.equal(readdirSync(join(project, "node_modules/rutile/build")), ["app"]);
     assert.not.ok(readdirSync(join(project, "node_modules")).includes("rocksdb"));
     await assertServes(project, "rocksdb");
     assertTypes(project);
