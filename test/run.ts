@@ -85,6 +85,10 @@ function run(job: Job): Promise<Outcome> {
     let output = "";
     child.stdout.on("data", (chunk: Buffer) => {
       output += chunk.toString();
+      // A case that has failed may leave a server running, which would hold the run until its limit.
+      if (chunk.includes("Duration:") && countOf(output, "Passed") < countOf(output, "Total")) {
+        setTimeout(() => endGroup(child.pid), LAST_WORDS_MS).unref();
+      }
     });
     child.stderr.on("data", (chunk: Buffer) => {
       output += chunk.toString();

@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 
 const TRANSACTIONS = ["integration/client/txn", "integration/server/txn", "interop/client_go_txn"];
 const HISTORIES = ["integration/cluster/", "interop/porcupine", "interop/three_stores"];
+const FEEDS = ["feed_test", "integration/watch/", "sim/gates/watch", "interop/client_java"];
 const PLANTED_BUGS = ["sim/gates/teeth", "sim/gates/catchers"];
 
 /** For the beginning of a changed path, the tests that it calls for. */
@@ -34,6 +35,8 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
     ["integration/client/", "integration/docs/", "sim/gates/catchers"],
   ],
   [/^src\/(codec|mvcc|txn)\//, ["unit/mvcc/", "unit/txn/", ...TRANSACTIONS, ...PLANTED_BUGS]],
+  [/^src\/(cdc|storage\/feed|server\/feed|client\/watch)\//, FEEDS],
+  [/^src\/open\//, ["integration/open/", "integration/watch/", "integration/docs/"]],
   [/^src\/copr\//, ["integration/server/copr", "interop/expressions", "interop/tidb/"]],
   [
     /^src\/engine\//,

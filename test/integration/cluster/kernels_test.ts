@@ -24,7 +24,10 @@ const cluster = new Cluster({
     "raftstore.raft-log-gc-tick-interval": "1h",
   },
 });
-test.before(() => cluster.start());
+test.before(async () => {
+  await cluster.start();
+  await cluster.ready();
+});
 test.after(() => cluster.stop());
 
 /** Returns how often these stores together have called a kernel in WebAssembly. */

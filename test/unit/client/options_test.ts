@@ -66,8 +66,8 @@ function inCode(name: string, value: unknown): string {
 
 for (const [file, defaults] of [
   ["options.ts", RAW_CLIENT_DEFAULTS],
-  ["txn/options.ts", { ...ownOf(TXN_CLIENT_DEFAULTS), retry: RETRIES_DEFAULT }],
-  ["setup/connect_options.ts", { connectTimeoutMs: CONNECT_TIMEOUT_MS }],
+  ["options/txn.ts", { ...ownOf(TXN_CLIENT_DEFAULTS), retry: RETRIES_DEFAULT }],
+  ["options/connect.ts", { connectTimeoutMs: CONNECT_TIMEOUT_MS }],
   ["types.ts", { pageSize: SCAN_PAGE_DEFAULT, keyOnly: false }],
 ] as const) {
   test(`the editor shows the defaults of ${file}`, () => {
