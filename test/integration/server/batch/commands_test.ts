@@ -82,11 +82,8 @@ test("refused messages close the stream with a code and a text; others are serve
     const [answer] = await honest.call(get);
     assert.is(answer?.RawGet?.notFound, true, `${name}: another stream is served`);
   }
-  assert.is(
-    served.server.counters.refusedFrames + 1,
-    rows.length,
-    "all but the body for the slow path",
-  );
+  // Without groups, the kernel leaves the bad body to the slow path, which does not count it.
+  assert.is(served.server.counters.refusedFrames, rows.length - (ENABLE_REQUEST_BATCH ? 0 : 1));
   assert.is(served.server.counters.inflight, 0);
   await served.stop();
 });
