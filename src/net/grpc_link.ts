@@ -221,7 +221,7 @@ export class GrpcLink {
       return;
     }
     // The wait runs in steps, so that a stall of this process does not count against the client.
-    const stepMs = keepaliveTimeoutMs / AWAKE_STEPS;
+    const stepMs = Math.min(keepaliveTimeoutMs, slowReaderTimeoutMs) / AWAKE_STEPS;
     this.silentMs += stepMs;
     this.arm(stepMs);
   }

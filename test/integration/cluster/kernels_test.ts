@@ -76,9 +76,12 @@ test("every follower decodes the entries that it receives by kernel", async () =
 });
 
 test("a store that starts again decodes its stored log by kernel", async () => {
-  // No other store runs, so no entry can come from a message.
-  await Promise.all(STORES.map((store) => cluster.kill(store)));
-  await cluster.restart(0);
+  await cluster.kill(1);
+  const client = await cluster.client(NO_DEADLINES);
+  await client.put("missed", "by store 1");
+  await Promise.all([cluster.kill(0), cluster.kill(2)]);
+  // Store 1 lacks entries. So store 0 leads, receives none, and reads those from its log.
+  await Promise.all([cluster.restart(0), cluster.restart(1)]);
   await eventually("a call", async () => (await callsOf("raftEntryDecode", [0])) > 0);
 });
 
