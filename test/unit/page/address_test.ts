@@ -65,7 +65,7 @@ async function open(address: string) {
     Object.assign(asked, given);
     return ANSWERS[what];
   };
-  const page = { query: new URLSearchParams(query), get, draw: () => {} };
+  const page = { query: new URLSearchParams(query), get, draw: () => {}, reloadIn: () => {} };
   await view.load(page);
   const parts = partsOf(view.draw(page));
   const elements = parts.filter((part) => part instanceof FakeElement);
