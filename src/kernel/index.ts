@@ -31,6 +31,7 @@ export {
   type KernelBackend,
   type KernelOptions,
   loadKernels,
+  requireWebAssembly,
 } from "./loader.js";
 export { memcomparableEncode } from "./memcomparable.js";
 export {

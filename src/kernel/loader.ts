@@ -122,8 +122,8 @@ function moduleOf(api: WebAssemblyApi, build: KernelBuild): object {
   return module;
 }
 
-/** Returns the exports of a new instance whose memory has `bytes` bytes. */
-function exportsOf(build: KernelBuild, bytes: number): WasmExports {
+/** Returns the WebAssembly API. Throws Unavailable if this process has none. */
+export function requireWebAssembly(): WebAssemblyApi {
   const api = host.WebAssembly;
   if (api === undefined) {
     throw unavailable(
@@ -131,6 +131,12 @@ function exportsOf(build: KernelBuild, bytes: number): WasmExports {
         "--jitless and --no-expose-wasm, also in NODE_OPTIONS",
     );
   }
+  return api;
+}
+
+/** Returns the exports of a new instance whose memory has `bytes` bytes. */
+function exportsOf(build: KernelBuild, bytes: number): WasmExports {
+  const api = requireWebAssembly();
   const module = moduleOf(api, build);
   try {
     const { exports } = new api.Instance(module);

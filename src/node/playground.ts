@@ -3,6 +3,7 @@
  * would, and share only the environment (log, metrics, stop). Start reading here.
  */
 import { type Loaded, type LogOptions, logOptions } from "../config/index.js";
+import { requireWebAssembly } from "../kernel/index.js";
 import { type PdNode, startPdNode } from "./pd_node.js";
 import type { RunOptions } from "./process/environment.js";
 import { failureOfStart } from "./process/removal.js";
@@ -38,6 +39,8 @@ export async function runPlayground(
   const env = openRun(config, log, values["server.graceful-shutdown-timeout"], run);
   const inMemory = run.memory || values["engine.binding"] === "memory";
   await startAndAnnounce(env, async () => {
+    // While PD opens its directory, Node 22 would fail by itself, with a message that names no remedy.
+    requireWebAssembly();
     const pd: PdNode = await startPdNode(values, inMemory ? "" : dirs.pd, "--pd-addr", env);
     const dataDir = inMemory ? "" : dirs.store;
     const store: TikvNode = await startTikvNode(
