@@ -87,6 +87,11 @@ export interface ArenaSeek {
   readonly table: number;
   readonly out: number;
   readonly outEnd: number;
+  /**
+   * Each key ends with a timestamp of eight bytes, and the caller wants only its versions. In place
+   * of an entry that does not begin with the rest of the key, the row may report no entry.
+   */
+  readonly versionsOnly?: boolean;
 }
 
 /**

@@ -161,7 +161,7 @@ function blockOf(
   rows: number,
 ): Block {
   const start = arena.input.next;
-  const place = { out: start, outEnd: arena.input.end };
+  const place = { out: start, outEnd: arena.input.end, versionsOnly: true };
   const request = { memory: arena.u8, count, keyTable: seekKeys, table: rows, ...place };
   const { items = 0, outUsedEnd = start } = cursor.seekBlock?.(request) ?? {};
   return { seekKeys, rows, sought: items, bytes: arena.u8.slice(start, outUsedEnd), start };

@@ -13,7 +13,7 @@ import type { Outcome, Walk } from "./walk.js";
 export interface Finder {
   readonly page: CachePage | undefined;
   readonly slot: number;
-  find(bytes: Uint8Array, at: number, end: number): Outcome;
+  find(bytes: Uint8Array, at: number, end: number, versionsOnly: boolean): Outcome;
 }
 
 /** What is known of each key of a table. */
@@ -29,13 +29,14 @@ class Answers {
   constructor(
     private readonly request: ArenaGet | ArenaSeek,
     finder: Finder,
+    versionsOnly = false,
   ) {
     const { count, keyTable, memory } = request;
     this.view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
     for (let item = 0; item < count; item++) {
       const at = this.view.getUint32(keyTable + item * ARENA_ROW_BYTES, true);
       const end = at + this.view.getUint32(keyTable + item * ARENA_ROW_BYTES + 4, true);
-      const outcome = finder.find(memory, at, end);
+      const outcome = finder.find(memory, at, end, versionsOnly);
       if (outcome === "found") {
         const page = finder.page as CachePage;
         const keyAt = page.keyAt(finder.slot);
@@ -127,7 +128,7 @@ export function seekTable(
 ): ArenaTakeResult {
   checkArenaSeek(request);
   const { memory, outEnd, table } = request;
-  const answers = new Answers(request, walk);
+  const answers = new Answers(request, walk, request.versionsOnly);
   const { misses, places, sources, view } = answers;
   let known = request.count;
   if (misses.length === known && known > 0) return ask(request);

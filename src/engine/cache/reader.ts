@@ -36,7 +36,7 @@ const SOUGHT_LOADS_MAX = 4;
 const CAPACITY_SHARE_MAX = 1 / 4;
 /** Most deleted entries that a load passes outside the reader's bounds, where the binding can tell. */
 const SKIP_MAX = 1024;
-const TIMESTAMP_BYTES = 8;
+export const TIMESTAMP_BYTES = 8;
 const HEAT_MAX = 3;
 
 export class CacheReader {

@@ -4,7 +4,7 @@
  */
 import { compareBytes, EMPTY_BYTES, type KeyRange, nextKey } from "../../base/index.js";
 import { type CachePage, compareParts, DELETED } from "./page.js";
-import type { CacheReader, Loading } from "./reader.js";
+import { type CacheReader, type Loading, TIMESTAMP_BYTES } from "./reader.js";
 
 /** The walk is at an entry; no entry follows within the bounds; or only the engine can tell. */
 export type Outcome = "found" | "end" | "unknown";
@@ -57,9 +57,13 @@ export class Walk {
     return this.previous();
   }
 
-  /** Like `seek`, and counts the outcome. */
-  find(bytes: Uint8Array, at: number, end: number): Outcome {
-    const outcome = this.seek(bytes, at, end);
+  /** Like `seek`, and counts the outcome. `versionsOnly` is as in ArenaSeek. */
+  find(bytes: Uint8Array, at: number, end: number, versionsOnly: boolean): Outcome {
+    let outcome = this.seek(bytes, at, end);
+    // The neighbour of a new key is often being written itself, which does not concern this key.
+    if (outcome === "unknown" && versionsOnly && this.isEdgePastVersions(bytes, at, end)) {
+      outcome = "end";
+    }
     this.count(outcome);
     return outcome;
   }
@@ -113,6 +117,15 @@ export class Walk {
   count(outcome: Outcome): void {
     if (outcome === "unknown") this.reader.onMiss(this.sought);
     else this.reader.host.hits++;
+  }
+
+  /** Returns whether `edge` sorts after all versions of the key `bytes[at, end)`. */
+  private isEdgePastVersions(bytes: Uint8Array, at: number, end: number): boolean {
+    const { edge } = this;
+    const length = Math.max(0, end - at - TIMESTAMP_BYTES);
+    const order = compareParts(edge, 0, edge.length, bytes, at, at + length, 0);
+    // A greater magnitude means that the edge begins like the versions.
+    return order > 0 && order <= length;
   }
 
   private enter(page: CachePage, slotBehind: number, reverse: boolean): void {

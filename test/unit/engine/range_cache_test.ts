@@ -1,7 +1,8 @@
 /** The range cache: equal to the engine below in random runs, and what it loads, keeps and drops. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { MIB, utf8 } from "../../../src/base/index.js";
+import { MIB, utf8, utf8Decode } from "../../../src/base/index.js";
+import { cfKey } from "../../../src/engine/cf.js";
 import {
   type CfName,
   EngineFaults,
@@ -77,6 +78,42 @@ test("while a write runs, only the keys that it changes go to the engine", async
   faults.releaseWrites();
   await written;
   assert.is(getText(engine, "write", name(50)), "new");
+});
+
+test("a seek for versions asks the engine only if the running write changes one of them", async () => {
+  const { engine, faults } = await filled(100);
+  const version = (key: string, ts: number): string => `${key}${String(ts).padStart(8, "0")}`;
+  await apply(engine, [["put", "write", version("m", 5), "old"]]);
+  scan(engine);
+  faults.holdWrites();
+  const written = apply(engine, [
+    ["put", "write", version("m", 4), "new"],
+    ["put", "write", version("p", 4), "new"],
+  ]);
+  const snapshot = engine.snapshot();
+  const iter = snapshot.iterate("write", NO_BOUNDS);
+  /** Returns the value that is found, or undefined for a row without an entry. */
+  const seek = (key: string, versionsOnly: boolean): string | undefined => {
+    const sought = cfKey("write", utf8(version(key, 0)));
+    const memory = new Uint8Array(256);
+    const words = new Uint32Array(memory.buffer);
+    words.set([32, sought.length]);
+    memory.set(sought, 32);
+    iter.seekArena({ memory, count: 1, keyTable: 0, table: 8, out: 64, outEnd: 256, versionsOnly });
+    const [, keyLength, at = 0, length = 0] = words.subarray(2);
+    return keyLength === 0 ? undefined : utf8Decode(memory.subarray(at, at + length));
+  };
+  const { misses } = engine.cache;
+  assert.is(seek("l", true), undefined);
+  assert.is(seek("o", true), undefined);
+  assert.is(engine.cache.misses, misses);
+  assert.is(seek("m", true), "old");
+  assert.is(seek("l", false), "old");
+  assert.is(engine.cache.misses, misses + 2);
+  iter.close();
+  snapshot.close();
+  faults.releaseWrites();
+  await written;
 });
 
 test("writes, reads of the newest state and passes over all data load nothing", async () => {
