@@ -5,8 +5,11 @@ import type { TxnCommandKind } from "../../txn/index.js";
 import type { TxnSnapshot } from "./snapshot.js";
 import type { Member } from "./task.js";
 
-/** With fewer keys, one read for all costs as much as separate reads. */
-const KEYS_MIN = 2;
+/**
+ * For fewer locks, one read for all costs as much as separate reads. A seek gains even alone: the
+ * range cache answers more seeks of a block than of a cursor.
+ */
+const LOCKS_MIN = 2;
 
 export class Prefetch {
   private readonly lockProbe = new LockProbe();
@@ -21,7 +24,7 @@ export class Prefetch {
       const seeks = task.command.seeksNewest?.(task.request) === true;
       for (const key of task.keys) (seeks ? sought : locked).push(key);
     }
-    if (sought.length + locked.length < KEYS_MIN) return;
+    if (sought.length === 0 && locked.length < LOCKS_MIN) return;
     const newest = this.readKeys(snapshot, sought, true);
     const locks = this.readKeys(snapshot, locked, false);
     let asked: PrefetchedKeys | undefined;
