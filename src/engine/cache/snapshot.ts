@@ -1,5 +1,6 @@
 /** A snapshot of the engine with the range cache in front of it. Hot path. */
 import { assert } from "../../base/index.js";
+import { LockSnapshot } from "../locks/snapshot.js";
 import type { OpenHandles } from "../open_handles.js";
 import type {
   ArenaGet,
@@ -44,7 +45,7 @@ export class CachedSnapshot implements Snapshot {
 
   iterate(cf: CfName, options: IterOptions): Iter {
     this.mustBeOpen();
-    if (cf === "raft") return this.inner.iterate(cf, options);
+    if (cf === "raft" || this.isWithoutLocks(cf, options)) return this.inner.iterate(cf, options);
     this.iterators++;
     this.handles.iterators++;
     return new CachedIter(this.reader, this.inner, cf, options, () => {
@@ -67,6 +68,12 @@ export class CachedSnapshot implements Snapshot {
     assert(this.iterators === 0, "the iterators of a snapshot are closed before it");
     this.inner.close();
     this.closed = true;
+  }
+
+  /** The keys of locks in memory answer at once where pages would step over every deleted lock. */
+  private isWithoutLocks(cf: CfName, { lower, upper }: IterOptions): boolean {
+    const { inner } = this;
+    return cf === "lock" && inner instanceof LockSnapshot && inner.provenEmpty(cf, lower, upper);
   }
 
   private mustBeOpen(): void {

@@ -1,7 +1,7 @@
 /** The range cache: equal to the engine below in random runs, and what it loads, keeps and drops. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { MIB, utf8, utf8Decode } from "../../../src/base/index.js";
+import { EMPTY_BYTES, MIB, utf8, utf8Decode } from "../../../src/base/index.js";
 import { cfKey } from "../../../src/engine/cf.js";
 import {
   type CfName,
@@ -11,6 +11,9 @@ import {
   type RangeCacheStats,
   rangeCacheLimits,
 } from "../../../src/engine/index.js";
+import { LockSnapshot } from "../../../src/engine/locks/snapshot.js";
+import { MemoryTree } from "../../../src/engine/memory/tree.js";
+import { OpenHandles } from "../../../src/engine/open_handles.js";
 import { apply, bounds, getText, NO_BOUNDS, scanText } from "../../conformance/engine_case.js";
 import { runCacheModel } from "../../support/engine/cache_model.js";
 import { CachedEngine } from "../../support/engine/cached_engine.js";
@@ -114,6 +117,27 @@ test("a seek for versions asks the engine only if the running write changes one 
   snapshot.close();
   faults.releaseWrites();
   await written;
+});
+
+test("a scan of a range without locks does not step over the deleted ones in pages", async () => {
+  const { engine } = await filled(0);
+  scan(engine, NO_BOUNDS, "lock");
+  await apply(engine, [
+    ["put", "lock", "a", "gone"],
+    ["put", "lock", "x", "held"],
+  ]);
+  await apply(engine, [["delete", "lock", "a"]]);
+  const keys = new MemoryTree();
+  keys.set(cfKey("lock", utf8("x")), EMPTY_BYTES);
+  const { cache, inner } = engine;
+  const locks = new LockSnapshot(inner.snapshot(), keys.freeze(), new OpenHandles());
+  const snapshot = cache.snapshot(locks);
+  const { hits } = cache;
+  assert.is(scanText(snapshot, "lock", bounds("", "x")).length, 0);
+  assert.is(cache.hits, hits);
+  assert.is(scanText(snapshot, "lock", NO_BOUNDS).length, 1);
+  assert.ok(cache.hits > hits);
+  snapshot.close();
 });
 
 test("writes, reads of the newest state and passes over all data load nothing", async () => {
