@@ -3,11 +3,21 @@ import { dataKey } from "../../codec/index.js";
 import type { WriteBatch } from "../../engine/index.js";
 import type { Modify } from "../../mvcc/index.js";
 
+/** A batch copies each key, so one buffer serves all; a long key gets an array of its own. */
+const keyBuffer = dataKey(new Uint8Array(1024));
+
+/** Returns the engine's key of a region key. It is valid until the next call. */
+function borrowDataKey(key: Uint8Array): Uint8Array {
+  if (key.length >= keyBuffer.length) return dataKey(key);
+  keyBuffer.set(key, 1);
+  return keyBuffer.subarray(0, 1 + key.length);
+}
+
 /** Adds changes of region keys to a batch. */
 export function addModifies(batch: WriteBatch, modifies: readonly Modify[]): void {
   for (const { cf, key, value } of modifies) {
-    if (value === undefined) batch.delete(cf, dataKey(key));
-    else batch.put(cf, dataKey(key), value);
+    if (value === undefined) batch.delete(cf, borrowDataKey(key));
+    else batch.put(cf, borrowDataKey(key), value);
   }
 }
 
