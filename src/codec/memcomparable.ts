@@ -4,6 +4,7 @@
  * codec/src/byte.rs.
  */
 import {
+  memcomparableDecodedLength,
   memcomparableDecodeInto,
   memcomparableEncodeInto,
   memcomparableLength,
@@ -37,9 +38,10 @@ export function decodeBytesAt(encoded: Uint8Array, offset = 0, desc = false): De
   if (length < 0) {
     throw codecError("KV:Codec:BadPadding", `no memcomparable bytes at offset ${offset}`);
   }
-  const out = new Uint8Array((length / 9) * 8);
-  const end = memcomparableDecodeInto(out, 0, encoded, offset, length, flip);
-  return { value: out.subarray(0, end), end: offset + length };
+  // The exact length saves a view, which would make V8 move a short array out of its heap.
+  const value = new Uint8Array(memcomparableDecodedLength(encoded, offset, length, flip));
+  memcomparableDecodeInto(value, 0, encoded, offset, length, flip);
+  return { value, end: offset + length };
 }
 
 /** Decodes an encoding that is all of `encoded`. Throws KV:Codec:BadPadding. */

@@ -65,13 +65,14 @@ export function memcomparableScan(
   return -1;
 }
 
-/** Returns the length of what an ascending encoding that `memcomparableScan` accepted decodes to. */
+/** Returns the length of what an encoding that `memcomparableScan` accepted decodes to. */
 export function memcomparableDecodedLength(
   source: Uint8Array,
   from: number,
   length: number,
+  flip = 0,
 ): number {
-  const padding = MARKER_FULL - (source[from + length - 1] as number);
+  const padding = MARKER_FULL - ((source[from + length - 1] as number) ^ flip);
   return (length / MEMCOMPARABLE_GROUP_ENCODED) * MEMCOMPARABLE_GROUP - padding;
 }
 
