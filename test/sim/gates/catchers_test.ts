@@ -4,7 +4,7 @@
  *
  * @full
  * @timeout 900
- * @seconds 70
+ * @seconds 200
  */
 import { fileURLToPath } from "node:url";
 import { stripVTControlCharacters } from "node:util";
@@ -14,6 +14,8 @@ import { runAsync } from "../../support/process/run_async.js";
 import { CATCHERS } from "../bugs/catchers.js";
 
 const CASE_TIMEOUT_MS = 300_000;
+/** With some bugs, a case waits for what never comes. Its wait gives up after this time. */
+const RUTILE_TEST_LIMIT_MS = "45000";
 const CHOOSES_CASE = new URL("../../runner/preload.js", import.meta.url).href;
 /** In the environment, so that the processes that a case starts have the bug too. */
 const NODE_OPTIONS = `--import ${new URL("../bugs/preload.js", import.meta.url).href}`;
@@ -21,7 +23,13 @@ const NODE_OPTIONS = `--import ${new URL("../bugs/preload.js", import.meta.url).
 for (const [bug, { file, title }] of CATCHERS) {
   test(`${file} fails with ${bug}`, async () => {
     const program = fileURLToPath(new URL(`../../${file}_test.js`, import.meta.url));
-    const env = { ...process.env, NODE_OPTIONS, PLANTED_BUG: bug, RUTILE_TEST_TITLE: title };
+    const env = {
+      ...process.env,
+      NODE_OPTIONS,
+      PLANTED_BUG: bug,
+      RUTILE_TEST_TITLE: title,
+      RUTILE_TEST_LIMIT_MS,
+    };
     const line = ["--import", CHOOSES_CASE, program];
     const ran = await runAsync(process.execPath, line, env, CASE_TIMEOUT_MS);
     const output = stripVTControlCharacters(ran.stdout + ran.stderr);
