@@ -31,7 +31,7 @@ Each command has its own --help.
 
 Examples:
   rutile ctl put --txn hello world                       a pair that open() and transactions read
-  rutile ctl get hello                                   its value, or that of a raw pair
+  rutile ctl get hello                                   its value; beside raw pairs it needs --txn too
   rutile ctl watch hello                                 its changes while they happen
   rutile ctl export pairs.jsonl                          pairs into a file, and from there by ctl import
   rutile ctl mvcc account/alice                          versions of a transactional key, and its lock

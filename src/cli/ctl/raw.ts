@@ -119,12 +119,15 @@ function keyIn(site: Site, given: Uint8Array, flags: ArrayFlags): Promise<Uint8A
   return keyNamed(given, flags, (key) => hasAny(site, rangeOfKey(key)));
 }
 
-/** Returns whether `range` has transactional keys and no raw ones. */
-async function hasOnlyTransactional(site: Site, range: KeyRange<Uint8Array>): Promise<boolean> {
+/**
+ * Returns whether a read without a flag takes transactional keys. It does only in a cluster that has no
+ * raw key: elsewhere a script must be able to rely on "not found".
+ */
+async function readsTransactional(site: Site, { txn }: SideFlags): Promise<boolean> {
   // Who names a column family asks for what is stored there.
-  if (site.config.cf) return false;
+  if (txn !== undefined || site.config.cf) return false;
   const kinds = await site.kinds();
-  return (await kinds.hasTransactional(range)) && !(await kinds.hasRaw(range, PASSED_MAX));
+  return (await kinds.hasTransactional({})) && !(await kinds.hasRaw({}, PASSED_MAX));
 }
 
 /** Runs `work` with the cluster of a command that reads. */
@@ -153,14 +156,6 @@ function read<T>(
   );
 }
 
-/** Returns whether all keys are transactional. A write needs no answer to this: a failure counts as no. */
-function isOfTransactions(site: Site): Promise<boolean> {
-  return hasOnlyTransactional(site, {}).catch((error: unknown) => {
-    if (error instanceof TikvError) return false;
-    throw error;
-  });
-}
-
 /**
  * Runs `work` with a client of raw keys, or in a transaction, and prints that it is done. Notes if the
  * write has missed a key that may have been meant.
@@ -174,30 +169,22 @@ function write(
   return context.guard(async () => {
     const site = await siteOf(context, flags);
     const key = await keyIn(site, given, flags);
-    let hadOnlyTxn = false;
-    const writeRaw = async (client: RawClient): Promise<boolean> => {
-      hadOnlyTxn = flags.txn === undefined && (await isOfTransactions(site));
-      // A cluster of API V1 is for one kind of keys: none of its programs would see a raw one.
-      if (hadOnlyTxn && (await site.kinds()).mode === "V1") return false;
-      await work(client, key);
-      return true;
-    };
-    const isTxn = flags.txn === true || !(await withRawClient(site.config, writeRaw));
+    const isTxn = flags.txn === true;
     if (isTxn) {
       await transactional(site, () =>
         withTxnClient(site.config, (client) => client.transaction((txn) => work(txn, key))),
       );
-    }
+    } else await withRawClient(site.config, (client) => work(client, key));
     context.printOne("ok", { ok: true });
     if (key === given && isSpelledAsArray(given)) {
       context.note("this key was a text; with --array it is the array");
     }
-    if (isTxn || flags.txn !== undefined) return;
+    if (flags.txn !== undefined) return;
     // The write is done, so a question that fails must not make the command fail.
     const kinds = await site.kinds().catch(() => undefined);
     if (await kinds?.hasTransactional(rangeOfKey(key))) {
       context.note(`this was a raw key; ${otherKeyText(flags)}`);
-    } else if (kinds?.showsVersions || hadOnlyTxn) {
+    } else if (kinds?.showsVersions) {
       context.note("this was a raw key; the cluster holds transactional keys, which need --txn");
     }
   });
@@ -208,7 +195,7 @@ function get(context: CtlContext, given: Uint8Array, flags: GetFlags): Promise<v
     const key = await keyIn(site, given, flags);
     let value = await read(site, flags, (client) => client.get(key));
     let isOther = value === undefined && (await hasOtherKind(site, flags, rangeOfKey(key)));
-    if (isOther && flags.txn === undefined && !site.config.cf) {
+    if (isOther && (await readsTransactional(site, flags))) {
       value = await read(site, { txn: true }, (client) => client.get(key));
       isOther = false;
     }
@@ -234,7 +221,7 @@ function get(context: CtlContext, given: Uint8Array, flags: GetFlags): Promise<v
 function scan(context: CtlContext, given: Bounds, flags: ScanFlags): Promise<void> {
   return reading(context, flags, async (site) => {
     const range = await rangeNamed(given, flags, (it) => hasAny(site, it));
-    const isTxn = flags.txn === undefined && (await hasOnlyTransactional(site, range));
+    const isTxn = await readsTransactional(site, flags);
     const chosen = isTxn ? { ...flags, txn: true } : flags;
     await read(site, chosen, (client) => printScan(context, site, client, range, chosen));
   });

@@ -78,10 +78,10 @@ for (const version of ["1", "2"]) {
         assert.is(await db.text.get("hello"), "world");
         await assertArrays(db, ctl);
         await assertPage(pd);
-        const { error } = await ctl("put", "plain", "1");
-        // Only V2 has room for raw keys beside these.
-        if (version === "1") assert.equal([await db.text.get("plain"), error], ["1", ""]);
-        else assert.match(error, /this was a raw key.* --txn/);
+        // A write without a flag is raw, and beside a raw key so is a read.
+        assert.match((await ctl("put", "plain", "1")).out, "ok");
+        assert.is(await db.text.get("plain"), undefined);
+        assert.match((await ctl("get", "hello")).error, /^not found; .* --txn$/);
       } finally {
         await db.close();
       }
