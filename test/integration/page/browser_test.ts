@@ -171,6 +171,8 @@ test("a key that is an array is shown as one, and found by its first parts", asy
   const client = await connect(context.address, { connectTimeoutMs: 60_000 });
   await client.put(["user", 10], "Ada").finally(() => client.close());
   const page = await open(context, "keys");
+  // The form still holds what the case above has typed.
+  await page.getByLabel("Key or value contains").fill("");
   await page.getByLabel("Key begins with").fill('["user"]');
   await page.getByRole("button", { name: "Show" }).click();
   await page.locator("main td a", { hasText: '["user",10]' }).click();
