@@ -204,6 +204,7 @@ export class Store implements RegionRouter {
     this.splitCheck.stop();
     await Promise.all([this.heartbeats.stop(), this.markReports.finish()]);
     this.shutdown();
+    this.apply.abandonWrites();
   }
 
   /**

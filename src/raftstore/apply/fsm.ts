@@ -330,6 +330,11 @@ export class ApplySystem {
     this.system.shutdown();
   }
 
+  /** After `shutdown`: answers the proposals that wait for the engine. */
+  abandonWrites(): void {
+    this.writer.abandon(PEER_LEAVES);
+  }
+
   private onDrop(fsm: ApplyFsm, undelivered: readonly ApplyMsg[]): void {
     const { regionId } = fsm.delegate;
     for (const { done, result } of fsm.delegate.stop(PEER_LEAVES)) done(result);

@@ -7,7 +7,8 @@
  *
  * Bounded: above APPLY_PENDING_BYTES_MAX, delegates stop applying entries until writes are done.
  */
-import { assert, type Clock } from "../../base/index.js";
+import { assert, type Clock, err } from "../../base/index.js";
+import { undetermined } from "../../region/index.js";
 import type { EnginePort } from "../types/engine_port.js";
 import type { ApplyRes, Notify, ProposalDone } from "../types/messages.js";
 import type { ApplyMetrics } from "./metrics.js";
@@ -44,6 +45,7 @@ export class ApplyWriter {
    * The completion of the newest write under way. Writes end in order, so after it all are done.
    */
   private last: Completion | undefined;
+  private readonly underWay = new Set<Completion>();
   private waiting = new Set<number>();
   private submitted = 0;
   private written = 0;
@@ -74,11 +76,13 @@ export class ApplyWriter {
     metrics.writes++;
     metrics.regions += completion.results.length;
     this.last = completion;
+    this.underWay.add(completion);
     const number = ++this.submitted;
     this.deps.port.write(representation, false, () => {
       assert(number === ++this.written, "writes end in the order of submission");
       metrics.pendingBytes -= bytes;
       metrics.logSeconds.observe((clock.monotonicMs() - startMs) / 1000);
+      this.underWay.delete(completion);
       if (this.last === completion) this.last = undefined;
       this.carryOut(completion);
       if (!this.isFull) this.wake();
@@ -93,6 +97,16 @@ export class ApplyWriter {
     } else {
       this.last.answers.push(...completion.answers);
       this.last.after.push(...completion.after);
+    }
+  }
+
+  /**
+   * Answers the proposals whose write has not ended, so that a stuck disk cannot hold up a stop. The
+   * write may still end, so their outcome is unknown.
+   */
+  abandon(why: string): void {
+    for (const { answers } of this.underWay) {
+      for (const { done } of answers.splice(0)) done(err(undetermined(why)));
     }
   }
 
