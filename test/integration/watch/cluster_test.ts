@@ -114,7 +114,7 @@ test("a watch finishes the transactions of dead writers, which nobody else meets
 
 test("a slow reader holds GC back, and a timestamp that GC has passed is an error of its own", async () => {
   const clock = new HeldClock();
-  const config = { "gc.run-interval": "100ms", "gc.life-time": "1m", "gc.poll-interval": "50ms" };
+  const config = { "gc.run-interval": "100ms", "gc.life-time": "10s", "gc.poll-interval": "50ms" };
   const { cluster, stop } = await startTxnCluster({ config, nowMs: clock.nowMs });
   const db = (await open(cluster.pdEndpoints, OPTIONS)).text;
   const gcReaches = (ts: bigint) =>
@@ -134,7 +134,7 @@ test("a slow reader holds GC back, and a timestamp that GC has passed is an erro
     clock.advance(5000);
     await db.put("other", "");
     await eventually("the watch holds GC", holds);
-    clock.advance(70_000);
+    clock.advance(12_000);
     await gcReaches(since - 1n);
     assert.equal(await lines(slow, 3), ["k=1", "k=2 was 1", "k=3 was 2"]);
     await slow.return();
