@@ -236,6 +236,7 @@ const PUBLISHED = [
   "TxnNotFoundError",
   "TxnTooLargeError",
   "UndecodableError",
+  "WatchTooOldError",
   "WriteConflictError",
   "connect",
   "isRetryable",
