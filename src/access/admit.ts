@@ -12,7 +12,7 @@ import { type AccessRules, type Subject, single } from "./rules.js";
 
 /** What the interceptor of a store can ask it. */
 export interface StoreFacts {
-  /** Milliseconds since the Unix epoch. */
+  /** Milliseconds since the Unix epoch: by the store's clock, or by PD's timestamps if these are ahead. */
   nowMs(): number;
   /**
    * Returns some of the keys that a transaction has locked in the region of `context` and that are

@@ -92,7 +92,7 @@ export const PD_FIELDS = {
   "schedule.max-pending-peer-count": int(
     64,
     0,
-    1_000_000,
+    2 ** 31 - 1,
     "Lagging peers a store may have and still be chosen.",
   ),
   "replication.max-replicas": int(3, 1, 64, "Replicas of a region, once there are enough stores."),

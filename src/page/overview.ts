@@ -38,6 +38,7 @@ export async function overview(
     gcSafePoint: view.gcSafePoint,
     stores,
     regions: regionCounts(view, liveness),
+    ...view.holds(),
     keyBrowser: own.keyBrowser,
   };
 }

@@ -171,7 +171,9 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
     metrics,
   });
   const guard = new RequestGuard(options, logger);
-  const facts = { nowMs: () => clock.nowMs(), lockedKeys: lockedKeys(storage) };
+  // PD's timestamps can be far ahead of every clock, as after admin/reset-ts, and locks age by them.
+  const nowMs = (): number => Math.max(clock.nowMs(), storage.txn.maxTs.pdClockMs);
+  const facts = { nowMs, lockedKeys: lockedKeys(storage) };
   const server = new Server({
     ...grpcOptions(options),
     interceptors: [

@@ -161,6 +161,12 @@ export class CtlContext {
     this.io.out(this.options.json === true ? json(rows) : table(rows));
   }
 
+  /** Prints text for people below a table; beside JSON it goes to stderr. */
+  printBelow(text: string): void {
+    if (this.options.json === true) this.note(text);
+    else this.io.out(`\n${text}`);
+  }
+
   /**
    * As print(), of the first `limit` rows while they arrive; notes if there are more. Returns how
    * many it printed.

@@ -7,7 +7,7 @@ import { type CtlContext, CtlError, mustPd } from "./context.js";
 export type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
 
 /** PD has answered with an error, whose HTTP status is `status`. */
-export class PdRefusal extends CtlError {
+class PdRefusal extends CtlError {
   constructor(
     readonly status: number,
     message: string,
@@ -41,6 +41,16 @@ export async function askPd(
   }
   if (!answer.ok) throw new PdRefusal(answer.status, `PD: ${plain(answer.text)}`);
   return JSON.parse(answer.text);
+}
+
+/** Returns PD's answer; undefined if PD has no such thing. Other failures are thrown. */
+export async function unlessMissing(asked: Promise<unknown>): Promise<unknown> {
+  try {
+    return await asked;
+  } catch (error) {
+    if (error instanceof PdRefusal && error.status === 404) return undefined;
+    throw error;
+  }
 }
 
 /** Returns the text of an error, which PD mostly sends as a JSON string. */

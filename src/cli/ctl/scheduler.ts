@@ -1,6 +1,8 @@
 /** `rutile ctl scheduler`: what balances the cluster, and what empties or fills stores. */
 import type { Command } from "commander";
+import type { PdClient } from "../../pd_client/index.js";
 import { countFrom, idOf, type Pairs, pairsOf } from "./arguments.js";
+import { temporaryValues } from "./config.js";
 import type { CtlContext } from "./context.js";
 import { askPd, sendToPd } from "./http.js";
 import type { Row } from "./output.js";
@@ -20,6 +22,41 @@ function settingRows(settings: unknown): Row[] {
   });
 }
 
+const YEAR_MS = 365 * 86_400_000;
+
+/** BR's pauses last for thousands of years if it fails; their end says nothing. */
+function until(time: string): string {
+  return Date.parse(time) - Date.now() > YEAR_MS ? "for more than a year" : `until ${time}`;
+}
+
+/** Prints the schedulers, and below them what holds scheduling back, with the commands that end it. */
+async function list(context: CtlContext, pd: PdClient): Promise<void> {
+  const all = (await askPd(pd, "GET", "schedulers")) as string[];
+  const pauses = (await askPd(pd, "GET", "schedulers?status=paused&timestamp=")) as {
+    readonly name: string;
+    readonly resume_at: string;
+  }[];
+  const temporary = await temporaryValues(pd);
+  const isJson = context.options.json === true;
+  context.print(
+    all.map((name) => {
+      const pause = pauses.find((paused) => paused.name === name);
+      const state = pause === undefined ? "runs" : "paused";
+      return { scheduler: name, state, ...(isJson && pause && { resumes_at: pause.resume_at }) };
+    }),
+  );
+  const lines = [
+    ...pauses.map(({ name, resume_at }) => {
+      return `${name} is paused ${until(resume_at)}; to end that: rutile ctl scheduler resume ${name}`;
+    }),
+    ...temporary.map(({ ends_at, key, value }) => `${key} is ${value} ${until(ends_at)}`),
+    ...(temporary.length > 0
+      ? ["to end the temporary values: rutile ctl config end-temporary"]
+      : []),
+  ];
+  if (lines.length > 0) context.printBelow(lines.join("\n"));
+}
+
 /** Adds `scheduler` to `ctl`. */
 export function addSchedulerCommands(ctl: Command, context: CtlContext): void {
   const scheduler = ctl.command("scheduler").description("what balances the cluster");
@@ -30,17 +67,8 @@ export function addSchedulerCommands(ctl: Command, context: CtlContext): void {
     }));
   scheduler
     .command("list", { isDefault: true })
-    .description("schedulers, and which are paused")
-    .action(() =>
-      context.withPd(async (pd) => {
-        const all = (await askPd(pd, "GET", "schedulers")) as string[];
-        const paused = (await askPd(pd, "GET", "schedulers?status=paused")) as string[];
-        return all.map((name) => ({
-          scheduler: name,
-          state: paused.includes(name) ? "paused" : "runs",
-        }));
-      }),
-    );
+    .description("schedulers, which are paused, and temporary settings")
+    .action(() => context.guard(() => context.usePd((pd) => list(context, pd))));
   scheduler
     .command("add")
     .description("starts a scheduler, such as evict-leader-scheduler for a store")

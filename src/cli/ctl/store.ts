@@ -96,35 +96,3 @@ export function addStoreCommands(ctl: Command, context: CtlContext): void {
       })),
     );
 }
-
-/** Adds `config` to `ctl`. */
-export function addConfigCommands(ctl: Command, context: CtlContext): void {
-  const config = ctl.command("config").description("PD's configuration of scheduling");
-  config
-    .command("show", { isDefault: true })
-    .description("keys and values")
-    .action(() =>
-      context.withPd(async (pd) => {
-        const all = (await askPd(pd, "GET", "config")) as Record<
-          string,
-          Record<string, Row[string]>
-        >;
-        return ["replication", "schedule"].flatMap((section) =>
-          Object.entries(all[section] ?? {}).map(([key, value]) => ({
-            key: `${section}.${key}`,
-            value,
-          })),
-        );
-      }),
-    );
-  config
-    .command("set")
-    .description("changes keys permanently, also across restarts")
-    .argument("<changes...>", "key=value, such as replication.max-replicas=5", pairsOf)
-    .action((changes: Pairs) =>
-      sendToPd(context, "POST", async () => ({
-        path: "config",
-        body: Object.fromEntries(changes),
-      })),
-    );
-}

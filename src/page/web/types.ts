@@ -69,6 +69,13 @@ export interface OverviewJson {
     /** Regions by PD's name of what is wrong with them. */
     readonly problems: Readonly<Record<string, number>>;
   };
+  readonly pauses: readonly { readonly scheduler: string; readonly leftMs: number }[];
+  /** Values of PD's configuration that end by themselves. */
+  readonly temporary: readonly {
+    readonly key: string;
+    readonly value: string;
+    readonly leftMs: number;
+  }[];
   readonly keyBrowser: boolean;
 }
 

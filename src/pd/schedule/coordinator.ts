@@ -69,6 +69,11 @@ export class Coordinator {
     if (changed) this.patrol.suspect(region.meta.id);
   }
 
+  /** Checks a region at the next tick, without waiting for the patrol to reach it. */
+  accelerate(regionId: number): void {
+    this.patrol.suspect(regionId);
+  }
+
   get isHalted(): boolean {
     return this.isRecovering || this.cluster.config.haltScheduling;
   }

@@ -1,7 +1,6 @@
 /** Safe points for PD's own GC leader, which lives in src/node because it is a client of stores. */
 import { ok, type Result } from "../../base/index.js";
 import { isExpired } from "../gc/index.js";
-import { type TsoAnswer, timestampToU64 } from "../tso/index.js";
 import type { RaftCluster } from "./cluster.js";
 import type { GcManager } from "./gc_manager.js";
 import type { TsoService } from "./tso.js";
@@ -32,10 +31,7 @@ export function pdGc(cluster: RaftCluster, tso: TsoService, gc: GcManager): PdGc
     get isBootstrapped() {
       return cluster.bootstrapped;
     },
-    now: async () => {
-      const answer = await new Promise<TsoAnswer>((resolve) => tso.request(1, resolve));
-      return answer.kind === "ok" ? timestampToU64(answer.timestamp) : undefined;
-    },
+    now: () => tso.next(),
     state: async () => {
       const { barriers, gcSafePoint, globalBarriers } = await gc.state();
       const { nowSeconds } = gc;

@@ -3,14 +3,22 @@
  */
 import type { Clock, Logger } from "../../base/index.js";
 import { startTimer, type Timer } from "../../timers/index.js";
-import { type Kv, loadTimestamp, saveTimestamp } from "../storage/index.js";
 import {
+  type Kv,
+  loadAheadUntil,
+  loadTimestamp,
+  saveAheadUntil,
+  saveTimestamp,
+} from "../storage/index.js";
+import {
+  catchUpMs,
   PhysicalClock,
   TsoAllocator,
   type TsoAllocatorMetrics,
   type TsoAllocatorOptions,
   type TsoAnswer,
   type TsoEffects,
+  timestampToU64,
 } from "../tso/index.js";
 
 export interface TsoServiceOptions extends TsoAllocatorOptions {
@@ -39,6 +47,8 @@ export class TsoService {
   private isResting = false;
   private onSaved = (): void => {};
   private saving: Promise<void> = Promise.resolve();
+  /** Ends the calls of `next` that wait; undefined after the stop. */
+  private waiting: Set<(none: undefined) => void> | undefined = new Set();
 
   constructor(
     options: TsoServiceOptions,
@@ -61,6 +71,12 @@ export class TsoService {
     const savedMs = loadTimestamp(deps.kv, deps.clusterId);
     this.allocator = new TsoAllocator(savedMs, options);
     this.physical = new PhysicalClock(savedMs, deps.clock.monotonicMs());
+    const nowMs = deps.clock.nowMs();
+    if (savedMs > nowMs && loadAheadUntil(deps.kv, deps.clusterId) > nowMs) {
+      this.isAhead = true;
+      const fields = { ahead_ms: Math.round(savedMs - nowMs) };
+      this.logger.info("timestamps are ahead of the clock since they were reset", fields);
+    }
   }
 
   get metrics(): TsoAllocatorMetrics {
@@ -85,6 +101,33 @@ export class TsoService {
     this.isAhead ||= ms - this.clock.nowMs() > this.aheadUsualMs;
   }
 
+  /**
+   * As `skipPast`, at somebody's request. It notes on disk how long timestamps will be ahead, so that
+   * a later term does not blame the clock. The skip is durable once `next` has given a timestamp.
+   */
+  async reset(ms: number): Promise<void> {
+    const nowMs = this.clock.nowMs();
+    const untilMs = nowMs + catchUpMs(Math.max(0, ms - nowMs));
+    await saveAheadUntil(this.kv, this.clusterId, untilMs).catch((error: Error) => {
+      this.onFatal(error);
+      throw error;
+    });
+    this.skipPast(ms);
+  }
+
+  /** Returns a new timestamp; undefined if none can be given now, or the service stops. */
+  next(): Promise<bigint | undefined> {
+    const { waiting } = this;
+    if (waiting === undefined) return Promise.resolve(undefined);
+    return new Promise((resolve) => {
+      waiting.add(resolve);
+      this.request(1, (answer) => {
+        waiting.delete(resolve);
+        resolve(answer.kind === "ok" ? timestampToU64(answer.timestamp) : undefined);
+      });
+    });
+  }
+
   /** Resolves when the first window is saved and timestamps can be given. */
   async start(): Promise<void> {
     this.perform(this.allocator.start(this.now()));
@@ -103,6 +146,8 @@ export class TsoService {
   async stop(): Promise<void> {
     this.timer?.stop();
     this.isResting = false;
+    for (const end of this.waiting ?? []) end(undefined);
+    this.waiting = undefined;
     await this.saving;
   }
 

@@ -21,6 +21,7 @@ import type { Json } from "./http/json.js";
 import { operatorJson } from "./http/operators.js";
 import { allRegions, REGION_CHECKS } from "./http/regions.js";
 import type { Member } from "./member.js";
+import type { TemporaryValue } from "./scheduling/temporary_config.js";
 import type { SharedState } from "./shared_state.js";
 
 /** Operators of each kind, and regions without one, that are listed; all are counted. */
@@ -51,6 +52,12 @@ export interface StoreView {
   readonly leaders: number;
 }
 
+/** What holds scheduling back for a time. A restore that fails can leave it behind. */
+export interface HoldsView {
+  readonly pauses: readonly { readonly scheduler: string; readonly leftMs: number }[];
+  readonly temporary: readonly TemporaryValue[];
+}
+
 export interface PdView {
   readonly clusterId: string;
   member(): Member;
@@ -64,6 +71,7 @@ export interface PdView {
   keyspaces(): Promise<readonly string[]>;
   /** Returns running and finished operators, and why regions that need one have none. */
   operators(): Json;
+  holds(): HoldsView;
   /** Returns the configuration in effect. */
   config(): Json;
   /** The timestamp below which old versions may be deleted. */
@@ -137,6 +145,18 @@ function operatorsJson({ clock, cluster }: ViewDeps): Json {
   };
 }
 
+function holds({ clock, cluster }: ViewDeps): HoldsView {
+  const nowMs = clock.monotonicMs();
+  const pauses = cluster.coordinator.schedulers
+    .states()
+    .filter(({ pausedUntilMs }) => pausedUntilMs > nowMs)
+    .map(({ name, pausedUntilMs }) => ({
+      scheduler: name,
+      leftMs: Math.ceil(pausedUntilMs - nowMs),
+    }));
+  return { pauses, temporary: cluster.settings.temporaryValues() };
+}
+
 export function pdView(deps: ViewDeps): PdView {
   const { clock, cluster, config, flowHistory, gc, member } = deps;
   return {
@@ -155,5 +175,6 @@ export function pdView(deps: ViewDeps): PdView {
         state === "ENABLED" ? [name] : [],
       ),
     operators: () => operatorsJson(deps),
+    holds: () => holds(deps),
   };
 }

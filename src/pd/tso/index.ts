@@ -7,4 +7,4 @@ export {
   type TsoEffects,
 } from "./allocator.js";
 export { type Timestamp, TimestampOracle, TSO_SAVE_INTERVAL_MS, timestampToU64 } from "./oracle.js";
-export { PhysicalClock } from "./physical_clock.js";
+export { catchUpMs, PhysicalClock } from "./physical_clock.js";

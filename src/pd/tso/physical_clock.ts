@@ -14,6 +14,11 @@ import { assert } from "../../base/index.js";
 /** Share of the elapsed time that counts while physical time is ahead of the wall clock. */
 const PACE_AHEAD = 0.9;
 
+/** Returns how long the wall clock needs to catch up with physical time that is `aheadMs` ahead. */
+export function catchUpMs(aheadMs: number): number {
+  return aheadMs / (1 - PACE_AHEAD);
+}
+
 export class PhysicalClock {
   private physicalMs: number;
   private monotonicMs: number;

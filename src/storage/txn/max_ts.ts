@@ -114,6 +114,11 @@ export class MaxTs {
     this.regions.delete(regionId);
   }
 
+  /** Milliseconds of the newest timestamp that this store has got from PD; 0 before the first. */
+  get pdClockMs(): number {
+    return Number(this.pdClock?.physicalMs ?? 0n);
+  }
+
   /** The largest timestamp that a read may have; undefined until PD's clock is known. */
   get limit(): bigint | undefined {
     if (this.pdClock === undefined) return undefined;

@@ -240,6 +240,7 @@ export interface TxnStorage {
     details: ExecDetails,
   ): Promise<TxnReply<ResultOf<K>>>;
   readonly scheduler: GroupScheduler;
+  readonly maxTs: { readonly pdClockMs: number };
   /**
    * Makes the region refuse everything but the flashback of the range, and ends all transactions in
    * it.

@@ -301,6 +301,23 @@ test("10,000 regions are pages of 50", (context) =>
     await page.close();
   }));
 
+test("pauses and temporary settings show with the commands that end them", async (context) => {
+  const post = (path: string, body: object) =>
+    fetch(`http://${context.address}/pd/api/v1/${path}`, {
+      method: "POST",
+      body: JSON.stringify(body),
+    });
+  await post("schedulers/balance-leader-scheduler", { delay: 300_000_000_000 });
+  await post("config/schedule?ttlSecond=600", { "max-merge-region-size": 0 });
+  const page = await open(context, "overview");
+  await shows(page, "balance-leader-scheduler is paused for more than a year");
+  await shows(page, "rutile ctl scheduler resume balance-leader-scheduler");
+  await shows(
+    page,
+    "schedule.max-merge-region-size = 0. To end that now: rutile ctl config end-temporary",
+  );
+});
+
 if (present) inBrowser.before(start);
 inBrowser.after(async ({ browser, pd, store }) => {
   await browser?.close();

@@ -11,7 +11,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import * as assert from "uvu/assert";
-import { MIB, utf8 } from "../../../src/base/index.js";
+import { LOGICAL_BITS, MIB, utf8 } from "../../../src/base/index.js";
 import { scrape } from "../../support/metrics/page.js";
 import { type EtcdProcess, spawnEtcd } from "../../support/pd/etcd_process.js";
 import type { Host } from "../../support/procedures/host.js";
@@ -101,6 +101,16 @@ procedure(["When PD's data is lost"], async () => {
     // The second recovery must not give out the id of a region that has been merged away.
     if (isStoreStopped) await moveOn();
   }
+});
+
+procedure(["Move timestamps forward"], async () => {
+  const now = async (): Promise<bigint> => BigInt(`${(await site.ctl("tso"))[0]?.timestamp}`);
+  const target = (await now()) + (120_000n << LOGICAL_BITS);
+  const init = { method: "POST", body: JSON.stringify({ tso: `${target}` }) };
+  assert.is((await fetch(`http://${site.pd.address}/pd/api/v1/admin/reset-ts`, init)).status, 200);
+  await site.pd.kill();
+  await site.pd.start();
+  assert.ok((await now()) > target);
 });
 
 if (requires("etcd", () => hasProgram("etcd") && hasProgram("etcdctl"))) {

@@ -51,6 +51,7 @@ export function viewOf({ regions = [], stores = [] }: FakeView): PdView {
     operators: () => {
       return { running_total: 0, running: [], finished: [], waiting_total: 0, waiting: [] };
     },
+    holds: () => ({ pauses: [], temporary: [] }),
     config: () => ({ name: "pd", schedule: { "leader-schedule-limit": 4 } }),
   };
 }

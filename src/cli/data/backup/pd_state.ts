@@ -2,9 +2,9 @@
 import { isJsonObject } from "../../../base/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import { CtlError } from "../../ctl/context.js";
-import { askPd } from "../../ctl/http.js";
+import { askPd, unlessMissing } from "../../ctl/http.js";
 import { patiently } from "../patience.js";
-import { type Attempt, type LeaveOut, unlessMissing } from "./notes.js";
+import type { Attempt, LeaveOut } from "./notes.js";
 import { readSchedulers, restoreSchedulers, type Schedulers } from "./schedulers.js";
 
 export interface Keyspace {

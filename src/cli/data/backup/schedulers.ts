@@ -1,8 +1,8 @@
 /** Which of PD's schedulers run, and their settings. */
 import { isJsonObject, type JsonObject } from "../../../base/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
-import { askPd } from "../../ctl/http.js";
-import { type Attempt, type LeaveOut, unlessMissing } from "./notes.js";
+import { askPd, unlessMissing } from "../../ctl/http.js";
+import type { Attempt, LeaveOut } from "./notes.js";
 
 /** The settings of each scheduler that runs, by its name. */
 export type Schedulers = Readonly<Record<string, JsonObject>>;

@@ -10,6 +10,7 @@ import type { OverviewJson, StoreJson } from "../types.js";
 
 /** PD hears from a store every 10 s. */
 const LATE_HEARTBEAT_MS = 25_000;
+const YEAR_MS = 365 * 86_400_000;
 
 /** Words for the names of problems. */
 export const PROBLEMS: Readonly<Record<string, string>> = {
@@ -99,6 +100,32 @@ function problemsOf({ regions, stores }: OverviewJson): Child {
   return [silent, wrong];
 }
 
+/** Returns how long something lasts. BR's pauses last for thousands of years if it fails. */
+function lasting(leftMs: number): string {
+  return leftMs > YEAR_MS ? "for more than a year" : `for another ${duration(leftMs)}`;
+}
+
+/** Returns what holds scheduling back, each with the command that ends it. */
+function holdsOf({ pauses, temporary }: OverviewJson): Child {
+  const notice = (text: string, command: string): Child =>
+    h("p", { class: "notice warn" }, `${text}. To end that now: `, h("code", {}, command));
+  const values = temporary.map(({ key, value }) => `${key} = ${value}`).join(", ");
+  const longest = Math.max(...temporary.map(({ leftMs }) => leftMs));
+  return [
+    pauses.map(({ leftMs, scheduler }) =>
+      notice(
+        `${scheduler} is paused ${lasting(leftMs)}`,
+        `rutile ctl scheduler resume ${scheduler}`,
+      ),
+    ),
+    temporary.length > 0 &&
+      notice(
+        `PD has temporary settings ${lasting(longest)}: ${values}`,
+        "rutile ctl config end-temporary",
+      ),
+  ];
+}
+
 function leadership({ count: all, leaderless, unavailable }: OverviewJson["regions"]): string {
   if (all === 0) return "none yet";
   if (unavailable === undefined) return "all have a leader";
@@ -163,6 +190,7 @@ export const OVERVIEW: View = {
     if (overview === undefined) return h("p", { class: "empty" }, "Asking PD …");
     return [
       problemsOf(overview),
+      holdsOf(overview),
       figures(page, overview),
       h("h2", {}, "Stores"),
       table("Stores", STORE_COLUMNS, overview.stores, ({ id }) => id, "No store has joined yet."),

@@ -42,6 +42,14 @@ export function durationText(ms: number): string {
   return m > 0 ? `${m}m${s}s` : `${s}s`;
 }
 
+/** The last second that RFC 3339, and so Go's clients, can name. */
+const TIME_MAX_MS = Date.UTC(9999, 11, 31, 23, 59, 59);
+
+/** Returns a time in RFC 3339; one beyond the year 9999 as the end of that year. */
+export function timeText(ms: number): string {
+  return new Date(Math.min(ms, TIME_MAX_MS)).toISOString();
+}
+
 function hexKey(key: Uint8Array): string {
   return toHex(key).toUpperCase();
 }

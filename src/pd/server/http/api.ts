@@ -4,6 +4,7 @@
  */
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { errorMessage, isJsonObject, type JsonObject, MIB } from "../../../base/index.js";
+import { ADMIN_ROUTES } from "./admin.js";
 import { CONFIG_ROUTES } from "./config.js";
 import { GC_ROUTES } from "./gc.js";
 import { HOTSPOT_ROUTES } from "./hotspot.js";
@@ -39,6 +40,7 @@ const V1: Routes = {
   ...CONFIG_ROUTES,
   ...SCHEDULER_ROUTES,
   ...GC_ROUTES,
+  ...ADMIN_ROUTES,
   ...RECOVERY_ROUTES,
   ...PLACEMENT_ROUTES,
   ...LABEL_ROUTES,

@@ -1,7 +1,16 @@
 /** PD's HTTP API: the configuration. */
 
-import { configSection } from "../scheduling/config.js";
-import { type Answer, fail, type HttpDeps, ok, type RouteRequest, type Routes } from "./route.js";
+import { type ConfigChanges, type ConfigSection, configSection } from "../scheduling/config.js";
+import { timeText } from "./answers.js";
+import {
+  type Answer,
+  fail,
+  type Handle,
+  type HttpDeps,
+  ok,
+  type RouteRequest,
+  type Routes,
+} from "./route.js";
 
 async function change({ cluster }: HttpDeps, { body }: RouteRequest): Promise<Answer> {
   if (Object.keys(body).length === 0) return fail(400, "no config item is given");
@@ -11,9 +20,10 @@ async function change({ cluster }: HttpDeps, { body }: RouteRequest): Promise<An
 
 const TTL_SECONDS_MAX = 10 * 365 * 24 * 3600;
 
-async function changeFor(
+/** Sets values for `ttl` seconds, as the query has them; 0 ends the temporary values of these keys. */
+export async function changeFor(
   { cluster }: HttpDeps,
-  { body }: RouteRequest,
+  body: ConfigChanges,
   ttl: string,
 ): Promise<Answer> {
   const seconds = /^\d{1,10}$/.test(ttl) ? Number(ttl) : Number.NaN;
@@ -29,17 +39,21 @@ async function changeFor(
 }
 
 /**
- * A section's path does not support ttlSecond: PD ignores it there and changes the item
- * permanently.
+ * Returns the handler of a section's path, whose keys come without the section. PD ignores ttlSecond
+ * there and changes the values for good. BR 5 relies on it all the same, so here it counts.
  */
-async function changeSection(deps: HttpDeps, request: RouteRequest): Promise<Answer> {
-  if (request.query.has("ttlSecond"))
-    return fail(400, "ttlSecond is a parameter of POST config only");
-  return change(deps, request);
+function changeSection(section: ConfigSection): Handle {
+  const fullKey = (key: string): string => (key.includes(".") ? key : `${section}.${key}`);
+  return (deps, request) => {
+    const ttl = request.query.get("ttlSecond") ?? "";
+    if (ttl === "") return change(deps, request);
+    const changes = Object.entries(request.body).map(([key, value]) => [fullKey(key), value]);
+    return changeFor(deps, Object.fromEntries(changes), ttl);
+  };
 }
 
 /** Rutile's own: a backup must tell what lasts from what is temporary or belongs to single stores. */
-function layers({ cluster, storeSettings }: HttpDeps): Answer {
+function layers({ cluster, nowMs, storeSettings }: HttpDeps): Answer {
   const { permanent, temporary } = cluster.settings.layers();
   return ok({
     permanent: {
@@ -47,6 +61,9 @@ function layers({ cluster, storeSettings }: HttpDeps): Answer {
       replication: configSection(permanent, "replication"),
     },
     temporary,
+    temporary_values: cluster.settings.temporaryValues().map(({ key, leftMs, value }) => {
+      return { key, value, ends_at: timeText(nowMs() + leftMs) };
+    }),
     stores: storeSettings.storeIds,
   });
 }
@@ -55,14 +72,14 @@ export const CONFIG_ROUTES: Routes = {
   "GET config": ({ config }) => ok(config()),
   "POST config": (deps, request) => {
     const ttl = request.query.get("ttlSecond") ?? "";
-    return ttl === "" ? change(deps, request) : changeFor(deps, request, ttl);
+    return ttl === "" ? change(deps, request) : changeFor(deps, request.body, ttl);
   },
   "GET config/layers": layers,
   "GET config/label-property": () => ok({}),
   "POST config/label-property": () =>
     fail(501, "label properties are not kept: use a placement rule, or the weight of a store"),
   "GET config/schedule": ({ cluster }) => ok(configSection(cluster.config, "schedule")),
-  "POST config/schedule": changeSection,
+  "POST config/schedule": changeSection("schedule"),
   "GET config/replicate": ({ cluster }) => ok(configSection(cluster.config, "replication")),
-  "POST config/replicate": changeSection,
+  "POST config/replicate": changeSection("replication"),
 };

@@ -1,5 +1,5 @@
 /** PD's HTTP API: regions by key range, those that need attention, and statistics. */
-import { EMPTY_BYTES } from "../../../base/index.js";
+import { EMPTY_BYTES, isJsonObject } from "../../../base/index.js";
 import {
   inJointState,
   isLearner,
@@ -14,6 +14,7 @@ import type { RaftCluster } from "../cluster.js";
 import { regionJson } from "./answers.js";
 import type { Json } from "./json.js";
 import {
+  type Answer,
   badId,
   bootstrapped,
   fail,
@@ -27,6 +28,8 @@ import {
 /** Regions in an answer, unless the request says how many. Source: pd. */
 const REGIONS_DEFAULT = 16;
 const REGIONS_MAX = 10_240;
+/** Regions of a range that are checked early, unless the request says how many. Source: pd. */
+const ACCELERATED_DEFAULT = 256;
 
 type Check = (region: RegionInfo, cluster: RaftCluster) => boolean;
 
@@ -103,7 +106,40 @@ function isFit({ cluster, placement }: HttpDeps, region: RegionInfo): boolean {
   return isPlaced(fitRegion(cluster.coordinator.operators.context, region, rules));
 }
 
+/** Has the checkers look at the first regions of each range at once, as after a new rule. */
+function accelerate(
+  { cluster }: HttpDeps,
+  query: URLSearchParams,
+  ranges: readonly unknown[],
+): Answer {
+  const text = query.get("limit") || `${ACCELERATED_DEFAULT}`;
+  if (!/^\d{1,9}$/.test(text)) return fail(400, `invalid limit ${JSON.stringify(text)}`);
+  const limit = Math.min(Number(text) || REGIONS_MAX, REGIONS_MAX);
+  const ids: number[] = [];
+  for (const range of ranges) {
+    const [start, end] = ["start_key", "end_key"].map((name) => {
+      const hex = isJsonObject(range) ? range[name] : undefined;
+      return typeof hex === "string" ? keyOfHex(hex) : undefined;
+    });
+    if (start === undefined || end === undefined)
+      return fail(400, "each range needs start_key and end_key, as text in hex");
+    // The patrol finds the regions beyond the bound in its next round.
+    if (ids.length >= REGIONS_MAX) continue;
+    for (const { meta } of cluster.basic.scanRegions(start, end, limit) as RegionInfo[])
+      ids.push(meta.id);
+  }
+  for (const id of ids) cluster.coordinator.accelerate(id);
+  return ok(`Accelerate regions scheduling: ${ids.length} regions are checked now.`);
+}
+
 export const REGION_ROUTES: Routes = bootstrapped({
+  "POST regions/accelerate-schedule": (deps, { body, query }) => accelerate(deps, query, [body]),
+  "POST regions/accelerate-schedule/batch": {
+    json: (deps, { query }, ranges) =>
+      Array.isArray(ranges)
+        ? accelerate(deps, query, ranges)
+        : fail(400, "the body must be a JSON list of ranges"),
+  },
   "GET regions/check/{}": ({ cluster }, { args: [name = ""] }) => {
     const check = Object.hasOwn(REGION_CHECKS, name) ? REGION_CHECKS[name] : undefined;
     if (check === undefined) return fail(404, `no such check of regions: ${name}`);

@@ -14,10 +14,12 @@ import type { PlacementManager } from "../rules/placement_manager.js";
 import type { SchedulerManager } from "../scheduling/scheduler_manager.js";
 import type { StoreSettings } from "../scheduling/store_settings.js";
 import type { MinResolvedTs } from "../timestamps.js";
+import type { TsoService } from "../tso.js";
 import type { Json } from "./json.js";
 
 export interface HttpDeps {
   readonly cluster: RaftCluster;
+  readonly tso: TsoService;
   readonly gc: GcManager;
   readonly keyspaces: KeyspaceManager;
   readonly placement: PlacementManager;

@@ -5,6 +5,7 @@
 import type { JsonObject } from "../../../base/index.js";
 import { parseId } from "../../core/index.js";
 import { namedStore, type SchedulerRefusal } from "../../schedule/index.js";
+import { timeText } from "./answers.js";
 import type { Json } from "./json.js";
 import {
   type Answer,
@@ -37,7 +38,7 @@ function list({ cluster, monotonicMs, nowMs }: HttpDeps, query: URLSearchParams)
   if (status !== "paused") return ok(states.map(({ name }) => name));
   const paused = states.filter(({ pausedUntilMs }) => pausedUntilMs > 0);
   if (!query.has("timestamp")) return ok(paused.map(({ name }) => name));
-  const time = (ms: number): string => new Date(nowMs() + ms - monotonicMs()).toISOString();
+  const time = (ms: number): string => timeText(nowMs() + ms - monotonicMs());
   return ok(
     paused.map(({ name, pausedAtMs, pausedUntilMs }) => {
       return { name, paused_at: time(pausedAtMs), resume_at: time(pausedUntilMs) };
@@ -74,7 +75,9 @@ export const SCHEDULER_ROUTES: Routes = bootstrapped({
   "POST schedulers/{}": ({ cluster }, { args: [name = ""], body }) => {
     const { delay } = body;
     if (typeof delay !== "number" || !(delay >= 0)) return fail(400, "invalid delay, seconds");
-    if (cluster.coordinator.schedulers.pause(name, delay * 1000)) {
+    if (
+      cluster.coordinator.schedulers.pause(name, Math.min(delay * 1000, Number.MAX_SAFE_INTEGER))
+    ) {
       return ok(delay > 0 ? "Pause scheduler successfully." : "Resume scheduler successfully.");
     }
     return fail(404, `[PD:scheduler:ErrSchedulerNotFound]scheduler not found: ${name}`);

@@ -3,6 +3,7 @@ import { isJsonObject } from "../../../base/index.js";
 import { type Id, labelValue, parseId, type StoreLabel } from "../../core/index.js";
 import type { LimitKind } from "../../schedule/index.js";
 import { LABEL } from "../scheduling/config.js";
+import { changeFor } from "./config.js";
 import {
   type Answer,
   badId,
@@ -15,6 +16,8 @@ import {
   storeOf,
 } from "./route.js";
 
+const ONLY_DEFAULT_LIMITS_END =
+  "the limits of single stores cannot be temporary: leave out ttlSecond, or POST stores/limit without labels";
 const WEIGHT_MAX = 1e6;
 const LIMIT_KINDS: readonly LimitKind[] = ["add-peer", "remove-peer"];
 
@@ -46,15 +49,18 @@ function labelsOf(body: Readonly<Record<string, unknown>>): StoreLabel[] | undef
 }
 
 async function setLimits(
-  { storeSettings }: HttpDeps,
+  deps: HttpDeps,
   ids: readonly Id[],
   body: Readonly<Record<string, unknown>>,
+  ttl = "",
 ): Promise<Answer> {
   const { rate, type } = body;
   if (typeof rate !== "number" || !(rate > 0)) return fail(400, "invalid rate");
   const kinds = LIMIT_KINDS.filter((kind) => type === undefined || type === kind);
   if (kinds.length === 0) return fail(400, `unknown limit type ${String(type)}`);
-  await storeSettings.setLimits(ids, kinds, rate);
+  if (ttl !== "")
+    return changeFor(deps, Object.fromEntries(kinds.map((kind) => [`default-${kind}`, rate])), ttl);
+  await deps.storeSettings.setLimits(ids, kinds, rate);
   return ok("Set store limit successfully.");
 }
 
@@ -71,7 +77,8 @@ export const STORE_ROUTES: Routes = bootstrapped({
     const wrong = await cluster.setStoreLabels(id, labels, query.has("force"));
     return wrong === undefined ? ok("The store's label is updated.") : refused(wrong, text);
   },
-  "POST store/{}/limit": (deps, { args: [text = ""], body }) => {
+  "POST store/{}/limit": (deps, { args: [text = ""], body, query }) => {
+    if (query.get("ttlSecond")) return fail(400, ONLY_DEFAULT_LIMITS_END);
     const store = storeOf(deps, text);
     return "status" in store ? store : setLimits(deps, [store.meta.id], body);
   },
@@ -84,16 +91,18 @@ export const STORE_ROUTES: Routes = bootstrapped({
     await deps.storeSettings.setWeight(store.meta.id, { leader, region });
     return ok("The store's weight is updated.");
   },
-  "POST stores/limit": (deps, { body }) => {
+  "POST stores/limit": (deps, { body, query }) => {
     const { labels = {} } = body;
     if (!isJsonObject(labels)) return fail(400, "invalid labels");
     const wanted = Object.entries(labels);
+    const ttl = query.get("ttlSecond") ?? "";
+    if (ttl !== "" && wanted.length > 0) return fail(400, ONLY_DEFAULT_LIMITS_END);
     const stores = deps.cluster.basic.getStores();
     const chosen = stores.filter((store) =>
       wanted.every(([key, value]) => labelValue(store, key) === value),
     );
     const ids = chosen.map(({ meta }) => meta.id);
-    return setLimits(deps, ids, body);
+    return setLimits(deps, ids, body, ttl);
   },
   "GET stores/limit": ({ cluster }) => {
     const { limits } = cluster.coordinator.operators;

@@ -53,6 +53,9 @@ function duration(field: keyof ScheduleConfig, minMs: number): Key {
   return { section: "schedule", field, parse, show: (ms) => durationText(ms as number) };
 }
 
+/** What BR and Lightning send to lift a limit. */
+const INT32_MAX = 2 ** 31 - 1;
+
 /** Keys and values of store labels. */
 export const LABEL = /^[A-Za-z0-9]([A-Za-z0-9_./-]*[A-Za-z0-9])?$/;
 
@@ -94,7 +97,7 @@ const KEYS: Readonly<Record<string, Key>> = {
   "tolerant-size-ratio": number("schedule", "tolerantSizeRatio", 0, 1e6, false),
   "enable-joint-consensus": flag("enableJointConsensus"),
   "max-snapshot-count": number("schedule", "maxSnapshotCount", 0, 1e6),
-  "max-pending-peer-count": number("schedule", "maxPendingPeerCount", 0, 1e6),
+  "max-pending-peer-count": number("schedule", "maxPendingPeerCount", 0, INT32_MAX),
   "enable-remove-down-replica": flag("enableRemoveDownReplica"),
   "enable-replace-offline-replica": flag("enableReplaceOfflineReplica"),
   "enable-make-up-replica": flag("enableMakeUpReplica"),

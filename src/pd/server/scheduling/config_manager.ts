@@ -13,7 +13,12 @@ import {
   temporaryConfigChange,
 } from "../../storage/index.js";
 import { type ConfigChanges, changedConfig } from "./config.js";
-import { type Moment, TemporaryConfig, type TemporaryItem } from "./temporary_config.js";
+import {
+  type Moment,
+  TemporaryConfig,
+  type TemporaryItem,
+  type TemporaryValue,
+} from "./temporary_config.js";
 
 export class ConfigManager {
   private permanent: ScheduleConfig;
@@ -43,6 +48,10 @@ export class ConfigManager {
   /** Returns the configuration without temporary changes, and the keys that have one. */
   layers(): { readonly permanent: ScheduleConfig; readonly temporary: readonly string[] } {
     return { permanent: this.permanent, temporary: this.temporary.keys };
+  }
+
+  temporaryValues(): readonly TemporaryValue[] {
+    return this.temporary.values(this.deps.clock.monotonicMs());
   }
 
   /** Applies all changes permanently, or none and returns what is wrong. */

@@ -44,6 +44,14 @@ interface Item extends TemporaryItem {
   readonly untilMs: number;
 }
 
+/** A temporary value that is in effect. */
+export interface TemporaryValue {
+  /** With its section. */
+  readonly key: string;
+  readonly value: string;
+  readonly leftMs: number;
+}
+
 /** Both clocks at one moment. */
 export interface Moment {
   readonly wallMs: number;
@@ -79,6 +87,13 @@ export class TemporaryConfig {
   /** The keys that have a temporary value. */
   get keys(): readonly string[] {
     return [...this.items.keys()];
+  }
+
+  /** Returns the values, and how long each lasts from the monotonic time `nowMs`. */
+  values(nowMs: number): readonly TemporaryValue[] {
+    return [...this.items].map(([key, { untilMs, value }]) => {
+      return { key, value: String(value), leftMs: Math.max(0, Math.ceil(untilMs - nowMs)) };
+    });
   }
 
   /** Returns whether a key, with or without its section, has a temporary value. */

@@ -1,7 +1,7 @@
 /**
  * Keys of PD's metadata. PERSISTED: PD's own paths, except for what PD keeps elsewhere in etcd or
- * does not have (txn safe point, global barriers, the GC leader, capabilities), and for safe points
- * of keyspaces.
+ * does not have (txn safe point, global barriers, the GC leader, capabilities, how long timestamps
+ * are ahead on purpose), and for safe points of keyspaces.
  * Source: pd pkg/utils/keypath.
  */
 import { NULL_KEYSPACE_ID } from "../../gc/index.js";
@@ -22,6 +22,7 @@ function gcRoot(cluster: bigint, keyspace: number): string {
 
 export const keyPath = {
   timestamp: (cluster: bigint) => `/pd/${cluster}/timestamp`,
+  timestampAheadUntil: (cluster: bigint) => `/pd/${cluster}/timestamp_ahead_until`,
   allocId: (cluster: bigint) => `/pd/${cluster}/alloc_id`,
   gcSafePoint: (cluster: bigint, keyspace: number) => `${gcRoot(cluster, keyspace)}/safe_point`,
   gcBarrierPrefix: (cluster: bigint, keyspace: number) =>

@@ -16,6 +16,16 @@ export function saveTimestamp(kv: Kv, clusterId: bigint, untilMs: number): Promi
   return kv.save([{ key: keyPath.timestamp(clusterId), value }]);
 }
 
+/** Returns the wall-clock milliseconds until which timestamps are ahead on purpose; 0 if never. */
+export function loadAheadUntil(kv: Kv, clusterId: bigint): number {
+  return Number(loadU64(kv, keyPath.timestampAheadUntil(clusterId)) ?? 0n);
+}
+
+export function saveAheadUntil(kv: Kv, clusterId: bigint, untilMs: number): Promise<void> {
+  const value = u64Bytes(BigInt(Math.ceil(untilMs)));
+  return kv.save([{ key: keyPath.timestampAheadUntil(clusterId), value }]);
+}
+
 /**
  * Returns the last id that may have been given; 0 if none. Err KV:Engine:Codec thrown for 2^53 and
  * above, which no Number holds exactly.

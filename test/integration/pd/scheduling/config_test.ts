@@ -88,8 +88,8 @@ test("which items may be temporary is PD's list; what is no good changes nothing
       assert.match(await post(pd, body, `?ttlSecond=${ttl}`), expected);
     }
     assert.match(
-      await post(pd, { "max-snapshot-count": 1 }, "?ttlSecond=9", `${PATH}/schedule`),
-      /^400 ttlSecond is a parameter of POST config only$/,
+      await post(pd, { "max-replicas": 1 }, "?ttlSecond=9", `${PATH}/replicate`),
+      /^400 unsupported ttl config replication.max-replicas$/,
     );
     assert.is(await snapshots(pd), 64);
   }));
