@@ -33,7 +33,7 @@ const UNUSED = new Set(
  * As UNUSED, but messages of other packages contain some of theirs: code is made for those alone. The
  * names are those of namespaces.
  */
-const CONTAINED = new Set(["backup", "diagnosticspb"]);
+const CONTAINED = new Set(["backup"]);
 
 /** Returns the .proto files below `folder`, as paths relative to proto/, sorted. */
 function protoFiles(folder) {

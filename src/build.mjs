@@ -19,6 +19,7 @@ const ENTRIES = [
   "cli/main.js",
   "client/index.js",
   "engine/rocksdb/worker.js",
+  "node/diagnostics/thread.js",
   "open/index.js",
   "open/keyv.js",
   "open/level.js",

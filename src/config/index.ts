@@ -1,9 +1,12 @@
 export { ACCESS_RIGHTS, type AccessRight, type AccessRule } from "./access.js";
+export { cpuCoresQuota, systemText, unescapedPath } from "./cgroup.js";
+export { KNOWN_KEYS } from "./known_keys.js";
 export { type LogLevel, type LogOptions, logOptions } from "./log.js";
 export { blockCacheBytes, usableMemoryBytes } from "./memory.js";
 export { checkPd, PD_FIELDS, type PdConfig } from "./pd.js";
 export { configToJson, defaultsOf, printConfig, printGiven } from "./print.js";
 export { loadProgramKeys } from "./program_keys.js";
+export { followDefaults } from "./raftstore.js";
 export {
   DATA_DIR_DEFAULT,
   type Loaded,

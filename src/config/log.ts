@@ -1,16 +1,17 @@
 /** The log keys, which TiKV and PD share. */
 import { MIB } from "../base/index.js";
-import { bool, int, oneOf, text } from "./schema.js";
+import { bool, int, oneOf, online, text } from "./schema.js";
 
 const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
 /** Fields of `[log]` and `[log.file]`. */
 export const LOG_FIELDS = {
-  "log.level": oneOf(LOG_LEVELS, "info", "Lowest level that is written.", {
-    aliases: { warning: "warn", critical: "error", fatal: "error" },
-    online: true,
-  }),
+  "log.level": online(
+    oneOf(LOG_LEVELS, "info", "Lowest level that is written.", {
+      aliases: { warning: "warn", critical: "error", fatal: "error" },
+    }),
+  ),
   "log.format": oneOf(["text", "json"], "text", "TiKV's unified log format, or JSON lines."),
   "log.enable-timestamp": bool(true, "Whether lines begin with the time."),
   "log.file.filename": text("", "Log file; empty writes to stderr. SIGHUP reopens it."),

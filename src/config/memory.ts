@@ -3,70 +3,24 @@
  * systemd's MemoryMax that is the limit of a cgroup: the kernel kills a process that sizes its caches
  * by the machine. Source: the kernel's admin guide, cgroup-v1/memory and cgroup-v2.
  */
-import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
-import { join, posix } from "node:path";
 import { GIB, MIB } from "../base/index.js";
+import { cgroupFiles } from "./cgroup.js";
 
-interface Hierarchy {
-  /** Finds the process's group in /proc/self/cgroup. */
-  readonly group: RegExp;
-  /** Matches the file system's type and options, at the end of a line of /proc/self/mountinfo. */
-  readonly mount: RegExp;
-  readonly limitFiles: readonly string[];
-}
-
-const HIERARCHIES: readonly Hierarchy[] = [
-  // Version 2. Above memory.high the process is not killed, but it is slowed down to a crawl.
-  { group: /^0::(.*)$/m, mount: / - cgroup2 /, limitFiles: ["memory.max", "memory.high"] },
-  {
-    group: /^\d+:(?:[^:\n]*,)?memory(?:,[^:\n]*)?:(.*)$/m,
-    mount: / - cgroup \S+ (?:\S*,)?memory(?:,|$)/,
-    limitFiles: ["memory.limit_in_bytes", "memory.stat"],
-  },
-];
+/** Above memory.high the process is not killed, but it is slowed down to a crawl. */
+const V2_LIMIT_FILES = ["memory.max", "memory.high"];
+const V1_LIMIT_FILES = ["memory.limit_in_bytes", "memory.stat"];
 
 /** A number alone, or the line of memory.stat that includes groups which a container cannot see. */
 const LIMIT = /^(?:hierarchical_memory_limit )?([1-9]\d*)$/m;
-
-/** Returns "" for a file that cannot be read: most systems have only some of these files. */
-function textOf(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
-}
-
-/** mountinfo writes a space or a backslash in a path as three octal digits. */
-function unescaped(path: string): string {
-  return path.replace(/\\([0-7]{3})/g, (_, code) => String.fromCharCode(Number.parseInt(code, 8)));
-}
-
-/** Returns the directories of `group` and of the groups above it, as far as a mount shows them. */
-function groupDirectories(group: string, mountLine: string): string[] {
-  const [, , , mountedGroup = "/", mountPoint = ""] = mountLine.split(" ").map(unescaped);
-  const below = posix.relative(mountedGroup, group).split("/");
-  const names = below[0] === ".." ? [] : below;
-  return [mountPoint, ...names.map((_, depth) => join(mountPoint, ...names.slice(0, depth + 1)))];
-}
 
 /**
  * Returns the lowest memory limit of the process's cgroup and of those above it, in bytes; Infinity
  * without one. `root` is the directory that holds /proc and /sys.
  */
 export function cgroupMemoryLimit(root = "/"): number {
-  const groups = textOf(join(root, "proc/self/cgroup"));
-  const mounts = textOf(join(root, "proc/self/mountinfo")).split("\n");
-  const files = HIERARCHIES.flatMap(({ group, limitFiles, mount }) => {
-    const own = group.exec(groups)?.[1];
-    if (own === undefined) return [];
-    return mounts
-      .filter((line) => mount.test(line))
-      .flatMap((line) => groupDirectories(own, line))
-      .flatMap((directory) => limitFiles.map((file) => join(root, directory, file)));
-  });
-  return Math.min(...files.map((file) => Number(LIMIT.exec(textOf(file))?.[1] ?? Infinity)));
+  const texts = cgroupFiles("memory", { v1: V1_LIMIT_FILES, v2: V2_LIMIT_FILES }, root).flat();
+  return Math.min(...texts.map((text) => Number(LIMIT.exec(text)?.[1] ?? Infinity)));
 }
 
 let usableBytes: number | undefined;

@@ -4,7 +4,7 @@
  * depend on replication (tikv.ts).
  */
 import { formatDuration, formatSize, KIB, MIB } from "../base/index.js";
-import { bool, duration, int, size, type Values } from "./schema.js";
+import { bool, duration, int, online, size, type Values } from "./schema.js";
 import type { Problem } from "./toml.js";
 import type { Validated } from "./validate.js";
 
@@ -36,30 +36,28 @@ export const RAFTSTORE_FIELDS = {
     16_384,
     "Append messages to one peer without an answer.",
   ),
-  "raftstore.raft-log-gc-tick-interval": duration(
-    "3s",
-    "1ms",
-    "1d",
-    "How often logs are truncated.",
+  "raftstore.raft-log-gc-tick-interval": online(
+    duration("3s", "1ms", "1d", "How often logs are truncated."),
   ),
-  "raftstore.raft-log-gc-threshold": int(
-    50,
-    1,
-    COUNT_MAX,
-    "Fewest entries that are truncated, once all replicas have them.",
+  "raftstore.raft-log-gc-threshold": online(
+    int(50, 1, COUNT_MAX, "Fewest entries that are truncated, once all replicas have them."),
   ),
-  "raftstore.raft-log-gc-count-limit": int(
-    196_608,
-    1,
-    COUNT_MAX,
-    "Applied entries above which the log is truncated although a replica lacks some; that replica " +
-      "then needs a snapshot. The default follows coprocessor.region-split-size: 3/4 of it in KiB.",
+  "raftstore.raft-log-gc-count-limit": online(
+    int(
+      196_608,
+      1,
+      COUNT_MAX,
+      "Applied entries above which the log is truncated although a replica lacks some; that replica " +
+        "then needs a snapshot. The default follows coprocessor.region-split-size: 3/4 of it in KiB.",
+    ),
   ),
-  "raftstore.raft-log-gc-size-limit": size(
-    "192MiB",
-    "1B",
-    "1TiB",
-    "As raft-log-gc-count-limit, in bytes; the default is 3/4 of coprocessor.region-split-size.",
+  "raftstore.raft-log-gc-size-limit": online(
+    size(
+      "192MiB",
+      "1B",
+      "1TiB",
+      "As raft-log-gc-count-limit, in bytes; the default is 3/4 of coprocessor.region-split-size.",
+    ),
   ),
   "raftstore.raft-log-reserve-max-ticks": int(
     6,
@@ -73,17 +71,16 @@ export const RAFTSTORE_FIELDS = {
     "1d",
     "How often the store looks for deleted data whose space a compaction would free; 0s = never.",
   ),
-  "raftstore.split-region-check-tick-interval": duration(
-    "10s",
-    "1ms",
-    "1d",
-    "How often Regions are checked for a split.",
+  "raftstore.split-region-check-tick-interval": online(
+    duration("10s", "1ms", "1d", "How often Regions are checked for a split."),
   ),
-  "raftstore.region-split-check-diff": size(
-    "16MiB",
-    "1B",
-    "1TiB",
-    "Growth after which a Region is checked; the default is 1/16 of coprocessor.region-split-size.",
+  "raftstore.region-split-check-diff": online(
+    size(
+      "16MiB",
+      "1B",
+      "1TiB",
+      "Growth after which a Region is checked; the default is 1/16 of coprocessor.region-split-size.",
+    ),
   ),
   "raftstore.right-derive-when-split": bool(
     true,
@@ -181,26 +178,34 @@ export const RAFTSTORE_FIELDS = {
     "Most log entries that a Region with one replica applies together with their log write, instead " +
       "of after it; 0 = none. Nothing is visible or acknowledged before it is on disk.",
   ),
-  "coprocessor.region-split-size": size("256MiB", "1B", "1TiB", "Size of the parts of a split."),
-  "coprocessor.region-max-size": size(
-    "384MiB",
-    "1B",
-    "1TiB",
-    "Size above which a Region is split; the default is 3/2 of region-split-size.",
+  "coprocessor.region-split-size": online(
+    size("256MiB", "1B", "1TiB", "Size of the parts of a split."),
   ),
-  "coprocessor.region-split-keys": int(
-    2_560_000,
-    1,
-    COUNT_MAX,
-    "Keys of the parts of a split; the default is 10,000 for each MiB of region-split-size.",
+  "coprocessor.region-max-size": online(
+    size(
+      "384MiB",
+      "1B",
+      "1TiB",
+      "Size above which a Region is split; the default is 3/2 of region-split-size.",
+    ),
   ),
-  "coprocessor.region-max-keys": int(
-    3_840_000,
-    1,
-    COUNT_MAX,
-    "Keys above which a Region is split; the default is 3/2 of region-split-keys.",
+  "coprocessor.region-split-keys": online(
+    int(
+      2_560_000,
+      1,
+      COUNT_MAX,
+      "Keys of the parts of a split; the default is 10,000 for each MiB of region-split-size.",
+    ),
   ),
-  "coprocessor.batch-split-limit": int(10, 1, 1000, "Most parts that one split adds."),
+  "coprocessor.region-max-keys": online(
+    int(
+      3_840_000,
+      1,
+      COUNT_MAX,
+      "Keys above which a Region is split; the default is 3/2 of region-split-keys.",
+    ),
+  ),
+  "coprocessor.batch-split-limit": online(int(10, 1, 1000, "Most parts that one split adds.")),
 } as const;
 
 type RaftValues = Values<typeof RAFTSTORE_FIELDS>;

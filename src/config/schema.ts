@@ -61,16 +61,24 @@ interface Kind<T> {
   toJson?(value: T): unknown;
 }
 
-export function field<T>(kind: Kind<T>, defaultValue: T, doc: string, online = false): Field<T> {
+export function field<T>(kind: Kind<T>, defaultValue: T, doc: string): Field<T> {
   return {
     defaultValue,
     doc,
-    online,
+    online: false,
     isMap: kind.isMap ?? false,
     parse: kind.parse,
     format: kind.format,
     toJson: kind.toJson ?? ((value) => value),
   };
+}
+
+/**
+ * Marks a key that a running store can change. The options that it maps to are then updated in place
+ * (src/node/online), so their users must read them at each use, or be told.
+ */
+export function online<T>(field: Field<T>): Field<T> {
+  return { ...field, online: true };
 }
 
 export const quote = (text: string): string => JSON.stringify(text);
@@ -153,14 +161,15 @@ export function oneOf<const T extends string>(
   names: readonly T[],
   defaultValue: NoInfer<T>,
   doc: string,
-  options: { readonly aliases?: Readonly<Record<string, T>>; readonly online?: boolean } = {},
+  options: { readonly aliases?: Readonly<Record<string, T>> } = {},
 ): Field<T> {
+  const aliases = new Map(Object.entries(options.aliases ?? {}));
   const parse = (value: TomlValue): Result<T, string> => {
     const given = typeof value === "string" ? value.toLowerCase() : "";
-    const name = names.find((known) => known === given) ?? options.aliases?.[given];
+    const name = names.find((known) => known === given) ?? aliases.get(given);
     return name === undefined ? err(`one of ${names.map(quote).join(", ")}`) : ok(name);
   };
-  return field<T>({ parse, format: quote }, defaultValue, doc, options.online);
+  return field<T>({ parse, format: quote }, defaultValue, doc);
 }
 
 /** A whole number from a closed set. */

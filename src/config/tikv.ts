@@ -18,6 +18,7 @@ import {
   isUnspecified,
   labels,
   names,
+  online,
   size,
   type Values,
 } from "./schema.js";
@@ -77,11 +78,8 @@ export const TIKV_FIELDS = {
     false,
     "Whether raw values carry an expiry. Always on with api-version 2. If not set, a directory keeps its own.",
   ),
-  "storage.ttl-check-poll-interval": duration(
-    "12h",
-    "1s",
-    "365d",
-    "How often a background pass deletes expired values.",
+  "storage.ttl-check-poll-interval": online(
+    duration("12h", "1s", "365d", "How often a background pass deletes expired values."),
   ),
   "raftstore.consistency-check-interval": duration(
     "0s",
@@ -89,11 +87,13 @@ export const TIKV_FIELDS = {
     "365d",
     "How often the store compares the replicas of one Region that it leads; 0s = never.",
   ),
-  "gc.poll-interval": duration(
-    "10s",
-    "10ms",
-    "365d",
-    "How often the store asks PD for the safe point below which it deletes old versions.",
+  "gc.poll-interval": online(
+    duration(
+      "10s",
+      "10ms",
+      "365d",
+      "How often the store asks PD for the safe point below which it deletes old versions.",
+    ),
   ),
   "storage.reserve-space": size(
     "256MiB",
@@ -102,12 +102,14 @@ export const TIKV_FIELDS = {
     "Free space to keep on the disk; writes are refused below half of it. TiKV's default is 5GB.",
   ),
   "storage.max-key-size": size("8KiB", "1B", "64KiB", "Longest key."),
-  "storage.scheduler-pending-write-threshold": size(
-    "100MiB",
-    "1KiB",
-    "1TiB",
-    "Bytes of writes in flight above which writes are answered with ServerIsBusy. " +
-      "If not set, at most 1/16 of the memory.",
+  "storage.scheduler-pending-write-threshold": online(
+    size(
+      "100MiB",
+      "1KiB",
+      "1TiB",
+      "Bytes of writes in flight above which writes are answered with ServerIsBusy. " +
+        "If not set, at most 1/16 of the memory.",
+    ),
   ),
   "storage.block-cache.capacity": size(
     "0B",
@@ -149,11 +151,8 @@ export const TIKV_FIELDS = {
     true,
     "Whether replicas learn up to which timestamp they may answer stale reads.",
   ),
-  "resolved-ts.advance-ts-interval": duration(
-    "20s",
-    "10ms",
-    "1d",
-    "How often that timestamp advances.",
+  "resolved-ts.advance-ts-interval": online(
+    duration("20s", "10ms", "1d", "How often that timestamp advances."),
   ),
   "pd.endpoints": addresses(["127.0.0.1:2379"], "PD's client addresses.", "list"),
   "pd.retry-interval": duration("300ms", "1ms", "1h", "Wait between attempts to reach PD."),

@@ -1,8 +1,8 @@
 /** `[pessimistic-txn]` and TiKV's other keys of transactions. */
-import { bool, duration, int, size } from "./schema.js";
+import { bool, duration, int, online, size } from "./schema.js";
 
 export const TXN_FIELDS = {
-  "slow-log-threshold": duration("1s", "0s", "1d", "Commands that take longer are logged."),
+  "slow-log-threshold": online(duration("1s", "0s", "1d", "Commands that take longer are logged.")),
   "storage.memory-quota": size(
     "256MiB",
     "1MiB",
@@ -20,11 +20,8 @@ export const TXN_FIELDS = {
     100_000_000,
     "Committed transactions to remember, to refuse late prewrites. TiKV's default is 5120000.",
   ),
-  "storage.max-ts.max-drift": duration(
-    "60s",
-    "1s",
-    "365d",
-    "How far a read's timestamp may be ahead of PD's clock.",
+  "storage.max-ts.max-drift": online(
+    duration("60s", "1s", "365d", "How far a read's timestamp may be ahead of PD's clock."),
   ),
   "storage.max-ts.cache-sync-interval": duration(
     "15s",
@@ -32,64 +29,71 @@ export const TXN_FIELDS = {
     "1d",
     "How often PD's clock is read for storage.max-ts.max-drift.",
   ),
-  "storage.flow-control.enable": bool(
-    true,
-    "Whether writes are slowed down and refused when the engine's flushes and compactions lag.",
+  "storage.flow-control.enable": online(
+    bool(
+      true,
+      "Whether writes are slowed down and refused when the engine's flushes and compactions lag.",
+    ),
   ),
-  "storage.flow-control.memtables-threshold": int(
-    2,
-    1,
-    1_000,
-    "Above this many memtables that wait to be flushed, writes are slowed down. TiKV's default is 5.",
+  "storage.flow-control.memtables-threshold": online(
+    int(
+      2,
+      1,
+      1_000,
+      "Above this many memtables that wait to be flushed, writes are slowed down. TiKV's default is 5.",
+    ),
   ),
-  "storage.flow-control.l0-files-threshold": int(
-    20,
-    1,
-    100_000,
-    "Above this many files in level 0, writes are slowed down.",
+  "storage.flow-control.l0-files-threshold": online(
+    int(20, 1, 100_000, "Above this many files in level 0, writes are slowed down."),
   ),
-  "storage.flow-control.soft-pending-compaction-bytes-limit": size(
-    "192GiB",
-    "1MiB",
-    "1PiB",
-    "Above it a share of the writes is refused (ServerIsBusy), which grows up to the hard limit.",
+  "storage.flow-control.soft-pending-compaction-bytes-limit": online(
+    size(
+      "192GiB",
+      "1MiB",
+      "1PiB",
+      "Above it a share of the writes is refused (ServerIsBusy), which grows up to the hard limit.",
+    ),
   ),
-  "storage.flow-control.hard-pending-compaction-bytes-limit": size(
-    "1TiB",
-    "1MiB",
-    "1PiB",
-    "Above it all writes are refused, except those that free space.",
+  "storage.flow-control.hard-pending-compaction-bytes-limit": online(
+    size("1TiB", "1MiB", "1PiB", "Above it all writes are refused, except those that free space."),
   ),
-  "pessimistic-txn.wait-for-lock-timeout": duration(
-    "1s",
-    "1ms",
-    "1h",
-    "Longest time that a pessimistic lock request waits for another transaction's lock.",
+  "pessimistic-txn.wait-for-lock-timeout": online(
+    duration(
+      "1s",
+      "1ms",
+      "1h",
+      "Longest time that a pessimistic lock request waits for another transaction's lock.",
+    ),
   ),
-  "pessimistic-txn.wake-up-delay-duration": duration(
-    "20ms",
-    "0s",
-    "1h",
-    "After a lock is released: how long all waiting requests but the first keep waiting.",
+  "pessimistic-txn.wake-up-delay-duration": online(
+    duration(
+      "20ms",
+      "0s",
+      "1h",
+      "After a lock is released: how long all waiting requests but the first keep waiting.",
+    ),
   ),
-  "pessimistic-txn.pipelined": bool(
-    true,
-    "Whether a pessimistic lock is answered when it is proposed; it is lost if the leader fails then.",
+  "pessimistic-txn.pipelined": online(
+    bool(
+      true,
+      "Whether a pessimistic lock is answered when it is proposed; it is lost if the leader fails then.",
+    ),
   ),
-  "pessimistic-txn.in-memory": bool(
-    true,
-    "Whether pessimistic locks are kept only in the leader's memory; they are lost if it fails.",
+  "pessimistic-txn.in-memory": online(
+    bool(
+      true,
+      "Whether pessimistic locks are kept only in the leader's memory; they are lost if it fails.",
+    ),
   ),
-  "pessimistic-txn.in-memory-peer-size-limit": size(
-    "512KiB",
-    "0B",
-    "1TiB",
-    "Bytes of a region's locks in memory; above, locks are written.",
+  "pessimistic-txn.in-memory-peer-size-limit": online(
+    size("512KiB", "0B", "1TiB", "Bytes of a region's locks in memory; above, locks are written."),
   ),
-  "pessimistic-txn.in-memory-instance-size-limit": size(
-    "100MiB",
-    "0B",
-    "1TiB",
-    "Bytes of all locks in memory. If not set, at most 1/16 of the memory.",
+  "pessimistic-txn.in-memory-instance-size-limit": online(
+    size(
+      "100MiB",
+      "0B",
+      "1TiB",
+      "Bytes of all locks in memory. If not set, at most 1/16 of the memory.",
+    ),
   ),
 } as const;

@@ -3,7 +3,12 @@
  * port. It limits the size of headers and the time in which a request must arrive, and it
  * answers no browser that acts for another web site.
  */
-import { createServer, type RequestListener, type ServerResponse } from "node:http";
+import {
+  createServer,
+  type IncomingMessage,
+  type RequestListener,
+  type ServerResponse,
+} from "node:http";
 import type { Socket } from "node:net";
 import { connectionName, PROCESS_CONNECTIONS } from "./connection_budget.js";
 import { type OwnHosts, webGuard } from "./web_guard.js";
@@ -40,6 +45,17 @@ export function forbid(response: ServerResponse, reason: string): void {
     connection: "close",
   };
   response.writeHead(403, headers).end(`${reason}\n`);
+}
+
+/** Returns the body; undefined if it is longer than `max`. */
+export async function readBody(request: IncomingMessage, max: number): Promise<string | undefined> {
+  const chunks: Buffer[] = [];
+  let size = 0;
+  for await (const chunk of request as AsyncIterable<Buffer>) {
+    size += chunk.length;
+    if (size <= max) chunks.push(chunk);
+  }
+  return size > max ? undefined : Buffer.concat(chunks).toString("utf8");
 }
 
 const CHECKS_PER_TIMEOUT = 4;

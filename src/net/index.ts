@@ -20,6 +20,7 @@ export {
   type Http1Injector,
   type Http1Options,
   http1Injector,
+  readBody,
 } from "./http1.js";
 export { pacedWrite } from "./paced_write.js";
 export { peerName, type ServerTls } from "./tls_acceptor.js";

@@ -4,6 +4,7 @@ import { type Host, type PdConfig, parseAddress } from "../config/index.js";
 import { type Engine, openEngine } from "../engine/index.js";
 import { type PdDeps, startElectedPd, startPd } from "../pd/index.js";
 import { addressOf } from "../pd_client/index.js";
+import { diagnosticsHandlers } from "./diagnostics/service.js";
 import { pdConfigJson } from "./effective_config.js";
 import { startGcLeader } from "./gc_leader_node.js";
 import { bindEngineMetrics } from "./metrics/engines.js";
@@ -46,6 +47,7 @@ export async function startPdNode(
   const tls = openTls(config, logger);
   let engine: Engine | undefined;
   let endpoint = "";
+  let level = config["log.level"];
   const deps: PdDeps = {
     openEngine: async (options) => {
       engine = await openEngine({ ...options, openTablesMax: fileShares().pdTables });
@@ -57,7 +59,14 @@ export async function startPdNode(
     access: tls?.access,
     metrics,
     metricsText: () => metrics.scrape(),
-    settings: () => pdConfigJson(config, engine?.binding ?? config["engine.binding"]),
+    settings: () =>
+      pdConfigJson({ ...config, "log.level": level }, engine?.binding ?? config["engine.binding"]),
+    setLogLevel: (wanted) => {
+      level = wanted;
+      env.logger.setLevel(level);
+      logger.info("log level is changed", { log_level: level });
+    },
+    diagnostics: diagnosticsHandlers(dataDir, env),
     page: (view) => clusterPage(config, view, () => endpoint, tls?.client, env),
     onFatal: fatal,
     randomU32: () => randomBytes(4).readUInt32LE(),

@@ -5,7 +5,7 @@
 import { type Loaded, type LogOptions, logOptions } from "../config/index.js";
 import { requireWebAssembly } from "../kernel/index.js";
 import { type PdNode, startPdNode } from "./pd_node.js";
-import type { RunOptions } from "./process/environment.js";
+import type { Environment, RunOptions } from "./process/environment.js";
 import { failureOfStart } from "./process/removal.js";
 import { openRun, pdInfo, startAndAnnounce, storeInfo } from "./process/run.js";
 import { startTikvNode, type TikvNode } from "./tikv_node.js";
@@ -37,15 +37,24 @@ export async function runPlayground(
   const log = quietLog(config);
   const values = { ...config.values, "log.level": log.level };
   const env = openRun(config, log, values["server.graceful-shutdown-timeout"], run);
+  // As in processes of their own, each role has its level of the log and finds only its lines in it.
+  const roleEnv = (part: "pd" | "store"): Environment => {
+    return { ...env, logger: env.logger.fork(), log: { ...env.log, part } };
+  };
   const inMemory = run.memory || values["engine.binding"] === "memory";
   await startAndAnnounce(env, async () => {
     // While PD opens its directory, Node 22 would fail by itself, with a message that names no remedy.
     requireWebAssembly();
-    const pd: PdNode = await startPdNode(values, inMemory ? "" : dirs.pd, "--pd-addr", env);
+    const pd: PdNode = await startPdNode(
+      values,
+      inMemory ? "" : dirs.pd,
+      "--pd-addr",
+      roleEnv("pd"),
+    );
     const dataDir = inMemory ? "" : dirs.store;
     const store: TikvNode = await startTikvNode(
       { config: values, given: config.given, dataDir, pdEndpoints: [pd.advertisedAddress] },
-      { ...env, fatal: (error) => env.fatal(failureOfStart(error, dirs.pd)) },
+      { ...roleEnv("store"), fatal: (error) => env.fatal(failureOfStart(error, dirs.pd)) },
     ).catch((error: unknown) => Promise.reject(failureOfStart(error, dirs.pd)));
     warnOfOpenPorts(values, env.logger);
     return { ...pdInfo(pd), ...storeInfo(store, inMemory ? "" : dirs.base), ...shownTls(values) };

@@ -9,6 +9,7 @@ import { assert, formatSize, Prng } from "../base/index.js";
 import type { Host } from "../config/index.js";
 import {
   blockCacheBytes,
+  cpuCoresQuota,
   formatAddress,
   isUnspecified,
   keyModeName,
@@ -42,9 +43,11 @@ import {
   startStore,
 } from "../storage/index.js";
 import type { ClientTls } from "../tls/index.js";
+import { diagnosticsHandlers } from "./diagnostics/service.js";
 import { type StoreFacts, storeConfigJson } from "./effective_config.js";
 import { inKeyModeOf } from "./key_mode.js";
 import { bindEngineMetrics } from "./metrics/engines.js";
+import { LiveConfig } from "./online/live_config.js";
 import type { Environment } from "./process/environment.js";
 import { advertised, listenOn } from "./process/ports.js";
 import { realTimers } from "./process/real_timers.js";
@@ -103,9 +106,12 @@ export async function startTikvNode(
   const tls = openTls(asked, logger);
   const engine = await openStoreEngine(asked, dataDir, env);
   const config = given === undefined ? asked : inKeyModeOf(engine, asked, given, logger);
+  const live = await openLiveConfig(config, given, dataDir, env);
+  const cores = { name: "tikv_server_cpu_cores_quota", help: "Cores that this process may use." };
+  metrics.gauge(cores).set(cpuCoresQuota());
   const kernels = loadKernels();
   const running: { store?: RunningStore } = {};
-  const listener = await bindStore(config, { kernels, tls }, env);
+  const listener = await bindStore(config, { dataDir, kernels, tls }, env);
   const bound = { host: hostOf(config).host, port: listener.port };
   const address = advertised(config["server.advertise-addr"], hostOf(config), bound);
   const listenAddress = formatAddress(bound);
@@ -114,7 +120,7 @@ export async function startTikvNode(
   const facts = { ...addresses, dataDir, pdEndpoints, binding: engine.binding };
   const keyLoad = new KeyLoad({ clock, timers: realTimers, prng: randomPrng() });
   shutdown.add("samples of keys", async () => keyLoad.stop());
-  const statusAddress = await bindStatus(config, { facts, keyLoad, running, tls }, env);
+  const statusAddress = await bindStatus(config, { facts, keyLoad, live, running, tls }, env);
   const pdConfig = { endpoints: pdEndpoints, log: logger, tls: tls?.client };
   const pd = openPd === undefined ? new PdClient(pdConfig) : openPd(pdConfig);
   shutdown.add("pd client", async () => pd.close());
@@ -122,8 +128,8 @@ export async function startTikvNode(
   const raft = raftTransport(config, { kernels, pd, tls: tls?.client }, env);
   const starting = startStore(
     {
-      raftstore: raftstoreOptions(config, placement),
-      storage: storageOptions(config, usableMemoryBytes()),
+      raftstore: live.follow((now) => raftstoreOptions(now, placement)),
+      storage: live.follow((now) => storageOptions(now, usableMemoryBytes())),
     },
     {
       ...{ engine, pd, clock, logger, metrics, kernels, signal, onFatal: fatal },
@@ -152,6 +158,9 @@ export async function startTikvNode(
   const store = await starting;
   shutdown.add("store", () => store.stop());
   running.store = store;
+  live.watch(() => store.reconfigure());
+  // The status port has taken changes during the start too.
+  store.reconfigure();
   const stopReports = startResolvedTsReports(store, pd);
   shutdown.add("resolved ts reports", async () => stopReports());
   const server = listener.serve(store.storage, raft.running?.service, store.recallMarks);
@@ -166,6 +175,25 @@ export async function startTikvNode(
     keyMode: keyModeName(config),
     warning,
   };
+}
+
+/** Opens the configuration that POST /config changes, and lets the level of the log follow it. */
+async function openLiveConfig(
+  values: TikvConfig,
+  given: ReadonlySet<string> | undefined,
+  dataDir: string,
+  { logger, shutdown }: Environment,
+): Promise<LiveConfig> {
+  const configured = { values, given: given ?? new Set(Object.keys(values)) };
+  const live = await LiveConfig.open(configured, dataDir, logger.child({ component: "config" }));
+  shutdown.add("config changes", () => live.close());
+  const followLevel = (before: TikvConfig): void => {
+    const level = live.values["log.level"];
+    if (level !== before["log.level"]) logger.setLevel(level);
+  };
+  followLevel(values);
+  live.watch(followLevel);
+  return live;
 }
 
 /** The subdirectory of the data directory that holds received snapshots, as in TiKV. */
@@ -249,13 +277,26 @@ async function openStoreEngine(
 
 async function bindStore(
   config: TikvConfig,
-  { kernels, tls }: { readonly kernels: Kernels; readonly tls: NodeTls | undefined },
+  {
+    dataDir,
+    kernels,
+    tls,
+  }: { readonly dataDir: string; readonly kernels: Kernels; readonly tls: NodeTls | undefined },
   env: Environment,
 ): Promise<TikvListener> {
   const logger = env.logger.child({ component: "grpc" });
   const wanted = { flag: "--addr", address: hostOf(config), retry: env.options.portRetry };
   const { clock, metrics } = env;
-  const deps = { kernels, clock, metrics, logger, tls: tls?.server, access: tls?.access };
+  const diagnostics = diagnosticsHandlers(dataDir, env);
+  const deps = {
+    kernels,
+    clock,
+    metrics,
+    logger,
+    diagnostics,
+    tls: tls?.server,
+    access: tls?.access,
+  };
   const options = serverOptions(config);
   const listener = await listenOn(wanted, (at) => listenTikvServer({ ...options, ...at }, deps));
   env.shutdown.add("grpc port", () => listener.close());
@@ -265,13 +306,14 @@ async function bindStore(
 interface StatusParts {
   readonly facts: Omit<StoreFacts, "statusAddr" | "advertiseStatusAddr">;
   readonly keyLoad: KeyLoad;
+  readonly live: LiveConfig;
   readonly running: { readonly store?: RunningStore };
   readonly tls: NodeTls | undefined;
 }
 
 async function bindStatus(
   config: TikvConfig,
-  { facts, keyLoad, running, tls }: StatusParts,
+  { facts, keyLoad, live, running, tls }: StatusParts,
   env: Environment,
 ): Promise<string | null> {
   const configured = config["server.status-addr"];
@@ -291,7 +333,8 @@ async function bindStatus(
       isStopping: env.shutdown.isRunning,
     }),
     metrics: (names) => env.metrics.scrape(names),
-    config: () => storeConfigJson(config, { ...facts, ...shown }),
+    config: () => storeConfigJson(live.values, { ...facts, ...shown }),
+    online: live,
     regionIds: () => running.store?.regions().map((region) => region.id) ?? [],
     leaderless: () => running.store?.leaderless(),
     keyLoad: (direction) => keyLoad.report(direction),

@@ -3,6 +3,7 @@ export {
   coprocessor,
   deadlock,
   debugpb,
+  diagnosticspb,
   eraftpb,
   errorpb,
   etcdserverpb,

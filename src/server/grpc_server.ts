@@ -50,6 +50,8 @@ export interface ListenDeps {
   readonly tls?: ServerTls | undefined;
   /** Without them, every client may do everything. */
   readonly access?: AccessRules | undefined;
+  /** The handlers of diagnosticspb.Diagnostics, which tell of this process and its host. */
+  readonly diagnostics?: UntypedServiceImplementation;
 }
 
 export interface ServerDeps extends ListenDeps {
@@ -199,6 +201,8 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
     const handlers = marksHandlers(storage, deps.recallMarks);
     server.addService(serviceDefinition("rutilepb.StoreMarks"), handlers);
   }
+  if (deps.diagnostics !== undefined)
+    server.addService(serviceDefinition("diagnosticspb.Diagnostics"), deps.diagnostics);
   const deadlocks = new DeadlockService(storage.txn);
   server.addService(serviceDefinition("deadlock.Deadlock"), deadlocks.handlers());
   const injector = grpcInjector(server, options);

@@ -15,6 +15,7 @@ const PATHS = [
   "/ready",
   "/metrics",
   "/config",
+  "/config/online",
   "/region",
   "/txn",
   "/slow",

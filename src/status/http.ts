@@ -1,13 +1,21 @@
 /**
  * The status server of a store, with TiKV's content types and error texts; README.md lists its paths.
- * Read-only: requests that change a store use gRPC. It gets its answers from functions, so it can listen
+ * Only POST /config changes anything. It gets its answers from functions, so it can listen
  * before the store exists; the store needs the port to register with PD.
  * Source: tikv src/server/status_server/mod.rs.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { TLSSocket } from "node:tls";
 import { type AccessRules, guardedListener } from "../access/index.js";
-import { errorMessage, type Logger } from "../base/index.js";
-import { type FrontDeps, HTTP1_DEFAULTS, http1Injector, listenFront } from "../net/index.js";
+import { errorMessage, isJsonObject, type JsonObject, KIB, type Logger } from "../base/index.js";
+import {
+  type FrontDeps,
+  forbid,
+  HTTP1_DEFAULTS,
+  http1Injector,
+  listenFront,
+  readBody,
+} from "../net/index.js";
 import { type HomeFacts, homePage } from "./home.js";
 import { NOT_STARTED, obstacleOf, type Readiness, readinessJson } from "./readiness.js";
 
@@ -19,6 +27,21 @@ export interface StatusOptions {
   readonly hostNames?: readonly string[];
 }
 
+/** A configuration key that can change while the store runs. */
+export interface OnlineKey {
+  readonly key: string;
+  /** As /config shows it. */
+  readonly value: unknown;
+  /** "changed" outlasts a restart. */
+  readonly source: "configured" | "changed" | "until restart";
+}
+
+export interface OnlineConfig {
+  onlineKeys(): readonly OnlineKey[];
+  /** Applies all of {"dotted.key": value}, or nothing and returns why. */
+  change(request: JsonObject, persist: boolean): Promise<string | undefined>;
+}
+
 /** Functions that provide the answers. If one throws, the client gets 500 with the message. */
 export interface StatusSources {
   /** Returns what GET / names. */
@@ -28,6 +51,8 @@ export interface StatusSources {
   metrics(names: readonly string[]): string | Promise<string>;
   /** Returns the configuration in TiKV's form: {"storage": {"api-version": 1, ...}, ...}. */
   config(): unknown;
+  /** Without it, the configuration cannot change. */
+  readonly online?: OnlineConfig;
   /** Returns the ids of the regions on this store, ascending; none until the store has started. */
   regionIds(): readonly number[];
   /** Returns the ids of the regions whose replica here knows no leader; undefined until the store has started. */
@@ -50,6 +75,7 @@ export interface StatusServer {
 }
 
 const CONNECTIONS_MAX = 256;
+const BODY_MAX_BYTES = 64 * KIB;
 
 const TEXT = "text/plain; charset=utf-8";
 const HTML = "text/html; charset=utf-8";
@@ -99,13 +125,39 @@ function isRead(method: string | undefined): boolean {
   return method === "GET" || method === "HEAD";
 }
 
+/** As in TiKV, every refusal is a 500 with a text. */
+async function changeAnswer(
+  request: IncomingMessage,
+  query: URLSearchParams,
+  online: OnlineConfig,
+): Promise<Answer> {
+  const persist = query.get("persist") ?? "true";
+  if (persist !== "true" && persist !== "false")
+    return text(400, "persist: expected true or false");
+  const body = await readBody(request, BODY_MAX_BYTES);
+  if (body === undefined) return text(413, `the body has at most ${BODY_MAX_BYTES} bytes`);
+  let changes: unknown;
+  try {
+    changes = JSON.parse(body);
+  } catch (error) {
+    return text(500, `failed to decode: ${errorMessage(error)}`);
+  }
+  if (!isJsonObject(changes))
+    return text(500, 'failed to decode: expected an object such as {"log.level": "info"}');
+  const wrong = await online.change(changes, persist === "true");
+  return wrong === undefined ? text(200, "") : text(500, wrong);
+}
+
 async function answerOf(
-  method: string | undefined,
+  request: IncomingMessage,
   path: string,
   query: URLSearchParams,
   sources: StatusSources,
 ): Promise<Answer> {
-  if (!isRead(method)) return text(404, "path not found");
+  const { online } = sources;
+  if (request.method === "POST" && path === "/config" && online !== undefined)
+    return changeAnswer(request, query, online);
+  if (!isRead(request.method)) return text(404, "path not found");
   if (path === "/") return { status: 200, type: HTML, body: homePage(sources.home()) };
   if (path === "/live") return text(200, "");
   // TiKV opens this port last, so those who ask for /status take 200 for a store that serves.
@@ -116,6 +168,7 @@ async function answerOf(
     return { status: 200, type: METRICS_TYPE, body: await sources.metrics(query.getAll("name[]")) };
   }
   if (path === "/config") return json(sources.config());
+  if (path === "/config/online") return json(online?.onlineKeys() ?? []);
   if (path === "/txn") return storeAnswer(sources.txn());
   if (path === "/slow") return storeAnswer(sources.slow());
   if (path === "/leaderless") return storeAnswer(sources.leaderless());
@@ -137,9 +190,10 @@ async function handle(
   const [path = "/", query = ""] = (request.url ?? "/").split("?", 2);
   let answer: Answer;
   try {
-    answer = await answerOf(request.method, path, new URLSearchParams(query), sources);
+    answer = await answerOf(request, path, new URLSearchParams(query), sources);
   } catch (error) {
-    logger.error("status request failed", { path }, error);
+    // A client that hangs up in the middle of its body is no fault of the store.
+    if (!request.readableAborted) logger.error("status request failed", { path }, error);
     answer = text(500, errorMessage(error));
   }
   const headers: Record<string, string | number> = {
@@ -148,7 +202,7 @@ async function handle(
     "content-security-policy": "default-src 'none'",
     "x-content-type-options": "nosniff",
   };
-  // To reuse the connection, the request's body would have to be read, and this server reads none.
+  // To reuse the connection, the request's body would have to be read, also when it is refused.
   if (!isRead(request.method)) headers.connection = "close";
   response.writeHead(answer.status, headers).end(answer.body);
 }
@@ -164,8 +218,17 @@ export async function listenStatus(
   options: StatusOptions,
   deps: StatusDeps,
 ): Promise<StatusServer> {
-  const listener = (request: IncomingMessage, response: ServerResponse): void =>
-    void handle(request, response, deps.sources, deps.logger);
+  const listener = (request: IncomingMessage, response: ServerResponse): void => {
+    // Scrapers get in without a certificate; a change needs one, as on the gRPC port.
+    const isStranger =
+      deps.tls?.certificates.hasCa === true && !(request.socket as TLSSocket).authorized;
+    if (isStranger && !isRead(request.method))
+      forbid(
+        response,
+        "a change needs a client certificate that the cluster's authority has signed",
+      );
+    else void handle(request, response, deps.sources, deps.logger);
+  };
   const { access } = deps;
   const http = http1Injector(
     access === undefined ? listener : guardedListener(access, listener),

@@ -1,5 +1,6 @@
 export {
   listenStatus,
+  type OnlineKey,
   type StatusOptions,
   type StatusServer,
   type StatusSources,

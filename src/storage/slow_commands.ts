@@ -21,7 +21,7 @@ export class SlowCommands {
   private total = 0;
 
   constructor(
-    private readonly thresholdMs: number,
+    public thresholdMs: number,
     private readonly clock: Clock,
   ) {}
 

@@ -99,6 +99,8 @@ export interface RunningStore {
   isConnectedToPd(): boolean;
   /** Whether all replicas had applied their logs at this call or an earlier one. */
   arePeersCaughtUp(): boolean;
+  /** Makes changes take effect that were made in place in `storage` and `raftstore.replication` of the options. */
+  reconfigure(): void;
   /** Answers requests under way, refuses new ones, ends heartbeats. Idempotent. */
   stop(): Promise<void>;
 }
@@ -112,6 +114,7 @@ const APPLY_LAG_MAX = 128;
  * with 1.
  */
 export async function startStore(options: StartOptions, deps: StartDeps): Promise<RunningStore> {
+  let splitLimits = splitLimitsOf(options);
   const store = await openStore(
     {
       ...options.raftstore,
@@ -167,11 +170,24 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
         .every((peer) => peer.dataReady && peer.rawNode.committed - peer.applied <= APPLY_LAG_MAX);
       return hasCaughtUp;
     },
+    reconfigure: () => {
+      storage.reconfigure();
+      if (splitLimits === splitLimitsOf(options)) return;
+      splitLimits = splitLimitsOf(options);
+      // A Region is checked when it has grown, and one that nobody writes may be too large now.
+      for (const { regionId } of store.delegates()) store.send(regionId, { kind: "splitLimits" });
+    },
     stop: () => {
       stopping ??= stopStore(storage, store, deps.timers);
       return stopping;
     },
   };
+}
+
+/** Returns a text that changes with the limits above which a Region is split. */
+function splitLimitsOf({ raftstore: { replication } }: StartOptions): string {
+  const { regionMaxKeys, regionMaxSizeBytes, regionSplitKeys, regionSplitSizeBytes } = replication;
+  return [regionMaxKeys, regionMaxSizeBytes, regionSplitKeys, regionSplitSizeBytes].join();
 }
 
 /** After the engine has refused a write of raftstore, data is missing: the store cannot go on. */

@@ -435,6 +435,18 @@ export class RaftStorage implements Storage, BatchPath {
     this.consistency.start(this.options.consistencyCheckIntervalMs);
   }
 
+  /** Passes options that were changed in place on to the parts that keep a copy or a timer. */
+  reconfigure(): void {
+    const { options } = this;
+    this.slow.thresholdMs = options.txn.slowLogThresholdMs;
+    this.quota.thresholdBytes = options.schedulerPendingWriteThresholdBytes;
+    this.flow.start();
+    this.ttlChecker.interval.set(options.ttlCheckPollIntervalMs);
+    this.gcWorker?.interval.set(options.gcPollIntervalMs);
+    this.advance.interval.set(options.advanceTsIntervalMs);
+    this.txn.reconfigure();
+  }
+
   /** Refuses new requests ("TiKV is Closing"); those under way go on. */
   close(): void {
     this.closed = true;

@@ -113,6 +113,7 @@ export class RaftTxnStorage implements TxnStorage {
   private readonly points: TxnPoints;
   private readonly scans: TxnScans;
   private readonly waits: LockWaitDriver;
+  private readonly manager: LockManager;
   private readonly deadlocks: DeadlockDriver;
   private readonly memoryLocks: MemoryLockKeeper;
   private readonly flashbacks: Flashbacks;
@@ -155,6 +156,7 @@ export class RaftTxnStorage implements TxnStorage {
       { waitForLockTimeoutMs, wakeUpDelayMs, waitersMax: WAITERS_MAX },
       this.deadlocks,
     );
+    this.manager = manager;
     this.waits = new LockWaitDriver({
       ...deps,
       metrics: lockMetrics,
@@ -175,6 +177,13 @@ export class RaftTxnStorage implements TxnStorage {
     );
     bindTxnMetrics(deps.registry, txnMetrics, () => this.gauges());
     lockMetrics.bind(manager, this.deadlocks);
+  }
+
+  /** Takes over changed options; waits that have begun keep their deadlines. */
+  reconfigure(): void {
+    const { wakeUpDelayMs, waitForLockTimeoutMs } = this.options.txn;
+    this.manager.setOptions({ waitForLockTimeoutMs, wakeUpDelayMs, waitersMax: WAITERS_MAX });
+    this.deadlocks.setTtl(waitForLockTimeoutMs);
   }
 
   get(

@@ -22,6 +22,7 @@ const STOP_MS = 10_000;
 
 export class InProcessBackend implements Backend {
   readonly #config: StartConfig;
+  readonly #given: ReadonlySet<string>;
   readonly #dataDir: string;
   readonly #hooks: BackendHooks;
   readonly #nowMs: (() => number) | undefined;
@@ -42,6 +43,8 @@ export class InProcessBackend implements Backend {
     const key = "replication.max-replicas";
     const replicas = config.given.has(key) ? config.values[key] : Math.min(3, place.stores);
     this.#config = { ...config.values, [key]: replicas };
+    // A cluster has the key mode of its options, whatever its directories have.
+    this.#given = new Set([...config.given, "storage.api-version", "storage.enable-ttl"]);
     this.#dataDir = place.dataDir;
     this.#hooks = hooks;
     this.#nowMs = place.nowMs;
@@ -74,6 +77,7 @@ export class InProcessBackend implements Backend {
         "server.advertise-addr": this.#hooks.advertise(index),
         "server.labels": labels !== "" && parsed.ok ? parsed.value : {},
       },
+      given: this.#given,
       dataDir: this.#dirOf(name),
       pdEndpoints: [this.#hooks.advertise("pd")],
       openPd: (config) => new RoutedPdClient(config, route),

@@ -7,7 +7,7 @@ export {
   socketAddress,
 } from "./connect.js";
 export { explainServerError } from "./explain.js";
-export { askHttp, type HttpAnswer, openHttp } from "./http.js";
+export { askHttp, type HttpAnswer, type HttpRequest, openHttp } from "./http.js";
 export {
   dialInProcess,
   IN_PROCESS_TARGET,

@@ -200,7 +200,7 @@ test("files have the syntax, the package and the imports of the tables", () => {
 
 /** Services that Rutile neither serves nor asks. */
 const UNUSED = new Set(
-  "backup configpb diagnosticspb enginepb gcpb logbackup recover_data routerpb"
+  "backup configpb enginepb gcpb logbackup recover_data routerpb"
     .split(" ")
     .concat("schedulingpb", "tsopb"),
 );

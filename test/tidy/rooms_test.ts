@@ -48,6 +48,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
       "query_request.ts",
       "errors.ts",
       "slices.ts",
+      "interval.ts",
       "slow_commands.ts",
       "scan_details.ts",
     ],

@@ -10,7 +10,7 @@ import { addRecoverCommand } from "../recover/command.js";
 import { endpointsOf, secondsOf } from "./arguments.js";
 import { addClusterCommands } from "./cluster.js";
 import { addCompactCommand } from "./compact.js";
-import { addConfigCommands } from "./config.js";
+import { addConfigCommands } from "./config/command.js";
 import { API_VERSIONS, CtlContext } from "./context.js";
 import { addDrainCommands } from "./drain.js";
 import { addGcCommands } from "./gc.js";

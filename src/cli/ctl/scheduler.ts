@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import type { PdClient } from "../../pd_client/index.js";
 import { countFrom, idOf, type Pairs, pairsOf } from "./arguments.js";
-import { temporaryValues } from "./config.js";
+import { temporaryValues } from "./config/command.js";
 import type { CtlContext } from "./context.js";
 import { askPd, sendToPd } from "./http.js";
 import type { Row } from "./output.js";

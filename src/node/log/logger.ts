@@ -22,6 +22,11 @@ export interface RootLogger extends Logger {
   reopen(): void;
 }
 
+export interface ProcessLogger extends RootLogger {
+  /** Returns a logger into the same log whose level changes apart from this one's. */
+  fork(): RootLogger;
+}
+
 interface Window {
   startMs: number;
   lines: number;
@@ -85,13 +90,14 @@ function errorText(error: unknown): string {
   return parts.join(": ");
 }
 
-type Level = "debug" | "info" | "warn" | "error";
+const RANKS: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
 
-function wrap(line: Pino, limit: LineLimit): Logger {
+/** `lowest` is shared by a logger and all its children, so that a new level reaches those that exist. */
+function wrap(line: Pino, limit: LineLimit, lowest: { readonly rank: number }): Logger {
   const at =
-    (level: Level) =>
+    (level: LogLevel) =>
     (message: string, fields?: LogFields, error?: unknown): void => {
-      if (!line.isLevelEnabled(level)) return;
+      if (RANKS[level] < lowest.rank) return;
       const suppressed = limit.admit(message);
       if (suppressed < 0) return;
       const all = fields === undefined ? {} : plainFields(fields);
@@ -104,12 +110,12 @@ function wrap(line: Pino, limit: LineLimit): Logger {
     info: at("info"),
     warn: at("warn"),
     error: at("error"),
-    child: (fields) => wrap(line.child(plainFields(fields)), limit),
+    child: (fields) => wrap(line.child(plainFields(fields)), limit, lowest),
   };
 }
 
 /** Opens the log. Errs with RUTILE:Log:File when the file cannot be opened. */
-export function createLogger(options: LogOptions, clock: Clock): RootLogger {
+export function createLogger(options: LogOptions, clock: Clock): ProcessLogger {
   const sink = openLogSink(options, clock);
   const write =
     options.format === "json"
@@ -119,7 +125,7 @@ export function createLogger(options: LogOptions, clock: Clock): RootLogger {
   const time = options.format === "json" ? (ms: number) => new Date(ms).toISOString() : formatTime;
   const line = pino(
     {
-      level: options.level,
+      level: "debug",
       base: null,
       messageKey: "message",
       timestamp: options.timestamps ? () => `,"time":"${time(clock.nowMs())}"` : false,
@@ -127,11 +133,16 @@ export function createLogger(options: LogOptions, clock: Clock): RootLogger {
     },
     { write },
   );
-  return {
-    ...wrap(line, new LineLimit(clock)),
-    setLevel: (level) => {
-      line.level = level;
-    },
-    reopen: () => sink.reopen(),
+  const limit = new LineLimit(clock);
+  const fork = (): RootLogger => {
+    const lowest = { rank: RANKS[options.level] };
+    return {
+      ...wrap(line, limit, lowest),
+      setLevel: (level) => {
+        lowest.rank = RANKS[level];
+      },
+      reopen: () => sink.reopen(),
+    };
   };
+  return { ...fork(), fork };
 }

@@ -5,7 +5,8 @@
 import { type Clock, setKeyRedaction } from "../../base/index.js";
 import type { LogOptions } from "../../config/index.js";
 import { addOwnAddress } from "../../tls/index.js";
-import { createLogger, type RootLogger } from "../log/logger.js";
+import type { OwnLog } from "../diagnostics/tasks.js";
+import { createLogger, type ProcessLogger, type RootLogger } from "../log/logger.js";
 import { PromMetrics } from "../metrics/registry.js";
 import { limitConnections } from "./open_files.js";
 import type { ReadyInfo } from "./ready_file.js";
@@ -30,6 +31,8 @@ export interface RunOptions {
 
 export interface Environment {
   readonly logger: RootLogger;
+  /** Where its lines can be read again; absent if they go to the program that embeds it. */
+  readonly log?: OwnLog;
   readonly clock: Clock;
   readonly metrics: PromMetrics;
   readonly shutdown: Shutdown;
@@ -43,6 +46,12 @@ export interface Environment {
   fatal(error: unknown): void;
   /** Lets the process reach its own port `bound` when it connects to `advertised`. */
   addOwnAddress(advertised: string, bound: string): void;
+}
+
+/** The environment of a process that Rutile has to itself. */
+export interface ProcessEnvironment extends Environment {
+  readonly logger: ProcessLogger;
+  readonly log: OwnLog;
 }
 
 /**
@@ -85,7 +94,7 @@ export interface EnvironmentOptions {
 }
 
 /** Creates the environment and handles signals and uncaught errors of the process. */
-export function openEnvironment(options: EnvironmentOptions, run: RunOptions): Environment {
+export function openEnvironment(options: EnvironmentOptions, run: RunOptions): ProcessEnvironment {
   const logger = createLogger(options.log, REAL_CLOCK);
   setKeyRedaction(options.redactKeys);
   const metrics = new PromMetrics();
@@ -109,8 +118,10 @@ export function openEnvironment(options: EnvironmentOptions, run: RunOptions): E
   process.on("unhandledRejection", fatal);
   limitConnections(logger);
   const { signal } = shutdown;
+  const { filename, timestamps } = options.log;
   return {
     logger,
+    log: { filename, timestamps, part: "all" },
     clock: REAL_CLOCK,
     metrics,
     shutdown,

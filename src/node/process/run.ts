@@ -8,7 +8,12 @@ import { speedHint } from "../../engine/index.js";
 import { type PdNode, startPdNode } from "../pd_node.js";
 import { startTikvNode, type TikvNode } from "../tikv_node.js";
 import { shownTls, warnOfOpenPorts } from "../tls.js";
-import { type Environment, openEnvironment, type RunOptions } from "./environment.js";
+import {
+  type Environment,
+  openEnvironment,
+  type ProcessEnvironment,
+  type RunOptions,
+} from "./environment.js";
 import { clearReadyFile, type ReadyInfo, writeReadyFile } from "./ready_file.js";
 import { isRemoval, leave } from "./removal.js";
 
@@ -18,7 +23,7 @@ export function openRun(
   log: LogOptions,
   graceMs: number,
   run: RunOptions,
-): Environment {
+): ProcessEnvironment {
   if (run.readyFile !== undefined) clearReadyFile(run.readyFile);
   const redactKeys = config.values["security.redact-info-log"];
   return openEnvironment({ log, redactKeys, graceMs }, run);

@@ -1,7 +1,9 @@
 /** What a PD needs from its process, and what the process gets. */
 import type { RequestListener } from "node:http";
+import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { AccessRules } from "../../access/index.js";
 import type { Clock, Logger, MetricsRegistry } from "../../base/index.js";
+import type { LogLevel } from "../../config/index.js";
 import type { Engine, EngineOptions } from "../../engine/index.js";
 import type { ServerTls } from "../../net/index.js";
 import type { ClientTls } from "../../tls/index.js";
@@ -26,6 +28,10 @@ export interface PdDeps {
    * 404.
    */
   readonly page?: (view: PdView) => RequestListener;
+  /** Changes the level of this PD's log; without it the level cannot change. */
+  readonly setLogLevel?: (level: LogLevel) => void;
+  /** The handlers of diagnosticspb.Diagnostics, which tell of this process and its host. */
+  readonly diagnostics?: UntypedServiceImplementation;
   /** Called once, with the error of a failed write: PD must stop. */
   readonly onFatal: (error: Error) => void;
   /** Returns 32 random bits, for the id of a new cluster and for the seed of scheduling. */

@@ -4,7 +4,7 @@
  */
 import type { RequestListener } from "node:http";
 import { Server, type ServerInterceptor, type UntypedServiceImplementation } from "@grpc/grpc-js";
-import { type AccessRules, accessInterceptor, guardedListener } from "../../access/index.js";
+import { accessInterceptor, guardedListener } from "../../access/index.js";
 import {
   admitUrlAuthority,
   directRead,
@@ -15,6 +15,8 @@ import {
   listenFront,
 } from "../../net/index.js";
 import { type ServiceName, serviceDefinition } from "../../pb/index.js";
+import type { PdDeps } from "./deps.js";
+import { withLogLevel } from "./http/log_level.js";
 import type { PdLimits, PdOptions } from "./options.js";
 
 export interface ClientPort {
@@ -33,7 +35,7 @@ export async function openClientPort(
   options: Pick<PdOptions, "advertiseClientUrls" | "allowedHosts" | "host" | "port">,
   limits: PdLimits,
   services: ClientPortServices,
-  deps: FrontDeps & { readonly access?: AccessRules | undefined },
+  deps: FrontDeps & Pick<PdDeps, "access" | "diagnostics" | "setLogLevel">,
 ): Promise<ClientPort> {
   const { access } = deps;
   const { advertiseClientUrls, allowedHosts = [], host, port } = options;
@@ -51,9 +53,13 @@ export async function openClientPort(
   for (const [name, implementation] of services.grpc) {
     server.addService(serviceDefinition(name), implementation);
   }
+  // These two concern the process, so every member serves them itself, whoever leads.
+  if (deps.diagnostics !== undefined)
+    server.addService(serviceDefinition("diagnosticspb.Diagnostics"), deps.diagnostics);
+  const listener = withLogLevel(deps, services.http);
   const grpc = grpcInjector(server);
   const http = http1Injector(
-    access === undefined ? services.http : guardedListener(access, services.http),
+    access === undefined ? listener : guardedListener(access, listener),
     HTTP1_DEFAULTS,
     { names: [host, ...advertiseClientUrls, ...allowedHosts], key: "dashboard.allowed-hosts" },
   );

@@ -133,6 +133,7 @@ function httpListener(parts: TermParts): RequestListener {
     monotonicMs: () => deps.clock.monotonicMs(),
     config,
     metricsText: deps.metricsText,
+    setLogLevel: deps.setLogLevel,
     page: deps.page?.(
       pdView({ ...parts, member: () => parts.membership.self(), config, clock: deps.clock }),
     ),

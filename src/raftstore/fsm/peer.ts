@@ -110,6 +110,9 @@ function handleMessage(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
     case "deleted":
       peer.split.onDeleted(message.deleted);
       return;
+    case "splitLimits":
+      peer.split.onLimitsChanged();
+      return;
     case "catchUp":
       onCatchUp(peer, ctx);
       return;

@@ -125,7 +125,7 @@ export function onHibernateResponse(peer: Peer, { extraIndex, fromPeer }: RaftMe
 export function wakeFor(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
   if (message.kind === "tick" || message.kind === "unreachable") return;
   // Only a leader checks the size of its region.
-  if (message.kind === "deleted" && !peer.isLeader) return;
+  if ((message.kind === "deleted" || message.kind === "splitLimits") && !peer.isLeader) return;
   const missedTicks = ctx.hibernated.remove(peer);
   const why = message.kind === "wake" ? message.why : undefined;
   if (peer.isLeader) {

@@ -146,6 +146,11 @@ export class SplitController {
     return result.splitKeys;
   }
 
+  /** Called when the sizes above which regions are split have changed: check at the next tick. */
+  onLimitsChanged(): void {
+    this.grown = Number.POSITIVE_INFINITY;
+  }
+
   /** Called when a requested split failed: check again at the next tick. */
   onSplitFailed(): void {
     this.grown = Math.max(this.grown, this.options.regionSplitCheckDiffBytes);

@@ -33,6 +33,8 @@ export type PeerMsg =
   | { readonly kind: "tick" }
   /** Data of the region is gone from this store, and the log does not tell how much. */
   | { readonly kind: "deleted"; readonly deleted: Deleted }
+  /** The sizes above which regions are split have changed. */
+  | { readonly kind: "splitLimits" }
   /** Ends hibernation: its time is up, or the store of a partner sends no pulses. */
   | { readonly kind: "wake"; readonly why: "alarm" | "silence" }
   /**

@@ -92,6 +92,12 @@ export class FlowController {
     return action;
   }
 
+  /** Ends the limit and the refusals, as when flow control is switched off. */
+  lift(): void {
+    this.limit = undefined;
+    this.refusedShare = 0;
+  }
+
   /** Counts bytes that are written while there is no limit. */
   count(bytes: number): void {
     assert(this.limit === undefined, "with a limit, bytes are consumed");

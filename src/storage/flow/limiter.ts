@@ -48,9 +48,9 @@ export class FlowLimiter {
     this.controller = new FlowController(options);
   }
 
-  /** Starts the ticks, if flow control is on. */
+  /** Starts the ticks, if flow control is on. Call it again after the options have changed. */
   start(): void {
-    if (this.options.enabled) this.tick();
+    if (this.options.enabled && this.cancelTick === undefined) this.tick();
   }
 
   /** Writes that wait. */
@@ -107,7 +107,13 @@ export class FlowLimiter {
   }
 
   private tick(): void {
+    this.cancelTick = undefined;
     if (this.closed) return;
+    if (!this.options.enabled) {
+      // A limit must not show in the metrics, nor come back with flow control, after its cause has gone.
+      this.controller.lift();
+      return;
+    }
     const { clock, pressure, timers } = this.deps;
     this.last = pressure();
     this.controller.tick(this.last, clock.monotonicMs());

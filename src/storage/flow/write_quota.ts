@@ -8,7 +8,7 @@ import { assert } from "../../base/index.js";
 export class WriteQuota {
   private used = 0;
 
-  constructor(private readonly thresholdBytes: number) {}
+  constructor(public thresholdBytes: number) {}
 
   /** Bytes of the writes under way. */
   get usedBytes(): number {

@@ -36,6 +36,7 @@ import {
 } from "../../mvcc/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import type { PdReply } from "../../region/index.js";
+import { RoundInterval } from "../interval.js";
 import type { GcMetrics } from "./metrics.js";
 
 export const GC_SLICE_KEYS = 256;
@@ -72,7 +73,7 @@ interface Settled {
 export class GcWorker {
   /** By peer, so that an entry ends with its peer. */
   private readonly settled = new WeakMap<ReadDelegate, Settled>();
-  private cancelTimer = (): void => {};
+  readonly interval: RoundInterval;
   private stopped = false;
   private round: Promise<void> = Promise.resolve();
   /** Invariant: every region that was here when the pass began has been through it. */
@@ -82,9 +83,11 @@ export class GcWorker {
 
   constructor(
     /** How often PD is asked, milliseconds. */
-    private readonly pollIntervalMs: number,
+    pollIntervalMs: number,
     private readonly deps: GcWorkerDeps,
-  ) {}
+  ) {
+    this.interval = new RoundInterval(pollIntervalMs, deps.timers);
+  }
 
   /** The safe point of the last pass that is complete; 0n before the first. */
   get safePoint(): bigint {
@@ -94,7 +97,7 @@ export class GcWorker {
   /** Asks PD after each interval, and runs a pass when the safe point has moved. */
   start(): void {
     if (this.stopped) return;
-    this.cancelTimer = this.deps.timers.after(this.pollIntervalMs, () => {
+    this.interval.wait(() => {
       this.round = this.poll()
         .catch((error: unknown) => {
           this.deps.metrics.failures++;
@@ -107,7 +110,7 @@ export class GcWorker {
   /** Resolves when no pass is under way and none will follow. */
   async stop(): Promise<void> {
     this.stopped = true;
-    this.cancelTimer();
+    this.interval.cancel();
     await this.round;
   }
 

@@ -61,6 +61,11 @@ export class DeadlockDriver implements DeadlockDetector {
     this.detector = new Detector(this.transport, { ...DETECTOR_DEFAULTS, ttlMs });
   }
 
+  /** Sets how long an edge of the wait-for graph counts: as long as a wait can last. */
+  setTtl(ttlMs: number): void {
+    this.detector.setOptions({ ...DETECTOR_DEFAULTS, ttlMs });
+  }
+
   /** The detector with its current role: only detections update the role otherwise. */
   get current(): Detector {
     this.followRegions();

@@ -27,6 +27,7 @@ import { dataKey, keyModeOf } from "../../codec/index.js";
 import type { WriteBatch } from "../../engine/index.js";
 import type { ReadDelegate, RequestHeader } from "../../raftstore/index.js";
 import { type RawFormat, removable, removableUpTo, sameUserKey } from "../../raw/index.js";
+import { RoundInterval } from "../interval.js";
 import type { StorageMetrics } from "../metrics.js";
 import type { RaftKv } from "../region/raft_kv.js";
 import type { Reply } from "../request.js";
@@ -60,21 +61,23 @@ interface Found {
 }
 
 export class TtlChecker {
-  private cancel: (() => void) | undefined;
+  readonly interval: RoundInterval;
   private stopped = false;
   private round: Promise<void> = Promise.resolve();
   /** The end of the last sweep that was asked for. */
   private lastSweep: Promise<unknown> = Promise.resolve();
 
   constructor(
-    private readonly intervalMs: number,
+    intervalMs: number,
     private readonly deps: TtlCheckerDeps,
-  ) {}
+  ) {
+    this.interval = new RoundInterval(intervalMs, deps.timers);
+  }
 
   /** Runs a round after each interval; none for 0 or for data without TTL. */
   start(): void {
-    if (this.intervalMs === 0 || !this.deps.format.ttlEnabled || this.stopped) return;
-    this.cancel = this.deps.timers.after(this.intervalMs, () => {
+    if (this.interval.ms === 0 || !this.deps.format.ttlEnabled || this.stopped) return;
+    this.interval.wait(() => {
       this.round = this.runOnce()
         .catch((error: unknown) => {
           this.deps.metrics.onTtlAction("error");
@@ -87,7 +90,7 @@ export class TtlChecker {
   /** Resolves when no round is under way and none will follow. */
   async stop(): Promise<void> {
     this.stopped = true;
-    this.cancel?.();
+    this.interval.cancel();
     await this.round;
     await this.lastSweep;
   }

@@ -20,6 +20,7 @@ import { dataEndKey, dataKey, LOCK_TYPE, parseLock } from "../../codec/index.js"
 import type { Engine, Snapshot } from "../../engine/index.js";
 import { appliedIndexOf, type ReadDelegate } from "../../raftstore/index.js";
 import type { ConcurrencyManager } from "../../txn/index.js";
+import { RoundInterval } from "../interval.js";
 import { confirmLeaders } from "./confirm.js";
 import { type CheckLeaderPort, LeaderInfos } from "./leaders.js";
 import type { ResolvedTsMetrics } from "./metrics.js";
@@ -45,20 +46,22 @@ const LOCKS_PER_TAKE = 256;
 const TAKE_MAX_BYTES = 256 * 1024;
 
 export class AdvanceTsWorker {
-  private cancel: (() => void) | undefined;
+  readonly interval: RoundInterval;
   /** The applied index at which a leader was last seen without locks. */
   private readonly unlockedAt = new WeakMap<ReadDelegate, number>();
   private isStopped = false;
 
   constructor(
-    private readonly intervalMs: number,
+    intervalMs: number,
     private readonly deps: AdvanceDeps,
-  ) {}
+  ) {
+    this.interval = new RoundInterval(intervalMs, deps.timers);
+  }
 
   /** Runs a round after each interval; none for 0. */
   start(): void {
-    if (this.intervalMs === 0 || this.isStopped) return;
-    this.cancel = this.deps.timers.after(this.intervalMs, () => {
+    if (this.interval.ms === 0 || this.isStopped) return;
+    this.interval.wait(() => {
       this.runOnce()
         .catch((error: unknown) => this.deps.logger.error("advance resolved ts", {}, error))
         .finally(() => this.start());
@@ -67,7 +70,7 @@ export class AdvanceTsWorker {
 
   stop(): void {
     this.isStopped = true;
-    this.cancel?.();
+    this.interval.cancel();
   }
 
   /** One round over all regions that this store leads. */

@@ -36,8 +36,13 @@ export class MemoryLockKeeper {
     private readonly deps: MemoryLockDeps,
   ) {
     this.tables = new PessimisticLockTables({
-      peerMaxBytes: options.inMemoryPeerMaxBytes,
-      instanceMaxBytes: options.inMemoryInstanceMaxBytes,
+      // Both can change while the store runs.
+      get peerMaxBytes() {
+        return options.inMemoryPeerMaxBytes;
+      },
+      get instanceMaxBytes() {
+        return options.inMemoryInstanceMaxBytes;
+      },
     });
     deps.router.beforeHandover?.((peer) => this.handOver(peer));
   }

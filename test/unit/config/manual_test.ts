@@ -14,10 +14,13 @@ function groupOf(key: string): string {
 }
 
 function rowOf(key: string): string {
-  const { defaultValue, doc, format } = (STORE[key] ?? PD[key]) as Field<unknown>;
+  const { defaultValue, doc, format, online } = (STORE[key] ?? PD[key]) as Field<unknown>;
   const of = STORE[key] === undefined ? "PD" : PD[key] === undefined ? "store" : "both";
   const shown = format(defaultValue).replaceAll('"', "");
-  return `| \`${key}\` | ${of} | ${shown} | ${doc} |`.replaceAll("  ", " ");
+  return `| \`${key}\` | ${of}${online ? ", online" : ""} | ${shown} | ${doc} |`.replaceAll(
+    "  ",
+    " ",
+  );
 }
 
 test("the manual has every key, with its default and its own words", () => {

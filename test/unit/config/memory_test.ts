@@ -1,10 +1,10 @@
-/** The memory limit of a cgroup, read from files as the kernel shows them, and the sizes that follow it. */
+/** The limits of a cgroup, read from files as the kernel shows them, and the sizes that follow them. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { GIB, MIB } from "../../../src/base/index.js";
-import { defaultsOf, TIKV_FIELDS } from "../../../src/config/index.js";
+import { cpuCoresQuota, defaultsOf, TIKV_FIELDS } from "../../../src/config/index.js";
 import { blockCacheBytes, cgroupMemoryLimit, followMemory } from "../../../src/config/memory.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -70,17 +70,41 @@ const CASES: readonly Case[] = [
   ["a system without cgroups", "", "", {}, Infinity],
 ];
 
+/** Returns a directory with /proc and /sys of a process that may run on 6 of 8 cores. */
+function rootWith(groups: string, mounts: string, files: Case[3]): string {
+  const root = tmpDir("cgroup");
+  const write = (path: string, text: string): void => {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), text);
+  };
+  write("proc/self/status", "Cpus_allowed_list:\t0-3,5,7\n");
+  write("sys/devices/system/cpu/online", "0-7\n");
+  if (groups !== "") write("proc/self/cgroup", groups);
+  if (mounts !== "") write("proc/self/mountinfo", mounts);
+  for (const [path, text] of Object.entries(files)) write(`sys/fs/cgroup/${path}`, `${text}\n`);
+  return root;
+}
+
 for (const [what, groups, mounts, files, limit] of CASES) {
   test(`the limit of ${what}`, () => {
-    const root = tmpDir("cgroup");
-    const write = (path: string, text: string): void => {
-      mkdirSync(dirname(join(root, path)), { recursive: true });
-      writeFileSync(join(root, path), text);
-    };
-    if (groups !== "") write("proc/self/cgroup", groups);
-    if (mounts !== "") write("proc/self/mountinfo", mounts);
-    for (const [path, text] of Object.entries(files)) write(`sys/fs/cgroup/${path}`, `${text}\n`);
-    assert.is(cgroupMemoryLimit(root), limit);
+    assert.is(cgroupMemoryLimit(rootWith(groups, mounts, files)), limit);
+  });
+}
+
+const v1Quota = (us: number) => ({ "cpu/cpu.cfs_quota_us": us, "cpu/cpu.cfs_period_us": 100_000 });
+const CPU_CASES: readonly Case[] = [
+  ["v2 with a quota", "0::/\n", V2, { "cpu.max": "150000 100000" }, 1.5],
+  ["v2 without one", "0::/\n", V2, { "cpu.max": "max 100000" }, 6],
+  ["v2 with more than the cores", "0::/\n", V2, { "cpu.max": "900000 100000" }, 6],
+  ["v2 below a slice", "0::/a/b\n", V2, { "a/cpu.max": "5000 10000", "a/b/cpu.max": "3 1" }, 0.5],
+  ["v1 with a quota", "2:cpuset:/x\n1:cpu,cpuacct:/\n", v1("/"), v1Quota(250_000), 2.5],
+  ["v1 without one", "1:cpu:/\n", v1("/"), v1Quota(-1), 6],
+  ["a system without cgroups", "", "", {}, 6],
+];
+
+for (const [what, groups, mounts, files, cores] of CPU_CASES) {
+  test(`the cores of ${what}`, () => {
+    assert.is(cpuCoresQuota(rootWith(groups, mounts, files)), cores);
   });
 }
 

@@ -42,6 +42,21 @@ test("text lines have TiKV's shape", () => {
   ]);
 });
 
+test("a new level reaches the children that exist, and leaves a fork alone", () => {
+  const { logger, lines } = fixture();
+  const [child, fork] = [logger.child({ component: "a" }).child({ id: 1 }), logger.fork()];
+  logger.setLevel("debug");
+  child.debug("shown");
+  fork.debug("hidden");
+  logger.setLevel("error");
+  child.warn("hidden");
+  fork.info("shown");
+  assert.equal(
+    lines().map((line) => line.includes("shown")),
+    [true, true],
+  );
+});
+
 test("u64 fields are exact in both formats", () => {
   for (const format of ["text", "json"] as const) {
     const { logger, lines } = fixture({ format });

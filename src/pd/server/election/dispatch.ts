@@ -47,7 +47,8 @@ type Handle = (call: AnyCall, reply: Reply) => void;
 function leaseGuard(candidate: Candidate): ServerInterceptor {
   return ({ path }, call) => {
     const { leadership } = candidate;
-    if (/^\/grpc\.health\.|\/(GetMembers|GetClusterInfo)$/.test(path)) return call as never;
+    if (/^\/(grpc\.health|diagnosticspb)\.|\/(GetMembers|GetClusterInfo)$/.test(path))
+      return call as never;
     const end = (): void => call.sendStatus(NOT_LEADER);
     const guarded = forwardCall(call, (listener) => {
       leadership?.calls.add(end);

@@ -4,6 +4,7 @@
  */
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { errorMessage, isJsonObject, type JsonObject, MIB } from "../../../base/index.js";
+import { readBody } from "../../../net/index.js";
 import { ADMIN_ROUTES } from "./admin.js";
 import { CONFIG_ROUTES } from "./config.js";
 import { GC_ROUTES } from "./gc.js";
@@ -97,19 +98,8 @@ function find(whole: string): Found | undefined {
   return undefined;
 }
 
-/** Returns the body; undefined if it is longer than `max`. */
-async function readBody(request: IncomingMessage, max: number): Promise<string | undefined> {
-  const chunks: Buffer[] = [];
-  let size = 0;
-  for await (const chunk of request as AsyncIterable<Buffer>) {
-    size += chunk.length;
-    if (size <= max) chunks.push(chunk);
-  }
-  return size > max ? undefined : Buffer.concat(chunks).toString("utf8");
-}
-
 /** Returns the JSON in a body; undefined if it is none. */
-function parsed(text: string | undefined): { readonly value: unknown } | undefined {
+export function parsed(text: string | undefined): { readonly value: unknown } | undefined {
   try {
     return text === undefined ? undefined : { value: JSON.parse(text) };
   } catch {

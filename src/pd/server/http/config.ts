@@ -1,5 +1,7 @@
 /** PD's HTTP API: the configuration. */
 
+import { err, type Result } from "../../../base/index.js";
+import { type LogLevel, PD_FIELDS } from "../../../config/index.js";
 import { type ConfigChanges, type ConfigSection, configSection } from "../scheduling/config.js";
 import { timeText } from "./answers.js";
 import {
@@ -12,10 +14,22 @@ import {
   type Routes,
 } from "./route.js";
 
-async function change({ cluster }: HttpDeps, { body }: RouteRequest): Promise<Answer> {
+/** Returns the level that a request names, or what is wrong with it. */
+export function logLevelOf(given: unknown): Result<LogLevel, string> {
+  const level = PD_FIELDS["log.level"].parse(typeof given === "string" ? given : "");
+  return level.ok ? level : err(`log.level: expected ${level.error}`);
+}
+
+async function change({ cluster, setLogLevel }: HttpDeps, { body }: RouteRequest): Promise<Answer> {
   if (Object.keys(body).length === 0) return fail(400, "no config item is given");
-  const wrong = await cluster.changeConfig(body);
-  return wrong === undefined ? ok("The config is updated.") : fail(400, wrong);
+  const { "log.level": given, ...others } = body;
+  const level = given === undefined || setLogLevel === undefined ? undefined : logLevelOf(given);
+  if (level?.ok === false) return fail(400, level.error);
+  const changes = level === undefined ? body : others;
+  const wrong = Object.keys(changes).length === 0 ? undefined : await cluster.changeConfig(changes);
+  if (wrong !== undefined) return fail(400, wrong);
+  if (level !== undefined) setLogLevel?.(level.value);
+  return ok("The config is updated.");
 }
 
 const TTL_SECONDS_MAX = 10 * 365 * 24 * 3600;

@@ -4,6 +4,7 @@
  */
 import type { RequestListener } from "node:http";
 import { fromHex, type JsonObject, type Logger, utf8 } from "../../../base/index.js";
+import type { LogLevel } from "../../../config/index.js";
 import { parseId, type Refusal, type StoreInfo } from "../../core/index.js";
 import type { RaftCluster } from "../cluster.js";
 import type { GcManager } from "../gc_manager.js";
@@ -34,6 +35,7 @@ export interface HttpDeps {
   readonly startedSeconds: number;
   /** What /config shows. */
   readonly config: () => Json;
+  readonly setLogLevel: ((level: LogLevel) => void) | undefined;
   /** The text of /metrics; without it that path is 404. */
   readonly metricsText: (() => Promise<string>) | undefined;
   /** Serves what is not below /pd/api/; undefined: nothing does. */
