@@ -7,9 +7,10 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, EMPTY_BYTES, utf8, utf8Decode } from "../../../src/base/index.js";
 import { TxnClient } from "../../../src/client/index.js";
-import { keyFromRaw, TS_MAX } from "../../../src/codec/index.js";
+import { composeTs, keyFromRaw, TS_MAX } from "../../../src/codec/index.js";
 import { fromBigInt, kvrpcpb, type MethodInfo, methodInfo } from "../../../src/pb/index.js";
 import { callUnary, openChannel } from "../../../src/pd_client/index.js";
+import { askHttp } from "../../../src/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
 import { startRutile } from "../../support/process/rutile_process.js";
 
@@ -172,6 +173,15 @@ access-rules = [${rule("reader", "read")}, ${rule("writer", "write")}]`;
       const key = utf8("/tidb/store/gcworker/saved_safe_point");
       await call("reader", methodInfo("etcdserverpb.KV", "Range"), { key });
       await call("reader", methodInfo("etcdserverpb.Cluster", "MemberList"), {});
+
+      // Locks age by PD's timestamps, also for a reader and when these are far ahead of the store's clock.
+      const body = { tso: `${(await admin.timestamp()) + composeTs(600_000n, 0n)}` };
+      const reset = (name: Name) =>
+        askHttp(pd, "/pd/api/v1/admin/reset-ts", { method: "POST", body }, clientTls(files[name]));
+      assert.equal([(await reset("writer")).status, (await reset("server")).status], [403, 200]);
+      await prewrite("writer", ["app/late"], 0);
+      assert.is(await read("app/late"), "");
+      await denied(call("writer", methodInfo("diagnosticspb.Diagnostics", "server_info"), {}));
     } finally {
       await Promise.all([admin, reader, writer].map((client) => client.close()));
       await node.stop();
