@@ -9,7 +9,7 @@
  * applied; applying the batch again ends in the same state. Reads of the newest state may see that
  * prefix missing; snapshots do not.
  */
-import { compareBytes } from "../../base/index.js";
+import { compareBytes, EMPTY_BYTES } from "../../base/index.js";
 import { writeRecords } from "../write_batch.js";
 import type { NativeBatch, NativeDb } from "./native.js";
 import { Cursor, END_MARKER_KEY, MARKER_KEY } from "./pins.js";
@@ -24,6 +24,7 @@ export class Applier {
   private readonly chunkKeys: number;
   /** Starts at a random number and counts up: consecutive native writes carry different markers. */
   private readonly marker: BigUint64Array;
+  private _lastMarker = EMPTY_BYTES;
 
   /**
    * `markerStart`: a random number, so that it differs from the last marker of the previous
@@ -35,12 +36,18 @@ export class Applier {
     this.marker = BigUint64Array.of(markerStart);
   }
 
+  /** The marker of the last native write that has started. The array never changes. */
+  get lastMarker(): Uint8Array {
+    return this._lastMarker;
+  }
+
   /**
    * Writes the markers on which reads rely, if one is missing. Must be called before the first
    * read.
    */
   async mark(): Promise<void> {
     const stored = await this.db.getMany([MARKER_KEY, END_MARKER_KEY]);
+    this._lastMarker = stored[0] ?? EMPTY_BYTES;
     if (!stored.includes(undefined)) return;
     const batch = this.db.batch();
     batch.put(END_MARKER_KEY, new Uint8Array(0));
@@ -95,7 +102,8 @@ export class Applier {
 
   private async write(batch: NativeBatch, sync: boolean): Promise<void> {
     this.marker[0] = (this.marker[0] as bigint) + 1n;
-    batch.put(MARKER_KEY, new Uint8Array(this.marker.buffer));
+    this._lastMarker = new Uint8Array(this.marker.buffer.slice(0));
+    batch.put(MARKER_KEY, this._lastMarker);
     await batch.write(sync);
   }
 }

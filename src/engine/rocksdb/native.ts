@@ -7,6 +7,7 @@
  * - point reads verify block checksums; iterators do so only if the binary is corrected (edits.ts).
  *   Uncorrected iterators would put unverified blocks into the cache that point reads use, so
  *   `fillCache` stays off;
+ * - all keys of one `db_get_many` are read from one state;
  * - `seek` loses the error of an unreadable block; Cursor in pins.ts detects that;
  * - `next` on an iterator that has ended or failed aborts the process;
  * - an iterator sees the state at its creation and runs in one direction only; `seek` runs on the

@@ -1,13 +1,16 @@
 /**
  * Pins replace snapshot handles, which the binding does not have. A pin is a forward and a reverse
- * iterator that see the same state; point reads on it are seeks, and scans share the two iterators.
+ * iterator that see the same state; scans share the two iterators.
  *
  * While no native write is running, two iterators created one after the other see the same state.
  * Otherwise a write may take effect between them: forward would see the state before it, reverse
  * the state after it. So every native write carries a marker record with a new value, and a new
  * pair is created until both iterators show the same marker.
+ *
+ * A seek for an absent key passes all deleted entries up to the next live one, and the lock CF holds
+ * little else. So point reads ask the newest state while its marker is still that of the pin.
  */
-import { assert, equalBytes, TikvError } from "../../base/index.js";
+import { assert, compareBytes, equalBytes, TikvError } from "../../base/index.js";
 import type { NativeDb, NativeIterator } from "./native.js";
 
 /** The key of the marker: below all CF prefixes, so that no read of a CF finds it. */
@@ -115,29 +118,37 @@ export class Cursor {
 export interface Pin {
   readonly forward: Cursor;
   readonly reverse: Cursor;
+  /** The marker of its state; undefined once the newest state is known to have another. */
+  marker: Uint8Array | undefined;
+}
+
+/** The methods of the database that pins use. */
+export interface PinnedDb extends Pick<NativeDb, "getMany"> {
+  iterator(reverse: boolean): NativeCursor;
 }
 
 export class Pins {
-  private readonly db: NativeDb;
+  private readonly db: PinnedDb;
   private readonly open = new Map<number, Pin>();
 
-  constructor(db: NativeDb) {
+  constructor(db: PinnedDb) {
     this.db = db;
   }
 
-  /** Opens a pin while no native write is running. */
-  pin(id: number): void {
-    this.open.set(id, this.take());
+  /** Opens a pin while no native write is running. `marker` is that of the last one. */
+  pin(id: number, marker: Uint8Array): void {
+    this.open.set(id, this.take(marker));
   }
 
   /** Opens a pin at any time: retries until both iterators show the same marker. */
   async pinDuringWrite(id: number): Promise<void> {
     for (let tries = 0; tries < PIN_TRIES_MAX; tries++) {
-      const pin = this.take();
+      const pin = this.take(undefined);
       let same = false;
       try {
         const markers = await Promise.all([markerOf(pin.forward), markerOf(pin.reverse)]);
         same = equalBytes(...markers);
+        pin.marker = markers[0];
       } finally {
         if (same) this.open.set(id, pin);
         else await endPin(pin);
@@ -153,16 +164,56 @@ export class Pins {
     return pin;
   }
 
+  /** Returns the values of `keys` in the state of a pin. */
+  async getMany(id: number, keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
+    const pin = this.get(id);
+    const { marker } = pin;
+    if (marker !== undefined) {
+      // The binding reads all keys of one call from one state.
+      const values = await this.db.getMany([...keys, MARKER_KEY]);
+      const newest = values.pop();
+      if (newest !== undefined && equalBytes(newest, marker)) return values;
+      pin.marker = undefined;
+    }
+    return seekEach(pin.forward, keys);
+  }
+
   async unpin(id: number): Promise<void> {
     const pin = this.get(id);
     this.open.delete(id);
     await endPin(pin);
   }
 
-  private take(): Pin {
+  private take(marker: Uint8Array | undefined): Pin {
     const forward = new Cursor(this.db.iterator(false), false);
-    return { forward, reverse: new Cursor(this.db.iterator(true), true) };
+    return { forward, reverse: new Cursor(this.db.iterator(true), true), marker };
   }
+}
+
+/** Reads values by seeks. Ascending keys that lie in one gap share a seek, so it is passed once. */
+async function seekEach(
+  cursor: Cursor,
+  keys: readonly Uint8Array[],
+): Promise<(Uint8Array | undefined)[]> {
+  const values: (Uint8Array | undefined)[] = [];
+  /** The last key that was sought, if it was absent. The cursor then stands at the end of its gap. */
+  let absent: Uint8Array | undefined;
+  for (const key of keys) {
+    let found = cursor.peekNow();
+    const isInGap =
+      absent !== undefined &&
+      found !== undefined &&
+      compareBytes(absent, key) <= 0 &&
+      compareBytes(key, found) <= 0;
+    if (!isInGap) {
+      await cursor.seek(key, true);
+      found = await cursor.peek();
+    }
+    const value = found !== undefined && equalBytes(found, key) ? cursor.take() : undefined;
+    absent = value === undefined ? key : undefined;
+    values.push(value);
+  }
+  return values;
 }
 
 async function endPin(pin: Pin): Promise<void> {

@@ -143,7 +143,7 @@ async function answerTo(request: FrameReader): Promise<void> {
       return seekMany(request);
     case OP_PIN:
       // The write that the main thread waits for has often ended here.
-      return isWriting ? pins.pinDuringWrite(request.u32()) : pins.pin(request.u32());
+      return isWriting ? pins.pinDuringWrite(request.u32()) : openPin(request.u32());
     case OP_APPROXIMATE_SIZE: {
       const start = request.slice(request.u32());
       const size = await db.approximateSize(start, request.slice(request.u32()));
@@ -161,25 +161,18 @@ async function answerTo(request: FrameReader): Promise<void> {
 async function getMany(request: FrameReader): Promise<void> {
   const pin = request.u32();
   const count = request.u32();
-  if (pin === PIN_NONE) {
-    const keys = new Array<Uint8Array>(count);
-    for (let i = 0; i < count; i++) keys[i] = request.viewOf(request.u32());
-    const values = await db.getMany(keys);
-    for (let i = 0; i < count; i++) putValue(values[i]);
-    return;
-  }
-  const { forward } = pins.get(pin);
-  for (let i = 0; i < count; i++) {
-    const key = request.viewOf(request.u32());
-    await forward.seek(key, true);
-    const found = await forward.peek();
-    putValue(found !== undefined && compareBytes(found, key) === 0 ? forward.take() : undefined);
+  const keys = new Array<Uint8Array>(count);
+  for (let i = 0; i < count; i++) keys[i] = request.viewOf(request.u32());
+  const values = await (pin === PIN_NONE ? db.getMany(keys) : pins.getMany(pin, keys));
+  for (const value of values) {
+    if (value === undefined) answer.u32(NOT_FOUND);
+    else answer.sized(value);
   }
 }
 
-function putValue(value: Uint8Array | undefined): void {
-  if (value === undefined) answer.u32(NOT_FOUND);
-  else answer.sized(value);
+/** Opens a pin while no native write is running. */
+function openPin(id: number): void {
+  pins.pin(id, applier.lastMarker);
 }
 
 /**
@@ -191,7 +184,7 @@ function putValue(value: Uint8Array | undefined): void {
 async function scan(request: FrameReader): Promise<void> {
   const pinId = request.u32();
   const flags = request.u32();
-  if ((flags & SCAN_OPEN_PIN) !== 0) pins.pin(pinId);
+  if ((flags & SCAN_OPEN_PIN) !== 0) openPin(pinId);
   const pin = pins.get(pinId);
   const maxItems = request.u32();
   const maxBytes = request.u32();
@@ -235,7 +228,7 @@ async function scan(request: FrameReader): Promise<void> {
 async function seekMany(request: FrameReader): Promise<void> {
   const pinId = request.u32();
   const flags = request.u32();
-  if ((flags & SCAN_OPEN_PIN) !== 0) pins.pin(pinId);
+  if ((flags & SCAN_OPEN_PIN) !== 0) openPin(pinId);
   const { forward } = pins.get(pinId);
   let room = request.u32();
   const bound = request.viewOf(request.u32());
@@ -270,7 +263,7 @@ async function act(message: Exclude<ToWorker, { kind: "unpin" }>): Promise<void>
     case "open":
       return open(message.path, message.options);
     case "write":
-      if (message.pin !== PIN_NONE) pins.pin(message.pin);
+      if (message.pin !== PIN_NONE) openPin(message.pin);
       if (message.representation.length === 0) return applier.syncLog();
       isWriting = true;
       await applier.apply(message.representation, message.sync);

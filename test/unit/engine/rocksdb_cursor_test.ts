@@ -1,9 +1,12 @@
-/** How a cursor of the npm RocksDB binding tells the end of the keys from a block it cannot read. */
+/**
+ * How a cursor of the npm RocksDB binding tells the end of the keys from a block it cannot read, and
+ * how point reads on a pin avoid seeks, each of which passes all deleted entries ahead.
+ */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TikvError, utf8, utf8Decode } from "../../../src/base/index.js";
 import type { NativeChunk } from "../../../src/engine/rocksdb/native.js";
-import { Cursor } from "../../../src/engine/rocksdb/pins.js";
+import { Cursor, MARKER_KEY, Pins } from "../../../src/engine/rocksdb/pins.js";
 
 const NOTHING: NativeChunk = { reversedPairs: [], finished: true };
 
@@ -69,6 +72,39 @@ test("after an error the iterator is not moved on, but sought anew", async () =>
   await cursor.seek(utf8("k"), false);
   assert.is(utf8Decode((await cursor.peek()) ?? utf8("-")), "l");
   assert.equal(calls, ["seek k", "next", "next", "seek k", "next"]);
+});
+
+/** Returns a pin of the keys "b" and "y", whose values are "value", and the seeks that it makes. */
+function pinWith(newestMarker: string) {
+  const seeks: string[] = [];
+  const newest = new Map([[utf8Decode(MARKER_KEY), newestMarker]]).set("b", "newest");
+  const pins = new Pins({
+    getMany: async (keys) =>
+      keys.map((key) => newest.get(utf8Decode(key))).map((it) => (it ? utf8(it) : undefined)),
+    iterator: () => ({
+      seek: (target) => void seeks.push(utf8Decode(target)),
+      next: async () => chunk(false, ["b", "y", "~"].find((key) => key >= `${seeks.at(-1)}`) ?? ""),
+      end: async () => {},
+    }),
+  });
+  pins.pin(1, utf8("pinned"));
+  const get = async (keys: string): Promise<string> => {
+    const values = await pins.getMany(1, [...keys].map(utf8));
+    return values.map((value) => (value === undefined ? "-" : utf8Decode(value))).join(" ");
+  };
+  return { get, seeks };
+}
+
+test("a pin whose state is still the newest one is read without a seek", async () => {
+  const { get, seeks } = pinWith("pinned");
+  assert.is(await get("abc"), "- newest -");
+  assert.equal(seeks, []);
+});
+
+test("an older pin is read by seeks, one for all ascending keys in a gap", async () => {
+  const { get, seeks } = pinWith("later");
+  assert.is(await get("bcdeyzcb"), "value - - - value - - value");
+  assert.equal(seeks, ["b", "c", "z", "c", "b"]);
 });
 
 test.run();
