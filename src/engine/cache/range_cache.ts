@@ -5,7 +5,7 @@
  */
 import { assert, type KeyRange, TikvError } from "../../base/index.js";
 import type { OpenHandles } from "../open_handles.js";
-import type { PointReads, RangeCacheStats, Snapshot } from "../types.js";
+import type { ArenaGet, ArenaGetResult, PointReads, RangeCacheStats, Snapshot } from "../types.js";
 import { visitRecords } from "../write_batch.js";
 import type { WritePort } from "../write_queue.js";
 import { loadFlanks } from "./flanks.js";
@@ -82,6 +82,26 @@ export class RangeCache implements ReaderHost {
   newest(engine: PointReads): PointReads {
     if (this.pages.count === 0) return engine;
     return new CachedPoints(new CacheReader(this, this.ended, undefined), engine);
+  }
+
+  /**
+   * Serves a table of clients' gets from the newest state. Unlike `newest` it loads pages, which pays
+   * on a binding whose reads cross to another thread. Such a binding takes snapshots at no cost.
+   */
+  getTable(request: ArenaGet, engine: PointReads, takeSnapshot: () => Snapshot): ArenaGetResult {
+    if (this.isStopped) return engine.multiGetArena(request);
+    let source: Snapshot | undefined;
+    try {
+      source = takeSnapshot();
+    } catch {
+      // No snapshot is free. The gets need none; they only load nothing.
+    }
+    try {
+      const reader = new CacheReader(this, this.ended, source);
+      return new CachedPoints(reader, engine).multiGetArena(request);
+    } finally {
+      source?.close();
+    }
   }
 
   /** Frees all pages and loads none again: the engine has failed or is closed. */

@@ -148,7 +148,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
     this.handles.mustBeOpen();
-    return this.cache.newest(this.uncached).multiGetArena(request);
+    return this.cache.getTable(request, this.uncached, () => this.snapshots.take());
   }
 
   snapshot(): Snapshot {

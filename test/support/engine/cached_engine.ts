@@ -48,7 +48,7 @@ export class CachedEngine extends QueuedEngine implements Engine {
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
-    return this.cache.newest(this.inner).multiGetArena(request);
+    return this.cache.getTable(request, this.inner, () => this.inner.snapshot());
   }
 
   snapshot(): Snapshot {

@@ -15,6 +15,7 @@ import { LockSnapshot } from "../../../src/engine/locks/snapshot.js";
 import { MemoryTree } from "../../../src/engine/memory/tree.js";
 import { OpenHandles } from "../../../src/engine/open_handles.js";
 import { apply, bounds, getText, NO_BOUNDS, scanText } from "../../conformance/engine_case.js";
+import { Arena } from "../../conformance/engine_cases_arena.js";
 import { runCacheModel } from "../../support/engine/cache_model.js";
 import { CachedEngine } from "../../support/engine/cached_engine.js";
 import { IS_REPLAY, seedsFrom } from "../../support/seeds.js";
@@ -140,7 +141,21 @@ test("a scan of a range without locks does not step over the deleted ones in pag
   snapshot.close();
 });
 
-test("writes, reads of the newest state and passes over all data load nothing", async () => {
+test("a table of gets loads pages, which then answer it by themselves", async () => {
+  const { engine, faults } = await filled(100);
+  const arena = new Arena([
+    ["write", name(7)],
+    ["write", "absent"],
+  ]);
+  engine.multiGetArena(arena.request(0, MIB));
+  await apply(engine, [["put", "write", name(7), "new"]]);
+  faults.failReads(ASKED);
+  engine.multiGetArena(arena.request(0, MIB));
+  assert.equal([arena.value(0), arena.value(1)], ["new", undefined]);
+  assert.is(engine.stats().snapshotsOpen, 0);
+});
+
+test("writes, single reads of the newest state and passes over all data load nothing", async () => {
   const { engine, stats } = await filled(5000);
   getText(engine, "write", name(1));
   assert.is(scan(engine, { ...NO_BOUNDS, fillCache: false }), 5000);
