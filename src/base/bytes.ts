@@ -28,6 +28,29 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return a.length - b.length;
 }
 
+/**
+ * Compares `a[aAt, aEnd)` with `b[bAt, bEnd)`, whose first `same` bytes are known to be equal.
+ * Returns 0 if they are equal. Otherwise the sign is their order, and the magnitude is one more than
+ * the length of their common prefix.
+ */
+export function compareParts(
+  a: Uint8Array,
+  aAt: number,
+  aEnd: number,
+  b: Uint8Array,
+  bAt: number,
+  bEnd: number,
+  same: number,
+): number {
+  const common = Math.min(aEnd - aAt, bEnd - bAt);
+  for (let i = same; i < common; i++) {
+    const difference = (a[aAt + i] as number) - (b[bAt + i] as number);
+    if (difference !== 0) return difference < 0 ? -i - 1 : i + 1;
+  }
+  const longer = aEnd - aAt - (bEnd - bAt);
+  return longer === 0 ? 0 : longer < 0 ? -common - 1 : common + 1;
+}
+
 /** Returns whether a and b hold the same bytes. */
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && compareBytes(a, b) === 0;

@@ -60,6 +60,13 @@ export class WriteBatchBuilder implements WriteBatch {
     this.append(upper);
   }
 
+  /** Adds the records of a representation. Checks only its header. */
+  addAll(representation: Uint8Array): void {
+    this._count += representationCount(representation);
+    this.reserve(representation.length - WRITE_BATCH_HEADER);
+    this.append(representation.subarray(WRITE_BATCH_HEADER));
+  }
+
   bytes(): Uint8Array {
     putCount(this.buffer, this._count);
     return this.buffer.subarray(0, this.end);
@@ -140,6 +147,9 @@ export interface RecordVisitor {
   deleteRange(startAt: number, startEnd: number, endAt: number, endEnd: number): void;
 }
 
+const ignore = (): void => {};
+const IGNORE_RECORDS: RecordVisitor = { put: ignore, delete: ignore, deleteRange: ignore };
+
 /** Passes the records to `visitor` in order, without an object for each. Throws as `writeRecords`. */
 export function visitRecords(representation: Uint8Array, visitor: RecordVisitor): void {
   const reader = new WriteBatchReader(representation);
@@ -150,7 +160,6 @@ export function visitRecords(representation: Uint8Array, visitor: RecordVisitor)
 /** Returns whether a representation deletes a range, in any CF. */
 export function hasRangeDelete(representation: Uint8Array): boolean {
   let isFound = false;
-  const ignore = (): void => {};
   const deleteRange = (): void => {
     isFound = true;
   };
@@ -182,7 +191,7 @@ export function addDataChanges(sum: DataChanges, representation: Uint8Array): vo
 /** Returns the record count; throws TikvError KV:Engine:Codec unless every record is whole. */
 export function checkRepresentation(representation: Uint8Array): number {
   const reader = new WriteBatchReader(representation);
-  while (reader.more()) reader.next();
+  while (reader.more()) reader.visit(IGNORE_RECORDS);
   reader.finish();
   return reader.count;
 }
@@ -321,10 +330,10 @@ class WriteBatchReader {
   private varint(): number {
     const start = this.at;
     let value = 0;
-    for (let shift = 0; shift < 35; shift += 7) {
+    for (let weight = 1; this.at < start + VARINT32_MAX_BYTES; weight *= 0x80) {
       const byte = this.bytes[this.at++];
       if (byte === undefined) throw damaged("a length is cut", start);
-      value += (byte & 0x7f) * 2 ** shift;
+      value += (byte & 0x7f) * weight;
       if (byte < 0x80) return value;
     }
     throw damaged("a length has more than five bytes", start);
@@ -343,6 +352,5 @@ function getCount(bytes: Uint8Array): number {
 }
 
 function putCount(bytes: Uint8Array, count: number): void {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  view.setUint32(WRITE_BATCH_COUNT_OFFSET, count, true);
+  for (let i = 0; i < 4; i++) bytes[WRITE_BATCH_COUNT_OFFSET + i] = count >>> (8 * i);
 }

@@ -8,7 +8,7 @@
  * read, so consecutive entries reach linear memory in one copy. Invariant: the bytes of an entry
  * never change. A write appends, and a page without room is replaced. Hot path.
  */
-import { assert } from "../../base/index.js";
+import { assert, compareParts } from "../../base/index.js";
 
 /** The value length of a key that was deleted. */
 export const DELETED = 0xffff_ffff;
@@ -20,29 +20,6 @@ const STAMP_BYTES = 8;
 export const SLOT_BYTES = STAMP_BYTES + 4 * SLOT_WORDS;
 /** What the objects of a page cost on the JavaScript heap, rounded up. */
 const PAGE_OBJECT_BYTES = 1536;
-
-/**
- * Compares `a[aAt, aEnd)` with `b[bAt, bEnd)`, whose first `same` bytes are known to be equal.
- * Returns 0 if they are equal. Otherwise the sign is their order, and the magnitude is one more than
- * the length of their common prefix.
- */
-export function compareParts(
-  a: Uint8Array,
-  aAt: number,
-  aEnd: number,
-  b: Uint8Array,
-  bAt: number,
-  bEnd: number,
-  same: number,
-): number {
-  const common = Math.min(aEnd - aAt, bEnd - bAt);
-  for (let i = same; i < common; i++) {
-    const difference = (a[aAt + i] as number) - (b[bAt + i] as number);
-    if (difference !== 0) return difference < 0 ? -i - 1 : i + 1;
-  }
-  const longer = aEnd - aAt - (bEnd - bAt);
-  return longer === 0 ? 0 : longer < 0 ? -common - 1 : common + 1;
-}
 
 export class CachePage {
   readonly bytes: Uint8Array;
@@ -107,6 +84,12 @@ export class CachePage {
 
   /** Returns the first slot whose key is at or after `source[at, end)`; `count` if there is none. */
   search(source: Uint8Array, at: number, end: number): number {
+    const found = this.find(source, at, end);
+    return found >= 0 ? found : ~found;
+  }
+
+  /** Returns the slot of the key `source[at, end)`. If it has none, returns `~slot` of the next key. */
+  find(source: Uint8Array, at: number, end: number): number {
     let low = 0;
     let high = this.count;
     // All keys between two keys share the prefix that both of them share with the target.
@@ -124,13 +107,7 @@ export class CachePage {
         sameAbove = order - 1;
       }
     }
-    return low;
-  }
-
-  /** Returns whether `slot` exists and has the key `source[at, end)`. */
-  hasKey(slot: number, source: Uint8Array, at: number, end: number): boolean {
-    if (slot >= this.count || this.keyLength(slot) !== end - at) return false;
-    return this.compare(slot, source, at, end, 0) === 0;
+    return ~low;
   }
 
   /**
@@ -146,8 +123,9 @@ export class CachePage {
     stamp: number,
   ): boolean {
     const { slots, stamps } = this;
-    const slot = this.search(source, keyAt, keyEnd);
-    const exists = this.hasKey(slot, source, keyAt, keyEnd);
+    const found = this.find(source, keyAt, keyEnd);
+    const exists = found >= 0;
+    const slot = exists ? found : ~found;
     if (exists && valueLength === DELETED) {
       this.fillSlot(slot, this.keyAt(slot), keyEnd - keyAt, DELETED, stamp);
       return true;

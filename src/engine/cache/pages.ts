@@ -2,8 +2,8 @@
  * The pages of the range cache in key order, and their eviction. Invariant: their ranges do not
  * overlap. Hot path.
  */
-import { assert, compareBytes, type KeyRange } from "../../base/index.js";
-import { type CachePage, compareParts } from "./page.js";
+import { assert, compareBytes, compareParts, type KeyRange } from "../../base/index.js";
+import type { CachePage } from "./page.js";
 
 export class Pages {
   private readonly sorted: CachePage[] = [];

@@ -46,8 +46,8 @@ export class CachedPoints implements PointReads, Finder {
     const { reader } = this;
     const page = reader.holding(bytes, at, end, "sought");
     if (page !== undefined) {
-      const slot = page.search(bytes, at, end);
-      const hasSlot = page.hasKey(slot, bytes, at, end);
+      const slot = page.find(bytes, at, end);
+      const hasSlot = slot >= 0;
       if (!hasSlot || page.stamp(slot) <= reader.state) {
         reader.host.hits++;
         this.page = page;

@@ -3,11 +3,11 @@
  * changes gets the number of the write as its stamp, so no reader trusts that key until the write
  * has ended. Hot path.
  */
-import { assert, compareBytes, equalBytes, type KeyRange } from "../../base/index.js";
+import { assert, compareBytes, compareParts, equalBytes, type KeyRange } from "../../base/index.js";
 import { CF_PREFIX } from "../cf.js";
 import type { RecordVisitor } from "../write_batch.js";
 import type { RangeCacheLimits } from "./limits.js";
-import { CachePage, compareParts, DELETED, NEVER_KNOWN, SLOT_BYTES } from "./page.js";
+import { CachePage, DELETED, NEVER_KNOWN, SLOT_BYTES } from "./page.js";
 import type { Pages } from "./pages.js";
 
 /** A page is dropped when this many times the usual size of a page is written without a read. */

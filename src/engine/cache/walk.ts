@@ -2,8 +2,14 @@
  * Walks over the pages to the next entry of one state, within bounds. It stops where the cache does
  * not know that state: at a range without a page, or at a key that was changed later. Hot path.
  */
-import { compareBytes, EMPTY_BYTES, type KeyRange, nextKey } from "../../base/index.js";
-import { type CachePage, compareParts, DELETED } from "./page.js";
+import {
+  compareBytes,
+  compareParts,
+  EMPTY_BYTES,
+  type KeyRange,
+  nextKey,
+} from "../../base/index.js";
+import { type CachePage, DELETED } from "./page.js";
 import { type CacheReader, type Loading, TIMESTAMP_BYTES } from "./reader.js";
 
 /** The walk is at an entry; no entry follows within the bounds; or only the engine can tell. */

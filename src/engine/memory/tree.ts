@@ -5,7 +5,7 @@
  *
  * Not here: column families, batches, ownership of arrays (keys and values are kept as given).
  */
-import { assert, compareBytes } from "../../base/index.js";
+import { assert, compareBytes, compareParts } from "../../base/index.js";
 
 /** Most entries of a leaf, and most children of a branch. */
 const NODE_ITEMS_MAX = 64;
@@ -35,37 +35,51 @@ interface Branch {
 
 export type TreeNode = Leaf | Branch;
 
-/** Returns the index of the first key >= target. */
-function lowerBound(keys: readonly Uint8Array[], target: Uint8Array): number {
-  let low = 0;
+/**
+ * Returns the index of `target` among the keys from index `from` on. If it is missing, returns
+ * `~index` of the next key.
+ */
+function find(keys: readonly Uint8Array[], target: Uint8Array, from = 0): number {
+  let low = from;
   let high = keys.length;
+  // All keys between two keys share the prefix that both of them share with the target.
+  let sameBelow = 0;
+  let sameAbove = 0;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (compareBytes(keys[middle] as Uint8Array, target) < 0) low = middle + 1;
-    else high = middle;
+    const key = keys[middle] as Uint8Array;
+    const same = Math.min(sameBelow, sameAbove);
+    const order = compareParts(key, 0, key.length, target, 0, target.length, same);
+    if (order === 0) return middle;
+    if (order < 0) {
+      low = middle + 1;
+      sameBelow = -order - 1;
+    } else {
+      high = middle;
+      sameAbove = order - 1;
+    }
   }
-  return low;
+  return ~low;
+}
+
+/** Returns the index of the first key >= target. */
+function lowerBound(keys: readonly Uint8Array[], target: Uint8Array): number {
+  const found = find(keys, target);
+  return found >= 0 ? found : ~found;
 }
 
 /** Returns the index of the child that holds `target`, or would hold it. */
 function childIndex(branch: Branch, target: Uint8Array): number {
-  let low = 1;
-  let high = branch.keys.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (compareBytes(branch.keys[middle] as Uint8Array, target) <= 0) low = middle + 1;
-    else high = middle;
-  }
-  return low - 1;
+  const found = find(branch.keys, target, 1);
+  return found >= 0 ? found : ~found - 1;
 }
 
 /** Returns the value of `key` in the version `root`, not a copy. */
 export function treeGet(root: TreeNode, key: Uint8Array): Uint8Array | undefined {
   let node = root;
   while (!node.leaf) node = node.children[childIndex(node, key)] as TreeNode;
-  const index = lowerBound(node.keys, key);
-  const found = node.keys[index];
-  return found !== undefined && compareBytes(found, key) === 0 ? node.values[index] : undefined;
+  const index = find(node.keys, key);
+  return index >= 0 ? node.values[index] : undefined;
 }
 
 /** Returns whether the version `root` has no key in `[start, end)`. */
@@ -118,11 +132,10 @@ export class MemoryTree {
 
   /** Removes `key` if it exists. */
   delete(key: Uint8Array): void {
-    const old = treeGet(this.top, key);
-    if (old === undefined) return;
     const top = this.own(this.top);
     this.top = top;
-    this.remove(top, key);
+    const old = this.remove(top, key);
+    if (old === undefined) return;
     this.count--;
     this.sizeBytes -= key.length + old.length;
     while (!this.top.leaf && this.top.children.length === 1) {
@@ -151,15 +164,14 @@ export class MemoryTree {
   /** Sets a key below an owned node; returns the new right sibling if the node was split. */
   private insert(node: TreeNode, key: Uint8Array, value: Uint8Array): TreeNode | undefined {
     if (node.leaf) {
-      const index = lowerBound(node.keys, key);
-      const found = node.keys[index];
-      if (found !== undefined && compareBytes(found, key) === 0) {
+      const index = find(node.keys, key);
+      if (index >= 0) {
         this.sizeBytes += value.length - (node.values[index] as Uint8Array).length;
         node.values[index] = value;
         return undefined;
       }
-      node.keys.splice(index, 0, key);
-      node.values.splice(index, 0, value);
+      node.keys.splice(~index, 0, key);
+      node.values.splice(~index, 0, value);
       this.count++;
       this.sizeBytes += key.length + value.length;
     } else {
@@ -185,24 +197,26 @@ export class MemoryTree {
       : { leaf: false, owner: this.edit, keys, children: node.children.splice(from) };
   }
 
-  /** Removes an existing key below an owned node. */
-  private remove(node: TreeNode, key: Uint8Array): void {
+  /** Removes a key below an owned node. Returns its value; undefined if it does not exist. */
+  private remove(node: TreeNode, key: Uint8Array): Uint8Array | undefined {
     if (node.leaf) {
-      const index = lowerBound(node.keys, key);
+      const index = find(node.keys, key);
+      if (index < 0) return undefined;
       node.keys.splice(index, 1);
-      node.values.splice(index, 1);
-      return;
+      return node.values.splice(index, 1)[0];
     }
     const index = childIndex(node, key);
     const child = this.own(node.children[index] as TreeNode);
     node.children[index] = child;
-    this.remove(child, key);
+    const old = this.remove(child, key);
+    if (old === undefined) return undefined;
     if (itemsOf(child) === 0) {
       node.keys.splice(index, 1);
       node.children.splice(index, 1);
     } else if (itemsOf(child) < NODE_ITEMS_MIN) {
       this.join(node, index > 0 ? index - 1 : index);
     }
+    return old;
   }
 
   /** Joins children `left` and `left + 1` of an owned branch if both fit into one node. */

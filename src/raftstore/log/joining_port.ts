@@ -4,11 +4,10 @@
  * trip to another thread. Hot path.
  */
 import { assert } from "../../base/index.js";
-import { type Engine, mergeRepresentations } from "../../engine/index.js";
+import { type Engine, WriteBatchBuilder } from "../../engine/index.js";
 import type { EnginePort } from "../types/engine_port.js";
 
 interface Joined {
-  readonly parts: Uint8Array[];
   readonly callbacks: (() => void)[];
   sync: boolean;
 }
@@ -16,6 +15,8 @@ interface Joined {
 export class JoiningPort implements EnginePort {
   readonly engine: Engine;
   private joined: Joined | undefined;
+  /** The records of the writes that are being joined. The port copies them, so it serves every round. */
+  private readonly batch = new WriteBatchBuilder();
   private _isRequested = false;
 
   constructor(private readonly port: EnginePort) {
@@ -37,7 +38,7 @@ export class JoiningPort implements EnginePort {
       this.port.write(representation, sync, onDone);
       return;
     }
-    joined.parts.push(new Uint8Array(representation));
+    this.batch.addAll(representation);
     joined.callbacks.push(onDone);
     joined.sync ||= sync;
   }
@@ -48,14 +49,15 @@ export class JoiningPort implements EnginePort {
    */
   join(writes: () => void): void {
     assert(this.joined === undefined, "joined writes do not nest");
-    const joined: Joined = { parts: [], callbacks: [], sync: false };
+    const joined: Joined = { callbacks: [], sync: false };
     this._isRequested = false;
     this.joined = joined;
     writes();
     this.joined = undefined;
-    if (joined.parts.length === 0) return;
-    this.port.write(mergeRepresentations(joined.parts), joined.sync, () => {
+    if (joined.callbacks.length === 0) return;
+    this.port.write(this.batch.bytes(), joined.sync, () => {
       for (const onDone of joined.callbacks) onDone();
     });
+    this.batch.clear();
   }
 }

@@ -56,6 +56,14 @@ test("bytes are RocksDB's", () => {
   assert.is(batch.sizeBytes, SAMPLE_HEX.length / 2);
 });
 
+test("addAll appends the records of other batches, whatever their number", () => {
+  const batch = new WriteBatchBuilder();
+  const parts = [new WriteBatchBuilder().bytes(), ...Array(300).fill(sample().bytes())];
+  for (const part of parts) batch.addAll(part);
+  assert.is(toHex(batch.bytes()), toHex(mergeRepresentations(parts)));
+  assert.is(checkRepresentation(batch.bytes()), 1200);
+});
+
 test("writeRecords yields what was put in", () => {
   const records = [...writeRecords(sample().bytes())].map(show);
   assert.equal(records, [
