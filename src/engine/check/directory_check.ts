@@ -5,8 +5,7 @@
  */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { ByteEnd } from "./byte_reader.js";
-import { damaged } from "./damage.js";
+import { damaged } from "../../sst/index.js";
 import { currentManifest, type Manifest, readManifest } from "./manifest_check.js";
 import { checkSeen, SEEN_FILE } from "./manifest_seen.js";
 import { checkTable } from "./table_check.js";
@@ -67,12 +66,6 @@ function checkTables(directory: string, manifest: Manifest, options: DirectoryCh
     if (found !== sizeBytes) {
       throw damaged(file, undefined, `it has ${found} bytes, the MANIFEST says ${sizeBytes}`);
     }
-    if (!options.tables) continue;
-    try {
-      checkTable(file);
-    } catch (error) {
-      if (error instanceof ByteEnd) throw damaged(file, undefined, error.message);
-      throw error;
-    }
+    if (options.tables) checkTable(file);
   }
 }

@@ -9,7 +9,7 @@
  * not damage. Damage is a bad record followed by a good one. Source: RocksDB wiki, "Write Ahead Log
  * File Format".
  */
-import { crc32c, maskedCrc } from "./crc32c.js";
+import { crc32c, maskedCrc } from "../../sst/index.js";
 
 const BLOCK = 32 * 1024;
 const HEADER = 7;

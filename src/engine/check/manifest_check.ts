@@ -5,8 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { utf8Decode } from "../../base/index.js";
-import { ByteEnd, ByteReader } from "./byte_reader.js";
-import { damaged } from "./damage.js";
+import { ByteEnd, ByteReader, damaged } from "../../sst/index.js";
 import { readLog } from "./log_reader.js";
 
 export interface Manifest {

@@ -19,8 +19,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { MIB, utf8, utf8Decode } from "../../base/index.js";
-import { crc32c } from "./crc32c.js";
-import { damaged } from "./damage.js";
+import { crc32c, damaged } from "../../sst/index.js";
 
 /** PERSISTED. */
 export const SEEN_FILE = "RUTILE_MANIFEST";

@@ -4,23 +4,14 @@
  * returns "not found". librocksdb does not need it, because it verifies each block that it reads.
  */
 import { readFileSync } from "node:fs";
-import { damaged } from "./damage.js";
-import { TableReader, TRAILER } from "./table_reader.js";
+import { ENGINE_TABLES, type Span, TableReader } from "../../sst/index.js";
 
 /** Checks a table file. Throws RUTILE:Engine:Corruption with the offset. */
 export function checkTable(file: string): void {
   const bytes = readFileSync(file);
-  const table = new TableReader(file, bytes.length, (at, length) =>
-    bytes.subarray(at, at + length),
-  );
-  const { blocks, dataBytes, metaBlocks, offset } = table.index();
-  for (const handle of metaBlocks) table.block(handle);
-  let seen = 0;
-  for (const handle of blocks) {
-    table.verify(handle);
-    seen += handle.size + TRAILER;
-  }
-  if (dataBytes !== undefined && seen !== dataBytes) {
-    throw damaged(file, offset, `its index covers ${seen} of ${dataBytes} bytes`);
-  }
+  const read = ({ length, offset }: Span): Uint8Array => bytes.subarray(offset, offset + length);
+  const table = new TableReader(file, bytes.length, ENGINE_TABLES);
+  const { blocks, metaBlocks } = table.index(read);
+  for (const handle of metaBlocks.values()) table.contents(handle, read(table.spanOf(handle)));
+  for (const handle of blocks) table.verify(handle, read(table.spanOf(handle)));
 }

@@ -9,7 +9,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { damaged } from "./damage.js";
+import { damaged } from "../../sst/index.js";
 import { readLog } from "./log_reader.js";
 
 /** Bytes of a batch before its records: u64 sequence, u32 count. */

@@ -4,18 +4,23 @@
  * the sizes of the values and however well they compress.
  */
 import { closeSync, openSync, readSync } from "node:fs";
+import {
+  BlockCursor,
+  crc32c,
+  ENGINE_TABLES,
+  KEY_TRAILER_BYTES,
+  KIND_PUT,
+  type Span,
+  TableReader,
+  TRAILER,
+} from "../../sst/index.js";
 import { cfOfPrefix } from "../cf.js";
-import { crc32c } from "../check/crc32c.js";
-import { entriesOf, TableReader, TRAILER } from "../check/table_reader.js";
 import type { TableSample } from "../types.js";
 
 /** Draws per file. The estimate of a share is then off by less than a tenth, as a rule. */
 const DRAWS = 32;
 /** Varies the place of each draw in its part, so that draws do not follow a period of the data. */
 const GOLDEN_RATIO = 0.618_034;
-/** A key in a table ends with its kind (one byte) and its sequence number. */
-const KEY_TRAILER_BYTES = 8;
-const KIND_PUT = 1;
 /** Bytes at each end of a value that enter its fingerprint. */
 const FINGERPRINT_BYTES = 256;
 
@@ -43,19 +48,24 @@ export function* sampleTable(file: string, sizeBytes: number): Generator<TableSa
     throw error;
   }
   try {
-    const table = new TableReader(file, sizeBytes, (offset, length) => {
+    const read = ({ length, offset }: Span): Uint8Array => {
       const bytes = new Uint8Array(length);
       readSync(fd, bytes, 0, length, offset);
       return bytes;
-    });
-    yield* drawFrom(table, sizeBytes / DRAWS);
+    };
+    yield* drawFrom(new TableReader(file, sizeBytes, ENGINE_TABLES), read, sizeBytes / DRAWS);
   } finally {
     closeSync(fd);
   }
 }
 
-function* drawFrom(table: TableReader, partBytes: number): Generator<TableSample, void> {
-  const { blocks, dataBytes = 0 } = table.index();
+function* drawFrom(
+  table: TableReader,
+  read: (span: Span) => Uint8Array,
+  partBytes: number,
+): Generator<TableSample, void> {
+  const { blocks } = table.index(read);
+  const dataBytes = blocks.reduce((sum, { size }) => sum + size + TRAILER, 0);
   const placeOf = (draw: number): number =>
     ((draw + (((draw + 1) * GOLDEN_RATIO) % 1)) / DRAWS) * dataBytes;
   let draw = 0;
@@ -65,7 +75,9 @@ function* drawFrom(table: TableReader, partBytes: number): Generator<TableSample
     for (; draw < DRAWS && placeOf(draw) < handle.offset + storedBytes; draw++) {
       shares.push((placeOf(draw) - handle.offset) / storedBytes);
     }
-    if (shares.length > 0) yield* drawInBlock(table.block(handle), shares, storedBytes, partBytes);
+    if (shares.length === 0) continue;
+    const block = table.contents(handle, read(table.spanOf(handle)));
+    yield* drawInBlock(block, shares, storedBytes, partBytes);
   }
 }
 
@@ -76,7 +88,9 @@ function* drawInBlock(
   storedBytes: number,
   partBytes: number,
 ): Generator<TableSample, void> {
-  const entries = [...entriesOf(block)];
+  const entries: (readonly [Uint8Array, Uint8Array])[] = [];
+  const cursor = new BlockCursor(block);
+  while (cursor.next()) entries.push([cursor.key.slice(), cursor.value]);
   const total = entries.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
   let end = 0;
   for (const [stored, value] of entries) {

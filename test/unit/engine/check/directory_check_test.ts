@@ -3,10 +3,9 @@ import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { TikvError, utf8 } from "../../../../src/base/index.js";
+import { TikvError } from "../../../../src/base/index.js";
 import { checkDirectory } from "../../../../src/engine/check/directory_check.js";
 import { ManifestNote, SEEN_FILE } from "../../../../src/engine/check/manifest_seen.js";
-import { snappyDecode } from "../../../../src/engine/check/snappy.js";
 import { batchOf, logOf } from "../../../support/engine/log_writer.js";
 import { tmpDir } from "../../../support/tmp.js";
 
@@ -156,17 +155,6 @@ test("an older MANIFEST in CURRENT and a damaged note are refused, a newer MANIF
     writeFileSync(join(path, SEEN_FILE), bytes);
     assert.match(String(checked(path)), "its checksum does not match", `${at}`);
   }
-});
-
-test("snappy: literals, copies that overlap, and input that is not whole", () => {
-  const repeated = Uint8Array.of(10, 1 << 2, 97, 98, ((8 - 4) << 2) | 1, 2);
-  assert.equal(Buffer.from(snappyDecode(repeated)).toString(), "ababababab");
-  const long = Buffer.from([200, 1, 60 << 2, 199, ...Buffer.alloc(200, 120)]);
-  assert.equal(Buffer.from(snappyDecode(long)), Buffer.alloc(200, 120));
-  for (const broken of [utf8(""), repeated.subarray(0, 5), Uint8Array.of(5, 0, 97)]) {
-    assert.throws(() => snappyDecode(broken));
-  }
-  assert.throws(() => snappyDecode(Uint8Array.of(4, 0, 97, 1, 9)), "a copy leaves the block");
 });
 
 test.run();

@@ -1,8 +1,8 @@
 /** The log format: whole logs, cut ones, damaged ones, at every offset that matters. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { crc32c, maskedCrc } from "../../../../src/engine/check/crc32c.js";
 import { readLog } from "../../../../src/engine/check/log_reader.js";
+import { crc32c, maskedCrc } from "../../../../src/sst/index.js";
 import { logOf } from "../../../support/engine/log_writer.js";
 
 const BLOCK = 32 * 1024;
