@@ -75,6 +75,23 @@ export const ERROR_CODES = {
     cause: "The engine is closed, or cannot close yet.",
     remedy: "Release open snapshots and iterators before closing.",
   },
+  "RUTILE:ExternalStorage:NotAllowed": {
+    cause: "The place of a backup is malformed, or the store's configuration does not allow it.",
+    remedy: "Correct it, or add it to backup.allowed-folders or backup.allowed-endpoints.",
+  },
+  "RUTILE:ExternalStorage:Failed": {
+    cause: "A file of a backup cannot be written or read, in a folder or in S3.",
+    remedy: "Check the place that the message names, the keys for it and its free space.",
+  },
+  "KV:SstImporter:WrongKeyPrefix": {
+    cause:
+      "A key of a backup, or the range of its download, does not begin as the rewrite rule says.",
+    remedy: "Restore the files together with the backupmeta that was written with them.",
+  },
+  "KV:SstImporter:BadFormat": {
+    cause: "A file of a backup has an entry that this cluster could not read.",
+    remedy: "Restore into a cluster with the storage.api-version and enable-ttl of the backup.",
+  },
   "RUTILE:Net:AddressInUse": {
     cause: "Another process listens on the port.",
     remedy: "Stop that process, choose another port, or use --port-retry.",

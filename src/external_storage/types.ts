@@ -1,0 +1,51 @@
+/** Where the files of a backup lie, and what their writers and readers need. Locations are plain data. */
+
+/** The fields are those of backup.S3; one that is not given is empty. */
+export interface S3Location {
+  readonly kind: "s3";
+  /** Empty: Amazon's, in `region`. */
+  readonly endpoint: string;
+  readonly region: string;
+  readonly bucket: string;
+  readonly prefix: string;
+  readonly forcePathStyle: boolean;
+  /** Empty: the keys of this process's environment, or none. */
+  readonly accessKey: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken: string;
+  readonly storageClass: string;
+  readonly acl: string;
+  readonly sse: string;
+  readonly sseKmsKeyId: string;
+}
+
+export type StorageLocation =
+  | S3Location
+  | { readonly kind: "local"; readonly path: string }
+  /** It discards what is written. */
+  | { readonly kind: "noop" };
+
+/** One call at a time. The file appears under its name only with `finish`, whole and durable. */
+export interface FileWriter {
+  /** The writer may keep the array: the caller must not change it. */
+  write(bytes: Uint8Array): Promise<void>;
+  finish(): Promise<void>;
+  /** Removes what an unfinished file has left. It never rejects. */
+  abort(): Promise<void>;
+}
+
+export interface FileReader {
+  readonly size: number;
+  /** Returns exactly the bytes that were asked for. */
+  read(offset: number, length: number): Promise<Uint8Array>;
+  close(): Promise<void>;
+}
+
+/** Names may have slashes. All methods throw RUTILE:ExternalStorage:*, with the place of the file. */
+export interface ExternalStorage {
+  /** Returns the place of a file for messages. It has no secret. */
+  placeOf(name: string): string;
+  create(name: string): Promise<FileWriter>;
+  /** Returns undefined if there is no such file. */
+  open(name: string): Promise<FileReader | undefined>;
+}

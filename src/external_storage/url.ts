@@ -1,0 +1,68 @@
+/** The places of backups as people write them, in BR's syntax. */
+import { nearestName } from "../base/index.js";
+import { notAllowed } from "./errors.js";
+import type { S3Location, StorageLocation } from "./types.js";
+
+const SCHEME = /^([a-z][a-z0-9+.-]+):\/\/(.*)$/is;
+
+/** BR's parameters of an S3 URL. */
+const PARAMETERS = {
+  endpoint: "endpoint",
+  region: "region",
+  "access-key": "accessKey",
+  "secret-access-key": "secretAccessKey",
+  "session-token": "sessionToken",
+  "storage-class": "storageClass",
+  acl: "acl",
+  sse: "sse",
+  "sse-kms-key-id": "sseKmsKeyId",
+} as const;
+const PATH_STYLE = "force-path-style";
+
+/** A text that is no valid escape stands for itself. A plus stays a plus: secret keys have them. */
+function unescaped(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}
+
+function parseS3(rest: string): S3Location {
+  const [, bucket = "", prefix = "", query = ""] = /^([^/?]*)([^?]*)\??(.*)$/s.exec(rest) ?? [];
+  const { env } = process;
+  const location: { -readonly [F in keyof S3Location]: S3Location[F] } = {
+    kind: "s3",
+    endpoint: env.AWS_ENDPOINT_URL ?? "",
+    region: env.AWS_REGION ?? env.AWS_DEFAULT_REGION ?? "",
+    bucket,
+    prefix: unescaped(prefix),
+    forcePathStyle: true,
+    ...{ accessKey: "", secretAccessKey: "", sessionToken: "" },
+    ...{ storageClass: "", acl: "", sse: "", sseKmsKeyId: "" },
+  };
+  for (const parameter of query.split("&").filter((text) => text !== "")) {
+    const [given = "", ...value] = parameter.split("=");
+    const [name, text] = [given.toLowerCase().replaceAll("_", "-"), unescaped(value.join("="))];
+    if (name === PATH_STYLE) location.forcePathStyle = !/^(false|0)$/i.test(text);
+    else if (Object.hasOwn(PARAMETERS, name)) {
+      location[PARAMETERS[name as keyof typeof PARAMETERS]] = text;
+    } else {
+      // The name is not shown: after a typing error it may be a part of a secret.
+      const known = [...Object.keys(PARAMETERS), PATH_STYLE];
+      const meant = nearestName(name, known);
+      const hint = meant === undefined ? `it takes ${known.join(", ")}` : `did you mean ${meant}?`;
+      throw notAllowed(`the URL of S3 has an unknown parameter; ${hint}`);
+    }
+  }
+  return location;
+}
+
+/** Reads a path, local://PATH or s3://BUCKET/PREFIX?PARAMETERS. Throws for another scheme. */
+export function parseLocation(text: string): Exclude<StorageLocation, { kind: "noop" }> {
+  const [, scheme, rest = ""] = SCHEME.exec(text) ?? [];
+  if (scheme === undefined) return { kind: "local", path: text };
+  if (/^(local|file)$/i.test(scheme)) return { kind: "local", path: unescaped(rest) };
+  if (/^s3$/i.test(scheme)) return parseS3(rest);
+  throw notAllowed(`${scheme}:// is not supported; name a directory, local://… or s3://…`);
+}

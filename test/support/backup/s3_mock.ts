@@ -1,0 +1,36 @@
+/** An HTTP server on loopback in the place of S3, for answers that a real service does not give on request. */
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import type { S3Location } from "../../../src/external_storage/index.js";
+
+export interface S3Mock {
+  readonly location: S3Location;
+  /** "METHOD path" of each request so far. */
+  readonly requests: string[];
+}
+
+/** Runs `work` with a server that answers as `answer` says; a request that it does not answer stays open. */
+export async function withS3Mock(
+  answer: (response: ServerResponse, request: IncomingMessage, count: number) => void,
+  work: (mock: S3Mock) => Promise<void>,
+): Promise<void> {
+  const requests: string[] = [];
+  const server = createServer((request, response) => {
+    const count = requests.push(`${request.method} ${request.url}`);
+    request.resume().on("end", () => answer(response, request, count));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const location: S3Location = {
+    kind: "s3",
+    endpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    ...{ region: "", bucket: "bucket", prefix: "some/prefix", forcePathStyle: true },
+    ...{ accessKey: "ACCESS", secretAccessKey: "SECRET", sessionToken: "TOKEN" },
+    ...{ storageClass: "", acl: "", sse: "", sseKmsKeyId: "" },
+  };
+  try {
+    await work({ location, requests });
+  } finally {
+    server.close().closeAllConnections();
+  }
+}
