@@ -79,8 +79,9 @@ function encoderOf({ format, isTxn = false }: ExportPlan): Encoder {
   return isTxn ? FORMATS[format].txnEncoder : FORMATS[format].encoder;
 }
 
-export async function exportPairs(plan: ExportPlan): Promise<Exported> {
-  const output = await openOutput<ExportState>(plan.path, plan.identity, plan.saveMs);
+/** Writes to the file at the plan's path, or to what `open` makes of that path. */
+export async function exportPairs(plan: ExportPlan, open = openOutput): Promise<Exported> {
+  const output = await open<ExportState>(plan.path, plan.identity, plan.saveMs);
   try {
     if (output.isTerminal && plan.format === "binary") {
       throw new CtlError("a terminal cannot show the binary format; name a file, or use a pipe");

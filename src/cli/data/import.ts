@@ -19,8 +19,16 @@ import { NO_TOTALS, withPairs } from "./totals.js";
 
 const READ = { highWaterMark: 256 * 1024 };
 
+/** A file that is read in another way than by its path. */
+export interface InputFile {
+  readonly size: number;
+  chunks(): AsyncIterable<Uint8Array>;
+}
+
 export interface ImportPlan {
   readonly path: string;
+  /** With it, `path` is only the name in messages. */
+  readonly input?: InputFile | undefined;
   /** Undefined: the content and the name of the file decide. */
   readonly format: FormatName | undefined;
   readonly columns?: ColumnChoice;
@@ -130,13 +138,14 @@ async function sizeOfFile(path: string): Promise<number | undefined> {
 
 /** Returns the totals of the whole file. Throws DataError, which names the file and the place. */
 export async function importPairs(plan: ImportPlan): Promise<Totals> {
-  const { columns, format, note, path, progress, writer } = plan;
-  const size = await sizeOfFile(path);
+  const { columns, format, input, note, path, progress, writer } = plan;
+  const size = input?.size ?? (await sizeOfFile(path));
   const journal = await Journal.open(plan);
   const queue = writer && new ImportQueue(placing(writer));
   let readBytes = 0;
   const count = async function* (): AsyncGenerator<Uint8Array> {
-    for await (const chunk of path === "-" ? process.stdin : createReadStream(path, READ)) {
+    const chunks = input?.chunks() ?? (path === "-" ? process.stdin : createReadStream(path, READ));
+    for await (const chunk of chunks) {
       readBytes += (chunk as Uint8Array).length;
       yield chunk as Uint8Array;
     }

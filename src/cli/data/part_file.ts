@@ -20,14 +20,19 @@ import { CtlError } from "../ctl/context.js";
 /** Interval at which a command saves its progress, ms. */
 export const SAVE_MS = 2000;
 
-/** Returns the JSON object in a file; undefined if there is none. */
-export async function readJsonObject(path: string): Promise<object | undefined> {
+/** Returns the JSON object in a text; undefined if there is none. */
+export function jsonObjectOf(text = ""): object | undefined {
   try {
-    const value: unknown = JSON.parse(await readFile(path, "utf8"));
+    const value: unknown = JSON.parse(text);
     return isJsonObject(value) ? value : undefined;
   } catch {
     return undefined;
   }
+}
+
+/** Returns the JSON object in a file; undefined if there is none. */
+export async function readJsonObject(path: string): Promise<object | undefined> {
+  return jsonObjectOf(await readFile(path, "utf8").catch(() => undefined));
 }
 
 /** Replaces a file as a whole, also when the machine stops. */

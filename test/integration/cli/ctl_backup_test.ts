@@ -10,6 +10,7 @@ import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../src/base/index.js";
 import { openEtcd } from "../../../src/cli/data/backup/etcd.js";
 import { verifiedBackup, writeManifest } from "../../../src/cli/data/backup/manifest.js";
+import { backupPlace } from "../../../src/cli/data/backup/place.js";
 import { RawClient, TxnClient } from "../../../src/client/index.js";
 import { composeTs, keyFromRaw } from "../../../src/codec/index.js";
 import { runCtl } from "../../support/client/ctl.js";
@@ -224,7 +225,7 @@ test("a new PD begins above the backup, though its clock is a day behind", async
     timestamp: `${tomorrow}`,
     nextId: "5000",
   } as const;
-  await writeManifest(folder, { ...content, files: [], pd });
+  await writeManifest(backupPlace(folder), { ...content, files: [], pd });
   const before = await startRutile({ config: QUIET });
   assert.match(
     await refusal(before, "restore", folder),

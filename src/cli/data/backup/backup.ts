@@ -1,6 +1,4 @@
 /** `rutile ctl backup`: all that a cluster holds, into a directory. */
-import { rm } from "node:fs/promises";
-import { join } from "node:path";
 import { GcTooEarlyError } from "../../../client/index.js";
 import { timeOf } from "../../ctl/context.js";
 import { exportPairs } from "../export.js";
@@ -19,6 +17,7 @@ import {
 } from "./manifest.js";
 import { type Access, accessTo, type NamedPart, partsOf, readingPart } from "./parts.js";
 import { readPdState } from "./pd_state.js";
+import { type BackupPlace, backupPlace } from "./place.js";
 
 const ANY_KEY = "a";
 
@@ -32,7 +31,7 @@ export interface BackupOptions {
 
 /** One run of a backup. */
 interface Run {
-  readonly folder: string;
+  readonly place: BackupPlace;
   readonly access: Access;
   readonly journal: BackupJournal;
   readonly progress: ProgressLine;
@@ -43,12 +42,13 @@ interface Run {
   readonly leftOutOfPd: readonly string[];
 }
 
-/** Backs a cluster up into a directory that is empty or does not exist, or finishes the backup there. */
+/** Backs a cluster up into a directory or a prefix in S3 that is empty, or finishes the backup there. */
 export async function backUp(
-  folder: string,
+  where: string,
   { config, pd, progress }: Session,
   { note = () => {}, saveMs = SAVE_MS }: BackupOptions = {},
 ): Promise<Manifest> {
+  const place = backupPlace(where);
   // Taken first: if the cluster has no transactional keys after it, it had none at this timestamp.
   const began = await patiently(() => pd.getTimestamps(1));
   const access = await accessTo(pd, config);
@@ -57,9 +57,9 @@ export async function backUp(
   const state = await readPdState(pd, (what) => void leftOutOfPd.push(what));
   const parts = partsOf(access, state.keyspaces);
   const layout = JSON.stringify([access.mode, parts]);
-  return BackupJournal.in(folder, { clusterId, layout }, async (journal) => {
+  return BackupJournal.in(place, { clusterId, layout }, async (journal) => {
     const head = { clusterId, pd: state };
-    const run: Run = { folder, access, journal, progress, saveMs, parts, head, leftOutOfPd };
+    const run: Run = { place, access, journal, progress, saveMs, parts, head, leftOutOfPd };
     const { resumesAt } = journal;
     if (resumesAt !== undefined) {
       note(`goes on with the backup that began at ${timeOf(resumesAt)}`);
@@ -82,27 +82,27 @@ export async function backUp(
 
 /** Copies the parts that are missing, and writes the manifest. Throws GcTooEarly. */
 async function copyAt(run: Run, timestamp: bigint): Promise<Manifest> {
-  const { access, folder } = run;
-  if (!access.hasTransactions) return writeManifest(folder, await copyParts(run, timestamp));
+  const { access, place } = run;
+  if (!access.hasTransactions) return writeManifest(place, await copyParts(run, timestamp));
   const txnConfig = { ...access.config, cf: "", apiVersion: access.mode };
   return withTxnClient(txnConfig, async (client) => {
     const held = await snapshotAt(client, timestamp);
     const content = await copyParts(run, timestamp);
     // GC does not pass a snapshot that is still used; this read also throws if it has.
     await held.get(ANY_KEY);
-    return writeManifest(folder, content);
+    return writeManifest(place, content);
   });
 }
 
 async function copyParts(run: Run, timestamp: bigint): Promise<ManifestContent> {
-  const { access, folder, head, journal } = run;
+  const { access, place, head, journal } = run;
   const files: BackupFile[] = [];
   const leftOut = [...run.leftOutOfPd];
   for (const part of run.parts) {
     const done = (await journal.finished(part.name)) ?? (await copyPart(run, part, timestamp));
     for (const what of done.leftOut) leftOut.push(what);
     // Without this file, older versions can restore the backup too.
-    if (part.kind === "tidb" && done.file.pairs === 0) await rm(join(folder, part.name));
+    if (part.kind === "tidb" && done.file.pairs === 0) await place.remove(part.name);
     else files.push(done.file);
   }
   return {
@@ -117,7 +117,7 @@ async function copyParts(run: Run, timestamp: bigint): Promise<ManifestContent> 
 }
 
 async function copyPart(
-  { access, folder, journal, progress, saveMs }: Run,
+  { access, place, journal, progress, saveMs }: Run,
   { name, ...part }: NamedPart,
   at: bigint,
 ): Promise<FinishedPart> {
@@ -130,23 +130,26 @@ async function copyPart(
   };
   const isTxn = part.kind === "txn" || part.kind === "tidb";
   const { hasExpiry, totals } = await readingPart(access, part, selection, (reader) =>
-    exportPairs({
-      path: join(folder, name),
-      format: "binary",
-      isTxn,
-      range: {},
-      identity: `${at}`,
-      open: async () => reader,
-      shareBefore: () => undefined,
-      // The keys of etcd are read at one revision, which another run may not find: it reads all again.
-      saveMs: part.kind === "etcd" ? Infinity : saveMs,
-      progress,
-      onResume: () => {
-        isResumed = true;
+    exportPairs(
+      {
+        path: place.pathOf(name),
+        format: "binary",
+        isTxn,
+        range: {},
+        identity: `${at}`,
+        open: async () => reader,
+        shareBefore: () => undefined,
+        // The keys of etcd are read at one revision, which another run may not find: it reads all again.
+        saveMs: part.kind === "etcd" ? Infinity : saveMs,
+        progress,
+        onResume: () => {
+          isResumed = true;
+        },
       },
-    }),
+      (_path, ...resumption) => place.output(name, ...resumption),
+    ),
   );
-  const file = await fileOf(folder, name, part, savedTotals(totals));
+  const file = await fileOf(place, name, part, savedTotals(totals));
   const finished = { file: isTxn && hasExpiry ? { ...file, hasTxnExpiry: true } : file, leftOut };
   await journal.finish(finished);
   return finished;

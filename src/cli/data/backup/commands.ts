@@ -11,9 +11,12 @@ const BACKUP_HELP = `
 Holds all raw keys, all transactional keys as of one timestamp, and what PD keeps: keyspaces, configuration,
 schedulers, placement rules, region labels, GC barriers, and the keys of its etcd API. It names what it leaves out.
 An interrupted backup goes on when the same command runs again.
+In place of a directory, name s3://BUCKET/PREFIX, with BR's parameters such as ?endpoint=http://minio:9000.
+The keys come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from access-key and secret-access-key there.
 
 Examples:
   rutile ctl backup /backups/monday
+  rutile ctl backup 's3://backups/monday?region=eu-west-1'
   rutile ctl backup verify /backups/monday       whether each file is as it was written
   rutile ctl restore /backups/monday             into a new cluster with the same key mode`;
 
@@ -33,15 +36,17 @@ interface RestoreFlags {
 
 /** Adds the commands to `ctl`. */
 export function addBackupCommands(ctl: Command, context: CtlContext): void {
-  const backup = ctl.command("backup").description("copies a whole cluster into a directory");
+  const backup = ctl
+    .command("backup")
+    .description("copies a whole cluster into a directory, or to S3");
   backup.addHelpText("after", BACKUP_HELP);
   backup
     .command("create", { isDefault: true })
     .description("makes a backup")
-    .argument("<dir>", "an empty directory, or that of a backup that was interrupted")
-    .action((folder: string) =>
+    .argument("<dir>", "an empty directory or s3://…, or that of a backup that was interrupted")
+    .action((given: string) =>
       inSession(context, async (session) => {
-        const manifest = await backUp(folder, session, { note: noteBeside(context, session) });
+        const manifest = await backUp(given, session, { note: noteBeside(context, session) });
         session.progress.end();
         report(context, manifest);
       }),
@@ -49,21 +54,21 @@ export function addBackupCommands(ctl: Command, context: CtlContext): void {
   backup
     .command("verify")
     .description("checks the files of a backup")
-    .argument("<dir>", "directory of the backup")
-    .action((folder: string) =>
-      context.guard(async () => report(context, await verifiedBackup(folder))),
+    .argument("<dir>", "directory of the backup, or s3://…")
+    .action((given: string) =>
+      context.guard(async () => report(context, await verifiedBackup(given))),
     );
   ctl
     .command("restore")
     .description("writes a backup into an empty cluster")
-    .argument("<dir>", "directory of the backup")
+    .argument("<dir>", "directory of the backup, or s3://…")
     .option("--pd-data-dir <dir>", "only prepares the directory of a PD that has never run")
     .option("--force", "also into a cluster with keys: those of the backup replace them")
     .addHelpText("after", RESTORE_HELP)
-    .action((folder: string, { force = false, pdDataDir }: RestoreFlags) => {
+    .action((given: string, { force = false, pdDataDir }: RestoreFlags) => {
       if (pdDataDir !== undefined) {
         return context.guard(async () => {
-          const manifest = await verifiedBackup(folder);
+          const manifest = await verifiedBackup(given);
           const { prepareNewPd } = await import("../../recover/new_pd.js");
           await prepareNewPd(pdDataDir, {
             clusterId: BigInt(manifest.clusterId),
@@ -75,7 +80,7 @@ export function addBackupCommands(ctl: Command, context: CtlContext): void {
       }
       return inSession(context, async (session) => {
         const note = noteBeside(context, session);
-        report(context, await restore(folder, session, { force, note }));
+        report(context, await restore(given, session, { force, note }));
       });
     });
 }

@@ -2,12 +2,11 @@
  * What a backup that is under way has finished, in a file of its directory. The same command resumes
  * from it after a kill. It is removed when the manifest is written, so no finished backup has one.
  */
-import { mkdir, readdir, rm } from "node:fs/promises";
-import { join } from "node:path";
 import { assert } from "../../../base/index.js";
 import { CtlError } from "../../ctl/context.js";
-import { lock, readJsonObject, replaceFile, unlock } from "../part_file.js";
+import { jsonObjectOf } from "../part_file.js";
 import { type BackupFile, MANIFEST_NAME, problemWith } from "./manifest.js";
+import { type BackupPlace, textIn } from "./place.js";
 
 const STEM = "backup";
 const NAME = `${STEM}.part.json`;
@@ -41,7 +40,7 @@ function isSaved(value: Partial<Saved> | undefined): value is Saved {
 
 export class BackupJournal {
   private constructor(
-    private readonly folder: string,
+    private readonly place: BackupPlace,
     private readonly plan: BackupPlan,
     private saved: Saved | undefined,
   ) {}
@@ -51,21 +50,17 @@ export class BackupJournal {
    * CtlError unless it is empty, missing, or has an unfinished backup of the same cluster.
    */
   static async in<T>(
-    folder: string,
+    place: BackupPlace,
     plan: BackupPlan,
     work: (journal: BackupJournal) => Promise<T>,
   ): Promise<T> {
-    await mkdir(folder, { recursive: true });
-    await savedIn(folder, plan);
-    await lock(join(folder, STEM));
-    try {
+    await savedIn(place, plan);
+    return place.locked(STEM, async () => {
       // Read again: another backup may have finished before this one got the lock.
-      const result = await work(new BackupJournal(folder, plan, await savedIn(folder, plan)));
-      await rm(join(folder, NAME));
+      const result = await work(new BackupJournal(place, plan, await savedIn(place, plan)));
+      await place.remove(NAME);
       return result;
-    } finally {
-      await unlock(join(folder, STEM));
-    }
+    });
   }
 
   /** Whether the directory has an unfinished backup. */
@@ -80,8 +75,8 @@ export class BackupJournal {
 
   /** Begins a backup at `timestamp`, and removes the files of an unfinished one. */
   async begin(timestamp: bigint): Promise<void> {
-    for (const name of await readdir(this.folder)) {
-      if (OF_A_PART.test(name)) await rm(join(this.folder, name));
+    for (const name of await this.place.list()) {
+      if (OF_A_PART.test(name)) await this.place.remove(name);
     }
     await this.save({ ...this.plan, timestamp: `${timestamp}`, finished: [] });
   }
@@ -89,7 +84,7 @@ export class BackupJournal {
   /** Returns a part that is finished, if its file is still as it was written. */
   async finished(name: string): Promise<FinishedPart | undefined> {
     const part = this.saved?.finished.find(({ file }) => file.name === name);
-    return part && (await problemWith(this.folder, part.file)) === undefined ? part : undefined;
+    return part && (await problemWith(this.place, part.file)) === undefined ? part : undefined;
   }
 
   async finish(part: FinishedPart): Promise<void> {
@@ -100,15 +95,16 @@ export class BackupJournal {
   }
 
   private async save(saved: Saved): Promise<void> {
-    await replaceFile(join(this.folder, NAME), JSON.stringify(saved));
+    await this.place.replace(NAME, JSON.stringify(saved));
     this.saved = saved;
   }
 }
 
-async function savedIn(folder: string, { clusterId }: BackupPlan): Promise<Saved | undefined> {
-  const names = (await readdir(folder)).filter((name) => !NO_CONTENT.has(name));
+async function savedIn(place: BackupPlace, { clusterId }: BackupPlan): Promise<Saved | undefined> {
+  const names = (await place.list()).filter((name) => !NO_CONTENT.has(name));
   if (names.length === 0) return undefined;
-  const saved: Partial<Saved> | undefined = await readJsonObject(join(folder, NAME));
+  const saved: Partial<Saved> | undefined = jsonObjectOf(await textIn(place, NAME));
+  const folder = place.pathOf();
   const fix = "name a new directory for each backup";
   if (names.includes(MANIFEST_NAME) || !isSaved(saved)) {
     throw new CtlError(`${folder} is not empty; ${fix}`);

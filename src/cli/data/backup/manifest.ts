@@ -4,16 +4,15 @@
  * number; a field that it can ignore does not.
  */
 import { createHash } from "node:crypto";
-import { createReadStream } from "node:fs";
-import { readFile, stat } from "node:fs/promises";
-import { join } from "node:path";
 import type { ApiVersionName } from "../../../client/index.js";
 import { CtlError } from "../../ctl/context.js";
-import { replaceFile } from "../part_file.js";
+import type { InputFile } from "../import.js";
 import type { SavedTotals } from "../totals.js";
 import type { PdState } from "./pd_state.js";
+import { type BackupPlace, backupPlace, textIn } from "./place.js";
 
 export const MANIFEST_NAME = "manifest.json";
+const BR_META_NAME = "backupmeta";
 /**
  * Format 2 adds files of the kind "tidb", and format 3 transactional pairs that expire, which an older
  * program would restore for ever. A backup gets the lowest number that covers what it holds.
@@ -54,21 +53,22 @@ export interface Manifest {
 
 export type ManifestContent = Omit<Manifest, "format">;
 
-async function sha256Of(path: string): Promise<string> {
+async function sha256Of(file: InputFile): Promise<string> {
   const hash = createHash("sha256");
-  for await (const chunk of createReadStream(path)) hash.update(chunk as Uint8Array);
+  for await (const chunk of file.chunks()) hash.update(chunk);
   return hash.digest("hex");
 }
 
 /** Returns what the manifest says of a file that has just been written. */
 export async function fileOf(
-  folder: string,
+  place: BackupPlace,
   name: string,
   part: Part,
   totals: SavedTotals,
 ): Promise<BackupFile> {
-  const path = join(folder, name);
-  return { name, ...part, ...totals, size: (await stat(path)).size, sha256: await sha256Of(path) };
+  const file = await place.input(name);
+  if (file === undefined) throw new CtlError(`${place.pathOf(name)} was removed during the backup`);
+  return { name, ...part, ...totals, size: file.size, sha256: await sha256Of(file) };
 }
 
 const checksumOf = (manifest: object): string =>
@@ -79,41 +79,48 @@ function formatOf({ files }: ManifestContent): number {
   return files.some(({ kind }) => kind === "tidb") ? 2 : 1;
 }
 
-export async function writeManifest(folder: string, content: ManifestContent): Promise<Manifest> {
+export async function writeManifest(
+  place: BackupPlace,
+  content: ManifestContent,
+): Promise<Manifest> {
   const manifest = { format: formatOf(content), ...content };
   const whole = { ...manifest, sha256: checksumOf(manifest) };
-  await replaceFile(join(folder, MANIFEST_NAME), `${JSON.stringify(whole, null, 2)}\n`);
+  await place.replace(MANIFEST_NAME, `${JSON.stringify(whole, null, 2)}\n`);
   return manifest;
 }
 
 /** Returns what is wrong with a file; undefined if it is as it was written. */
 export async function problemWith(
-  folder: string,
+  place: BackupPlace,
   { name, sha256, size }: BackupFile,
 ): Promise<string | undefined> {
-  const path = join(folder, name);
-  const found = await stat(path).catch(() => undefined);
+  const path = place.pathOf(name);
+  const found = await place.input(name);
   if (found === undefined) return `${path} is missing`;
   if (found.size !== size) return `${path} has ${found.size} bytes instead of ${size}`;
-  return (await sha256Of(path)) === sha256 ? undefined : `${path} is damaged`;
+  return (await sha256Of(found)) === sha256 ? undefined : `${path} is damaged`;
 }
 
 /** Returns the manifest of a backup whose files are all as they were written. Throws CtlError. */
-export async function verifiedBackup(folder: string): Promise<Manifest> {
-  const manifest = await readManifest(folder);
+export async function verifiedBackup(where: string): Promise<Manifest> {
+  const place = backupPlace(where);
+  const manifest = await readManifest(place);
   for (const file of manifest.files) {
-    const problem = await problemWith(folder, file);
+    const problem = await problemWith(place, file);
     if (problem !== undefined) throw new CtlError(`${problem}; take another copy of the backup`);
   }
   return manifest;
 }
 
-async function readManifest(folder: string): Promise<Manifest> {
-  const path = join(folder, MANIFEST_NAME);
-  let text: string;
-  try {
-    text = await readFile(path, "utf8");
-  } catch {
+async function readManifest(place: BackupPlace): Promise<Manifest> {
+  const path = place.pathOf(MANIFEST_NAME);
+  const text = await textIn(place, MANIFEST_NAME);
+  if (text === undefined && (await place.input(BR_META_NAME)) !== undefined) {
+    throw new CtlError(
+      `${place.pathOf()} is a backup of BR; restore it with br, or with RESTORE in TiDB`,
+    );
+  }
+  if (text === undefined) {
     throw new CtlError(`${path} is missing: this is no backup, or one that did not finish`);
   }
   const manifest = parsed(text);

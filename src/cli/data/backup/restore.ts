@@ -1,5 +1,4 @@
 /** `rutile ctl restore`: a backup into an empty cluster. */
-import { join } from "node:path";
 import type { PdClient } from "../../../pd_client/index.js";
 import { CtlError } from "../../ctl/context.js";
 import { bytesText } from "../../ctl/output.js";
@@ -12,6 +11,7 @@ import type { Session } from "./backup.js";
 import { type Manifest, verifiedBackup } from "./manifest.js";
 import { type Access, partsOf, readingPart, writingPart } from "./parts.js";
 import { keyspacesOf, restoreKeyspaces, restorePdState } from "./pd_state.js";
+import { backupPlace } from "./place.js";
 
 const IDS_AT_ONCE = 1_000_000;
 
@@ -23,11 +23,12 @@ export interface RestoreOptions {
 
 /** Returns the manifest of what was restored. Nothing is written before all checks have passed. */
 export async function restore(
-  folder: string,
+  where: string,
   session: Session,
   { force, note }: RestoreOptions,
 ): Promise<Manifest> {
-  const manifest = await verifiedBackup(folder);
+  const place = backupPlace(where);
+  const manifest = await verifiedBackup(where);
   const { config, pd, progress } = session;
   // Raw requests see everything that API V1 holds: versions need no separate check.
   const mode = await storeMode(config);
@@ -45,9 +46,12 @@ export async function restore(
   await passIds(pd, Number(manifest.nextId));
   await restoreKeyspaces(pd, manifest.pd);
   for (const file of manifest.files) {
+    const input = await place.input(file.name);
+    if (input === undefined) throw new CtlError(`${file.name} was removed during the restore`);
     const totals = await writingPart(access, file, (writer) =>
       importPairs({
-        path: join(folder, file.name),
+        path: place.pathOf(file.name),
+        input,
         format: "binary",
         identity: undefined,
         writer,
