@@ -30,10 +30,12 @@ const UNUSED = new Set(
   ].map((name) => `${name}.proto`),
 );
 /**
- * As UNUSED, but messages of other packages contain some of theirs: code is made for those alone. The
- * names are those of namespaces.
+ * Namespaces of which Rutile needs a small part. Code is made only for the messages that other packages
+ * contain, and for the services in SERVED.
  */
 const CONTAINED = new Set(["backup"]);
+
+const SERVED = new Set([".backup.Backup"]);
 
 /** Returns the .proto files below `folder`, as paths relative to proto/, sorted. */
 function protoFiles(folder) {
@@ -65,10 +67,10 @@ function removeUnreached(root) {
     if (type.parent instanceof protobuf.Type) reach(type.parent);
   };
   for (const space of root.nestedArray) {
-    if (CONTAINED.has(space.name)) continue;
-    for (const item of space.nestedArray) reach(item);
-    for (const service of space.nestedArray) {
-      for (const method of service.methodsArray ?? []) {
+    for (const item of space.nestedArray) {
+      if (CONTAINED.has(space.name) && !SERVED.has(item.fullName)) continue;
+      reach(item);
+      for (const method of item.methodsArray ?? []) {
         reach(method.resolvedRequestType);
         reach(method.resolvedResponseType);
       }

@@ -23,6 +23,7 @@ const ENTRIES = [
   "open/index.js",
   "open/keyv.js",
   "open/level.js",
+  "storage/file_threads/thread.js",
   "storage/threads/thread.js",
   "testing/index.js",
 ];

@@ -3,13 +3,14 @@
  * locks. An entry joins the writes of many commands, so one key can occur in it several times; its
  * records are taken one by one, in order. Source: tikv components/cdc/src/delegate.rs.
  */
-import { assert } from "../base/index.js";
+import { assert, equalBytes } from "../base/index.js";
 import {
   API_VERSION,
   keyAppendTs,
   keyModeOf,
   keySplitTs,
   keyToRaw,
+  LOAD_BEGIN_KEY,
   WRITE_TYPE,
 } from "../codec/index.js";
 import { CF_PREFIX, type WriteRecord, writeRecords } from "../engine/index.js";
@@ -132,7 +133,13 @@ export class FeedDelegate {
     this.index = index;
     const entry = new EntryRows(index, snapshot);
     try {
-      for (const record of writeRecords(batch)) this.onRecord(entry, record);
+      let isInLoad = false;
+      for (const record of writeRecords(batch)) {
+        // A bulk load writes versions of any past timestamp, which may be resolved already.
+        if (record.kind === "delete" && record.key[0] === CF_PREFIX.raft) {
+          isInLoad = equalBytes(record.key.subarray(1), LOAD_BEGIN_KEY);
+        } else if (!isInLoad) this.onRecord(entry, record);
+      }
     } finally {
       entry.close();
     }
@@ -187,7 +194,7 @@ export class FeedDelegate {
     // that began at its commit_ts.
     if (write.gcFence !== undefined) this.onRollback(entry, key, ts);
     else if (write.type === WRITE_TYPE.rollback) this.onRollback(entry, key, write.startTs);
-    // Only a bulk load commits at its start_ts. It chooses any past timestamp, and no feed shows it.
+    // Only a bulk load commits at its start_ts, and the loads of older versions have no marks.
     else if (isChange(write) && write.startTs !== ts) this.onCommit(entry, version);
   }
 

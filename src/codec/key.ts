@@ -9,6 +9,9 @@ import { decodeBytes, encodeBytes } from "./memcomparable.js";
 
 /** Bytes of the timestamp at the end of a versioned key. */
 export const TS_SUFFIX_BYTES = 8;
+/** See memcomparable.ts. */
+const GROUP_BYTES = 8;
+const FULL_GROUP = 0xff;
 
 /** Returns the encoded form of a user key. */
 export function keyFromRaw(userKey: Uint8Array): Uint8Array {
@@ -18,6 +21,28 @@ export function keyFromRaw(userKey: Uint8Array): Uint8Array {
 /** Returns the user key of an encoded key without timestamp. Throws KV:Codec:BadPadding. */
 export function keyToRaw(encoded: Uint8Array): Uint8Array {
   return decodeBytes(encoded);
+}
+
+/**
+ * Returns the smallest user key whose encoded form is at least `bound`. That is the decoded bound if it is
+ * an encoded key. But where raw keys of API V1 share a cluster, the bounds of regions can be any bytes.
+ */
+export function userKeyFrom(bound: Uint8Array): Uint8Array {
+  const key: number[] = [];
+  for (let at = 0; ; at += GROUP_BYTES + 1) {
+    const group = new Uint8Array(GROUP_BYTES);
+    group.set(bound.subarray(at, at + GROUP_BYTES));
+    const marker = bound[at + GROUP_BYTES] ?? 0;
+    if (marker === FULL_GROUP) {
+      key.push(...group);
+      continue;
+    }
+    // A key that ends in this group sorts by its marker, which grows with its length.
+    const goesOn = bound.length > at + GROUP_BYTES + 1;
+    const byMarker = marker - (FULL_GROUP - GROUP_BYTES) + (goesOn ? 1 : 0);
+    const byData = group.findLastIndex((byte) => byte !== 0) + 1;
+    return Uint8Array.from([...key, ...group.subarray(0, Math.max(byMarker, byData))]);
+  }
 }
 
 /** Returns the user key of a versioned key. Throws KV:Codec:KeyLength, KV:Codec:BadPadding. */

@@ -8,7 +8,7 @@
  *   01 03                        recover state          01 02 id 03         apply state
  *   01 03 id 01                  region local state     01 02 id 04         snapshot raft state
  *   01 04                        GC safe point, ours    01 02 id 05         region before a snapshot, ours
- *   01 05                        memory for PD, ours
+ *   01 05                        memory for PD, ours    01 06 00, 01 06 01  marks of a bulk load, ours; never stored
  */
 import { concatBytes, type KeyRange, TWO_32 } from "../base/index.js";
 import { codecError } from "./error.js";
@@ -39,6 +39,12 @@ export const PREPARE_BOOTSTRAP_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x0
 export const RECOVER_STATE_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x03);
 export const GC_SAFE_POINT_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x04);
 export const STORE_MEMORY_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x05);
+/**
+ * In a log entry, the records of a bulk load stand between the deletions of these two keys, so that the
+ * change feed can pass over them. To a version that does not know the marks, they change nothing.
+ */
+export const LOAD_BEGIN_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x06, 0x00);
+export const LOAD_END_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x06, 0x01);
 /** Every local key is below this one. */
 export const LOCAL_MAX_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX + 1);
 /** `[REGION_META_MIN_KEY, REGION_META_MAX_KEY)` holds the state of every region. */

@@ -2,6 +2,7 @@
  * The configuration of a store: TiKV's keys and defaults, with the differences named in each doc.
  */
 
+import { BACKUP_FIELDS } from "./backup.js";
 import { CDC_FIELDS } from "./cdc.js";
 import { LIMIT_FIELDS } from "./limits.js";
 import { LOG_FIELDS } from "./log.js";
@@ -35,6 +36,7 @@ export const TIKV_FIELDS = {
   ...TRANSPORT_FIELDS,
   ...TXN_FIELDS,
   ...CDC_FIELDS,
+  ...BACKUP_FIELDS,
   "server.addr": address("127.0.0.1:20160", "Where gRPC listens; port 0 takes any free port."),
   "server.advertise-addr": address(
     "",

@@ -293,6 +293,8 @@ class WriteBatchReader {
       const prefix = this.bytes[keyAt];
       const keyBytes = this.at - keyAt - 1;
       const valueAt = tag === WRITE_BATCH_DELETE ? this.at : this.skip();
+      // The marks of a bulk load are no data.
+      if (prefix === CF_PREFIX.raft) continue;
       if (prefix !== CF_PREFIX.default) isTransactional = true;
       if (prefix === CF_PREFIX.lock) continue;
       if (tag === WRITE_BATCH_DELETE) sum.deletedKeys++;

@@ -11,6 +11,7 @@ import {
 import { apiVersionOf, STORAGE_DEFAULTS, type StorageOptions } from "../storage/index.js";
 import { fileShares } from "./process/open_files.js";
 import { replicationOptions } from "./replication_options.js";
+import { isLoopback } from "./tls.js";
 
 /** The TiKV version whose semantics and defaults this store has. Client-java parses it. */
 const TIKV_VERSION = "8.5.0";
@@ -90,6 +91,16 @@ export function storageOptions(config: TikvConfig, memoryBytes = Infinity): Stor
       scansMax: config["cdc.incremental-scan-concurrency-limit"],
       scanBytesPerSecond: config["cdc.incremental-scan-speed-limit"],
       fetchBytesPerSecond: config["cdc.incremental-fetch-speed-limit"],
+    },
+    backup: {
+      threads: config["backup.num-threads"],
+      importThreads: config["import.num-threads"],
+      sstMaxSizeBytes: config["backup.sst-max-size"],
+      allowed: {
+        folders: config["backup.allowed-folders"],
+        endpoints: config["backup.allowed-endpoints"],
+        isOneMachine: isLoopback(config["server.addr"]),
+      },
     },
     flowControl: {
       enabled: config["storage.flow-control.enable"],

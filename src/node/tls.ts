@@ -42,7 +42,7 @@ export function shownTls(config: PdConfig | TikvConfig): Pick<ReadyInfo, "tls"> 
   return files === undefined ? {} : { tls: files };
 }
 
-function isLoopback(address: string): boolean {
+export function isLoopback(address: string): boolean {
   const host = parseAddress(address)?.host ?? "";
   if (isIP(host) === 0) return host === "localhost";
   return host.startsWith("127.") || host === "::1";

@@ -1,9 +1,11 @@
 export {
+  backup,
   cdcpb,
   coprocessor,
   deadlock,
   debugpb,
   diagnosticspb,
+  encryptionpb,
   eraftpb,
   errorpb,
   etcdserverpb,

@@ -90,7 +90,7 @@ export function checkApiVersionRanges(
 export function rawCf(
   name: string,
   version: ApiVersion,
-): { readonly cf: CfName } | { readonly error: string } {
+): { readonly cf: Exclude<CfName, "raft"> } | { readonly error: string } {
   if (name === "") return { cf: "default" };
   if (version === API_VERSION.V2) {
     return { error: `cf is deprecated in API V2, cf name: ${name}` };

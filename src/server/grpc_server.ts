@@ -21,6 +21,8 @@ import {
 } from "../net/index.js";
 import { type MethodName, methodsOf, serviceDefinition } from "../pb/index.js";
 import type { Storage } from "../storage/index.js";
+import { backupHandlers } from "./backup/backup_service.js";
+import { importHandlers } from "./backup/import_service.js";
 import { BatchCommands } from "./batch/commands.js";
 import { coprMetrics } from "./copr/metrics.js";
 import { coprRpcs, coprStreamHandler } from "./copr/service.js";
@@ -31,7 +33,6 @@ import { internal } from "./grpc_status.js";
 import { largeRequests } from "./guard/large_requests.js";
 import { RequestGuard } from "./guard/request_guard.js";
 import { HealthController } from "./health.js";
-import { importHandlers } from "./import_service.js";
 import { marksHandlers, type RecallMarks } from "./marks_service.js";
 import { type BatchCounters, newBatchCounters, registerServerMetrics } from "./metrics.js";
 import type { ServerOptions } from "./options.js";
@@ -151,7 +152,7 @@ interface Services {
   readonly counters: BatchCounters;
   readonly raft: RaftService | undefined;
   readonly deadlocks: DeadlockService;
-  readonly feed: Storage["feed"];
+  readonly storage: Storage;
 }
 
 function createServices(options: ServerOptions, deps: ServerDeps): Services {
@@ -195,6 +196,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   server.addService(serviceDefinition("grpc.health.v1.Health"), health.handlers());
   server.addService(serviceDefinition("debugpb.Debug"), debugHandlers(storage));
   server.addService(serviceDefinition("import_sstpb.ImportSST"), importHandlers(storage.importer));
+  server.addService(serviceDefinition("backup.Backup"), backupHandlers(storage));
   server.addService(serviceDefinition("cdcpb.ChangeData"), changeDataHandlers(storage));
   server.addService(serviceDefinition("rutilepb.ChangeFeed"), watchHandlers(storage));
   if (deps.recallMarks !== undefined) {
@@ -206,8 +208,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   const deadlocks = new DeadlockService(storage.txn);
   server.addService(serviceDefinition("deadlock.Deadlock"), deadlocks.handlers());
   const injector = grpcInjector(server, options);
-  const { feed } = storage;
-  return { health, batch, guard, injector, counters, raft: deps.raft, deadlocks, feed };
+  return { health, batch, guard, injector, counters, raft: deps.raft, deadlocks, storage };
 }
 
 function runningServer(running: Running): TikvServer {
@@ -232,12 +233,15 @@ async function stop(drainMs: number, running: Running): Promise<void> {
   running.health.drain();
   await running.front.stopListening();
   running.batch.drain();
+  // These can run for hours, and BR asks again for what they leave.
+  running.storage.backup.close();
+  running.storage.importer.downloads.close();
   const shutdown = running.injector.shutdown(drainMs);
   // Running requests may need messages of other stores to complete.
   await Promise.race([running.guard.idle(), shutdown]);
   running.raft?.stop();
   running.deadlocks.stop();
-  running.feed.stop();
+  running.storage.feed.stop();
   await shutdown;
   running.batch.stop();
   running.guard.stop();

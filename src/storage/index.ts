@@ -1,7 +1,9 @@
+export type { BackupFailure, BackupRequest } from "./backup/endpoint.js";
 export { type Properties, propertiesOf } from "./debug/properties.js";
 export type { RegionRecords, StoreDebug } from "./debug/store.js";
 export type { FeedAbort, FeedStream } from "./feed/stream.js";
 export { KeyLoad } from "./flow/key_load.js";
+export type { SstMeta } from "./import/downloads.js";
 export type { Importer, Load } from "./import/importer.js";
 export type { DeadlockHooks, OpenDeadlockTransport } from "./lock/deadlock.js";
 export { apiVersionOf, STORAGE_DEFAULTS, type StorageOptions } from "./options.js";

@@ -2,6 +2,7 @@
 import { GIB, LIMITS, MIB } from "../base/index.js";
 import { API_VERSION, type ApiVersion } from "../codec/index.js";
 import type { FlowControlOptions } from "./flow/controller.js";
+import { BACKUP_DEFAULTS, type BackupOptions } from "./options/backup.js";
 import { FEED_DEFAULTS, type FeedOptions } from "./options/feed.js";
 import { TXN_DEFAULTS, type TxnOptions } from "./options/txn.js";
 
@@ -45,6 +46,7 @@ export interface StorageOptions {
   readonly enableRequestBatch: boolean;
   readonly txn: TxnOptions;
   readonly feed: FeedOptions;
+  readonly backup: BackupOptions;
   readonly flowControl: FlowControlOptions;
   /** resolved-ts.advance-ts-interval, ms; 0 (resolved-ts.enable = false): no stale reads. */
   readonly advanceTsIntervalMs: number;
@@ -77,6 +79,7 @@ export const STORAGE_DEFAULTS: StorageOptions = {
   enableRequestBatch: true,
   txn: TXN_DEFAULTS,
   feed: FEED_DEFAULTS,
+  backup: BACKUP_DEFAULTS,
   flowControl: {
     enabled: true,
     // TiKV's value is 5, but for each column family's own memtables; our engine stalls at 3.

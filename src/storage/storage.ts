@@ -9,10 +9,12 @@ import { CF_PREFIX, representationCount } from "../engine/index.js";
 import { type Kernels, SLICE_BYTES } from "../kernel/index.js";
 import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
 import { rawFormat } from "../raw/index.js";
+import { BackupEndpoint } from "./backup/endpoint.js";
 import { ConsistencyCheck } from "./debug/consistency.js";
 import { StoreDebug } from "./debug/store.js";
 import { closingFailure, keyFailure } from "./errors.js";
 import { ChangeFeed } from "./feed/endpoint.js";
+import { FileMetrics } from "./file_threads/metrics.js";
 import { ENGINE_PREFIX_BYTES, type KeyLoad } from "./flow/key_load.js";
 import { FlowLimiter } from "./flow/limiter.js";
 import { bindFlowMetrics, FlowMetrics } from "./flow/metrics.js";
@@ -202,6 +204,7 @@ export class RaftStorage implements Storage, BatchPath {
   readonly txn: RaftTxnStorage;
   readonly regions: RegionAdmin;
   readonly importer: Importer;
+  readonly backup: BackupEndpoint;
   readonly feed: ChangeFeed;
   readonly debug: StoreDebug;
   readonly compaction: ManualCompaction;
@@ -266,7 +269,12 @@ export class RaftStorage implements Storage, BatchPath {
       safeTsOfRange: (start, end) => safeTsOfRange(start, end, this.progress, router),
     });
     this.regions = regionAdmin(router, format, (ts) => this.txn.maxTs.refusal(ts));
-    this.importer = new Importer(options, { ...deps, kv: this.kv });
+    const files = { ...deps, kv: this.kv, fileMetrics: new FileMetrics(deps.metrics) };
+    this.importer = new Importer(options, { ...files, causalTs });
+    this.backup = new BackupEndpoint(options.backup, {
+      ...files,
+      snapshotAt: (ctx, ts, range) => this.txn.snapshotAt(ctx, ts, range),
+    });
     this.feed = new ChangeFeed(options.feed, {
       ...{ ...deps, ...this.advancePorts(), causalTs, nextTurn },
       apiVersion: options.apiVersion,
@@ -451,6 +459,8 @@ export class RaftStorage implements Storage, BatchPath {
   close(): void {
     this.closed = true;
     this.feed.stop();
+    this.backup.close();
+    this.importer.downloads.close();
     this.kv.close();
     this.refusals.close();
     this.txn.close();
@@ -474,6 +484,8 @@ export class RaftStorage implements Storage, BatchPath {
     await this.gcWorker?.stop();
     await this.reclaimer?.stop();
     await this.debug.stop();
+    await this.backup.stop();
+    await this.importer.downloads.stop();
     await this.pool.stop();
     while (this.running > 0) await new Promise<void>((resolve) => setImmediate(resolve));
   }

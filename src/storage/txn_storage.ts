@@ -5,6 +5,7 @@
 import {
   type Clock,
   compareBytes,
+  type KeyRange,
   type Logger,
   type MetricsRegistry,
   ok,
@@ -44,17 +45,18 @@ import type { StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
 import { TxnPoints } from "./read/many_points.js";
 import { TxnReads } from "./read/points.js";
-import { ReadPreparer, type SafeTsSource } from "./read/prepare.js";
+import { ReadPreparer, readPointOf, type SafeTsSource, unwrap } from "./read/prepare.js";
 import { TxnScans } from "./read/scan.js";
 import type { ReadPool } from "./read_pool.js";
 import { rangeFailure } from "./region/key_check.js";
-import type { KvEngine } from "./region/kv_engine.js";
+import type { KvEngine, RegionSnapshot } from "./region/kv_engine.js";
 import { judgeChecks } from "./region/read_check.js";
 import type { Reply } from "./request.js";
 import type { SlowCommands } from "./slow_commands.js";
 import { acquireCapability, capabilityFor } from "./txn/capabilities.js";
 import { checkTxnRange, textOfInvalid } from "./txn/check.js";
 import type { TxnDeps } from "./txn/deps.js";
+import { failed } from "./txn/errors.js";
 import { Flashbacks } from "./txn/flashback.js";
 import { MemoryLockKeeper } from "./txn/lock_keeper.js";
 import { LockWaitDriver } from "./txn/lock_waits.js";
@@ -109,6 +111,7 @@ export class RaftTxnStorage implements TxnStorage {
   readonly concurrencyManager = new ConcurrencyManager(0n);
   readonly maxTs: MaxTs;
   readonly scheduler: TxnScheduler;
+  private readonly preparer: ReadPreparer;
   private readonly reads: TxnReads;
   private readonly points: TxnPoints;
   private readonly scans: TxnScans;
@@ -131,6 +134,7 @@ export class RaftTxnStorage implements TxnStorage {
     const shared: TxnDeps = { ...deps, options, txnMetrics, concurrencyManager, openScan };
     this.maxTs = new MaxTs(options.txn, { ...deps, concurrencyManager });
     const preparer = new ReadPreparer({ ...shared, maxTs: this.maxTs, safeTs: deps.safeTs });
+    this.preparer = preparer;
     const readDeps = { ...shared, maxTs: this.maxTs, safeTs: deps.safeTs };
     deps.router.judgeReads?.((checks) => {
       const startedMs = deps.clock.monotonicMs();
@@ -233,6 +237,26 @@ export class RaftTxnStorage implements TxnStorage {
     open: OpenRangeJob<T>,
   ): Promise<TxnReply<T>> {
     return this.scans.readRanges(ctx, request, details, open);
+  }
+
+  /** Returns the snapshot that a read of encoded keys at `ts` may use. The caller closes it. */
+  async snapshotAt(
+    ctx: TxnContext,
+    ts: bigint,
+    range: KeyRange,
+  ): Promise<TxnReply<RegionSnapshot>> {
+    const { preparer } = this;
+    return preparer.raised(ctx, ts, () => {
+      const blocked = preparer.blocked({ ctx, tag: "backup" }, readPointOf(ctx, ts), range);
+      if (blocked !== undefined) return blocked;
+      return unwrap(
+        preparer.open<TxnReply<RegionSnapshot>>(ctx, ts, range, {
+          outside: () => undefined,
+          onBlocked: (lock) => ok(failed({ kind: "keyIsLocked", lock })),
+          use: (snapshot) => ok(ok(snapshot)),
+        }),
+      );
+    });
   }
 
   scanLock(

@@ -7,6 +7,7 @@
 
 import type { ApiVersion } from "../codec/index.js";
 import type { ArenaGet, ArenaGetResult } from "../engine/index.js";
+import type { BackupEndpoint } from "./backup/endpoint.js";
 import type { ConsistencyCheck } from "./debug/consistency.js";
 import type { StoreDebug } from "./debug/store.js";
 import type { ChangeFeed } from "./feed/endpoint.js";
@@ -121,6 +122,7 @@ export interface Storage {
   readonly raw: RawStorage;
   readonly txn: TxnStorage;
   readonly importer: Importer;
+  readonly backup: BackupEndpoint;
   readonly feed: ChangeFeed;
   readonly debug: StoreDebug;
   readonly compaction: ManualCompaction;

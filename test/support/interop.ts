@@ -74,16 +74,24 @@ export async function buildRust(): Promise<string> {
   return join(target, "debug/rutile-interop");
 }
 
+async function buildOfTidb(path: string): Promise<string> {
+  const program = join(BINARIES, basename(path));
+  // A library of it links to a function of Go's that newer Go versions protect.
+  await build("tidb", "go", ["build", "-ldflags=-w -checklinkname=0", "-o", program, path]);
+  return program;
+}
+
 /**
  * Builds an unmodified TiDB, unless it is up to date; returns the path. The first build takes minutes.
  * The registry has no newer release that can be built from there alone: this one came before 5.1.
  */
-export async function buildTidb(): Promise<string> {
-  const program = join(BINARIES, "tidb-server");
-  const server = "github.com/pingcap/tidb/tidb-server";
-  // A library of it links to a function of Go's that newer Go versions protect.
-  await build("tidb", "go", ["build", "-ldflags=-w -checklinkname=0", "-o", program, server]);
-  return program;
+export function buildTidb(): Promise<string> {
+  return buildOfTidb("github.com/pingcap/tidb/tidb-server");
+}
+
+/** As `buildTidb`, for a program of the release of BR that this TiDB contains. */
+export function buildBrTool(name: "br" | "tidb-lightning"): Promise<string> {
+  return buildOfTidb(`github.com/pingcap/br/cmd/${name}`);
 }
 
 /** Returns whether Java can run a source file, which takes a JDK, and Maven can fetch its libraries. */

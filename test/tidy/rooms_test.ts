@@ -56,8 +56,8 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["options.ts", "metrics.ts"],
     ["region"],
     ["txn"],
-    ["threads", "query", "import"],
-    ["read_pool.ts"],
+    ["threads", "query", "file_threads"],
+    ["read_pool.ts", "import", "backup"],
     ["raw", "read"],
     ["gc", "feed"],
     [TOP],
@@ -65,7 +65,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
 };
 
 /** The programs of threads. A pool starts them without importing them, so they may import any room. */
-const PROGRAMS = new Set(["src/storage/threads/thread.ts"]);
+const PROGRAMS = new Set(["src/storage/threads/thread.ts", "src/storage/file_threads/thread.ts"]);
 
 interface Place {
   readonly folder: string;

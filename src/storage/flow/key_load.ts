@@ -7,7 +7,7 @@
  */
 import { type Clock, type Prng, type Timers, toHex } from "../../base/index.js";
 import { decodeBytesAt } from "../../codec/index.js";
-import { type WriteRecord, writeRecords } from "../../engine/index.js";
+import { CF_PREFIX, type WriteRecord, writeRecords } from "../../engine/index.js";
 
 export const SAMPLES_MAX = 256;
 const WINDOW_MS = 60_000;
@@ -53,6 +53,11 @@ export interface KeyLoadDeps {
 }
 
 /** Returns the key of a record as clients know it, without encoding and timestamp if it has them. */
+/** The marks of a bulk load are no data. */
+function isData(record: WriteRecord): boolean {
+  return record.kind !== "delete" || record.key[0] !== CF_PREFIX.raft;
+}
+
 function accessOf(record: WriteRecord): Access {
   const stored = record.kind === "deleteRange" ? record.start : record.key;
   const bytes = stored.length + (record.kind === "put" ? record.value.length : 0);
@@ -95,7 +100,7 @@ export class KeyLoad {
     const window = this.windows.written.at(-1) as Window;
     if (window.skip >= count) window.skip -= count;
     else {
-      const records = [...writeRecords(representation)];
+      const records = [...writeRecords(representation)].filter(isData);
       this.draw(window, records.length, (index) => accessOf(records[index] as WriteRecord));
     }
   }

@@ -5,11 +5,19 @@
  * leave behind, and a loader cannot be faster than the log.
  *
  * So a load that breaks off leaves a part of its pairs. Loaders repeat it at the same timestamp, which
- * writes the same records again. The rules are in txn/import.ts.
+ * writes the same records again. The rules are in txn/import.ts. Files come in through downloads.ts.
  */
-import { ok, type Timers, toHex } from "../../base/index.js";
+import { ok, toHex } from "../../base/index.js";
+import { API_VERSION, encodeRawKey } from "../../codec/index.js";
 import { type Modify, MvccTxn } from "../../mvcc/index.js";
-import type { RegionRouter, RequestHeader } from "../../raftstore/index.js";
+import type { RequestHeader } from "../../raftstore/index.js";
+import {
+  checkApiVersion,
+  checkKeySize,
+  rawFormat,
+  TTL_NOT_ENABLED,
+  V2_TOMBSTONE,
+} from "../../raw/index.js";
 import { regionNotFound } from "../../region/index.js";
 import {
   type DuplicatesPage,
@@ -21,11 +29,12 @@ import {
 import { keyFailure, regionFailure } from "../errors.js";
 import type { StorageOptions } from "../options.js";
 import { keysFailure, scanStartFailure } from "../region/key_check.js";
-import type { KvEngine } from "../region/kv_engine.js";
 import { addModifies, modifiesBytes } from "../region/modifies.js";
 import type { Caller, Reply, RequestContext } from "../request.js";
 import { checkTxnKeySize, checkTxnVersion, textOfInvalid } from "../txn/check.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
+import { Downloads, type DownloadsDeps, type SstMeta } from "./downloads.js";
+import { loadBatchBytes, passRawTs, writeLoad } from "./load_writer.js";
 
 /** The region that a load is for, and who loads. */
 export interface LoadTarget
@@ -34,21 +43,19 @@ export interface LoadTarget
   readonly caller: Caller;
 }
 
-export interface ImporterDeps {
-  readonly kv: KvEngine;
-  readonly router: RegionRouter;
-  readonly timers: Timers;
+/** Raw pairs with user keys. A value of undefined deletes its key. */
+export interface RawLoadBatch {
+  readonly pairs: readonly ImportedPair[];
+  /** Seconds; 0: for ever. */
+  readonly ttl: bigint;
+  /** Of their versions, in API V2. */
+  readonly ts: bigint;
 }
 
-/** Bytes at which a load writes what it has gathered: a few milliseconds of the event loop. */
-const ENTRY_BYTES = 128 * 1024;
-/** While the store is busy a load waits, so often and so long; then it fails, and is repeated. */
-const BUSY_TRIES = 600;
-const BUSY_WAIT_MS = 100;
 /** Complete loads that are remembered. The loader of a forgotten one writes it again. */
 const COMPLETE_MAX = 4096;
 
-/** The pairs of one stream. After a failure it must not be used. */
+/** The pairs of one stream. One call at a time; after a failure it must not be used. */
 export class Load {
   private gathered: Modify[] = [];
   private bytes = 0;
@@ -57,74 +64,102 @@ export class Load {
     private readonly target: LoadTarget,
     private readonly header: RequestHeader,
     private readonly options: StorageOptions,
-    private readonly deps: ImporterDeps,
+    private readonly deps: DownloadsDeps,
   ) {}
 
-  /** Takes pairs; some may be written only by `flush`. One call at a time. */
+  /** Takes transactional pairs; some may be written only by `flush`. */
   async add(commitTs: bigint, pairs: readonly ImportedPair[]): Promise<Reply<void>> {
-    const refused = this.refusal(commitTs, pairs);
-    if (refused !== undefined) return refused;
-    const limit = Math.min(ENTRY_BYTES, this.options.raftEntryMaxSizeBytes / 2);
-    for (const pair of pairs) {
-      const txn = new MvccTxn(commitTs);
-      importPair(txn, pair, this.target.txnSource);
-      const bytes = modifiesBytes(txn.modifies);
-      if (this.bytes + bytes > limit) {
-        const written = await this.flush();
-        if (!written.ok) return written;
-      }
-      this.gathered.push(...txn.modifies);
-      this.bytes += bytes;
-    }
-    return ok(undefined);
-  }
-
-  /** Resolves when all pairs so far are applied. */
-  async flush(): Promise<Reply<void>> {
-    const modifies = this.gathered;
-    if (modifies.length === 0) return ok(undefined);
-    this.gathered = [];
-    this.bytes = 0;
-    for (let tries = 1; ; tries++) {
-      const reply = await this.write(modifies);
-      const isBusy =
-        !reply.ok && reply.error.type === "region" && reply.error.error.kind === "serverIsBusy";
-      if (!isBusy || tries === BUSY_TRIES || this.target.caller.cancelled) return reply;
-      await new Promise<void>((resolve) => void this.deps.timers.after(BUSY_WAIT_MS, resolve));
-    }
-  }
-
-  private refusal(commitTs: bigint, pairs: readonly ImportedPair[]): Reply<void> | undefined {
     if (commitTs === 0n) return keyFailure("commit_ts of imported pairs must not be 0");
-    const peer = this.deps.kv.check(this.header);
-    if (!peer.ok) return peer;
     const keys = pairs.map(({ key }) => key);
     const { apiVersion: storage, maxKeySizeBytes } = this.options;
     const check = { storage, request: this.target.apiVersion, command: "import" };
     const invalid = checkTxnVersion(check, keys) ?? checkTxnKeySize(keys, maxKeySizeBytes);
-    if (invalid !== undefined) return keyFailure(textOfInvalid(invalid));
-    return keysFailure(keys, peer.value);
+    const refused = this.refusal(keys, invalid && textOfInvalid(invalid));
+    if (refused !== undefined) return refused;
+    return this.gather(pairs, (pair) => {
+      const txn = new MvccTxn(commitTs);
+      importPair(txn, pair, this.target.txnSource);
+      return txn.modifies;
+    });
   }
 
-  /** The keys were checked with the version in the header, so they are in the region if that is. */
-  private async write(modifies: readonly Modify[]): Promise<Reply<void>> {
-    const { kv } = this.deps;
-    const peer = kv.check(this.header);
+  /** As `add`, for raw pairs. */
+  async addRaw({ pairs, ts, ttl }: RawLoadBatch): Promise<Reply<void>> {
+    const { apiVersion: storage, maxKeySizeBytes } = this.options;
+    const format = rawFormat(storage);
+    const userKeys = pairs.map(({ key }) => key);
+    // Unlike the context of a request, the meta of a load can name V1TTL.
+    const asked = this.target.apiVersion;
+    const request = asked === API_VERSION.V1TTL && storage === asked ? API_VERSION.V1 : asked;
+    const problem =
+      checkApiVersion({ storage, request, command: "raw_batch_put" }, userKeys) ??
+      checkKeySize(userKeys, maxKeySizeBytes) ??
+      (ttl === 0n || format.ttlEnabled ? undefined : TTL_NOT_ENABLED);
+    const refused = this.refusal(userKeys.map(format.encodeKey), problem);
+    if (refused !== undefined) return refused;
+    const passed = await passRawTs(this.deps, format.versioned ? ts : 0n);
+    if (!passed.ok) return passed;
+    const nowSeconds = Math.floor(this.deps.clock.nowMs() / 1000);
+    const deletion = format.versioned ? V2_TOMBSTONE : undefined;
+    return this.gather(pairs, ({ key, value }) => [
+      {
+        cf: "default",
+        key: encodeRawKey(storage, key, format.versioned ? ts : undefined),
+        value: value === undefined ? deletion : format.encodeValue(value, ttl, nowSeconds),
+      },
+    ]);
+  }
+
+  /** Resolves when all pairs so far are applied. */
+  async flush(): Promise<Reply<void>> {
+    if (this.gathered.length === 0) return ok(undefined);
+    const batch = this.deps.kv.newBatch();
+    addModifies(batch, this.gathered);
+    this.gathered = [];
+    this.bytes = 0;
+    return writeLoad(this.deps, this.header, batch.bytes(), this.target.caller);
+  }
+
+  /** A follower says that it is one, whatever else is wrong: loaders ignore that answer. */
+  private refusal(
+    keys: readonly Uint8Array[],
+    problem: string | undefined,
+  ): Reply<void> | undefined {
+    const peer = this.deps.kv.check(this.header);
     if (!peer.ok) return peer;
-    const batch = kv.newBatch();
-    addModifies(batch, modifies);
-    return kv.write(peer.value, this.header, batch, { frees: false });
+    return problem === undefined ? keysFailure(keys, peer.value) : keyFailure(problem);
+  }
+
+  private async gather(
+    pairs: readonly ImportedPair[],
+    modifiesOf: (pair: ImportedPair) => readonly Modify[],
+  ): Promise<Reply<void>> {
+    const limit = loadBatchBytes(this.options);
+    for (const pair of pairs) {
+      const modifies = modifiesOf(pair);
+      const bytes = modifiesBytes(modifies);
+      if (this.bytes + bytes > limit) {
+        const written = await this.flush();
+        if (!written.ok) return written;
+      }
+      this.gathered.push(...modifies);
+      this.bytes += bytes;
+    }
+    return ok(undefined);
   }
 }
 
 export class Importer {
+  readonly downloads: Downloads;
   /** Ids in hex, oldest first. */
   private readonly complete = new Set<string>();
 
   constructor(
     private readonly options: StorageOptions,
-    private readonly deps: ImporterDeps,
-  ) {}
+    private readonly deps: DownloadsDeps,
+  ) {
+    this.downloads = new Downloads(options, deps);
+  }
 
   /** Begins a load. Where this store does not lead the region, its first pairs fail with NotLeader. */
   begin(target: LoadTarget): Reply<Load> {
@@ -149,9 +184,14 @@ export class Importer {
     return written;
   }
 
-  /** Returns whether this store has written all pairs of a load. */
-  isComplete(id: Uint8Array): boolean {
-    return this.complete.has(toHex(id));
+  /** Writes downloads. The pairs of a load are in the log already, whatever has become of the region since. */
+  async ingest(
+    header: RequestHeader,
+    metas: readonly SstMeta[],
+    caller: Caller,
+  ): Promise<Reply<void>> {
+    const left = metas.filter(({ uuid }) => !this.complete.has(toHex(uuid)));
+    return left.length === 0 ? ok(undefined) : this.downloads.ingest(header, left, caller);
   }
 
   /** Returns a page of duplicates, from a snapshot of its own. */

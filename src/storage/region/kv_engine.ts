@@ -65,6 +65,9 @@ export interface LentRegion {
   readonly gcSafePoint: bigint;
 }
 
+/** The changes that a write makes. */
+export type Changes = Pick<WriteBatch, "bytes" | "count" | "sizeBytes">;
+
 /** The options and callbacks of a write. */
 export interface WriteKind {
   /** Whether it makes room: deletes go on while the disk is full. */
@@ -120,7 +123,7 @@ export interface KvEngine {
   write(
     peer: ReadDelegate,
     header: RequestHeader,
-    batch: WriteBatch,
+    batch: Changes,
     kind: WriteKind,
   ): Promise<Reply<void>>;
 }

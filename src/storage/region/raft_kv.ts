@@ -38,6 +38,7 @@ import type { StorageMetrics } from "../metrics.js";
 import type { Reply } from "../request.js";
 import {
   BoundedSnapshot,
+  type Changes,
   type KvEngine,
   type LeaderCheck,
   type ReadHeader,
@@ -65,9 +66,6 @@ export interface RaftKvDeps {
   readonly flow: FlowLimiter;
   readonly metrics: StorageMetrics;
 }
-
-/** The changes that a write makes. */
-type Changes = Pick<WriteBatch, "bytes" | "count" | "sizeBytes">;
 
 /** A write that was admitted. */
 interface Admitted {

@@ -5,26 +5,17 @@
  * @waits
  */
 import { cpSync } from "node:fs";
-import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { openRaw } from "../../support/client/raw_grpc.js";
 import { eventually } from "../../support/eventually.js";
+import { freePort } from "../../support/free_ports.js";
 import { Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const test = suite("roles");
 const bytes = (text: string): Uint8Array => Buffer.from(text);
-
-/** A port that was free a moment ago. */
-async function freePort(): Promise<number> {
-  const server: Server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as { port: number };
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
 
 function startPd(dir: string, port = 0): Rutile {
   const url = `http://127.0.0.1:${port}`;

@@ -88,6 +88,7 @@ export const NOT_DRAWN: Readonly<Record<string, readonly string[]>> = {
     "server.labels",
   ],
   "belongs to the change feed, whose readers draw it from a random stream of their own": ["cdc.*"],
+  "belongs to the files of backups, which threads write and read": ["backup.*", "import.*"],
   "times the rounds of GC, which --gc runs at random intervals": [
     "gc.enable",
     "gc.run-interval",

@@ -17,6 +17,8 @@ export type Keys = Readonly<Record<string, string | number | boolean>>;
 
 export interface LiveNode {
   readonly pdAddress: string;
+  /** host:port of the store's gRPC server. */
+  readonly address: string;
   /** host:port of the store's status server. */
   readonly status: string;
   readonly pd: PdTestClient;
@@ -77,7 +79,7 @@ export async function withLiveNode(
       return `${answer.status} ${await answer.text()}`.trim();
     };
     await use({
-      ...{ pdAddress, status, pd, logs, post },
+      ...{ pdAddress, address, status, pd, logs, post },
       store: clientOf(address),
       context: () =>
         eventually("a leader", async () => {

@@ -45,6 +45,11 @@ const DISAGREE = [
   "select w, i from stock where quantity + ytd <> 100000",
 ];
 
+/** Checks that the tables of the database that a client uses agree with each other. */
+export async function checkOrders(client: SqlClient): Promise<void> {
+  for (const query of DISAGREE) assert.equal(await client.rows(query), [], query);
+}
+
 export class OrderLoad {
   /** Transactions whose commit was acknowledged. */
   committed = 0;
@@ -89,7 +94,7 @@ export class OrderLoad {
     await Promise.all(this.running);
     if (this.fault !== undefined) throw this.fault;
     const client = await this.tidb.connect("root", "", "shop");
-    for (const query of DISAGREE) assert.equal(await client.rows(query), [], query);
+    await checkOrders(client);
     const rows: readonly SqlRow[] = await client.rows("select id from history");
     const found = new Set(rows.map(([id]) => id));
     const lost = this.paid.filter((id) => !found.has(id));

@@ -1,4 +1,4 @@
-/** A real TiDB on Rutile, or on its own embedded store. It listens on a socket file only. */
+/** A real TiDB on Rutile, or on its own embedded store. It listens on a socket file. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
@@ -20,6 +20,8 @@ export interface TidbOptions {
   readonly dataDir?: string;
   /** Counts on the first start only. */
   readonly newCollations?: boolean;
+  /** For programs that cannot use its socket: it then listens on these ports of loopback too. */
+  readonly ports?: { readonly sql: number; readonly status: number };
   /** Lines of its config file. */
   readonly config?: string;
   /** Settings of that file's table `performance`. */
@@ -66,24 +68,25 @@ export class Tidb {
 
   /** Resolves once it answers; rejects with the end of its log. */
   static async start(options: TidbOptions) {
-    const { pd, dataDir, newCollations = false, config = "", performance = [] } = options;
+    const { pd, dataDir, ports, newCollations = false, config = "", performance = [] } = options;
     const folder = tmpDir("tidb");
     const socket = join(folder, "sql");
     const logFile = join(folder, "log");
     const store = pd === undefined ? "unistore" : "tikv";
+    const statusAddress = `status-host = "127.0.0.1", status-port = ${ports?.status ?? 0}`;
     const lines = [
       config,
       `store = "${store}"`,
       `path = "${pd ?? dataDir ?? join(folder, "data")}"`,
       'host = "127.0.0.1"',
       'advertise-address = "127.0.0.1"',
-      "port = 0",
+      `port = ${ports?.sql ?? 0}`,
       `socket = "${socket}"`,
       "enable-telemetry = false",
       `new_collations_enabled_on_first_bootstrap = ${newCollations}`,
       `tmp-storage-path = "${join(folder, "tmp")}"`,
       `log = { level = "warn", slow-query-file = "${join(folder, "slow")}" }`,
-      "status = { report-status = false }",
+      `status = { report-status = ${ports !== undefined}, ${statusAddress} }`,
       `performance = { ${["run-auto-analyze = false", ...performance].join(", ")} }`,
     ];
     const configFile = join(folder, "tidb.toml");

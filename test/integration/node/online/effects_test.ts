@@ -2,6 +2,7 @@
  * Each key that can change while a store runs has its effect at once. A case starts with a value under
  * which the awaited thing would never happen.
  */
+import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { GIB, KIB, LOGICAL_BITS, utf8 } from "../../../../src/base/index.js";
@@ -9,6 +10,8 @@ import { RawClient } from "../../../../src/client/index.js";
 import { type EnginePressure, NO_PRESSURE } from "../../../../src/engine/index.js";
 import { MemoryEngine } from "../../../../src/engine/memory/engine.js";
 import { fromBigInt, kvrpcpb } from "../../../../src/pb/index.js";
+import { backupCall, importCall, responsesOf } from "../../../support/backup/rig.js";
+import { withS3Mock } from "../../../support/backup/s3_mock.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
 import { eventually } from "../../../support/eventually.js";
 import { scrape } from "../../../support/metrics/page.js";
@@ -313,6 +316,30 @@ for (const key of ["memtables-threshold", "l0-files-threshold"]) {
         await eventually("writes are slowed down", async () => (await limit()) > 0);
       }),
     ));
+}
+
+for (const key of ["backup.num-threads", "import.num-threads"]) {
+  test(key, () =>
+    // The storage never answers, so each request to it stands for a thread.
+    withS3Mock(
+      () => {},
+      ({ location: s3, requests }) =>
+        withLiveNode({ [key]: 1 }, async (node) => {
+          await eventually("a pair", async () => (await put(node)).regionError === null);
+          const client = new Client(node.address, credentials.createInsecure());
+          const sst = { uuid: new Uint8Array(16) };
+          const begin = () =>
+            key === "import.num-threads"
+              ? importCall(client, "Download", { storageBackend: { s3 }, name: "f", sst })
+              : responsesOf(backupCall(client, { storageBackend: { s3 }, isRawKv: true }));
+          await node.set({ [key]: 2 });
+          void Promise.allSettled([begin(), begin()]);
+          await eventually("two threads", () => requests.length === 2).finally(() =>
+            client.close(),
+          );
+        }),
+    ),
+  );
 }
 
 test.run();

@@ -1,0 +1,54 @@
+/** `[backup]` and `[import]`: backups and restores by BR, and the places that a store may touch for them. */
+import { err, ok, type Result } from "../base/index.js";
+import { type Field, int, online, size, type TomlValue, texts } from "./schema.js";
+
+/** The entry that stands for what suits one machine; see external_storage/allowed.ts. */
+const AUTO = "auto";
+const ENDPOINT = /^https?:\/\/(\*\.)?[^\s/@?#*]+\/?$/i;
+
+/** A list whose default is "auto". `problemOf` returns what was expected in place of a wrong entry. */
+function places(
+  doc: string,
+  problemOf: (entry: string) => string | undefined,
+): Field<readonly string[]> {
+  const list = texts(doc);
+  const parse = (value: TomlValue): Result<readonly string[], string> => {
+    const parsed = list.parse(value);
+    if (!parsed.ok) return parsed;
+    const entries = parsed.value.map((entry) => entry.trim());
+    const problem = entries
+      .map((entry) => (entry === AUTO ? undefined : problemOf(entry)))
+      .find(Boolean);
+    return problem === undefined ? ok(entries) : err(problem);
+  };
+  return { ...list, parse, defaultValue: [AUTO] };
+}
+
+export const BACKUP_FIELDS = {
+  "backup.allowed-folders": places(
+    'Folders in which BR may have this store write and read files. While server.addr is a loopback address, "auto" ' +
+      "stands for the working directory and that of temporary files.",
+    (entry) =>
+      entry === "" || entry.includes("://") ? 'folders, such as ["/mnt/backups"]' : undefined,
+  ),
+  "backup.allowed-endpoints": places(
+    'Endpoints of S3 that BR may have this store call, such as "https://*.amazonaws.com". While server.addr is a ' +
+      'loopback address, "auto" stands for all loopback addresses.',
+    (entry) =>
+      ENDPOINT.test(entry) && URL.canParse(entry.replace("*.", ""))
+        ? undefined
+        : 'endpoints, such as ["http://minio:9000", "https://*.amazonaws.com"]',
+  ),
+  "backup.num-threads": online(
+    int(2, 1, 1024, "Regions that are backed up at a time, each by a thread."),
+  ),
+  "backup.sst-max-size": size(
+    "144MiB",
+    "1B",
+    "1PiB",
+    "Bytes of pairs after which a backup begins new files.",
+  ),
+  "import.num-threads": online(
+    int(2, 1, 1024, "Files of a restore that are read at a time, each by a thread."),
+  ),
+} as const;
