@@ -1,5 +1,6 @@
 /** Builds all check programs, ahead of the tests that run them: `node build/js/test/interop/build.js`. */
 import {
+  buildBrTool,
   buildExpressions,
   buildGo,
   buildRust,
@@ -19,6 +20,8 @@ async function buildAllGo(): Promise<void> {
   await buildGo("current", "failover");
   await buildGo("current", "history");
   await buildTidb();
+  await buildBrTool("br");
+  await buildBrTool("tidb-lightning");
   await buildYcsb();
 }
 

@@ -1,9 +1,9 @@
 /**
  * The unmodified CDCClient of tikv-client-java 3.2.0, on which Flink CDC is built, reads a range of
- * three regions while transactions of every kind write to it.
+ * three regions while transactions of every kind write to it. Its RawKVClient makes a bulk load.
  * @full
  * @registry
- * @seconds 10
+ * @seconds 20
  * @timeout 900
  */
 import { spawn } from "node:child_process";
@@ -17,6 +17,8 @@ import { keyFromRaw } from "../../src/codec/index.js";
 import { NO_DEADLINES } from "../support/client/cluster.js";
 import { eventually } from "../support/eventually.js";
 import { fetchJavaClient, hasJava, ROOT } from "../support/interop.js";
+import { KEY_MODES } from "../support/key_modes.js";
+import { runAsync } from "../support/process/run_async.js";
 import { requires } from "../support/requires.js";
 import { startTxnCluster, Wire, wiredClient } from "../support/txn/cluster.js";
 
@@ -107,5 +109,39 @@ function changesOf(lines: readonly string[]): string[] {
     await stop();
   }
 });
+
+(present ? test : test.skip)(
+  "RawKVClient loads pairs with a TTL into two regions of three stores",
+  async () => {
+    const { cluster, stop } = await startTxnCluster({ stores: 3, config: KEY_MODES.V1TTL });
+    const client = await cluster.client(NO_DEADLINES);
+    try {
+      await cluster.splitAt("k11000");
+      await cluster.ready();
+      const args = [
+        join(ROOT, "test/interop/java/Load.java"),
+        cluster.pdEndpoints[0] as string,
+        "2000",
+        "100000",
+      ];
+      const ran = await runAsync(
+        "java",
+        ["-XX:TieredStopAtLevel=1", "-cp", classPath, ...args],
+        process.env,
+        0,
+      );
+      assert.is(ran.code, 0, ran.stderr);
+      const pairs = await client.text.scan({}).toArray();
+      const wanted = Array.from({ length: 2000 }, (_, i) => `k${10_000 + i}=v${i}`);
+      assert.equal(
+        pairs.map(({ key, value }) => `${key}=${value}`),
+        wanted,
+      );
+      assert.ok(Number(await client.getKeyTtl("k11999")) > 90_000);
+    } finally {
+      await stop();
+    }
+  },
+);
 
 test.run();

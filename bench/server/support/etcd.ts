@@ -6,10 +6,10 @@
 import type { ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:http2";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { eventually } from "../../../test/support/eventually.js";
+import { freePort } from "../../../test/support/free_ports.js";
 import { hasProgram } from "../../../test/support/requires.js";
 import type { BenchContext } from "../../harness.js";
 import { ANY_CORE, LOADER_CORE, outputOf, pinned, SERVER_CORE, usageOf } from "./processes.js";
@@ -19,16 +19,6 @@ export function hasPeers(bench: string): boolean {
   const missing = ["etcd", "h2load"].filter((program) => !hasProgram(program));
   if (missing.length > 0) console.log(`${bench}: SKIP peers, needs ${missing.join(" and ")}`);
   return missing.length === 0;
-}
-
-function freePort(): Promise<number> {
-  return new Promise((resolve) => {
-    const server = createServer().listen(0, "127.0.0.1", () => {
-      const address = server.address();
-      const port = address !== null && typeof address === "object" ? address.port : 0;
-      server.close(() => resolve(port));
-    });
-  });
 }
 
 /** The resources that a server has used so far. */
