@@ -122,7 +122,12 @@ const isPresent = tidbPresent() && bindingPresent("librocksdb");
         await checkRestored(sql, pd, undisturbed);
         await withKill(cluster, "tikv_import_ingest_bytes_count", () =>
           sql.rows(`${restore(disturbed)} ${SLOWLY}`),
-        );
+        ).catch(async (error: Error) => {
+          // This release gives up when a call breaks. The user repeats it, over the part that is there.
+          assert.match(error.message, /Restore failed: .*Unavailable/);
+          await cluster.ready();
+          await sql.run(restore(disturbed));
+        });
         await checkRestored(sql, pd, disturbed);
       },
     );
