@@ -125,6 +125,7 @@ for (const [from, to] of [
     () =>
       withTwoStores([inMode(API_VERSION[from]), inMode(API_VERSION[to])], async (first, second) => {
         const [source, target] = [new Raw(first), new Raw(second)];
+        first.store.served.fixture.pd.nextTs += 5000n;
         for (const [key, value] of [
           ["a", "old"],
           ["a", "1"],
