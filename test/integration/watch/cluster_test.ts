@@ -114,7 +114,9 @@ test("a watch finishes the transactions of dead writers, which nobody else meets
 
 test("a slow reader holds GC back, and a timestamp that GC has passed is an error of its own", async () => {
   const clock = new HeldClock();
-  const config = { "gc.run-interval": "100ms", "gc.life-time": "10s", "gc.poll-interval": "50ms" };
+  // Timestamps go on while the clock is held, and the client sets its barrier only after two seconds. So the
+  // life time must be far above those, and below the minute for which a barrier lives.
+  const config = { "gc.run-interval": "100ms", "gc.life-time": "45s", "gc.poll-interval": "50ms" };
   const { cluster, stop } = await startTxnCluster({ config, nowMs: clock.nowMs });
   const db = (await open(cluster.pdEndpoints, OPTIONS)).text;
   const gcReaches = (ts: bigint) =>
@@ -130,11 +132,8 @@ test("a slow reader holds GC back, and a timestamp that GC has passed is an erro
     const slow = db.watch("k", { bufferBytes: 1 });
     const since = await slow.ready;
     for (const value of "123") await db.put("k", value);
-    // The client holds GC back only for readers that are a few seconds old, by PD's clock.
-    clock.advance(5000);
-    await db.put("other", "");
     await eventually("the watch holds GC", holds);
-    clock.advance(12_000);
+    clock.advance(55_000);
     await gcReaches(since - 1n);
     assert.equal(await lines(slow, 3), ["k=1", "k=2 was 1", "k=3 was 2"]);
     await slow.return();

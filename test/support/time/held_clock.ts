@@ -1,6 +1,7 @@
 /**
  * Virtual time for a cluster in this process and its clients. The wall clock stands still until the
- * test moves it, so no lock expires and no commit is late because the machine is slow.
+ * test moves it. PD's timestamps follow each move, but they also go on by themselves, a tenth slower than
+ * real time (pd/tso/physical_clock.ts). So give lifetimes that must not end a wide margin.
  */
 import type { ClientTime } from "../../../src/client/ports.js";
 import { REAL_TIME } from "../../../src/client/real_time.js";
