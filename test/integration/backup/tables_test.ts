@@ -1,6 +1,6 @@
 /**
  * Our files in RocksDB's tools, and theirs in our reader. The two backups that a real TiKV wrote are not in
- * this repository: RUTILE_BACKUP_VECTORS names their folder.
+ * this repository: RUTILE_TIKV_BACKUPS names their folder.
  * @full
  * @seconds 10
  */
@@ -29,9 +29,9 @@ import { tmpDir } from "../../support/tmp.js";
 
 const hasTools = requires("sst_dump and ldb", () => hasProgram("sst_dump") && hasProgram("ldb"));
 const withTools = hasTools ? test : test.skip;
-const VECTORS = process.env.RUTILE_BACKUP_VECTORS;
+const VECTORS = process.env.RUTILE_TIKV_BACKUPS;
 if (VECTORS === undefined)
-  console.log("SKIP needs RUTILE_BACKUP_VECTORS, a folder of TiKV's backups");
+  console.log("SKIP needs RUTILE_TIKV_BACKUPS, a folder of TiKV's backups");
 const withVectors = VECTORS === undefined ? test.skip : test;
 
 function tool(program: string, args: readonly string[], input = ""): string {

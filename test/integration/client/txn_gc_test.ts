@@ -25,7 +25,8 @@ import { failure, pairs, startTxnCluster, text } from "../../support/txn/cluster
 
 const test = suite("txn gc");
 const clock = new HeldClock();
-const LIFE_TIME_MS = 2000;
+/** Far above any stall, because timestamps go on while the clock is held. A barrier outlives twice this. */
+const LIFE_TIME_MS = 25_000;
 const SPEED = 20;
 
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
@@ -33,7 +34,7 @@ let pd: PdClient;
 test.before(async () => {
   started = await startTxnCluster({
     nowMs: clock.nowMs,
-    config: { "gc.run-interval": "100ms", "gc.life-time": "2s", "gc.poll-interval": "50ms" },
+    config: { "gc.run-interval": "100ms", "gc.life-time": "25s", "gc.poll-interval": "50ms" },
   });
   pd = patientPd(started.cluster.pdEndpoints);
 });

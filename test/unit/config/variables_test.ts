@@ -100,7 +100,7 @@ test("a name that was meant as a key gets a warning; those of other programs do 
   const kubernetes = ["PORT", "PD_SERVICE_HOST", "PD_PORT_2379_TCP_ADDR"];
   const tests = ["ENGINE", "BASE", "BASE_LOADS", "GO_INLINE", "REQUIRE_ALL", "RAFT_VECTORS"];
   const tools = ["TEST_TITLE", "TEST_WORKER", "BENCH_MODE", "BENCH_BINDING", "BENCH_PROFILE"];
-  const others = [...kubernetes, ...tests, ...tools, "URL", "SERVER_ADDR"];
+  const others = [...kubernetes, ...tests, ...tools, "TIKV_BACKUPS", "URL", "SERVER_ADDR"];
   assert.equal(warned(...others.map((name) => `RUTILE_${name}`)), []);
 });
 
