@@ -27,7 +27,7 @@ function places(
 export const BACKUP_FIELDS = {
   "backup.allowed-folders": places(
     'Folders in which BR may have this store write and read files. While server.addr is a loopback address, "auto" ' +
-      "stands for the working directory and that of temporary files.",
+      "stands for the working directory, the home directory and that of temporary files.",
     (entry) =>
       entry === "" || entry.includes("://") ? 'folders, such as ["/mnt/backups"]' : undefined,
   ),

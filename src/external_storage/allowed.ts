@@ -62,9 +62,11 @@ async function realPathOf(path: string): Promise<string> {
 function foldersOf({ folders, isOneMachine }: AllowedStorage): readonly string[] {
   const named = folders.filter((folder) => folder !== AUTO).map((folder) => resolve(folder));
   if (!isOneMachine || !folders.includes(AUTO)) return named;
+  const { HOME, USERPROFILE } = process.env;
+  const own = [process.cwd(), HOME ?? USERPROFILE ?? "", tmpdir(), "/tmp"];
   // Services often start in the root, which would allow everything.
-  const own = [process.cwd(), tmpdir()].filter((folder) => dirname(folder) !== folder);
-  return [...own, ...named];
+  const proper = own.filter((folder) => isAbsolute(folder) && dirname(folder) !== folder);
+  return [...new Set(proper), ...named];
 }
 
 /** Returns the path without links. Throws unless that lies in an allowed folder. */

@@ -8,9 +8,15 @@ import { readdirSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng, toHex, utf8, utf8Decode } from "../../../src/base/index.js";
-import { LOCK_TYPE, newLock, newWrite, WRITE_TYPE } from "../../../src/codec/index.js";
+import { API_VERSION, LOCK_TYPE, newLock, newWrite, WRITE_TYPE } from "../../../src/codec/index.js";
 import { crc64 } from "../../../src/kernel/index.js";
-import { type backup, fromBigInt, toBigInt, toNumber } from "../../../src/pb/index.js";
+import {
+  type backup,
+  fromBigInt,
+  import_sstpb,
+  toBigInt,
+  toNumber,
+} from "../../../src/pb/index.js";
 import { type BackupRig, filesOf, withBackupRig, withTwoStores } from "../../support/backup/rig.js";
 import { readTable, textOf } from "../../support/backup/tables.js";
 import { bindingOfEnvironment, bindingPresent } from "../../support/engine/harness.js";
@@ -21,6 +27,7 @@ import { modifiesOf, naiveRead, randomHistory } from "../../support/txn/mvcc_ran
 
 const check = bindingPresent(bindingOfEnvironment()) ? test : test.skip;
 const LONG = "L".repeat(300);
+const IN_V2 = { storage: { apiVersion: API_VERSION.V2 } };
 
 const rangesOf = (responses: readonly backup.BackupResponse[]): string[] =>
   responses.map(({ endKey, files, startKey }) =>
@@ -209,6 +216,35 @@ check("encrypted files are AES-CTR of a plain file, each with its own IV", () =>
       assert.ok((await to.scan(from.store.ts())).join() === (await from.scan()).join());
     }
     assert.is(ivs.size, 6);
+  }),
+);
+
+check("API V2: a keyspace is restored as another, and of a backup of V1 only TiDB's keys", () =>
+  withTwoStores([IN_V2, IN_V2], async (from, to) => {
+    const [one, two] = ["x\0\0\x01", "x\0\0\x02"];
+    await from.store.put({ [`${one}a`]: "1", [`${one}b`]: LONG, [`${two}other`]: "1" });
+    const responses = await from.backUp({ startKey: utf8(one), endKey: utf8(two) });
+    assert.equal(
+      responses.map(({ apiVersion }) => apiVersion),
+      [API_VERSION.V2],
+    );
+    const rewriteRule = { oldKeyPrefix: utf8(one), newKeyPrefix: utf8(two) };
+    await to.restore(filesOf(responses), {
+      rewriteRule,
+      requestType: import_sstpb.DownloadRequestType.Keyspace,
+    });
+    const range = { startKey: utf8("x"), endKey: utf8("y") };
+    assert.equal(await to.scan(from.store.ts(), range), [`${two}a=1`, `${two}b=${LONG}`]);
+    await withBackupRig({ folder: to.folder }, async (old) => {
+      await old.store.put({ a: "1", t1: "1" });
+      const ingestFrom = async (key: string) => {
+        const [file] = filesOf(await old.backUp({ startKey: utf8(key) })) as [backup.File];
+        const { sst } = await to.download(file, { sst: { apiVersion: API_VERSION.V1 } });
+        return (await to.ingest([sst]))?.message;
+      };
+      assert.match((await ingestFrom("a")) ?? "", /is of API version V1, this store has V2/);
+      assert.is(await ingestFrom("t"), undefined);
+    });
   }),
 );
 

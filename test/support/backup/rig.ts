@@ -155,9 +155,12 @@ export class BackupRig {
   }
 
   /** Returns "key=value" for what a client's scan finds in the first region. */
-  async scan(ts = this.store.ts()): Promise<string[]> {
+  async scan(ts = this.store.ts(), range = {}): Promise<string[]> {
     const request = { context: this.store.contextOf(), limit: 1_000_000, version: fromBigInt(ts) };
-    const { error, pairs, regionError } = await unary(this.store.client, "KvScan", request);
+    const { error, pairs, regionError } = await unary(this.store.client, "KvScan", {
+      ...request,
+      ...range,
+    });
     assert.equal([error, regionError], [null, null]);
     return pairs.map(({ key, value }) => `${utf8Decode(key)}=${utf8Decode(value)}`);
   }
