@@ -198,9 +198,9 @@ test("files have the syntax, the package and the imports of the tables", () => {
   assert.is(compared, 46);
 });
 
-/** Services that Rutile neither serves nor asks. */
+/** Packages and single services that Rutile neither serves nor asks. */
 const UNUSED = new Set(
-  "backup configpb enginepb gcpb logbackup recover_data routerpb"
+  "backup.ExternalStorage configpb enginepb gcpb logbackup recover_data routerpb"
     .split(" ")
     .concat("schedulingpb", "tsopb"),
 );
@@ -216,7 +216,9 @@ test("the generated service table has every method with its codecs", () => {
     }
   }
   const all = [...table("kvproto-services.tsv"), ...table("etcd-services.tsv")];
-  const rows = all.filter(([service]) => !UNUSED.has((service as string).split(".")[0] as string));
+  const rows = all.filter(
+    ([name = ""]) => !UNUSED.has(name) && !UNUSED.has(name.split(".")[0] ?? ""),
+  );
   assert.is(methods, rows.length);
   for (const [service, method, , , client, server] of rows) {
     const info = methodsOf(service as never)[method as string];

@@ -31,7 +31,10 @@ test("the defaults of the configuration are those of storage, server and transpo
   assert.equal(serverOptions(DEFAULTS), SERVER_DEFAULTS);
   // The one key whose default is not TiKV's: 5 GiB would stop a laptop.
   const reserveSpaceBytes = DEFAULTS["storage.reserve-space"];
-  assert.equal(storageOptions(DEFAULTS), { ...STORAGE_DEFAULTS, reserveSpaceBytes });
+  // Storage that is built without a configuration may touch no folder and no endpoint.
+  const allowed = { folders: ["auto"], endpoints: ["auto"], isOneMachine: true };
+  const backup = { ...STORAGE_DEFAULTS.backup, allowed };
+  assert.equal(storageOptions(DEFAULTS), { ...STORAGE_DEFAULTS, reserveSpaceBytes, backup });
 });
 
 test("server.enable-request-batch reaches the server and storage", () => {
