@@ -14,6 +14,7 @@ import {
   newWrite,
   WRITE_TYPE,
 } from "../../src/codec/index.js";
+import { librocksdbPresent } from "../../src/engine/index.js";
 import { sleep } from "../../src/timers/index.js";
 import { openDiskEngine } from "../../test/support/engine/harness.js";
 import { runAsync } from "../../test/support/process/run_async.js";
@@ -125,7 +126,9 @@ async function fill(dir: string, binding: DiskBinding, rows: number): Promise<vo
     tableId = BigInt((await sql.value(query)) ?? 0);
   };
   await onStore(dir, binding, byTidb(create));
-  const engine = await openDiskEngine(binding, join(dir, "store", "db"));
+  // This process can load only one binding, and the other benches take librocksdb if it is there.
+  const own = librocksdbPresent() ? "librocksdb" : "rocksdb";
+  const engine = await openDiskEngine(own, join(dir, "store", "db"));
   const commitTs = composeTs(BigInt(Date.now() - 1000), 1n);
   const batch = engine.newWriteBatch();
   for (const { key, value: shortValue } of storedRows(rows)) {
