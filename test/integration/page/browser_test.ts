@@ -287,20 +287,6 @@ test("a store that dies is shown within 5 s, while PD still says Up", async (con
   assert.match(await answer.text(), '"state_name":"Up"');
 });
 
-test("10,000 regions are pages of 50", (context) =>
-  withPage(viewOf({ regions: regionsOf(10_000) }), async (address) => {
-    const page = await open(context, "regions", address);
-    await shows(page, "10,000 Regions, 1 to 50 shown");
-    await page.getByRole("link", { name: "Next" }).click();
-    await shows(page, "51 to 100 shown");
-    await page.getByLabel("Id or key").fill("k009998");
-    await page.getByRole("button", { name: "Find" }).click();
-    await shows(page, "1 Region, 1 to 1 shown");
-    await page.locator('#views a[href="#/heat"]').click();
-    await shows(page, "Each of the 2");
-    await page.close();
-  }));
-
 test("pauses and temporary settings show with the commands that end them", async (context) => {
   const post = (path: string, body: object) =>
     fetch(`http://${context.address}/pd/api/v1/${path}`, {
@@ -317,6 +303,20 @@ test("pauses and temporary settings show with the commands that end them", async
     "schedule.max-merge-region-size = 0. To end that now: rutile ctl config end-temporary",
   );
 });
+
+test("10,000 regions are pages of 50", (context) =>
+  withPage(viewOf({ regions: regionsOf(10_000) }), async (address) => {
+    const page = await open(context, "regions", address);
+    await shows(page, "10,000 Regions, 1 to 50 shown");
+    await page.getByRole("link", { name: "Next" }).click();
+    await shows(page, "51 to 100 shown");
+    await page.getByLabel("Id or key").fill("k009998");
+    await page.getByRole("button", { name: "Find" }).click();
+    await shows(page, "1 Region, 1 to 1 shown");
+    await page.locator('#views a[href="#/heat"]').click();
+    await shows(page, "Each of the 2");
+    await page.close();
+  }));
 
 if (present) inBrowser.before(start);
 inBrowser.after(async ({ browser, pd, store }) => {
