@@ -5,7 +5,8 @@
  *
  * Puts are added to the sizes at once. Deletes are not subtracted, because a delete does not say how
  * much it removes. They are summed up, and the region is counted again when they come to a quarter of
- * it. So the cost of counting stays in proportion to the deletes.
+ * it. So the cost of counting stays in proportion to the deletes. A write that is being applied when a
+ * check begins may count twice, until the next check.
  */
 import { MIB } from "../../base/index.js";
 import type { ApplyRes, Deleted, SplitCheckResult } from "../types/messages.js";

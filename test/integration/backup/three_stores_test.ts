@@ -119,8 +119,12 @@ test("a new leader ingests what it has downloaded as a follower, and restored va
       return values.map((value) => value && utf8Decode(value));
     };
     assert.equal(await read(), [LONG, "1"]);
-    const format = readFileSync(join(dataDir, `store-${next}`, "db/RUTILE_FORMAT"), "utf8");
-    assert.match(format, "2", "older versions must not open this directory");
+    const format = readFileSync(join(dataDir, `store-${next + 1}`, "db/RUTILE_FORMAT"), "utf8");
+    assert.match(
+      format,
+      /^rutile-engine-format 2\n/,
+      "older versions must not open this directory",
+    );
     skippedMs = 200_000_000;
     await eventually("the value expires", async () => (await read())[1] === undefined);
   });

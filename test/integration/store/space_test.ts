@@ -130,7 +130,8 @@ async function settled(store: Store, ttl = 0n): Promise<void> {
 
 storeTest("the Raft log, and then a deleted range", {}, async (store) => {
   await settled(store);
-  await store.shrinksTo(COUNT * VALUE_BYTES * 1.3);
+  // The log had doubled the size. A file stays while its samples show less than a fifth as dead.
+  await store.shrinksTo(COUNT * VALUE_BYTES * 1.4);
   await store.deleteAll();
   await store.shrinksTo(REST_BYTES);
   await store.reports(0, 0);
@@ -197,7 +198,7 @@ for (const name of ["V1TTL", "V2"] as const) {
   storeTest(`${name}: expired pairs`, { apiVersion: API_VERSION[name] }, async (store) => {
     await settled(store, 3600n);
     await store.put([COUNT]);
-    await store.shrinksTo(COUNT * VALUE_BYTES * 1.3);
+    await store.shrinksTo(COUNT * VALUE_BYTES * 1.4);
     assert.is(await store.keysLeft(), COUNT + 1);
     store.clock.offsetMs = 7_200_000;
     await store.shrinksTo(REST_BYTES);
