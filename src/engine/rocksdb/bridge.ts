@@ -16,7 +16,7 @@ import {
   TikvError,
   utf8Decode,
 } from "../../base/index.js";
-import { startTimer, type Timer } from "../../timers/index.js";
+import { AwakeTimeouts } from "../../timers/index.js";
 import { bindingFile, loadBinding } from "./binary.js";
 import {
   CONTROL_BYTES,
@@ -35,7 +35,9 @@ import {
   WORD_STATUS,
   WORD_TOTAL,
   type WorkerStart,
+  WRITE,
 } from "./protocol.js";
+import { WriteArea } from "./write_area.js";
 
 export interface BridgeOptions {
   /** Size of the data area, bytes. */
@@ -51,10 +53,9 @@ export interface BridgeOptions {
 interface Waiter {
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
-  readonly timer: Timer | undefined;
 }
 
-type Awaited = Extract<ToWorker, { id: number }>;
+type Awaited = Exclude<ToWorker, { kind: "write" | "unpin" }>;
 /** A message without its id, which the bridge adds. */
 export type Call = Awaited extends infer M
   ? M extends { id: number }
@@ -68,6 +69,11 @@ export class RocksdbBridge {
   private readonly control: Int32Array;
   private readonly data: Uint8Array;
   private readonly waiters = new Map<number, Waiter>();
+  private readonly writeArea = new WriteArea();
+  /** The time for which the process is stopped or suspended does not count against a write. */
+  private readonly lateWrites: AwakeTimeouts<number>;
+  /** The id of the write that is under way. */
+  private writeId: number | undefined;
   private nextId = 1;
   private fatal: TikvError | undefined;
   private closed = false;
@@ -86,7 +92,10 @@ export class RocksdbBridge {
     const shared = new SharedArrayBuffer(CONTROL_BYTES + options.areaBytes);
     this.control = new Int32Array(shared, 0, CONTROL_WORDS);
     this.data = new Uint8Array(shared, CONTROL_BYTES);
-    const start: WorkerStart = { shared, binding };
+    this.lateWrites = new AwakeTimeouts(options.writeDeadlineMs, () => {
+      this.fail(this.missed("a write", options.writeDeadlineMs));
+    });
+    const start: WorkerStart = { shared, writes: this.writeArea.memory, binding };
     // Not the flags of a program that embeds the store: some, such as --input-type, stop a thread.
     this.worker = new Worker(workerUrl, { workerData: start, execArgv: [] });
     // An idle engine does not keep the process alive; a pending call does.
@@ -114,27 +123,26 @@ export class RocksdbBridge {
     return answer;
   }
 
-  /** Sends a message and resolves with its answer; `deadlineMs` 0 = none. */
-  call(message: Call, transfer: readonly ArrayBuffer[], deadlineMs: number): Promise<void> {
-    if (this.fatal !== undefined) return Promise.reject(this.fatal);
-    const id = this.nextId++;
-    return new Promise((resolve, reject) => {
-      const timer =
-        deadlineMs === 0
-          ? undefined
-          : startTimer(() => this.onLate(id, message.kind, deadlineMs), deadlineMs);
-      if (this.waiters.size === 0) this.worker.ref();
-      this.waiters.set(id, { resolve, reject, timer });
-      this.worker.postMessage({ ...message, id }, transfer);
-    });
+  /** Sends a message and resolves with its answer, however long that takes. */
+  call(message: Call): Promise<void> {
+    return this.answerTo((id) => this.worker.postMessage({ ...message, id }));
   }
 
   /** Sends a write and resolves when it is applied, and synced if asked. */
   write(representation: Uint8Array, sync: boolean, pin: number): Promise<void> {
-    // The copy is transferred to the worker; cloning the view would copy its whole buffer.
-    const copy = representation.slice();
-    const message: Call = { kind: "write", representation: copy, sync, pin };
-    return this.call(message, [copy.buffer as ArrayBuffer], this.options.writeDeadlineMs);
+    return this.answerTo((id) => {
+      assert(this.writeId === undefined, "one write at a time");
+      this.writeId = id;
+      this.lateWrites.start(id);
+      if (this.writeArea.put(id, { representation, sync, pin })) {
+        this.worker.postMessage(WRITE);
+        return;
+      }
+      // The copy is transferred to the worker; cloning the view would copy its whole buffer.
+      const copy = representation.slice();
+      const message: ToWorker = { kind: "write", id, representation: copy, sync, pin };
+      this.worker.postMessage(message, [copy.buffer]);
+    });
   }
 
   /** Sends a message that has no answer. */
@@ -144,14 +152,14 @@ export class RocksdbBridge {
 
   /** Closes the database and ends the worker. */
   async close(): Promise<void> {
-    if (this.fatal === undefined) await this.call({ kind: "close" }, [], 0);
-    this.closed = true;
-    await this.worker.terminate();
+    if (this.fatal === undefined) await this.call({ kind: "close" });
+    await this.abandon();
   }
 
-  /** Ends the worker after the database has failed to open. */
+  /** Ends the worker, whose database is closed or has failed to open. */
   async abandon(): Promise<void> {
     this.closed = true;
+    this.lateWrites.cancelAll();
     await this.worker.terminate();
   }
 
@@ -203,25 +211,28 @@ export class RocksdbBridge {
     }
   }
 
-  /**
-   * When a stopped process (SIGSTOP, a suspended machine) continues, its deadlines have passed
-   * while the answers are still in the queue. So a missed deadline only counts after a grace
-   * period.
-   */
-  private onLate(id: number, kind: string, deadlineMs: number): void {
-    const grace = startTimer(() => {
-      if (this.waiters.has(id)) this.fail(this.missed(`a ${kind}`, deadlineMs));
-    }, graceMs(deadlineMs));
-    grace.unref();
+  private answerTo(send: (id: number) => void): Promise<void> {
+    if (this.fatal !== undefined) return Promise.reject(this.fatal);
+    const id = this.nextId;
+    this.nextId = (id + 1) >>> 0;
+    return new Promise((resolve, reject) => {
+      send(id);
+      if (this.waiters.size === 0) this.worker.ref();
+      this.waiters.set(id, { resolve, reject });
+    });
   }
 
   private onAnswer(answer: FromWorker): void {
-    const waiter = this.waiters.get(answer.id);
+    const id = typeof answer === "number" ? answer : answer.id;
+    const waiter = this.waiters.get(id);
     if (waiter === undefined) return;
-    this.waiters.delete(answer.id);
+    this.waiters.delete(id);
     if (this.waiters.size === 0) this.worker.unref();
-    waiter.timer?.stop();
-    if (answer.error === undefined) waiter.resolve();
+    if (id === this.writeId) {
+      this.writeId = undefined;
+      this.lateWrites.cancel(id);
+    }
+    if (typeof answer === "number") waiter.resolve();
     else waiter.reject(new TikvError(knownCode(answer.error.code), answer.error.message));
   }
 
@@ -238,17 +249,18 @@ export class RocksdbBridge {
   private fail(error: TikvError): TikvError {
     if (this.fatal !== undefined) return this.fatal;
     this.fatal = error;
-    for (const waiter of this.waiters.values()) {
-      waiter.timer?.stop();
-      waiter.reject(error);
-    }
+    this.lateWrites.cancelAll();
+    for (const waiter of this.waiters.values()) waiter.reject(error);
     this.waiters.clear();
     this.options.onFatal(error);
     return error;
   }
 }
 
-/** Extra wait after a missed deadline; see onLate. */
+/**
+ * Returns how much longer a read waits after its deadline. When a stopped process (SIGSTOP, a suspended
+ * machine) continues, the deadline has passed although the worker has had no time to answer.
+ */
 function graceMs(deadlineMs: number): number {
   return Math.min(1000, deadlineMs);
 }

@@ -125,7 +125,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
 
   async open(options: NativeOpenOptions): Promise<void> {
     try {
-      await this.bridge.call({ kind: "open", path: this.path, options }, [], 0);
+      await this.bridge.call({ kind: "open", path: this.path, options });
     } catch (error) {
       await this.bridge.abandon();
       if (error instanceof TikvError && error.code === "RUTILE:Engine:Locked") {
@@ -208,7 +208,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   }
 
   private compactSpan({ first, last }: TableSpan): Promise<void> {
-    return this.bridge.call({ kind: "compact", first, last }, [], 0);
+    return this.bridge.call({ kind: "compact", first, last });
   }
 
   private property(name: string): string {

@@ -65,6 +65,14 @@ export const SCAN_OPEN_PIN = 16;
 /** In the answer to OP_SCAN: no more entries follow within the bound. */
 export const SCAN_AT_END = 1;
 
+export interface WriteRequest {
+  /** A WriteBatch representation, or empty for a sync of the log alone. */
+  readonly representation: Uint8Array;
+  readonly sync: boolean;
+  /** The pin to open before the write, or PIN_NONE. */
+  readonly pin: number;
+}
+
 /** Messages from the main thread, in the order in which they take effect. */
 export type ToWorker =
   | {
@@ -73,15 +81,7 @@ export type ToWorker =
       readonly path: string;
       readonly options: NativeOpenOptions;
     }
-  | {
-      readonly kind: "write";
-      readonly id: number;
-      /** Transferred; a WriteBatch representation, or empty for a sync of the log alone. */
-      readonly representation: Uint8Array;
-      readonly sync: boolean;
-      /** The pin to open before the write, or PIN_NONE. */
-      readonly pin: number;
-    }
+  | ({ readonly kind: "write"; readonly id: number } & WriteRequest)
   | { readonly kind: "unpin"; readonly pin: number }
   | {
       readonly kind: "compact";
@@ -94,16 +94,19 @@ export type ToWorker =
 
 /** Wakes the worker for a frame in the shared area; a plain number is the cheapest message. */
 export const WAKE = 1;
+/** Tells the worker of a write in its own shared area (write_area.ts). */
+export const WRITE = 2;
 
-/** The answer to a message that carries an id. */
-export interface FromWorker {
-  readonly id: number;
-  readonly error?: { readonly code: string; readonly message: string };
-}
+/** The answer to a message that carries an id: the id alone, unless the work has failed. */
+export type FromWorker =
+  | number
+  | { readonly id: number; readonly error: { readonly code: string; readonly message: string } };
 
 /** The worker's start data. */
 export interface WorkerStart {
   readonly shared: SharedArrayBuffer;
+  /** The memory of the WriteArea. */
+  readonly writes: SharedArrayBuffer;
   /** The native library. */
   readonly binding: string;
 }

@@ -51,9 +51,12 @@ import {
   WORD_STATUS,
   WORD_TOTAL,
   type WorkerStart,
+  WRITE,
 } from "./protocol.js";
+import { WriteArea } from "./write_area.js";
 
-const { shared } = workerData as WorkerStart;
+const { shared, writes } = workerData as WorkerStart;
+const writeArea = new WriteArea(writes);
 const control = new Int32Array(shared, 0, CONTROL_WORDS);
 const data = new Uint8Array(shared, CONTROL_BYTES);
 const answer = new FrameWriter();
@@ -300,16 +303,19 @@ function described(error: unknown): { code: string; message: string } {
 assert(parentPort !== null, "this program runs in a worker thread");
 const port = parentPort;
 
+function actAndAnswer(message: Exclude<ToWorker, { kind: "unpin" }>): void {
+  const { id } = message;
+  act(message).then(
+    () => port.postMessage(id satisfies FromWorker),
+    (error: unknown) => port.postMessage({ id, error: described(error) } satisfies FromWorker),
+  );
+}
+
 port.on("message", (message: ToWorker | number) => {
-  if (typeof message === "number") onWake();
+  if (message === WRITE) actAndAnswer(writeArea.take());
+  else if (typeof message === "number") onWake();
   else if (message.kind === "unpin") void pins.unpin(message.pin);
-  else {
-    act(message).then(
-      () => port.postMessage({ id: message.id } satisfies FromWorker),
-      (error: unknown) =>
-        port.postMessage({ id: message.id, error: described(error) } satisfies FromWorker),
-    );
-  }
+  else actAndAnswer(message);
 });
 
 /** Ends a blocking read of the main thread with an error, because no answer will come. */
