@@ -35,7 +35,14 @@ export interface IterOptions {
    * can count them.
    */
   readonly skipMax?: number | undefined;
+  /**
+   * Returns whether the caller has no use for the entry whose key ends at `bytes[keyEnd]`. The
+   * iterator may then pass over it. It may also ask about a key that only a later write has added.
+   */
+  readonly ignores?: Ignores | undefined;
 }
+
+export type Ignores = (bytes: Uint8Array, keyEnd: number) => boolean;
 
 /**
  * A cursor over one CF of a snapshot. It starts invalid; a seek positions it.
@@ -106,7 +113,15 @@ export interface ArenaTake {
   readonly out: number;
   readonly outEnd: number;
   readonly reverse: boolean;
+  /**
+   * For forward reads of keys that end with a timestamp of eight bytes. Returns whether the caller
+   * needs no further version of an entry's key; the entry's key ends at `bytes[valueAt]`. The iterator
+   * may then pass over the entries that begin like this key, up to the timestamp.
+   */
+  readonly hidesOlder?: HidesOlder | undefined;
 }
+
+export type HidesOlder = (bytes: Uint8Array, valueAt: number, valueEnd: number) => boolean;
 
 export interface ArenaTakeResult {
   readonly items: number;

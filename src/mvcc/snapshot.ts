@@ -11,6 +11,7 @@ import type {
   ArenaTake,
   ArenaTakeResult,
   Entries,
+  Ignores,
 } from "../engine/index.js";
 
 export type MvccCf = "default" | "lock" | "write";
@@ -20,6 +21,8 @@ export interface CursorRange {
   readonly lower: Uint8Array;
   readonly upper: Uint8Array;
   readonly keysOnly?: boolean;
+  /** As in the engine's IterOptions. */
+  readonly ignores?: Ignores | undefined;
 }
 
 /** A cursor over one CF. It starts invalid; `key()` and `value()` are copies, valid cursors only. */

@@ -54,7 +54,7 @@ export class CachedIter implements Iter {
     this.upper = cfUpperBound(cf, options.upper);
     this.keysOnly = options.keysOnly === true;
     const bounds = { start: this.lower, end: this.upper };
-    this.walk = new Walk(reader, bounds, options.fillCache !== false);
+    this.walk = new Walk(reader, bounds, options.fillCache !== false, options.ignores);
   }
 
   get valid(): boolean {
@@ -131,6 +131,7 @@ export class CachedIter implements Iter {
     let run = EMPTY_BYTES;
     let runAt = 0;
     let runEnd = 0;
+    const hidesOlder = reverse || this.keysOnly ? undefined : request.hidesOlder;
     for (; this.position === "page" && items < itemsMax; items++, row += ARENA_ENTRY_BYTES) {
       const { bytes, keyAt, valueAt, valueEnd } = this;
       if (end + valueEnd - keyAt > outEnd) break;
@@ -145,6 +146,8 @@ export class CachedIter implements Iter {
       view.setUint32(row + 8, end + valueAt - keyAt, true);
       view.setUint32(row + 12, valueEnd - valueAt, true);
       end += valueEnd - keyAt;
+      // If the walk's slot is out of date, `step` seeks by the key, and this has no effect.
+      if (hidesOlder?.(bytes, valueAt, valueEnd) === true) this.walk.passVersions();
       this.step(reverse);
     }
     if (runEnd > runAt) memory.set(run.subarray(runAt, runEnd), end - (runEnd - runAt));
@@ -215,8 +218,9 @@ export class CachedIter implements Iter {
     this.engineEntries = 0;
     if (!this.engine.valid) return;
     const outcome = this.walk.resume(cfKey(this.cf, this.engine.key()), reverse);
-    assert(outcome !== "end", "the cache has the entry that the engine shows");
-    if (outcome === "found") this.settle(outcome, reverse);
+    const isKnown = outcome !== "end" || this.options.ignores !== undefined;
+    assert(isKnown, "the cache has the entry that the engine shows");
+    if (outcome !== "unknown") this.settle(outcome, reverse);
   }
 
   private settle(outcome: Outcome, reverse: boolean): boolean {

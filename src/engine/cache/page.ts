@@ -14,6 +14,8 @@ import { assert, compareParts } from "../../base/index.js";
 export const DELETED = 0xffff_ffff;
 /** The stamp of a key whose value is too large to keep: it is newer than every reader. */
 export const NEVER_KNOWN = Number.POSITIVE_INFINITY;
+/** The length of the timestamp at the end of a key that has versions. */
+export const TIMESTAMP_BYTES = 8;
 
 const SLOT_WORDS = 3;
 const STAMP_BYTES = 8;
@@ -108,6 +110,30 @@ export class CachePage {
       }
     }
     return ~low;
+  }
+
+  /** Returns whether the key of `other` begins like that of `slot`, up to the timestamp. */
+  private isVersionOf(slot: number, other: number): boolean {
+    const { bytes } = this;
+    const length = this.keyLength(slot) - TIMESTAMP_BYTES;
+    if (length < 1 || this.keyLength(other) < length) return false;
+    const at = this.keyAt(slot);
+    const otherAt = this.keyAt(other);
+    // Neighbours differ near their ends.
+    for (let i = length - 1; i >= 0; i--) if (bytes[at + i] !== bytes[otherAt + i]) return false;
+    return true;
+  }
+
+  /** Returns the last slot below `limit` that holds a version of the key in `slot`. */
+  lastVersion(slot: number, limit: number): number {
+    // Most keys have few versions, so the step doubles until it leaves the key, and then halves.
+    let last = slot;
+    let step = 1;
+    for (; last + step < limit && this.isVersionOf(slot, last + step); step *= 2) last += step;
+    for (step >>>= 1; step > 0; step >>>= 1) {
+      if (last + step < limit && this.isVersionOf(slot, last + step)) last += step;
+    }
+    return last;
   }
 
   /**

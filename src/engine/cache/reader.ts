@@ -7,7 +7,7 @@ import { cfOfPrefix, wholeCf } from "../cf.js";
 import type { Snapshot } from "../types.js";
 import type { RangeCacheLimits } from "./limits.js";
 import { type LoadRequest, type PageLoader, pageOfKey } from "./load.js";
-import type { CachePage } from "./page.js";
+import { type CachePage, TIMESTAMP_BYTES } from "./page.js";
 import type { Pages } from "./pages.js";
 
 /** What readers need of the cache. */
@@ -36,7 +36,6 @@ const SOUGHT_LOADS_MAX = 4;
 const CAPACITY_SHARE_MAX = 1 / 4;
 /** Most deleted entries that a load passes outside the reader's bounds, where the binding can tell. */
 const SKIP_MAX = 1024;
-export const TIMESTAMP_BYTES = 8;
 const HEAT_MAX = 3;
 
 export class CacheReader {

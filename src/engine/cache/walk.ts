@@ -9,8 +9,9 @@ import {
   type KeyRange,
   nextKey,
 } from "../../base/index.js";
-import { type CachePage, DELETED } from "./page.js";
-import { type CacheReader, type Loading, TIMESTAMP_BYTES } from "./reader.js";
+import type { Ignores } from "../types.js";
+import { type CachePage, DELETED, TIMESTAMP_BYTES } from "./page.js";
+import type { CacheReader, Loading } from "./reader.js";
 
 /** The walk is at an entry; no entry follows within the bounds; or only the engine can tell. */
 export type Outcome = "found" | "end" | "unknown";
@@ -34,6 +35,7 @@ export class Walk {
     private readonly reader: CacheReader,
     private readonly bounds: KeyRange,
     fillCache: boolean,
+    private readonly ignores?: Ignores,
   ) {
     this.sought = fillCache ? "sought" : "never";
     this.onward = fillCache ? "onward" : "never";
@@ -85,7 +87,10 @@ export class Walk {
     const { bounds, reader } = this;
     for (let page = this.page as CachePage; ; ) {
       for (let slot = this.slot + 1; slot < this.limit; slot++) {
-        if (page.stamp(slot) > reader.state) return this.unknown(page.key(slot));
+        if (page.stamp(slot) > reader.state) {
+          if (this.isIgnored(page, slot)) continue;
+          return this.unknown(page.key(slot));
+        }
         if (page.valueLength(slot) === DELETED) continue;
         this.slot = slot;
         return "found";
@@ -100,12 +105,20 @@ export class Walk {
     }
   }
 
+  /** Lets `next` pass over the further versions of the current key in its page. */
+  passVersions(): void {
+    this.slot = (this.page as CachePage).lastVersion(this.slot, this.limit);
+  }
+
   /** Goes to the previous entry. The last move went in reverse, and no write has started since. */
   previous(): Outcome {
     const { bounds, reader } = this;
     for (let page = this.page as CachePage; ; ) {
       for (let slot = this.slot - 1; slot > this.limit; slot--) {
-        if (page.stamp(slot) > reader.state) return this.unknown(nextKey(page.key(slot)));
+        if (page.stamp(slot) > reader.state) {
+          if (this.isIgnored(page, slot)) continue;
+          return this.unknown(nextKey(page.key(slot)));
+        }
         if (page.valueLength(slot) === DELETED) continue;
         this.slot = slot;
         return "found";
@@ -123,6 +136,11 @@ export class Walk {
   count(outcome: Outcome): void {
     if (outcome === "unknown") this.reader.onMiss(this.sought);
     else this.reader.host.hits++;
+  }
+
+  /** The reader need not know the state of a key that it ignores. */
+  private isIgnored(page: CachePage, slot: number): boolean {
+    return this.ignores?.(page.bytes, page.keyAt(slot) + page.keyLength(slot)) === true;
   }
 
   /** Returns whether `edge` sorts after all versions of the key `bytes[at, end)`. */

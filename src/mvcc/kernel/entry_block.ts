@@ -2,6 +2,8 @@
  * Entries of one CF in linear memory, between a cursor and the kernel that reads them. It lives for
  * one scope of the arena. Row layout: assembly/mvcc_abi.ts. Hot path.
  */
+
+import type { HidesOlder } from "../../engine/index.js";
 import {
   type Arena,
   type ArenaSegment,
@@ -47,7 +49,7 @@ export class EntryBlock {
   }
 
   /** Adds up to `wanted` entries. Returns how many; 0 with a valid cursor: there is no room. */
-  fill(cursor: MvccCursor, wanted: number): number {
+  fill(cursor: MvccCursor, wanted: number, hidesOlder?: HidesOlder): number {
     this.makeRoom();
     const itemsMax = Math.min(wanted, this.rowsMax - this.end);
     const taken = cursor.takeBlock?.({
@@ -57,6 +59,7 @@ export class EntryBlock {
       out: this.usedEnd,
       outEnd: this.outEnd,
       reverse: this.reverse,
+      hidesOlder,
     });
     if (taken === undefined) return 0;
     this.end += taken.items;

@@ -48,6 +48,7 @@ import type { MvccCursor } from "../snapshot.js";
 import { AFTER_VERSIONS, versioned } from "../visible.js";
 import { KernelCall } from "./call.js";
 import { EntryBlock } from "./entry_block.js";
+import { NeededVersions } from "./needed_versions.js";
 
 /** Rows and bytes of the blocks, at most; a smaller arena makes them smaller. */
 const WRITE_ROWS_MAX = 1024;
@@ -102,6 +103,7 @@ class KernelVersionScan implements VersionScan {
   /** Absent under rc, which ignores locks. */
   private readonly locks: MvccCursor | undefined;
   private readonly finder: VersionFinder;
+  private readonly needed: NeededVersions;
   /** For keys that the kernel leaves undecided; opened for the first of them. */
   private forward: EntryCursor | undefined;
   /** The walk that reads the rest of the range. */
@@ -124,13 +126,15 @@ class KernelVersionScan implements VersionScan {
     private readonly range: ScanRange,
     private readonly point: ReadPoint,
   ) {
-    this.writes = source.snapshot.cursor("write", range);
+    this.needed = new NeededVersions(point);
+    const { lower, upper } = range;
+    this.writes = source.snapshot.cursor("write", { lower, upper, ignores: this.needed.ignores });
     if (point.isolation !== "rc") this.locks = source.snapshot.cursor("lock", range);
     this.finder = new VersionFinder(source, point);
   }
 
   get sawNewest(): boolean {
-    return this.rest === undefined && !this.sawOthers;
+    return this.rest === undefined && !this.sawOthers && !this.needed.metNewer;
   }
 
   /** Whether the snapshot serves blocks. */
@@ -308,7 +312,7 @@ class KernelVersionScan implements VersionScan {
     const atMost = Math.max(scope.budget, FILL_MIN);
     if (this.writes.valid && (scope.wantsWrites || writes.length === 0)) {
       const wanted = this.seeksPastKeys ? SEEK_FILL : Math.min(this.wanted, atMost);
-      const taken = writes.fill(this.writes, wanted);
+      const taken = writes.fill(this.writes, wanted, this.needed.hidesOlder);
       if (taken === 0) return false;
       scope.budget -= taken;
       if (this.range.reverse) statistics.write.prev += taken;

@@ -41,7 +41,7 @@ export interface RegionSnapshot extends RawReader {
     cf: CfName,
     lower: Uint8Array,
     upper: Uint8Array,
-    options: Pick<IterOptions, "keysOnly" | "fillCache">,
+    options: Pick<IterOptions, "keysOnly" | "fillCache" | "ignores">,
   ): Iter;
   /** As Engine.multiGetArena; the caller has checked the keys, which are the engine's. */
   multiGetArena(request: ArenaGet): ArenaGetResult;
@@ -164,15 +164,16 @@ export class BoundedSnapshot implements RegionSnapshot {
     cf: CfName,
     lower: Uint8Array,
     upper: Uint8Array,
-    options: Pick<IterOptions, "keysOnly" | "fillCache">,
+    options: Pick<IterOptions, "keysOnly" | "fillCache" | "ignores">,
   ): Iter {
-    const { keysOnly = false, fillCache = true } = options;
+    const { keysOnly = false, fillCache = true, ignores } = options;
     const bounds = clip(lower, upper, this.region);
     return this.inner.iterate(cf, {
       lower: bounds.lower,
       upper: bounds.upper,
       keysOnly,
       fillCache,
+      ignores,
     });
   }
 

@@ -45,8 +45,8 @@ export class TxnSnapshot implements MvccSnapshot {
     return this.inner.provenEmpty(cf, lower, upper);
   }
 
-  cursor(cf: MvccCf, { lower, upper, keysOnly = false }: CursorRange): MvccCursor {
-    const options = { keysOnly, fillCache: this.fillCache };
+  cursor(cf: MvccCf, { lower, upper, keysOnly = false, ignores }: CursorRange): MvccCursor {
+    const options = { keysOnly, fillCache: this.fillCache, ignores };
     return new RegionCursor(this.inner.iterate(cf, lower, upper, options));
   }
 }

@@ -12,6 +12,7 @@ import {
   type CfName,
   cfKey,
   type Iter,
+  type IterOptions,
   openMemoryEngine,
   type PointReads,
   type RangeCacheStats,
@@ -47,6 +48,8 @@ class ModelRun {
   /** The shape of the run. */
   private readonly cfs: readonly CfName[];
   private readonly prefix: Uint8Array;
+  /** Between the two parts of a key that has versions. */
+  private readonly filler: Uint8Array;
   private readonly alphabet: readonly number[];
   private readonly keyBytesMax: number;
   private readonly writePercent: number;
@@ -67,6 +70,7 @@ class ModelRun {
       });
     this.cfs = prng.pick<readonly CfName[]>([["write"], ["default"], ["lock", "raft"], CF_NAMES]);
     this.prefix = new Uint8Array(prng.pick([0, 0, 9])).fill(0x7a);
+    this.filler = new Uint8Array(prng.pick([0, 0, 6]));
     this.alphabet = prng.pick([
       [0, 1, 0xff],
       [0, 1, 2, 0x61, 0x62, 0x80, 0xfe, 0xff],
@@ -147,20 +151,80 @@ class ModelRun {
       this.readPoints(snapshots);
       return;
     }
+    if (prng.ratio(1, 20)) {
+      this.scanWithoutIgnored(snapshots);
+      return;
+    }
     if (iterators.length === 0 || (iterators.length < 3 && prng.ratio(1, 6))) {
       const cf = this.cf();
-      const lower = prng.ratio(1, 2) ? EMPTY_BYTES : this.key();
-      const flags = { keysOnly: prng.ratio(1, 5), fillCache: prng.ratio(5, 6) };
-      const options = { lower, upper: this.bound(), ...flags };
+      const options = this.iterOptions();
       const [cached, plain] = snapshots;
       iterators.push({ cf, pair: [cached.iterate(cf, options), plain.iterate(cf, options)] });
     }
     const { cf, pair } = prng.pick(iterators);
+    if (pair[1].valid && prng.ratio(1, 10)) {
+      this.takeWithoutHidden(pair);
+      return;
+    }
     const [what, move] = this.drawMove(cf, pair[1].valid);
     this.compare(what, pair, (iter) => {
       const result = move(iter);
       return [result, iter.valid && [toHex(iter.key()), toHex(iter.value())]];
     });
+  }
+
+  private iterOptions(): IterOptions {
+    const { prng } = this;
+    const lower = prng.ratio(1, 2) ? EMPTY_BYTES : this.key();
+    const flags = { keysOnly: prng.ratio(1, 5), fillCache: prng.ratio(5, 6) };
+    return { lower, upper: this.bound(), ...flags };
+  }
+
+  /** The cache may leave out what the reader ignores, and nothing else. */
+  private scanWithoutIgnored(snapshots: Pair<Snapshot>): void {
+    const [cf, reverse] = [this.cf(), this.prng.ratio(1, 3)];
+    const ignored = this.prng.pick(this.alphabet);
+    const ignores = (bytes: Uint8Array, keyEnd: number): boolean => bytes[keyEnd - 1] === ignored;
+    const options = { ...this.iterOptions(), ignores };
+    this.compare("a scan that ignores keys", snapshots, (snapshot) => {
+      const iter = snapshot.iterate(cf, options);
+      const shown: string[][] = [];
+      let isValid = reverse ? iter.seekToLast() : iter.seekToFirst();
+      for (; isValid && shown.length < 50; isValid = reverse ? iter.prev() : iter.next()) {
+        if (iter.key().at(-1) !== ignored) shown.push([toHex(iter.key()), toHex(iter.value())]);
+      }
+      iter.close();
+      return shown;
+    });
+  }
+
+  /** The cache may leave out what an entry before it hides, and nothing else. */
+  private takeWithoutHidden([cached, plain]: Pair<Iter>): void {
+    const { memory, prng, view } = this;
+    const hides = (value: Uint8Array): boolean => (value[0] ?? 1) % 3 !== 1;
+    const { items } = cached.takeArena({
+      ...{ memory, table: TABLE, out: OUT, outEnd: MEMORY_BYTES, reverse: false },
+      itemsMax: prng.pick([1, 2, 7, 40]),
+      hidesOlder: (bytes, valueAt, valueEnd) => hides(bytes.subarray(valueAt, valueEnd)),
+    });
+    const word = (item: number, index: number) =>
+      view.getUint32(TABLE + 16 * item + 4 * index, true);
+    const shown = Array.from({ length: items }, (_, item) => [
+      this.bytesAt(word(item, 0) + 1, word(item, 2)),
+      this.bytesAt(word(item, 2), word(item, 2) + word(item, 3)),
+    ]);
+    const current = (iter: Iter) => (iter.valid ? [toHex(iter.key()), toHex(iter.value())] : []);
+    let hidden: string | undefined;
+    for (const [item, entry] of [...shown, current(cached)].entries()) {
+      const isHidden = () => hidden !== undefined && toHex(plain.key()).startsWith(hidden);
+      while (plain.valid && toHex(plain.key()) !== entry[0] && isHidden()) plain.next();
+      const [got, want] = [JSON.stringify(entry), JSON.stringify(current(plain))];
+      ok(got === want, `takeArena differs: the cache shows ${got}, the engine ${want}`);
+      if (item === items) return;
+      const key = plain.key();
+      hidden = key.length >= 8 && hides(plain.value()) ? toHex(key.subarray(0, -8)) : undefined;
+      plain.next();
+    }
   }
 
   private drawMove(cf: CfName, isValid: boolean): [string, (iter: Iter) => unknown] {
@@ -281,7 +345,8 @@ class ModelRun {
     const { prng } = this;
     const length = prng.ratio(2, 3) ? this.keyBytesMax : prng.below(this.keyBytesMax);
     const own = Uint8Array.from({ length }, () => prng.pick(this.alphabet));
-    return prng.ratio(1, 50) ? own : concatBytes(this.prefix, own);
+    if (prng.ratio(1, 50)) return own;
+    return concatBytes(this.prefix, own.subarray(0, -2), this.filler, own.subarray(-2));
   }
 
   private keys(): Uint8Array[] {

@@ -44,6 +44,13 @@ const BUGS: readonly Bug[] = [
     "this.started === this.reader.host.started",
     "true",
   ),
+  bug("a scan passes over the next key", "page", "let i = length - 1;", "let i = length - 2;"),
+  bug(
+    "a scan ignores every key that is being written",
+    "walk",
+    "page.keyLength(slot)) === true",
+    "page.keyLength(slot)) !== undefined",
+  ),
 ];
 
 /** Returns the first difference that the model finds with the bug, or undefined. */

@@ -15,7 +15,7 @@ import {
   newLock,
   newWrite,
 } from "../../../src/codec/index.js";
-import { MemoryDisk, openMemoryEngine } from "../../../src/engine/index.js";
+import { type Engine, MemoryDisk, openMemoryEngine } from "../../../src/engine/index.js";
 import { type Kernels, loadKernels } from "../../../src/kernel/index.js";
 import {
   KernelPoints,
@@ -32,6 +32,7 @@ import {
   Scanner,
   type ScannerOptions,
   Statistics,
+  type VersionScan,
 } from "../../../src/mvcc/index.js";
 import type { ReadDelegate } from "../../../src/raftstore/index.js";
 import { EncodedRows, encodePairs } from "../../../src/server/pairs_wire.js";
@@ -39,6 +40,7 @@ import { BoundedSnapshot } from "../../../src/storage/region/kv_engine.js";
 import { TxnSnapshot } from "../../../src/storage/txn/snapshot.js";
 import { forAll } from "../../diff/support.js";
 import { TWINS } from "../../diff/twins/index.js";
+import { CachedEngine } from "../../support/engine/cached_engine.js";
 import {
   historyArbitrary,
   type KeyHistory,
@@ -55,15 +57,35 @@ const KERNELS: readonly Kernels[] = [
 
 const WHOLE_REGION = { region: { startKey: EMPTY_BYTES, endKey: EMPTY_BYTES } };
 
-/** A memory engine with data as a store has them. */
+/** A memory engine with data as a store has them. With `pageBytes` it stands behind a range cache. */
 class Data {
+  readonly engine: Engine;
   private readonly disk = new MemoryDisk();
-  readonly engine = openMemoryEngine((error) => {
+  private readonly memory = openMemoryEngine((error) => {
     throw error;
   }, this.disk);
 
-  constructor(history: readonly KeyHistory[]) {
-    const batch = this.engine.newWriteBatch();
+  constructor(history: readonly KeyHistory[], pageBytes?: number) {
+    const { memory } = this;
+    this.store(history);
+    this.engine =
+      pageBytes === undefined
+        ? memory
+        : new CachedEngine(memory, { capacityBytes: 1 << 20, pageBytes, missesPerLoad: 1 });
+  }
+
+  /** Lets snapshots show a history. The cache is not told. */
+  store(history: readonly KeyHistory[]): void {
+    this.disk.apply(this.memory, this.batchOf(history).bytes());
+  }
+
+  /** Starts the write of a history, which goes no further before the next turn. */
+  startWrite(history: readonly KeyHistory[]): void {
+    void this.engine.write(this.batchOf(history), { sync: false });
+  }
+
+  private batchOf(history: readonly KeyHistory[]) {
+    const batch = this.memory.newWriteBatch();
     for (const { key, versions, lock } of history) {
       if (lock !== undefined) batch.put("lock", dataKey(key), encodeLock(lock));
       for (const { commitTs, write } of versions) {
@@ -74,7 +96,7 @@ class Data {
         batch.put("default", dataKey(keyAppendTs(key, write.startTs)), value);
       }
     }
-    this.disk.apply(this.engine, batch.bytes());
+    return batch;
   }
 
   /** Scans to the end in slices; returns everything that a client would see. */
@@ -178,6 +200,71 @@ test("the kernel's scan is the walk", () => {
   );
   assert.ok(mixed > 0, `${mixed} scans went both ways`);
   assert.ok(pairs > 150, `${pairs} pairs`);
+});
+
+test("behind the range cache a scan finds the same, and takes fewer old versions", () => {
+  const pageSizes = fc.constantFrom(64, 256, 32_768);
+  const arbitrary = fc.tuple(historyArbitrary(40), readerArbitrary, optionsArbitrary, pageSizes);
+  const open = openKernelScan(KERNELS[0] as Kernels, openVersionScan);
+  let shorter = 0;
+  forAll(
+    arbitrary,
+    ([history, reader, { reverse, limit, slice }, pageBytes]) => {
+      const [plain, cached] = [new Data(history), new Data(history, pageBytes)];
+      const range = { lower: EMPTY_BYTES, upper: EMPTY_BYTES, reverse };
+      const options = { ...range, limit, keyOnly: reader.keyOnly, sampleStep: 0 };
+      const want = plain.scan(openVersionScan, pointOf(reader), options, slice);
+      const uncached = plain.scan(open, pointOf(reader), options, slice);
+      // The first scan loads the pages, and the second finds them.
+      for (let round = 0; round < 2; round++) {
+        const got = cached.scan(open, pointOf(reader), options, slice);
+        assert.equal(comparable(got, reverse), comparable(want, reverse));
+        if (got.statistics.write.next < uncached.statistics.write.next) shorter++;
+      }
+    },
+    500,
+  );
+  assert.ok(shorter > 50, `${shorter} scans took fewer entries`);
+});
+
+test("behind the range cache a scan finds the same while versions are being written", () => {
+  const readers = fc.tuple(readerArbitrary, optionsArbitrary);
+  const arbitrary = fc.tuple(historyArbitrary(12), readers, fc.bigInt(1n, 24n), fc.boolean());
+  let scan: VersionScan | undefined;
+  const open: OpenVersionScan = (...given) => {
+    scan = openKernelScan(KERNELS[0] as Kernels, openVersionScan)(...given);
+    return scan;
+  };
+  let shorter = 0;
+  forAll(
+    arbitrary,
+    ([history, [reader, { reverse, limit, slice }], writtenFrom, isShown]) => {
+      const part = (isWritten: boolean) =>
+        history.map(({ versions, ...rest }) => ({
+          ...rest,
+          lock: undefined,
+          versions: versions.filter(({ commitTs }) => commitTs >= writtenFrom === isWritten),
+        }));
+      const range = { lower: EMPTY_BYTES, upper: EMPTY_BYTES, reverse };
+      const options = { ...range, limit, keyOnly: reader.keyOnly, sampleStep: 0 };
+      const read = (data: Data) => data.scan(open, pointOf(reader), options, slice);
+      const [plain, cached] = [new Data(part(false)), new Data(part(false), 256)];
+      read(cached);
+      cached.startWrite(part(true));
+      // A snapshot may or may not show the running write.
+      if (isShown) for (const data of [plain, cached]) data.store(part(true));
+      const want = read(plain);
+      const sawNewest = scan?.sawNewest;
+      const got = read(cached);
+      assert.equal(comparable(got, reverse), comparable(want, reverse));
+      if (got.error === undefined && limit === 1000) {
+        assert.ok(sawNewest || !scan?.sawNewest, "a version that was passed over counts as seen");
+      }
+      if (reverse && got.statistics.write.prev < want.statistics.write.prev) shorter++;
+    },
+    1500,
+  );
+  assert.ok(shorter > 10, `${shorter} scans passed over newer versions`);
 });
 
 test("a new scan that goes on after each step finds the same, and reads no row twice", () => {
