@@ -39,6 +39,16 @@ function decidesAlone({ applied, rawNode, ready, region, storage }: Peer): boole
 }
 
 /**
+ * Whether new writes should wait in the peer until its log write has ended. The engine runs one write at
+ * a time, so they would wait anyway, and together they need only one entry. The message that reports the
+ * end polls the peer again. With other replicas nothing waits, because those can write meanwhile.
+ * Source: tikv raftstore.cmd-batch-concurrent-ready-max-count.
+ */
+export function holdsWrites(peer: Peer): boolean {
+  return peer.ready.unpersisted.length > 0 && decidesAlone(peer);
+}
+
+/**
  * A range delete is no ordinary write: the npm binding deletes most of a large range before it writes
  * the batch, so the entry that completes the deletion after a crash must be durable first.
  */

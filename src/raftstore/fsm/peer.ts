@@ -15,6 +15,7 @@ import { answerReads, askReads } from "../peer/reads.js";
 import { onRecoveryOrder } from "../recovery/orders.js";
 import type { PeerMsg } from "../types/messages.js";
 import { onApplied, onSnapshotApplied, registrationOf } from "./applied.js";
+import { holdsWrites } from "./apply_ahead.js";
 import { handleReady, onPersisted, onSourceGone } from "./handle_ready.js";
 import { onRaftMessage, retryHeldSnapshot } from "./message.js";
 import { addWrite, proposeAdmin, proposeMark, proposeWrites } from "./propose.js";
@@ -37,7 +38,7 @@ export function handlePeer(slot: Slot<PeerFsm, PeerMsg>, ctx: PeerContext): void
     if (peer.isHibernating) wakeFor(peer, ctx, message);
     handleMessage(peer, ctx, message);
   }
-  proposeWrites(peer, ctx);
+  if (!holdsWrites(peer)) proposeWrites(peer, ctx);
   askReads(peer, ctx);
   handleReady(peer, ctx);
   answerReads(peer);

@@ -49,14 +49,14 @@ import { checkAppliedTerm, checkConfChange, checkSplit, type LeaderView } from "
  */
 const PROPOSALS_MAX = 65_536;
 
-/** Adds a write to this poll's entry; proposes the entry first if it is full. */
+/** Adds a write to the next entry; proposes the entry first if it is full. */
 export function addWrite(peer: Peer, ctx: PeerContext, command: WriteCommand): void {
   const { data } = command;
   if (!peer.writes.hasRoom(data.length)) proposeWrites(peer, ctx);
   peer.writes.add(command);
 }
 
-/** Proposes the writes of this poll as one entry. */
+/** Proposes the writes that have arrived as one entry. */
 export function proposeWrites(peer: Peer, ctx: PeerContext): void {
   if (peer.writes.isEmpty) return;
   const accepted: WriteCommand[] = [];
@@ -187,7 +187,7 @@ export function proposeMark(peer: Peer, ctx: PeerContext, note: Uint8Array): voi
 export function proposeAdmin(peer: Peer, ctx: PeerContext, request: AdminRequest): void {
   const { header, command, done } = request;
   const { kind } = command;
-  // Propose this poll's writes first, so that storage knows what they replace and does not hand it
+  // Propose the waiting writes first, so that storage knows what they replace and does not hand it
   // over again. A pessimistic lock written after the prewrite of its transaction would undo the
   // prewrite.
   proposeWrites(peer, ctx);

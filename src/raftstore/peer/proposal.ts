@@ -56,7 +56,7 @@ export class ProposalQueue {
 const ENTRY_BYTES_MAX = 256 * 1024;
 const ENTRY_WRITES_MAX = 1024;
 
-/** Writes of one poll that go into one log entry. */
+/** Writes that go into one log entry: those of one poll, or of several while a sole replica syncs. */
 export class WriteBuffer {
   private writes: WriteCommand[] = [];
   private bytes = 0;

@@ -16,6 +16,8 @@ import {
 const SECOND = { id: 12, storeId: 2, role: 0 } as const;
 const TOGETHER = "1 of 1 synced";
 const APART = "1 of 2 synced";
+/** A value that fills a log entry, so that the writes before it wait no longer for company. */
+const FULL = "x".repeat(256 * 1024);
 
 function change(type: ConfChangeType): AdminCommand {
   const role = type === ConfChangeType.AddLearnerNode ? 1 : 0;
@@ -88,18 +90,46 @@ test("nobody is told of a write before its batch has ended", async () => {
   assert.is(outcomes(answers), "ok");
 });
 
+test("writes that arrive during a log write share the next entry", async () => {
+  const [cluster, store, peer] = await open();
+  const { lastIndex } = peer.rawNode;
+  store.holdWrites = true;
+  const answers: CommandResult<unknown>[][] = [];
+  for (const value of ["1", "2", "3", "4"]) {
+    answers.push(cluster.put(store, "k", value));
+    await cluster.tick(1);
+  }
+  assert.equal([peer.rawNode.lastIndex, answers.flat()], [lastIndex + 1, []]);
+  store.holdWrites = false;
+  await release(store);
+  assert.equal([answers.map(outcomes), store.get("k")], [["ok", "ok", "ok", "ok"], "4"]);
+  assert.is(peer.rawNode.lastIndex, lastIndex + 2);
+});
+
+test("with a second replica no write waits for the leader's log write", async () => {
+  const [cluster, store, peer] = await open({ stores: 2, voters: 2 });
+  const { lastIndex } = peer.rawNode;
+  store.holdWrites = true;
+  for (const value of ["1", "2", "3"]) {
+    cluster.put(store, "k", value);
+    await cluster.settle();
+  }
+  assert.is(peer.rawNode.lastIndex, lastIndex + 3);
+});
+
 test("no more entries than the limit are ahead", async () => {
   const [cluster, store, peer] = await open({ options: { maxApplyUnpersistedLogLimit: 2 } });
   store.holdWrites = true;
   const answers: CommandResult<unknown>[][] = [];
   for (const value of ["1", "2", "3", "4"]) {
-    answers.push(cluster.put(store, "k", value));
+    answers.push(cluster.put(store, "k", value + FULL));
     await cluster.settle();
   }
-  assert.is(peer.ready.lastApplyingIndex, peer.rawNode.committed + 2);
+  const { committed, lastIndex } = peer.rawNode;
+  assert.equal([peer.ready.lastApplyingIndex, lastIndex], [committed + 2, committed + 3]);
   store.holdWrites = false;
   await release(store);
-  assert.equal([answers.map(outcomes), store.get("k")], [["ok", "ok", "ok", "ok"], "4"]);
+  assert.equal([answers.map(outcomes), store.get("k")?.[0]], [["ok", "ok", "ok", "ok"], "4"]);
 });
 
 for (const cf of ["default", "lock"] as const) {
@@ -121,6 +151,7 @@ test("writes behind an admin command wait for its commit, but not for a pause in
   cluster.admin(store, 2, compact);
   await cluster.settle();
   const answers = cluster.put(store, "k", "2");
+  cluster.put(store, "other", FULL);
   await cluster.settle();
   assert.is(peer.ready.lastApplyingIndex, peer.rawNode.lastIndex - 2);
   await release(store, 1);
