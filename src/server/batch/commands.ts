@@ -2,8 +2,10 @@
  * tikvpb.Tikv/BatchCommands: all streams of this server, the turns that serve them, and their
  * bounds. A turn runs in the check phase of the event loop, right after the poll phase that reads
  * sockets: everything that arrived together is served together, and a single request does not wait
- * for others. Not here: what happens in a turn (turn.ts).
+ * for others. Answers that arise between two turns get a turn at once. Not here: what happens in a
+ * turn (turn.ts).
  */
+import { nextTick } from "node:process";
 import type { ServerInterceptingCallInterface, ServerInterceptor } from "@grpc/grpc-js";
 import type { Logger } from "../../base/index.js";
 import type { Kernels } from "../../kernel/index.js";
@@ -102,12 +104,19 @@ export class BatchCommands implements StreamEvents {
   }
 
   wake(stream: BatchStream): void {
-    if (stream.awake) return;
+    // New answers do not wait for the check phase, where the next round of Raft would run first.
+    // Clients then prepare their next requests during that round.
+    if (this.enlist(stream)) (stream.completions.length > 0 ? nextTick : setImmediate)(this.turn);
+  }
+
+  /** Adds a stream to the next turn. Returns whether the caller must schedule that turn. */
+  private enlist(stream: BatchStream): boolean {
+    if (stream.awake) return false;
     stream.awake = true;
     this.awake.push(stream);
-    if (this.scheduled) return;
+    const isFirst = !this.scheduled;
     this.scheduled = true;
-    setImmediate(this.turn);
+    return isFirst;
   }
 
   drained(stream: BatchStream): void {
@@ -163,7 +172,9 @@ export class BatchCommands implements StreamEvents {
     metrics.observeTurn(counters.requests - requests, counters.responses - responses);
     for (const stream of streams) {
       stream.awake = false;
-      if (stream.completions.length > 0 || stream.peek(0) !== undefined) this.wake(stream);
+      const hasMore = stream.completions.length > 0 || stream.peek(0) !== undefined;
+      // What a turn leaves waits for the next pass of the event loop, so that other work gets its share.
+      if (hasMore && this.enlist(stream)) setImmediate(this.turn);
     }
     for (const stream of streams) {
       stream.afterTurn();
