@@ -129,7 +129,8 @@ test("no more entries than the limit are ahead", async () => {
   assert.equal([peer.ready.lastApplyingIndex, lastIndex], [committed + 2, committed + 3]);
   store.holdWrites = false;
   await release(store);
-  assert.equal([answers.map(outcomes), store.get("k")?.[0]], [["ok", "ok", "ok", "ok"], "4"]);
+  assert.equal(answers.map(outcomes), ["ok", "ok", "ok", "ok"]);
+  assert.ok(store.get("k") === `4${FULL}`, "the last value is stored whole");
 });
 
 for (const cf of ["default", "lock"] as const) {
