@@ -10,8 +10,9 @@ let endsCount = 0;
  * Has what HTTP/2, grpc-js and a front use of a socket. Bytes arrive in a later turn of the event loop,
  * as they do over TCP: Node's HTTP/2 must not be called while it writes.
  *
- * Invariant: a write is done only when the other end has room for more, so each direction holds at most
- * one write beyond that end's buffer.
+ * Invariant: a write never waits for the other end to read. Node's HTTP/2 does not read while its own write
+ * is under way, so two ends that both wrote would wait for each other. The flow control of HTTP/2 bounds what
+ * an end holds.
  */
 class PairEnd extends Duplex {
   other: PairEnd = this;
@@ -19,8 +20,6 @@ class PairEnd extends Duplex {
   readonly remoteAddress = "this process";
   /** Tells the connections of a server apart. */
   readonly remotePort = ++endsCount;
-  /** Ends the write of the other end that waits for room here. */
-  private onRoom: Done | undefined;
 
   constructor() {
     super({ allowHalfOpen: false });
@@ -34,11 +33,7 @@ class PairEnd extends Duplex {
     this.end(() => this.destroy());
   }
 
-  override _read(): void {
-    const { onRoom } = this;
-    this.onRoom = undefined;
-    onRoom?.();
-  }
+  override _read(): void {}
 
   override _writev(chunks: { chunk: Buffer }[], done: Done): void {
     const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
@@ -53,7 +48,6 @@ class PairEnd extends Duplex {
   }
 
   override _destroy(error: Error | null, done: Done): void {
-    this._read();
     // After the bytes that are on their way.
     setImmediate(() => this.other.destroy());
     done(error);
@@ -61,8 +55,8 @@ class PairEnd extends Duplex {
 
   private receive(bytes: Buffer, done: Done): void {
     this.bytesRead += bytes.length;
-    if (this.destroyed || bytes.length === 0 || this.push(bytes)) done();
-    else this.onRoom = done;
+    if (!this.destroyed && bytes.length > 0) this.push(bytes);
+    done();
   }
 }
 

@@ -21,6 +21,7 @@ import { ClientError, type OpenOptions, open } from "../../../src/open/index.js"
 import { openChannel } from "../../../src/pd_client/index.js";
 import { runningTimers } from "../../../src/timers/index.js";
 import { newInProcessAddress, socketAddress } from "../../../src/tls/index.js";
+import { socketPair } from "../../../src/tls/socket_pair.js";
 import { rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -178,6 +179,13 @@ test("a stream in both directions is held back by its reader, and ends with its 
   assert.is((await once(call(), "error"))[0].code, status.UNAVAILABLE);
   channel.close();
   server.forceShutdown();
+});
+
+test("both ends of a connection in this process can write while neither reads", async () => {
+  const ends = socketPair();
+  const bytes = Buffer.alloc(MIB, 1);
+  await Promise.all(ends.map((end) => new Promise((done) => end.write(bytes, done))));
+  for (const end of ends) assert.ok(bytes.equals(end.read()));
 });
 
 test.run();
