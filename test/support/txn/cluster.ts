@@ -25,6 +25,8 @@ export class Wire {
   readonly lost = new Set<CommandName>();
   /** Commands that are executed, and whose answers never arrive. */
   readonly unanswered = new Set<CommandName>();
+  /** Delivers each request that was lost, after all. */
+  readonly late: (() => Promise<SendReply>)[] = [];
   /** Timestamps that PD was asked for. */
   timestamps = 0;
   /** Called before a command is sent. */
@@ -58,7 +60,10 @@ export class Wire {
         this.log.push(command);
         this.requests.push({ command, request });
         await this.before(command, request);
-        if (this.lost.has(command)) return lose();
+        if (this.lost.has(command)) {
+          this.late.push(() => rpc.send(address, command, request, timeoutMs));
+          return lose();
+        }
         const reply = await rpc.send(address, command, request, timeoutMs, signal);
         if (this.unanswered.has(command)) return lose();
         if (reply.ok) this.after(command, reply.value);

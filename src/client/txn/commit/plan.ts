@@ -112,15 +112,15 @@ export type CommitMode = "onePc" | "async" | "twoPhase";
  * The state that the answers to prewrites add up to. The mode only ever changes to a slower one.
  *
  * Invariant: when all keys are done, the transaction is committed at `commitTs` in modes "onePc"
- * and "async", and not committed in mode "twoPhase".
+ * and "async", and not committed in mode "twoPhase" unless `isRisky`.
  */
 export class PrewriteProgress {
   readonly #keysCount: number;
   readonly #done = new Set<string>();
-  /** Keys of requests that got no answer: whether they are locked is unknown. */
+  /** Keys of requests that got no answer: they may be locked, now or when such a request arrives. */
   readonly #open = new Set<string>();
-  /** Whether a request that got no answer could have committed the transaction. */
   #isRisky = false;
+  #isRefused = false;
   #mode: CommitMode;
   readonly #fallback: CommitMode;
   #commitTs = 0n;
@@ -176,9 +176,22 @@ export class PrewriteProgress {
     for (const key of keys) if (!this.#done.has(mapKey(key))) this.#open.add(mapKey(key));
   }
 
-  /** Records that a store has refused `keys`, which also settles earlier requests for them. */
+  /**
+   * Records that a store has refused `keys`. That says nothing about an earlier request for them, which may
+   * arrive when the obstacle is gone.
+   */
   onRefused(keys: readonly Uint8Array[]): void {
-    for (const key of keys) this.#open.delete(mapKey(key));
+    this.#isRefused ||= keys.some((key) => this.#open.has(mapKey(key)));
+  }
+
+  /** Whether a store has refused the repetition of a request that got no answer. */
+  get isRepeatRefused(): boolean {
+    return this.#isRefused;
+  }
+
+  /** Whether a request that got no answer could have committed the transaction. */
+  get isRisky(): boolean {
+    return this.#isRisky;
   }
 
   /** Returns whether a prewrite may have left a lock on the key; a refused prewrite leaves none. */

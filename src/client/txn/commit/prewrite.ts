@@ -80,7 +80,7 @@ export class PrewritePhase {
     this.progress = new PrewriteProgress(input.mutations.length, input.modes);
   }
 
-  /** Prewrites all keys. When it throws, no request is pending any more. */
+  /** Prewrites all keys. When it throws, it waits for no answer any more. */
   async run(op: Backoffer): Promise<void> {
     this.#context.gcHold.check(this.#input.startTs);
     const expiring = this.#input.mutations.find(({ expiry }) => expiry !== undefined);
@@ -142,12 +142,11 @@ export class PrewritePhase {
           if (attempts.isOpen) this.progress.onOpen(keys);
           throw error;
         });
+      if (attempts.isOpen) this.progress.onOpen(keys);
       if (response === RELOAD) {
-        if (attempts.isOpen) this.progress.onOpen(keys);
         this.#isRetry ||= attempts.sent > 0;
         return RELOAD;
       }
-      attempts.isOpen = false;
       if (response.errors.length === 0) {
         const onePcCommitTs = toBigInt(response.onePcCommitTs);
         this.progress.onDone(keys, toBigInt(response.minCommitTs), onePcCommitTs);

@@ -9,7 +9,7 @@ import type { CachedRegion } from "../../region/cache.js";
 import { cutChunks, sendChunks } from "../../region/chunks.js";
 import { type Attempts, RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
-import { CommitUndeterminedError } from "../errors.js";
+import { CommitUndeterminedError, TxnAbortedError } from "../errors.js";
 import { errorOf } from "../key_error.js";
 import { type CommitMutation, leavesLock } from "./plan.js";
 import { type CommitInput, MUTATION_LIMIT } from "./prewrite.js";
@@ -60,14 +60,18 @@ export class Committer {
       const body = this.#body(keys, commitTs, kvrpcpb.CommitRole.Primary);
       const response = await sender.send(region, "Commit", body, op, attempts);
       if (response === RELOAD) continue;
-      // This answer also settles the outcome of earlier requests that got none.
-      attempts.isOpen = false;
       const { error } = response;
       if (error === null) {
         for (const key of keys) this.#withPrimary.add(key);
         return commitTs;
       }
-      if (error.commitTsExpired === null) throw errorOf(error, startTs, mode);
+      // Two refusals hold for earlier requests too: a lock stays gone, and min_commit_ts never falls.
+      if (error.commitTsExpired === null) {
+        const refusal = errorOf(error, startTs, mode);
+        if (refusal instanceof TxnAbortedError) attempts.isOpen = false;
+        throw refusal;
+      }
+      attempts.isOpen = false;
       const least = toBigInt(error.commitTsExpired.minCommitTs);
       op.note(`a reader has pushed commit_ts to ${least}`);
       commitTs = await this.#context.timestamp(op);

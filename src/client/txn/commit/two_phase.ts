@@ -8,8 +8,9 @@ import type { Backoffer } from "../../region/backoff.js";
 import { sendChunks } from "../../region/chunks.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
-import { CommitUndeterminedError } from "../errors.js";
+import { CommitUndeterminedError, GcTooEarlyError } from "../errors.js";
 import { errorOf } from "../key_error.js";
+import { fence } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { type CommitMutation, leavesLock } from "./plan.js";
 import { type CommitInput, MUTATION_LIMIT, PrewritePhase } from "./prewrite.js";
@@ -31,7 +32,13 @@ export async function commitTwoPhase(
   try {
     await prewriter.run(op);
   } catch (error) {
-    if (progress.mayBeCommitted) throw new CommitUndeterminedError(input.startTs, error);
+    if (progress.mayBeCommitted) {
+      // Only stores that answer can be asked, and GC may have removed what they would answer from.
+      const canAsk = progress.isRepeatRefused && !(error instanceof GcTooEarlyError);
+      if (!canAsk) throw new CommitUndeterminedError(input.startTs, error);
+      const commitTs = await settle(input, context, op);
+      if (commitTs !== undefined) return commitTs;
+    }
     // Pessimistic locks exist even for keys that were never prewritten.
     const isLocked = ({ key }: CommitMutation): boolean =>
       input.isPessimistic || progress.mayBeLocked(key);
@@ -45,6 +52,9 @@ export async function commitTwoPhase(
     await committer.commitRest(progress.commitTs);
     return progress.commitTs;
   }
+  // A prewrite for two phases succeeds also on keys that an unanswered one has committed.
+  const earlierTs = progress.isRisky ? await settle(input, context, op) : undefined;
+  if (earlierTs !== undefined) return earlierTs;
   try {
     const commitTs = await committer.commitPrimary(op);
     await committer.commitRest(commitTs);
@@ -53,6 +63,27 @@ export async function commitTwoPhase(
     if (!(error instanceof CommitUndeterminedError)) await undo(input, input.mutations, context);
     throw error;
   }
+}
+
+/**
+ * Returns commit_ts if prewrites without an answer have committed the transaction. Otherwise it makes sure
+ * that they never will. Throws CommitUndetermined.
+ */
+async function settle(
+  input: CommitInput,
+  context: TxnClientContext,
+  op: Backoffer,
+): Promise<bigint | undefined> {
+  const { mutations, startTs } = input;
+  const keys = mutations.filter(leavesLock).map(({ key }) => key);
+  const commitTs = await fence({ startTs, keys, minCommitTs: 0n }, context, op).catch(
+    (error: unknown) => {
+      throw new CommitUndeterminedError(startTs, error);
+    },
+  );
+  if (commitTs === undefined || commitTs === 0n) return undefined;
+  await new Committer(input, context).commitRest(commitTs);
+  return commitTs;
 }
 
 /** Rolls keys back; continues in the background if that takes longer than UNDO_WAIT_MS. */

@@ -5,16 +5,17 @@
  */
 import { assert } from "../../../base/index.js";
 import { TS_MAX } from "../../../codec/index.js";
-import { fromBigInt, toBigInt } from "../../../pb/index.js";
+import { fromBigInt } from "../../../pb/index.js";
 import { mapKey } from "../../arguments.js";
 import { BIG_TXN_KEYS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
 import { errorOf } from "../key_error.js";
+import { fence } from "./fence.js";
 import { rollbackPessimistic } from "./pessimistic_rollback.js";
 import { isFinal, StatusCache, statusOf, type TxnStatus } from "./txn_status.js";
-import { type LockView, lockView, remainingMs } from "./view.js";
+import { type LockView, remainingMs } from "./view.js";
 
 /** Which locks a read can ignore or read through, and how long it must wait for the others. */
 export interface ReadVerdict {
@@ -134,25 +135,9 @@ export class LockResolver {
     callerTs: bigint,
     op: Backoffer,
   ): Promise<TxnStatus> {
-    let commitTs = primary.minCommitTs;
-    let decided: bigint | undefined;
-    let isAsync = true;
-    await this.#context.sendKeys(primary.secondaries, op, async (region, keys, partOp) => {
-      const body = { keys, startVersion: fromBigInt(lock.startTs) };
-      const { sender, mode } = this.#context.parts;
-      const response = await sender.send(region, "CheckSecondaryLocks", body, partOp);
-      if (response === RELOAD) return RELOAD;
-      if (response.error !== null) throw errorOf(response.error, lock.startTs, mode);
-      if (response.locks.length < keys.length) decided = toBigInt(response.commitTs);
-      for (const info of response.locks) {
-        const { isAsync: same, minCommitTs } = lockView(info);
-        isAsync &&= same;
-        if (minCommitTs > commitTs) commitTs = minCommitTs;
-      }
-      return response;
-    });
-    if (decided === undefined && !isAsync) return this.#ask(lock, callerTs, true, op);
-    const ts = decided ?? commitTs;
+    const { minCommitTs, secondaries: keys } = primary;
+    const ts = await fence({ startTs: lock.startTs, keys, minCommitTs }, this.#context, op);
+    if (ts === undefined) return this.#ask(lock, callerTs, true, op);
     const status: TxnStatus = ts === 0n ? ROLLED_BACK : { kind: "committed", commitTs: ts };
     await this.#context.background.run("finish an async commit", () =>
       this.#resolve(

@@ -125,8 +125,7 @@ test("a commit is in doubt only if no key is known not to be prewritten", () => 
   progress.onDone([B], 5n, 0n);
   assert.is(progress.mayBeCommitted, true);
   progress.onRefused([A]);
-  assert.is(progress.mayBeCommitted, false, "a store has refused a");
-  progress.onOpen([A]);
+  assert.is(progress.mayBeCommitted, true, "the first request for a may still arrive");
   progress.onDone([A], 6n, 0n);
   assert.is(progress.mayBeCommitted, false, "everything is known");
 });
