@@ -2,7 +2,7 @@
  * What callers see of keys and values: bytes, text or JSON. Operations work on bytes; a coding is
  * applied where arguments come in and results go out, the same for raw pairs and transactions.
  */
-import { EMPTY_BYTES } from "../base/index.js";
+import { EMPTY_BYTES, equalBytes } from "../base/index.js";
 import { decodeArrayKey, type KeyPart } from "../codec/index.js";
 import { type ScanCall, toBytes } from "./arguments.js";
 import { ClientError } from "./errors.js";
@@ -47,6 +47,8 @@ export interface Coding<F extends Form> {
   readonly noValue: F["value"];
   /** Returns a copy of a value as bytes; `what` names it in an error. Throws InvalidArgument. */
   readonly bytes: (what: string, given: F["given"]) => Uint8Array;
+  /** Returns whether `stored` reads as the value of which bytes() has made `given`. */
+  readonly isSame: (stored: Uint8Array, given: Uint8Array) => boolean;
 }
 
 /** A key or value is not what its view expects. */
@@ -115,6 +117,7 @@ export const BYTES: Coding<BytesForm> = {
   value: (bytes) => new Uint8Array(bytes),
   noValue: EMPTY_BYTES,
   bytes: toBytes,
+  isSame: equalBytes,
 };
 
 export const TEXT: Coding<TextForm> = {
@@ -122,7 +125,18 @@ export const TEXT: Coding<TextForm> = {
   value: (bytes, key, mode) => read("UTF-8 text", key, mode, () => UTF8.decode(bytes)),
   noValue: "",
   bytes: toBytes,
+  isSame: equalBytes,
 };
+
+/** Other programs write the same JSON with spaces, with other escapes, or 1 as 1.0. */
+function isSameJson(stored: Uint8Array, given: Uint8Array): boolean {
+  if (equalBytes(stored, given)) return true;
+  try {
+    return jsonText("the value", JSON.parse(UTF8.decode(stored))) === UTF8.decode(given);
+  } catch {
+    return false;
+  }
+}
 
 export const JSON_TEXT: Coding<JsonForm> = {
   key: textKey,
@@ -130,4 +144,5 @@ export const JSON_TEXT: Coding<JsonForm> = {
     read("JSON", key, mode, (): unknown => JSON.parse(UTF8.decode(bytes))),
   noValue: undefined,
   bytes: (what, given) => toBytes(what, jsonText(what, given)),
+  isSame: isSameJson,
 };

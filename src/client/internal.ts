@@ -2,6 +2,7 @@
 export { toBytes } from "./arguments.js";
 export { invalidArgument } from "./errors.js";
 export { keyModeOf } from "./key_mode.js";
+export { CLIENT_DEFAULTS } from "./options.js";
 export { connectTtlScanner, type PairWithTtl } from "./raw/ttl_scanner.js";
 export {
   checkedOptions,
@@ -15,4 +16,5 @@ export { secondsLeft } from "./txn/expiry.js";
 export { type PairWithExpiry, scanWithExpiry } from "./txn/expiry_scan.js";
 export type { GcLocksResult } from "./txn/lock/gc_locks.js";
 export type { LockView } from "./txn/lock/view.js";
+export { type KeySpan, KeyTurns } from "./txn/order/key_turns.js";
 export { putUntil } from "./txn/transaction.js";

@@ -1,5 +1,5 @@
 /** The machine's clock, timers and random numbers. */
-import { startTimer } from "../timers/index.js";
+import { offAbort, onAbort, startTimer } from "../timers/index.js";
 import type { ClientTime } from "./ports.js";
 
 export const REAL_TIME: ClientTime = {
@@ -13,11 +13,11 @@ export const REAL_TIME: ClientTime = {
     new Promise((resolve) => {
       const done = (): void => {
         timer.stop();
-        for (const signal of signals) signal.removeEventListener("abort", done);
+        for (const signal of signals) offAbort(signal, done);
         resolve();
       };
       const timer = startTimer(done, ms);
-      for (const signal of signals) signal.addEventListener("abort", done, { once: true });
+      for (const signal of signals) onAbort(signal, done);
       if (signals.some((signal) => signal.aborted)) done();
     }),
 };

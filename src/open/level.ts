@@ -15,7 +15,7 @@ import {
   utf8,
 } from "../base/index.js";
 import type { Client, Scan, ScanOptions, Snapshot } from "../client/index.js";
-import { invalidArgument } from "../client/internal.js";
+import { CLIENT_DEFAULTS, invalidArgument, type KeySpan, KeyTurns } from "../client/internal.js";
 import { AdapterClient, type Source } from "./source.js";
 import { IN_MEMORY, type OpenOptions } from "./target.js";
 
@@ -83,6 +83,8 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
    * after it, so writes wait for this.
    */
   private earlierReads: Promise<unknown> = Promise.resolve();
+  /** Keeps writes in the order of their calls; clear() is many calls of the client. */
+  private readonly writes: KeyTurns;
 
   constructor(source: Source, options: RutileLevelOptions<K, V> = {}) {
     const { client, prefix = "level/", ...others } = options;
@@ -93,6 +95,7 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     const supports = { has: true, explicitSnapshots: true, permanence: source !== IN_MEMORY };
     super({ ...supports, encodings: { view: true } }, others);
     this.source = new AdapterClient(source, client);
+    this.writes = new KeyTurns(client?.pendingMax ?? CLIENT_DEFAULTS.pendingMax);
     this.start = utf8(prefix);
   }
 
@@ -100,8 +103,9 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     this.client = await this.source.get();
   }
 
-  protected _close(): Promise<void> {
-    return this.source.close();
+  protected async _close(): Promise<void> {
+    await Promise.all([this.earlierReads, this.writes.idle()]);
+    await this.source.close();
   }
 
   protected async _get(
@@ -139,26 +143,25 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
 
   protected async _batch(operations: readonly Operation[]): Promise<void> {
     const batch = this.client.batch();
-    for (const operation of operations) {
-      if (operation.type === "put") batch.put(this.keyOf(operation.key), operation.value);
-      else batch.delete(this.keyOf(operation.key));
-    }
-    await this.earlierReads;
-    await batch.write();
+    const keys = operations.map((operation) => {
+      const key = this.keyOf(operation.key);
+      if (operation.type === "put") batch.put(key, operation.value);
+      else batch.delete(key);
+      return key;
+    });
+    await this.inOrder(keys, () => batch.write());
   }
 
-  protected async _clear(options: RangeOptions): Promise<void> {
-    const { range, taking } = this.scanned(options);
-    try {
-      await this.earlierReads;
+  protected _clear(options: RangeOptions): Promise<void> {
+    const range = this.rangeOf(options);
+    return this.inOrder(range, async () => {
+      const source = (await options.snapshot?.taking) ?? this.client;
       const keys: Uint8Array[] = [];
-      for await (const { key } of (await taking).scan(range, scanOptions(options, true))) {
+      for await (const { key } of source.scan(range, scanOptions(options, true))) {
         if (keys.push(key) === CLEARED_AT_ONCE) await this.client.batchDelete(keys.splice(0));
       }
       await this.client.batchDelete(keys);
-    } finally {
-      if (!options.snapshot) await closeTaken(taking);
-    }
+    });
   }
 
   protected _snapshot(options: object): AbstractSnapshot {
@@ -166,19 +169,24 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
   }
 
   protected _iterator(options: RangeOptions): AbstractIterator<this, Uint8Array, Uint8Array> {
-    return new LevelIterator(this, options, this.scanned(options));
+    const taking = options.snapshot?.taking ?? this.beforeWrites(this.client.snapshot());
+    const scanned = { prefix: this.start, range: this.rangeOf(options), taking };
+    return new LevelIterator(this, options, scanned);
   }
 
-  private scanned(options: RangeOptions): Scanned {
-    const { gt, gte, lt, lte, snapshot } = options;
+  private rangeOf({ gt, gte, lt, lte }: RangeOptions): KeyRange {
     const from = gte ?? (gt && nextKey(gt));
     const to = lte ? nextKey(lte) : lt;
-    const range = {
+    return {
       start: from ? this.keyOf(from) : this.start,
       end: to ? this.keyOf(to) : prefixNext(this.start),
     };
-    const taking = snapshot?.taking ?? this.beforeWrites(this.client.snapshot());
-    return { prefix: this.start, range, taking };
+  }
+
+  /** Runs a write after all earlier reads, and after the earlier writes of its keys. */
+  private inOrder(span: KeySpan, write: () => Promise<void>): Promise<void> {
+    const { earlierReads } = this;
+    return this.writes.run(span, () => earlierReads.then(write));
   }
 
   private keyOf(key: Uint8Array): Uint8Array {

@@ -1,3 +1,4 @@
+export { offAbort, onAbort } from "./abort.js";
 export { AWAKE_STEPS, AwakeTimeouts, startAwakeTimer } from "./awake.js";
 export { graceMs, startDeadline } from "./deadline.js";
 export {

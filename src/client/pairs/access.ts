@@ -13,6 +13,9 @@ import type { CasResult, RawChecksum } from "./types.js";
 /** A change that depends on the present value of a key; undefined stands for no value. */
 export interface Swap {
   readonly key: Uint8Array;
+  /** Returns whether the change is to be made. If it throws, nothing is changed. */
+  readonly matches: (present: Uint8Array | undefined) => boolean;
+  /** The likeliest value that matches, for stores that compare bytes. */
   readonly expected: Uint8Array | undefined;
   readonly value: Uint8Array | undefined;
 }

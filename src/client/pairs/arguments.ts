@@ -69,6 +69,14 @@ export function rangeCall(
   return call;
 }
 
+/** Throws InvalidArgument for a key in place of a range: it could mean a prefix, a start, or itself. */
+export function checkNoLoneKey(given: readonly unknown[]): void {
+  const [first] = given;
+  if (given.length !== 1 || first === "" || !(isBytes(first) || isArrayKey(first))) return;
+  const expected = "an object such as { prefix } or { start, end }";
+  throw invalidArgument(invalidValueText("the range", first, expected));
+}
+
 /** Returns the range to delete. Throws InvalidArgument if its start or end is missing. */
 export function toDeletedRange(mode: KeyMode, range: SummedRange): WireRange {
   const { end, prefix = "", start } = range;

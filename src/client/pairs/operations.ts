@@ -6,7 +6,7 @@
  * Every call retries temporary failures (see region/backoff.ts), then throws a ClientError. Results are
  * copies: the caller may keep and change them.
  */
-import { integerFrom, problemOf } from "../../base/index.js";
+import { integerFrom, problemOf, utf8 } from "../../base/index.js";
 import {
   checkCovered,
   limitOf,
@@ -24,7 +24,7 @@ import { checkOptions, FROM_FIRST, NO_TTL_OPTION, WITH_VALUES } from "../option_
 import { Scans } from "../scans.js";
 import type { KeyLike, KvPair, OperationOptions, PutOptions } from "../types.js";
 import type { PairAccess, Swap } from "./access.js";
-import { rangeCall, toDeletedRange, toWirePair } from "./arguments.js";
+import { checkNoLoneKey, rangeCall, toDeletedRange, toWirePair } from "./arguments.js";
 import { Batch } from "./batch.js";
 import type {
   CasResult,
@@ -37,6 +37,13 @@ import type {
 } from "./types.js";
 
 const SAFE_INTEGER = integerFrom(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+
+/** A value that every view can read. */
+const READABLE = utf8("0");
+
+type Condition = Pick<Swap, "expected" | "matches">;
+
+const IF_ABSENT: Condition = { expected: undefined, matches: (present) => present === undefined };
 
 export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F> {
   readonly #pairs: PairAccess;
@@ -153,7 +160,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     const swap = {
       key: this.#key(key, options),
       value: this.#coding.bytes("the value", value),
-      expected: expected === undefined ? undefined : this.#expected(expected),
+      ...(expected === undefined ? IF_ABSENT : this.#ifEqual(expected)),
     };
     return this.#swap(swap, options);
   }
@@ -166,9 +173,24 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   ): Promise<DeleteResult<F["value"]>> {
     checkOptions(options, WITH_VALUES);
     const wire = this.#key(key, options);
-    const swap = { key: wire, expected: this.#expected(expected), value: undefined };
+    const swap = { key: wire, value: undefined, ...this.#ifEqual(expected) };
     const { previous, swapped } = await this.#swap(swap, { ...options, ttlSeconds: 0 });
     return { deleted: swapped, previous };
+  }
+
+  /**
+   * Deletes a key and returns the value that it had; undefined if there was none. It is atomic as
+   * compareAndSwap is, so of several callers one gets the value. A value that the view cannot read stays.
+   */
+  async getAndDelete<V extends F["value"] = F["value"]>(
+    key: KeyLike,
+    options: OperationOptions = {},
+  ): Promise<NoInfer<V> | undefined> {
+    checkOptions(options, WITH_VALUES);
+    const wire = this.#key(key, options);
+    const matches: Swap["matches"] = (present) => this.#value(present, wire) !== undefined;
+    const swap = { key: wire, matches, expected: READABLE, value: undefined };
+    return (await this.#swap(swap, { ...options, ttlSeconds: 0 })).previous as V | undefined;
   }
 
   /** Returns the seconds until a key expires, 0 if it never does, undefined if there is no such key. */
@@ -197,6 +219,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
 
   /** Returns how many keys a range has, at most `limit`; without a range, how many there are. */
   async count(...given: RangeArguments<SummedRange> | [range?: SummedRange]): Promise<number> {
+    checkNoLoneKey(given);
     const call = rangeCall(given, this.#pairs.readRule);
     return this.#pairs.count(toWireRange(this.#pairs.mode, call), limitOf(call), call);
   }
@@ -206,6 +229,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
    * their count and total bytes. With `limit`, it covers the first so many pairs.
    */
   async checksum(...given: RangeArguments<SummedRange>): Promise<RawChecksum> {
+    checkNoLoneKey(given);
     const call = rangeCall(given, WITH_VALUES, this.#pairs.readRule, FROM_FIRST);
     return this.#pairs.checksum(toWireRange(this.#pairs.mode, call), limitOf(call), call);
   }
@@ -223,8 +247,12 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     return toCoveredKey(this.#pairs.mode, key, options);
   }
 
-  #expected(expected: F["given"]): Uint8Array {
-    return this.#coding.bytes("the expected value", expected);
+  #ifEqual(given: F["given"]): Condition {
+    const expected = this.#coding.bytes("the expected value", given);
+    return {
+      expected,
+      matches: (present) => present !== undefined && this.#coding.isSame(present, expected),
+    };
   }
 
   #value(bytes: Uint8Array | undefined, wireKey: Uint8Array): F["value"] | undefined {

@@ -119,7 +119,23 @@ export class RawPairs implements PairAccess {
     return this.#write([key], options, (rest) => this.#counters.add(key, by, rest));
   }
 
-  async swap({ expected, key, value }: Swap, options: PutOptions): Promise<CasResult> {
+  /** Stores compare bytes, so a value that matches in another spelling takes another request. */
+  async swap(swap: Swap, given: PutOptions): Promise<CasResult> {
+    // A copy: the caller may change its object between two requests.
+    const options = { ...given };
+    const op = this.#requests.op(options);
+    let result = await this.#swapBytes(swap, options);
+    while (!result.swapped && swap.matches(result.previous)) {
+      const again = { ...swap, expected: result.previous };
+      result = await this.#swapBytes(again, { ...options, timeoutMs: op.leftMs() });
+    }
+    return result;
+  }
+
+  async #swapBytes(
+    { expected, key, value }: Omit<Swap, "matches">,
+    options: PutOptions,
+  ): Promise<CasResult> {
     const body = {
       key,
       // A store that does not know the field `delete` then leaves the value as it is.
@@ -148,7 +164,7 @@ export class RawPairs implements PairAccess {
     const op = this.#requests.op(options);
     for (let value = await this.get(key, options); value !== undefined; ) {
       const step = { ...options, ttlSeconds, timeoutMs: op.leftMs() };
-      const { previous, swapped } = await this.swap({ key, expected: value, value }, step);
+      const { previous, swapped } = await this.#swapBytes({ key, expected: value, value }, step);
       if (swapped) return true;
       value = previous;
     }

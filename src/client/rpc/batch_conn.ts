@@ -7,7 +7,7 @@
 import { type Client, type ClientDuplexStream, Metadata, status } from "@grpc/grpc-js";
 import { assert, err, ok, type Result } from "../../base/index.js";
 import { deserializer, methodInfo, serializer, type tikvpb, toSafeNumber } from "../../pb/index.js";
-import { startDeadline, type Timer } from "../../timers/index.js";
+import { offAbort, onAbort, startDeadline, type Timer } from "../../timers/index.js";
 import { LATE_CHECK_MS, MESSAGE_BYTES_MAX } from "../options.js";
 import type { Arrivals } from "./arrivals.js";
 import type { AnyResponse, CommandName } from "./commands.js";
@@ -102,7 +102,7 @@ export class BatchConn {
       const id = this.#nextId++;
       const abort = (): void => this.#fail(id, "aborted", "aborted");
       const settle = (reply: SendReply): void => {
-        signal?.removeEventListener("abort", abort);
+        if (signal !== undefined) offAbort(signal, abort);
         resolve(reply);
       };
       const nowMs = performance.now();
@@ -113,7 +113,7 @@ export class BatchConn {
       this.#queue.push(id);
       this.#arm(deadlineMs);
       if (signal?.aborted === true) abort();
-      else signal?.addEventListener("abort", abort, { once: true });
+      else if (signal !== undefined) onAbort(signal, abort);
       this.#scheduleFlush();
     });
   }

@@ -1,6 +1,8 @@
 /** What all transactions of one client share. */
 
+import { tsPhysical } from "../../codec/index.js";
 import { beforeEnd, type ClientParts, newBackoffer, untilAnswered } from "../connect.js";
+import { invalidArgument } from "../errors.js";
 import { TXN_BATCH_BYTES_MAX, type TxnClientOptions } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
@@ -18,6 +20,11 @@ const KEYS_LIMIT: ChunkLimit<Keyed> = {
   sizeOf: ({ key }) => key.length,
 };
 
+/** The longest wait for a timestamp of the future. */
+const AHEAD_MAX_MS = 60_000;
+/** PD moves the time of its timestamps in such steps. */
+const CLOCK_STEP_MS = 50;
+
 /** Returns the attempts of a request that has not been sent. */
 export function freshAttempts(): Attempts {
   return { sent: 0, isOpen: false };
@@ -32,6 +39,8 @@ export class TxnClientContext {
   /** Fires when the client is closed. */
   readonly closing: AbortSignal;
   readonly #gate = new Gate();
+  /** The greatest timestamp that PD has given to this client. */
+  #newestTs = 0n;
 
   constructor(parts: ClientParts, options: TxnClientOptions, closing: AbortSignal) {
     this.parts = parts;
@@ -68,8 +77,32 @@ export class TxnClientContext {
     return ts;
   }
 
+  /**
+   * Waits until the cluster's time has reached `ts`. A read ahead of it would make stores commit in the future,
+   * where no other reader looks. Throws InvalidArgument at once if the wait would be too long.
+   */
+  async reach(ts: bigint, op: Backoffer): Promise<void> {
+    while (ts > this.#newestTs) {
+      const nowTs = await this.timestamp(op);
+      if (ts <= nowTs) return;
+      const aheadMs = Number(tsPhysical(ts) - tsPhysical(nowTs));
+      if (aheadMs >= Math.min(op.leftMs(), AHEAD_MAX_MS)) {
+        const ahead = `the timestamp ${ts} is ${aheadMs} ms ahead of the cluster's present`;
+        throw invalidArgument(`${ahead}, expected one that timestamp() or a commit has returned`);
+      }
+      await this.sleep(Math.max(aheadMs, CLOCK_STEP_MS), op);
+    }
+  }
+
+  /** Waits for `ms`; throws if the operation is over by then. */
+  async sleep(ms: number, op: Backoffer): Promise<void> {
+    await this.parts.time.sleep(ms, op.signal ? [this.closing, op.signal] : [this.closing]);
+    op.check();
+  }
+
   async #askTimestamp(op: Backoffer): Promise<bigint> {
     const ts = await untilAnswered(op, () => this.parts.pd.getTimestamps(1));
+    if (ts > this.#newestTs) this.#newestTs = ts;
     this.gcHold.onTimestamp(ts);
     return ts;
   }

@@ -19,13 +19,14 @@ class KeyedError extends ClientError {
 /** Another transaction has written the key since this transaction began. */
 export class WriteConflictError extends KeyedError {
   override readonly name = "WriteConflictError";
-  /** start_ts of the other transaction. */
+  /** start_ts of the other transaction; 0n if it is not known. */
   readonly conflictTs: bigint;
-  /** 0n while it is not committed. */
+  /** 0n while it is not committed, or if it is not known. */
   readonly conflictCommitTs: bigint;
 
   constructor(key: Uint8Array, conflictTs: bigint, conflictCommitTs: bigint, reason: string) {
-    super("KV:Storage:WriteConflict", key, `${reason}, with transaction ${conflictTs}`);
+    const text = conflictTs === 0n ? reason : `${reason}, with transaction ${conflictTs}`;
+    super("KV:Storage:WriteConflict", key, text);
     this.conflictTs = conflictTs;
     this.conflictCommitTs = conflictCommitTs;
   }

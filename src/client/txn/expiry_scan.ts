@@ -21,8 +21,9 @@ export async function* scanWithExpiry(
   pageSize: number,
 ): AsyncGenerator<PairWithExpiry, void> {
   const { mode, newOp, own, reader } = readViewOf(reads);
-  assert(own.isReadOnly, "no own write hides a stored pair");
   const plan = { range: toWireRange(mode, range), limit: Infinity, pageSize, keyOnly: false };
+  const isReadOnly = await own(plan.range, newOp(), (writes) => writes.isReadOnly);
+  assert(isReadOnly, "no own write hides a stored pair");
   const deps = (await reader(newOp())).scanDeps(false, false, newOp, true);
   for await (const { expiresTs, key, value } of scanForward(plan, deps)) {
     yield { key: mode.fromWire(key), value, expiresTs: toBigInt(expiresTs ?? 0) };

@@ -1,11 +1,15 @@
 /**
  * The state and the rules of one transaction, behind its public face in transaction.ts. Keys are in
  * the form of requests; arguments are checked already.
+ *
+ * Invariant: calls take effect in their order, whether the caller awaits them or not. Each takes its place
+ * before its first await.
  */
 
 import { withDefaults } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
-import { ClientError, invalidArgument } from "../errors.js";
+import { beforeEnd } from "../connect.js";
+import { ClientError } from "../errors.js";
 import { fixedAs, type OptionRule } from "../option_rules.js";
 import {
   type BeginOptions,
@@ -29,7 +33,10 @@ import { commitTwoPhase } from "./commit/two_phase.js";
 import type { TxnClientContext } from "./context.js";
 import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError } from "./errors.js";
 import type { Entry, Expiry } from "./expiry.js";
+import { checkKey } from "./isolation/changes.js";
+import { ReadSet } from "./isolation/read_set.js";
 import type { LockResolver } from "./lock/resolver.js";
+import { type KeySpan, KeyTurns } from "./order/key_turns.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
 import { type LockedValues, PessimisticLocks } from "./pessimistic.js";
 import { SnapshotReader } from "./snapshot_reader.js";
@@ -59,10 +66,14 @@ export class OpenTransaction {
   /** Stops holding GC back. */
   readonly #releaseGc: () => void;
   #state: TxnState = "active";
+  #committed: Promise<bigint | undefined> | undefined;
+  readonly #turns: KeyTurns;
+  /** Undefined where no write depends on it: the prewrite of an optimistic transaction checks its keys. */
+  readonly #reads: ReadSet | undefined;
   /** The end of the latest lock call; lock calls run one at a time. */
   #lastLocking: Promise<unknown> = Promise.resolve();
-  /** Writes and lock calls that are still running. */
-  #pending = 0;
+  /** Writes and lock calls whose end the caller has not seen. */
+  readonly #changes = new Set<Promise<unknown>>();
 
   /** `startTs` is fresh. */
   constructor(
@@ -86,10 +97,24 @@ export class OpenTransaction {
     this.#locks = this.isPessimistic
       ? new PessimisticLocks(startTs, context, resolver, elapsedMs)
       : undefined;
+    this.#turns = new KeyTurns(context.options.pendingMax);
+    const checksReads = this.isPessimistic && options.isolation !== "readCommitted";
+    this.#reads = checksReads ? new ReadSet() : undefined;
   }
 
   get state(): TxnState {
     return this.#state;
+  }
+
+  /** Runs a write or a lock call. A commit that is called before it has ended waits for it, and fails with it. */
+  async change<T>(run: () => Promise<T>): Promise<T> {
+    const running = run();
+    this.#changes.add(running);
+    try {
+      return await running;
+    } finally {
+      this.#changes.delete(running);
+    }
   }
 
   /**
@@ -104,11 +129,17 @@ export class OpenTransaction {
     const returnValues = options.returnValues ?? false;
     const locks = this.#locks;
     if (locks === undefined) {
-      this.#newOp(options);
+      this.#beginCall(options);
       for (const key of wires) this.#own.lock(key);
       return returnValues ? readMany(this.readView(options), wires) : [];
     }
-    return this.#serialized(options, (op) => this.#lockAndRead(locks, wires, options, op));
+    return this.#locking(wires, options, async (op) => {
+      const known = await this.#lock(locks, wires, options, op);
+      if (!returnValues) return [];
+      const values = await this.#newest(wires, known, op);
+      this.#reads?.refresh(wires);
+      return values;
+    });
   }
 
   /**
@@ -116,20 +147,17 @@ export class OpenTransaction {
    * the key, and a pessimistic one must have locked it.
    */
   entryForUpdate(key: Uint8Array): Promise<Entry | undefined> {
-    const ts = this.#locks?.forUpdateTs ?? this.startTs;
-    return new SnapshotReader(ts, this.#context, this.#resolver).getEntry(key, this.#newOp({}));
+    return this.#readerForUpdate().getEntry(key, this.#beginCall({}));
   }
 
-  /** Writes a pair. Pessimistic: throws what lockKeys throws. */
+  /** Writes a pair. Pessimistic: throws what lockKeys throws, and WriteConflict. */
   async put(
     key: Uint8Array,
     value: Uint8Array,
     options: LockOptions,
     expiry?: Expiry,
   ): Promise<void> {
-    this.#checkSize(key, value.length);
-    await this.#lockForWrite(key, options);
-    this.#own.put(key, value, expiry);
+    return this.#write(key, value.length, options, () => this.#own.put(key, value, expiry));
   }
 
   /**
@@ -137,28 +165,30 @@ export class OpenTransaction {
    * has no value. It reads as getForUpdate does, and throws what that throws.
    */
   async expire(key: Uint8Array, expiry: Expiry, options: LockOptions): Promise<boolean> {
-    return this.#serialized(options, async (op) => {
-      const locks = this.#locks;
-      const [read] =
-        locks === undefined
-          ? [await readOne(this.readView(options), key)]
-          : await this.#lockAndRead(locks, [key], { ...options, returnValues: true }, op);
+    const rewrite = (value: Uint8Array | undefined): boolean => {
       this.#own.lock(key);
-      // A write of this transaction that came during the read must not be undone.
-      const own = this.#own.get(key);
-      const value = own === undefined ? read : own.value;
       if (value === undefined) return false;
-      if (own === undefined) this.#checkSize(key, value.length);
+      if (this.#own.get(key) === undefined) this.#checkSize(key, value.length);
       this.#own.put(key, value, expiry);
       return true;
+    };
+    const locks = this.#locks;
+    if (locks === undefined) {
+      const view = this.readView(options);
+      // The read has the turn of this call.
+      const own: ReadView["own"] = (_span, _op, look) => look(this.#own);
+      return this.#turns.run([key], async () => rewrite(await readOne({ ...view, own }, key)));
+    }
+    return this.#locking([key], options, async (op) => {
+      const known = await this.#lock(locks, [key], { ...options, returnValues: true }, op);
+      await this.#checkNotStale(key, op);
+      return rewrite((await this.#newest([key], known, op))[0]);
     });
   }
 
-  /** Deletes a key; a missing key is not an error. Pessimistic: throws what lockKeys throws. */
+  /** Deletes a key; a missing key is not an error. Throws what put throws. */
   async delete(key: Uint8Array, options: LockOptions): Promise<void> {
-    this.#checkSize(key, 0);
-    await this.#lockForWrite(key, options);
-    this.#own.delete(key);
+    return this.#write(key, 0, options, () => this.#own.delete(key));
   }
 
   /**
@@ -171,10 +201,10 @@ export class OpenTransaction {
     options: LockOptions,
     expiry?: Expiry,
   ): Promise<void> {
-    this.#checkSize(key, value.length);
-    const wasAbsent = await this.#lockForInsert(key, options);
-    if (this.#own.insert(key, value, wasAbsent, expiry)) return;
-    throw new KeyExistsError(this.#context.parts.mode.fromWire(key));
+    const insert = (): void => {
+      if (!this.#own.insert(key, value, this.isPessimistic, expiry)) throw this.#exists(key);
+    };
+    return this.#write(key, value.length, options, insert, true);
   }
 
   /**
@@ -185,12 +215,24 @@ export class OpenTransaction {
    * within the call that commits it, so start_ts is above every timestamp that the caller can know.
    */
   async commit(options: CommitOptions, isSingleCall = false): Promise<bigint | undefined> {
-    const op = this.#newOp(options);
-    if (this.#pending > 0) {
-      throw invalidArgument("a write or lock of the transaction is still running: await it first");
-    }
+    const op = this.#beginCall(options);
     this.#state = "committing";
+    this.#committed = this.#commit(options, isSingleCall, op);
+    return this.#committed;
+  }
+
+  /** Ends as the commit does, if one is running. */
+  async awaitCommit(): Promise<void> {
+    if (this.#state === "committing") await this.#committed;
+  }
+
+  async #commit(
+    options: CommitOptions,
+    isSingleCall: boolean,
+    op: Backoffer,
+  ): Promise<bigint | undefined> {
     try {
+      if (this.#changes.size > 0) await this.#awaitChanges(op);
       const input = this.#commitInput(options, isSingleCall);
       if (input === undefined) {
         this.#state = "committed";
@@ -212,7 +254,20 @@ export class OpenTransaction {
 
   /** Discards all writes and releases all locks. Has no effect on a transaction that has ended. */
   async rollback(): Promise<void> {
-    if (this.#state !== "active") return;
+    if (this.#state === "active") await this.#discard();
+  }
+
+  /** Rolls back and throws if a call fails that the caller has not awaited: it may count on that call. */
+  async #awaitChanges(op: Backoffer): Promise<void> {
+    try {
+      await beforeEnd(op, this.#context.parts.time, Promise.all(this.#changes));
+    } catch (error) {
+      await this.#context.background.run("roll back", () => this.#discard());
+      throw error;
+    }
+  }
+
+  async #discard(): Promise<void> {
     this.#state = "rolledBack";
     this.#heartbeat.stop();
     this.#releaseGc();
@@ -243,63 +298,58 @@ export class OpenTransaction {
     };
   }
 
-  /** The work of lockKeys in a pessimistic transaction. */
-  async #lockAndRead(
+  /** Makes a write in its turn; a pessimistic transaction locks the key first. */
+  #write(
+    key: Uint8Array,
+    valueBytes: number,
+    options: LockOptions,
+    write: () => void,
+    isInsert = false,
+  ): void | Promise<void> {
+    const locks = this.#locks;
+    if (locks === undefined) {
+      return this.#step([key], this.#beginCall(options), () => {
+        this.#checkSize(key, valueBytes);
+        write();
+      });
+    }
+    return this.#locking([key], options, async (op) => {
+      this.#checkSize(key, valueBytes);
+      if (!locks.has(key)) await this.#lock(locks, [key], options, op, isInsert);
+      else if (isInsert && (await this.#newest([key], new Map(), op))[0]) throw this.#exists(key);
+      await this.#checkNotStale(key, op);
+      write();
+    });
+  }
+
+  /**
+   * Throws WriteConflict if the transaction knows a locked key only from its snapshot, and the key has changed
+   * since. A write that is computed from the old value would undo that change.
+   */
+  async #checkNotStale(key: Uint8Array, op: Backoffer): Promise<void> {
+    if (!this.#reads?.mayBeStale(key) || this.#own.get(key) !== undefined) return;
+    const later = this.#readerForUpdate();
+    // A lock at start_ts has shown that there is no newer version.
+    if (later.ts === this.startTs) return;
+    await checkKey(key, { earlier: this.#snapshot, later, mode: this.#context.parts.mode }, op);
+  }
+
+  /** Locks those of `wires` that are not locked yet. */
+  async #lock(
     locks: PessimisticLocks,
     wires: readonly Uint8Array[],
     options: LockKeysOptions,
     op: Backoffer,
-  ): Promise<(Uint8Array | undefined)[]> {
-    const fresh = [...new Map(wires.map((key) => [mapKey(key), key])).values()];
-    const unlocked = fresh.filter((key) => !locks.has(key));
-    const values = await this.#lock(unlocked, options, false, op);
-    for (const key of fresh) this.#own.lock(key);
-    return options.returnValues ? this.#newest(wires, values, op) : [];
-  }
-
-  /** Locks a key before a write, if the transaction is pessimistic. */
-  async #lockForWrite(key: Uint8Array, options: LockOptions): Promise<void> {
-    const locks = this.#locks;
-    if (locks === undefined) {
-      this.#newOp(options);
-      return;
-    }
-    await this.#serialized(options, async (op) => {
-      if (!locks.has(key)) await this.#lock([key], options, false, op);
-    });
-  }
-
-  /** Returns whether the key is known to be absent. Throws KeyExists. */
-  async #lockForInsert(key: Uint8Array, options: LockOptions): Promise<boolean> {
-    const locks = this.#locks;
-    if (locks === undefined) {
-      this.#newOp(options);
-      return false;
-    }
-    return this.#serialized(options, async (op) => {
-      if (this.#own.get(key) !== undefined) return true;
-      if (!locks.has(key)) {
-        await this.#lock([key], options, true, op);
-        return true;
-      }
-      const [value] = await this.#newest([key], new Map(), op);
-      if (value === undefined) return true;
-      throw new KeyExistsError(this.#context.parts.mode.fromWire(key));
-    });
-  }
-
-  async #lock(
-    keys: readonly Uint8Array[],
-    options: LockKeysOptions,
-    mustBeAbsent: boolean,
-    op: Backoffer,
+    mustBeAbsent = false,
   ): Promise<LockedValues> {
-    const locks = this.#locks;
-    if (locks === undefined || keys.length === 0) return new Map();
+    const distinct = new Map(wires.map((key) => [mapKey(key), key]));
+    const keys = [...distinct.values()].filter((key) => !locks.has(key));
+    if (keys.length === 0) return new Map();
     const ownWaitMs = this.#options.lockWaitMs ?? this.#context.options.lockWaitMs;
     const waitMs = options.lockWaitMs ?? ownWaitMs;
     const request = { keys, waitMs, returnValues: options.returnValues ?? false, mustBeAbsent };
     const values = await locks.lock(request, op);
+    for (const key of keys) this.#own.lock(key);
     this.#heartbeat.start(locks.primary as Uint8Array, this.#context.options.managedTtlMs / 2);
     return values;
   }
@@ -316,9 +366,7 @@ export class OpenTransaction {
     const unknown = keys.filter(
       (key) => !known.has(mapKey(key)) && this.#own.get(key) === undefined,
     );
-    // No commit can change a locked key, so its value at for_update_ts is the newest.
-    const ts = this.#locks?.forUpdateTs ?? this.startTs;
-    const read = await new SnapshotReader(ts, this.#context, this.#resolver).batchGet(unknown, op);
+    const read = await this.#readerForUpdate().batchGet(unknown, op);
     return keys.map((key) => {
       const own = this.#own.get(key);
       if (own !== undefined) return own.value;
@@ -326,25 +374,43 @@ export class OpenTransaction {
     });
   }
 
-  /** Runs `work` after all earlier lock calls have ended. */
-  async #serialized<T>(options: OperationOptions, work: (op: Backoffer) => Promise<T>): Promise<T> {
-    const before = this.#lastLocking;
-    const locking = before.then(() => work(this.#newOp(options)));
-    this.#lastLocking = locking.catch(() => {});
-    this.#pending++;
-    try {
-      return await locking;
-    } finally {
-      this.#pending--;
-    }
+  /** No commit can change a locked key, so its value at for_update_ts is the newest. */
+  #readerForUpdate(): SnapshotReader {
+    const ts = this.#locks?.forUpdateTs ?? this.startTs;
+    return new SnapshotReader(ts, this.#context, this.#resolver);
   }
 
-  /** Returns the view through which one read reads. */
+  /** Runs `work` in the turn of `keys`, after all earlier lock calls have ended. */
+  #locking<T>(
+    keys: readonly Uint8Array[],
+    options: OperationOptions,
+    work: (op: Backoffer) => Promise<T>,
+  ): Promise<T> {
+    this.#checkActive();
+    const before = this.#lastLocking;
+    const locking = this.#turns.run(keys, async () => {
+      await before;
+      if (this.#state !== "committing") this.#checkActive();
+      return work(this.#newOp(options));
+    });
+    this.#lastLocking = locking.catch(() => before);
+    return locking;
+  }
+
+  /** Reads or changes the own writes in the turn of `span`. */
+  #step<T>(span: KeySpan, op: Backoffer, step: () => T): T | Promise<T> {
+    if (this.#turns.isIdle) return step();
+    return this.#turns.run(span, step, (ready) => beforeEnd(op, this.#context.parts.time, ready));
+  }
+
+  /** Returns the view through which one read reads. A read that has begun goes on after the end. */
   readView(options: OperationOptions): ReadView {
+    this.#checkActive();
     const newest = this.#options.isolation === "readCommitted";
     return {
       mode: this.#context.parts.mode,
-      own: this.#own,
+      own: (span, op, look) => this.#step(span, op, () => look(this.#own)),
+      reads: this.#reads,
       reader: async (op) =>
         newest
           ? new SnapshotReader(await this.#context.timestamp(op), this.#context, this.#resolver)
@@ -353,10 +419,17 @@ export class OpenTransaction {
     };
   }
 
+  #checkActive(): void {
+    if (this.#state === "active") return;
+    throw new ClientError("RUTILE:Client:TxnFinished", `the transaction is ${this.#state}`);
+  }
+
+  #beginCall(options: OperationOptions): Backoffer {
+    this.#checkActive();
+    return this.#newOp(options);
+  }
+
   #newOp(options: OperationOptions): Backoffer {
-    if (this.#state !== "active") {
-      throw new ClientError("RUTILE:Client:TxnFinished", `the transaction is ${this.#state}`);
-    }
     const own = this.#options.signal;
     const timeoutMs =
       options.timeoutMs ?? this.#options.timeoutMs ?? this.#context.options.timeoutMs;
@@ -374,6 +447,10 @@ export class OpenTransaction {
     }
     const all = this.#own.sizeBytes + entry;
     if (all > txnBytesMax) throw new TxnTooLargeError("the transaction", all, txnBytesMax);
+  }
+
+  #exists(key: Uint8Array): KeyExistsError {
+    return new KeyExistsError(this.#context.parts.mode.fromWire(key));
   }
 
   #elapsedMs(): number {

@@ -2,6 +2,7 @@
  * Reads that merge a transaction's own writes with a snapshot; keys are in the form of requests.
  */
 
+import { nextKey } from "../../base/index.js";
 import { mapKey, type ScanCall } from "../arguments.js";
 import { type Coding, type Form, pairReader } from "../coding.js";
 import type { KeyMode } from "../key_mode.js";
@@ -9,13 +10,18 @@ import type { Backoffer } from "../region/backoff.js";
 import { scanBackward, scanForward } from "../region/scan.js";
 import type { KvPair, OperationOptions } from "../types.js";
 import type { Entry } from "./expiry.js";
+import type { ReadSet } from "./isolation/read_set.js";
+import type { KeySpan } from "./order/key_turns.js";
 import type { SnapshotReader } from "./snapshot_reader.js";
 import { mergeOwn, UnionStore } from "./union_store.js";
 
 /** The sources of a read: own writes take precedence over the snapshot. */
 export interface ReadView {
   readonly mode: KeyMode;
-  readonly own: UnionStore;
+  /** Returns what `look` finds in the own writes that were called before this read, and in no later one. */
+  readonly own: <T>(span: KeySpan, op: Backoffer, look: (own: UnionStore) => T) => T | Promise<T>;
+  /** Collects what is read from the snapshot, if the transaction needs to know. */
+  readonly reads?: ReadSet | undefined;
   /** Returns the snapshot of a read that begins now. */
   readonly reader: (op: Backoffer) => Promise<SnapshotReader>;
   /** Returns the retries of one request. */
@@ -25,8 +31,9 @@ export interface ReadView {
 /** Returns the value of a key, not a copy; undefined if there is none. */
 export async function readOne(view: ReadView, key: Uint8Array): Promise<Uint8Array | undefined> {
   const op = view.newOp();
-  const own = view.own.get(key);
+  const own = await view.own([key], op, (writes) => writes.get(key));
   if (own !== undefined) return own.value;
+  view.reads?.add([key]);
   return (await view.reader(op)).get(key, op);
 }
 
@@ -36,8 +43,12 @@ export async function readEntry(
   key: Uint8Array,
 ): Promise<(Entry & { readonly ttlSeconds: number }) | undefined> {
   const op = view.newOp();
-  const own = view.own.get(key);
-  const written = own?.value && { value: own.value, expiry: view.own.expiryOf(key) };
+  const { expiry, own } = await view.own([key], op, (writes) => ({
+    own: writes.get(key),
+    expiry: writes.expiryOf(key),
+  }));
+  const written = own?.value && { value: own.value, expiry };
+  if (own === undefined) view.reads?.add([key]);
   const reader = await view.reader(op);
   const entry = own === undefined ? await reader.getEntry(key, op) : written;
   return entry && { ttlSeconds: await reader.secondsLeft(entry.expiry, op), ...entry };
@@ -49,11 +60,13 @@ export async function readMany(
   keys: readonly Uint8Array[],
 ): Promise<(Uint8Array | undefined)[]> {
   const op = view.newOp();
-  const unwritten = keys.filter((key) => view.own.get(key) === undefined);
+  const written = await view.own(keys, op, (writes) => keys.map((key) => writes.get(key)));
+  const unwritten = keys.filter((_, i) => written[i] === undefined);
+  view.reads?.add(unwritten);
   const stored: ReadonlyMap<string, Uint8Array> =
     unwritten.length === 0 ? new Map() : await (await view.reader(op)).batchGet(unwritten, op);
-  return keys.map((key) => {
-    const own = view.own.get(key);
+  return keys.map((key, i) => {
+    const own = written[i];
     return own === undefined ? stored.get(mapKey(key)) : own.value;
   });
 }
@@ -69,7 +82,8 @@ export async function* readRange<F extends Form>(
   const { keyOnly, limit, pageSize, range } = call.plan;
   const view = viewOf(call.options);
   if (limit === 0) return;
-  const own = view.own.range(range, reverse);
+  const op = view.newOp();
+  const own = await view.own(range, op, (writes) => writes.range(range, reverse));
   const hidden = own.filter(({ value }) => value === undefined).length;
   const plan = {
     range,
@@ -77,15 +91,19 @@ export async function* readRange<F extends Form>(
     pageSize: Math.min(pageSize, limit + hidden),
     keyOnly,
   };
-  const reader = await view.reader(view.newOp());
+  const reader = await view.reader(op);
   const deps = reader.scanDeps(keyOnly, reverse, view.newOp);
   const stored = reverse ? scanBackward(plan, deps) : scanForward(plan, deps);
   const pairOf = pairReader(coding, view.mode, call);
   let left = limit;
   for await (const { key, value } of mergeOwn(stored, own, reverse)) {
+    view.reads?.add(
+      reverse ? { start: key, end: range.end } : { start: range.start, end: nextKey(key) },
+    );
     yield pairOf(key, value);
     if (--left === 0) return;
   }
+  view.reads?.add(range);
 }
 
 /** The own writes of a plain snapshot: none. */

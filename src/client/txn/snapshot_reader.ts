@@ -47,13 +47,18 @@ export class SnapshotReader {
 
   /** Returns the value of a key; undefined if there is none. */
   async get(key: Uint8Array, op: Backoffer): Promise<Uint8Array | undefined> {
-    return (await this.#get(key, false, op))?.value;
+    return (await this.#get(key, {}, op))?.value;
   }
 
   /** As `get`, with the expiry of the value. */
   async getEntry(key: Uint8Array, op: Backoffer): Promise<Entry | undefined> {
-    const found = await this.#get(key, true, op);
+    const found = await this.#get(key, { needExpiry: true }, op);
     return found && { value: found.value, expiry: expiryAt(toBigInt(found.expiresTs)) };
+  }
+
+  /** As `get`, with all that the store tells about the version. */
+  getVersion(key: Uint8Array, op: Backoffer): Promise<kvrpcpb.GetResponse | undefined> {
+    return this.#get(key, { needExpiry: true, needCommitTs: true }, op);
   }
 
   /** Returns the seconds that a value has left for this reader; 0: it never expires. */
@@ -102,12 +107,11 @@ export class SnapshotReader {
 
   async #get(
     key: Uint8Array,
-    needExpiry: boolean,
+    needs: Pick<kvrpcpb.IGetRequest, "needExpiry" | "needCommitTs">,
     op: Backoffer,
   ): Promise<kvrpcpb.GetResponse | undefined> {
     const { sender } = this.#context.parts;
-    const version = fromBigInt(this.ts);
-    const body = needExpiry ? { key, version, needExpiry } : { key, version };
+    const body = { key, version: fromBigInt(this.ts), ...needs };
     for (;;) {
       const response = await sender.sendTo(key, "Get", body, op, this.#nextAttempts());
       if (response.error !== null) await this.#pass([response.error], op);
@@ -183,7 +187,7 @@ export class SnapshotReader {
         continue;
       }
       const lockedKey = new Uint8Array(error.locked?.key ?? key);
-      const read = await this.#get(lockedKey, needExpiry, op.fork());
+      const read = await this.#get(lockedKey, { needExpiry }, op.fork());
       if (read === undefined) continue;
       found.push({
         key: lockedKey,

@@ -4,8 +4,10 @@
  *
  * Optimistic: writes are buffered here, and commit checks whether others have changed the keys.
  * Pessimistic: each write first locks its key, and waits if another transaction holds the lock;
- * commit then finds no conflict. Plain reads do not lock: a pessimistic transaction must use
- * getForUpdate to read a value on which its writes depend.
+ * commit then finds no conflict. Plain reads do not lock, so the write of a key that has changed since such
+ * a read is a conflict; getForUpdate avoids that.
+ *
+ * Calls take effect in their order, awaited or not.
  */
 import { toCoveredKey, toCoveredKeys, toExpirySeconds } from "../arguments.js";
 import {
@@ -76,13 +78,18 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    * commit. Pessimistic: locks the key and returns its newest value. Optimistic: returns the
    * snapshot's value; commit fails if it has changed.
    */
-  async getForUpdate<V extends F["value"] = F["value"]>(
+  getForUpdate<V extends F["value"] = F["value"]>(
     key: KeyLike,
     options: LockOptions = {},
   ): Promise<NoInfer<V> | undefined> {
-    checkOptions(options, this.#open.rule, WITH_VALUES);
-    const [value] = await this.#lock([this.#key(key, options)], { ...options, returnValues: true });
-    return value as V | undefined;
+    return this.#open.change(async () => {
+      checkOptions(options, this.#open.rule, WITH_VALUES);
+      const [value] = await this.#lock([this.#key(key, options)], {
+        ...options,
+        returnValues: true,
+      });
+      return value as V | undefined;
+    });
   }
 
   /**
@@ -90,62 +97,73 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    * value for each key with `returnValues`, otherwise none. Throws LockTimeout, Deadlock,
    * TxnAborted.
    */
-  async lockKeys(
+  lockKeys(
     keys: readonly KeyLike[],
     options: LockKeysOptions = {},
   ): Promise<(F["value"] | undefined)[]> {
-    checkOptions(options, this.#open.rule);
-    if (options.returnValues) checkOptions(options, WITH_VALUES);
-    return this.#lock(toCoveredKeys(this.#mode, keys, options), options);
+    return this.#open.change(async () => {
+      checkOptions(options, this.#open.rule);
+      if (options.returnValues) checkOptions(options, WITH_VALUES);
+      return this.#lock(toCoveredKeys(this.#mode, keys, options), options);
+    });
   }
 
   /**
    * Writes a pair. Without `ttlSeconds` it never expires, whatever the value before did. Pessimistic:
-   * throws what lockKeys throws.
+   * throws what lockKeys throws, and WriteConflict if the key has changed since a plain read of it.
    */
-  async put(key: KeyLike, value: F["given"], options: TxnPutOptions = {}): Promise<void> {
-    checkOptions(options, this.#open.rule);
-    const expiry = expiryAfter(options.ttlSeconds);
-    const wire = this.#key(key, options);
-    const bytes = this.#coding.bytes("the value", value);
-    return this.#write("Put", () => this.#open.put(wire, bytes, options, expiry));
+  put(key: KeyLike, value: F["given"], options: TxnPutOptions = {}): Promise<void> {
+    return this.#open.change(async () => {
+      checkOptions(options, this.#open.rule);
+      const expiry = expiryAfter(options.ttlSeconds);
+      const wire = this.#key(key, options);
+      const bytes = this.#coding.bytes("the value", value);
+      return this.#write("Put", () => this.#open.put(wire, bytes, options, expiry));
+    });
   }
 
   /**
    * Makes a key expire `seconds` after the commit; with null or 0, never. Returns whether the key exists.
    * It reads the key as getForUpdate does, and writes its value again.
    */
-  async expire(key: KeyLike, seconds: number | null, options: LockOptions = {}): Promise<boolean> {
-    checkOptions(options, this.#open.rule, NO_EXPIRY);
-    const expiry = expiryAfter(toExpirySeconds(seconds));
-    const wire = this.#key(key, options);
-    return this.#traced("Expire", () => this.#open.expire(wire, expiry, options));
+  expire(key: KeyLike, seconds: number | null, options: LockOptions = {}): Promise<boolean> {
+    return this.#open.change(async () => {
+      checkOptions(options, this.#open.rule, NO_EXPIRY);
+      const expiry = expiryAfter(toExpirySeconds(seconds));
+      const wire = this.#key(key, options);
+      return this.#traced("Expire", () => this.#open.expire(wire, expiry, options));
+    });
   }
 
-  /** Deletes a key; a missing key is not an error. Pessimistic: throws what lockKeys throws. */
-  async delete(key: KeyLike, options: LockOptions = {}): Promise<void> {
-    checkOptions(options, this.#open.rule);
-    const wire = this.#key(key, options);
-    return this.#write("Delete", () => this.#open.delete(wire, options));
+  /** Deletes a key; a missing key is not an error. Throws what put throws. */
+  delete(key: KeyLike, options: LockOptions = {}): Promise<void> {
+    return this.#open.change(async () => {
+      checkOptions(options, this.#open.rule);
+      const wire = this.#key(key, options);
+      return this.#write("Delete", () => this.#open.delete(wire, options));
+    });
   }
 
   /**
    * Writes a pair whose key must have no value. Throws KeyExists immediately if the transaction is
    * pessimistic or has put the key itself; otherwise commit throws it.
    */
-  async insert(key: KeyLike, value: F["given"], options: TxnPutOptions = {}): Promise<void> {
-    checkOptions(options, this.#open.rule);
-    const expiry = expiryAfter(options.ttlSeconds);
-    const wire = this.#key(key, options);
-    const bytes = this.#coding.bytes("the value", value);
-    return this.#write("Insert", () => this.#open.insert(wire, bytes, options, expiry));
+  insert(key: KeyLike, value: F["given"], options: TxnPutOptions = {}): Promise<void> {
+    return this.#open.change(async () => {
+      checkOptions(options, this.#open.rule);
+      const expiry = expiryAfter(options.ttlSeconds);
+      const wire = this.#key(key, options);
+      const bytes = this.#coding.bytes("the value", value);
+      return this.#write("Insert", () => this.#open.insert(wire, bytes, options, expiry));
+    });
   }
 
   /**
    * Makes all writes visible at once; returns commit_ts, undefined if there was nothing to write.
    * Keys that were only locked, or inserted and deleted again, are still checked. After
    * WriteConflict, KeyExists, TxnAborted or AssertionFailed the transaction is rolled back; after
-   * CommitUndetermined it is unknown whether it was committed.
+   * CommitUndetermined it is unknown whether it was committed. It waits for writes and locks that are still
+   * running; if one of them fails, it rolls back and throws the same.
    */
   async commit(options: CommitOptions = {}): Promise<bigint | undefined> {
     checkOptions(options, this.#open.rule, NO_EXPIRY, NO_RANGE);

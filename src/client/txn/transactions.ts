@@ -58,17 +58,22 @@ export class Transactions {
     }
     checkOptions(options, OF_SNAPSHOT, NO_RANGE, WITH_VALUES);
     const at = ts ?? (await this.timestamp(options));
+    // The largest timestamp stands for the present, and leaves no trace in a store.
+    if (at === ts && at !== TS_MAX) await this.#context.reach(at, this.#context.newOp(options));
     return Snapshot.at(at, this.#context, this.#resolver, coding);
   }
 
   /** Begins a transaction. */
   async begin<F extends Form>(coding: Coding<F>, options: BeginOptions): Promise<Transaction<F>> {
+    return new Transaction(await this.#open(options), this.#context.parts, coding);
+  }
+
+  async #open(options: BeginOptions): Promise<OpenTransaction> {
     checkOptions(options, NO_EXPIRY, NO_RANGE, WITH_VALUES);
     if (this.#closed !== undefined)
       throw new ClientError("RUTILE:Client:Closed", "the client was closed");
     const startTs = await this.timestamp(options);
-    const open = new OpenTransaction(startTs, options, this.#context, this.#resolver);
-    return new Transaction(open, this.#context.parts, coding);
+    return new OpenTransaction(startTs, options, this.#context, this.#resolver);
   }
 
   /** Runs `work` in a transaction and commits it; see TxnClient.transaction(). */
@@ -82,10 +87,11 @@ export class Transactions {
     checkOptions(options);
     const retry = options.retry ?? RETRIES_DEFAULT;
     for (let count = 0; ; count++) {
-      const txn = await this.begin(coding, options);
+      const open = await this.#open(options);
+      const txn = new Transaction(open, this.#context.parts, coding);
       try {
         const result = await work(txn);
-        if (txn.state === "active") await txn.commit();
+        await (txn.state === "active" ? txn.commit() : open.awaitCommit());
         return result;
       } catch (error) {
         await txn.rollback();
@@ -126,11 +132,7 @@ export class Transactions {
    * again.
    */
   async #pause(count: number, operation: OperationOptions): Promise<void> {
-    const { parts } = this.#context;
-    const op = this.#context.newOp(operation);
-    const ms = backoffMs(BACKOFFS.txnLockFast, count, parts.time.random());
-    const signals = [this.#closing.signal, operation.signal].filter((it) => it !== undefined);
-    await parts.time.sleep(ms, signals);
-    op.check();
+    const ms = backoffMs(BACKOFFS.txnLockFast, count, this.#context.parts.time.random());
+    await this.#context.sleep(ms, this.#context.newOp(operation));
   }
 }

@@ -86,6 +86,7 @@ const TABLE = {
   //                time ttl range limit keyOnly page pess. isol. values others reverse
   raw: {
     get:            ["oo  .  rrr   .     r       .    .     .     .      .....  .", key],
+    getAndDelete:   ["oo  .  rrr   .     r       .    .     .     .      .....  .", key],
     batchGet:       ["oo  .  rrr   r     r       .    .     .     .      .....  .", keys],
     getKeyTtl:      ["oo  .  rrr   .     .       .    .     .     .      .....  .", key],
     ttl:            ["oo  .  rrr   .     .       .    .     .     .      .....  .", key],

@@ -295,9 +295,13 @@ test("close() waits for the second half of commits, but not for ever", () =>
 // The last one: max_ts stays ahead of PD's clock for a while, and commits in one phase with it.
 test("a reader of the future makes async commit and 1PC fall back", () =>
   run(async ({ connect }) => {
+    // This client reads nothing ahead of the present, but others do.
+    const ahead = new Wire();
+    const reader = await (await connect({}, ahead)).snapshot();
+    const version = fromBigInt(reader.ts + (10_000n << LOGICAL_BITS));
+    ahead.before = (_, request) => void Object.assign(request, { version });
+    for (const name of ["ASYNC", "ONE_PC"]) await reader.get(`ahead/${name}`);
     const client = await connect();
-    const ahead = await client.snapshot((await client.timestamp()) + (10_000n << LOGICAL_BITS));
-    for (const name of ["ASYNC", "ONE_PC"]) await ahead.get(`ahead/${name}`);
     for (const [name, mode] of Object.entries({ ASYNC, ONE_PC })) {
       const wire = new Wire();
       const writer = await connect({}, wire);

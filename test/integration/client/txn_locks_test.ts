@@ -257,9 +257,7 @@ test("calls of one transaction lock one after the other", () =>
     const client = await connect();
     const txn = await client.begin({ pessimistic: true });
     const puts = ["a", "b", "c", "d"].map((key) => txn.put(`turns/${key}`, key));
-    assert.is((await failure(txn.commit())).code, "RUTILE:Client:InvalidArgument");
-    await Promise.all(puts);
-    await txn.commit();
+    await Promise.all([...puts, txn.commit()]);
     assert.is((await read(client, "turns/")).length, 4);
   }));
 

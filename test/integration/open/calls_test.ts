@@ -6,7 +6,7 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8 } from "../../../src/base/index.js";
+import { LOGICAL_BITS, utf8 } from "../../../src/base/index.js";
 import { Client } from "../../../src/client/client.js";
 import { BYTES } from "../../../src/client/coding.js";
 import { assembleParts, connectParts } from "../../../src/client/connect.js";
@@ -74,10 +74,10 @@ async function onWire(
   }
 }
 
-test("a get is one request; a blind write is one timestamp and one request", () =>
+test("a get or a blind write is one timestamp and one request", () =>
   onWire({}, async (client, wire, timestamps) => {
     await client.get("cost");
-    assert.equal([wire.sent("Get"), timestamps()], [1, 0]);
+    assert.equal([wire.sent("Get"), timestamps()], [1, 1]);
     // A store declines to commit in one request if the machine has stalled for seconds.
     let declined = 0;
     wire.answer("Prewrite", ({ onePcCommitTs }) => {
@@ -88,7 +88,7 @@ test("a get is one request; a blind write is one timestamp and one request", () 
     await client.batch().put("cost/a", "1").delete("cost/b").write();
     assert.equal(
       [wire.sent("Get"), wire.sent("Prewrite"), wire.sent("Commit"), timestamps()],
-      [1, 3, declined, 3 + declined],
+      [1, 3, declined, 4 + declined],
     );
   }));
 
@@ -99,6 +99,59 @@ test("a snapshot does not see a put that is called after it was taken", async ()
     assert.is(await snapshot.get("causal"), i === 0 ? undefined : i - 1);
     assert.is(await db.json.get("causal"), i);
     snapshot.close();
+  }
+});
+
+test("a snapshot of the future waits for its time or is refused, and hides no write", async () => {
+  const after = async (ms: bigint) => (await db.timestamp()) + (ms << LOGICAL_BITS);
+  const snapshot = await db.snapshot(await after(300n));
+  await snapshot.get("ahead");
+  assert.ok((await db.timestamp()) > snapshot.ts);
+  await others[0]?.put("ahead", "new");
+  assert.equal(await db.text.batchGet(["ahead"]), ["new"]);
+  assert.is(await snapshot.get("ahead"), undefined);
+  assert.match(await rejection(db.snapshot(await after(3_600_000n))), /InvalidArgument.*ms ahead/);
+});
+
+test("a get is not older than a snapshot that was taken before it", () =>
+  onWire({}, async (writer, wire) => {
+    await db.put("time", "old");
+    const reading = async () => [await db.text.snapshot(), await db.text.get("time")] as const;
+    let read: ReturnType<typeof reading> | undefined;
+    wire.before = async () => {
+      read ??= reading();
+      await read;
+    };
+    await writer.put("time", "new");
+    const [snapshot, later] = (await read) ?? [];
+    assert.equal([await snapshot?.get("time"), later], ["old", "old"]);
+  }));
+
+test("a swap of JSON accepts what get has returned, however it is spelt", async () => {
+  for (const { json, text } of [db, raw]) {
+    for (const stored of ['{ "a": [1, 2] }\n', "1.0", '"\\u00e9"', " null", '{"b":1,"2":-0}']) {
+      await text.put("spelt", stored);
+      const previous = await json.get("spelt");
+      assert.equal(await json.compareAndSwap("spelt", 7, 8), { swapped: false, previous });
+      assert.is((await text.compareAndSwap("spelt", JSON.stringify(previous), "")).swapped, false);
+      assert.equal(await json.compareAndSwap("spelt", previous, 8), { swapped: true, previous });
+      assert.is((await text.compareAndSwap("spelt", "8", stored)).swapped, true);
+      assert.equal(await json.compareAndDelete("spelt", previous), { deleted: true, previous });
+    }
+    await text.put("spelt", "1e999");
+    assert.is((await json.compareAndDelete("spelt", null)).deleted, false);
+  }
+});
+
+test("getAndDelete gives a value to one caller, and leaves one that it cannot read", async () => {
+  for (const clients of [others, [raw, raw, raw]]) {
+    const [{ json, text }] = clients as [Client];
+    for (const value of ["", "no JSON"]) {
+      await text.put("once", value);
+      assert.match(await rejection(json.getAndDelete("once")), /^RUTILE:Client:Undecodable/);
+      const taken = await Promise.all(clients.map((client) => client.text.getAndDelete("once")));
+      assert.equal(taken.sort(), [value, undefined, undefined]);
+    }
   }
 });
 
@@ -193,6 +246,22 @@ test("a write whose first answer is lost learns its outcome from the second", ()
     assert.is(await db.json.get("again"), 1);
   }));
 
+test("a single write whose first request arrives after it has given way is done once", () =>
+  onWire({}, async (client, wire) => {
+    const holder = await db.begin({ pessimistic: true });
+    await holder.lockKeys(["late"]);
+    wire.lost.add("Prewrite");
+    wire.before = async (command) => {
+      if (wire.late.length > 0) wire.lost.clear();
+      if (command !== "PessimisticLock" || holder.state !== "active") return;
+      await holder.rollback();
+      await eventually("a delivery that meets no lock", async () => {
+        return !JSON.stringify(await wire.late[0]?.()).includes('"locked"');
+      });
+    };
+    assert.equal([await client.increment("late"), await db.json.get("late")], [1, 1]);
+  }));
+
 test("writes that wait are bounded", () =>
   onWire({ pendingMax: 2 }, async (client) => {
     const ends = await Promise.all(["1", "2", "3"].map((it) => rejection(client.put("many", it))));
@@ -280,6 +349,9 @@ test("what is no key or no range is refused, and errors name array keys", async 
     [db.get(["\ud83d"]), /surrogate/],
     [db.get([1n << 2040n]), /at most 255 bytes/],
     [db.batchGet(wrong(["user", 10])), /keys\[1\]: given the number 10/],
+    [db.count(wrong(["post"])), /the range: given an array.*{ prefix }/],
+    [raw.count(wrong("post")), /the range: given .*{ prefix }/],
+    [db.checksum(wrong(["post"])), /the range: given an array/],
     [db.deleteRange({ prefix: [] }), /start is missing/],
     [db.deleteRange(wrong(["user"])), /end is missing/],
     [db.deleteRange(wrong({ prefix: "a", limit: 1, reverse: true })), /reverse: this call counts/],

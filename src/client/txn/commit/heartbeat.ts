@@ -3,6 +3,7 @@
  * each heartbeat requests the elapsed time plus managedTtlMs.
  */
 import { fromBigInt, fromMs } from "../../../pb/index.js";
+import { offAbort, onAbort } from "../../../timers/index.js";
 import type { TxnClientContext } from "../context.js";
 
 export class Heartbeat {
@@ -23,7 +24,7 @@ export class Heartbeat {
   start(primary: Uint8Array, firstMs: number): void {
     if (this.#primary !== undefined || this.#isStopped || this.#context.closing.aborted) return;
     this.#primary = primary;
-    this.#context.closing.addEventListener("abort", this.#onClosing, { once: true });
+    onAbort(this.#context.closing, this.#onClosing);
     this.#schedule(firstMs);
   }
 
@@ -33,7 +34,7 @@ export class Heartbeat {
     this.#primary = undefined;
     this.#cancel?.();
     this.#cancel = undefined;
-    this.#context.closing.removeEventListener("abort", this.#onClosing);
+    offAbort(this.#context.closing, this.#onClosing);
   }
 
   readonly #onClosing = (): void => this.stop();

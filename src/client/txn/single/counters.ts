@@ -25,6 +25,7 @@ export class TxnCounters {
       const addend = { by, ttl: options.ttlSeconds ?? undefined, resolve, reject };
       // In a shared round, an increment that has timed out or was aborted could still be committed.
       if (Object.keys(options).some((name) => name !== "ttlSeconds")) {
+        this.endRound(key);
         void this.#run(key, [addend], options);
         return;
       }
@@ -40,6 +41,11 @@ export class TxnCounters {
   /** Keeps later increments behind another write of `key` that is called now. */
   endRound(key: Uint8Array): void {
     if (this.#gathering.size > 0) this.#gathering.delete(mapKey(key));
+  }
+
+  /** The same for a write of a range. */
+  endRounds(): void {
+    this.#gathering.clear();
   }
 
   async #run(key: Uint8Array, round: readonly Addend[], options: PutOptions): Promise<void> {

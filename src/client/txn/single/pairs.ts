@@ -2,8 +2,7 @@
  * The calls of a client on transactional pairs, as open() makes them: each read is one snapshot, and each
  * write is one transaction (writer.ts).
  */
-import { equalBytes, nextKey } from "../../../base/index.js";
-import { TS_MAX } from "../../../codec/index.js";
+import { nextKey } from "../../../base/index.js";
 import { crc64 } from "../../../kernel/index.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
 import type { OptionRule } from "../../option_rules.js";
@@ -20,7 +19,7 @@ import { expiryAfter } from "../expiry.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { TxnCounters } from "./counters.js";
-import { SingleWriter, type WriteWork } from "./writer.js";
+import { type Commit, SingleWriter, type WriteWork } from "./writer.js";
 
 /** Keys of a range that one request asks for, and that one transaction deletes. */
 const KEYS_AT_ONCE = 1024;
@@ -42,10 +41,12 @@ export class TxnPairs implements PairAccess {
     this.#counters = new TxnCounters(this.#writer);
   }
 
-  /** One key needs no timestamp: a read at the largest one finds the newest commit, as in TiDB. */
+  /**
+   * One key needs a timestamp too. A read at the largest one leaves no trace in the store, so a commit that
+   * it has missed could still get a timestamp below that of an earlier snapshot.
+   */
   get(key: Uint8Array, options: OperationOptions): Promise<Uint8Array | undefined> {
-    const reader = new SnapshotReader(TS_MAX, this.#context, this.#resolver);
-    return this.#traced("Get", () => reader.get(key, this.#context.newOp(options)));
+    return this.#read("Get", options, (reader, op) => reader.get(key, op));
   }
 
   batchGet(
@@ -71,11 +72,11 @@ export class TxnPairs implements PairAccess {
     return this.#traced("Increment", () => this.#counters.add(key, by, options));
   }
 
-  swap({ expected, key, value }: Swap, options: PutOptions): Promise<CasResult> {
+  swap({ key, matches, value }: Swap, options: PutOptions): Promise<CasResult> {
     const expiry = expiryAfter(options.ttlSeconds);
     return this.#write("CompareAndSwap", [key], options, async (txn) => {
       const previous = (await txn.entryForUpdate(key))?.value;
-      const swapped = previous && expected ? equalBytes(previous, expected) : previous === expected;
+      const swapped = matches(previous);
       if (swapped) await (value ? txn.put(key, value, {}, expiry) : txn.delete(key, {}));
       return { result: { swapped, previous }, isChanged: swapped };
     });
@@ -107,21 +108,22 @@ export class TxnPairs implements PairAccess {
 
   /** Deletes the keys that it finds, in one transaction for each KEYS_AT_ONCE of them. */
   deleteRange(range: WireRange, limit: number, options: OperationOptions): Promise<void> {
-    return this.#traced("DeleteRange", async () => {
-      const op = this.#context.newOp(options);
+    this.#counters.endRounds();
+    const deleteAll = async (commit: Commit, op: Backoffer): Promise<void> => {
       let { start } = range;
       for (let left = limit; left > 0; left -= KEYS_AT_ONCE) {
         const most = Math.min(left, KEYS_AT_ONCE);
-        const keys: Keyed[] = [];
+        const keys: Uint8Array[] = [];
         for await (const { key } of this.#first({ start, end: range.end }, most, true, op)) {
-          keys.push({ key });
+          keys.push(key);
         }
-        await this.write([], keys, { ...options, timeoutMs: op.leftMs() });
+        if (keys.length > 0) await commit(keys, writing([], keys));
         const last = keys[most - 1];
         if (last === undefined) return;
-        start = nextKey(last.key);
+        start = nextKey(last);
       }
-    });
+    };
+    return this.#traced("DeleteRange", () => this.#writer.inTurn(range, options, deleteAll));
   }
 
   count(range: WireRange, limit: number, options: OperationOptions): Promise<number> {
@@ -216,13 +218,22 @@ export class TxnPairs implements PairAccess {
   ): Promise<void> {
     const keys = [...puts, ...deletes].map(({ key }) => key);
     if (keys.length === 0) return this.#context.newOp(options).check();
-    const { ttlSeconds } = options;
-    return this.#write(operation, keys, options, async (txn) => {
-      for (const { key, ttl, value } of puts) {
-        await txn.put(key, value, {}, expiryAfter(ttl ?? ttlSeconds));
-      }
-      for (const { key } of deletes) await txn.delete(key, {});
-      return { result: undefined, isChanged: true };
-    });
+    const work = writing(puts, keys.slice(puts.length), options.ttlSeconds);
+    return this.#write(operation, keys, options, work);
   }
+}
+
+/** `ttlSeconds` is for the pairs that have none of their own. */
+function writing(
+  puts: readonly WirePair[],
+  deletes: readonly Uint8Array[],
+  ttlSeconds?: number,
+): WriteWork<void> {
+  return async (txn) => {
+    for (const { key, ttl, value } of puts) {
+      await txn.put(key, value, {}, expiryAfter(ttl ?? ttlSeconds));
+    }
+    for (const key of deletes) await txn.delete(key, {});
+    return { result: undefined, isChanged: true };
+  };
 }

@@ -3,6 +3,9 @@
  * is optimistic, and takes one timestamp and one request if the keys share a region. After a conflict the
  * write locks its keys first and waits for them in the store's queue, so it cannot lose for ever.
  *
+ * The writes of one client take turns on each key. That keeps them in the order of their calls, and spares
+ * them conflicts with each other.
+ *
  * Invariant: an attempt is repeated only if it is known not to be committed. Otherwise the caller gets
  * CommitUndetermined.
  */
@@ -11,12 +14,11 @@ import { beforeEnd } from "../../connect.js";
 import { ClientError } from "../../errors.js";
 import type { BeginOptions } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
-import type { OperationOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
 import { isRetryable } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { OpenTransaction } from "../open_transaction.js";
-import { KeyTurns } from "./key_turns.js";
+import { checkPending, type KeySpan, KeyTurns } from "../order/key_turns.js";
 
 /** The result of a write's work. Unless `isChanged`, nothing is committed. */
 export interface Worked<T> {
@@ -27,62 +29,54 @@ export interface Worked<T> {
 /** Reads and writes in `txn`, whose keys are locked if it is pessimistic. It may run several times. */
 export type WriteWork<T> = (txn: OpenTransaction) => Promise<Worked<T>>;
 
+/** Runs `work`, which writes no other keys than `keys`, and commits it. */
+export type Commit = <T>(keys: readonly Uint8Array[], work: WriteWork<T>) => Promise<T>;
+
 export class SingleWriter {
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
-  readonly #turns = new KeyTurns();
-  #pending = 0;
+  readonly #turns: KeyTurns;
   #isClosing = false;
 
   constructor(context: TxnClientContext, resolver: LockResolver) {
     this.#context = context;
     this.#resolver = resolver;
+    this.#turns = new KeyTurns(context.options.pendingMax);
   }
 
-  /** Runs `work`, which writes no other keys than `keys`, and commits it. */
-  async run<T>(
-    keys: readonly Uint8Array[],
-    given: OperationOptions & BeginOptions,
-    work: WriteWork<T>,
+  /** Runs a write of one commit. */
+  run<T>(keys: readonly Uint8Array[], options: BeginOptions, work: WriteWork<T>): Promise<T> {
+    return this.inTurn(keys, options, (commit) => commit(keys, work));
+  }
+
+  /** Runs a write of any number of commits within `span`; no other write of this client comes between them. */
+  async inTurn<T>(
+    span: KeySpan,
+    given: BeginOptions,
+    write: (commit: Commit, op: Backoffer) => Promise<T>,
   ): Promise<T> {
     // A copy: the caller may change its object while the write waits.
     const options = { ...given };
     const op = this.#context.newOp(options);
-    this.admit(this.#pending);
-    const turn = this.#turns.enter(keys);
-    this.#pending++;
-    try {
-      if (turn.ready !== undefined) await beforeEnd(op, this.#context.parts.time, turn.ready);
-      for (let pessimistic = options.pessimistic ?? false; ; pessimistic = true) {
-        try {
-          return await this.#attempt(keys, { ...options, pessimistic }, work, op);
-        } catch (error) {
-          if (!isRetryable(error)) throw error;
-          const reason = (error as ClientError).withoutRemedy;
-          // Locks lose too, in a deadlock; the pause lets the other transaction get ahead.
-          if (pessimistic) await op.wait("txnLockFast", reason);
-          else op.note(reason);
-        }
-      }
-    } finally {
-      this.#pending--;
-      turn.leave();
-    }
+    this.admit(0);
+    const commit: Commit = (keys, work) => this.#commit(keys, options, work, op.fork());
+    return this.#turns.run(
+      span,
+      () => write(commit, op),
+      (ready) => beforeEnd(op, this.#context.parts.time, ready),
+    );
   }
 
   /** Throws Closed, or TooManyPending if no write may join `waiting` others. */
   admit(waiting: number): void {
     if (this.#isClosing) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
-    const { pendingMax } = this.#context.options;
-    if (waiting < pendingMax) return;
-    const text = `${pendingMax} writes wait already (pendingMax)`;
-    throw new ClientError("RUTILE:Client:TooManyPending", text);
+    checkPending(waiting, this.#context.options.pendingMax);
   }
 
   /** Refuses new writes, and waits for those that have begun, at most closeTimeoutMs. */
   async close(): Promise<void> {
     this.#isClosing = true;
-    if (this.#pending === 0) return;
+    if (this.#turns.isIdle) return;
     const { options, parts } = this.#context;
     const over = new AbortController();
     await Promise.race([
@@ -90,6 +84,25 @@ export class SingleWriter {
       parts.time.sleep(options.closeTimeoutMs, [over.signal]),
     ]);
     over.abort();
+  }
+
+  async #commit<T>(
+    keys: readonly Uint8Array[],
+    options: BeginOptions,
+    work: WriteWork<T>,
+    op: Backoffer,
+  ): Promise<T> {
+    for (let pessimistic = options.pessimistic ?? false; ; pessimistic = true) {
+      try {
+        return await this.#attempt(keys, { ...options, pessimistic }, work, op);
+      } catch (error) {
+        if (!isRetryable(error)) throw error;
+        const reason = (error as ClientError).withoutRemedy;
+        // Locks lose too, in a deadlock; the pause lets the other transaction get ahead.
+        if (pessimistic) await op.wait("txnLockFast", reason);
+        else op.note(reason);
+      }
+    }
   }
 
   async #attempt<T>(

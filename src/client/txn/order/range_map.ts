@@ -1,0 +1,55 @@
+/** Values by ranges of map keys; a later range replaces what it covers. Pure. */
+import { lowerBound } from "../../../base/index.js";
+import { mapKey } from "../../arguments.js";
+import type { WireRange } from "../../key_mode.js";
+
+/** `[start, end)` in map keys. */
+export interface NamedRange {
+  readonly start: string;
+  readonly end: string;
+}
+
+interface Piece<V> extends NamedRange {
+  readonly value: V;
+}
+
+/** Each unit of a map key is a byte. */
+const ABOVE_ALL = "\u0100";
+
+export function namedRange({ end, start }: WireRange): NamedRange {
+  return { start: mapKey(start), end: end.length === 0 ? ABOVE_ALL : mapKey(end) };
+}
+
+export class RangeMap<V> {
+  /** Invariant: in key order; none is empty, and no two overlap. */
+  #pieces: Piece<V>[] = [];
+
+  /** Number of ranges. */
+  get size(): number {
+    return this.#pieces.length;
+  }
+
+  get(name: string): V | undefined {
+    const piece = this.#pieces[lowerBound(this.#pieces, ({ end }) => end <= name)];
+    return piece !== undefined && piece.start <= name ? piece.value : undefined;
+  }
+
+  /** Gives a range a value; returns the values that parts of it had. */
+  set({ end, start }: NamedRange, value: V): V[] {
+    if (start >= end) return [];
+    const from = lowerBound(this.#pieces, (piece) => piece.end <= start);
+    const to = lowerBound(this.#pieces, (piece) => piece.start < end);
+    const covered = this.#pieces.slice(from, to);
+    const [first, last] = [covered[0], covered.at(-1)];
+    const pieces = [{ start, end, value }];
+    if (first !== undefined && first.start < start) pieces.unshift({ ...first, end: start });
+    if (last !== undefined && last.end > end) pieces.push({ ...last, start: end });
+    this.#pieces.splice(from, to - from, ...pieces);
+    return covered.map((piece) => piece.value);
+  }
+
+  /** Removes the ranges whose value is not wanted. */
+  keep(isWanted: (value: V) => boolean): void {
+    this.#pieces = this.#pieces.filter(({ value }) => isWanted(value));
+  }
+}

@@ -1,0 +1,128 @@
+/** What a transaction may write after its reads, and what becomes of calls that nobody awaits. */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { type Client, open, type TextForm, type Transaction } from "../../../src/open/index.js";
+import { NO_DEADLINES, rejection } from "../../support/client/cluster.js";
+
+type Call = (txn: Transaction<TextForm>) => Promise<unknown>;
+
+let db: Client<TextForm>;
+test.before(async () => {
+  db = (await open(":memory:", { ...NO_DEADLINES, lockWaitMs: Infinity })).text;
+});
+test.after(() => db.close());
+
+const CONFLICT = /^KV:Storage:WriteConflict/;
+
+/** Returns how a pessimistic write of "m" ends, after a read and then a change by somebody else. */
+async function written(read: Call, change: Call, write: Call, options = {}): Promise<string> {
+  await db.batchPut(["a", "m", "z"].map((key) => ({ key, value: "1" })));
+  const txn = await db.begin({ pessimistic: true, ...options });
+  await read(txn);
+  await db.transaction(change, { pessimistic: true });
+  const end = await rejection(write(txn));
+  await txn.commit();
+  return end;
+}
+
+const get: Call = (txn) => txn.get("m");
+const put: Call = (txn) => txn.put("m", "2");
+
+test("pessimistic: the write of a key that has changed since a plain read is a conflict", async () => {
+  const reads: Call[] = [
+    get,
+    (txn) => txn.ttl("m"),
+    (txn) => txn.batchGet(["a", "m"]),
+    (txn) => txn.scan().toArray(),
+    (txn) => txn.scan({ limit: 2 }).toArray(),
+    (txn) => txn.reverseScan({ end: "n", keyOnly: true }).next(),
+  ];
+  const writes: Call[] = [
+    put,
+    (txn) => txn.put("m", "1"),
+    (txn) => txn.delete("m"),
+    (txn) => txn.expire("m", 1000),
+    (txn) => txn.lockKeys(["m"]).then(() => put(txn)),
+  ];
+  for (const read of reads) assert.match(await written(read, put, put), CONFLICT, `${read}`);
+  for (const write of writes) {
+    assert.match(await written(get, write, put), CONFLICT, `after ${write}`);
+    assert.match(await written(get, put, write), CONFLICT, `${write}`);
+  }
+  const create: Call = (txn) => txn.put("new", "1");
+  assert.match(await written((txn) => txn.scan().toArray(), create, create), CONFLICT);
+  await db.delete("new");
+});
+
+test("pessimistic: other writes are no conflict", async () => {
+  const cases: Parameters<typeof written>[] = [
+    [(txn) => txn.get("a"), put, put],
+    [(txn) => txn.scan({ limit: 1 }).toArray(), put, put],
+    [(txn) => txn.reverseScan().next(), put, put],
+    [get, (txn) => txn.lockKeys(["m"]), put],
+    [get, put, (txn) => txn.getForUpdate("m").then(() => put(txn))],
+    [get, put, put, { isolation: "readCommitted" }],
+  ];
+  for (const given of cases) assert.is(await written(...given), "resolved", given.join("; "));
+});
+
+for (const pessimistic of [false, true]) {
+  const key = (name: string) => [name, pessimistic];
+
+  test(`pessimistic ${pessimistic}: ten that get, add one and put come to ten`, async () => {
+    const add: Call = async ({ json }) =>
+      json.put(key("sum"), ((await json.get<number>(key("sum"))) ?? 0) + 1);
+    await Promise.all(Array.from({ length: 10 }, () => db.transaction(add, { pessimistic })));
+    assert.is(await db.get(key("sum")), "10");
+  });
+
+  test(`pessimistic ${pessimistic}: a commit fails with a write that was not awaited`, async () => {
+    const failing: Call[] = [
+      (txn) => txn.put(key("to"), 30 as never),
+      (txn) => txn.put(key("to"), Buffer.alloc(7 << 20)),
+      (txn) => txn.insert(key("from"), "0"),
+    ];
+    for (const write of failing) {
+      const txn = await db.begin({ pessimistic });
+      await txn.put(key("from"), "70");
+      const [first, second] = await Promise.all([write(txn), txn.commit()].map(rejection));
+      assert.is.not(first, "resolved");
+      assert.equal(
+        [second, txn.state, await db.get(key("from"))],
+        [first, "rolledBack", undefined],
+      );
+    }
+  });
+
+  test(`pessimistic ${pessimistic}: a write that is called after the commit is refused`, async () => {
+    const txn = await db.begin({ pessimistic });
+    const calls = [txn.put(key("end"), "1"), txn.commit(), txn.put(key("end"), "2")];
+    const ends = await Promise.all(calls.map(rejection));
+    assert.match(ends.join(), /^resolved,resolved,RUTILE:Client:TxnFinished/);
+    assert.is(await db.get(key("end")), "1");
+  });
+
+  test(`pessimistic ${pessimistic}: transaction() waits for a commit that its work has begun`, async () => {
+    const work = async (txn: Transaction<TextForm>) => {
+      void txn.put(key("begun"), "1");
+      void txn.commit();
+      return txn;
+    };
+    assert.is((await db.transaction(work, { pessimistic })).state, "committed");
+  });
+}
+
+test("a read does not wait for the lock that its transaction wants on another key", async () => {
+  const [holder, txn] = [
+    await db.begin({ pessimistic: true }),
+    await db.begin({ pessimistic: true }),
+  ];
+  await holder.lockKeys(["wanted"]);
+  const calls = [txn.put("wanted", "mine"), txn.get("wanted")];
+  assert.is(await txn.get("free"), undefined);
+  await holder.rollback();
+  assert.equal(await Promise.all(calls), [undefined, "mine"]);
+  await txn.rollback();
+});
+
+test.run();
