@@ -1,8 +1,9 @@
 /**
- * The single put and get of open() beside a transaction of one key, on a store in another process and on
- * one in this process. One call runs at a time, and the two kinds take turns.
+ * The single put and get of open() beside a transaction of one key, and serializable transactions beside those of
+ * snapshot isolation, on a store in another process and on one in this process.
+ * One call runs at a time, and the two kinds take turns.
  */
-import { type Client, open } from "../../src/open/index.js";
+import { type Client, open, type Transaction } from "../../src/open/index.js";
 import { startRutile } from "../../test/support/process/rutile_process.js";
 import { tmpDir } from "../../test/support/tmp.js";
 import type { BenchContext, Report } from "../harness.js";
@@ -12,7 +13,16 @@ const VALUE = new Uint8Array(100);
 
 type Call = (db: Client, key: string) => Promise<unknown>;
 
-/** The transaction comes first: it is the base of the ratio. */
+function isolated(work: (txn: Transaction) => Promise<unknown>): Record<string, Call> {
+  return {
+    snapshot: (db) => db.transaction(work),
+    serializable: (db) => db.transaction(work, { isolation: "serializable" }),
+  };
+}
+
+const shortScan = (txn: Transaction) => txn.scan({ prefix: "single/", limit: 10 }).toArray();
+
+/** The first of a row is the base of the ratio. */
 const ROWS: Readonly<Record<string, Readonly<Record<string, Call>>>> = {
   put: {
     transaction: (db, key) => db.transaction((txn) => txn.put(key, VALUE)),
@@ -22,6 +32,11 @@ const ROWS: Readonly<Record<string, Readonly<Record<string, Call>>>> = {
     transaction: (db, key) => db.transaction((txn) => txn.get(key)),
     single: (db, key) => db.get(key),
   },
+  "only reads": isolated((txn) => txn.get("single/0").then(() => shortScan(txn))),
+  "reads and writes two keys": isolated(async (txn) => {
+    for (const key of ["from", "to"]) await txn.put(key, (await txn.get(key)) ?? VALUE);
+  }),
+  "scans ten and writes one": isolated((txn) => shortScan(txn).then(() => txn.put("seat", VALUE))),
 };
 
 async function measure(db: Client, target: string, count: number): Promise<Report[]> {

@@ -8,6 +8,7 @@ import {
   EMPTY_BYTES,
   invalidValueText,
   keyInRange,
+  nextKey,
   prefixNext,
 } from "../base/index.js";
 import {
@@ -21,6 +22,7 @@ import type { KeyMode, WireRange } from "./key_mode.js";
 import { type CallOptions, TTL_SECONDS } from "./option_kinds.js";
 import { checkOptions, isGiven, joinOptions, type OptionRule } from "./option_rules.js";
 import { KEY_SIZE_MAX_BYTES, SCAN_PAGE_DEFAULT } from "./options.js";
+import { earlierEnd } from "./region/locator.js";
 import type { ScanPlan } from "./region/scan.js";
 import type {
   ArrayKey,
@@ -28,6 +30,7 @@ import type {
   KeyLike,
   KeyRange,
   OperationOptions,
+  OrNull,
   ScanOptions,
 } from "./types.js";
 
@@ -127,9 +130,9 @@ function toPrefixRange(mode: KeyMode, prefix: KeyLike): WireRange {
   return { start, end: prefixNext(start) };
 }
 
-/** Returns whether the keys of `range` that are arrays come back as arrays. */
+/** Returns whether the keys of a range that are arrays come back as arrays. `after` has no say: all pages are alike. */
 export function givesArrays(mode: KeyMode, { end, prefix, start }: KeyRange<KeyLike>): boolean {
-  const bounds = [prefix, start, end];
+  const bounds = [prefix, start, end].filter(isGiven);
   if (bounds.some(isArrayKey)) return true;
   return mode.arrayKeys === "found" && !bounds.some((bound) => typeof bound === "object");
 }
@@ -165,6 +168,24 @@ export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange 
 }
 
 /**
+ * As toWireRange() for a read, where null is no bound and `after` narrows the range. A deletion refuses null: a
+ * bound that is missing by mistake must not make it delete more.
+ */
+export function toReadRange(
+  mode: KeyMode,
+  options: ScanOptions<KeyLike>,
+  reverse = false,
+): WireRange {
+  const { after, end, prefix = "", start } = options;
+  const range = toWireRange(mode, { prefix, start: start ?? "", end: end ?? "" });
+  const last = toKeyBytes(mode, "after", after ?? "");
+  if (last.length === 0) return range;
+  const wire = mode.toWire(last);
+  if (reverse) return { start: range.start, end: earlierEnd(range.end, wire) };
+  return compareBytes(wire, range.start) < 0 ? range : { start: nextKey(wire), end: range.end };
+}
+
+/**
  * Throws InvalidArgument if the range or the limit in `options` leaves out one of the keys that a
  * call names. Nobody could tell whether the caller wants that key to be used or not.
  */
@@ -173,14 +194,16 @@ export function checkCovered(
   keys: readonly Uint8Array[],
   options: CallOptions,
 ): void {
-  const { end, limit, prefix, start } = options;
+  const { after, end, limit, prefix, reverse, start } = options;
   if (isGiven(limit) && keys.length > limit) {
     throw invalidArgument(`limit is ${limit}, but the call names ${keys.length} keys`);
   }
-  if (!isGiven(prefix) && !isGiven(start) && !isGiven(end)) return;
-  const range = toWireRange(mode, { prefix: prefix ?? "", start: start ?? "", end: end ?? "" });
+  if (!isGiven(prefix ?? start ?? end ?? after)) return;
+  const range = toReadRange(mode, { ...options, prefix: prefix ?? "" }, reverse);
   if (keys.every((key) => keyInRange(key, range.start, range.end))) return;
-  throw invalidArgument("the call names a key outside of the prefix, start or end in its options");
+  throw invalidArgument(
+    "the call names a key outside of the prefix, start, end or after in its options",
+  );
 }
 
 /** Returns the key of a call as requests carry it; see checkCovered(). */
@@ -216,7 +239,10 @@ export interface ScanCall {
 }
 
 /** The arguments of a scan: one object with range and options, or one for each. */
-export type ScanArguments = [range?: ScanOptions<KeyLike>, options?: ScanOptions<KeyLike>];
+export type ScanArguments<B extends KeyLike = KeyLike> = [
+  range?: OrNull<ScanOptions<B>>,
+  options?: OrNull<ScanOptions<B>>,
+];
 
 function toScanCall(
   mode: KeyMode,
@@ -224,18 +250,18 @@ function toScanCall(
   rule: OptionRule,
   isReverseScan: boolean,
 ): ScanCall {
-  const options = joinOptions(range, more);
+  const options = joinOptions(range as ScanOptions<KeyLike>, more);
   checkOptions(options, rule);
   if (isReverseScan && options.reverse === false) {
     throw invalidArgument("reverse: reverseScan always goes backward; scan takes this option");
   }
+  const reverse = isReverseScan || options.reverse === true;
   const plan = {
-    range: toWireRange(mode, options),
+    range: toReadRange(mode, options, reverse),
     limit: limitOf(options),
     pageSize: options.pageSize ?? SCAN_PAGE_DEFAULT,
     keyOnly: options.keyOnly ?? false,
   };
-  const reverse = isReverseScan || options.reverse === true;
   return { plan, options, reverse, givesArrays: givesArrays(mode, options) };
 }
 

@@ -36,7 +36,7 @@ const SIGNAL: OptionKind = {
     "aborted" in given &&
     "addEventListener" in given,
 };
-const ISOLATION = oneOf("snapshot", "readCommitted");
+const ISOLATION = oneOf("snapshot", "readCommitted", "serializable");
 const ASSERTIONS = oneOf("off", "fast", "strict");
 
 export const TTL_SECONDS: OptionKind = integerFrom(0);
@@ -49,6 +49,7 @@ export const CALL_KINDS: Readonly<Record<keyof CallOptions, OptionKind>> = {
   prefix: ANYTHING,
   start: ANYTHING,
   end: ANYTHING,
+  after: ANYTHING,
   limit: numberFrom(0),
   reverse: BOOLEAN,
   keyOnly: BOOLEAN,
@@ -99,6 +100,7 @@ const CONFIG_KINDS: Readonly<Record<keyof ConnectOptions, OptionKind>> = {
   connectTimeoutMs: numberFrom(1),
   cf: TEXT,
   atomic: BOOLEAN,
+  isolation: ISOLATION,
   asyncCommit: BOOLEAN,
   onePc: BOOLEAN,
   assertions: ASSERTIONS,

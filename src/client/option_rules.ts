@@ -10,7 +10,7 @@ import type { IsolationName } from "./options/txn.js";
 /** Returns why a call cannot obey these options; undefined if it can. */
 export type OptionRule = (options: CallOptions) => string | undefined;
 
-const RANGE_NAMES = ["prefix", "start", "end", "limit"] as const;
+const RANGE_NAMES = ["prefix", "start", "end", "after", "limit"] as const;
 
 /** Returns whether an option was given: undefined and null both mean that it was not. */
 export function isGiven<T>(option: T | null | undefined): option is T {
@@ -29,7 +29,7 @@ export const WITH_VALUES: OptionRule = ({ keyOnly }) =>
 
 /** For raw calls that read many keys. */
 export const NO_SNAPSHOT: OptionRule = ({ isolation }) =>
-  isolation === "snapshot"
+  isolation === "snapshot" || isolation === "serializable"
     ? "isolation: raw pairs have no snapshots; leave it out, or read in a transaction"
     : undefined;
 
@@ -37,6 +37,12 @@ export const NO_SNAPSHOT: OptionRule = ({ isolation }) =>
 export const FROM_FIRST: OptionRule = ({ limit, reverse }) =>
   reverse && isGiven(limit)
     ? "reverse: this call counts its limit from the first key; scan for the last keys, and name them"
+    : undefined;
+
+/** For calls on a range that have no direction in which they could go on behind a key. */
+export const NO_AFTER: OptionRule = ({ after }) =>
+  isGiven(after)
+    ? "after: only scan and reverseScan go on behind a key; give start or end"
     : undefined;
 
 /** For expire(), whose seconds are an argument. */

@@ -4,9 +4,9 @@ import { type ScanArguments, type ScanCall, scanCaller } from "./arguments.js";
 import type { Form } from "./coding.js";
 import type { KeyMode } from "./key_mode.js";
 import type { OptionRule } from "./option_rules.js";
-import type { BytesLike, KvPair, Scan, ScanOptions } from "./types.js";
+import type { BytesLike, KvPair, Scan } from "./types.js";
 
-type BytesScanArguments = [range?: ScanOptions<BytesLike>, options?: ScanOptions<BytesLike>];
+type BytesScanArguments = ScanArguments<BytesLike>;
 
 export abstract class Scans<F extends Form> {
   readonly #mode: KeyMode;

@@ -40,6 +40,11 @@ export interface Scan<K = Uint8Array, V = Uint8Array> extends AsyncGenerator<KvP
   toArray(): Promise<KvPair<K, V>[]>;
 }
 
+/** Options of a read, in which null stands for a start or an end that is not given. */
+export type OrNull<O extends KeyRange<KeyLike>> = Omit<O, "start" | "end"> & {
+  readonly [bound in "start" | "end"]?: O[bound] | null;
+};
+
 /** Keys of `[start, end)` that begin with `prefix`. */
 export interface KeyRange<B extends KeyLike = Bytes> {
   /** Inclusive; missing or empty: from the first key. */
@@ -51,6 +56,11 @@ export interface KeyRange<B extends KeyLike = Bytes> {
 }
 
 export interface ScanOptions<B extends KeyLike = Bytes> extends OperationOptions, KeyRange<B> {
+  /**
+   * Goes on behind this key, in the direction of the scan: the last key of the page before.
+   * @default from the beginning
+   */
+  readonly after?: B | null | undefined;
   /**
    * Most pairs.
    * @default all

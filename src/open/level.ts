@@ -1,6 +1,7 @@
 /** `rutile/level`: an abstract-level database on the pairs of open() that have a prefix. */
 import {
   type AbstractDatabaseOptions,
+  type AbstractGetOptions,
   AbstractIterator,
   AbstractLevel,
   AbstractSnapshot,
@@ -52,6 +53,9 @@ type Operation =
 /** Keys that one transaction of clear() deletes. */
 const CLEARED_AT_ONCE = 1024;
 
+/** Pairs from which approximateSize() takes the mean size of a pair. */
+const SAMPLED_PAIRS = 256;
+
 /** The package's types show neither this constructor nor that the class can be extended. */
 const SnapshotBase = AbstractSnapshot as unknown as new (options: object) => AbstractSnapshot;
 
@@ -93,10 +97,39 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
       throw invalidArgument(invalidValueText("prefix", prefix, "a text that is not empty"));
     }
     const supports = { has: true, explicitSnapshots: true, permanence: source !== IN_MEMORY };
-    super({ ...supports, encodings: { view: true } }, others);
+    super(
+      { ...supports, encodings: { view: true }, additionalMethods: { approximateSize: true } },
+      others,
+    );
     this.source = new AdapterClient(source, client);
     this.writes = new KeyTurns(client?.pendingMax ?? CLIENT_DEFAULTS.pendingMax);
     this.start = utf8(prefix);
+  }
+
+  /**
+   * Returns about how many bytes the keys and values of `[start, end)` have, as classic-level does. It counts
+   * the keys of the range, and reads only its first values.
+   */
+  async approximateSize<Key = K>(
+    start: Key,
+    end: Key,
+    options: Pick<AbstractGetOptions<Key, V>, "keyEncoding"> = {},
+  ): Promise<number> {
+    if (this.status !== "open") await this.open({ passive: true });
+    const encoding = this.keyEncoding<Key, Key>(options.keyEncoding as never);
+    const bytesOf = (what: string, key: Key): Uint8Array => {
+      if (key === undefined || key === null)
+        throw invalidArgument(invalidValueText(what, key, "a key"));
+      return encoding.encode(key) as Uint8Array;
+    };
+    const range = this.rangeOf({ gte: bytesOf("start", start), lt: bytesOf("end", end) });
+    let [pairs, bytes] = [0, 0];
+    for await (const { key, value } of this.client.scan(range, { limit: SAMPLED_PAIRS })) {
+      pairs++;
+      bytes += key.length - this.start.length + value.length;
+    }
+    if (pairs < SAMPLED_PAIRS) return bytes;
+    return Math.round((bytes / pairs) * (await this.client.count(range)));
   }
 
   protected async _open(): Promise<void> {
@@ -174,7 +207,7 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     return new LevelIterator(this, options, scanned);
   }
 
-  private rangeOf({ gt, gte, lt, lte }: RangeOptions): KeyRange {
+  private rangeOf({ gt, gte, lt, lte }: Partial<RangeOptions>): KeyRange {
     const from = gte ?? (gt && nextKey(gt));
     const to = lte ? nextKey(lte) : lt;
     return {

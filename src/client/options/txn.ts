@@ -11,11 +11,17 @@ export type AssertionLevelName = "off" | "fast" | "strict";
 
 /**
  * "snapshot": all reads see the state at start_ts. "readCommitted": each read sees the newest
- * committed state at the time when it begins.
+ * committed state at the time when it begins. "serializable": as "snapshot", and a transaction that
+ * writes commits only if nothing that it has read has changed.
  */
-export type IsolationName = "snapshot" | "readCommitted";
+export type IsolationName = "snapshot" | "readCommitted" | "serializable";
 
 export interface GivenTxnOptions extends GivenOptions {
+  /**
+   * The isolation of transactions that name none.
+   * @default "snapshot"
+   */
+  readonly isolation?: IsolationName;
   /**
    * Whether small transactions are committed as soon as all their keys are locked.
    * @default true
@@ -83,11 +89,14 @@ export interface GivenTxnOptions extends GivenOptions {
   readonly statusCacheMax?: number;
 }
 
-export type TxnClientOptions = Complete<GivenTxnOptions>;
+/** `isolation` is optional, because programs that build these options themselves may not know it. */
+export type TxnClientOptions = Complete<Omit<GivenTxnOptions, "isolation">> &
+  Pick<GivenTxnOptions, "isolation">;
 
 export const TXN_CLIENT_DEFAULTS: Omit<TxnClientOptions, "pdEndpoints"> = {
   ...CLIENT_DEFAULTS,
   retryBudgetMs: 40_000,
+  isolation: "snapshot",
   asyncCommit: true,
   onePc: true,
   assertions: "fast",
@@ -112,7 +121,6 @@ export interface BeginOptions {
   readonly pessimistic?: boolean;
   readonly asyncCommit?: boolean;
   readonly onePc?: boolean;
-  /** @default "snapshot" */
   readonly isolation?: IsolationName;
   readonly assertions?: AssertionLevelName;
   readonly lockWaitMs?: number;

@@ -5,9 +5,9 @@ import type { Coding, Form } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import { TTL_SECONDS } from "../option_kinds.js";
-import { checkOptions, isGiven, joinOptions, type OptionRule } from "../option_rules.js";
+import { checkOptions, isGiven, joinOptions, NO_AFTER, type OptionRule } from "../option_rules.js";
 import type { Keyed } from "../region/chunks.js";
-import type { KeyLike } from "../types.js";
+import type { KeyLike, OrNull } from "../types.js";
 import type { RangeOptions, RawPair, SummedRange } from "./types.js";
 
 /** A pair as requests carry it. */
@@ -49,7 +49,7 @@ const isObject = (given: unknown): given is object =>
 /** Returns the RangeArguments of a call as one object. Throws InvalidArgument. */
 export function rangeCall(
   [first, second, third]: readonly [
-    (KeyLike | SummedRange)?,
+    (KeyLike | OrNull<SummedRange>)?,
     (KeyLike | RangeOptions)?,
     RangeOptions?,
   ],
@@ -65,7 +65,7 @@ export function rangeCall(
     range = joinOptions(first as SummedRange, second ?? undefined);
   }
   const call = joinOptions(range, third);
-  checkOptions(call, ...rules);
+  checkOptions(call, NO_AFTER, ...rules);
   return call;
 }
 

@@ -16,13 +16,13 @@ import {
   toCoveredKey,
   toCoveredKeys,
   toExpirySeconds,
-  toWireRange,
+  toReadRange,
 } from "../arguments.js";
 import { type BytesForm, type Coding, type Form, pairReader } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import { checkOptions, FROM_FIRST, NO_TTL_OPTION, WITH_VALUES } from "../option_rules.js";
 import { Scans } from "../scans.js";
-import type { KeyLike, KvPair, OperationOptions, PutOptions } from "../types.js";
+import type { KeyLike, KvPair, OperationOptions, OrNull, PutOptions } from "../types.js";
 import type { PairAccess, Swap } from "./access.js";
 import { checkNoLoneKey, rangeCall, toDeletedRange, toWirePair } from "./arguments.js";
 import { Batch } from "./batch.js";
@@ -218,20 +218,22 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 
   /** Returns how many keys a range has, at most `limit`; without a range, how many there are. */
-  async count(...given: RangeArguments<SummedRange> | [range?: SummedRange]): Promise<number> {
+  async count(
+    ...given: RangeArguments<OrNull<SummedRange>> | [range?: OrNull<SummedRange>]
+  ): Promise<number> {
     checkNoLoneKey(given);
     const call = rangeCall(given, this.#pairs.readRule);
-    return this.#pairs.count(toWireRange(this.#pairs.mode, call), limitOf(call), call);
+    return this.#pairs.count(toReadRange(this.#pairs.mode, call), limitOf(call), call);
   }
 
   /**
    * Returns the XOR of the CRC-64 of all pairs in `[start, end)`, or of those with a prefix, with
    * their count and total bytes. With `limit`, it covers the first so many pairs.
    */
-  async checksum(...given: RangeArguments<SummedRange>): Promise<RawChecksum> {
+  async checksum(...given: RangeArguments<OrNull<SummedRange>>): Promise<RawChecksum> {
     checkNoLoneKey(given);
     const call = rangeCall(given, WITH_VALUES, this.#pairs.readRule, FROM_FIRST);
-    return this.#pairs.checksum(toWireRange(this.#pairs.mode, call), limitOf(call), call);
+    return this.#pairs.checksum(toReadRange(this.#pairs.mode, call), limitOf(call), call);
   }
 
   protected override async *readPairs(

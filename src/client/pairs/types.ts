@@ -1,5 +1,5 @@
 /** Arguments and results of the calls in operations.ts. */
-import type { Bytes, KeyLike, KeyRange, OperationOptions } from "../types.js";
+import type { Bytes, KeyLike, KeyRange, OperationOptions, OrNull } from "../types.js";
 
 export interface RawPair<B extends KeyLike = Bytes, V = B> {
   readonly key: B;
@@ -20,7 +20,7 @@ export interface RangeOptions extends OperationOptions {
 export type SummedRange = KeyRange<KeyLike> & RangeOptions;
 
 /** The arguments of a call on a range: an object with the range, or start and end; then options. */
-export type RangeArguments<R extends SummedRange> =
+export type RangeArguments<R extends OrNull<SummedRange>> =
   | [range: R, options?: RangeOptions]
   | [start: KeyLike, end: KeyLike, options?: RangeOptions];
 

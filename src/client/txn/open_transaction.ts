@@ -14,6 +14,7 @@ import { fixedAs, type OptionRule } from "../option_rules.js";
 import {
   type BeginOptions,
   type CommitOptions,
+  type IsolationName,
   LOCK_TTL_MS,
   type LockKeysOptions,
   type LockOptions,
@@ -33,12 +34,14 @@ import { commitTwoPhase } from "./commit/two_phase.js";
 import type { TxnClientContext } from "./context.js";
 import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError } from "./errors.js";
 import type { Entry, Expiry } from "./expiry.js";
-import { checkKey } from "./isolation/changes.js";
 import { ReadSet } from "./isolation/read_set.js";
+import { SerialCheck } from "./isolation/serial_check.js";
 import type { LockResolver } from "./lock/resolver.js";
+import { LockedKeys } from "./locked_keys.js";
+import type { HotKeys } from "./order/hot_keys.js";
 import { type KeySpan, KeyTurns } from "./order/key_turns.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
-import { type LockedValues, PessimisticLocks } from "./pessimistic.js";
+import { PessimisticLocks } from "./pessimistic.js";
 import { SnapshotReader } from "./snapshot_reader.js";
 import { UnionStore } from "./union_store.js";
 
@@ -58,48 +61,61 @@ export class OpenTransaction {
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #options: BeginOptions;
+  readonly #isolation: IsolationName;
+  readonly #hotKeys: HotKeys | undefined;
   readonly #own = new UnionStore();
   readonly #snapshot: SnapshotReader;
   readonly #beganMs: number;
-  readonly #locks: PessimisticLocks | undefined;
+  readonly #locked: LockedKeys | undefined;
   readonly #heartbeat: Heartbeat;
   /** Stops holding GC back. */
   readonly #releaseGc: () => void;
   #state: TxnState = "active";
   #committed: Promise<bigint | undefined> | undefined;
   readonly #turns: KeyTurns;
-  /** Undefined where no write depends on it: the prewrite of an optimistic transaction checks its keys. */
+  /** Undefined where the prewrite checks all that the isolation asks for. */
   readonly #reads: ReadSet | undefined;
   /** The end of the latest lock call; lock calls run one at a time. */
   #lastLocking: Promise<unknown> = Promise.resolve();
   /** Writes and lock calls whose end the caller has not seen. */
   readonly #changes = new Set<Promise<unknown>>();
 
-  /** `startTs` is fresh. */
+  /** `startTs` is fresh. The transaction gives way to those that wait in `hotKeys`. */
   constructor(
     startTs: bigint,
     options: BeginOptions,
     context: TxnClientContext,
     resolver: LockResolver,
+    hotKeys?: HotKeys,
   ) {
     this.startTs = startTs;
     this.isPessimistic = options.pessimistic ?? false;
-    this.rule = fixedAs(options.isolation ?? "snapshot", this.isPessimistic);
+    this.#isolation = options.isolation ?? context.options.isolation ?? "snapshot";
+    this.rule = fixedAs(this.#isolation, this.isPessimistic);
+    const isSerializable = this.#isolation === "serializable";
+    const checksReads = isSerializable || (this.isPessimistic && this.#isolation === "snapshot");
+    this.#reads = checksReads ? new ReadSet() : undefined;
+    this.#hotKeys = hotKeys;
     // A copy: the caller may change its object for the next transaction.
     this.#options = { ...options };
     this.#context = context;
     this.#resolver = resolver;
-    this.#snapshot = new SnapshotReader(startTs, context, resolver);
+    this.#snapshot = this.#readerAt(startTs);
     this.#releaseGc = context.gcHold.add(this.#snapshot, startTs);
     this.#beganMs = context.parts.time.nowMs();
     const elapsedMs = (): number => this.#elapsedMs();
     this.#heartbeat = new Heartbeat(context, startTs, elapsedMs);
-    this.#locks = this.isPessimistic
-      ? new PessimisticLocks(startTs, context, resolver, elapsedMs)
-      : undefined;
     this.#turns = new KeyTurns(context.options.pendingMax);
-    const checksReads = this.isPessimistic && options.isolation !== "readCommitted";
-    this.#reads = checksReads ? new ReadSet() : undefined;
+    if (!this.isPessimistic) return;
+    this.#locked = new LockedKeys(new PessimisticLocks(startTs, context, resolver, elapsedMs), {
+      context,
+      own: this.#own,
+      reads: this.#reads,
+      heartbeat: this.#heartbeat,
+      readerAt: (ts) => this.#readerAt(ts),
+      isSerializable,
+      lockWaitMs: options.lockWaitMs ?? context.options.lockWaitMs,
+    });
   }
 
   get state(): TxnState {
@@ -127,17 +143,15 @@ export class OpenTransaction {
     options: LockKeysOptions,
   ): Promise<(Uint8Array | undefined)[]> {
     const returnValues = options.returnValues ?? false;
-    const locks = this.#locks;
-    if (locks === undefined) {
+    const locked = this.#locked;
+    if (locked === undefined) {
       this.#beginCall(options);
       for (const key of wires) this.#own.lock(key);
       return returnValues ? readMany(this.readView(options), wires) : [];
     }
     return this.#locking(wires, options, async (op) => {
-      const known = await this.#lock(locks, wires, options, op);
-      if (!returnValues) return [];
-      const values = await this.#newest(wires, known, op);
-      this.#reads?.refresh(wires);
+      const values = await locked.lock(wires, { ...options, returnValues }, op);
+      if (returnValues) this.#reads?.refresh(wires);
       return values;
     });
   }
@@ -147,7 +161,8 @@ export class OpenTransaction {
    * the key, and a pessimistic one must have locked it.
    */
   entryForUpdate(key: Uint8Array): Promise<Entry | undefined> {
-    return this.#readerForUpdate().getEntry(key, this.#beginCall({}));
+    const ts = this.#locked?.locks.forUpdateTs ?? this.startTs;
+    return this.#readerAt(ts).getEntry(key, this.#beginCall({}));
   }
 
   /** Writes a pair. Pessimistic: throws what lockKeys throws, and WriteConflict. */
@@ -172,17 +187,17 @@ export class OpenTransaction {
       this.#own.put(key, value, expiry);
       return true;
     };
-    const locks = this.#locks;
-    if (locks === undefined) {
+    const locked = this.#locked;
+    if (locked === undefined) {
       const view = this.readView(options);
       // The read has the turn of this call.
       const own: ReadView["own"] = (_span, _op, look) => look(this.#own);
       return this.#turns.run([key], async () => rewrite(await readOne({ ...view, own }, key)));
     }
     return this.#locking([key], options, async (op) => {
-      const known = await this.#lock(locks, [key], { ...options, returnValues: true }, op);
-      await this.#checkNotStale(key, op);
-      return rewrite((await this.#newest([key], known, op))[0]);
+      const [value] = await locked.lock([key], { ...options, returnValues: true }, op);
+      await locked.checkNotStale(key, op);
+      return rewrite(value);
     });
   }
 
@@ -201,8 +216,11 @@ export class OpenTransaction {
     options: LockOptions,
     expiry?: Expiry,
   ): Promise<void> {
+    // An insert tells whether the key exists, even if it leaves no lock in the end.
+    if (this.#isolation === "serializable") this.#reads?.add(key);
     const insert = (): void => {
-      if (!this.#own.insert(key, value, this.isPessimistic, expiry)) throw this.#exists(key);
+      if (this.#own.insert(key, value, this.isPessimistic, expiry)) return;
+      throw new KeyExistsError(this.#context.parts.mode.fromWire(key));
     };
     return this.#write(key, value.length, options, insert, true);
   }
@@ -238,6 +256,7 @@ export class OpenTransaction {
         this.#state = "committed";
         return undefined;
       }
+      if (!this.isPessimistic) await this.#hotKeys?.giveWay(input.mutations, this.#elapsedMs());
       this.#heartbeat.start(input.primary, LOCK_TTL_MS / 2);
       const commitTs = await commitTwoPhase(input, this.#context, this.#resolver, op);
       this.#state = "committed";
@@ -260,7 +279,11 @@ export class OpenTransaction {
   /** Rolls back and throws if a call fails that the caller has not awaited: it may count on that call. */
   async #awaitChanges(op: Backoffer): Promise<void> {
     try {
-      await beforeEnd(op, this.#context.parts.time, Promise.all(this.#changes));
+      await beforeEnd(
+        op,
+        this.#context.parts.time,
+        Promise.all([...this.#changes, this.#turns.idle()]),
+      );
     } catch (error) {
       await this.#context.background.run("roll back", () => this.#discard());
       throw error;
@@ -272,30 +295,44 @@ export class OpenTransaction {
     this.#heartbeat.stop();
     this.#releaseGc();
     await this.#lastLocking;
-    await this.#locks?.release();
+    await this.#locked?.locks.release();
   }
 
   #commitInput(options: CommitOptions, isSingleCall: boolean): CommitInput | undefined {
     const own = withDefaults(this.#options, options);
     const { asyncCommit, assertions, onePc } = withDefaults(this.#context.options, own);
-    const mutations = toMutations(this.#own.writes(), this.#locks?.keys ?? new Set());
-    const primary = primaryOf(mutations, this.#locks?.primary);
+    const mutations = toMutations(this.#own.writes(), this.#locked?.locks.keys ?? new Set());
+    const primary = primaryOf(mutations, this.#locked?.locks.primary);
     if (primary === undefined) return undefined;
+    const serialCheck = this.#serialCheck(mutations);
+    const isQuick = serialCheck?.needsTwoPhases !== true;
     return {
+      serialCheck,
       startTs: this.startTs,
       nowTs: isSingleCall ? this.startTs : undefined,
       mutations,
       primary,
       isPessimistic: this.isPessimistic,
-      forUpdateTs: this.#locks?.forUpdateTs ?? 0n,
+      forUpdateTs: this.#locked?.locks.forUpdateTs ?? 0n,
       sizeBytes: this.#own.sizeBytes,
       elapsedMs: () => this.#elapsedMs(),
       assertions,
       modes: {
-        onePc: onePc && mutations.some(leavesLock),
-        async: asyncCommit && fitsAsyncCommit(mutations),
+        onePc: isQuick && onePc && mutations.some(leavesLock),
+        async: isQuick && asyncCommit && fitsAsyncCommit(mutations),
       },
     };
+  }
+
+  #serialCheck(mutations: readonly CommitMutation[]): SerialCheck | undefined {
+    const reads = this.#reads;
+    if (this.#isolation !== "serializable" || reads === undefined) return undefined;
+    const locked = mutations.filter(leavesLock).map(({ key }) => key);
+    // An optimistic prewrite checks each key that it locks; checkNotStale() has checked these.
+    const isChecked = (key: Uint8Array): boolean =>
+      this.#own.get(key) !== undefined && reads.mayBeStale(key);
+    const open = reads.without(this.isPessimistic ? locked.filter(isChecked) : locked);
+    return new SerialCheck(open, this.startTs, this.#context, this.#resolver);
   }
 
   /** Makes a write in its turn; a pessimistic transaction locks the key first. */
@@ -306,8 +343,8 @@ export class OpenTransaction {
     write: () => void,
     isInsert = false,
   ): void | Promise<void> {
-    const locks = this.#locks;
-    if (locks === undefined) {
+    const locked = this.#locked;
+    if (locked === undefined) {
       return this.#step([key], this.#beginCall(options), () => {
         this.#checkSize(key, valueBytes);
         write();
@@ -315,69 +352,18 @@ export class OpenTransaction {
     }
     return this.#locking([key], options, async (op) => {
       this.#checkSize(key, valueBytes);
-      if (!locks.has(key)) await this.#lock(locks, [key], options, op, isInsert);
-      else if (isInsert && (await this.#newest([key], new Map(), op))[0]) throw this.#exists(key);
-      await this.#checkNotStale(key, op);
+      if (!locked.locks.has(key) && this.#reads?.mayBeStale(key)) {
+        await this.#hotKeys?.giveWay([{ key }], this.#elapsedMs());
+      }
+      await (isInsert ? locked.lockAbsent(key, options, op) : locked.lock([key], options, op));
+      await locked.checkNotStale(key, op);
       write();
     });
   }
 
-  /**
-   * Throws WriteConflict if the transaction knows a locked key only from its snapshot, and the key has changed
-   * since. A write that is computed from the old value would undo that change.
-   */
-  async #checkNotStale(key: Uint8Array, op: Backoffer): Promise<void> {
-    if (!this.#reads?.mayBeStale(key) || this.#own.get(key) !== undefined) return;
-    const later = this.#readerForUpdate();
-    // A lock at start_ts has shown that there is no newer version.
-    if (later.ts === this.startTs) return;
-    await checkKey(key, { earlier: this.#snapshot, later, mode: this.#context.parts.mode }, op);
-  }
-
-  /** Locks those of `wires` that are not locked yet. */
-  async #lock(
-    locks: PessimisticLocks,
-    wires: readonly Uint8Array[],
-    options: LockKeysOptions,
-    op: Backoffer,
-    mustBeAbsent = false,
-  ): Promise<LockedValues> {
-    const distinct = new Map(wires.map((key) => [mapKey(key), key]));
-    const keys = [...distinct.values()].filter((key) => !locks.has(key));
-    if (keys.length === 0) return new Map();
-    const ownWaitMs = this.#options.lockWaitMs ?? this.#context.options.lockWaitMs;
-    const waitMs = options.lockWaitMs ?? ownWaitMs;
-    const request = { keys, waitMs, returnValues: options.returnValues ?? false, mustBeAbsent };
-    const values = await locks.lock(request, op);
-    for (const key of keys) this.#own.lock(key);
-    this.#heartbeat.start(locks.primary as Uint8Array, this.#context.options.managedTtlMs / 2);
-    return values;
-  }
-
-  /**
-   * Returns the newest values of locked keys: own writes first, then `known` values from the
-   * answers to lock requests, then reads.
-   */
-  async #newest(
-    keys: readonly Uint8Array[],
-    known: LockedValues,
-    op: Backoffer,
-  ): Promise<(Uint8Array | undefined)[]> {
-    const unknown = keys.filter(
-      (key) => !known.has(mapKey(key)) && this.#own.get(key) === undefined,
-    );
-    const read = await this.#readerForUpdate().batchGet(unknown, op);
-    return keys.map((key) => {
-      const own = this.#own.get(key);
-      if (own !== undefined) return own.value;
-      return known.get(mapKey(key)) ?? read.get(mapKey(key));
-    });
-  }
-
-  /** No commit can change a locked key, so its value at for_update_ts is the newest. */
-  #readerForUpdate(): SnapshotReader {
-    const ts = this.#locks?.forUpdateTs ?? this.startTs;
-    return new SnapshotReader(ts, this.#context, this.#resolver);
+  #readerAt(ts: bigint): SnapshotReader {
+    const onExpiry = this.#isolation === "serializable" ? this.#reads?.onExpiry : undefined;
+    return new SnapshotReader(ts, this.#context, this.#resolver, { onExpiry });
   }
 
   /** Runs `work` in the turn of `keys`, after all earlier lock calls have ended. */
@@ -406,15 +392,13 @@ export class OpenTransaction {
   /** Returns the view through which one read reads. A read that has begun goes on after the end. */
   readView(options: OperationOptions): ReadView {
     this.#checkActive();
-    const newest = this.#options.isolation === "readCommitted";
+    const newest = this.#isolation === "readCommitted";
     return {
       mode: this.#context.parts.mode,
       own: (span, op, look) => this.#step(span, op, () => look(this.#own)),
       reads: this.#reads,
       reader: async (op) =>
-        newest
-          ? new SnapshotReader(await this.#context.timestamp(op), this.#context, this.#resolver)
-          : this.#snapshot,
+        newest ? this.#readerAt(await this.#context.timestamp(op)) : this.#snapshot,
       newOp: () => this.#newOp(options),
     };
   }
@@ -447,10 +431,6 @@ export class OpenTransaction {
     }
     const all = this.#own.sizeBytes + entry;
     if (all > txnBytesMax) throw new TxnTooLargeError("the transaction", all, txnBytesMax);
-  }
-
-  #exists(key: Uint8Array): KeyExistsError {
-    return new KeyExistsError(this.#context.parts.mode.fromWire(key));
   }
 
   #elapsedMs(): number {

@@ -2,7 +2,6 @@
  * Reads that merge a transaction's own writes with a snapshot; keys are in the form of requests.
  */
 
-import { nextKey } from "../../base/index.js";
 import { mapKey, type ScanCall } from "../arguments.js";
 import { type Coding, type Form, pairReader } from "../coding.js";
 import type { KeyMode } from "../key_mode.js";
@@ -13,7 +12,7 @@ import type { Entry } from "./expiry.js";
 import type { ReadSet } from "./isolation/read_set.js";
 import type { KeySpan } from "./order/key_turns.js";
 import type { SnapshotReader } from "./snapshot_reader.js";
-import { mergeOwn, UnionStore } from "./union_store.js";
+import { mergeOwn, type OwnPair, UnionStore } from "./union_store.js";
 
 /** The sources of a read: own writes take precedence over the snapshot. */
 export interface ReadView {
@@ -28,12 +27,18 @@ export interface ReadView {
   readonly newOp: () => Backoffer;
 }
 
+/** Returns the own write of a key. Without one, the key counts as read from the snapshot. */
+function ownOf(view: ReadView, writes: UnionStore, key: Uint8Array): OwnPair | undefined {
+  const own = writes.get(key);
+  if (own === undefined) view.reads?.add(key);
+  return own;
+}
+
 /** Returns the value of a key, not a copy; undefined if there is none. */
 export async function readOne(view: ReadView, key: Uint8Array): Promise<Uint8Array | undefined> {
   const op = view.newOp();
-  const own = await view.own([key], op, (writes) => writes.get(key));
+  const own = await view.own([key], op, (writes) => ownOf(view, writes, key));
   if (own !== undefined) return own.value;
-  view.reads?.add([key]);
   return (await view.reader(op)).get(key, op);
 }
 
@@ -44,11 +49,10 @@ export async function readEntry(
 ): Promise<(Entry & { readonly ttlSeconds: number }) | undefined> {
   const op = view.newOp();
   const { expiry, own } = await view.own([key], op, (writes) => ({
-    own: writes.get(key),
+    own: ownOf(view, writes, key),
     expiry: writes.expiryOf(key),
   }));
   const written = own?.value && { value: own.value, expiry };
-  if (own === undefined) view.reads?.add([key]);
   const reader = await view.reader(op);
   const entry = own === undefined ? await reader.getEntry(key, op) : written;
   return entry && { ttlSeconds: await reader.secondsLeft(entry.expiry, op), ...entry };
@@ -60,9 +64,8 @@ export async function readMany(
   keys: readonly Uint8Array[],
 ): Promise<(Uint8Array | undefined)[]> {
   const op = view.newOp();
-  const written = await view.own(keys, op, (writes) => keys.map((key) => writes.get(key)));
+  const written = await view.own(keys, op, (writes) => keys.map((key) => ownOf(view, writes, key)));
   const unwritten = keys.filter((_, i) => written[i] === undefined);
-  view.reads?.add(unwritten);
   const stored: ReadonlyMap<string, Uint8Array> =
     unwritten.length === 0 ? new Map() : await (await view.reader(op)).batchGet(unwritten, op);
   return keys.map((key, i) => {
@@ -83,7 +86,11 @@ export async function* readRange<F extends Form>(
   const view = viewOf(call.options);
   if (limit === 0) return;
   const op = view.newOp();
-  const own = await view.own(range, op, (writes) => writes.range(range, reverse));
+  const scan = { range, reverse };
+  const own = await view.own(range, op, (writes) => {
+    view.reads?.cover(scan);
+    return writes.range(range, reverse);
+  });
   const hidden = own.filter(({ value }) => value === undefined).length;
   const plan = {
     range,
@@ -96,14 +103,16 @@ export async function* readRange<F extends Form>(
   const stored = reverse ? scanBackward(plan, deps) : scanForward(plan, deps);
   const pairOf = pairReader(coding, view.mode, call);
   let left = limit;
-  for await (const { key, value } of mergeOwn(stored, own, reverse)) {
-    view.reads?.add(
-      reverse ? { start: key, end: range.end } : { start: range.start, end: nextKey(key) },
-    );
-    yield pairOf(key, value);
-    if (--left === 0) return;
+  try {
+    for await (const { key, value } of mergeOwn(stored, own, reverse)) {
+      view.reads?.cover(scan, key);
+      yield pairOf(key, value);
+      if (--left === 0) return;
+      view.reads?.cover(scan);
+    }
+  } finally {
+    view.reads?.settle(scan);
   }
-  view.reads?.add(range);
 }
 
 /** The own writes of a plain snapshot: none. */

@@ -12,6 +12,7 @@ import type { CachedRegion } from "../region/cache.js";
 import { RELOAD } from "../region/request.js";
 import { freshAttempts, type TxnClientContext } from "./context.js";
 import { LockTimeoutError, WriteConflictError } from "./errors.js";
+import type { OnExpiry } from "./isolation/read_set.js";
 import { errorOf, locksOf } from "./key_error.js";
 import { rollbackPessimistic } from "./lock/pessimistic_rollback.js";
 import type { LockResolver } from "./lock/resolver.js";
@@ -24,6 +25,9 @@ export interface LockRequest {
   readonly waitMs: number;
   readonly returnValues: boolean;
   readonly mustBeAbsent: boolean;
+  /** Whether readers may push the commit above their timestamps; a prewrite inherits that from the lock. */
+  readonly isPushable: boolean;
+  readonly onExpiry: OnExpiry | undefined;
 }
 
 /** Newest values by map key, undefined for missing keys; empty unless `returnValues` was set. */
@@ -148,6 +152,7 @@ export class PessimisticLocks {
         // A lock reads the newest state, and for a value that expires, that depends on the time.
         await this.#renew(op);
         if (expiresTs <= this.#forUpdateTs) continue;
+        chunk.request.onExpiry?.(chunk.keys[0] as Uint8Array, expiresTs);
       }
       if (response.errors.length === 0) {
         if (chunk.request.returnValues) takeValues(chunk.keys, response, values);
@@ -174,7 +179,7 @@ export class PessimisticLocks {
       isFirstLock: this.#locked.size === 0 && request.keys.length === 1,
       waitTimeout: leftMs === 0 ? NO_WAIT : fromMs(leftMs),
       returnValues: request.returnValues,
-      minCommitTs: fromBigInt(this.#forUpdateTs + 1n),
+      minCommitTs: fromBigInt(request.isPushable ? this.#forUpdateTs + 1n : 0n),
     };
   }
 

@@ -17,7 +17,9 @@ import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
 import { type Attempts, RELOAD } from "../region/request.js";
 import { lastOfFull, type Page, type PagePair, type ScanDeps, scanBounds } from "../region/scan.js";
 import { freshAttempts, type TxnClientContext } from "./context.js";
+import { WriteConflictError } from "./errors.js";
 import { type Entry, type Expiry, expiryAt, secondsLeft } from "./expiry.js";
+import type { OnExpiry } from "./isolation/read_set.js";
 import { locksOf } from "./key_error.js";
 import type { LockResolver } from "./lock/resolver.js";
 
@@ -32,14 +34,31 @@ const GET_LIMIT: ChunkLimit<Keyed> = {
 
 type PageOptions = Pick<kvrpcpb.ScanRequest, "limit" | "keyOnly" | "reverse" | "needExpiry">;
 
+export interface ReaderOptions {
+  /** Is told of the values that gets find. */
+  readonly onExpiry?: OnExpiry | undefined;
+  /**
+   * start_ts of a transaction that may hold locks while it reads. The reader passes those. The lock of a younger
+   * transaction is a conflict, as in a prewrite: that one may be waiting for this one.
+   */
+  readonly ofTxn?: bigint;
+}
+
 export class SnapshotReader {
   readonly ts: bigint;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #ignored = new Set<bigint>();
   readonly #committed = new Set<bigint>();
+  readonly #options: ReaderOptions;
 
-  constructor(ts: bigint, context: TxnClientContext, resolver: LockResolver) {
+  constructor(
+    ts: bigint,
+    context: TxnClientContext,
+    resolver: LockResolver,
+    options: ReaderOptions = {},
+  ) {
+    this.#options = options;
     this.ts = ts;
     this.#context = context;
     this.#resolver = resolver;
@@ -111,11 +130,16 @@ export class SnapshotReader {
     op: Backoffer,
   ): Promise<kvrpcpb.GetResponse | undefined> {
     const { sender } = this.#context.parts;
+    const { onExpiry } = this.#options;
     const body = { key, version: fromBigInt(this.ts), ...needs };
+    if (onExpiry !== undefined) body.needExpiry = true;
     for (;;) {
       const response = await sender.sendTo(key, "Get", body, op, this.#nextAttempts());
-      if (response.error !== null) await this.#pass([response.error], op);
-      else return response.notFound ? undefined : response;
+      if (response.error === null) {
+        onExpiry?.(key, toBigInt(response.expiresTs));
+        return response.notFound ? undefined : response;
+      }
+      await this.#pass([response.error], op);
     }
   }
 
@@ -126,16 +150,22 @@ export class SnapshotReader {
     op: Backoffer,
   ): Promise<object | typeof RELOAD> {
     const { sender, sizes } = this.#context.parts;
+    const { onExpiry } = this.#options;
     let left = [...keys];
     for (;;) {
-      const body = { keys: left, version: fromBigInt(this.ts) };
+      const body = {
+        keys: left,
+        version: fromBigInt(this.ts),
+        ...(onExpiry && { needExpiry: true }),
+      };
       const response = await sender.send(region, "BatchGet", body, op, this.#nextAttempts());
       if (response === RELOAD) return RELOAD;
       const errors: kvrpcpb.KeyError[] = response.error === null ? [] : [response.error];
       const locked: Uint8Array[] = [];
       let bytes = 0;
-      for (const { error, key, value } of response.pairs) {
+      for (const { error, expiresTs, key, value } of response.pairs) {
         if (error === null) {
+          onExpiry?.(key, toBigInt(expiresTs));
           found.set(mapKey(key), value);
           bytes += key.length + value.length;
           continue;
@@ -200,7 +230,14 @@ export class SnapshotReader {
 
   /** Resolves the locks that a read has met, or waits for them; throws other errors. */
   async #pass(errors: readonly kvrpcpb.KeyError[], op: Backoffer): Promise<void> {
-    const locks = locksOf(errors, this.ts, this.#context.parts.mode);
+    const { mode } = this.#context.parts;
+    const { ofTxn } = this.#options;
+    const locks = locksOf(errors, this.ts, mode);
+    const younger = locks.find(({ startTs }) => ofTxn !== undefined && startTs > ofTxn);
+    if (younger !== undefined) {
+      const reason = "locked since this transaction read it";
+      throw new WriteConflictError(mode.fromWire(younger.key), younger.startTs, 0n, reason);
+    }
     const verdict = await this.#resolver.forRead(locks, this.ts, op);
     for (const ts of verdict.ignored) remember(this.#ignored, ts);
     for (const ts of verdict.committed) remember(this.#committed, ts);
@@ -213,6 +250,8 @@ export class SnapshotReader {
   /** Returns the state of a new request, with the known transactions. Throws GcTooEarly. */
   #nextAttempts(): Attempts | undefined {
     this.#context.gcHold.check(this.ts);
+    const { ofTxn } = this.#options;
+    if (ofTxn !== undefined) this.#ignored.add(ofTxn);
     if (this.#ignored.size === 0 && this.#committed.size === 0) return undefined;
     const context = {
       resolvedLocks: [...this.#ignored].map(fromBigInt),

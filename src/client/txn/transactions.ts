@@ -1,6 +1,6 @@
 /** Begins, runs and repeats transactions; behind every client that has them. */
 import { setMaxListeners } from "node:events";
-import { FUNCTION, invalidValueText, problemOf } from "../../base/index.js";
+import { equalBytes, FUNCTION, invalidValueText, problemOf } from "../../base/index.js";
 import { TS_MAX } from "../../codec/index.js";
 import type { Coding, Form } from "../coding.js";
 import type { ClientParts } from "../connect.js";
@@ -15,9 +15,10 @@ import {
 import { BACKOFFS, backoffMs } from "../region/backoff.js";
 import type { OperationOptions } from "../types.js";
 import { TxnClientContext } from "./context.js";
-import { isRetryable } from "./errors.js";
+import { isRetryable, WriteConflictError } from "./errors.js";
 import { LockResolver } from "./lock/resolver.js";
 import { OpenTransaction } from "./open_transaction.js";
+import { HotKeys } from "./order/hot_keys.js";
 import { TxnPairs } from "./single/pairs.js";
 import { Snapshot } from "./snapshot.js";
 import { Transaction } from "./transaction.js";
@@ -25,6 +26,7 @@ import { Transaction } from "./transaction.js";
 export class Transactions {
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
+  readonly #hotKeys: HotKeys;
   readonly #closing = new AbortController();
   #closed: Promise<void> | undefined;
 
@@ -32,6 +34,7 @@ export class Transactions {
     setMaxListeners(0, this.#closing.signal);
     this.#context = new TxnClientContext(parts, options, this.#closing.signal);
     this.#resolver = new LockResolver(this.#context);
+    this.#hotKeys = new HotKeys(options.pendingMax, parts.time);
   }
 
   /** What a watch needs for timestamps, reads and the locks of dead writers. */
@@ -68,12 +71,12 @@ export class Transactions {
     return new Transaction(await this.#open(options), this.#context.parts, coding);
   }
 
-  async #open(options: BeginOptions): Promise<OpenTransaction> {
+  async #open(options: BeginOptions, hotKeys?: HotKeys): Promise<OpenTransaction> {
     checkOptions(options, NO_EXPIRY, NO_RANGE, WITH_VALUES);
     if (this.#closed !== undefined)
       throw new ClientError("RUTILE:Client:Closed", "the client was closed");
     const startTs = await this.timestamp(options);
-    return new OpenTransaction(startTs, options, this.#context, this.#resolver);
+    return new OpenTransaction(startTs, options, this.#context, this.#resolver, hotKeys);
   }
 
   /** Runs `work` in a transaction and commits it; see TxnClient.transaction(). */
@@ -86,18 +89,35 @@ export class Transactions {
     if (problem !== undefined) throw invalidArgument(problem);
     checkOptions(options);
     const retry = options.retry ?? RETRIES_DEFAULT;
-    for (let count = 0; ; count++) {
-      const open = await this.#open(options);
-      const txn = new Transaction(open, this.#context.parts, coding);
-      try {
-        const result = await work(txn);
-        await (txn.state === "active" ? txn.commit() : open.awaitCommit());
-        return result;
-      } catch (error) {
-        await txn.rollback();
-        if (txn.state !== "rolledBack" || !isRetryable(error) || count >= retry) throw error;
+    const { parts } = this.#context;
+    let turn: { readonly key: Uint8Array; readonly end: () => void } | undefined;
+    try {
+      for (let count = 0; ; count++) {
+        const beganMs = parts.time.nowMs();
+        const open = await this.#open(
+          options,
+          count === 0 && retry > 0 ? this.#hotKeys : undefined,
+        );
+        const txn = new Transaction(open, parts, coding);
+        try {
+          const result = await work(txn);
+          await (txn.state === "active" ? txn.commit() : open.awaitCommit());
+          return result;
+        } catch (error) {
+          await txn.rollback();
+          if (txn.state !== "rolledBack" || !isRetryable(error) || count >= retry) throw error;
+          const runMs = parts.time.nowMs() - beganMs;
+          const key = error instanceof WriteConflictError && parts.mode.toWire(error.key);
+          // The queue keeps apart the transactions of this client, and the pause those of others.
+          if (!key || count > 0) await this.#pause(count, options);
+          if (!key || (turn !== undefined && equalBytes(turn.key, key))) continue;
+          turn?.end();
+          const op = this.#context.newOp({ ...options, timeoutMs: Infinity });
+          turn = { key, end: await this.#hotKeys.take(key, runMs, op) };
+        }
       }
-      await this.#pause(count, options);
+    } finally {
+      turn?.end();
     }
   }
 

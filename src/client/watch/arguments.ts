@@ -12,7 +12,7 @@ import { givesArrays, isArrayKey, isBytes, toWireKey, toWireRange } from "../arg
 import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import { CALL_KINDS } from "../option_kinds.js";
-import { checkOptions, isGiven, type OptionRule, WITH_VALUES } from "../option_rules.js";
+import { checkOptions, isGiven, NO_AFTER, type OptionRule, WITH_VALUES } from "../option_rules.js";
 import type { KeyLike, KeyRange } from "../types.js";
 import type { WatchPlan } from "./types.js";
 
@@ -109,7 +109,7 @@ export function toWatchCall(
 ): { readonly plan: WatchPlan; readonly givesArrays: boolean } {
   const options = joined(given);
   const { bufferBytes = BUFFER_BYTES_DEFAULT, initial = false, key, since, ...shared } = options;
-  checkOptions(shared, WITH_VALUES, IN_COMMIT_ORDER);
+  checkOptions(shared, WITH_VALUES, NO_AFTER, IN_COMMIT_ORDER);
   const { signal, timeoutMs } = shared;
   return {
     plan: { range: rangeOf(mode, options), initial, since, bufferBytes, signal, timeoutMs },

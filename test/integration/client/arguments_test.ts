@@ -160,7 +160,7 @@ test("wrong arguments of a scan reach whoever reads from it", () =>
     const cases: [object, RegExp][] = [
       [{ prefx: "a" }, /did you mean prefix\?/],
       [{ start: 5 }, /start: given the number 5/],
-      [{ end: null }, /end: given null/],
+      [{ after: 5 }, /after: given the number 5/],
       [{ limit: "3" }, /limit: given the text "3"/],
       [{ keysOnly: true }, /did you mean keyOnly\?/],
     ];

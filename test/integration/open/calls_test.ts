@@ -295,6 +295,37 @@ test("a range of more keys than one transaction deletes is counted, summed and d
 const keysOf = async (scan: { toArray(): Promise<{ key: unknown }[]> }): Promise<unknown[]> =>
   (await scan.toArray()).map(({ key }) => key);
 
+test("pages that go on after their last key add up to the scan, in both directions", async () => {
+  const keys = [["p"], ["p", 1], ["p", 1, "x"], ["p", 2], "p/", "p/\0", "p/a", "p/ab", "p/b"];
+  for (const client of [db, raw]) await client.batchPut(keys.map((key) => ({ key, value: "1" })));
+  const txn = await db.text.begin();
+  await Promise.all([txn.delete("p/a"), txn.put("p/aa", "1")]);
+  for (const reader of [db, db.text, raw, raw.text, txn, await db.snapshot()] as Client[]) {
+    for (const [i, prefix] of [["p"], "p/", ["p"], "p/"].entries()) {
+      const range = { prefix, reverse: i > 1 };
+      const all = await keysOf(reader.scan(range));
+      const paged: string[] = [];
+      for (let page = 0; page < 6; page++) {
+        const after = paged.at(-1) ?? null;
+        const scan = reader.scan({
+          after,
+          start: null,
+          end: null,
+          limit: 1 + (page % 2),
+          ...range,
+        });
+        paged.push(...((await keysOf(scan)) as string[]));
+      }
+      assert.equal([paged, all.length], [all, 4 + (i % 2)]);
+      const before = range.reverse ? "z" : "\x01";
+      assert.equal(await keysOf(reader.scan({ after: before, ...range })), all);
+    }
+  }
+  await txn.rollback();
+  assert.is(await db.count({ prefix: "p/", start: null, end: null }), 5);
+  for (const prefix of [["p"], "p/"]) await raw.deleteRange({ prefix });
+});
+
 test("each key comes back in the form in which it was written", async () => {
   const own = await open(":memory:");
   const bytes = Uint8Array.of(0x15, 0x01);

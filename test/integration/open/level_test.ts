@@ -10,6 +10,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { open } from "../../../src/open/index.js";
 import { RutileLevel } from "../../../src/open/level.js";
+import { rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -51,6 +52,19 @@ test("a directory keeps the pairs, beside those of open()", async () => {
   await level.clear();
   assert.is(await db.count(), 1);
   await Promise.all([level.close(), db.close()]);
+});
+
+test("approximateSize gives the bytes of a range, in any encoding of its ends", async () => {
+  const level = new RutileLevel(":memory:");
+  assert.is(await level.approximateSize("a", "z"), 0, "while it opens");
+  const keys = Array.from({ length: 1000 }, (_, i) => `k${1000 + i}`);
+  await level.batch(keys.map((key) => ({ type: "put", key, value: "12345" })));
+  assert.is(await level.approximateSize("k1000", "k1003"), 30);
+  assert.is(await level.approximateSize("6b", "6c", { keyEncoding: "hex" }), 10_000);
+  assert.is(await level.approximateSize("z", "a"), 0);
+  assert.match(await rejection(level.approximateSize("a", undefined)), /end: given undefined/);
+  await level.close();
+  assert.match(await rejection(level.approximateSize("a", "z")), /LEVEL_DATABASE_NOT_OPEN/);
 });
 
 test.run();

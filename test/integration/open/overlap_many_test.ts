@@ -5,9 +5,9 @@
  * @seconds 25
  * @full
  */
-import { runOverlapping } from "../../support/open/overlap/suite.js";
+import { overlapSuite } from "../../support/open/overlap/suite.js";
 
-runOverlapping((_, face) => [
+overlapSuite((_, face) => [
   { calls: face === "client" ? 20_000 : 4000, keys: 20_000, bytes: 300 },
   { calls: 1000, keys: 1000, bytes: 300, closes: true },
-]);
+]).run();

@@ -5,9 +5,9 @@
  * @variants PLACE=directory,memory,server,librocksdb,cluster
  * @seconds 12
  */
-import { runOverlapping } from "../../support/open/overlap/suite.js";
+import { overlapSuite } from "../../support/open/overlap/suite.js";
 
-runOverlapping((prng) => [
+overlapSuite((prng) => [
   ...[30, 1, 2, 3, 10, 100, 100, 240].map((calls) => ({
     calls,
     keys: prng.pick([1, 3, 10, 50]),
@@ -16,4 +16,4 @@ runOverlapping((prng) => [
   { calls: 100, keys: 10, bytes: 70_000, closes: true },
   { calls: 16, keys: 2, bytes: 5_000_000 },
   { calls: 16, keys: 2, bytes: 1_000_000, closes: true },
-]);
+]).run();

@@ -76,6 +76,23 @@ for (const pessimistic of [false, true]) {
     assert.is(await db.get(key("sum")), "10");
   });
 
+  test(`pessimistic ${pessimistic}: those that lose on a hot key queue, and seldom lose again`, async () => {
+    let runs = 0;
+    const add: Call = async ({ json }) => {
+      runs++;
+      await json.put(key("hot"), ((await json.get<number>(key("hot"))) ?? 0) + 1);
+    };
+    const count = pessimistic ? 30 : 500;
+    await Promise.all(Array.from({ length: count }, () => db.transaction(add, { pessimistic })));
+    assert.ok(runs < 3 * count, `${runs} runs`);
+    // Here each winner is followed by a newcomer, which must not starve the queue.
+    const worker = async () => {
+      for (let i = 0; i < 25; i++) await db.transaction(add, { pessimistic });
+    };
+    await Promise.all([worker(), worker(), worker(), worker()]);
+    assert.is(await db.json.get(key("hot")), count + 100);
+  });
+
   test(`pessimistic ${pessimistic}: a commit fails with a write that was not awaited`, async () => {
     const failing: Call[] = [
       (txn) => txn.put(key("to"), 30 as never),
@@ -123,6 +140,18 @@ test("a read does not wait for the lock that its transaction wants on another ke
   await holder.rollback();
   assert.equal(await Promise.all(calls), [undefined, "mine"]);
   await txn.rollback();
+});
+
+test("the head of a queue may wait for a transaction that is behind it", async () => {
+  const losingOnce = (then: () => Promise<unknown>): Promise<void> => {
+    let runs = 0;
+    return db.transaction(async (txn) => {
+      if (++runs < 3) await (runs === 1 ? db.increment("nested") : then());
+      await txn.put("nested", String(Number(await txn.get("nested")) + 10));
+    });
+  };
+  await losingOnce(() => losingOnce(async () => {}));
+  assert.is(await db.get("nested"), "22");
 });
 
 test.run();

@@ -17,6 +17,7 @@ import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
 import { WriteConflictError } from "../errors.js";
 import { expiresTsOf } from "../expiry.js";
+import type { SerialCheck } from "../isolation/serial_check.js";
 import { locksOf } from "../key_error.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { LockView } from "../lock/view.js";
@@ -45,6 +46,8 @@ export interface CommitInput {
   readonly elapsedMs: () => number;
   readonly assertions: AssertionLevelName;
   readonly modes: { readonly onePc: boolean; readonly async: boolean };
+  /** Of a serializable transaction. */
+  readonly serialCheck?: SerialCheck | undefined;
 }
 
 const { PessimisticAction } = kvrpcpb.PrewriteRequest;
@@ -97,7 +100,7 @@ export class PrewritePhase {
       const nowTs = this.#input.nowTs ?? (await this.#context.timestamp(op));
       this.#nowTs = nowTs;
       this.#minCommitTs = nowTs + 1n;
-      this.#maxCommitTs = maxCommitTs(nowTs);
+      this.#maxCommitTs = this.#input.serialCheck?.cap(maxCommitTs(nowTs)) ?? maxCommitTs(nowTs);
     }
     const { locator } = this.#context.parts;
     const { concurrencyMax } = this.#context.options;
@@ -161,7 +164,10 @@ export class PrewritePhase {
     const { assertions, forUpdateTs, isPessimistic, mutations, primary, startTs } = this.#input;
     const { isAsync, mode } = this.progress;
     const isTwoPhase = mode === "twoPhase";
-    const least = (forUpdateTs > startTs ? forUpdateTs : startTs) + 1n;
+    // Readers wait for a lock without min_commit_ts. If they pushed it, the check of reads would begin
+    // again each time, and might never end.
+    const isPushable = this.#input.serialCheck?.needsTwoPhases !== true;
+    const least = isPushable ? (forUpdateTs > startTs ? forUpdateTs : startTs) + 1n : 0n;
     const hasPrimary = part.some(({ key }) => key === primary);
     return {
       mutations: part.map((mutation) => toProto(mutation, this.#nowTs)),

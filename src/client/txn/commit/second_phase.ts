@@ -52,7 +52,7 @@ export class Committer {
   async #commitPrimary(attempts: Attempts, op: Backoffer): Promise<bigint> {
     const { primary, startTs } = this.#input;
     const { locator, mode, sender } = this.#context.parts;
-    let commitTs = await this.#context.timestamp(op);
+    let commitTs = await this.#newCommitTs(op);
     for (;;) {
       const region = await locator.locate(primary, op);
       const keys = this.#primaryBatch(region);
@@ -74,8 +74,14 @@ export class Committer {
       attempts.isOpen = false;
       const least = toBigInt(error.commitTsExpired.minCommitTs);
       op.note(`a reader has pushed commit_ts to ${least}`);
-      commitTs = await this.#context.timestamp(op);
+      commitTs = await this.#newCommitTs(op);
     }
+  }
+
+  async #newCommitTs(op: Backoffer): Promise<bigint> {
+    const commitTs = await this.#context.timestamp(op);
+    await this.#input.serialCheck?.run(commitTs, op);
+    return commitTs;
   }
 
   /** Returns the primary and as many other keys of its region as fit into the same request. */

@@ -1,9 +1,10 @@
 /** Finds what has changed between two timestamps, by reading at both. */
-import { equalBytes } from "../../../base/index.js";
+import { compareBytes, equalBytes } from "../../../base/index.js";
 import { toBigInt } from "../../../pb/index.js";
-import type { KeyMode } from "../../key_mode.js";
+import type { KeyMode, WireRange } from "../../key_mode.js";
+import { SCAN_PAGE_DEFAULT } from "../../options.js";
 import type { Backoffer } from "../../region/backoff.js";
-import type { PagePair } from "../../region/scan.js";
+import { type PagePair, scanForward } from "../../region/scan.js";
 import { WriteConflictError } from "../errors.js";
 import type { SnapshotReader } from "../snapshot_reader.js";
 
@@ -32,8 +33,34 @@ export async function checkKey(key: Uint8Array, times: TwoTimes, op: Backoffer):
     times.earlier.getVersion(key, op.fork()),
     times.later.getVersion(key, op.fork()),
   ]);
-  if (isSame(before, after)) return;
-  const commitTs = toBigInt(after?.commitTs ?? 0);
+  if (!isSame(before, after)) throw changed(key, after, times.mode);
+}
+
+/** The same for all keys of a range, also those that have come into it. */
+export async function checkRange(range: WireRange, times: TwoTimes, op: Backoffer): Promise<void> {
+  const plan = { range, limit: Infinity, pageSize: SCAN_PAGE_DEFAULT, keyOnly: false };
+  const scan = (reader: SnapshotReader) =>
+    scanForward(
+      plan,
+      reader.scanDeps(false, false, () => op.fork(), true),
+    );
+  const [earlier, later] = [scan(times.earlier), scan(times.later)];
+  for (;;) {
+    const steps = await Promise.all([earlier.next(), later.next()]);
+    const [before, after] = steps.map((step) => (step.done ? undefined : step.value));
+    const order = before && after ? compareBytes(before.key, after.key) : 0;
+    const first = order > 0 ? after : (before ?? after);
+    if (first === undefined) return;
+    if (order !== 0 || !isSame(before, after)) throw changed(first.key, undefined, times.mode);
+  }
+}
+
+/** Returns the conflict over a key; `now`: its version, if that is known. */
+export function changed(
+  key: Uint8Array,
+  now: Version | undefined,
+  mode: KeyMode,
+): WriteConflictError {
   const reason = "changed since this transaction read it";
-  throw new WriteConflictError(times.mode.fromWire(key), 0n, commitTs, reason);
+  return new WriteConflictError(mode.fromWire(key), 0n, toBigInt(now?.commitTs ?? 0), reason);
 }

@@ -1,18 +1,65 @@
 /** What a transaction has read from its snapshot without a lock, whether it found values there or not. Pure. */
+import { nextKey } from "../../../base/index.js";
 import { mapKey } from "../../arguments.js";
-import type { KeySpan } from "../order/key_turns.js";
+import type { WireRange } from "../../key_mode.js";
 import { namedRange, RangeMap } from "../order/range_map.js";
 
+/** A value that was read, and the timestamp from which it is gone. */
+export interface ReadExpiry {
+  readonly key: Uint8Array;
+  readonly expiresTs: bigint;
+}
+
+/** Is told of each value that a read finds; `expiresTs` 0n: it never expires. */
+export type OnExpiry = (key: Uint8Array, expiresTs: bigint) => void;
+
+/** Reads that nothing keeps from changing. */
+export interface OpenReads {
+  readonly keys: readonly Uint8Array[];
+  readonly ranges: readonly WireRange[];
+  readonly firstExpiry: ReadExpiry | undefined;
+}
+
+/** Stands for one scan. */
+export interface TrackedScan {
+  readonly range: WireRange;
+  readonly reverse: boolean;
+}
+
 export class ReadSet {
-  readonly #keys = new Set<string>();
+  readonly #keys = new Map<string, Uint8Array>();
   readonly #ranges = new RangeMap<true>();
+  /** How far scans have come since #ranges was last asked. A pair of a scan costs only this entry. */
+  readonly #scans = new Map<TrackedScan, Uint8Array | undefined>();
   /** Locked keys whose newest value the transaction has seen. */
   readonly #fresh = new Set<string>();
+  #firstExpiry: ReadExpiry | undefined;
 
-  add(span: KeySpan): void {
-    if ("start" in span) this.#ranges.set(namedRange(span), true);
-    else for (const key of span) this.#keys.add(mapKey(key));
+  add(key: Uint8Array): void {
+    this.#keys.set(mapKey(key), key);
   }
+
+  /**
+   * Records that a scan has covered its range up to and with `key`. Without a key it counts whole: it has
+   * ended, or looks for a pair that may lie anywhere.
+   */
+  cover(scan: TrackedScan, key?: Uint8Array): void {
+    this.#scans.set(scan, key);
+  }
+
+  /** Moves a scan to the sorted ranges, and lets go of its key, which is a view of a whole answer. */
+  settle(scan: TrackedScan): void {
+    const key = this.#scans.get(scan);
+    if (!this.#scans.delete(scan)) return;
+    const part = key && (scan.reverse ? { start: key } : { end: nextKey(key) });
+    this.#ranges.set(namedRange({ ...scan.range, ...part }), true);
+  }
+
+  readonly onExpiry: OnExpiry = (key, expiresTs) => {
+    const first = this.#firstExpiry;
+    if (expiresTs === 0n || (first !== undefined && first.expiresTs <= expiresTs)) return;
+    this.#firstExpiry = { key: new Uint8Array(key), expiresTs };
+  };
 
   /** Records that the transaction has read locked keys at their newest. */
   refresh(keys: readonly Uint8Array[]): void {
@@ -21,7 +68,20 @@ export class ReadSet {
 
   /** Returns whether the transaction knows a key only from its snapshot. */
   mayBeStale(key: Uint8Array): boolean {
+    for (const scan of this.#scans.keys()) this.settle(scan);
     const name = mapKey(key);
     return !this.#fresh.has(name) && (this.#keys.has(name) || this.#ranges.get(name) === true);
+  }
+
+  /** Returns the reads, except those of keys that are known to be unchanged and stay locked. */
+  without(guarded: readonly Uint8Array[]): OpenReads {
+    for (const scan of this.#scans.keys()) this.settle(scan);
+    const keys = new Map(this.#keys);
+    for (const key of guarded) keys.delete(mapKey(key));
+    return {
+      keys: [...keys.values()],
+      ranges: this.#ranges.ranges(),
+      firstExpiry: this.#firstExpiry,
+    };
   }
 }

@@ -48,6 +48,12 @@ export class RangeMap<V> {
     return covered.map((piece) => piece.value);
   }
 
+  /** Returns the ranges in key order. */
+  ranges(): WireRange[] {
+    const bytesOf = (name: string) => Buffer.from(name === ABOVE_ALL ? "" : name, "latin1");
+    return this.#pieces.map(({ end, start }) => ({ start: bytesOf(start), end: bytesOf(end) }));
+  }
+
   /** Removes the ranges whose value is not wanted. */
   keep(isWanted: (value: V) => boolean): void {
     this.#pieces = this.#pieces.filter(({ value }) => isWanted(value));

@@ -26,7 +26,7 @@ const KEYS_AT_ONCE = 1024;
 
 export class TxnPairs implements PairAccess {
   readonly mode: KeyMode;
-  /** A snapshot that is taken for the call satisfies both kinds of isolation. */
+  /** A snapshot that is taken for the call satisfies every kind of isolation. */
   readonly readRule: OptionRule = () => undefined;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;

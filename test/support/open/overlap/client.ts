@@ -136,7 +136,7 @@ async function transactionAtOnce(db: Db, draw: Draw): Promise<void> {
   const prefix = `t${draw.unique()}`;
   const keys = ["a", "b", "c"].map((name) => prefix + name);
   const pessimistic = prng.ratio(1, 2);
-  const isolation = prng.pick(["snapshot", "readCommitted"] as const);
+  const isolation = prng.pick(["snapshot", "readCommitted", "serializable"] as const);
   // Drawn before the first await, so that the seed alone decides them.
   const steps = Array.from({ length: prng.below(12) }, () => ({
     kind: prng.below(9),

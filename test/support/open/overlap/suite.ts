@@ -40,8 +40,8 @@ const PLACES = {
 
 const ENDLESS = { closeTimeoutMs: Infinity, lockWaitMs: Infinity, retryBudgetMs: Infinity };
 
-/** Defines and runs the tests for the place that the variable PLACE names. */
-export function runOverlapping(shapesOf: (prng: Prng, face: string) => readonly Shape[]): void {
+/** Returns the tests for the place that the variable PLACE names. */
+export function overlapSuite(shapesOf: (prng: Prng, face: string) => readonly Shape[]) {
   const name = (process.env.PLACE ?? "directory") as keyof typeof PLACES;
   const each = name !== "librocksdb" || requires(name, librocksdbLoads) ? test : test.skip;
   let place: Place;
@@ -61,5 +61,5 @@ export function runOverlapping(shapesOf: (prng: Prng, face: string) => readonly 
       return runWaves(opening, shapesOf(prng, face), prng, name !== "memory");
     });
   }
-  test.run();
+  return test;
 }

@@ -5,22 +5,22 @@
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8 } from "../../../src/base/index.js";
+import { utf8 } from "../../../../src/base/index.js";
 import {
   DeadlockError,
   KeyExistsError,
   LockTimeoutError,
   RawClient,
   WriteConflictError,
-} from "../../../src/client/index.js";
-import { connectTxnAdmin } from "../../../src/client/internal.js";
-import { API_VERSION, keyFromRaw, keyspacePrefix } from "../../../src/codec/index.js";
-import { fromBigInt, kvrpcpb, methodInfo } from "../../../src/pb/index.js";
-import { callUnary, openChannel } from "../../../src/pd_client/index.js";
-import type { Cluster, ClusterRegion } from "../../../src/testing/index.js";
-import { eventually } from "../../support/eventually.js";
-import { HeldClock } from "../../support/time/held_clock.js";
-import { failure, onTxnCluster, pairs, text, Wire } from "../../support/txn/cluster.js";
+} from "../../../../src/client/index.js";
+import { connectTxnAdmin } from "../../../../src/client/internal.js";
+import { API_VERSION, keyFromRaw, keyspacePrefix } from "../../../../src/codec/index.js";
+import { fromBigInt, kvrpcpb, methodInfo } from "../../../../src/pb/index.js";
+import { callUnary, openChannel } from "../../../../src/pd_client/index.js";
+import type { Cluster, ClusterRegion } from "../../../../src/testing/index.js";
+import { eventually } from "../../../support/eventually.js";
+import { HeldClock } from "../../../support/time/held_clock.js";
+import { failure, onTxnCluster, pairs, text, Wire } from "../../../support/txn/cluster.js";
 
 const test = suite("txn keyspace");
 

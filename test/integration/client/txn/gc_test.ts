@@ -7,21 +7,21 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { LOGICAL_BITS } from "../../../src/base/index.js";
-import { connectParts } from "../../../src/client/connect.js";
-import { GcTooEarlyError, isRetryable, TxnClient } from "../../../src/client/index.js";
-import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
-import type { ClientTime } from "../../../src/client/ports.js";
-import { publishedPd } from "../../../src/client/published_pd.js";
-import { REAL_TIME } from "../../../src/client/real_time.js";
-import type { GcState, PdClient } from "../../../src/pd_client/index.js";
-import type { PdReply } from "../../../src/region/index.js";
-import type { Cluster } from "../../../src/testing/index.js";
-import { NO_DEADLINES } from "../../support/client/cluster.js";
-import { eventually } from "../../support/eventually.js";
-import { patientPd } from "../../support/pd/patient.js";
-import { HeldClock } from "../../support/time/held_clock.js";
-import { failure, pairs, startTxnCluster, text } from "../../support/txn/cluster.js";
+import { LOGICAL_BITS } from "../../../../src/base/index.js";
+import { connectParts } from "../../../../src/client/connect.js";
+import { GcTooEarlyError, isRetryable, TxnClient } from "../../../../src/client/index.js";
+import { TXN_CLIENT_DEFAULTS } from "../../../../src/client/options/txn.js";
+import type { ClientTime } from "../../../../src/client/ports.js";
+import { publishedPd } from "../../../../src/client/published_pd.js";
+import { REAL_TIME } from "../../../../src/client/real_time.js";
+import type { GcState, PdClient } from "../../../../src/pd_client/index.js";
+import type { PdReply } from "../../../../src/region/index.js";
+import type { Cluster } from "../../../../src/testing/index.js";
+import { NO_DEADLINES } from "../../../support/client/cluster.js";
+import { eventually } from "../../../support/eventually.js";
+import { patientPd } from "../../../support/pd/patient.js";
+import { HeldClock } from "../../../support/time/held_clock.js";
+import { failure, pairs, startTxnCluster, text } from "../../../support/txn/cluster.js";
 
 const test = suite("txn gc");
 const clock = new HeldClock();

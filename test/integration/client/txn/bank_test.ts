@@ -7,17 +7,17 @@
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { BeginOptions, TxnClient } from "../../../src/client/index.js";
-import type { Cluster } from "../../../src/testing/index.js";
-import { testPrng } from "../../support/seeds.js";
-import { Bank } from "../../support/txn/bank.js";
+import type { BeginOptions, TxnClient } from "../../../../src/client/index.js";
+import type { Cluster } from "../../../../src/testing/index.js";
+import { testPrng } from "../../../support/seeds.js";
+import { Bank } from "../../../support/txn/bank.js";
 import {
   splitAt,
   startTxnCluster,
   type TxnCluster,
   Wire,
   withClients,
-} from "../../support/txn/cluster.js";
+} from "../../../support/txn/cluster.js";
 
 const test = suite("txn bank");
 

@@ -15,11 +15,11 @@ import {
   TxnAbortedError,
   type TxnClient,
   WriteConflictError,
-} from "../../../src/client/index.js";
-import { toBigInt } from "../../../src/pb/index.js";
-import { eventually } from "../../support/eventually.js";
-import { HeldClock } from "../../support/time/held_clock.js";
-import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
+} from "../../../../src/client/index.js";
+import { toBigInt } from "../../../../src/pb/index.js";
+import { eventually } from "../../../support/eventually.js";
+import { HeldClock } from "../../../support/time/held_clock.js";
+import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../../support/txn/cluster.js";
 
 const test = suite("txn locks");
 

@@ -6,10 +6,10 @@
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { CommitUndeterminedError } from "../../../src/client/index.js";
-import { REGION_ERROR_KINDS } from "../../../src/testing/index.js";
-import { HeldClock } from "../../support/time/held_clock.js";
-import { failure, onTxnCluster, pairs, text, Wire } from "../../support/txn/cluster.js";
+import { CommitUndeterminedError } from "../../../../src/client/index.js";
+import { REGION_ERROR_KINDS } from "../../../../src/testing/index.js";
+import { HeldClock } from "../../../support/time/held_clock.js";
+import { failure, onTxnCluster, pairs, text, Wire } from "../../../support/txn/cluster.js";
 
 const test = suite("txn region errors");
 

@@ -11,8 +11,8 @@ import {
   TxnAbortedError,
   type TxnClient,
   WriteConflictError,
-} from "../../../src/client/index.js";
-import { failure, onTxnCluster, splitAt, text, Wire } from "../../support/txn/cluster.js";
+} from "../../../../src/client/index.js";
+import { failure, onTxnCluster, splitAt, text, Wire } from "../../../support/txn/cluster.js";
 
 const test = suite("txn unwritten");
 

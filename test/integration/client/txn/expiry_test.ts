@@ -5,13 +5,17 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { KeyExistsError, type TxnClient, WriteConflictError } from "../../../src/client/index.js";
-import { TS_MAX } from "../../../src/codec/index.js";
-import { kvrpcpb, toBigInt } from "../../../src/pb/index.js";
-import { boundaryAt, KEY_MODES } from "../../support/key_modes.js";
-import { passSeconds } from "../../support/time/cluster_time.js";
-import { HeldClock } from "../../support/time/held_clock.js";
-import { failure, onTxnCluster, pairs, text, Wire } from "../../support/txn/cluster.js";
+import {
+  KeyExistsError,
+  type TxnClient,
+  WriteConflictError,
+} from "../../../../src/client/index.js";
+import { TS_MAX } from "../../../../src/codec/index.js";
+import { kvrpcpb, toBigInt } from "../../../../src/pb/index.js";
+import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
+import { passSeconds } from "../../../support/time/cluster_time.js";
+import { HeldClock } from "../../../support/time/held_clock.js";
+import { failure, onTxnCluster, pairs, text, Wire } from "../../../support/txn/cluster.js";
 
 const TTL = { ttlSeconds: 1000 };
 const LONG = "x".repeat(300);

@@ -1,10 +1,10 @@
 /** How many transactions of a TxnClient share one request for timestamps, against a scripted PD. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { TxnClient } from "../../../src/client/index.js";
-import { NO_DEADLINES } from "../../support/client/cluster.js";
-import { FakeCluster } from "../../support/client/fake_cluster.js";
-import { ScriptedPd } from "../../support/client/scripted_pd.js";
+import { TxnClient } from "../../../../src/client/index.js";
+import { NO_DEADLINES } from "../../../support/client/cluster.js";
+import { FakeCluster } from "../../../support/client/fake_cluster.js";
+import { ScriptedPd } from "../../../support/client/scripted_pd.js";
 
 async function withClient(use: (client: TxnClient, pd: ScriptedPd) => Promise<void>) {
   const cluster = new FakeCluster(7n);

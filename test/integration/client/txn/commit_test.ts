@@ -7,13 +7,13 @@
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { LOGICAL_BITS } from "../../../src/base/index.js";
-import { CommitUndeterminedError, type TxnClient } from "../../../src/client/index.js";
-import type { StoreRpc } from "../../../src/client/ports.js";
-import { errorpb, fromBigInt } from "../../../src/pb/index.js";
-import { eventually } from "../../support/eventually.js";
-import { HeldClock } from "../../support/time/held_clock.js";
-import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
+import { LOGICAL_BITS } from "../../../../src/base/index.js";
+import { CommitUndeterminedError, type TxnClient } from "../../../../src/client/index.js";
+import type { StoreRpc } from "../../../../src/client/ports.js";
+import { errorpb, fromBigInt } from "../../../../src/pb/index.js";
+import { eventually } from "../../../support/eventually.js";
+import { HeldClock } from "../../../support/time/held_clock.js";
+import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../../support/txn/cluster.js";
 
 const test = suite("txn commit");
 

@@ -1,0 +1,64 @@
+/**
+ * Makes a commit serializable: between its two phases, checks that all reads of the transaction give at commit_ts
+ * what they gave at start_ts. The transaction then has in effect run at commit_ts alone.
+ *
+ * The result lasts, because a read at commit_ts keeps every later commit above that timestamp. Two transactions
+ * that have read each other's keys cannot both pass, because each has locked its keys before it took commit_ts.
+ */
+import type { Backoffer } from "../../region/backoff.js";
+import type { TxnClientContext } from "../context.js";
+import type { LockResolver } from "../lock/resolver.js";
+import { SnapshotReader } from "../snapshot_reader.js";
+import { changed, checkKey, checkRange } from "./changes.js";
+import type { OpenReads } from "./read_set.js";
+
+export class SerialCheck {
+  readonly #reads: OpenReads;
+  readonly #startTs: bigint;
+  readonly #context: TxnClientContext;
+  readonly #resolver: LockResolver;
+
+  constructor(
+    reads: OpenReads,
+    startTs: bigint,
+    context: TxnClientContext,
+    resolver: LockResolver,
+  ) {
+    this.#reads = reads;
+    this.#startTs = startTs;
+    this.#context = context;
+    this.#resolver = resolver;
+  }
+
+  /** Whether stores must be asked, so that no prewrite may commit by itself. */
+  get needsTwoPhases(): boolean {
+    return this.#reads.keys.length > 0 || this.#reads.ranges.length > 0;
+  }
+
+  /** Returns `ts`, or the last timestamp before a value expires that was read, if that is earlier. */
+  cap(ts: bigint): bigint {
+    const expiresTs = this.#reads.firstExpiry?.expiresTs;
+    return expiresTs !== undefined && expiresTs <= ts ? expiresTs - 1n : ts;
+  }
+
+  /** Throws WriteConflict unless the transaction may commit at `commitTs`. All its keys are prewritten. */
+  async run(commitTs: bigint, op: Backoffer): Promise<void> {
+    const { firstExpiry, keys, ranges } = this.#reads;
+    const { mode } = this.#context.parts;
+    if (firstExpiry !== undefined && firstExpiry.expiresTs <= commitTs) {
+      throw changed(firstExpiry.key, undefined, mode);
+    }
+    const readerAt = (ts: bigint): SnapshotReader =>
+      new SnapshotReader(ts, this.#context, this.#resolver, { ofTxn: this.#startTs });
+    const times = { earlier: readerAt(this.#startTs), later: readerAt(commitTs), mode };
+    const checks = [
+      ...keys.map((key) => () => checkKey(key, times, op)),
+      ...ranges.map((range) => () => checkRange(range, times, op)),
+    ];
+    while (checks.length > 0) {
+      await Promise.all(
+        checks.splice(-this.#context.options.concurrencyMax).map((check) => check()),
+      );
+    }
+  }
+}

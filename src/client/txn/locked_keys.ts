@@ -1,0 +1,115 @@
+/**
+ * What the calls of a pessimistic transaction do under locks: take them, read the newest values, and refuse a
+ * write that would undo another's. One call runs at a time; pessimistic.ts has the requests.
+ */
+import { mapKey } from "../arguments.js";
+import type { LockKeysOptions, LockOptions } from "../options/txn.js";
+import type { Backoffer } from "../region/backoff.js";
+import type { Heartbeat } from "./commit/heartbeat.js";
+import type { TxnClientContext } from "./context.js";
+import { KeyExistsError } from "./errors.js";
+import { checkKey } from "./isolation/changes.js";
+import type { ReadSet } from "./isolation/read_set.js";
+import type { LockedValues, PessimisticLocks } from "./pessimistic.js";
+import type { SnapshotReader } from "./snapshot_reader.js";
+import type { UnionStore } from "./union_store.js";
+
+/** The parts of the transaction. */
+export interface LockedKeysDeps {
+  readonly context: TxnClientContext;
+  readonly own: UnionStore;
+  readonly reads: ReadSet | undefined;
+  readonly heartbeat: Heartbeat;
+  readonly readerAt: (ts: bigint) => SnapshotReader;
+  readonly isSerializable: boolean;
+  /** For calls that name none. */
+  readonly lockWaitMs: number;
+}
+
+export class LockedKeys {
+  readonly locks: PessimisticLocks;
+  readonly #deps: LockedKeysDeps;
+
+  constructor(locks: PessimisticLocks, deps: LockedKeysDeps) {
+    this.locks = locks;
+    this.#deps = deps;
+  }
+
+  /** Locks keys; returns their newest values with `returnValues`, and otherwise none. */
+  async lock(
+    keys: readonly Uint8Array[],
+    options: LockKeysOptions,
+    op: Backoffer,
+  ): Promise<(Uint8Array | undefined)[]> {
+    const known = await this.#lock(keys, options, false, op);
+    return options.returnValues ? this.#newest(keys, known, op) : [];
+  }
+
+  /** Locks a key that must have no value. Throws KeyExists. */
+  async lockAbsent(key: Uint8Array, options: LockOptions, op: Backoffer): Promise<void> {
+    if (!this.locks.has(key)) {
+      await this.#lock([key], options, true, op);
+      return;
+    }
+    const [value] = await this.#newest([key], new Map(), op);
+    if (value !== undefined) throw new KeyExistsError(this.#deps.context.parts.mode.fromWire(key));
+  }
+
+  /**
+   * Throws WriteConflict if the transaction knows a locked key only from its snapshot, and the key has changed
+   * since. A write that is computed from the old value would undo that change.
+   */
+  async checkNotStale(key: Uint8Array, op: Backoffer): Promise<void> {
+    const { context, own, readerAt, reads } = this.#deps;
+    const { forUpdateTs, startTs } = this.locks;
+    // A lock at start_ts has shown that there is no newer version.
+    if (forUpdateTs === startTs || own.get(key) !== undefined || !reads?.mayBeStale(key)) return;
+    const { mode } = context.parts;
+    await checkKey(key, { earlier: readerAt(startTs), later: readerAt(forUpdateTs), mode }, op);
+  }
+
+  /** Locks those of `wanted` that are not locked yet. */
+  async #lock(
+    wanted: readonly Uint8Array[],
+    options: LockKeysOptions,
+    mustBeAbsent: boolean,
+    op: Backoffer,
+  ): Promise<LockedValues> {
+    const { context, heartbeat, isSerializable, lockWaitMs, own, reads } = this.#deps;
+    const distinct = new Map(wanted.map((key) => [mapKey(key), key]));
+    const keys = [...distinct.values()].filter((key) => !this.locks.has(key));
+    if (keys.length === 0) return new Map();
+    const request = {
+      keys,
+      waitMs: options.lockWaitMs ?? lockWaitMs,
+      returnValues: options.returnValues ?? false,
+      mustBeAbsent,
+      isPushable: !isSerializable,
+      onExpiry: reads?.onExpiry,
+    };
+    const values = await this.locks.lock(request, op);
+    for (const key of keys) own.lock(key);
+    heartbeat.start(this.locks.primary as Uint8Array, context.options.managedTtlMs / 2);
+    return values;
+  }
+
+  /**
+   * Returns the newest values of locked keys: own writes first, then `known` values from the
+   * answers to lock requests, then reads.
+   */
+  async #newest(
+    keys: readonly Uint8Array[],
+    known: LockedValues,
+    op: Backoffer,
+  ): Promise<(Uint8Array | undefined)[]> {
+    const { own, readerAt } = this.#deps;
+    const unknown = keys.filter((key) => !known.has(mapKey(key)) && own.get(key) === undefined);
+    // No commit can change a locked key, so its value at for_update_ts is the newest.
+    const read = await readerAt(this.locks.forUpdateTs).batchGet(unknown, op);
+    return keys.map((key) => {
+      const written = own.get(key);
+      if (written !== undefined) return written.value;
+      return known.get(mapKey(key)) ?? read.get(mapKey(key));
+    });
+  }
+}
