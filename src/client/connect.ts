@@ -155,6 +155,7 @@ export async function beforeEnd<T>(op: Backoffer, time: ClientTime, work: Promis
   const signals = op.signal ? [op.signal, settled.signal] : [settled.signal];
   const dueMs = time.nowMs() + op.leftMs();
   const end = time.sleep(op.leftMs(), signals).then(async () => {
+    if (settled.signal.aborted) return work;
     // After a stall of this process, the answer may be waiting in a socket.
     await time.sleep(graceMs(time.nowMs() - dueMs), signals);
     if (settled.signal.aborted) return work;
@@ -164,7 +165,8 @@ export async function beforeEnd<T>(op: Backoffer, time: ClientTime, work: Promis
   try {
     return await Promise.race([work, end]);
   } finally {
-    settled.abort();
+    // With a reason, no error with its stack is made.
+    settled.abort(null);
   }
 }
 

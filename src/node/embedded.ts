@@ -102,6 +102,8 @@ async function startRoles(
     "client-urls": [newInProcessAddress("pd")],
     "server.addr": newInProcessAddress("store"),
     "server.status-addr": "",
+    // A client in this process that answers no ping is busy, not gone.
+    "server.grpc-keepalive-time": Number.POSITIVE_INFINITY,
   };
   const { advertisedAddress: pdAddress } = await startPdNode(values, dirs.pd, "the path", env);
   if (dir !== "") await checkAlone(dir, dirs.store, pdAddress);

@@ -40,11 +40,10 @@ class PairEnd extends Duplex {
     setImmediate(() => this.other.receive(bytes, done));
   }
 
+  /** Ends within this turn: HTTP/2 may write in the next, and Node asserts that no shutdown is under way then. */
   override _final(done: Done): void {
-    setImmediate(() => {
-      this.other.push(null);
-      done();
-    });
+    setImmediate(() => this.other.push(null));
+    done();
   }
 
   override _destroy(error: Error | null, done: Done): void {

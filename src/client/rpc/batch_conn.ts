@@ -74,6 +74,7 @@ export class BatchConn {
   #nextId = 1;
   /** Bytes of #pending. */
   #pendingBytes = 0;
+  /** Whether a flush is scheduled. A full stream does not count: it may break and never drain. */
   #flushing = false;
   #timer: Timer | undefined;
   #timerAtMs = 0;
@@ -131,20 +132,18 @@ export class BatchConn {
   #scheduleFlush(): void {
     if (this.#flushing) return;
     this.#flushing = true;
-    setImmediate(() => this.#flush());
+    setImmediate(() => {
+      this.#flushing = false;
+      this.#flush();
+    });
   }
 
   /** Writes the queue to the stream; when the stream is full, continues after it has drained. */
   #flush(): void {
-    this.#flushing = false;
     while (this.#queue.length > 0) {
       const stream = this.#stream ?? this.#open();
       if (stream === undefined) return;
-      if (stream.writableNeedDrain) {
-        this.#flushing = true;
-        stream.once("drain", () => this.#flush());
-        return;
-      }
+      if (stream.writableNeedDrain) return;
       const message = this.#nextMessage();
       if (message !== undefined) stream.write(message);
     }
@@ -183,6 +182,7 @@ export class BatchConn {
     }
     this.#stream = stream;
     stream.on("data", (response: tikvpb.BatchCommandsResponse) => this.#onResponse(response));
+    stream.on("drain", () => this.#flush());
     stream.on("error", () => {});
     stream.on("status", (end: { code: status; details: string }) => {
       if (stream !== this.#stream) return;

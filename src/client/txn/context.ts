@@ -13,6 +13,7 @@ import type { OperationOptions } from "../types.js";
 import { Background } from "./commit/background.js";
 import { ExpirySupport } from "./commit/expiry_support.js";
 import { GcHold } from "./gc_hold.js";
+import { CallWindow } from "./order/window.js";
 
 const KEYS_LIMIT: ChunkLimit<Keyed> = {
   itemsMax: Number.POSITIVE_INFINITY,
@@ -34,6 +35,7 @@ export class TxnClientContext {
   readonly parts: ClientParts;
   readonly options: TxnClientOptions;
   readonly background: Background;
+  readonly window: CallWindow;
   readonly gcHold: GcHold;
   readonly expirySupport: ExpirySupport;
   /** Fires when the client is closed. */
@@ -46,6 +48,7 @@ export class TxnClientContext {
     this.parts = parts;
     this.options = options;
     this.background = new Background(options.backgroundMax, parts.time, options.log);
+    this.window = new CallWindow(options.pendingMax, parts.time);
     this.gcHold = new GcHold(options.gcHoldMaxMs, { ...parts, log: options.log });
     this.expirySupport = new ExpirySupport(parts.sender);
     this.closing = closing;

@@ -257,8 +257,13 @@ export class OpenTransaction {
         return undefined;
       }
       if (!this.isPessimistic) await this.#hotKeys?.giveWay(input.mutations, this.#elapsedMs());
-      this.#heartbeat.start(input.primary, LOCK_TTL_MS / 2);
-      const commitTs = await commitTwoPhase(input, this.#context, this.#resolver, op);
+      const commit = (): Promise<bigint | undefined> => {
+        this.#heartbeat.start(input.primary, LOCK_TTL_MS / 2);
+        return commitTwoPhase(input, this.#context, this.#resolver, op);
+      };
+      // A single call is in the window already, and those in it may wait for pessimistic locks.
+      const passes = isSingleCall || this.isPessimistic;
+      const commitTs = await (passes ? commit() : this.#context.window.run(op, commit));
       this.#state = "committed";
       return this.#own.isReadOnly ? undefined : commitTs;
     } catch (error) {

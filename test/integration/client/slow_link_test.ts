@@ -5,6 +5,9 @@
  * @seconds 15
  * @waits
  */
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { pipeline } from "node:stream";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
@@ -128,5 +131,28 @@ test("pages and batches of large values are smaller", () =>
     assert.is(await read(batchGet), 10);
     assert.is(await read(() => scan(true)), 3, "keys alone are small");
   }));
+
+test("a stream that breaks while it is full does not hold up the next one", () =>
+  withCluster(
+    async ({ client, cluster, stores }) => {
+      let isFirst = true;
+      const relay = createServer((near) => {
+        const far = connect(stores[0]?.port as number, "127.0.0.1");
+        pipeline(near, far, near, () => {});
+        near.on("data", () => {
+          if (!isFirst || near.bytesRead < 50_000) return;
+          isFirst = false;
+          near.destroy();
+        });
+      });
+      await once(relay.listen(0, "127.0.0.1").unref(), "listening");
+      cluster.addresses.set(1, `127.0.0.1:${(relay.address() as AddressInfo).port}`);
+      const keys = Array.from({ length: 40 }, (_, i) => `k${i}`);
+      await Promise.all(keys.map((key) => client.put(key, VALUE.subarray(0, 100_000))));
+      assert.is(isFirst, false);
+      relay.close();
+    },
+    { batchSizeMax: 1 },
+  ));
 
 test.run();

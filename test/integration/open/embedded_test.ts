@@ -188,4 +188,16 @@ test("both ends of a connection in this process can write while neither reads", 
   for (const end of ends) assert.ok(bytes.equals(end.read()));
 });
 
+test("a close during a read throws nothing that the program cannot catch", async () => {
+  for (let turns = 1; turns < 13; turns++) {
+    const db = await open(":memory:");
+    await db.put("page", Buffer.alloc(50_000));
+    const read = (): Promise<unknown> => db.get("page").then(read);
+    const end = rejection(read());
+    for (let i = 0; i < turns; i++) await new Promise(setImmediate);
+    await db.close();
+    assert.match(await end, /^RUTILE:Client:Closed/);
+  }
+});
+
 test.run();

@@ -171,8 +171,10 @@ export class TxnPairs implements PairAccess {
   ): Promise<T> {
     return this.#traced(operation, async () => {
       const op = this.#context.newOp(options);
-      const { reader, release } = await this.#snapshot(op);
-      return read(reader, op).finally(release);
+      return this.#context.window.run(op, async () => {
+        const { reader, release } = await this.#snapshot(op);
+        return read(reader, op).finally(release);
+      });
     });
   }
 

@@ -59,7 +59,8 @@ export class SingleWriter {
     const options = { ...given };
     const op = this.#context.newOp(options);
     this.admit(0);
-    const commit: Commit = (keys, work) => this.#commit(keys, options, work, op.fork());
+    const commit: Commit = (keys, work) =>
+      this.#context.window.run(op, () => this.#commit(keys, options, work, op.fork()));
     return this.#turns.run(
       span,
       () => write(commit, op),

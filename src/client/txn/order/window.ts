@@ -1,0 +1,88 @@
+/**
+ * Lets only so many calls of a client run at once; the others wait before they take their timestamps. A commit
+ * that waited behind thousands of others after that would be too old for one phase, and its locks would need
+ * heartbeats, so each call would cost more the more there are.
+ *
+ * A call that runs for long waits for something, such as a lock or a lost store. It stops counting, so that it
+ * does not hold up the calls on other keys.
+ */
+import { beforeEnd } from "../../connect.js";
+import type { ClientTime } from "../../ports.js";
+import type { Backoffer } from "../../region/backoff.js";
+import { checkPending } from "./key_turns.js";
+
+/** Enough to fill the messages to several stores, and few enough to be answered well within SAFE_WINDOW_MS. */
+export const WINDOW_CALLS = 1024;
+/** A call stops counting after one to two times this. */
+export const WINDOW_PATIENCE_MS = 1000;
+/** A timer that is so late shows that calls wait for this process, which more of them would only slow down. */
+const BUSY_MS = 20;
+
+/** A call, as the function that lets it run. */
+type Call = () => void;
+
+export class CallWindow {
+  readonly #pendingMax: number;
+  readonly #time: ClientTime;
+  /** Invariant: calls wait only while this is full. */
+  readonly #running = new Set<Call>();
+  readonly #waiting = new Set<Call>();
+  /** Never reaches its end. A new iterator would step over all deleted calls again. */
+  readonly #heads = this.#waiting.values();
+  #cancel: (() => void) | undefined;
+
+  constructor(pendingMax: number, time: ClientTime) {
+    this.#pendingMax = pendingMax;
+    this.#time = time;
+  }
+
+  /** Runs `work` when there is room. Throws TooManyPending, and what ends `op` while it waits. */
+  async run<T>(op: Backoffer, work: () => Promise<T>): Promise<T> {
+    let call: Call = () => {};
+    try {
+      if (this.#running.size < WINDOW_CALLS) {
+        this.#running.add(call);
+      } else {
+        checkPending(this.#waiting.size, this.#pendingMax);
+        const room = new Promise<void>((resolve) => {
+          call = resolve;
+        });
+        this.#waiting.add(call);
+        this.#fill();
+        await beforeEnd(op, this.#time, room);
+      }
+      return await work();
+    } finally {
+      this.#running.delete(call);
+      this.#waiting.delete(call);
+      this.#fill();
+    }
+  }
+
+  #fill(): void {
+    while (this.#waiting.size > 0) {
+      if (this.#running.size >= WINDOW_CALLS) {
+        this.#cancel ??= this.#watch();
+        return;
+      }
+      const call = this.#heads.next().value as Call;
+      this.#waiting.delete(call);
+      this.#running.add(call);
+      call();
+    }
+    this.#cancel?.();
+    this.#cancel = undefined;
+  }
+
+  /** Forgets the calls that run now and still do after WINDOW_PATIENCE_MS. Returns what cancels that. */
+  #watch(): () => void {
+    const calls = [...this.#running];
+    const dueMs = this.#time.nowMs() + WINDOW_PATIENCE_MS;
+    return this.#time.after(WINDOW_PATIENCE_MS, () => {
+      this.#cancel = undefined;
+      const isBusy = this.#time.nowMs() - dueMs > BUSY_MS;
+      if (!isBusy) for (const call of calls) this.#running.delete(call);
+      this.#fill();
+    });
+  }
+}
