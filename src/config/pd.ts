@@ -125,6 +125,12 @@ export const PD_FIELDS = {
     "365d",
     "How long an overwritten version can still be read, if PD leads GC.",
   ),
+  "gc.max-wait-time": duration(
+    "24h",
+    "0s",
+    "365d",
+    "How much longer PD's GC leader keeps versions for a backup or a read that goes on without a barrier; 0 = not at all.",
+  ),
   "dashboard.enable-key-browser": bool(
     true,
     "Whether the page shows keys and values, read-only, to everybody who can open it.",

@@ -4,9 +4,9 @@
  * point up to which stores delete old versions. It runs until a safe point is moved from outside.
  *
  * Order of a round: target = now - life time, at most the lowest barrier → locks resolved in all
- * regions → below the oldest transaction that is alive → txn safe point → GC safe point. A round
- * that fails at any step publishes nothing and is repeated. It keeps no state, so a crash between
- * two steps changes nothing.
+ * regions → below the oldest transaction that is alive → at most the oldest read that goes on → txn
+ * safe point → GC safe point. A round that fails at any step publishes nothing and is repeated. It
+ * keeps no state, so a crash between two steps changes nothing.
  *
  * Why locks come first: deletion removes the record that says how a transaction ended, if a newer
  * version hides it. A lock of a committed transaction that is still there could then not be told
@@ -14,8 +14,10 @@
  *
  * Source of the order: tidb pkg/store/gcworker/gc_worker.go.
  */
+import { setMaxListeners } from "node:events";
 import { errorMessage, LOGICAL_BITS, type Logger } from "../base/index.js";
 import type { PdGc } from "../pd/index.js";
+import { READ_PAUSE_MAX_MS } from "../region/index.js";
 import { startTimer, type Timer } from "../timers/index.js";
 
 export interface GcLeaderOptions {
@@ -23,6 +25,8 @@ export interface GcLeaderOptions {
   readonly runIntervalMs: number;
   /** Milliseconds for which versions stay readable after they are overwritten. */
   readonly lifeTimeMs: number;
+  /** Milliseconds beyond that for which they stay for a read that goes on without a barrier. */
+  readonly maxWaitMs: number;
 }
 
 export interface GcLeaderDeps {
@@ -45,9 +49,13 @@ function least(a: bigint, b: bigint): bigint {
   return a < b ? a : b;
 }
 
+function before(ts: bigint, ms: number): bigint {
+  return ts - least(ts, BigInt(ms) << LOGICAL_BITS);
+}
+
 export class GcLeader {
   private timer: Timer | undefined;
-  private stopped = false;
+  private readonly stopping = new AbortController();
   private running: Promise<void> = Promise.resolve();
   /** Why the last round failed, so that the same reason is not logged repeatedly. */
   private lastFailure = "";
@@ -55,11 +63,14 @@ export class GcLeader {
   constructor(
     private readonly options: GcLeaderOptions,
     private readonly deps: GcLeaderDeps,
-  ) {}
+  ) {
+    // The call to each store listens to it.
+    setMaxListeners(0, this.stopping.signal);
+  }
 
   /** Runs a round after each interval. */
   start(): void {
-    if (this.stopped) return;
+    if (this.stopping.signal.aborted) return;
     this.timer = startTimer(() => {
       this.running = this.round().then(
         () => this.start(),
@@ -77,7 +88,7 @@ export class GcLeader {
    * locks.
    */
   async stop(): Promise<void> {
-    this.stopped = true;
+    this.stopping.abort();
     this.timer?.stop();
     await this.running;
   }
@@ -89,9 +100,8 @@ export class GcLeader {
     if (!pd.isBootstrapped) return { kind: "off", reason: "notBootstrapped" };
     const now = await pd.now();
     if (now === undefined) return this.failed("no timestamp");
-    const lifeTime = BigInt(this.options.lifeTimeMs) << LOGICAL_BITS;
     const { barriers, gcSafePoint } = await pd.state();
-    const target = barriers.reduce(least, now > lifeTime ? now - lifeTime : 0n);
+    const target = barriers.reduce(least, before(now, this.options.lifeTimeMs));
     if (target <= gcSafePoint) return { kind: "nothing" };
     let below: bigint;
     try {
@@ -101,13 +111,28 @@ export class GcLeader {
     } catch (error) {
       return this.failed(errorMessage(error));
     }
-    return this.publish(below, gcSafePoint);
+    // Last, because a read may begin while locks are resolved.
+    return this.publish(await this.behindReads(below, now), gcSafePoint);
+  }
+
+  /** Returns how far towards `target` the reads without a barrier let the safe point go. */
+  private async behindReads(target: bigint, now: bigint): Promise<bigint> {
+    const { lifeTimeMs, maxWaitMs } = this.options;
+    const { logger, pd } = this.deps;
+    const bound = before(now, lifeTimeMs + maxWaitMs);
+    if (target <= bound) return target;
+    // With a pause above the life time, even the shortest reads would hold GC back.
+    const read = await pd.oldestRead(Math.min(lifeTimeMs, READ_PAUSE_MAX_MS), this.stopping.signal);
+    if (read === undefined || read.ts >= target) return target;
+    if (read.ts === 0n || read.ts >= bound) logger.info("gc waits for reads", { ...read });
+    else logger.warn("gc passes a read that has outlasted gc.max-wait-time", { ...read });
+    return read.ts > bound ? read.ts : bound;
   }
 
   private async publish(below: bigint, gcSafePoint: bigint): Promise<GcRound> {
     const { pd } = this.deps;
     // Another GC leader may have taken over while locks were resolved.
-    if (this.stopped || pd.isLedOutside) return { kind: "off", reason: "outside" };
+    if (this.stopping.signal.aborted || pd.isLedOutside) return { kind: "off", reason: "outside" };
     if (below <= gcSafePoint) return { kind: "nothing" };
     const reached = await pd.publish(below);
     if (!reached.ok) return this.failed(reached.error);

@@ -92,7 +92,11 @@ export function startGcLeader(
   if (!config["gc.enable"]) return;
   const resolver = new GcLockResolver(pd.address, tls, env);
   const leader = new GcLeader(
-    { runIntervalMs: config["gc.run-interval"], lifeTimeMs: config["gc.life-time"] },
+    {
+      runIntervalMs: config["gc.run-interval"],
+      lifeTimeMs: config["gc.life-time"],
+      maxWaitMs: config["gc.max-wait-time"],
+    },
     {
       pd: pd.gc,
       resolveLocks: (safePoint) => resolver.resolve(safePoint),

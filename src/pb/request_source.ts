@@ -3,6 +3,9 @@
  * field for a label of their metrics, so these extend the protocol without changing a message.
  */
 
+/** A client that sets GC barriers for its reads, and decides itself for how long. */
+export const CLIENT_SOURCE = "rutile_client";
+
 /** A RawCompareAndSwap from this source leaves the key's expiry as it is, whatever its `ttl` says. */
 export const KEEP_TTL_SOURCE = "rutile_client_keep_ttl";
 

@@ -1,4 +1,7 @@
-/** The ids of GC barriers that mean something to PD and to the access rules of every member. */
+/** What all members agree on about holding GC back: the ids of special barriers, and how long a read counts. */
+
+/** The longest pause between two requests after which a reader without a barrier still holds GC back. */
+export const READ_PAUSE_MAX_MS = 5 * 60_000;
 
 /** The service whose safe point is the txn safe point itself. */
 export const GC_WORKER_SERVICE_ID = "gc_worker";

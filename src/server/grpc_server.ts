@@ -37,6 +37,7 @@ import { marksHandlers, type RecallMarks } from "./marks_service.js";
 import { type BatchCounters, newBatchCounters, registerServerMetrics } from "./metrics.js";
 import type { ServerOptions } from "./options.js";
 import type { RaftService } from "./raft/transport.js";
+import { readersHandlers } from "./readers_service.js";
 import { TIKV_RPCS, unaryHandlers } from "./tikv_service.js";
 import { lockedKeys } from "./txn/locked_keys.js";
 import { TXN_RPCS } from "./txn/service.js";
@@ -199,6 +200,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   server.addService(serviceDefinition("backup.Backup"), backupHandlers(storage));
   server.addService(serviceDefinition("cdcpb.ChangeData"), changeDataHandlers(storage));
   server.addService(serviceDefinition("rutilepb.ChangeFeed"), watchHandlers(storage));
+  server.addService(serviceDefinition("rutilepb.Readers"), readersHandlers(storage));
   if (deps.recallMarks !== undefined) {
     const handlers = marksHandlers(storage, deps.recallMarks);
     server.addService(serviceDefinition("rutilepb.StoreMarks"), handlers);

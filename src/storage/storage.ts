@@ -273,6 +273,7 @@ export class RaftStorage implements Storage, BatchPath {
     this.importer = new Importer(options, { ...files, causalTs });
     this.backup = new BackupEndpoint(options.backup, {
       ...files,
+      readers: this.txn.readers,
       snapshotAt: (ctx, ts, range) => this.txn.snapshotAt(ctx, ts, range),
     });
     this.feed = new ChangeFeed(options.feed, {

@@ -46,6 +46,7 @@ import type { StorageOptions } from "./options.js";
 import { TxnPoints } from "./read/many_points.js";
 import { TxnReads } from "./read/points.js";
 import { ReadPreparer, readPointOf, type SafeTsSource, unwrap } from "./read/prepare.js";
+import { Readers } from "./read/readers.js";
 import { TxnScans } from "./read/scan.js";
 import type { ReadPool } from "./read_pool.js";
 import { rangeFailure } from "./region/key_check.js";
@@ -110,6 +111,7 @@ const SHOWN_KEY_BYTES = 64;
 export class RaftTxnStorage implements TxnStorage {
   readonly concurrencyManager = new ConcurrencyManager(0n);
   readonly maxTs: MaxTs;
+  readonly readers: Readers;
   readonly scheduler: TxnScheduler;
   private readonly preparer: ReadPreparer;
   private readonly reads: TxnReads;
@@ -133,9 +135,10 @@ export class RaftTxnStorage implements TxnStorage {
       : openVersionScan;
     const shared: TxnDeps = { ...deps, options, txnMetrics, concurrencyManager, openScan };
     this.maxTs = new MaxTs(options.txn, { ...deps, concurrencyManager });
-    const preparer = new ReadPreparer({ ...shared, maxTs: this.maxTs, safeTs: deps.safeTs });
+    this.readers = new Readers(deps.clock, () => deps.router.gcSafePoint.value);
+    const readDeps = { ...shared, maxTs: this.maxTs, readers: this.readers, safeTs: deps.safeTs };
+    const preparer = new ReadPreparer(readDeps);
     this.preparer = preparer;
-    const readDeps = { ...shared, maxTs: this.maxTs, safeTs: deps.safeTs };
     deps.router.judgeReads?.((checks) => {
       const startedMs = deps.clock.monotonicMs();
       const verdict = judgeChecks(concurrencyManager, checks);

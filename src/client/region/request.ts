@@ -3,7 +3,13 @@
  * and recovers from region errors and broken connections. When the region itself has changed, it
  * returns RELOAD, and the caller locates its keys again.
  */
-import { fromBigInt, type kvrpcpb, type metapb, toSafeNumber } from "../../pb/index.js";
+import {
+  CLIENT_SOURCE,
+  fromBigInt,
+  type kvrpcpb,
+  type metapb,
+  toSafeNumber,
+} from "../../pb/index.js";
 import type { PeerInfo } from "../../region/index.js";
 import { refusal } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
@@ -151,7 +157,7 @@ export class RegionSender {
       clusterId: fromBigInt(clusterId),
       apiVersion: mode.apiVersion,
       keyspaceId: mode.keyspaceId,
-      requestSource: "rutile_client",
+      requestSource: CLIENT_SOURCE,
     };
     this.#contexts.set(region, { peer, context });
     return context;

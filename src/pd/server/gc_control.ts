@@ -3,6 +3,7 @@ import { ok, type Result } from "../../base/index.js";
 import { isExpired } from "../gc/index.js";
 import type { RaftCluster } from "./cluster.js";
 import type { GcManager } from "./gc_manager.js";
+import type { GcReaders, OldestRead } from "./gc_readers.js";
 import type { TsoService } from "./tso.js";
 
 export interface PdGc {
@@ -13,6 +14,8 @@ export interface PdGc {
   now(): Promise<bigint | undefined>;
   /** Returns the GC safe point, and the timestamps that barriers protect now. */
   state(): Promise<{ readonly gcSafePoint: bigint; readonly barriers: readonly bigint[] }>;
+  /** Returns the oldest read without a barrier that runs, or ran in the last `pauseMs`. */
+  oldestRead(pauseMs: number, signal: AbortSignal): Promise<OldestRead | undefined>;
   /**
    * Moves the txn safe point, then the GC safe point, to `target` or as far as barriers allow.
    * Returns the GC safe point once it is on disk.
@@ -23,7 +26,12 @@ export interface PdGc {
 const METHOD = "builtin gc leader";
 
 /** Returns what PD's own GC leader needs of it. */
-export function pdGc(cluster: RaftCluster, tso: TsoService, gc: GcManager): PdGc {
+export function pdGc(
+  cluster: RaftCluster,
+  tso: TsoService,
+  gc: GcManager,
+  readers: GcReaders,
+): PdGc {
   return {
     get isLedOutside() {
       return gc.isLedOutside;
@@ -40,6 +48,7 @@ export function pdGc(cluster: RaftCluster, tso: TsoService, gc: GcManager): PdGc
       );
       return { gcSafePoint, barriers: alive.map(({ ts }) => ts) };
     },
+    oldestRead: (pauseMs, signal) => readers.oldest(pauseMs, signal),
     publish: async (target) => {
       let { txnSafePoint } = await gc.state();
       if (target > txnSafePoint) {

@@ -2,7 +2,7 @@
  * GC's safe points and barriers: applies the rules of ../gc to requests and saves the result. Every
  * answer, also to a reader, waits until the state in it is on disk.
  *
- * It also knows what leads GC. PD's own leader (node/gc_leader.ts) runs until a client moves the txn
+ * It also knows what leads GC. PD's own leader (node/gc_leader.ts) runs until a client moves a
  * safe point, or tries to; then it stays off, also after restarts, until `setLeader` turns it on again.
  *
  * A keyspace may have safe points and barriers of its own; PD's leader never moves those. A store has one
@@ -82,11 +82,11 @@ export interface TxnSafePointMove extends SafePointMove {
 }
 
 /**
- * Returns whether a request for `target` shows that its sender leads GC. So does one behind the txn safe
+ * Returns whether a request for `target` shows that its sender leads GC. So does one behind the safe
  * point: a leader whose users keep old versions for longer than PD did. 0 is how clients only ask.
  */
-function leads(target: bigint, txnSafePoint: bigint): boolean {
-  return target !== 0n && target !== txnSafePoint;
+function leads(target: bigint, safePoint: bigint): boolean {
+  return target !== 0n && target !== safePoint;
 }
 
 export class GcManager {
@@ -169,8 +169,8 @@ export class GcManager {
     const state = this.stateOf(keyspaceId);
     const old = state.gcSafePoint;
     const moved = advanceGcSafePoint(state, target);
+    if (leads(target, old)) this.noteMove(keyspaceId, caller, method);
     if (!moved.ok) return this.refused(method, moved);
-    if (target > old) this.noteMove(keyspaceId, caller, method);
     await this.become(keyspaceId, moved.value, method);
     return ok({ old, now: target });
   }
@@ -179,7 +179,7 @@ export class GcManager {
   async updateGcSafePoint(target: bigint, keyspaceId = NULL_KEYSPACE_ID): Promise<bigint> {
     const method = "UpdateGCSafePoint";
     const state = this.stateOf(keyspaceId);
-    if (target > state.gcSafePoint) this.noteMove(keyspaceId, "external", method);
+    if (leads(target, state.gcSafePoint)) this.noteMove(keyspaceId, "external", method);
     const next = updateGcSafePoint(state, target, this.minStartTs(keyspaceId), this.nowSeconds);
     await this.become(keyspaceId, next, method);
     return next.gcSafePoint;
@@ -253,7 +253,7 @@ export class GcManager {
     if (scope === undefined || !/^[0-9]{1,20}$/.test(text)) return;
     const target = BigInt.asUintN(64, BigInt(text));
     const state = this.stateOf(scope);
-    if (target <= state.txnSafePoint) return;
+    if (!leads(target, state.txnSafePoint)) return;
     const method = "saved_safe_point";
     this.noteMove(scope, "external", method);
     const moved = advanceTxnSafePoint(state, target, this.minStartTs(scope), this.nowSeconds);

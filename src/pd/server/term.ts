@@ -14,6 +14,7 @@ import { etcdServices } from "./etcd/services.js";
 import type { ClientPortServices } from "./front.js";
 import { type PdGc, pdGc } from "./gc_control.js";
 import { GcManager } from "./gc_manager.js";
+import { GcReaders } from "./gc_readers.js";
 import { capabilityHandlers } from "./grpc/capabilities.js";
 import { HeartbeatStreams } from "./grpc/hb_streams.js";
 import { keyspaceHandlers, keyspaceStreams } from "./grpc/keyspace.js";
@@ -219,5 +220,6 @@ export async function startTerm(
     messenger.stop();
     return tso.stop();
   };
-  return { ...services, parts, gc: pdGc(cluster, tso, gc), rest, stop };
+  const readers = new GcReaders(cluster, deps);
+  return { ...services, parts, gc: pdGc(cluster, tso, gc, readers), rest, stop };
 }

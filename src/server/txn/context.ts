@@ -2,7 +2,7 @@
  * Converts kvrpcpb.Context into what transactional storage needs. Raw commands use only the part in
  * server/context.ts.
  */
-import { type kvrpcpb, toBigInt, toNumberSaturating } from "../../pb/index.js";
+import { CLIENT_SOURCE, type kvrpcpb, toBigInt, toNumberSaturating } from "../../pb/index.js";
 import type { Caller, IsolationLevel, TxnContext } from "../../storage/index.js";
 import { requestContext } from "../context.js";
 
@@ -19,6 +19,7 @@ export function txnContext(context: kvrpcpb.Context | null, caller?: Caller): Tx
       committedLocks: [],
       fillCache: true,
       maxExecutionMs: 0,
+      setsBarriers: false,
       ...routing,
     };
   }
@@ -28,6 +29,7 @@ export function txnContext(context: kvrpcpb.Context | null, caller?: Caller): Tx
     committedLocks: context.committedLocks.map(toBigInt),
     fillCache: !context.notFillCache,
     maxExecutionMs: toNumberSaturating(context.maxExecutionDurationMs),
+    setsBarriers: context.requestSource === CLIENT_SOURCE,
     ...routing,
   };
 }

@@ -33,6 +33,7 @@ import type { FileMetrics } from "../file_threads/metrics.js";
 import { FileThreads, type RunJob } from "../file_threads/pool.js";
 import { RateLimit } from "../file_threads/rate_limit.js";
 import type { BackupOptions } from "../options/backup.js";
+import type { Readers } from "../read/readers.js";
 import type { KvEngine, RegionSnapshot } from "../region/kv_engine.js";
 import type { Caller, TxnStorageError } from "../request.js";
 import { failed, fromFailure, invalidRequest, txnRegionFailure } from "../txn/errors.js";
@@ -64,6 +65,7 @@ export interface BackupDeps {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly fileMetrics: FileMetrics;
+  readonly readers: Readers;
   /** Takes the snapshot for a transactional read of encoded keys. */
   readonly snapshotAt: (
     ctx: TxnContext,
@@ -108,7 +110,10 @@ export class BackupEndpoint {
     const limit = new RateLimit(request.rateLimit, this.deps);
     const call: Call = { request, isEncoded, limit, report, tasks, caller };
     const lanes = Math.min(tasks.length, this.options.threads);
-    await Promise.all(Array.from({ length: lanes }, () => this.workOff(call)));
+    const working = Promise.all(Array.from({ length: lanes }, () => this.workOff(call)));
+    if (selection.kind === "raw") await working;
+    // An incremental backup needs the deletions since its start.
+    else await this.deps.readers.during(selection.startTs || selection.endTs, working);
     return !this.threads.isClosed;
   }
 

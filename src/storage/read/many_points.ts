@@ -46,6 +46,7 @@ export class TxnPoints {
     const ends = [list.smallestKey, list.greatestKey];
     if (checkKeysInRegion(ends, found.value.region) !== undefined) return false;
     if (!this.deps.maxTs.tryRaise(list.newestTs)) return false;
+    if (!ctx.setsBarriers) this.deps.readers.noteAll(list);
     const blocked = this.blocked(ctx, list);
     const run = new ReadRun(this.deps, TAG, ctx, [], details);
     let isLate = false;

@@ -106,6 +106,7 @@ export class TxnReads {
     const { ctx, tag, keys } = run;
     const refused = refuseRead(this.deps, tag, ctx, keys);
     if (refused !== undefined) return refused;
+    if (!ctx.setsBarriers) this.deps.readers.note(version);
     const reply = atPresentIfNeeded(this.deps.maxTs, version, (ts) => this.pointAt(run, ts, use));
     if (reply instanceof Promise) return reply.then((settled) => run.end(settled));
     return run.end(reply);

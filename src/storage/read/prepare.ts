@@ -19,6 +19,7 @@ import type { TxnDeps } from "../txn/deps.js";
 import { fromFailure, type TxnFailure, txnFailure } from "../txn/errors.js";
 import type { MaxTs } from "../txn/max_ts.js";
 import type { TxnContext, TxnReply } from "../txn/types.js";
+import type { Readers } from "./readers.js";
 import type { ReadRun } from "./run.js";
 
 /** The timestamps up to which replicas answer stale reads. */
@@ -53,6 +54,7 @@ function rangesOf(place: ReadPlace): ReadCheck["ranges"] {
 
 export interface ReadPreparerDeps extends TxnDeps {
   readonly maxTs: MaxTs;
+  readonly readers: Readers;
   readonly safeTs: SafeTsSource;
 }
 

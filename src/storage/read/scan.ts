@@ -242,7 +242,8 @@ export class TxnScans {
   ): Promise<TxnReply<T>> {
     if (place.refused !== undefined) return place.refused;
     const read = (at: bigint): Promise<TxnReply<T>> => this.pooledAt(run, at, place, begin);
-    return run.end(await atPresentIfNeeded(this.deps.maxTs, ts, read));
+    const reading = Promise.resolve(atPresentIfNeeded(this.deps.maxTs, ts, read));
+    return run.end(await (run.ctx.setsBarriers ? reading : this.deps.readers.during(ts, reading)));
   }
 
   private async pooledAt<T>(

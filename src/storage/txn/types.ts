@@ -26,6 +26,7 @@ import type {
   WaitForEntry,
 } from "../../txn/index.js";
 import type { Query } from "../query_request.js";
+import type { Readers } from "../read/readers.js";
 import type { Reply, RequestContext, TxnStorageError } from "../request.js";
 
 export type { IsolationLevel };
@@ -40,6 +41,8 @@ export interface TxnContext extends RequestContext {
   readonly fillCache: boolean;
   /** Milliseconds after which the request fails with "deadline is exceeded"; 0 = the default. */
   readonly maxExecutionMs: number;
+  /** Whether the client holds GC back by itself, so that the store need not (read/readers.ts). */
+  readonly setsBarriers?: boolean;
 }
 
 export type TxnReply<T> = Result<T, TxnStorageError>;
@@ -241,6 +244,7 @@ export interface TxnStorage {
   ): Promise<TxnReply<ResultOf<K>>>;
   readonly scheduler: GroupScheduler;
   readonly maxTs: { readonly pdClockMs: number };
+  readonly readers: Pick<Readers, "oldest" | "watchedMs">;
   /**
    * Makes the region refuse everything but the flashback of the range, and ends all transactions in
    * it.

@@ -197,6 +197,24 @@ test("a leader that keeps versions for longer than PD leads too, though its targ
     assert.is(await leaderOf(pd), "external");
   }));
 
+test("a target behind PD's safe point takes the lead, by whichever call it comes", () =>
+  withCluster(async (client, pd) => {
+    await pd.pd.gc.publish(500n);
+    const key = utf8("/tidb/store/gcworker/saved_safe_point");
+    for (const call of [
+      () => client.call("UpdateGCSafePoint", { safePoint: 100 }),
+      () => client.call("UpdateGCSafePointV2", { keyspaceId: 0xffff_ffff, safePoint: 100 }),
+      () => client.call("AdvanceGCSafePoint", { target: 100 }),
+      () => client.callRaw("etcdserverpb.KV", "Put", { key, value: utf8("100") }),
+    ]) {
+      const url = `http://${pd.pd.address}/pd/api/v1/gc/leader`;
+      await fetch(url, { method: "POST", body: '{"leader":"builtin"}' });
+      await call();
+      assert.is(await leaderOf(pd), "external", `${call}`);
+      assert.equal(await stateOf(client), [500n, 500n, []]);
+    }
+  }));
+
 test("HTTP shows safe points as PD does, and deletes one", () =>
   withCluster(async (client, pd) => {
     await client.call("AdvanceTxnSafePoint", { target: 30 });

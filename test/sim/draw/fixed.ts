@@ -93,5 +93,6 @@ export const NOT_DRAWN: Readonly<Record<string, readonly string[]>> = {
     "gc.enable",
     "gc.run-interval",
     "gc.life-time",
+    "gc.max-wait-time",
   ],
 };

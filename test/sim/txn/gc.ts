@@ -114,7 +114,7 @@ export class SimGc {
       requestTimeoutMs: options.requestTimeoutUs / 1000,
     };
     this.leader = new GcLeader(
-      { runIntervalMs: 0, lifeTimeMs: LIFE_TIME_MS },
+      { runIntervalMs: 0, lifeTimeMs: LIFE_TIME_MS, maxWaitMs: 0 },
       {
         pd: this.pdGc(ports, snapshots),
         resolveLocks: (safePoint) => txnAdminOver(ports, config).resolve(safePoint),
@@ -141,7 +141,7 @@ export class SimGc {
   private pdGc(ports: ClientPorts<number>, snapshots: OpenSnapshots): PdGc {
     const { cluster } = this;
     const { network, pd, pds } = cluster;
-    const led = { isLedOutside: false, isBootstrapped: true };
+    const led = { isLedOutside: false, isBootstrapped: true, oldestRead: async () => undefined };
     if (cluster.deps.options.drawn === undefined) {
       return {
         ...led,

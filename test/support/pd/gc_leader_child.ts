@@ -25,7 +25,7 @@ const pd = await startPd(
 );
 console.log(`READY ${pd.address} ${pd.clusterId}`);
 const leader = new GcLeader(
-  { runIntervalMs: 600_000, lifeTimeMs: 1000 },
+  { runIntervalMs: 600_000, lifeTimeMs: 1000, maxWaitMs: 0 },
   {
     pd: pd.gc,
     resolveLocks: async () => {

@@ -22,6 +22,7 @@ export interface FakeCall {
 /** Returns a storage whose answers are `answer(call)`; `err(…)` is for failures. */
 export class FakeTxnStorage implements TxnStorage {
   readonly maxTs = { pdClockMs: 0 };
+  readonly readers = { oldest: () => undefined, watchedMs: 0 };
   readonly calls: FakeCall[] = [];
   readonly waits: LockWait[] = [];
   /** What every call costs, by the details that it fills in. */

@@ -14,6 +14,7 @@ class FakeGc implements PdGc {
   nowTs: bigint | undefined = ms(10_000);
   gcSafePoint = 0n;
   barriers: bigint[] = [];
+  readTs: bigint | undefined;
   refusal: string | undefined;
   /** Everything that happened, in order. */
   readonly events: string[] = [];
@@ -24,6 +25,10 @@ class FakeGc implements PdGc {
 
   async state() {
     return { gcSafePoint: this.gcSafePoint, barriers: this.barriers };
+  }
+
+  async oldestRead() {
+    return this.readTs === undefined ? undefined : { ts: this.readTs, reason: "a test" };
   }
 
   async publish(target: bigint): Promise<Result<bigint, string>> {
@@ -45,7 +50,7 @@ function setUp() {
   const pd = new FakeGc();
   const locks: Locks = { resolvedLocks: 0, oldestAlive: undefined, during: () => undefined };
   const leader = new GcLeader(
-    { runIntervalMs: 600_000, lifeTimeMs: LIFE_MS },
+    { runIntervalMs: 600_000, lifeTimeMs: LIFE_MS, maxWaitMs: 5000 },
     {
       pd,
       resolveLocks: async (safePoint) => {
@@ -79,6 +84,21 @@ test("the oldest live transaction keeps the safe point below its start", async (
   locks.oldestAlive = ms(7000);
   assert.equal(await leader.round(), { kind: "published", safePoint: ms(7000) - 1n });
   assert.equal(await leader.round(), { kind: "nothing" });
+});
+
+test("a read holds the safe point up to the longest wait, also if it begins during the round", async () => {
+  for (const [readMs, reachedMs] of [
+    [9500, 9000],
+    [7000, 7000],
+    [3000, 4000],
+    [0, 4000],
+  ] as const) {
+    const { leader, locks, pd } = setUp();
+    locks.during = () => {
+      pd.readTs = ms(readMs);
+    };
+    assert.equal(await leader.round(), { kind: "published", safePoint: ms(reachedMs) });
+  }
 });
 
 test("a lock that cannot be resolved: nothing is published, the next round tries again", async () => {

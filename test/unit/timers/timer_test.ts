@@ -115,7 +115,7 @@ test("gc.run-interval = 30d: no round in the first 29 days", ({ node }) => {
       return true;
     },
   } as PdGc;
-  const options = { runIntervalMs: 30 * DAY_MS, lifeTimeMs: 1000 };
+  const options = { runIntervalMs: 30 * DAY_MS, lifeTimeMs: 1000, maxWaitMs: 0 };
   const deps = { pd, logger: NULL_LOGGER, resolveLocks: () => assert.unreachable("it is off") };
   const leader = new GcLeader(options, deps as never);
   leader.start();

@@ -25,6 +25,8 @@ function leadersGc(candidate: Candidate): PdGc {
       return Promise.race([term?.gc.now(), leadership?.lease.lost.then(() => undefined)]);
     },
     state: async () => candidate.term?.gc.state() ?? { gcSafePoint: 0n, barriers: [] },
+    oldestRead: async (pauseMs, signal) =>
+      candidate.term?.gc.oldestRead(pauseMs, signal) ?? { ts: 0n, reason: "not leader" },
     publish: async (target) => candidate.term?.gc.publish(target) ?? err("not leader"),
   };
 }

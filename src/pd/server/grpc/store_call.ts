@@ -12,7 +12,7 @@ import { type ClientTls, connectSession } from "../../../tls/index.js";
 import type { ProbeAnswer } from "../../core/index.js";
 
 /** The message of the answer, or why there is none. */
-export type StoreCallOutcome = Uint8Array | Exclude<ProbeAnswer, "same">;
+export type StoreCallOutcome = Uint8Array | Exclude<ProbeAnswer, "same"> | "unimplemented";
 
 export interface StoreCallOptions {
   readonly tls: ClientTls | undefined;
@@ -25,6 +25,7 @@ const ANSWER_MAX_BYTES = 64 * 1024;
 
 function outcomeOf(grpcStatus: number, body: Buffer): StoreCallOutcome {
   if (grpcStatus === status.UNAVAILABLE) return "silent";
+  if (grpcStatus === status.UNIMPLEMENTED) return "unimplemented";
   const [frame] = new FrameSplitter().push(body);
   const message = frame === undefined ? undefined : messageOf(frame);
   return grpcStatus !== status.OK || message === undefined ? "other" : message;

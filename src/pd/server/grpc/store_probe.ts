@@ -38,6 +38,7 @@ export function storeProbe(tls: ClientTls | undefined): StoreProbe {
     const context = { clusterId: fromBigInt(clusterId), peer: { storeId } };
     const request = kvrpcpb.RawGetRequest.encode({ context }).finish();
     const outcome = await callStore(address, path, request, { tls, timeoutMs });
+    if (outcome === "unimplemented") return "other";
     return typeof outcome === "string" ? outcome : answerOf(outcome);
   };
 }
