@@ -116,6 +116,10 @@ export const ERROR_CODES = {
     cause: "The ready file cannot be written.",
     remedy: "Make its directory writable, or choose another --ready-file.",
   },
+  "RUTILE:Start:Directory": {
+    cause: "The data directory was made by another command, and this one cannot serve its data.",
+    remedy: "Run the command that the message names, or choose another --data-dir.",
+  },
   "RUTILE:Start:Child": {
     cause: "A process that this one started ended before it served requests.",
     remedy: "Read its last line, which the message ends with, and the lines above.",

@@ -43,7 +43,7 @@ export function readyBlock(info: ReadyInfo, seconds: number): string {
   } else if (pd !== null) {
     rows.push(["try it", `${RUTILE} store --pd-endpoints ${pd}`]);
   }
-  return block(rows, seconds);
+  return block(rows, seconds, info.not_ready);
 }
 
 /** Returns the block of `rutile up`. */

@@ -42,6 +42,7 @@ Each region has as many replicas as there are stores, at most three (replication
 The cluster is called ready once every region has them all, so that it survives the loss of a store.
 Each line of output begins with the name of its member. --config applies to every member, except for
 addresses and directories. A second start with the same --data-dir continues with the same data.
+A directory of open() or rutile start grows: its store is the first, and the others copy its data.
 
 When a store dies, its exit code and last lines are printed, and the others keep running. Without PD,
 or without any store, everything ends with exit code 1. SIGTERM and SIGINT stop the stores, then PD,
@@ -102,7 +103,8 @@ async function up(command: Command): Promise<void> {
     ports: portsFrom(flags.basePort),
     labels: flags.labels,
   };
-  const { CHOSEN_KEYS, runUp, writeCertificates } = await import("../node/index.js");
+  const { CHOSEN_KEYS, checkUpDir, runUp, writeCertificates } = await import("../node/index.js");
+  if (!inMemory) checkUpDir(options.dataDir);
   if (tlsDir !== undefined) writeCertificates({ ...CERTIFICATES, dir: tlsDir });
   const unused = [...config.given].filter((key) => CHOSEN_KEYS.has(key));
   if (unused.length > 0) {

@@ -10,6 +10,7 @@ import { errorMessage, type Logger, TikvError } from "../base/index.js";
 import { type Loaded, loadProgramKeys, startDirs } from "../config/index.js";
 import { PdClient } from "../pd_client/index.js";
 import { newInProcessAddress } from "../tls/index.js";
+import { nodeDirs } from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
 import { startPdNode } from "./pd_node.js";
 import { type Environment, memberEnvironment } from "./process/environment.js";
@@ -95,8 +96,7 @@ async function startRoles(
   config: Loaded<"start">,
   env: Environment,
 ): Promise<Pick<EmbeddedNode, "keyMode" | "pdAddress">> {
-  const dirs = dir === "" ? { pd: "", store: "" } : startDirs(config, dir);
-  if (dir !== "") checkLayout(dir, dirs);
+  const dirs = dir === "" ? { pd: "", store: "" } : nodeDirs(startDirs(config, dir));
   const values = {
     ...config.values,
     "client-urls": [newInProcessAddress("pd")],
@@ -104,6 +104,8 @@ async function startRoles(
     "server.status-addr": "",
     // A client in this process that answers no ping is busy, not gone.
     "server.grpc-keepalive-time": Number.POSITIVE_INFINITY,
+    // Only our own client reaches this store, and that sets barriers.
+    "gc.max-wait-time": 0,
   };
   const { advertisedAddress: pdAddress } = await startPdNode(values, dirs.pd, "the path", env);
   if (dir !== "") await checkAlone(dir, dirs.store, pdAddress);
@@ -117,16 +119,6 @@ async function startRoles(
 
 function openUrlAdvice(command: string): string {
   return `serve it with ${command}, and open "rutile://127.0.0.1:2379"`;
-}
-
-/** Refuses the directory of a single store or PD: a second cluster would arise inside it. */
-function checkLayout(dir: string, dirs: { readonly pd: string }): void {
-  const isOfMember = [join(ENGINE_DIR, "CURRENT"), "CURRENT"].some((name) =>
-    existsSync(join(dir, name)),
-  );
-  if (!isOfMember || existsSync(dirs.pd)) return;
-  const what = `${dir} holds the data of one store, of one PD, or of another program`;
-  throw invalid(`${what}; open the directory that has pd and store in it, or an empty one`);
 }
 
 /** Refuses a cluster with other stores: they cannot reach this one, so writes would wait for ever. */
@@ -144,6 +136,11 @@ async function checkAlone(dir: string, storeDir: string, pdAddress: string): Pro
 function forProgram(error: unknown, dir: string): unknown {
   if (!(error instanceof TikvError)) return error;
   const message = errorMessage(error);
+  if (error.code === "RUTILE:Start:Directory") {
+    return invalid(
+      `${message}. To reach a server, open its URL, such as "rutile://127.0.0.1:2379"`,
+    );
+  }
   if (error.code === "RUTILE:Engine:Locked") {
     const holder = / is open in (process \d+)/.exec(message)?.[1] ?? "another process or thread";
     const share = openUrlAdvice(`rutile start --data-dir ${dir}`);

@@ -4,6 +4,7 @@ import { NULL_LOGGER, TikvError } from "../base/index.js";
 import type { PdConfig } from "../config/index.js";
 import { openEngine } from "../engine/index.js";
 import { moveToEtcd, withPdDirectory } from "../pd/index.js";
+import { checkPdDir } from "./layout.js";
 import { etcdOptions } from "./pd_options.js";
 import { REAL_CLOCK } from "./process/real_clock.js";
 
@@ -15,6 +16,7 @@ export async function movePdToEtcd(config: PdConfig): Promise<number> {
     throw new TikvError("RUTILE:Pd:Move", "--move-to-etcd needs --etcd-endpoints");
   if (!existsSync(dataDir))
     throw new TikvError("RUTILE:Pd:Move", `there is no directory ${dataDir}: check --data-dir`);
+  checkPdDir(dataDir);
   const directory = { dataDir, binding: config["engine.binding"] };
   return withPdDirectory(directory, openEngine, (kv) => moveToEtcd(kv, etcd, REAL_CLOCK));
 }

@@ -4,6 +4,7 @@ import { type Host, type PdConfig, parseAddress } from "../config/index.js";
 import { type Engine, openEngine } from "../engine/index.js";
 import { type PdDeps, startElectedPd, startPd } from "../pd/index.js";
 import { addressOf } from "../pd_client/index.js";
+import type { ClientTls } from "../tls/index.js";
 import { diagnosticsHandlers } from "./diagnostics/service.js";
 import { pdConfigJson } from "./effective_config.js";
 import { startGcLeader } from "./gc_leader_node.js";
@@ -23,6 +24,8 @@ export interface PdNode {
   readonly advertisedAddress: string;
   /** The binding that opened. */
   readonly engine: string;
+  /** What this process connects to members with. */
+  readonly clientTls: ClientTls | undefined;
 }
 
 /**
@@ -86,5 +89,10 @@ export async function startPdNode(
   // Not earlier: with --port-retry, earlier attempts opened engines that are closed again.
   if (engine !== undefined) bindEngineMetrics(metrics, engine, "pd");
   startGcLeader(config, { address: endpoint, gc: pd.gc }, tls?.client, env);
-  return { address: pd.address, advertisedAddress: endpoint, engine: pd.engine };
+  return {
+    address: pd.address,
+    advertisedAddress: endpoint,
+    engine: pd.engine,
+    clientTls: tls?.client,
+  };
 }

@@ -4,19 +4,26 @@
  */
 import { type Loaded, type LogOptions, logOptions } from "../config/index.js";
 import { requireWebAssembly } from "../kernel/index.js";
-import { type PdNode, startPdNode } from "./pd_node.js";
+import { sleep } from "../timers/index.js";
+import { type NodeDirs, nodeDirs } from "./layout.js";
+import { missingMajority } from "./local/majority.js";
+import { startPdNode } from "./pd_node.js";
 import type { Environment, RunOptions } from "./process/environment.js";
-import { failureOfStart } from "./process/removal.js";
-import { openRun, pdInfo, startAndAnnounce, storeInfo } from "./process/run.js";
-import { startTikvNode, type TikvNode } from "./tikv_node.js";
+import type { ReadyInfo } from "./process/ready_file.js";
+import { startBesidePd } from "./process/removal.js";
+import {
+  announce,
+  noStoreInfo,
+  openRun,
+  pdInfo,
+  startAndAnnounce,
+  storeInfo,
+} from "./process/run.js";
+import { startTikvNode } from "./tikv_node.js";
 import { shownTls, warnOfOpenPorts } from "./tls.js";
 
-/** Where `start` keeps its data. The directories of store and PD usually lie below `base`. */
-export interface PlaygroundDirs {
-  readonly base: string;
-  readonly pd: string;
-  readonly store: string;
-}
+const IN_MEMORY: NodeDirs = { base: "", pd: "", store: "" };
+const MAJORITY_POLL_MS = 1000;
 
 /**
  * Returns the log options of `start`. Without a log file, log and result share the terminal, so
@@ -31,32 +38,58 @@ function quietLog(config: Loaded<"start">): LogOptions {
 /** Runs PD and a store until a signal. Throws TikvError when it cannot start. */
 export async function runPlayground(
   config: Loaded<"start">,
-  dirs: PlaygroundDirs,
+  wanted: NodeDirs,
   run: RunOptions,
 ): Promise<void> {
   const log = quietLog(config);
   const values = { ...config.values, "log.level": log.level };
-  const env = openRun(config, log, values["server.graceful-shutdown-timeout"], run);
+  const graceMs = values["server.graceful-shutdown-timeout"];
+  const env = openRun(config, log, graceMs, run);
   // As in processes of their own, each role has its level of the log and finds only its lines in it.
   const roleEnv = (part: "pd" | "store"): Environment => {
     return { ...env, logger: env.logger.fork(), log: { ...env.log, part } };
   };
   const inMemory = run.memory || values["engine.binding"] === "memory";
+  const dirs = inMemory ? IN_MEMORY : nodeDirs(wanted);
   await startAndAnnounce(env, async () => {
     // While PD opens its directory, Node 22 would fail by itself, with a message that names no remedy.
     requireWebAssembly();
-    const pd: PdNode = await startPdNode(
-      values,
-      inMemory ? "" : dirs.pd,
-      "--pd-addr",
-      roleEnv("pd"),
+    const pd = await startPdNode(values, dirs.pd, "--pd-addr", roleEnv("pd"));
+    const pdEndpoints = [pd.advertisedAddress];
+    const options = { config: values, given: config.given, dataDir: dirs.store, pdEndpoints };
+    const store = await startBesidePd(
+      roleEnv("store"),
+      graceMs,
+      (own) => startTikvNode(options, own),
+      () => env.logger.warn(removalText(dirs)),
     );
-    const dataDir = inMemory ? "" : dirs.store;
-    const store: TikvNode = await startTikvNode(
-      { config: values, given: config.given, dataDir, pdEndpoints: [pd.advertisedAddress] },
-      { ...roleEnv("store"), fatal: (error) => env.fatal(failureOfStart(error, dirs.pd)) },
-    ).catch((error: unknown) => Promise.reject(failureOfStart(error, dirs.pd)));
     warnOfOpenPorts(values, env.logger);
-    return { ...pdInfo(pd), ...storeInfo(store, inMemory ? "" : dirs.base), ...shownTls(values) };
+    const storePart =
+      store === undefined
+        ? { ...noStoreInfo(pd, dirs.base), warning: removalText(dirs) }
+        : storeInfo(store, dirs.base);
+    const info = { ...pdInfo(pd), ...storePart, ...shownTls(values) };
+    const findLack = () => missingMajority(pd.advertisedAddress, info.store, pd.clientTls);
+    const lack = await findLack();
+    if (lack === undefined) return info;
+    // The announcement does not wait for the other stores: whoever starts them may be waiting for it.
+    void announceLater(info, findLack, env);
+    return { ...info, not_ready: lack };
   });
+}
+
+function removalText({ pd }: NodeDirs): string {
+  const text = "the store of this process was removed from the cluster, and PD goes on alone";
+  return pd === "" ? text : `${text}; rutile pd --data-dir ${pd} runs it too`;
+}
+
+/** Announces `info` once nothing lacks. */
+async function announceLater(
+  info: ReadyInfo,
+  findLack: () => Promise<string | undefined>,
+  env: Environment,
+): Promise<void> {
+  do await sleep(MAJORITY_POLL_MS);
+  while (!env.shutdown.isRunning && (await findLack()) !== undefined);
+  if (!env.shutdown.isRunning) announce(info, env);
 }

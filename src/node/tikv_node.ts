@@ -197,7 +197,7 @@ async function openLiveConfig(
 }
 
 /** The subdirectory of the data directory that holds received snapshots, as in TiKV. */
-const SNAP_DIR = "snap";
+export const SNAP_DIR = "snap";
 
 interface RaftStarter {
   running?: RaftTransport;

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import type { LogFields, Logger } from "../base/index.js";
 import { type Loaded, type StartConfig, TIKV_FIELDS } from "../config/index.js";
 import {
+  claimUpStoreDir,
   type Environment,
   memberEnvironment,
   type RootLogger,
@@ -78,7 +79,7 @@ export class InProcessBackend implements Backend {
         "server.labels": labels !== "" && parsed.ok ? parsed.value : {},
       },
       given: this.#given,
-      dataDir: this.#dirOf(name),
+      dataDir: this.#dataDir === "" ? "" : claimUpStoreDir(this.#dataDir, index),
       pdEndpoints: [this.#hooks.advertise("pd")],
       openPd: (config) => new RoutedPdClient(config, route),
     };

@@ -9,6 +9,7 @@ import {
   type UpInfo,
   type UpOptions,
   type UpOutput,
+  upStoreDir,
 } from "../node/index.js";
 import { Cluster } from "./cluster.js";
 
@@ -39,14 +40,13 @@ export async function runTestUp(
 }
 
 function infoOf(cluster: Cluster, dataDir: string, testApi: string): UpInfo {
-  const dirOf = (...name: string[]): string => (dataDir === "" ? "" : resolve(dataDir, ...name));
   const [first] = cluster.stores;
   return {
     pd: cluster.pdEndpoints[0] as string,
     store: first?.address ?? null,
     status: first?.statusAddress ?? null,
     listen: null,
-    data_dir: dirOf(),
+    data_dir: dataDir === "" ? "" : resolve(dataDir),
     engine: first?.engine ?? null,
     test_api: testApi,
     ...(cluster.tls !== undefined && { tls: cluster.tls }),
@@ -55,7 +55,7 @@ function infoOf(cluster: Cluster, dataDir: string, testApi: string): UpInfo {
       pid: pid ?? process.pid,
       store: address,
       status: statusAddress,
-      data_dir: dirOf(`store-${index + 1}`),
+      data_dir: dataDir === "" ? "" : upStoreDir(dataDir, index),
     })),
   };
 }

@@ -12,6 +12,7 @@ import { TikvError } from "../../base/index.js";
 import { withoutKeyVariables } from "../../config/index.js";
 import { startTimer } from "../../timers/index.js";
 import { clearReadyFile, type ReadyInfo } from "../process/ready_file.js";
+import { REMOVED_TEXT } from "../process/removal.js";
 
 /** The program's entry point, as a path: a child is another process, not an import. */
 const HERE = dirname(fileURLToPath(import.meta.url));
@@ -96,6 +97,11 @@ export class ChildServer {
     return this._isExpected;
   }
 
+  /** Whether it is a store that has ended because it was removed from the cluster. */
+  get wasRemoved(): boolean {
+    return this._exit?.code === 0 && this._lastLines.some((line) => line.includes(REMOVED_TEXT));
+  }
+
   /** Its last lines of output, oldest first. */
   get lastLines(): readonly string[] {
     return this._lastLines;
@@ -103,7 +109,7 @@ export class ChildServer {
 
   /**
    * Resolves with the content of the ready file. Errs with RUTILE:Start:Child if the process ends
-   * before.
+   * before, or with RUTILE:Store:Tombstone if it was removed.
    */
   async ready(): Promise<ReadyInfo> {
     for (;;) {
@@ -117,7 +123,7 @@ export class ChildServer {
   startError(exit: ChildExit): TikvError {
     const last = this._lastLines.at(-1)?.replace(/^rutile: /, "") ?? "it said nothing";
     const text = `${this.name} ended before the cluster was ready (${exitText(exit)}): ${last}`;
-    return new TikvError("RUTILE:Start:Child", text);
+    return new TikvError(this.wasRemoved ? "RUTILE:Store:Tombstone" : "RUTILE:Start:Child", text);
   }
 
   /** Sends a signal that does not end it: SIGSTOP, SIGCONT, SIGHUP. */

@@ -4,11 +4,13 @@
  */
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { extname, join, resolve } from "node:path";
+import { extname, join } from "node:path";
 import { assert, TikvError } from "../../base/index.js";
 import { type Loaded, PD_FIELDS, printGiven, TIKV_FIELDS, tlsPaths } from "../../config/index.js";
 import { LOOPBACK } from "../../net/index.js";
+import { claimUpStoreDir, ETCD_NAME, soleStoreIndex, storeName } from "../layout.js";
 import type { ReadyInfo } from "../process/ready_file.js";
+import { isRemoval } from "../process/removal.js";
 import { type ChildExit, ChildServer } from "./child.js";
 
 /**
@@ -59,9 +61,6 @@ export interface LocalPd {
   readonly address: string;
 }
 
-/** The name of the member that stands in for etcd: a PD without stores, for its etcd API. */
-export const ETCD_NAME = "etcd";
-
 /** One store: its settings and its process. */
 export interface LocalStore {
   /** Counts from 0; the name counts from 1. */
@@ -97,7 +96,8 @@ export class LocalCluster {
   private readonly hooks: LocalClusterHooks;
   /** Directory for the members' configuration and ready files; created for the first member. */
   private runDir: string | undefined;
-  private readonly _stores: LocalStore[] = [];
+  /** By index. */
+  private readonly _stores = new Map<number, LocalStore>();
   private readonly children = new Set<ChildServer>();
   private readonly _pds: LocalPd[] = [];
   /** Holds the data of several PDs, unless the configuration names an etcd. */
@@ -130,7 +130,7 @@ export class LocalCluster {
 
   /** Stores in the order in which they were added; one that has ended keeps its place. */
   get stores(): readonly LocalStore[] {
-    return this._stores;
+    return [...this._stores.values()];
   }
 
   /** Returns process ids and names of the members that are starting or running. */
@@ -155,13 +155,23 @@ export class LocalCluster {
 
   /**
    * Starts PD, then the stores one after the other, so that their ids are in the order of their
-   * names.
+   * names. Leaves out those that were removed from the cluster.
    */
   async start(): Promise<void> {
-    const { pds = 1 } = this.options;
+    const { dataDir, pds = 1, stores } = this.options;
     if (this.needsEtcd()) this.etcd = await this.spawnPd(ETCD_NAME, `${LOOPBACK}:0`, []);
     for (let i = 0; i < pds; i++) await this.startPd(i);
-    for (let i = 0; i < this.options.stores; i++) await this.addStore();
+    // The store of `open` has the data and the key mode, so it runs whatever its index, and first.
+    const first = (dataDir === "" ? undefined : soleStoreIndex(dataDir)) ?? 0;
+    for (const index of new Set([first, ...Array(stores).keys()])) {
+      await this.startStore(index, this.labelsOf(index)).catch((error: unknown) => {
+        if (!isRemoval(error)) throw error;
+      });
+    }
+    if (this._stores.size > 0) return;
+    const text =
+      "the stores were removed from the cluster; start with as many --stores as the directory has";
+    throw new TikvError("RUTILE:Start:Child", text);
   }
 
   /** Starts PD, at its earlier address if it ran before. Errs with RUTILE:Start:Child. */
@@ -179,14 +189,13 @@ export class LocalCluster {
 
   /** Starts one more store. Errs with RUTILE:Start:Child. */
   async addStore(labels?: string): Promise<LocalStore> {
-    const { length } = this._stores;
-    const wanted = this.options.labels[length % Math.max(1, this.options.labels.length)] ?? "";
-    return this.startStore(length, labels ?? wanted);
+    const { size } = this._stores;
+    return this.startStore(size, labels ?? this.labelsOf(size));
   }
 
   /** Restarts a store that has ended, with its data. Errs with RUTILE:Start:Child. */
   async restartStore(index: number): Promise<LocalStore> {
-    const store = this._stores[index];
+    const store = this._stores.get(index);
     assert(store?.child.exit !== undefined, "only a store that has ended is started again");
     return this.startStore(index, store.labels);
   }
@@ -225,17 +234,25 @@ export class LocalCluster {
 
   private async spawnPd(name: string, address: string, more: readonly string[]): Promise<LocalPd> {
     const own = ["--name", name, "--client-urls", `http://${address}`];
-    const child = this.spawn(name, ["pd", ...this.shared(name), ...own, ...more]);
+    const { dataDir } = this.options;
+    const dir = dataDir === "" ? "" : join(dataDir, name);
+    const child = this.spawn(name, ["pd", ...this.shared(name, dir), ...own, ...more]);
     return { child, address: (await child.ready()).pd as string };
   }
 
+  private labelsOf(index: number): string {
+    const { labels } = this.options;
+    return labels[index % Math.max(1, labels.length)] ?? "";
+  }
+
   private async startStore(index: number, labels: string): Promise<LocalStore> {
-    const name = `store-${index + 1}`;
+    const name = storeName(index);
     const { dataDir, ports } = this.options;
     const advertise = this.hooks.advertise?.(index);
+    const own = dataDir === "" ? "" : claimUpStoreDir(dataDir, index);
     const child = this.spawn(name, [
       "store",
-      ...this.shared(name),
+      ...this.shared(name, own),
       ...[
         "--pd-endpoints",
         this.hooks.advertise?.("pd") ?? this._pds.map(({ address }) => address).join(","),
@@ -244,22 +261,20 @@ export class LocalCluster {
       ...["--status-addr", `${LOOPBACK}:${ports.status(index)}`],
       ...(advertise === undefined ? [] : ["--advertise-addr", advertise]),
       ...(labels === "" ? [] : ["--labels", labels]),
-      ...this.keyModeFlags(name),
+      ...this.keyModeFlags(),
     ]);
-    const own = dataDir === "" ? "" : resolve(dataDir, name);
     const store = { index, name, dataDir: own, labels, child, ready: await child.ready() };
-    this._stores[index] = store;
+    this._stores.set(index, store);
     return store;
   }
 
   /**
-   * Returns the flags that give a store with a new directory the key mode of the first store, which may
-   * have it from its directory and not from the configuration.
+   * Returns the flags that give a store the key mode of the first one, which may have it from its directory
+   * and not from the configuration. Also for a store with a directory: a crash may have left that empty.
    */
-  private keyModeFlags(name: string): string[] {
-    const { dataDir } = this.options;
-    const mode = this._stores[0]?.ready.key_mode;
-    if (mode === undefined || dataDir === "" || existsSync(join(dataDir, name))) return [];
+  private keyModeFlags(): string[] {
+    const mode = this.stores[0]?.ready.key_mode;
+    if (mode === undefined) return [];
     return mode === "V2" ? ["--api-version", "2"] : ["--ttl"];
   }
 
@@ -278,12 +293,12 @@ export class LocalCluster {
     return child;
   }
 
-  private shared(name: string): string[] {
-    const { config, dataDir, portRetry } = this.options;
+  private shared(name: string, dataDir: string): string[] {
+    const { config, portRetry } = this.options;
     const role = name.startsWith("store") ? "store" : "pd";
     const args = ["--config", join(this.ensureRunDir(), configFile(role))];
     if (dataDir === "") args.push("--memory");
-    else args.push("--data-dir", join(dataDir, name));
+    else args.push("--data-dir", dataDir);
     if (portRetry) args.push("--port-retry");
     const logFile = config.values["log.file.filename"];
     if (logFile !== "") args.push("--log-file", memberFile(logFile, name));

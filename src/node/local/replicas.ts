@@ -27,6 +27,21 @@ function lackOf(
   return `has ${voters.length} of ${wanted} voters${coming > 0 ? `, and ${coming} on the way` : ""}`;
 }
 
+/** Names a Region that has no majority on the `running` stores, and adds `advice`; undefined if all have one. */
+export function majorityLack(
+  regions: readonly LocatedRegion[],
+  running: ReadonlySet<number>,
+  advice: string,
+): string | undefined {
+  const lost = regions.find((region) => !hasMajority(region, running));
+  if (lost === undefined) return undefined;
+  const absent = lost.peers.map(({ storeId }) => storeId).filter((id) => !running.has(id));
+  return (
+    `keys cannot be read: Region ${lost.id} has no majority without the stores with the ids ` +
+    `${absent.join(", ")}; ${advice}`
+  );
+}
+
 /**
  * Returns what keeps `regions`, all that PD knows in key order, from having a leader and `wanted`
  * voters on the `running` stores; undefined if nothing does.
@@ -36,14 +51,8 @@ export function replicaLack(
   running: ReadonlySet<number>,
   wanted: number,
 ): Lack | undefined {
-  const lost = regions.find((region) => !hasMajority(region, running));
-  if (lost !== undefined) {
-    const absent = lost.peers.map(({ storeId }) => storeId).filter((id) => !running.has(id));
-    const text =
-      `keys cannot be read: Region ${lost.id} has no majority without the stores with the ids ` +
-      `${absent.join(", ")}; start with as many --stores as the directory has`;
-    return { text, isFinal: true };
-  }
+  const text = majorityLack(regions, running, "start with as many --stores as the directory has");
+  if (text !== undefined) return { text, isFinal: true };
   if (gapsBetween(regions).length > 0) {
     return { text: "PD does not know the Region of every key", isFinal: false };
   }

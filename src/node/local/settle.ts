@@ -113,7 +113,8 @@ async function currentLack(pd: PdClient, running: ReadonlySet<number>): Promise<
   return replicaLack(regions.value, running, Math.min(config.value.maxPeerCount, staying.length));
 }
 
-async function everyRegion(pd: PdClient): Promise<PdReply<LocatedRegion[]>> {
+/** Returns all Regions that PD knows, in key order. */
+export async function everyRegion(pd: PdClient): Promise<PdReply<LocatedRegion[]>> {
   const regions: LocatedRegion[] = [];
   for (let start = EMPTY_BYTES; ; ) {
     const page = await pd.scanRegions(start, EMPTY_BYTES, REGIONS_PAGE);

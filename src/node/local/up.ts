@@ -2,11 +2,12 @@
 import { resolve } from "node:path";
 import { TikvError } from "../../base/index.js";
 import { type Loaded, logOptions } from "../../config/index.js";
+import { ETCD_NAME } from "../layout.js";
 import { type Environment, openEnvironment, type RunOptions } from "../process/environment.js";
 import { clearReadyFile, writeReadyFile } from "../process/ready_file.js";
 import { openTls } from "../tls.js";
 import { type ChildExit, type ChildServer, exitText } from "./child.js";
-import { ETCD_NAME, LocalCluster, type LocalClusterOptions } from "./local_cluster.js";
+import { LocalCluster, type LocalClusterOptions } from "./local_cluster.js";
 import { settle } from "./settle.js";
 import type { UpInfo } from "./up_info.js";
 
@@ -119,7 +120,9 @@ class Deaths {
   handle(child: ChildServer, exit: ChildExit, cluster: LocalCluster): void {
     if (this.env.shutdown.isRunning) return;
     if (!this.isReady) {
-      this.reject(child.startError(exit));
+      // `cluster.start` goes on without a store that was removed earlier.
+      const isLeftOut = child.wasRemoved && cluster.stores.every((store) => store.child !== child);
+      if (!isLeftOut) this.reject(child.startError(exit));
       return;
     }
     const last = child.lastLines.map((line) => `\n  ${line}`).join("");

@@ -10,8 +10,6 @@ export interface UpInfo extends ReadyInfo {
   readonly pds?: readonly { readonly name: string; readonly pid: number; readonly pd: string }[];
   /** host:port of the control server; null without --test-api. */
   readonly test_api: string | null;
-  /** Present if the cluster runs, but a Region lacks its leader or voters and does not get them. */
-  readonly not_ready?: string;
 }
 
 export interface UpStore {

@@ -19,9 +19,24 @@ const LOOP_DELAY_RESOLUTION_MS = 100;
 const GC_BUCKETS = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5];
 
 export class PromMetrics implements MetricsRegistry {
-  private readonly registry = new prom.Registry();
-  private readonly collectors: (() => void)[] = [];
-  private readonly histograms = new Map<string, CountedHistogram>();
+  private readonly registry: prom.Registry;
+  private readonly collectors: (() => void)[];
+  private readonly histograms: Map<string, CountedHistogram>;
+
+  /** The arguments are for `until`. */
+  constructor(
+    whole?: PromMetrics,
+    private readonly ended?: AbortSignal,
+  ) {
+    this.registry = whole?.registry ?? new prom.Registry();
+    this.collectors = whole?.collectors ?? [];
+    this.histograms = whole?.histograms ?? new Map();
+  }
+
+  /** Returns these metrics for a role that may end before its process: no scrape then reads its closed parts. */
+  until(ended: AbortSignal): PromMetrics {
+    return new PromMetrics(this, ended);
+  }
 
   counter(options: MetricOptions): Counter {
     const metric = this.once(options.name, () => new prom.Counter(this.shape(options)));
@@ -49,7 +64,9 @@ export class PromMetrics implements MetricsRegistry {
   }
 
   onCollect(collect: () => void): void {
-    this.collectors.push(collect);
+    this.collectors.push(() => {
+      if (!this.ended?.aborted) collect();
+    });
   }
 
   /** Adds CPU, memory, handles, GC pauses and event-loop delay and utilisation of this process. */

@@ -27,8 +27,10 @@ export interface ReadyInfo {
   readonly key_mode?: "V1TTL" | "V2";
   /** With TLS: certificates with which clients of this machine can connect. */
   readonly tls?: CertificatePaths;
-  /** Present when the store serves requests but refuses writes. */
+  /** Present when the store serves requests but refuses writes, or was removed. */
   readonly warning?: string;
+  /** Present if the process runs, but a Region lacks its majority or, with `up`, its leader or voters. */
+  readonly not_ready?: string;
 }
 
 /** Removes the file of an earlier process, so that it is not taken for this one's. */

@@ -1,9 +1,14 @@
 /**
  * The end of a store that was removed from its cluster. An operator has asked for it and no restart can
- * undo it, so the process exits 0: after a failure, systemd and Docker would start it again for ever.
+ * undo it, so a process of its own exits 0: after a failure, systemd and Docker would start it again
+ * for ever.
  */
 import { TikvError } from "../../base/index.js";
 import type { Environment } from "./environment.js";
+import { Shutdown } from "./shutdown.js";
+
+/** How the last line of such a process begins (cli/exit.ts), by which `up` knows it. */
+export const REMOVED_TEXT = "this store was removed from the cluster";
 
 /** Returns whether `error` is PD's answer to a store that was removed. */
 export function isRemoval(error: unknown): error is TikvError {
@@ -13,19 +18,45 @@ export function isRemoval(error: unknown): error is TikvError {
 /** Stops the parts of the store in order, then ends the process. */
 export async function leave(env: Environment, removal: TikvError): Promise<void> {
   if (env.shutdown.isRunning) return;
-  env.logger.warn("this store was removed from the cluster, stopping", {}, removal);
+  env.logger.warn(`${REMOVED_TEXT}, stopping`, {}, removal);
   await env.shutdown.run();
   env.options.onRemoved(removal);
 }
 
 /**
- * Returns the error with which `start` ends. For it the removal of its store is a failure, because PD
- * ends with the process, and the other stores need PD.
+ * Starts the store of a process that has PD too. The other stores need that PD, so a removal stops the
+ * store alone and calls `onRemoved`. Returns undefined if that happens during the start.
  */
-export function failureOfStart(error: unknown, pdDir: string): unknown {
-  if (!isRemoval(error)) return error;
-  const text =
-    `the store of this process was removed from the cluster (${error.message}); ` +
-    `run its PD alone with rutile pd --data-dir ${pdDir}`;
-  return new TikvError(error.code, text);
+export async function startBesidePd<Store>(
+  env: Environment,
+  graceMs: number,
+  start: (env: Environment) => Promise<Store>,
+  onRemoved: () => void,
+): Promise<Store | undefined> {
+  const shutdown = new Shutdown(env.logger, graceMs);
+  const { signal } = shutdown;
+  env.shutdown.add("parts of the store", async () => {
+    if (!(await shutdown.run())) throw new Error("the store did not stop cleanly");
+  });
+  let leaving: Promise<void> | undefined;
+  const fatal = (error: unknown): void => {
+    if (isRemoval(error)) leaving ??= shutdown.run().then(onRemoved);
+    else if (leaving === undefined) env.fatal(error);
+    else env.logger.warn("error while stopping", {}, error);
+  };
+  try {
+    const store = await start({
+      ...env,
+      shutdown,
+      signal,
+      fatal,
+      metrics: env.metrics.until(signal),
+    });
+    if (leaving === undefined) return store;
+  } catch (error) {
+    if (leaving === undefined && !isRemoval(error)) throw error;
+    fatal(error);
+  }
+  await leaving;
+  return undefined;
 }

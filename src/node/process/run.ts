@@ -5,6 +5,7 @@
 import { resolve } from "node:path";
 import { type Loaded, type LogOptions, logOptions } from "../../config/index.js";
 import { speedHint } from "../../engine/index.js";
+import { checkPdDir, checkStoreDir } from "../layout.js";
 import { type PdNode, startPdNode } from "../pd_node.js";
 import { startTikvNode, type TikvNode } from "../tikv_node.js";
 import { shownTls, warnOfOpenPorts } from "../tls.js";
@@ -47,12 +48,16 @@ export async function startAndAnnounce(
   if (!env.shutdown.isRunning) announce(info, env);
 }
 
-function announce(info: ReadyInfo, env: Environment): void {
+/** Writes the ready file, the block for the terminal, and a line of the log. */
+export function announce(info: ReadyInfo, env: Environment): void {
   const { readyFile, onReady } = env.options;
   if (readyFile !== undefined) writeReadyFile(readyFile, info);
   const seconds = performance.now() / 1000;
   onReady(info, seconds);
-  env.logger.info("ready", { ...info, seconds: Number(seconds.toFixed(3)) });
+  env.logger.info(info.not_ready === undefined ? "ready" : "runs, but is not ready", {
+    ...info,
+    seconds: Number(seconds.toFixed(3)),
+  });
 }
 
 /** Returns what the ready file says about PD. */
@@ -81,6 +86,12 @@ export function storeInfo(store: TikvNode, dataDir: string): Omit<ReadyInfo, "pd
   };
 }
 
+/** Returns what the ready file says in place of `storeInfo` if PD runs alone. */
+export function noStoreInfo({ engine }: PdNode, dataDir: string): Omit<ReadyInfo, "pd"> {
+  const shown = dataDir === "" ? "" : resolve(dataDir);
+  return { store: null, status: null, listen: null, data_dir: shown, engine };
+}
+
 /** Runs a store until a signal or its removal from the cluster. Throws TikvError when it cannot start. */
 export async function runStore(config: Loaded<"store">, run: RunOptions): Promise<void> {
   const { given, values } = config;
@@ -88,6 +99,7 @@ export async function runStore(config: Loaded<"store">, run: RunOptions): Promis
   const env = openRun(config, logOptions(values), graceMs, run);
   const inMemory = run.memory || values["engine.binding"] === "memory";
   const dataDir = inMemory ? "" : values["storage.data-dir"];
+  if (dataDir !== "") checkStoreDir(dataDir);
   const pdEndpoints = values["pd.endpoints"];
   const fatal = (error: unknown): void => {
     if (isRemoval(error)) void leave(env, error);
@@ -120,16 +132,13 @@ export async function runPd(config: Loaded<"pd">, run: RunOptions): Promise<void
   // folder would share the default.
   const hasNone = values["etcd.endpoints"].length > 0 && !config.given.has("data-dir");
   const dataDir = inMemory || hasNone ? "" : values["data-dir"];
+  if (dataDir !== "" && values["etcd.endpoints"].length === 0) checkPdDir(dataDir);
   await startAndAnnounce(env, async () => {
     const pd = await startPdNode(values, dataDir, "--client-urls", env);
     warnOfOpenPorts(values, env.logger);
     return {
       ...pdInfo(pd),
-      store: null,
-      status: null,
-      listen: null,
-      data_dir: inMemory || values["etcd.endpoints"].length > 0 ? "" : resolve(dataDir),
-      engine: pd.engine,
+      ...noStoreInfo(pd, values["etcd.endpoints"].length > 0 ? "" : dataDir),
       ...shownTls(values),
     };
   });

@@ -1,0 +1,159 @@
+/**
+ * What a data directory holds, and which command may run on it. The checks only look, so a directory
+ * that is refused stays as it was.
+ *
+ * PERSISTED:
+ *   rutile pd      RocksDB's files
+ *   rutile store   db, snap
+ *   open, start    pd, store
+ *   rutile up      pd (or etcd, pd-1, …), store-1, store-2, …
+ *
+ * `up` grows a directory of `open` without moving anything, so a crash leaves no step half done: `store`
+ * stands for the first store-N that is missing, and the file GROWN_BY_UP says that the stores beside it
+ * are those of `up`. Without that file they are run by hand, beside `start`.
+ */
+import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
+import { TikvError } from "../base/index.js";
+import { ENGINE_DIR, SNAP_DIR } from "./tikv_node.js";
+
+/** The name of the member that stands in for etcd: a PD without stores, for its etcd API. */
+export const ETCD_NAME = "etcd";
+const SOLE_STORE = "store";
+const GROWN_FILE = "GROWN_BY_UP";
+
+/** Where `start` and `open` keep their data. The directories of store and PD usually lie below `base`. */
+export interface NodeDirs {
+  readonly base: string;
+  readonly pd: string;
+  readonly store: string;
+}
+
+/** Returns the name of the store of `up` with this index, which counts from 0. */
+export function storeName(index: number): string {
+  return `store-${index + 1}`;
+}
+
+function has(dir: string, ...names: string[]): boolean {
+  return existsSync(join(dir, ...names));
+}
+
+function hasEngine(dir: string, ...names: string[]): boolean {
+  return has(dir, ...names, "CURRENT");
+}
+
+function storesIn(dir: string): string[] {
+  try {
+    return readdirSync(dir).filter((name) => /^store(-\d+)?$/.test(name));
+  } catch {
+    // It is new, or the member that opens it says what is wrong with it.
+    return [];
+  }
+}
+
+function refusal(dir: string, content: string, advice: string): TikvError {
+  return new TikvError("RUTILE:Start:Directory", `${dir} holds ${content}; ${advice}`);
+}
+
+function hasSeveralPds(dir: string): boolean {
+  return !has(dir, "pd") && (hasEngine(dir, ETCD_NAME) || has(dir, "pd-1"));
+}
+
+function isOfUp(dir: string): boolean {
+  const isNumbered = has(dir, storeName(0)) && !has(dir, SOLE_STORE);
+  return (has(dir, "pd") || hasSeveralPds(dir)) && (isNumbered || has(dir, GROWN_FILE));
+}
+
+function upAdvice(dir: string): string {
+  return `serve it with rutile up --data-dir ${dir} --stores ${storesIn(dir).length}`;
+}
+
+function refuseStore(dir: string): void {
+  const parent = dirname(resolve(dir));
+  const isEngine = basename(resolve(dir)) === ENGINE_DIR && hasEngine(dir) && has(parent, SNAP_DIR);
+  if (!isEngine && !hasEngine(dir, ENGINE_DIR)) return;
+  const command = `rutile store --data-dir ${isEngine ? parent : dir}`;
+  throw refusal(
+    dir,
+    "the data of one store",
+    `run it with ${command}, or choose another directory`,
+  );
+}
+
+/** Refuses the directory of a single member: another would arise inside it, without its data. */
+function refuseMember(dir: string): void {
+  refuseStore(dir);
+  if (!hasEngine(dir)) return;
+  const advice = `run a PD with rutile pd --data-dir ${dir}, or choose another directory`;
+  throw refusal(dir, "the data of one PD, or of another program", advice);
+}
+
+function refuseCluster(dir: string): void {
+  if (!isOfUp(dir) && !(hasEngine(dir, "pd") && has(dir, SOLE_STORE))) return;
+  const whole = isOfUp(dir) ? upAdvice(dir) : `serve it with rutile start --data-dir ${dir}`;
+  throw refusal(dir, "a whole cluster", `${whole}, or name the directory of one member in it`);
+}
+
+/** Throws RUTILE:Start:Directory if `dir` has the data of something else than a PD. */
+export function checkPdDir(dir: string): void {
+  // A PD that shares its directory with a store already goes on doing so.
+  if (hasEngine(dir) && hasEngine(dir, ENGINE_DIR)) return;
+  refuseStore(dir);
+  if (!hasEngine(dir)) refuseCluster(dir);
+}
+
+/** Throws RUTILE:Start:Directory if `dir` has the data of something else than a store. */
+export function checkStoreDir(dir: string): void {
+  if (hasEngine(dir, ENGINE_DIR)) return;
+  refuseMember(dir);
+  refuseCluster(dir);
+}
+
+/** Throws RUTILE:Start:Directory if `up` would not find the data of `dir`. */
+export function checkUpDir(dir: string): void {
+  if (has(dir, "pd") || hasSeveralPds(dir)) return;
+  refuseMember(dir);
+  // Its PD is elsewhere, and a new one would not take it.
+  refuseStore(join(dir, SOLE_STORE));
+}
+
+/**
+ * Returns the directories for PD and one store: `wanted`, or those that `up` has made for one store.
+ * Throws RUTILE:Start:Directory if one process cannot serve what is there.
+ */
+export function nodeDirs(wanted: NodeDirs): NodeDirs {
+  const { base, pd, store } = wanted;
+  if (join(pd) !== join(base, "pd") || join(store) !== join(base, SOLE_STORE)) {
+    checkPdDir(pd);
+    checkStoreDir(store);
+    return wanted;
+  }
+  if (!has(pd)) refuseMember(base);
+  if (!isOfUp(base)) return wanted;
+  if (hasSeveralPds(base)) throw refusal(base, "a cluster of several PDs", upAdvice(base));
+  const [only = SOLE_STORE, ...others] = storesIn(base);
+  if (others.length === 0) return { base, pd, store: join(base, only) };
+  const content = "a cluster that has stores in other directories beside the first";
+  throw refusal(base, content, upAdvice(base));
+}
+
+/** Returns the index under which `up` runs the store of `open` or `start`, if `dir` has one. */
+export function soleStoreIndex(dir: string): number | undefined {
+  if (!has(dir, SOLE_STORE)) return undefined;
+  let index = 0;
+  while (has(dir, storeName(index))) index++;
+  return index;
+}
+
+/** Returns the directory of a store of `up`. */
+export function upStoreDir(dir: string, index: number): string {
+  return resolve(dir, index === soleStoreIndex(dir) ? SOLE_STORE : storeName(index));
+}
+
+/** As `upStoreDir`, for a store that is about to start. The PD of `dir` must run, and so hold its lock. */
+export function claimUpStoreDir(dir: string, index: number): string {
+  const isBeside = (soleStoreIndex(dir) ?? index) !== index;
+  // Not synced: without the file `start` runs too, and says that the other stores are missing.
+  if (isBeside && !has(dir, GROWN_FILE)) writeFileSync(join(dir, GROWN_FILE), "");
+  return upStoreDir(dir, index);
+}
