@@ -129,7 +129,7 @@ export const PD_FIELDS = {
     "24h",
     "0s",
     "365d",
-    "How much longer PD's GC leader keeps versions for a backup or a read that goes on without a barrier; 0 = not at all.",
+    "How much longer PD keeps versions for a backup or a read that goes on without a barrier; 0 = not at all.",
   ),
   "dashboard.enable-key-browser": bool(
     true,

@@ -46,7 +46,6 @@ import type { StorageOptions } from "./options.js";
 import { TxnPoints } from "./read/many_points.js";
 import { TxnReads } from "./read/points.js";
 import { ReadPreparer, readPointOf, type SafeTsSource, unwrap } from "./read/prepare.js";
-import { Readers } from "./read/readers.js";
 import { TxnScans } from "./read/scan.js";
 import type { ReadPool } from "./read_pool.js";
 import { rangeFailure } from "./region/key_check.js";
@@ -63,6 +62,7 @@ import { MemoryLockKeeper } from "./txn/lock_keeper.js";
 import { LockWaitDriver } from "./txn/lock_waits.js";
 import { MaxTs } from "./txn/max_ts.js";
 import { bindTxnMetrics, type TxnGauges, TxnMetrics } from "./txn/metrics.js";
+import { Readers } from "./txn/readers.js";
 import { TxnScheduler } from "./txn/scheduler.js";
 import { COMMANDS_SHOWN, type TxnStatusSources } from "./txn/status.js";
 import type {

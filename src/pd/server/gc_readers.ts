@@ -1,6 +1,6 @@
 /**
  * Finds the oldest timestamp at which clients without a barrier are reading, by asking every store
- * (storage/read/readers.ts). A reader counts until it has paused for `pauseMs`.
+ * (storage/txn/readers.ts). A reader counts until it has paused for `pauseMs`.
  *
  * Nothing of this is stored. Instead, any timestamp counts as being read while a reader could be hidden:
  * for one pause after a store has started or fallen silent, because what it knew is lost, and after this

@@ -18,8 +18,8 @@ import { checkTxnRange, checkTxnVersion } from "../txn/check.js";
 import type { TxnDeps } from "../txn/deps.js";
 import { fromFailure, type TxnFailure, txnFailure } from "../txn/errors.js";
 import type { MaxTs } from "../txn/max_ts.js";
+import type { Readers } from "../txn/readers.js";
 import type { TxnContext, TxnReply } from "../txn/types.js";
-import type { Readers } from "./readers.js";
 import type { ReadRun } from "./run.js";
 
 /** The timestamps up to which replicas answer stale reads. */

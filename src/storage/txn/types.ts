@@ -26,8 +26,8 @@ import type {
   WaitForEntry,
 } from "../../txn/index.js";
 import type { Query } from "../query_request.js";
-import type { Readers } from "../read/readers.js";
 import type { Reply, RequestContext, TxnStorageError } from "../request.js";
+import type { Readers } from "./readers.js";
 
 export type { IsolationLevel };
 
@@ -41,7 +41,7 @@ export interface TxnContext extends RequestContext {
   readonly fillCache: boolean;
   /** Milliseconds after which the request fails with "deadline is exceeded"; 0 = the default. */
   readonly maxExecutionMs: number;
-  /** Whether the client holds GC back by itself, so that the store need not (read/readers.ts). */
+  /** Whether the client holds GC back by itself, so that the store need not (txn/readers.ts). */
   readonly setsBarriers?: boolean;
 }
 

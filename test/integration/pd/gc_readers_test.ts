@@ -10,8 +10,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, EMPTY_BYTES, utf8, utf8Decode } from "../../../src/base/index.js";
 import { TxnClient } from "../../../src/client/index.js";
-import { keyspacePrefix } from "../../../src/codec/index.js";
-import { fromBigInt, type kvrpcpb } from "../../../src/pb/index.js";
+import { keyspacePrefix, tsPhysical } from "../../../src/codec/index.js";
+import { fromBigInt, type kvrpcpb, methodInfo } from "../../../src/pb/index.js";
+import { callStore } from "../../../src/pd/server/grpc/store_call.js";
 import type { PdClient } from "../../../src/pd_client/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
 import { backupCall, filesOf, responsesOf } from "../../support/backup/rig.js";
@@ -175,6 +176,36 @@ test("three stores: a scan outlives a change of leader and a restart of PD", () 
     await cluster.startPd();
     assert.is(await rig.safePointAfter(1, ts), ts);
     assert.is(await rig.read(scan, ts), "old");
+  }));
+
+test("GC waits for the readers that a store has forgotten in a restart, and then goes on", () =>
+  withRig("V1", 3, async (rig) => {
+    const { cluster, pd } = rig;
+    // The barrier keeps GC a day behind, so that its next step shows what it makes of the restart.
+    const first = await rig.overwritten();
+    assert.ok((await pd.setGcBarrier("test", first, undefined)).ok);
+    await rig.safePointAfter(25, first);
+    await eventually(
+      "the new time",
+      async () => tsPhysical(await rig.overwritten()) >= rig.clock.nowMs(),
+    );
+    const ts = await rig.overwritten();
+    await rig.read(scan, ts);
+    rig.clock.advance(HOUR_MS);
+    for (const { index } of cluster.stores) await cluster.restart(index);
+    assert.ok((await pd.deleteGcBarrier("test")).ok);
+    assert.ok((await rig.safePointAfter(0, first + 1n)) < ts);
+    assert.ok((await rig.safePointAfter(1, ts)) > ts);
+  }));
+
+test("a server without the service, as a store of an older version is, differs from a silent one", () =>
+  withRig("V1", 1, async ({ cluster }) => {
+    const { path } = methodInfo("rutilepb.Readers", "Oldest");
+    const options = { tls: undefined, timeoutMs: HOUR_MS };
+    assert.is(
+      await callStore(cluster.pdEndpoints[0] as string, path, EMPTY_BYTES, options),
+      "unimplemented",
+    );
   }));
 
 test.run();

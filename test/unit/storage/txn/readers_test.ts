@@ -3,7 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TS_MAX } from "../../../../src/codec/index.js";
 import { READ_PAUSE_MAX_MS } from "../../../../src/region/index.js";
-import { Readers, SLOT_MS } from "../../../../src/storage/read/readers.js";
+import { Readers, SLOT_MS } from "../../../../src/storage/txn/readers.js";
 import { testPrng } from "../../../support/seeds.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 
