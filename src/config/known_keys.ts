@@ -1,5 +1,5 @@
 /**
- * Configuration keys that TiKV and PD v8.5 know. Those that are not fields of tikv.ts or pd.ts are
+ * Configuration keys that TiKV and PD know or knew. Those that are not fields of tikv.ts or pd.ts are
  * accepted with a warning, so that an existing file starts. Data; a section per line group.
  */
 
@@ -10,7 +10,7 @@ const CF_SECTIONS = [
   "rocksdb.raftcf",
   "raftdb.defaultcf",
 ];
-const TITAN_SECTIONS = ["rocksdb.defaultcf.titan", "rocksdb.writecf.titan"];
+const TITAN_SECTIONS = CF_SECTIONS.map((section) => `${section}.titan`);
 
 const CF_KEYS = `
     compression-per-level bottommost-level-compression block-size bloom-filter-bits-per-key
@@ -27,12 +27,14 @@ const CF_KEYS = `
     disable-auto-compactions disable-write-stall force-consistency-checks prop-size-index-distance
     prop-keys-index-distance enable-doubly-skiplist bottommost-zstd-compression-dict-size
     bottommost-zstd-compression-sample-size max-bytes-for-level-multiplier compaction-style
-    ribbon-filter-above-level write-buffer-limit`;
+    ribbon-filter-above-level write-buffer-limit target-file-size-multiplier`;
 
 const TITAN_KEYS = `
     min-blob-size blob-file-compression zstd-dict-size shared-blob-cache blob-cache-size
-    discardable-ratio blob-run-mode level-merge`;
+    discardable-ratio blob-run-mode level-merge min-gc-batch-size max-gc-batch-size
+    merge-small-file-threshold range-merge max-sorted-runs sample-ratio gc-merge-rewrite`;
 
+/** Those of v8.5. */
 const KEYS: Readonly<Record<string, string>> = {
   "": `
     slow-log-file slow-log-threshold enable-io-snoop abort-on-panic memory-usage-limit name
@@ -241,6 +243,84 @@ const KEYS: Readonly<Record<string, string>> = {
     enable-scheduling-fallback`,
 };
 
+/** Those of other versions since 2.0, and rare ones. Source: the history of their sample files. */
+const FURTHER_KEYS: Readonly<Record<string, string>> = {
+  "": `
+    refresh-config-interval panic-when-key-exceed-bound namespace-classifier enable-dynamic-config`,
+  log: `
+    disable-timestamp`,
+  "log.file": `
+    log-rotate`,
+  readpool: `
+    unify-read-pool`,
+  "readpool.storage": `
+    max-tasks-high max-tasks-normal max-tasks-low`,
+  "readpool.coprocessor": `
+    stack-size max-tasks-high max-tasks-normal max-tasks-low`,
+  "resource-control": `
+    bg-cpu-throttle-threshold fg-cpu-throttle-threshold bg-compaction-pressure-threshold
+    bg-write-io-ceiling bg-write-io-floor enable-fair-scheduling enable-read-admission-control
+    enable-write-admission-control historical-usage-window-mins baseline-burst-pct
+    admission-max-delayed-count bg-resource-threshold`,
+  server: `
+    raft-client-grpc-send-msg-buffer snap-max-write-bytes-per-sec max-snapshot-file-raw-size
+    request-batch-enable-cross-command request-batch-wait-duration end-point-check-memory-locks
+    notify-capacity messages-per-tick end-point-max-tasks end-point-concurrency
+    end-point-stack-size`,
+  storage: `
+    gc-ratio-threshold max-ts-drift-allowance max-ts-sync-interval action-on-invalid-max-ts
+    enable-async-commit scheduler-notify-capacity scheduler-messages-per-tick`,
+  "storage.max-ts": `
+    max-drift cache-sync-interval action-on-invalid-update`,
+  "storage.io-rate-limit": `
+    strict foreground-read-priority foreground-write-priority flush-priority
+    level-zero-compaction-priority compaction-priority replication-priority load-balance-priority
+    gc-priority import-priority export-priority other-priority`,
+  raftstore: `
+    sync-log early-apply quorum-algorithm raft-read-index-retry-interval-ticks
+    max-manual-flush-rate clean-stale-peer-delay apply-before-pause-wait-us
+    store-before-pause-wait-us store-io-notify-capacity raft-write-batch-size-hint
+    inspect-kvdb-interval inspect-cpu-util-thd enable-partitioned-raft-kv-compatible-learner
+    raft-msg-flush-interval raft-msg-flush-interval-us region-max-size region-split-size`,
+  coprocessor: `
+    perf-level`,
+  rocksdb: `
+    auto-tuned ver-defaultcf`,
+  raftdb: `
+    wal-recovery-mode wal-ttl-seconds wal-size-limit max-total-wal-size max-background-flushes
+    enable-statistics titan`,
+  "raft-engine": `
+    cache-limit`,
+  security: `
+    cipher-file`,
+  "security.encryption": `
+    file-dictionary-rewrite-threshold`,
+  "security.encryption.master-key": `
+    path key-id region endpoint`,
+  "security.encryption.previous-master-key": `
+    path key-id region endpoint`,
+  import: `
+    import-dir num-import-jobs num-import-sst-jobs max-prepare-duration region-split-size
+    max-open-engines upload-speed-limit`,
+  "pessimistic-txn": `
+    enabled monitor-membership-interval`,
+  cdc: `
+    old-value-cache-size scan-lock-pool-size`,
+  "resolved-ts": `
+    memory-quota-active-check-interval memory-quota-exceeded-backoff-duration`,
+  "pd-server": `
+    max-reset-ts-gap`,
+  schedule: `
+    leader-schedule-strategy merge-strategy enable-two-way-merge max-merge-region-rows
+    store-balance-rate witness-schedule-limit disable-location-replacement disable-make-up-replica
+    disable-namespace-relocation disable-raft-learner disable-remove-extra-replica
+    disable-replace-offline-replica`,
+  dashboard: `
+    disable-telemetry`,
+  "replication-mode.dr-auto-sync": `
+    wait-async-timeout wait-sync-timeout tikv-sync-timeout-hint`,
+};
+
 function expand(section: string, keys: string): string[] {
   const prefix = section === "" ? "" : `${section}.`;
   return keys
@@ -252,6 +332,7 @@ function expand(section: string, keys: string): string[] {
 /** Full dotted names of every key that TiKV or PD know; fields of this program among them. */
 export const KNOWN_KEYS: readonly string[] = [
   ...Object.entries(KEYS).flatMap(([section, keys]) => expand(section, keys)),
+  ...Object.entries(FURTHER_KEYS).flatMap(([section, keys]) => expand(section, keys)),
   ...CF_SECTIONS.flatMap((section) => expand(section, CF_KEYS)),
   ...TITAN_SECTIONS.flatMap((section) => expand(section, TITAN_KEYS)),
 ];
