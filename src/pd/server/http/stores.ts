@@ -77,6 +77,22 @@ export const STORE_ROUTES: Routes = bootstrapped({
     const wrong = await cluster.setStoreLabels(id, labels, query.has("force"));
     return wrong === undefined ? ok("The store's label is updated.") : refused(wrong, text);
   },
+  "DELETE store/{}/label": {
+    json: async (deps, { args: [text = ""] }, key) => {
+      const store = storeOf(deps, text);
+      if ("status" in store) return store;
+      if (typeof key !== "string" || !LABEL.test(key)) {
+        return fail(400, 'invalid label: the body is its key as a JSON string, such as "zone"');
+      }
+      const { id, labels } = store.meta;
+      if (!labels.some((label) => label.key === key)) {
+        return fail(500, `the label key ${key} does not exist`);
+      }
+      const wrong = await deps.cluster.setStoreLabels(id, [{ key, value: "" }], false);
+      if (wrong !== undefined) return refused(wrong, text);
+      return ok(`The label ${key} is deleted for store ${id}.`);
+    },
+  },
   "POST store/{}/limit": (deps, { args: [text = ""], body, query }) => {
     if (query.get("ttlSecond")) return fail(400, ONLY_DEFAULT_LIMITS_END);
     const store = storeOf(deps, text);

@@ -351,6 +351,15 @@ test("labels, limits, schedulers, config: changed, shown, refused when they make
     const labels = (await http(pd, "GET", "store/1")).at("store", "labels");
     assert.equal(labels, [{ key: "host", value: "h" }]);
     assert.is((await http(pd, "POST", "store/1/label", { "a b": "c" })).status, 400);
+    await http(pd, "POST", "store/1/label", { rack: "r" });
+    const unlabel = async (store: number, key: unknown): Promise<number> =>
+      (await http(pd, "DELETE", `store/${store}/label`, key as object)).status;
+    assert.equal([await unlabel(1, "rack"), await unlabel(1, "rack")], [200, 500]);
+    assert.equal(
+      [await unlabel(1, "a b"), await unlabel(1, {}), await unlabel(99, "host")],
+      [400, 400, 404],
+    );
+    assert.equal((await http(pd, "GET", "store/1")).at("store", "labels"), labels);
     assert.is((await http(pd, "POST", "store/2/limit", { rate: 7, type: "add-peer" })).status, 200);
     const limits = (await http(pd, "GET", "stores/limit")).at("2");
     assert.equal(limits, { "add-peer": 7, "remove-peer": 15 });
