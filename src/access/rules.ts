@@ -4,6 +4,7 @@
  */
 import { compareBytes, EMPTY_BYTES, type KeyRange } from "../base/index.js";
 import { ACCESS_RIGHTS, type AccessRight, type AccessRule } from "../config/index.js";
+import { rangesOf } from "./ranges.js";
 
 export interface KeyNeed {
   readonly right: AccessRight;
@@ -43,14 +44,6 @@ export function single(key: Uint8Array = EMPTY_BYTES): KeyRange {
   return { start: key, end };
 }
 
-/** Returns the first key after all that begin with `prefix`; empty = there is none. */
-function endOf(prefix: Uint8Array): Uint8Array {
-  const last = prefix.findLastIndex((byte) => byte < 0xff);
-  const end = prefix.slice(0, last + 1);
-  if (last >= 0) end[last] = (end[last] as number) + 1;
-  return end;
-}
-
 function holds({ start, end }: KeyRange, { start: from, end: to }: KeyRange): boolean {
   if (compareBytes(from, start) < 0) return false;
   return end.length === 0 || (to.length > 0 && compareBytes(to, end) <= 0);
@@ -70,12 +63,16 @@ export class AccessRules {
   private readonly names = new Map<string, Grant[]>();
   private readonly tokens = new Map<string, Grant[]>();
 
-  /** `members`: common names of the cluster's own members, which may do everything. */
-  constructor(rules: readonly AccessRule[], members: readonly string[]) {
-    for (const { allow, name, prefix, tokenHash } of rules) {
-      const grant: Grant = { range: { start: prefix, end: endOf(prefix) }, right: allow };
+  /**
+   * `members`: common names of the cluster's own members, which may do everything. `isV2`: whether keys
+   * lie in keyspaces.
+   */
+  constructor(rules: readonly AccessRule[], members: readonly string[], isV2 = false) {
+    for (const rule of rules) {
+      const { allow, name, tokenHash } = rule;
+      const grants = rangesOf(rule, isV2).map((range) => ({ range, right: allow }));
       const [table, subject] = name === "" ? [this.tokens, tokenHash] : [this.names, name];
-      table.set(subject, [...(table.get(subject) ?? []), grant]);
+      table.set(subject, [...(table.get(subject) ?? []), ...grants]);
     }
     for (const name of members) this.names.set(name, [{ range: EVERYTHING, right: "admin" }]);
   }

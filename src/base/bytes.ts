@@ -130,3 +130,8 @@ export function fromHex(text: string): Uint8Array {
   for (let i = 0; i < out.length; i++) out[i] = Number.parseInt(text.slice(2 * i, 2 * i + 2), 16);
   return out;
 }
+
+/** Returns the bytes that somebody typed: UTF-8, or what follows 0x as hex. Throws RangeError. */
+export function parseBytes(text: string): Uint8Array {
+  return text.startsWith("0x") ? fromHex(text.slice(2)) : utf8(text);
+}

@@ -1,5 +1,5 @@
 /** The face for sister folders, wider than what is published. */
-export { toBytes } from "./arguments.js";
+export { toKeyBytes } from "./arguments.js";
 export { invalidArgument } from "./errors.js";
 export { keyModeOf } from "./key_mode.js";
 export { CLIENT_DEFAULTS } from "./options.js";

@@ -28,7 +28,7 @@ const LAST_CODE = 0x27;
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true });
 
-function isPlainText(bytes: Uint8Array): boolean {
+export function isPlainText(bytes: Uint8Array): boolean {
   if (bytes.some((byte) => byte < 0x20 && byte !== 0x09 && byte !== 0x0a && byte !== 0x0d)) {
     return false;
   }

@@ -26,6 +26,16 @@ export function arrayKeyText(key: Uint8Array): string | undefined {
 /** One part with the comma or bracket after it. */
 const PART = /\s*("(?:[^"\\]|\\.)*"|[^\s",\]]+)\s*(,|\]\s*$)/y;
 
+/** Longer than the text of any key that stores take. PART would overflow the stack on megabytes. */
+const TEXT_LENGTH_MAX = 1 << 20;
+
+/** Whether a whole number has more digits than a double keeps: two such ids would become one key. */
+function isRounded(text: string): boolean {
+  if (!/^-?\d{16,}$/.test(text)) return false;
+  const number = Number(text);
+  return !Number.isFinite(number) || (String(number) !== text && BigInt(number) !== BigInt(text));
+}
+
 function parsePart(text: string): KeyPart | undefined {
   if (/^0x([0-9a-f]{2})*$/i.test(text)) return fromHex(text.slice(2));
   if (/^-?Infinity$/.test(text)) return Number(text);
@@ -33,6 +43,7 @@ function parsePart(text: string): KeyPart | undefined {
     const integer = BigInt(text.slice(0, -1));
     return -KEY_BIGINT_BOUND < integer && integer < KEY_BIGINT_BOUND ? integer : undefined;
   }
+  if (isRounded(text)) return undefined;
   try {
     const part: unknown = JSON.parse(text);
     if (typeof part === "string") return part.isWellFormed() ? part : undefined;
@@ -44,7 +55,7 @@ function parsePart(text: string): KeyPart | undefined {
 
 /** Returns the parts that a text names, at least one; undefined if it is no such array. */
 export function parseArrayKey(text: string): KeyPart[] | undefined {
-  if (!text.startsWith("[")) return undefined;
+  if (!text.startsWith("[") || text.length > TEXT_LENGTH_MAX) return undefined;
   const parts: KeyPart[] = [];
   PART.lastIndex = 1;
   for (let match = PART.exec(text); match !== null; match = PART.exec(text)) {

@@ -18,8 +18,10 @@ export {
 } from "./api_version.js";
 export * from "./array_key.js";
 export * from "./array_key_text.js";
+export * from "./boundary.js";
 export { hasExpired } from "./expiry.js";
 export * from "./key.js";
+export * from "./key_text.js";
 export * from "./keys.js";
 export {
   encodeLock,

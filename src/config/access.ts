@@ -1,5 +1,5 @@
 /** `[[security.access-rules]]`: the tables, and their text form. */
-import { err, fromHex, ok, type Result, toHex, utf8 } from "../base/index.js";
+import { err, integerFrom, ok, parseBytes, type Result, toHex } from "../base/index.js";
 import { type Field, field, isTable, quote, type TomlValue } from "./schema.js";
 
 /** Each includes those before it. */
@@ -14,19 +14,26 @@ export interface AccessRule {
   readonly tokenHash: string;
   /** Empty = all keys. */
   readonly prefix: Uint8Array;
+  /** The prefix as it was written, if it begins with a bracket: it may spell an array. */
+  readonly spelling?: string;
+  /** With it, the prefix is one of the raw and the transactional keys within that keyspace of API V2. */
+  readonly keyspaceId?: number;
   readonly allow: AccessRight;
 }
 
 const EXPECTED =
   'tables such as { name = "app", prefix = "app/", allow = "write" }, with allow "read", "write" or ' +
-  '"admin", and token-sha256 (64 hex digits) in place of name for a token';
-const KEYS = new Set(["name", "token-sha256", "prefix", "allow"]);
+  '"admin", token-sha256 (64 hex digits) in place of name for a token, and in API V2 a keyspace-id';
+const KEYS = new Set(["name", "token-sha256", "prefix", "keyspace-id", "allow"]);
+const KEYSPACE_ID = integerFrom(0, 0xff_ffff);
 
 /** Returns text as it is, and hex after 0x; undefined if that is none. */
 function prefixOf(text: string): Uint8Array | undefined {
-  if (!text.startsWith("0x")) return utf8(text);
-  const digits = text.slice(2);
-  return /^([0-9a-fA-F]{2})*$/.test(digits) ? fromHex(digits) : undefined;
+  try {
+    return parseBytes(text);
+  } catch {
+    return undefined;
+  }
 }
 
 function ruleOf(table: TomlValue): AccessRule | undefined {
@@ -40,13 +47,28 @@ function ruleOf(table: TomlValue): AccessRule | undefined {
   const isOne =
     (name === "") !== (token === "") && (token === "" || /^[0-9a-fA-F]{64}$/.test(token));
   if (bytes === undefined || right === undefined || !isOne) return undefined;
-  return { name, tokenHash: token.toLowerCase(), prefix: bytes, allow: right };
+  const given = table["keyspace-id"];
+  const id = typeof given === "bigint" ? Number(given) : given;
+  if (id !== undefined && !KEYSPACE_ID.accepts(id)) return undefined;
+  return {
+    name,
+    tokenHash: token.toLowerCase(),
+    prefix: bytes,
+    ...(prefix.startsWith("[") && { spelling: prefix }),
+    ...(typeof id === "number" && { keyspaceId: id }),
+    allow: right,
+  };
 }
 
-function format({ allow, name, prefix, tokenHash }: AccessRule): string {
+function prefixText({ prefix, spelling }: AccessRule): string {
+  return spelling ?? (prefix.length === 0 ? "" : `0x${toHex(prefix)}`);
+}
+
+function format(rule: AccessRule): string {
+  const { allow, keyspaceId, name, tokenHash } = rule;
   const subject = name === "" ? `token-sha256 = ${quote(tokenHash)}` : `name = ${quote(name)}`;
-  const shown = quote(prefix.length === 0 ? "" : `0x${toHex(prefix)}`);
-  return `{ ${subject}, prefix = ${shown}, allow = ${quote(allow)} }`;
+  const keyspace = keyspaceId === undefined ? "" : `, keyspace-id = ${keyspaceId}`;
+  return `{ ${subject}, prefix = ${quote(prefixText(rule))}${keyspace}, allow = ${quote(allow)} }`;
 }
 
 /** A list of access rules. */
@@ -58,10 +80,11 @@ export function accessRules(doc: string): Field<readonly AccessRule[]> {
   };
   // /config shows the rights of each client, but nothing of a token.
   const toJson = (rules: readonly AccessRule[]): unknown =>
-    rules.map(({ allow, name, prefix }) => ({
-      ...(name === "" ? { token: "…" } : { name }),
-      prefix: prefix.length === 0 ? "" : `0x${toHex(prefix)}`,
-      allow,
+    rules.map((rule) => ({
+      ...(rule.name === "" ? { token: "…" } : { name: rule.name }),
+      prefix: prefixText(rule),
+      ...(rule.keyspaceId !== undefined && { "keyspace-id": rule.keyspaceId }),
+      allow: rule.allow,
     }));
   const text = (rules: readonly AccessRule[]): string => `[${rules.map(format).join(", ")}]`;
   return field({ parse, format: text, toJson }, [], doc);

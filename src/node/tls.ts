@@ -1,6 +1,6 @@
 /** TLS of a process: its certificates by the configuration, and a warning where there are none. */
 import { isIP } from "node:net";
-import { AccessRules } from "../access/index.js";
+import { AccessRules, remedyForIdle } from "../access/index.js";
 import type { Logger } from "../base/index.js";
 import { type PdConfig, parseAddress, type TikvConfig, tlsPaths } from "../config/index.js";
 import type { ServerTls } from "../net/index.js";
@@ -26,10 +26,17 @@ export function openTls(config: PdConfig | TikvConfig, logger: Logger): NodeTls 
   const certificates = new Certificates(files, names, logger.child({ component: "tls" }));
   const shared = { certificates, allowedNames };
   const rules = config["security.access-rules"];
+  const isStore = "storage.api-version" in config;
+  // PD serves no keys, but must know the clients of rules for keyspaces too.
+  const isV2 = !isStore || config["storage.api-version"] === 2;
+  for (const [at, rule] of rules.entries()) {
+    const remedy = isStore ? remedyForIdle(rule, isV2) : undefined;
+    if (remedy !== undefined) logger.warn("an access rule covers no key", { rule: at + 1, remedy });
+  }
   // Members have the same certificate, or a rule.
   const members = commonNames(certificates.current().texts.cert ?? "");
   return {
-    access: rules.length === 0 ? undefined : new AccessRules(rules, members),
+    access: rules.length === 0 ? undefined : new AccessRules(rules, members, isV2),
     server: { ...shared, needsClientCertificate: true },
     status: { ...shared, needsClientCertificate: allowedNames.length > 0 },
     client: { certificates, serverName: "" },

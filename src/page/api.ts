@@ -1,8 +1,10 @@
 /** GET /dashboard/api/NAME: what the page shows, as JSON. Its types are web/types.ts. */
 import { fromHex } from "../base/index.js";
+import type { KeyKind } from "../codec/index.js";
 import { FLOW_KINDS, type Json, type PdView } from "../pd/index.js";
 import { DIVIDED_ROWS, dividedHeat, regionHeat } from "./heat.js";
-import type { KeyKind, KeyPlace, KeyReader } from "./keys.js";
+import { withKeyNames } from "./key_names.js";
+import type { KeyPlace, KeyReader } from "./keys.js";
 import { LOAD_PATH, loadOf } from "./load.js";
 import { overview } from "./overview.js";
 import { PAGE_MAX, type RegionSort, regionsPage } from "./regions.js";
@@ -130,9 +132,28 @@ async function config({ http, view }: ApiDeps): Promise<ConfigJson> {
   return { pd: view.config() as Settings, ...stores };
 }
 
+/** Returns the keys that a status page names, at any depth. */
+function keysIn(json: unknown): unknown[] {
+  if (typeof json !== "object" || json === null) return [];
+  return Object.entries(json).flatMap(([name, value]) =>
+    name === "key" || name === "first_key" ? [value] : keysIn(value),
+  );
+}
+
+async function storePages({ http, view }: ApiDeps, path: string): Promise<object> {
+  const pages = await http.all(view.stores(), path);
+  return withKeyNames(pages, keysIn(pages));
+}
+
 export const API: Readonly<Record<string, Ask>> = {
-  overview: ({ http, keys, startedMs, view }) =>
-    overview(view, http, { startedMs, keyBrowser: keys !== undefined }),
+  overview: async ({ http, keys, startedMs, view }) => {
+    const answer = await overview(view, http, { startedMs, keyBrowser: keys !== undefined });
+    const ranges = answer.regions.unavailable?.ranges ?? [];
+    return withKeyNames(
+      answer,
+      ranges.flatMap(({ end, start }) => [start, end]),
+    );
+  },
   heat,
   load,
   config,
@@ -140,8 +161,8 @@ export const API: Readonly<Record<string, Ask>> = {
   raft: ({ http, view }, query) =>
     http.all(view.stores(), `/region/${numberIn(query, "region", 0, Number.MAX_SAFE_INTEGER)}`),
   operators: ({ view }): Json => view.operators(),
-  txn: ({ http, view }) => http.all(view.stores(), "/txn"),
-  slow: ({ http, view }) => http.all(view.stores(), "/slow"),
+  txn: (deps) => storePages(deps, "/txn"),
+  slow: (deps) => storePages(deps, "/slow"),
   keyspaces: async ({ view }): Promise<KeyspacesJson> => ({ names: await view.keyspaces() }),
   keys: (deps, query) =>
     keyReader(deps).list(placeIn(query), {

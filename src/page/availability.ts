@@ -3,9 +3,9 @@
  * lost its majority has nobody left to tell; so this goes by what the stores answer. PURE.
  */
 import { equalBytes, toHex } from "../base/index.js";
+import { wireKeyOf } from "../codec/index.js";
 import type { RegionInfo } from "../pd/index.js";
 import { hasMajority } from "../region/index.js";
-import { userKeyOf } from "./user_key.js";
 import type { Outage, UnavailableJson } from "./web/types.js";
 
 /** Ranges of keys that are named; all are counted. */
@@ -59,6 +59,6 @@ export function unavailableOf(
     rangesTotal: ranges.length,
     ranges: ranges
       .slice(0, RANGES_MAX)
-      .map(({ end, start }) => ({ start: toHex(userKeyOf(start)), end: toHex(userKeyOf(end)) })),
+      .map(({ end, start }) => ({ start: toHex(wireKeyOf(start)), end: toHex(wireKeyOf(end)) })),
   };
 }

@@ -3,8 +3,9 @@
  * keys that the stores have sampled. Keys are hex here, which sorts as they do. PURE.
  */
 import { fromHex, lowerBound, prefixNext, toHex } from "../base/index.js";
+import { wireKeyOf } from "../codec/index.js";
 import type { FlowKind, HeatMap } from "../pd/index.js";
-import { userKeyOf } from "./user_key.js";
+import { rowPrinter, withKeyNames } from "./key_names.js";
 import type { HeatJson, KeyLoadJson } from "./web/types.js";
 
 /** A map with so many Regions is not divided, and a divided one has about as many rows. */
@@ -20,7 +21,8 @@ const rounded = (value: number): number => Number(value.toPrecision(4));
 /** Returns the map with a row for each Region, or for neighbours that are quiet together. */
 export function regionHeat({ columns, keys }: HeatMap): HeatJson {
   const shown = columns.map(({ values, ...times }) => ({ ...times, values: values.map(rounded) }));
-  return { keys: keys.map((key) => toHex(userKeyOf(key))), columns: shown };
+  const starts = keys.map((key) => toHex(wireKeyOf(key)));
+  return withKeyNames({ keys: starts, columns: shown }, starts);
 }
 
 /** Returns what all of some sorted keys begin with. */
@@ -89,10 +91,8 @@ export function dividedHeat(
   const samples = loads.flatMap((load) => load?.samples ?? []).filter(([age]) => age < SAMPLED_MS);
   if (samples.length < SAMPLES_MIN) return heat;
   const regions = [...heat.keys].sort();
-  const added = boundariesOf(
-    samples.map(([, key]) => key),
-    DIVIDED_ROWS - regions.length,
-  );
+  const sampled = samples.map(([, key]) => key);
+  const added = boundariesOf(sampled, DIVIDED_ROWS - regions.length);
   const keys = [...new Set([...regions, ...added])].sort();
   const owners = keys.map((key) => heat.keys.indexOf(regions[rowOf(regions, key)] as string));
   const columns = heat.columns.filter(({ endMs }) => endMs > nowMs - SAMPLED_MS);
@@ -116,5 +116,5 @@ export function dividedHeat(
     });
     return { startMs, endMs, values: rates.map(rounded) };
   });
-  return { keys, columns: divided, isSampled: true };
+  return withKeyNames({ keys, columns: divided, isSampled: true }, keys, rowPrinter(sampled));
 }

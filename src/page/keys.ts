@@ -17,13 +17,17 @@ import {
   secondsLeft,
   tlsOptionOf,
 } from "../client/internal.js";
-import { arrayKeyText, arrayPrefixRange, parseArrayKey } from "../codec/index.js";
+import {
+  arrayKeyText,
+  arrayPrefixRange,
+  encodeArrayKey,
+  type KeyKind,
+  parseArrayKey,
+} from "../codec/index.js";
 import { kvrpcpb, toBigInt } from "../pb/index.js";
 import { startTimer } from "../timers/index.js";
 import type { ClientTls } from "../tls/index.js";
 import type { ChangedJson, KeysJson, PairJson, ValueJson, VersionJson } from "./web/types.js";
-
-export type KeyKind = "raw" | "txn";
 
 /** Which keys are meant. */
 export interface KeyPlace {
@@ -35,6 +39,7 @@ export interface KeyPlace {
 
 /** Empty bytes leave no key out. */
 export interface KeyQuery {
+  /** It may stand for an array, as the prefix does. */
   readonly start: Uint8Array;
   /** If no key begins with it and it is spelled as an array, it stands for that array. */
   readonly prefix: Uint8Array;
@@ -85,12 +90,26 @@ export class ClientKeyReader implements KeyReader {
   async list(place: KeyPlace, query: KeyQuery): Promise<KeysJson> {
     const { keyspace } = place;
     const kind = place.kind ?? (await this.usualKind(keyspace));
-    const { prefix, start } = query;
+    const { prefix } = query;
+    const start = await this.startOf(keyspace, kind, query);
     const found = await this.listIn(keyspace, kind, { start, prefix }, query);
     const parts = found.examined === 0 ? parseArrayKey(utf8Decode(prefix)) : undefined;
     if (parts === undefined) return { kind, ...found };
     const { end, start: first } = arrayPrefixRange(parts);
     return { kind, ...(await this.listIn(keyspace, kind, { start, end, prefix: first }, query)) };
+  }
+
+  private async startOf(
+    keyspace: string | undefined,
+    kind: KeyKind,
+    query: KeyQuery,
+  ): Promise<Uint8Array> {
+    const { start } = query;
+    const parts = parseArrayKey(utf8Decode(start));
+    if (parts === undefined) return start;
+    const first = { ...query, contains: EMPTY_BYTES, limit: 1 };
+    const texts = await this.listIn(keyspace, kind, { prefix: start }, first);
+    return texts.examined === 0 ? encodeArrayKey(parts) : start;
   }
 
   /** In API V1, raw requests also see the long values of transactions: there they prove nothing. */

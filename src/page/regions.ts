@@ -1,9 +1,16 @@
 /** Chooses, orders and pages regions for the page. PURE. */
-import { compareBytes, fromHex, toHex, utf8 } from "../base/index.js";
+import { compareBytes, concatBytes, toHex, utf8 } from "../base/index.js";
+import {
+  DEFAULT_KEYSPACE_ID,
+  inKeyspace,
+  keyspacePrefix,
+  parseKey,
+  wireKeyOf,
+} from "../codec/index.js";
 import type { PdView, RegionInfo } from "../pd/index.js";
 import { PEER_ROLE_NAMES } from "../region/index.js";
 import { type Liveness, outageOf } from "./availability.js";
-import { userKeyOf } from "./user_key.js";
+import { withKeyNames } from "./key_names.js";
 import type { RegionJson, RegionsJson } from "./web/types.js";
 
 export const PAGE_MAX = 200;
@@ -17,7 +24,7 @@ export interface RegionQuery {
   readonly store: number | undefined;
   /** The name of a problem, or "any". */
   readonly problem: string;
-  /** An id, or a key as text or 0x… hex: the region that holds it. */
+  /** An id, or a key as text, 0x… hex or an array: the region that holds it. */
   readonly find: string;
 }
 
@@ -28,8 +35,20 @@ const AMOUNTS: Readonly<Record<Exclude<RegionSort, "key">, (region: RegionInfo) 
 };
 
 function keyOf(text: string): Uint8Array {
-  const isHex = /^0x(?:[0-9a-f]{2})*$/i.test(text);
-  return isHex ? fromHex(text.slice(2)) : utf8(text);
+  try {
+    return parseKey(text);
+  } catch {
+    return utf8(text);
+  }
+}
+
+/** Where Regions lie in keyspaces, a text or an array stands for both keys of the default one. */
+function keysOf(text: string, view: PdView): Uint8Array[] {
+  const key = keyOf(text);
+  const isInKeyspace = ({ meta }: RegionInfo) => inKeyspace(wireKeyOf(meta.startKey)) !== undefined;
+  if (text === "" || text.startsWith("0x") || !view.regions().some(isInKeyspace)) return [key];
+  const kinds = ["raw", "txn"] as const;
+  return kinds.map((kind) => concatBytes(keyspacePrefix(kind, DEFAULT_KEYSPACE_ID), key));
 }
 
 /** Returns the names of what is wrong with a region, the worst first. */
@@ -43,8 +62,8 @@ function regionJson(view: PdView, liveness: Liveness, region: RegionInfo): Regio
   const isLed = outageOf(region, liveness) === undefined;
   return {
     id: meta.id,
-    start: toHex(userKeyOf(meta.startKey)),
-    end: toHex(userKeyOf(meta.endKey)),
+    start: toHex(wireKeyOf(meta.startKey)),
+    end: toHex(wireKeyOf(meta.endKey)),
     version: meta.version,
     confVer: meta.confVer,
     sizeMiB: Number(stats.approximateSizeMiB),
@@ -65,19 +84,22 @@ function regionJson(view: PdView, liveness: Liveness, region: RegionInfo): Regio
 }
 
 function holds({ meta }: RegionInfo, key: Uint8Array): boolean {
-  const end = userKeyOf(meta.endKey);
+  const end = wireKeyOf(meta.endKey);
   const isBefore = end.length === 0 || compareBytes(key, end) < 0;
-  return isBefore && compareBytes(userKeyOf(meta.startKey), key) <= 0;
+  return isBefore && compareBytes(wireKeyOf(meta.startKey), key) <= 0;
 }
 
 /** Returns whether a region fits the request. */
 function filterOf({ find, problem, store }: RegionQuery, view: PdView, liveness: Liveness) {
-  const key = keyOf(find);
+  const keys = keysOf(find, view);
   const isId = view.regions().some(({ meta }) => String(meta.id) === find);
   return (region: RegionInfo): boolean => {
     const { meta } = region;
     if (store !== undefined && !meta.peers.some(({ storeId }) => storeId === store)) return false;
-    if (isId ? String(meta.id) !== find : find !== "" && !holds(region, key)) return false;
+    const isFound = isId
+      ? String(meta.id) === find
+      : find === "" || keys.some((key) => holds(region, key));
+    if (!isFound) return false;
     if (problem === "") return true;
     const problems = problemsOf(view, liveness, region);
     return problem === "any" ? problems.length > 0 : problems.includes(problem);
@@ -92,5 +114,7 @@ export function regionsPage(view: PdView, liveness: Liveness, query: RegionQuery
     found.sort((a, b) => amount(b) - amount(a));
   }
   const page = found.slice(query.from, query.from + Math.min(query.count, PAGE_MAX));
-  return { total: found.length, regions: page.map((region) => regionJson(view, liveness, region)) };
+  const regions = page.map((region) => regionJson(view, liveness, region));
+  const boundaries = regions.flatMap(({ end, start }) => [start, end]);
+  return withKeyNames({ total: found.length, regions }, boundaries);
 }

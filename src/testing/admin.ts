@@ -1,7 +1,8 @@
 /** A Cluster's requests to PD and stores: regions, splits, leader transfers, removal of stores. */
 
 import { compareBytes, EMPTY_BYTES } from "../base/index.js";
-import { methodInfo } from "../pb/index.js";
+import { type KeyKind, kindOfBoundaries } from "../codec/index.js";
+import { type MethodInfo, methodInfo } from "../pb/index.js";
 import {
   callUnary,
   type LocatedRegion,
@@ -16,6 +17,13 @@ import { POLL_MS, until } from "./poll.js";
 import type { SplitKey } from "./split_key.js";
 
 const SPLIT_REGION = methodInfo("tikvpb.Tikv", "SplitRegion");
+const RAW_SCAN = methodInfo("tikvpb.Tikv", "RawScan");
+/** What a pair in a column family of API V1 shows. Transactions use the last one too. */
+const KIND_BY_CF = [
+  ["lock", "txn"],
+  ["write", "txn"],
+  ["default", "raw"],
+] as const;
 const REGIONS_MAX = 10_000;
 const REQUEST_MS = 5000;
 /** How long requests to PD are repeated; PD may be starting, or the machine busy. */
@@ -76,13 +84,39 @@ export class Admin {
     return next.length === 0 ? undefined : "no last region";
   }
 
+  /**
+   * Returns the kind of keys of a cluster of API V1: by its boundaries, or else by its pairs. An empty one
+   * counts as transactional, because raw clients work with any boundary and transactions do not.
+   */
+  async usualKind(limitMs: number): Promise<KeyKind> {
+    let kind: KeyKind | undefined;
+    await until(limitMs, "split", async () => {
+      const regions = await this.regions();
+      const [region] = regions;
+      if (region === undefined) return "PD knows no region";
+      kind = kindOfBoundaries(regions);
+      for (const [cf, shown] of KIND_BY_CF) {
+        if (kind !== undefined) break;
+        const found = await this.#askLeader(region, RAW_SCAN, { cf, limit: 1, keyOnly: true });
+        if (typeof found === "string") return found;
+        if (found.kvs.length > 0) kind = shown;
+      }
+      return undefined;
+    });
+    return kind ?? "txn";
+  }
+
   /** Splits a region at `key` and waits until PD knows the new region. */
   async splitAt({ boundary, sent }: SplitKey, limitMs: number): Promise<LocatedRegion> {
     await until(limitMs, "split", async () => {
       const region = await this.#must(() => this.#pd.getRegion(boundary));
       if (region === undefined) return "PD knows no region of the key";
       if (compareBytes(region.startKey, boundary) === 0) return undefined;
-      return (await this.#split(region, sent)) ?? "PD does not know of the split";
+      const answer = await this.#askLeader(region, SPLIT_REGION, {
+        splitKeys: [sent],
+        isRawKv: true,
+      });
+      return typeof answer === "string" ? answer : "PD does not know of the split";
     });
     return (await this.#must(() => this.#pd.getRegion(boundary))) as LocatedRegion;
   }
@@ -126,7 +160,12 @@ export class Admin {
     }
   }
 
-  async #split(region: LocatedRegion, key: Uint8Array): Promise<string | undefined> {
+  /** Returns the answer of a region's leader, or why there is none. */
+  async #askLeader<Q, R extends { readonly regionError: { readonly message: string } | null }>(
+    region: LocatedRegion,
+    method: MethodInfo<Q, unknown, never, R>,
+    request: NoInfer<Q>,
+  ): Promise<R | string> {
     const store = (await this.stores()).find(({ id }) => id === region.leader?.storeId);
     if (store === undefined || region.leader === undefined) return "the region has no leader";
     const channel = openChannel(store.address, this.#tls);
@@ -137,10 +176,9 @@ export class Admin {
         regionEpoch: { confVer, version },
         peer: { id: leader.id, storeId: leader.storeId },
       };
-      const request = { context, splitKeys: [key], isRawKv: true };
-      const reply = await callUnary(channel, SPLIT_REGION, request, REQUEST_MS);
+      const reply = await callUnary(channel, method, { context, ...request }, REQUEST_MS);
       if (!reply.ok) return reply.error.message;
-      return reply.value.regionError?.message ?? undefined;
+      return reply.value.regionError?.message ?? reply.value;
     } finally {
       channel.close();
     }

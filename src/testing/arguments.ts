@@ -16,11 +16,12 @@ import {
   problemOf,
   TEXT,
 } from "../base/index.js";
-import { toBytes } from "../client/internal.js";
+import type { KeyLike } from "../client/index.js";
+import { keyModeOf, toKeyBytes } from "../client/internal.js";
 import { TIKV_FIELDS } from "../config/index.js";
 import { ClusterError, type ClusterOptions } from "./options.js";
 import { REGION_ERROR_KINDS } from "./region_errors.js";
-import type { LinkFilter, RequestFilter } from "./types.js";
+import type { KeyOptions, LinkFilter, RequestFilter, SplitOptions } from "./types.js";
 
 export const MS = numberFrom(0);
 export const SHARE = numberFrom(0, 1);
@@ -73,6 +74,8 @@ export const REQUEST_FILTER: KindsOf<RequestFilter> = {
   count: integerFrom(1),
 };
 export const LINK_FILTER: KindsOf<LinkFilter> = { from: PARTY, to: PARTY, oneWay: BOOLEAN };
+export const KEY_OPTIONS: KindsOf<KeyOptions> = { kind: oneOf("raw", "txn") };
+export const SPLIT_OPTIONS: KindsOf<SplitOptions> = { ...KEY_OPTIONS, limitMs: MS };
 
 function fail(problem: string | undefined): void {
   if (problem !== undefined) throw new ClusterError(problem);
@@ -88,10 +91,10 @@ export function checkAll(what: string, given: unknown, kinds: OptionKinds): void
   fail(optionsProblem(what, given, kinds));
 }
 
-/** Returns a copy of the bytes of a key. Throws ClusterError if it is neither text nor bytes. */
-export function keyBytes(key: string | Uint8Array): Uint8Array {
+/** Returns a copy of the bytes of a key. Throws ClusterError if it is no text, bytes or array. */
+export function keyBytes(key: KeyLike): Uint8Array {
   try {
-    return toBytes("the key", key);
+    return toKeyBytes({ arrayKeys: "asked", ...keyModeOf("V1", "raw", 0) }, "the key", key);
   } catch (error) {
     throw new ClusterError(errorMessage(error));
   }

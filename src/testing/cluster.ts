@@ -7,8 +7,15 @@ import { mkdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Prng } from "../base/index.js";
-import type { ApiVersionName, Client, ConnectOptions, RawClient } from "../client/index.js";
+import type {
+  ApiVersionName,
+  Client,
+  ConnectOptions,
+  KeyLike,
+  RawClient,
+} from "../client/index.js";
 import { connectLikeRaw } from "../client/internal.js";
+import { kindOfBoundaries } from "../codec/index.js";
 import { keyModeName, type Loaded, type TlsPaths, tlsPaths } from "../config/index.js";
 import { type CertificatePaths, writeCertificates } from "../node/index.js";
 import { withBigints } from "../pd_client/index.js";
@@ -18,7 +25,7 @@ import {
   CLUSTER_OPTIONS,
   check,
   checkAll,
-  keyBytes,
+  KEY_OPTIONS,
   LABELS,
   LINK_FILTER,
   MS,
@@ -27,6 +34,7 @@ import {
   REGION_ID,
   REQUEST_FILTER,
   SHARE,
+  SPLIT_OPTIONS,
 } from "./arguments.js";
 import type { Backend, BackendHooks } from "./backend.js";
 import { ControlServer } from "./control_server.js";
@@ -39,7 +47,14 @@ import { Fronts } from "./proxy/fronts.js";
 import type { RegionErrorKind } from "./region_errors.js";
 import { type RpcFault, RpcFaults } from "./rpc_faults.js";
 import { splitKeyOf } from "./split_key.js";
-import type { ClusterRegion, ClusterStore, LinkFilter, RequestFilter } from "./types.js";
+import type {
+  ClusterRegion,
+  ClusterStore,
+  KeyOptions,
+  LinkFilter,
+  RequestFilter,
+  SplitOptions,
+} from "./types.js";
 
 const READY_MS = 60_000;
 const STORES_DEFAULT = 3;
@@ -233,19 +248,22 @@ export class Cluster {
   }
 
   /** Returns the index of the store that leads the region of `key`. */
-  async leaderOf(key: string | Uint8Array): Promise<number> {
-    const region = await this.#regionOf(key);
+  async leaderOf(key: KeyLike, options: KeyOptions = {}): Promise<number> {
+    checkAll("the options", options, KEY_OPTIONS);
+    const region = await this.#regionOf(key, options);
     const found = this.#stores.find(({ id }) => id === region.leader?.storeId);
     if (found === undefined) throw new ClusterError(`region ${region.id} has no leader`);
     return found.index;
   }
 
-  /** Splits a region at `key`; returns the region that starts there. */
-  async splitAt(key: string | Uint8Array, limitMs = READY_MS): Promise<ClusterRegion> {
-    check("limitMs", limitMs, MS);
-    return withBigints(
-      await this.#askAdmin().splitAt(splitKeyOf(keyBytes(key), this.#apiVersion === "V2"), limitMs),
-    );
+  /** Splits a region at `key`; returns the region that starts there. A number is `limitMs`. */
+  async splitAt(key: KeyLike, how: number | SplitOptions = {}): Promise<ClusterRegion> {
+    if (typeof how === "object") checkAll("the options", how, SPLIT_OPTIONS);
+    else check("limitMs", how, MS);
+    const options: SplitOptions = typeof how === "object" ? { ...how } : { limitMs: how };
+    const [admin, limitMs] = [this.#askAdmin(), options.limitMs ?? READY_MS];
+    const at = await splitKeyOf(key, options, this.#apiVersion, () => admin.usualKind(limitMs));
+    return withBigints(await admin.splitAt(at, limitMs));
   }
 
   /** Moves the leader of a region to a store. */
@@ -445,11 +463,12 @@ export class Cluster {
     return this.#admin;
   }
 
-  async #regionOf(key: string | Uint8Array): Promise<ClusterRegion> {
-    const { boundary } = splitKeyOf(keyBytes(key), this.#apiVersion === "V2");
-    const region = (await this.regions()).findLast(
-      ({ startKey }) => Buffer.compare(startKey, boundary) <= 0,
-    );
+  async #regionOf(key: KeyLike, options: KeyOptions): Promise<ClusterRegion> {
+    const regions = await this.regions();
+    // No store is asked: tests look for leaders while stores are down.
+    const usualKind = async () => kindOfBoundaries(regions) ?? "raw";
+    const { boundary } = await splitKeyOf(key, options, this.#apiVersion, usualKind);
+    const region = regions.findLast(({ startKey }) => Buffer.compare(startKey, boundary) <= 0);
     if (region === undefined) throw new ClusterError("PD knows no region of the key");
     return region;
   }

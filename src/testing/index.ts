@@ -3,5 +3,12 @@ export { ControlServer } from "./control_server.js";
 export type { Party } from "./network.js";
 export { ClusterError, type ClusterOptions, type ConfigValue } from "./options.js";
 export { REGION_ERROR_KINDS, type RegionErrorKind } from "./region_errors.js";
-export type { ClusterRegion, ClusterStore, LinkFilter, RequestFilter } from "./types.js";
+export type {
+  ClusterRegion,
+  ClusterStore,
+  KeyOptions,
+  LinkFilter,
+  RequestFilter,
+  SplitOptions,
+} from "./types.js";
 export { runTestUp } from "./up.js";

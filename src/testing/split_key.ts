@@ -1,9 +1,17 @@
 /** Where a key that a test names lies among the regions. */
 import { concatBytes } from "../base/index.js";
-import { keyFromRaw, keyspacePrefix, keyToRaw } from "../codec/index.js";
-import { memcomparableScan } from "../kernel/index.js";
-
-const DEFAULT_KEYSPACE_ID = 0;
+import type { ApiVersionName, KeyLike } from "../client/index.js";
+import {
+  DEFAULT_KEYSPACE_ID,
+  isEncodedKey,
+  type KeyKind,
+  keyFromRaw,
+  keyspacePrefix,
+  keyToRaw,
+} from "../codec/index.js";
+import { keyBytes } from "./arguments.js";
+import { ClusterError } from "./options.js";
+import type { KeyOptions } from "./types.js";
 
 export interface SplitKey {
   /** The key as PD shows it, in the bounds of regions. */
@@ -13,13 +21,33 @@ export interface SplitKey {
 }
 
 /**
- * In API V1 a raw key is a boundary as it is. In V2 boundaries are encoded, and a key that is not
- * encoded stands for that raw key of the default keyspace, where `cluster.client()` writes.
+ * Without `kind`, a key that is encoded is a boundary already. Any other is in API V1 of the kind that
+ * `usualKind` finds. In V2 it is a key of the default keyspace: an array as open() writes it, text and
+ * bytes as `cluster.client()` does.
  */
-export function splitKeyOf(key: Uint8Array, isV2: boolean): SplitKey {
-  if (!isV2) return { boundary: key, sent: key };
-  const isEncoded = memcomparableScan(key, 0, key.length, 0) === key.length;
-  if (isEncoded) return { boundary: key, sent: keyToRaw(key) };
-  const sent = concatBytes(keyspacePrefix("raw", DEFAULT_KEYSPACE_ID), key);
-  return { boundary: keyFromRaw(sent), sent };
+export async function splitKeyOf(
+  given: KeyLike,
+  { kind }: KeyOptions,
+  version: ApiVersionName,
+  usualKind: () => Promise<KeyKind>,
+): Promise<SplitKey> {
+  const key = keyBytes(given);
+  const isArray = Array.isArray(given);
+  const isBoundary = !kind && !isArray && isEncodedKey(key);
+  if (version === "V2") {
+    if (isBoundary) return { boundary: key, sent: keyToRaw(key) };
+    const prefix = keyspacePrefix(kind ?? (isArray ? "txn" : "raw"), DEFAULT_KEYSPACE_ID);
+    const sent = concatBytes(prefix, key);
+    return { boundary: keyFromRaw(sent), sent };
+  }
+  if (version === "V1TTL" && kind === "txn") {
+    throw new ClusterError("stores of API V1 with TTLs have no transactional keys; leave kind out");
+  }
+  const stays =
+    isBoundary ||
+    key.length === 0 ||
+    version === "V1TTL" ||
+    (kind ?? (await usualKind())) === "raw";
+  const boundary = stays ? key : keyFromRaw(key);
+  return { boundary, sent: boundary };
 }

@@ -42,3 +42,13 @@ export interface LinkFilter {
   /** Whether only the direction from `from` to `to` is affected; default: both directions. */
   readonly oneWay?: boolean | undefined;
 }
+
+export interface KeyOptions {
+  /** Whether the key is raw, or transactional as those of open() are. Default: by the cluster. */
+  readonly kind?: "raw" | "txn" | undefined;
+}
+
+export interface SplitOptions extends KeyOptions {
+  /** Longest wait. */
+  readonly limitMs?: number | undefined;
+}

@@ -1,9 +1,17 @@
 /** The verbs of the control server: their parameters, and the methods of Cluster that they call. */
-import { fromHex, HOUR_MS, toHex, utf8, utf8Decode } from "../base/index.js";
+import { HOUR_MS, parseBytes } from "../base/index.js";
+import type { KeyLike } from "../client/index.js";
+import { type KeyKind, parseArrayKey, printWireKey, textOrHex, wireKeyOf } from "../codec/index.js";
 import type { Party } from "./network.js";
 import { ClusterError } from "./options.js";
 import { REGION_ERROR_KINDS, type RegionErrorKind } from "./region_errors.js";
-import type { ClusterRegion, ClusterStore, LinkFilter, RequestFilter } from "./types.js";
+import type {
+  ClusterRegion,
+  ClusterStore,
+  LinkFilter,
+  RequestFilter,
+  SplitOptions,
+} from "./types.js";
 
 /** The part of a Cluster that the verbs use; cluster.ts documents each member. */
 export interface ClusterControls {
@@ -13,7 +21,7 @@ export interface ClusterControls {
   readonly faultsHit: number;
   ready(limitMs?: number): Promise<void>;
   regions(): Promise<ClusterRegion[]>;
-  splitAt(key: string | Uint8Array, limitMs?: number): Promise<ClusterRegion>;
+  splitAt(key: KeyLike, options: SplitOptions): Promise<ClusterRegion>;
   transferLeader(regionId: bigint, store: number, limitMs?: number): Promise<void>;
   injectRegionError(store: number, error: RegionErrorKind, filter: RequestFilter): void;
   delayRequests(ms: number, filter: RequestFilter): void;
@@ -86,9 +94,16 @@ function party(body: Body, name: string): Party {
     : wrong(name, given, 'a store, "pd" or "clients"');
 }
 
-function key(body: Body, name: string): Uint8Array {
+function key(body: Body, name: string): KeyLike {
+  // The cluster checks the parts.
+  if (Array.isArray(body[name])) return body[name];
   const given = text(body, name);
-  return given.startsWith("0x") ? fromHex(given.slice(2)) : utf8(given);
+  return parseArrayKey(given) ?? parseBytes(given);
+}
+
+function keyKind(body: Body, name: string): KeyKind {
+  const given = body[name];
+  return given === "raw" || given === "txn" ? given : wrong(name, given, '"raw" or "txn"');
 }
 
 function filterOf(body: Body): RequestFilter {
@@ -118,11 +133,10 @@ function errorKind(body: Body): RegionErrorKind {
   return found ?? wrong("error", given, `one of ${REGION_ERROR_KINDS.join(", ")}`);
 }
 
-const UNPRINTABLE = /[\p{Cc}\p{Cn}\uFFFD]/u;
-
-function keyText(bytes: Uint8Array): string {
-  const plain = utf8Decode(bytes);
-  return UNPRINTABLE.test(plain) || plain.startsWith("0x") ? `0x${toHex(bytes)}` : plain;
+/** Returns a boundary and, where that reads otherwise, the key that it stands for. */
+function boundaryJson(boundary: Uint8Array, name: string, keyName: string): object {
+  const [bytes, key] = [textOrHex(boundary), printWireKey(wireKeyOf(boundary))];
+  return { [name]: bytes, ...(key !== bytes && { [keyName]: key }) };
 }
 
 function regionJson(cluster: ClusterControls, region: ClusterRegion): object {
@@ -130,8 +144,8 @@ function regionJson(cluster: ClusterControls, region: ClusterRegion): object {
     cluster.stores.find((store) => store.id === id)?.index ?? null;
   return {
     id: Number(region.id),
-    start_key: keyText(region.startKey),
-    end_key: keyText(region.endKey),
+    ...boundaryJson(region.startKey, "start_key", "from"),
+    ...boundaryJson(region.endKey, "end_key", "to"),
     conf_ver: Number(region.confVer),
     version: Number(region.version),
     leader: indexOf(region.leader?.storeId),
@@ -170,9 +184,11 @@ function onStore(run: (cluster: ClusterControls, store: number) => Promise<void>
 export const VERBS: Readonly<Record<string, Verb>> = {
   ready: { takes: ["timeout_ms"], run: (cluster, body) => cluster.ready(limitOf(body)) },
   split: {
-    takes: ["key", "timeout_ms"],
-    run: async (cluster, body) =>
-      regionJson(cluster, await cluster.splitAt(key(body, "key"), limitOf(body))),
+    takes: ["key", "kind", "timeout_ms"],
+    run: async (cluster, body) => {
+      const options = { kind: optional(body, "kind", keyKind), limitMs: limitOf(body) };
+      return regionJson(cluster, await cluster.splitAt(key(body, "key"), options));
+    },
   },
   "transfer-leader": {
     takes: ["region", "store", "timeout_ms"],

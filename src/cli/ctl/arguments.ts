@@ -3,9 +3,9 @@
  * usage: one line and exit code 2.
  */
 import { InvalidArgumentError } from "commander";
-import { errorMessage, nextKey } from "../../base/index.js";
+import { errorMessage, nextKey, parseBytes } from "../../base/index.js";
+import { parseKey } from "../../codec/index.js";
 import { parseAddress } from "../../config/index.js";
-import { parseBytes } from "./output.js";
 
 /** Returns a reader of whole numbers from `least` on. */
 export function countFrom(least: number): (text: string) => number {
@@ -34,8 +34,17 @@ export function endpointsOf(text: string): readonly string[] {
 
 /** Returns a range's end, or a value: text, or hex after 0x; may be empty. */
 export function bytesOf(text: string): Uint8Array {
+  return parsedBy(parseBytes, text);
+}
+
+/** As bytesOf, for a key that need not exist: it is an array if it is spelled as one. */
+export function spelledKeyOf(text: string): Uint8Array {
+  return parsedBy(parseKey, text);
+}
+
+function parsedBy(parse: (text: string) => Uint8Array, text: string): Uint8Array {
   try {
-    return parseBytes(text);
+    return parse(text);
   } catch (error) {
     throw new InvalidArgumentError(`After 0x comes hex: ${errorMessage(error)}.`);
   }

@@ -1,9 +1,11 @@
 /** `rutile ctl` stores, regions, region, tso: questions to PD. */
 import { type Command, InvalidArgumentError } from "commander";
 import { EMPTY_BYTES, errorMessage, LOGICAL_BITS } from "../../base/index.js";
+import { printWireKey, wireKeyOf } from "../../codec/index.js";
 import type { LocatedRegion, PdClient } from "../../pd_client/index.js";
 import { hasMajority } from "../../region/index.js";
-import { bytesOf, countFrom, idOf, timestampOf } from "./arguments.js";
+import { countFrom, idOf, spelledKeyOf, timestampOf } from "./arguments.js";
+import { boundariesAt, type KindFlags, splitKind, TXN_KEYS_HELP } from "./boundaries.js";
 import { type CtlContext, CtlError, mustPd, timeOf } from "./context.js";
 import { askPd } from "./http.js";
 import { noteOutage } from "./outage.js";
@@ -24,6 +26,29 @@ function regionRow(region: LocatedRegion, live: ReadonlySet<number> | undefined)
     leader_store: live === undefined || hasMajority(region, live) ? leader?.storeId : undefined,
     peers: peers.map(({ id: peer, role, storeId }) => `${peer}@${storeId}${ROLE_MARKS[role]}`),
   };
+}
+
+/** Where boundaries do not read as the keys of users, two more columns show those. */
+function regionRows(
+  regions: readonly LocatedRegion[],
+  live: ReadonlySet<number> | undefined,
+): Row[] {
+  const rows = regions.map((region) => regionRow(region, live));
+  const named = regions.map(
+    ({ endKey, startKey }, at): Row => ({
+      ...rows[at],
+      from: printWireKey(wireKeyOf(startKey)),
+      to: printWireKey(wireKeyOf(endKey)),
+    }),
+  );
+  return named.every(({ end, from, start, to }) => from === start && to === end) ? rows : named;
+}
+
+async function regionOfKey(context: CtlContext, pd: PdClient, key: Uint8Array, flags: KindFlags) {
+  // Without encoded boundaries no store is asked, so the answer also comes at once when they are down.
+  const isEncoded = (await splitKind(pd)) === "txn";
+  const [boundary = key] = isEncoded ? await boundariesAt(context, pd, [key], flags) : [];
+  return pd.getRegion(boundary);
 }
 
 export async function allRegions(pd: PdClient, limit: number): Promise<LocatedRegion[]> {
@@ -94,35 +119,39 @@ export function addClusterCommands(ctl: Command, context: CtlContext): void {
           return found.slice(0, options.limit);
         };
         const live = await noteOutage(context, pd);
-        const rowOf = (region: LocatedRegion): Row => regionRow(region, live);
         if (options.check === undefined) {
-          return within(await allRegions(pd, options.limit + 1)).map(rowOf);
+          return regionRows(within(await allRegions(pd, options.limit + 1)), live);
         }
         const path = `regions/check/${encodeURIComponent(options.check)}`;
         const found = (await askPd(pd, "GET", path)) as { readonly regions: { id: number }[] };
         const regions = within(found.regions).map(async ({ id }) =>
           mustPd(await pd.locateRegionById(id)),
         );
-        return (await Promise.all(regions)).filter((region) => region !== undefined).map(rowOf);
+        const known = (await Promise.all(regions)).filter((region) => region !== undefined);
+        return regionRows(known, live);
       }),
     );
   ctl
     .command("region")
     .description("one region, by its id or by a key in it")
     .argument("[id]", "region id", idOf)
-    .option("--key <key>", "key as region boundaries have it; 0x… for hex")
-    .action((id: number | undefined) => {
+    .option("--key <key>", "text, 0x… for hex, an array, or an encoded boundary")
+    .option("--txn", `among ${TXN_KEYS_HELP}`)
+    .option("--no-txn", "among raw keys")
+    .action((id: number | undefined, flags: KindFlags) => {
       // With an id, the only --key is that of TLS.
       const text = id === undefined ? context.takeKey() : undefined;
       return context.withPd(async (pd) => {
-        const key = text === undefined ? undefined : bytesOf(text);
+        const key = text === undefined ? undefined : spelledKeyOf(text);
         if ((id === undefined) === (key === undefined))
           throw new InvalidArgumentError("give an id or --key");
         const reply =
-          id === undefined ? await pd.getRegion(key ?? EMPTY_BYTES) : await pd.locateRegionById(id);
+          id === undefined
+            ? await regionOfKey(context, pd, key ?? EMPTY_BYTES, flags)
+            : await pd.locateRegionById(id);
         const region = mustPd(reply);
         if (region === undefined) throw new CtlError("PD knows no such region");
-        return [regionRow(region, await noteOutage(context, pd))];
+        return regionRows([region], await noteOutage(context, pd));
       });
     });
   ctl

@@ -7,10 +7,12 @@ import { type Command, CommanderError } from "commander";
 import { errorMessage, LOGICAL_BITS, TikvError, utf8Decode } from "../../base/index.js";
 import type { ApiVersionOption } from "../../client/index.js";
 import type { TxnAdmin } from "../../client/internal.js";
+import { printWireKey } from "../../codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import type { PdReply } from "../../region/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import { EXIT } from "../exit.js";
+import { withFlags } from "./advice.js";
 import {
   bytesText,
   type CtlIo,
@@ -156,6 +158,10 @@ export class CtlContext {
   /** As `show`, for a key, which may be an array. */
   readonly showKey = (key: Uint8Array): string => shownKey(key, this.options.hex === true);
 
+  /** As `showKey`, for a key with the prefix of its keyspace. JSON keeps the form that commands take. */
+  readonly showWireKey = (key: Uint8Array): string =>
+    this.options.hex === true || this.options.json === true ? this.showKey(key) : printWireKey(key);
+
   /** Prints rows as a table, or as JSON. */
   print(rows: readonly Row[]): void {
     this.io.out(this.options.json === true ? json(rows) : table(rows));
@@ -237,7 +243,7 @@ export class CtlContext {
   /** Prints an error on one line and makes the command exit with 1, or 2 for wrong usage. */
   fail(error: unknown): void {
     const code = error instanceof TikvError ? error.code : undefined;
-    const message = errorMessage(error);
+    const message = withFlags(errorMessage(error));
     if (this.options.json === true) this.io.error(json({ error: { code, message } }));
     else this.io.error(`error: ${message}${code === undefined ? "" : ` [${code}]`}`);
     this.io.setExitCode(error instanceof CommanderError ? EXIT.usage : EXIT.failed);

@@ -72,10 +72,10 @@ interface PdCommand {
 export function sendToPd(
   context: CtlContext,
   method: Method,
-  make: () => Promise<PdCommand>,
+  make: (pd: PdClient) => Promise<PdCommand>,
 ): Promise<void> {
   return context.withPd(async (pd) => {
-    const { body, path } = await make();
+    const { body, path } = await make(pd);
     const answer = await askPd(pd, method, path, body);
     return [{ ok: true, answer: typeof answer === "string" ? answer : undefined }];
   });

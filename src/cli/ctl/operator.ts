@@ -1,7 +1,8 @@
 /** `rutile ctl operator`: what PD does to Regions, why, and operators on request. */
 import { type Command, InvalidArgumentError } from "commander";
 import { toHex } from "../../base/index.js";
-import { bytesOf, idOf } from "./arguments.js";
+import { idOf, spelledKeyOf } from "./arguments.js";
+import { boundariesAt, type KindFlags, TXN_KEYS_HELP } from "./boundaries.js";
 import type { CtlContext } from "./context.js";
 import { askPd, sendToPd } from "./http.js";
 import type { Row } from "./output.js";
@@ -24,7 +25,12 @@ interface ReasonJson {
   readonly seconds: number;
 }
 
-type MakeBody = (args: readonly string[], name: string, region: number) => object;
+type MakeBody = (
+  args: readonly string[],
+  name: string,
+  region: number,
+  locate: (keys: readonly Uint8Array[]) => Promise<readonly Uint8Array[]>,
+) => object | Promise<object>;
 
 /** Takes exactly the stores named; `keys` are the fields of the request. */
 function stores(...keys: readonly string[]): MakeBody {
@@ -44,9 +50,9 @@ const ADD: Readonly<Record<string, MakeBody>> = {
   "remove-peer": stores("store_id"),
   "transfer-peer": stores("from_store_id", "to_store_id"),
   "transfer-region": (args) => ({ to_store_ids: args.map((arg) => idOf(arg)) }),
-  "split-region": (keys) => ({
+  "split-region": async (keys, _name, _region, locate) => ({
     policy: keys.length > 0 ? "usekey" : "approximate",
-    keys: keys.map((key) => toHex(bytesOf(key))),
+    keys: (await locate(keys.map(spelledKeyOf))).map(toHex),
   }),
   "merge-region": (args, name, region) => {
     if (args.length !== 1) {
@@ -123,13 +129,18 @@ export function addOperatorCommands(ctl: Command, context: CtlContext): void {
     .argument("<region>", "region id", idOf)
     .argument(
       "[args...]",
-      "store ids, as the operator needs them; for a split the keys (0x… for hex), for a merge the neighbour",
+      "store ids, as the operator needs them; for a split the keys (text, 0x… or arrays), for a merge the neighbour",
     )
-    .action((name: string, region: number, args: readonly string[]) =>
-      sendToPd(context, "POST", async () => {
+    .option("--txn", `a split at ${TXN_KEYS_HELP}`)
+    .option("--no-txn", "a split at raw keys")
+    .action((name: string, region: number, args: readonly string[], flags: KindFlags) =>
+      sendToPd(context, "POST", async (pd) => {
         const make = Object.hasOwn(ADD, name) ? ADD[name] : undefined;
         if (make === undefined) throw new InvalidArgumentError(`no operator ${name}`);
-        const body = { name, region_id: region, ...make(args, name, region) };
+        const own = await make(args, name, region, (keys) =>
+          boundariesAt(context, pd, keys, flags),
+        );
+        const body = { name, region_id: region, ...own };
         return { path: "operators", body };
       }),
     );

@@ -3,10 +3,10 @@
  * no other is elected, so it asks the page of the cluster, which asks the stores.
  */
 import { fromHex } from "../../base/index.js";
+import { printWireKey } from "../../codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import type { CtlContext } from "./context.js";
 import { askPd } from "./http.js";
-import { bytesText } from "./output.js";
 
 /** A part of GET /dashboard/api/overview. An older PD sends neither `isLost` nor `unavailable`. */
 interface Overview {
@@ -22,7 +22,7 @@ interface Overview {
 }
 
 function keyText(hex: string, ifEmpty: string): string {
-  return hex === "" ? ifEmpty : bytesText(fromHex(hex));
+  return hex === "" ? ifEmpty : printWireKey(fromHex(hex));
 }
 
 /**

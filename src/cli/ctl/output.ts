@@ -1,6 +1,6 @@
 /** How `rutile ctl` prints: aligned columns for people, one JSON document with --json. */
-import { escapeControls, fromHex, toHex, utf8, utf8Decode } from "../../base/index.js";
-import { arrayKeyText } from "../../codec/index.js";
+import { escapeControls, toHex } from "../../base/index.js";
+import { printKey, textOrHex } from "../../codec/index.js";
 
 /** Where output goes and how the process will exit; tests bring their own. */
 export interface CtlIo {
@@ -136,8 +136,6 @@ export function json(value: unknown): string {
   );
 }
 
-/** Characters that are not assigned, and what stands for bytes that are no UTF-8. */
-const NO_TEXT = /[\p{Cn}\uFFFD]/u;
 /** A carriage return that ends no line lets what follows overwrite what came before. */
 const LONE_RETURN = /\r(?!\n)/g;
 
@@ -153,7 +151,7 @@ export function bytesText(bytes: Uint8Array, hex = false): string {
 
 /** As `show`, but a key that is an array is shown as one. */
 export function shownKey(key: Uint8Array, hex = false, show = bytesText): string {
-  return (hex ? undefined : arrayKeyText(key)) ?? show(key, hex);
+  return hex ? show(key, hex) : printKey(key, show);
 }
 
 /** As bytesText, of any number of lines. */
@@ -171,14 +169,5 @@ export function wholeText(bytes: Uint8Array, hex = false): string {
 
 /** Returns the bytes as text if `clean` leaves that as it is. */
 function textUnless(clean: (text: string) => string, bytes: Uint8Array, hex: boolean): string {
-  if (!hex) {
-    const text = utf8Decode(bytes);
-    if (!NO_TEXT.test(text) && clean(text) === text && !text.startsWith("0x")) return text;
-  }
-  return `0x${toHex(bytes)}`;
-}
-
-/** Returns the bytes of an argument: UTF-8, or what follows 0x as hex. Throws RangeError. */
-export function parseBytes(text: string): Uint8Array {
-  return text.startsWith("0x") ? fromHex(text.slice(2)) : utf8(text);
+  return hex ? `0x${toHex(bytes)}` : textOrHex(bytes, clean);
 }

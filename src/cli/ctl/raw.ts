@@ -9,6 +9,7 @@ import type {
   Snapshot,
   Transaction,
 } from "../../client/index.js";
+import { quoteKey } from "../../codec/index.js";
 import {
   ClusterKinds,
   checkTransactional,
@@ -26,7 +27,7 @@ import {
   keyNamed,
   rangeNamed,
 } from "./array_keys.js";
-import type { CtlContext } from "./context.js";
+import { type CtlContext, CtlError } from "./context.js";
 import { bytesText, linesText, type Row, shownKey, wholeText } from "./output.js";
 
 interface SideFlags extends ArrayFlags {
@@ -109,14 +110,8 @@ function otherKeyText({ txn }: SideFlags): string {
     : "there is a transactional key of this name, which needs --txn";
 }
 
-/** Returns whether `range` has a key of either kind. */
-async function hasAny({ kinds }: Site, range: KeyRange<Uint8Array>): Promise<boolean> {
-  const known = await kinds();
-  return (await known.hasTransactional(range)) || known.seemsToHaveRaw(range);
-}
-
-function keyIn(site: Site, given: Uint8Array, flags: ArrayFlags): Promise<Uint8Array> {
-  return keyNamed(given, flags, (key) => hasAny(site, rangeOfKey(key)));
+function keyIn({ kinds }: Site, given: Uint8Array, flags: SideFlags): Promise<Uint8Array> {
+  return keyNamed(given, flags, async (key) => (await kinds()).hasKeys(rangeOfKey(key), flags.txn));
 }
 
 /**
@@ -157,9 +152,34 @@ function read<T>(
 }
 
 /**
- * Runs `work` with a client of raw keys, or in a transaction, and prints that it is done. Notes if the
- * write has missed a key that may have been meant.
+ * Looks at a raw write that no flag has asked for, and returns a note if it may miss what was meant.
+ * Throws CtlError if it would miss the very key that `get` shows. It does not take that key instead:
+ * a script for raw keys would then overwrite or delete the data of another program.
  */
+async function checkRawWrite(site: Site, key: Uint8Array): Promise<string | undefined> {
+  // Whether the cluster serves this client is for the write to find out.
+  const kinds = await site.kinds().catch(() => undefined);
+  if (kinds === undefined) return undefined;
+  const own = rangeOfKey(key);
+  if (!(await kinds.hasTransactional(own))) {
+    const isDoubtful =
+      kinds.showsVersions ||
+      (!(await kinds.seemsToHaveRaw({})) && (await kinds.hasTransactional({})));
+    return isDoubtful ? "the cluster holds transactional keys, which need --txn" : undefined;
+  }
+  // A client with the rights for a prefix can ask only about its key.
+  const usesRaw =
+    site.config.cf ||
+    (await kinds.seemsToHaveRaw(own)) ||
+    (await kinds.seemsToHaveRaw({}, PASSED_MAX));
+  if (usesRaw) return otherKeyText({});
+  throw new CtlError(
+    `${quoteKey(key)} is a transactional key, as those of open() are, and stays as it is; ` +
+      "give --txn to change it, or --no-txn for a raw key of this name",
+  );
+}
+
+/** Runs `work` with a client of raw keys, or in a transaction, and prints that it is done. */
 function write(
   context: CtlContext,
   flags: SideFlags,
@@ -169,24 +189,22 @@ function write(
   return context.guard(async () => {
     const site = await siteOf(context, flags);
     const key = await keyIn(site, given, flags);
-    const isTxn = flags.txn === true;
-    if (isTxn) {
+    let doubt: string | undefined;
+    if (flags.txn === true) {
       await transactional(site, () =>
         withTxnClient(site.config, (client) => client.transaction((txn) => work(txn, key))),
       );
-    } else await withRawClient(site.config, (client) => work(client, key));
+    } else {
+      await withRawClient(site.config, async (client) => {
+        if (flags.txn === undefined) doubt = await checkRawWrite(site, key);
+        await work(client, key);
+      });
+    }
     context.printOne("ok", { ok: true });
     if (key === given && isSpelledAsArray(given)) {
       context.note("this key was a text; with --array it is the array");
     }
-    if (flags.txn !== undefined) return;
-    // The write is done, so a question that fails must not make the command fail.
-    const kinds = await site.kinds().catch(() => undefined);
-    if (await kinds?.hasTransactional(rangeOfKey(key))) {
-      context.note(`this was a raw key; ${otherKeyText(flags)}`);
-    } else if (kinds?.showsVersions) {
-      context.note("this was a raw key; the cluster holds transactional keys, which need --txn");
-    }
+    if (doubt !== undefined) context.note(`this was a raw key; ${doubt}`);
   });
 }
 
@@ -220,7 +238,9 @@ function get(context: CtlContext, given: Uint8Array, flags: GetFlags): Promise<v
 
 function scan(context: CtlContext, given: Bounds, flags: ScanFlags): Promise<void> {
   return reading(context, flags, async (site) => {
-    const range = await rangeNamed(given, flags, (it) => hasAny(site, it));
+    const range = await rangeNamed(given, flags, async (it) =>
+      (await site.kinds()).hasKeys(it, flags.txn),
+    );
     const isTxn = await readsTransactional(site, flags);
     const chosen = isTxn ? { ...flags, txn: true } : flags;
     await read(site, chosen, (client) => printScan(context, site, client, range, chosen));

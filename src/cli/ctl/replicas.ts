@@ -1,11 +1,12 @@
 /** `rutile ctl` region-properties, consistency-check, mvcc-scan: the data of single replicas. */
 import type { Command } from "commander";
-import { EMPTY_BYTES, errorMessage } from "../../base/index.js";
+import { errorMessage } from "../../base/index.js";
 import { dataRange, keyFromRaw, keyToRaw, originKey } from "../../codec/index.js";
 import { methodInfo } from "../../pb/index.js";
 import type { LocatedRegion } from "../../pd_client/index.js";
 import { sleep } from "../../timers/index.js";
-import { bytesOf, countFrom, idOf } from "./arguments.js";
+import { countFrom, idOf } from "./arguments.js";
+import { wireKeyNamed } from "./boundaries.js";
 import { allRegions } from "./cluster.js";
 import { type CtlContext, CtlError } from "./context.js";
 import { type DebugClient, mustLocate, NO_TIMEOUT, withDebug } from "./debug_client.js";
@@ -102,7 +103,6 @@ async function checkRow(debug: DebugClient, region: LocatedRegion, tries: number
 
 /** Adds the commands to `ctl`. */
 export function addReplicaCommands(ctl: Command, context: CtlContext): void {
-  const { show } = context;
   ctl
     .command("region-properties")
     .description("rows, versions and bytes of a Region on each of its stores")
@@ -136,25 +136,26 @@ export function addReplicaCommands(ctl: Command, context: CtlContext): void {
     .command("mvcc-scan")
     .description("locks and versions of transactional keys, as one store holds them")
     .argument("<store>", "store id", idOf)
-    .argument("[start]", "first key, with its keyspace's prefix in API V2", bytesOf)
-    .argument("[end]", "end, exclusive; none: to the end", bytesOf)
+    .argument("[start]", "first key; in API V2 an array, or hex with its keyspace's prefix")
+    .argument("[end]", "end, exclusive; none: to the end")
     .option("--limit <count>", "most keys", countFrom(1), 100)
-    .action(
-      (storeId: number, start = EMPTY_BYTES, end = EMPTY_BYTES, { limit }: { limit: number }) =>
-        withDebug(context, async (debug) => {
-          const range = dataRange(keyFromRaw(start), end.length === 0 ? end : keyFromRaw(end));
-          const found = await debug.collect(storeId, SCAN_MVCC, {
-            fromKey: range.start,
-            toKey: range.end,
-            limit: limit + 1,
-          });
-          if (found.length > limit) context.stoppedAt(limit);
-          return found.slice(0, limit).flatMap(({ info, key }) =>
-            mvccRows(info ?? {}, show).map((row) => ({
-              key: show(keyToRaw(originKey(key))),
-              ...row,
-            })),
-          );
-        }),
+    .action((storeId: number, from = "", to = "", { limit }: { limit: number }) =>
+      withDebug(context, async (debug, pd) => {
+        const start = await wireKeyNamed(context, pd, from);
+        const end = await wireKeyNamed(context, pd, to);
+        const range = dataRange(keyFromRaw(start), end.length === 0 ? end : keyFromRaw(end));
+        const found = await debug.collect(storeId, SCAN_MVCC, {
+          fromKey: range.start,
+          toKey: range.end,
+          limit: limit + 1,
+        });
+        if (found.length > limit) context.stoppedAt(limit);
+        return found.slice(0, limit).flatMap(({ info, key }) =>
+          mvccRows(info ?? {}, context).map((row) => ({
+            key: context.showWireKey(keyToRaw(originKey(key))),
+            ...row,
+          })),
+        );
+      }),
     );
 }

@@ -1,12 +1,12 @@
 /** `rutile ctl` mvcc, locks, resolve-locks, txn: transactions and their locks. */
 import type { Command } from "commander";
-import { EMPTY_BYTES, errorMessage, LOGICAL_BITS } from "../../base/index.js";
+import { EMPTY_BYTES, errorMessage, LOGICAL_BITS, startsWith } from "../../base/index.js";
 import type { LockView, TxnAdmin } from "../../client/internal.js";
 import { kvrpcpb, toBigInt } from "../../pb/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import { ClusterKinds } from "../data/index.js";
 import { bytesOf, countFrom, keyOf, rangeOfKey, timestampOf } from "./arguments.js";
-import { ARRAY_HELP, type ArrayFlags, keyNamed } from "./array_keys.js";
+import { ARRAY_HELP, type ArrayFlags, type Bounds, keyNamed, rangeNamed } from "./array_keys.js";
 import { type CtlContext, mustPd, timeOf } from "./context.js";
 import type { Row } from "./output.js";
 
@@ -30,9 +30,13 @@ Checks at each lock's primary how its transaction ended. Locks of committed tran
 those of rolled back and expired ones removed. Locks of live transactions stay, and the oldest of these
 transactions is printed. Safe at any time: clients do the same when they meet such a lock.`;
 
+interface LocksFlags extends ArrayFlags {
+  readonly before?: bigint;
+  readonly limit: number;
+}
+
 /** Adds the commands to `ctl`. */
 export function addTxnCommands(ctl: Command, context: CtlContext): void {
-  const { show } = context;
   ctl
     .command("mvcc")
     .description("all versions of a transactional key, and its lock")
@@ -41,7 +45,7 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
     .addHelpText("after", MVCC_HELP)
     .action((given: Uint8Array, flags: ArrayFlags) =>
       context.withTxn(async (admin) => {
-        const versionsOf = async (key: Uint8Array) => mvccRows(await admin.mvcc(key), show);
+        const versionsOf = async (key: Uint8Array) => mvccRows(await admin.mvcc(key), context);
         const key = await keyNamed(given, flags, async (it) => (await versionsOf(it)).length > 0);
         const rows = await versionsOf(key);
         if (rows.length > 0) return context.print(rows);
@@ -62,12 +66,17 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
       timestampOf,
     )
     .option("--limit <count>", "most locks", countFrom(1), 100)
+    .option("--array", ARRAY_HELP)
     .addHelpText("after", LOCKS_HELP)
-    .action((start = EMPTY_BYTES, end = EMPTY_BYTES, flags: { before?: bigint; limit: number }) =>
+    .action((start = EMPTY_BYTES, end = EMPTY_BYTES, flags: LocksFlags) =>
       context.withTxn(async (admin, now) => {
+        const locksIn = (range: Bounds) => admin.locks(range.start, range.end, flags.before ?? now);
+        const range = await rangeNamed({ start, end, prefix: EMPTY_BYTES }, flags, async (it) => {
+          for await (const { key } of locksIn(it)) return startsWith(key, it.prefix);
+          return false;
+        });
         const rows = async function* (): AsyncGenerator<Row> {
-          for await (const lock of admin.locks(start, end, flags.before ?? now))
-            yield lockRow(lock, now, context.showKey);
+          for await (const lock of locksIn(range)) yield lockRow(lock, now, context.showKey);
         };
         await context.printUpTo(flags.limit, rows());
       }),
@@ -125,7 +134,7 @@ function expiryNote(expiresTs: bigint): string {
   return expiresTs === 0n ? "" : `, expires at ${expiresTs} (${timeOf(expiresTs)})`;
 }
 
-export function mvccRows(info: kvrpcpb.IMvccInfo, show: Show): Row[] {
+export function mvccRows(info: kvrpcpb.IMvccInfo, { show, showWireKey }: CtlContext): Row[] {
   const { lock, values = [], writes = [] } = kvrpcpb.MvccInfo.create(info);
   const long = new Map(
     values.map((item) => {
@@ -143,7 +152,7 @@ export function mvccRows(info: kvrpcpb.IMvccInfo, show: Show): Row[] {
       commit_ts: undefined,
       kind: kvrpcpb.Op[type],
       value: value === undefined ? undefined : show(value),
-      note: `primary ${show(primary)}, ttl ${toBigInt(ttl)} ms${expiryNote(toBigInt(expiresTs))}`,
+      note: `primary ${showWireKey(primary)}, ttl ${toBigInt(ttl)} ms${expiryNote(toBigInt(expiresTs))}`,
     });
   }
   for (const write of writes) {

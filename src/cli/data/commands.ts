@@ -1,19 +1,21 @@
 /** `rutile ctl` export, import: pairs into files and pipes, and from there. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { toHex } from "../../base/index.js";
+import { EMPTY_BYTES, toHex } from "../../base/index.js";
 import type { KeyRange } from "../../client/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { bytesOf, timestampOf } from "../ctl/arguments.js";
+import { ARRAY_HELP, type ArrayFlags, rangeNamed } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
 import type { Exported } from "./export.js";
 import { exportFromCluster } from "./export_command.js";
 import { FORMAT_NAMES, type FormatName, formatOf } from "./format/index.js";
 import { addImportCommand } from "./import_command.js";
+import { ClusterKinds } from "./modes.js";
 import { patiently } from "./patience.js";
 import { ProgressLine } from "./progress.js";
 import { savedTotals, totalsText } from "./totals.js";
 
-interface DataFlags extends KeyRange<Uint8Array> {
+interface DataFlags extends KeyRange<Uint8Array>, ArrayFlags {
   readonly format?: FormatName;
   readonly txn?: boolean;
   readonly at?: bigint;
@@ -28,6 +30,7 @@ command runs again. With --txn the file shows all keys at one timestamp, without
 Examples:
   rutile ctl export pairs.jsonl
   rutile ctl export --txn --prefix account/ accounts.csv
+  rutile ctl export --prefix '["user"]' users.jsonl
   rutile ctl export - --format binary | ssh host rutile ctl import - --format binary`;
 
 /** Adds the commands to `ctl`. */
@@ -44,6 +47,7 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
     .option("--start <key>", "first key; 0x… for hex", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
     .option("--prefix <key>", "only keys that begin with it", bytesOf)
+    .option("--array", ARRAY_HELP)
     .addHelpText("after", EXPORT_HELP)
     .action((path: string, flags: DataFlags) =>
       context.guard(() => runExport(context, path, flags)),
@@ -68,7 +72,8 @@ async function identityOf(
   { options }: CtlContext,
   pd: PdClient,
   format: FormatName,
-  { at, end, prefix, start, ttl = true, txn }: DataFlags,
+  { at, ttl = true, txn }: DataFlags,
+  { end, prefix, start }: KeyRange<Uint8Array>,
 ): Promise<string> {
   const cluster = await patiently(() => pd.clusterId());
   const { apiVersion, cf, keyspace } = options;
@@ -95,9 +100,10 @@ async function runExport(context: CtlContext, path: string, flags: DataFlags): P
   const format = formatFor(path, flags);
   const progress = new ProgressLine();
   await context.usePd(async (pd) => {
+    const range = await rangeOf(context, flags);
     const identity = (isTxn: boolean): Promise<string> =>
-      identityOf(context, pd, format, { ...flags, txn: isTxn });
-    const order = { path, format, range: rangeOf(flags), txn, at, ttl, identity, progress };
+      identityOf(context, pd, format, { ...flags, txn: isTxn }, range);
+    const order = { path, format, range, txn, at, ttl, identity, progress };
     try {
       const done = await exportFromCluster(context, pd, order);
       progress.end();
@@ -111,7 +117,20 @@ async function runExport(context: CtlContext, path: string, flags: DataFlags): P
   });
 }
 
-function rangeOf({ end, prefix, start }: DataFlags): KeyRange<Uint8Array> {
+async function rangeOf(context: CtlContext, flags: DataFlags): Promise<KeyRange<Uint8Array>> {
+  const { end, prefix, start, txn } = flags;
+  const given = {
+    start: start ?? EMPTY_BYTES,
+    end: end ?? EMPTY_BYTES,
+    prefix: prefix ?? EMPTY_BYTES,
+  };
+  let kinds: ClusterKinds | undefined;
+  const named = await rangeNamed(given, flags, async (range) => {
+    kinds ??= await ClusterKinds.of(await context.patientOptions());
+    // Only texts speak against the arrays: a question that fails must not lead to an empty export.
+    return range.prefix.length === 0 || kinds.hasKeys(range, txn);
+  });
+  if (named !== given) return { start: named.start, end: named.end };
   return {
     ...(start && { start }),
     ...(end && { end }),

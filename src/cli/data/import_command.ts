@@ -56,6 +56,7 @@ export function addImportCommand(ctl: Command, context: CtlContext): void {
     .option("--txn", "as transactional keys (default: the kind that the file names, else raw)")
     .option("--no-txn", "as raw keys, also if the file says that they are transactional")
     .option("--no-ttl", "lets pairs live for ever that would expire")
+    .option("--array", `the keys are texts that spell arrays, such as ["user",10,7n]`)
     .option("--dry-run", "checks the file against the cluster's limits, and writes nothing")
     .addHelpText("after", HELP)
     .action((path: string, flags: ImportFlags) =>

@@ -64,7 +64,18 @@ export class ClusterKinds {
    * for a client without the right to it, only the records of API V1 count.
    */
   async hasTransactional(range: KeyRange<Uint8Array>): Promise<boolean> {
-    if (this.mode !== "V2" && !this.showsVersions) return false;
+    return (this.mode === "V2" || this.showsVersions) && this.askTransactional(range);
+  }
+
+  /** Returns whether `range` is seen to have a key of the kind that `txn` names; undefined: of either. */
+  async hasKeys(range: KeyRange<Uint8Array>, txn: boolean | undefined): Promise<boolean> {
+    if (txn === true) return this.askTransactional(range);
+    return (
+      (txn === undefined && (await this.hasTransactional(range))) || this.seemsToHaveRaw(range)
+    );
+  }
+
+  private askTransactional(range: KeyRange<Uint8Array>): Promise<boolean> {
     // A call of its own: a server without transactions then answers UNIMPLEMENTED.
     const config = { ...this.config, cf: "", timeoutMs: HINT_MS, batchCommands: false };
     const asked = withTxnClient(config, async (client) => {
@@ -90,7 +101,7 @@ export class ClusterKinds {
   }
 
   /** As hasRaw, for a hint: it gives up early, and a failed question counts as no. */
-  seemsToHaveRaw(range: KeyRange<Uint8Array>): Promise<boolean> {
-    return unlessRefused(this.hasRaw(range, PROBED_PAIRS), false);
+  seemsToHaveRaw(range: KeyRange<Uint8Array>, passedMax = PROBED_PAIRS): Promise<boolean> {
+    return unlessRefused(this.hasRaw(range, passedMax), false);
   }
 }

@@ -1,7 +1,7 @@
 /** Puts together what the stores know, and writes it as the directory of a PD. */
 
 import { NANOS_PER_MS } from "../../base/index.js";
-import { tsPhysical } from "../../codec/index.js";
+import { printWireKey, tsPhysical, wireKeyOf } from "../../codec/index.js";
 import { metapb } from "../../pb/index.js";
 import {
   BasicCluster,
@@ -24,7 +24,7 @@ import {
 import { gapsBetween } from "../../raftstore/index.js";
 import { highestIdOf, mergeMarks, NO_MARKS, NO_MEMORY, type Region } from "../../region/index.js";
 import { CtlError } from "../ctl/context.js";
-import { bytesText, type Row } from "../ctl/output.js";
+import type { Row } from "../ctl/output.js";
 import type { StoreFacts } from "./facts.js";
 import { type MoreRecords, type Predecessor, prepareNewPd } from "./new_pd.js";
 
@@ -62,7 +62,7 @@ function checkStores(
   const [gap] = gapsBetween(regions);
   if (gap !== undefined && lost.length === 0) {
     throw new CtlError(
-      `no store holds the key "${bytesText(gap.startKey)}": name all, or declare them with --lost`,
+      `no store holds the key "${printWireKey(wireKeyOf(gap.startKey))}": name all, or declare them with --lost`,
     );
   }
 }

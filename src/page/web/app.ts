@@ -1,10 +1,10 @@
 /** Shows the view that the address names, and asks the server again and again for what it shows. */
 import { type Child, h, update } from "./dom.js";
-import { learnNames, storeName } from "./names.js";
+import { learnKeyNames, learnNames, storeName } from "./names.js";
 import { outageNotice, outageTitle } from "./outage.js";
 import type { Page, Query, View } from "./page.js";
 import { badge, withAddresses } from "./parts.js";
-import type { ErrorJson, LoadJson, OverviewJson } from "./types.js";
+import type { ErrorJson, KeyNames, LoadJson, OverviewJson } from "./types.js";
 
 /** How often the page checks what is due. */
 const TICK_MS = 250;
@@ -38,6 +38,7 @@ async function ask<T>(name: string, query: Query, signal: AbortSignal): Promise<
   });
   const body: unknown = await answer.json();
   if (!answer.ok) throw new Error((body as ErrorJson).error);
+  learnKeyNames(body as KeyNames);
   return body as T;
 }
 

@@ -1,5 +1,5 @@
-/** What the page calls stores. Most answers name a store by its id only; the overview has the names. */
-import type { StoreJson } from "./types.js";
+/** What the page calls stores and keys. Most answers name a store by its id only; the overview has the names. */
+import type { KeyNames, StoreJson } from "./types.js";
 
 let names: ReadonlyMap<number, string | undefined> = new Map();
 
@@ -11,4 +11,24 @@ export function learnNames(stores: readonly StoreJson[]): void {
 export function storeName(id: number): string {
   const name = names.get(id);
   return name === undefined ? `Store ${id}` : `${name} (id ${id})`;
+}
+
+/** Far more than a view shows at once; beyond it the names that were sent longest ago are forgotten. */
+const KEY_NAMES_MAX = 10_000;
+const namesOfKeys = new Map<string, string>();
+
+export function learnKeyNames({ keyNames = {} }: KeyNames): void {
+  for (const [hex, name] of Object.entries(keyNames)) {
+    namesOfKeys.delete(hex);
+    namesOfKeys.set(hex, name);
+  }
+  for (const hex of namesOfKeys.keys()) {
+    if (namesOfKeys.size <= KEY_NAMES_MAX) break;
+    namesOfKeys.delete(hex);
+  }
+}
+
+/** Returns what the server calls a key; undefined if it reads as its bytes do. */
+export function keyName(hex: string): string | undefined {
+  return namesOfKeys.get(hex);
 }

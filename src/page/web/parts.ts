@@ -1,6 +1,6 @@
 /** The pieces that several views are made of. */
 import { type Child, h, s } from "./dom.js";
-import { storeName } from "./names.js";
+import { keyName, storeName } from "./names.js";
 import { cutHex, pieces, size, toHex } from "./text.js";
 
 /** Keys and values are cut after this many bytes, unless they are shown alone. */
@@ -30,6 +30,12 @@ export function bytes(hex: string, max = SHOWN_BYTES, length = hex.length / 2): 
   return h("code", { class: "bytes", dir: "ltr" }, shown, more);
 }
 
+/** As `bytes`, for a key, which is shown by its name if it has one. */
+export function namedKey(hex: string, max = SHOWN_BYTES): Child {
+  const name = keyName(hex);
+  return bytes(name === undefined ? hex : toHex(new TextEncoder().encode(name)), max);
+}
+
 /** Returns lines of a user's text, with hidden characters marked as in `bytes`. */
 export function textLines(lines: readonly string[]): Child {
   const encoder = new TextEncoder();
@@ -49,7 +55,7 @@ export function withAddresses(text: string): Child {
 
 /** Returns a boundary of a range: an empty one is the end of the key space. */
 export function boundary(hex: string, ifEmpty: string): Child {
-  return hex === "" ? h("span", { class: "muted" }, ifEmpty) : bytes(hex, 40);
+  return hex === "" ? h("span", { class: "muted" }, ifEmpty) : namedKey(hex, 40);
 }
 
 export interface Column<T> {

@@ -3,6 +3,12 @@
  * they are any bytes; timestamps and other 64-bit numbers are text.
  */
 
+/** A part of every answer with keys that do not read as their bytes do. */
+export interface KeyNames {
+  /** By the hex of the key: `["user",10]`, or `txn/0 hello` in a keyspace. */
+  readonly keyNames?: Readonly<Record<string, string>>;
+}
+
 /** A store's own answer. */
 export type Health =
   /** It answers on its status address. */
@@ -79,7 +85,7 @@ export interface OverviewJson {
   readonly keyBrowser: boolean;
 }
 
-export interface HeatJson {
+export interface HeatJson extends KeyNames {
   /** Where each range starts. */
   readonly keys: readonly string[];
   readonly columns: readonly {
@@ -140,7 +146,7 @@ export interface RegionJson {
   readonly problems: readonly string[];
 }
 
-export interface RegionsJson {
+export interface RegionsJson extends KeyNames {
   /** Regions that fit the request; `regions` is one page of them. */
   readonly total: number;
   readonly regions: readonly RegionJson[];

@@ -51,7 +51,7 @@ for (const [mode, config] of Object.entries(MODES)) {
       assert.is(succeeded(await ctl("scan", "--keys-only")), "key\nt/long\nt/short");
       assert.is(succeeded(await ctl("scan", "--no-txn")), "(none)");
       assert.is(succeeded(await ctl("scan", "--prefix", "u")), "(none)");
-      succeeded(await ctl("delete", "t/short"), /--txn/);
+      assert.is((await ctl("delete", "t/short")).code, 1);
       assert.match(succeeded(await ctl("export", "--no-txn", file)), /^0 pairs/);
 
       for (const name of ["csv", "bin", "jsonl"].map((ending) =>

@@ -54,7 +54,8 @@ test("operator add: each kind reaches the leader", () =>
     await add("transfer-leader", "2", "3");
     await leader.order("transfer", ({ transferLeader }) => transferLeader !== undefined);
     await ctl(pd, "operator", "cancel", "2");
-    await add("split-region", "2", "k", "0x6d");
+    // These stores exist only in PD, so none could tell its key mode.
+    await add("split-region", "2", "k", "0x6d", "--api-version", "V1TTL");
     const split = await leader.order("split", ({ splitRegion }) => splitRegion !== undefined);
     assert.is(split.splitRegion?.keys.length, 2);
     await ctl(pd, "operator", "cancel", "2");

@@ -4,7 +4,8 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { pipeline } from "node:stream";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { bytesText, json, parseBytes, table } from "../../../src/cli/ctl/output.js";
+import { parseBytes } from "../../../src/base/index.js";
+import { bytesText, json, table } from "../../../src/cli/ctl/output.js";
 import { type ClientCluster, withCluster } from "../../support/client/cluster.js";
 import { type Ran, runCtl, runCtlWith } from "../../support/client/ctl.js";
 

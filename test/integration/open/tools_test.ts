@@ -78,7 +78,11 @@ for (const version of ["1", "2"]) {
         assert.is(await db.text.get("hello"), "world");
         await assertArrays(db, ctl);
         await assertPage(pd);
-        // A write without a flag is raw, and beside a raw key so is a read.
+        assert.match(
+          (await ctl("delete", "hello")).error,
+          /^error: "hello" is a transactional key/,
+        );
+        // A new key without a flag is raw, and beside a raw key so is a read.
         assert.match((await ctl("put", "plain", "1")).out, "ok");
         assert.is(await db.text.get("plain"), undefined);
         assert.match((await ctl("get", "hello")).error, /^not found; .* --txn$/);

@@ -10,10 +10,11 @@ import { join } from "node:path";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { toHex, utf8 } from "../../../src/base/index.js";
+import { EMPTY_BYTES, toHex, utf8 } from "../../../src/base/index.js";
 import { connect, RawClient } from "../../../src/client/index.js";
+import { encodeArrayKey, keyFromRaw } from "../../../src/codec/index.js";
 import { eventually } from "../../support/eventually.js";
-import { regionsOf } from "../../support/page/regions.js";
+import { regionOf, regionsOf } from "../../support/page/regions.js";
 import { viewOf, withPage } from "../../support/page/served.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { hasProgram, requires } from "../../support/requires.js";
@@ -317,6 +318,23 @@ test("10,000 regions are pages of 50", (context) =>
     await shows(page, "Each of the 2");
     await page.close();
   }));
+
+test("a boundary that is an array is shown and found as one", (context) => {
+  const at = keyFromRaw(encodeArrayKey(["user", 10]));
+  const regions = [regionOf(10, EMPTY_BYTES, at), regionOf(11, at, EMPTY_BYTES)];
+  return withPage(viewOf({ regions }), async (address) => {
+    const own = { ...context, page: await newPage(context.browser, []) };
+    await own.page.setViewportSize(WIDE);
+    await shows(await open(own, "heat", address), '["user",10]');
+    const page = await open(own, "regions", address);
+    await page.getByLabel("Id or key").fill('["user",9]');
+    await page.getByRole("button", { name: "Find" }).click();
+    await shows(page, "1 Region, 1 to 1 shown");
+    await shows(page, "first key");
+    await shows(page, '["user",10]');
+    await page.close();
+  });
+});
 
 if (present) inBrowser.before(start);
 inBrowser.after(async ({ browser, pd, store }) => {

@@ -3,11 +3,11 @@ import { createHash } from "node:crypto";
 import { Metadata } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { AccessRules, accessInterceptor } from "../../../src/access/index.js";
+import { AccessRules, accessInterceptor, remedyForIdle } from "../../../src/access/index.js";
 import { httpNeed, needOf } from "../../../src/access/needs.js";
 import type { Subject } from "../../../src/access/rules.js";
-import { EMPTY_BYTES, type KeyRange, utf8 } from "../../../src/base/index.js";
-import { formatProblem, loadConfig } from "../../../src/config/index.js";
+import { EMPTY_BYTES, fromHex, type KeyRange, nextKey, utf8 } from "../../../src/base/index.js";
+import { formatProblem, loadConfig, TIKV_FIELDS } from "../../../src/config/index.js";
 import type { CallListener } from "../../../src/net/index.js";
 import {
   kvrpcpb,
@@ -159,6 +159,43 @@ test("a rule that says nothing clear is refused", () => {
     if (!result.ok)
       assert.match(formatProblem(result.problems[0] as never), /expected tables such as/);
   }
+});
+
+test("hex never spells an array, a keyspace confines a rule, and an idle rule has a remedy", () => {
+  const ruleOf = (rest: string) => {
+    const result = parsed(`[{ name = "app", allow = "read", ${rest} }]`);
+    return result.ok ? result.config.values["security.access-rules"][0] : undefined;
+  };
+  for (const [rest, isV2, key, isCovered, isIdle] of [
+    ['prefix = "[1n]"', false, "1501", true, false],
+    ['prefix = "[1n]"', false, "5b316e5d", true, false],
+    ['prefix = "0x5b316e5d"', false, "1501", false, false],
+    ['prefix = "[1n]"', true, "780000011501", false, false],
+    ['prefix = "[1n]", "keyspace-id" = 1', true, "780000011501", true, false],
+    ['prefix = "", "keyspace-id" = 1', true, "78000002", false, false],
+    ['prefix = "", "keyspace-id" = 1', false, "7800000161", false, true],
+    ['prefix = "a"', true, "7800000061", false, true],
+  ] as const) {
+    const rule = ruleOf(rest);
+    assert.ok(rule, rest);
+    const start = fromHex(key);
+    const need = { right: "read", keys: [{ start, end: nextKey(start) }] } as const;
+    assert.is(
+      new AccessRules([rule], [], isV2).refusal(by("app"), need) === undefined,
+      isCovered,
+      rest,
+    );
+    assert.is(remedyForIdle(rule, isV2) !== undefined, isIdle, rest);
+  }
+  for (const id of ["-1", "16777216", '"shop"', "0.5"])
+    assert.not.ok(ruleOf(`prefix = "", "keyspace-id" = ${id}`));
+  // `rutile up` hands the rules to its members in this form.
+  const rule = ruleOf('prefix = "[1n]", "keyspace-id" = 1');
+  assert.ok(rule);
+  assert.match(
+    TIKV_FIELDS["security.access-rules"].format([rule]),
+    'prefix = "[1n]", keyspace-id = 1,',
+  );
 });
 
 /** Sends bytes through the interceptor as the holder of a token; returns what the service gets. */

@@ -1,7 +1,7 @@
 /** `rutile ctl restore`: a backup into an empty cluster. */
 import type { PdClient } from "../../../pd_client/index.js";
 import { CtlError } from "../../ctl/context.js";
-import { bytesText } from "../../ctl/output.js";
+import { shownKey } from "../../ctl/output.js";
 import { importPairs } from "../import.js";
 import { storeMode } from "../modes.js";
 import { SAVE_MS } from "../part_file.js";
@@ -89,7 +89,7 @@ async function checkEmpty(access: Access): Promise<void> {
     await readingPart(access, part, undefined, async (reader) => {
       for await (const [pair] of reader.read({})) {
         if (pair === undefined) continue;
-        const what = `${part.kind} key ${bytesText(pair.key)}`;
+        const what = `${part.kind} key ${shownKey(pair.key)}`;
         const fix = "restore into a new cluster, or over these keys with --force";
         throw new CtlError(`the cluster is not empty, it has the ${what}; ${fix}`);
       }

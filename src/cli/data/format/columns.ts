@@ -12,6 +12,8 @@ export interface ColumnChoice {
   readonly rowAsJson?: boolean | undefined;
   /** The names of the columns of a table that has no header. */
   readonly columns?: readonly string[] | undefined;
+  /** Whether the keys are the texts of arrays. */
+  readonly array?: boolean | undefined;
   /** False: expiry times are not read. */
   readonly ttl?: boolean | undefined;
 }

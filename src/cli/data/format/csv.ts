@@ -20,6 +20,7 @@ import {
   FIELDS,
   type Field,
   type Fields,
+  keyFields,
   pairOf,
   TXN_KIND,
   textOrBase64,
@@ -46,7 +47,7 @@ function cellOf(text: string | undefined): string {
 function lineOf(pair: DataPair): string {
   checkFitsText(pair);
   const { expires, key, value } = pair;
-  const [keyText, key64] = textOrBase64(key, isPlain);
+  const [keyText, key64] = keyFields(key, isPlain);
   const [valueText, value64] = textOrBase64(value, isPlain);
   const time = expires > 0 ? String(expires) : "";
   return `${[keyText, valueText, key64, value64].map(cellOf).join(",")},${time}`;
@@ -150,7 +151,7 @@ class Rows {
       const quotes = `a cell that contains ${quoted(this.separator)} needs quotes around it`;
       throw new DataError(`cell ${i + 1} has no column in the header; ${quotes}`);
     }
-    const fields: Fields = {};
+    const fields: Fields = { isArray: this.options.array };
     for (const [field, index] of layout) {
       const cell = reader.cell(index);
       if (cell !== undefined && cell !== "") fields[field] = textOf(cell);

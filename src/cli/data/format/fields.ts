@@ -1,6 +1,7 @@
 /** The fields of text formats: text as it is, any other bytes as base64 in a field of their own. */
 import { isUtf8 } from "node:buffer";
-import { MIB } from "../../../base/index.js";
+import { equalBytes, MIB } from "../../../base/index.js";
+import { arrayKeyText, encodeArrayKey, parseArrayKey } from "../../../codec/index.js";
 import type { Notes } from "./notes.js";
 import {
   DataError,
@@ -18,7 +19,10 @@ import {
  */
 export const FIELDS = ["key", "value", "key64", "value64", "expires", "ttl", "key_kind"] as const;
 export type Field = (typeof FIELDS)[number];
-export type Fields = { [F in Field]?: string | undefined };
+export type Fields = { [F in Field]?: string | undefined } & {
+  /** Whether `key` is the text of an array. */
+  isArray?: boolean | undefined;
+};
 
 /** What `key_kind` says of a transactional pair. */
 export const TXN_KIND = "txn";
@@ -48,6 +52,19 @@ export function textOrBase64(
   return [undefined, buffer.toString("base64")];
 }
 
+/**
+ * As textOrBase64, for a key. PERSISTED: an array has both fields. Its text is for the reader, and its
+ * base64 tells it from a text key of that spelling.
+ */
+export function keyFields(
+  key: Uint8Array,
+  isPlain: (text: string) => boolean,
+): ReturnType<typeof textOrBase64> {
+  const array = arrayKeyText(key);
+  if (array === undefined) return textOrBase64(key, isPlain);
+  return [isPlain(array) ? array : undefined, Buffer.from(key).toString("base64")];
+}
+
 /** A pattern with a repeated group would overflow the stack on some megabytes. */
 function isBase64(text: string): boolean {
   const padding = text.endsWith("==") ? 2 : Number(text.endsWith("="));
@@ -66,6 +83,22 @@ function bytesOf(fields: Fields, name: "key" | "value"): Uint8Array | undefined 
   if (base64 === undefined) return undefined;
   if (isBase64(base64)) return Buffer.from(base64, "base64");
   throw new DataError(`${name}64 is not base64; text without encoding goes into ${name}`);
+}
+
+function keyOf(fields: Fields): Uint8Array | undefined {
+  const { isArray = false, key: text, key64 } = fields;
+  if (text === undefined || (!isArray && key64 === undefined)) return bytesOf(fields, "key");
+  const parts = parseArrayKey(text);
+  if (parts === undefined) {
+    if (!isArray) return bytesOf(fields, "key");
+    const expected = `texts, booleans and numbers that a double holds, such as ["user",10]`;
+    throw new DataError(`the key ${quoted(text)} is no array of ${expected}`);
+  }
+  const key = encodeArrayKey(parts);
+  if (equalBytes(key, bytesOf({ key64 }, "key") ?? key)) return key;
+  throw new DataError(
+    "key and key64 name different keys; keep key64, or keep key and give --array",
+  );
 }
 
 /** A whole number, also as spreadsheets and pandas write it: 3600.0 or 3600,00. */
@@ -98,7 +131,7 @@ const LIKE_MILLISECONDS = { from: 1e12, to: 1e13 };
  * place.
  */
 export function pairOf(fields: Fields, place: Place, nowSeconds: number, notes: Notes): DataPair {
-  const key = bytesOf(fields, "key");
+  const key = keyOf(fields);
   if (key === undefined || key.length === 0) throw new DataError("there is no key");
   const value = bytesOf(fields, "value");
   if (value === undefined) throw new DataError("there is no value; an empty one is given as text");

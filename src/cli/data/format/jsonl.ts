@@ -12,7 +12,8 @@ import {
   noteUnread,
   type ReadOptions,
 } from "./columns.js";
-import { checkFitsText, type Fields, pairOf, TXN_KIND, textOrBase64 } from "./fields.js";
+import { checkFitsText, type Fields, keyFields, pairOf, TXN_KIND, textOrBase64 } from "./fields.js";
+import { jsonArrayOf, nestedKeyFields } from "./json_key.js";
 import { JsonReader } from "./json_reader.js";
 import { Notes } from "./notes.js";
 import { atPlace, DataError, type DataPair, type Decoder, type Encoder, quoted } from "./pair.js";
@@ -23,9 +24,10 @@ const isAnyText = (): boolean => true;
 function lineOf(pair: DataPair, isTxn: boolean): string {
   checkFitsText(pair);
   const { expires, key, value } = pair;
-  const [keyText, key64] = textOrBase64(key, isAnyText);
+  const parts = jsonArrayOf(key);
+  const [shown, key64] = parts === undefined ? keyFields(key, isAnyText) : [parts];
   const [valueText, value64] = textOrBase64(value, isAnyText);
-  const fields: Record<string, unknown> = { key: keyText, key64, value: valueText, value64 };
+  const fields: Record<string, unknown> = { key: shown, key64, value: valueText, value64 };
   if (expires > 0) fields.expires = expires;
   if (isTxn) fields.key_kind = TXN_KIND;
   // JSON.stringify leaves DEL and the C1 controls as they are, and the line may go to a terminal.
@@ -93,15 +95,15 @@ class Objects {
 
   private fields(names: readonly string[]): Fields {
     const { options, reader } = this;
-    const fields: Fields = {};
+    const fields: Fields = { isArray: options.array };
     const layout = this.layoutOf(names);
     for (const [field, index] of layout) {
       const kind = reader.kind(index);
       if (kind === "null") continue;
-      if (kind === "nested" && field !== "value") {
-        throw new DataError(`${field} is an object or an array; only a value may be one`);
-      }
-      fields[field] = reader.text(index);
+      if (kind === "plain" || field === "value") fields[field] = reader.text(index);
+      else if (field === "key") Object.assign(fields, nestedKeyFields(reader.text(index)));
+      else
+        throw new DataError(`${field} is an object or an array; only a key or a value may be one`);
     }
     if (options.rowAsJson === true) fields.value = reader.whole();
     // null beside value64 is a member that is not used; alone it is a value like any other.

@@ -1,5 +1,6 @@
 /** What all formats carry, and what an encoder and a decoder are. PURE: bytes in, bytes out. */
 import { escapeControls, MIB } from "../../../base/index.js";
+import { quoteKey } from "../../../codec/index.js";
 
 /** Where a decoder has found something. Both numbers count from 1. */
 export interface Place {
@@ -72,9 +73,8 @@ const QUOTED_MAX = 60;
 
 /** Returns the start of a text or key from a file, in quotes and safe for a terminal. */
 export function quoted(given: string | Uint8Array): string {
-  const text =
-    typeof given === "string" ? given : Buffer.from(given.subarray(0, 4 * QUOTED_MAX)).toString();
-  const shown = text.length > QUOTED_MAX ? `${text.slice(0, QUOTED_MAX)}…` : text;
+  if (typeof given !== "string") return quoteKey(given, QUOTED_MAX);
+  const shown = given.length > QUOTED_MAX ? `${given.slice(0, QUOTED_MAX)}…` : given;
   return escapeControls(JSON.stringify(shown));
 }
 

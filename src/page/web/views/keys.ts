@@ -215,7 +215,7 @@ function form(page: Page): Child {
     { class: "controls", onsubmit, role: "search" },
     input("prefix", "Key begins with", 'user/, ["user"] or 0x…', page.query.get("prefix")),
     input("contains", "Key or value contains", "text or 0x…", page.query.get("contains")),
-    input("start", "From key", "user/7 or 0x…"),
+    input("start", "From key", 'user/7, ["user",7] or 0x…'),
     hasKeyspaces &&
       h("label", {}, "Keyspace", h("select", { name: "keyspace", onchange }, options)),
     h("button", {}, "Show"),

@@ -3,7 +3,7 @@
 import { type Child, h } from "../dom.js";
 import { storeName } from "../names.js";
 import type { View } from "../page.js";
-import { badge, bytes, type Column, storeProblems, table } from "../parts.js";
+import { badge, type Column, namedKey, storeProblems, table } from "../parts.js";
 import { clock, duration, timeOfTs, whole } from "../text.js";
 import type { FromStores, TxnJson } from "../types.js";
 import { type Wait, type WaitTree, waitTrees } from "../waits.js";
@@ -15,7 +15,7 @@ let answers: FromStores<TxnJson> | undefined;
 
 /** Keys are hidden where `security.redact-info-log` is on. */
 export function logKey(key: string | null): Child {
-  return key === "?" ? h("span", { class: "muted" }, "hidden") : bytes(key ?? "");
+  return key === "?" ? h("span", { class: "muted" }, "hidden") : namedKey(key ?? "");
 }
 
 function since(ts: string | null): string {

@@ -1,0 +1,25 @@
+/** The errors of the client advise a program. The user of `rutile ctl` has flags in place of its options. */
+
+/** What the client says, and what the command says in its place. */
+export const ADVICE: readonly (readonly [ofClient: string, ofCommand: string])[] = [
+  ["give the option tls", "give --cacert, and --cert and --key if the cluster asks for them"],
+  ["; with the option apiVersion the client connects without asking one", ": rutile ctl stores"],
+  [
+    "Use connect(), which asks the stores, or set the client's apiVersion to theirs",
+    "Leave --api-version out, or give that of the stores",
+  ],
+  ["it may expect TLS on this port", "it may expect TLS on this port: give --cacert"],
+  ["Raise timeoutMs", "Raise --timeout"],
+  ["Leave the option cf out", "Leave --cf out"],
+  ["cf: transactions cannot", "--cf: transactions cannot"],
+  ["keyspace: API", "--keyspace: API"],
+  ["with initial: true", "with --initial"],
+  [", or raise entryBytesMax", ""],
+  [", or raise txnBytesMax", ""],
+  ["; transaction(fn) does so by itself", ""],
+];
+
+/** Returns a message whose advice names flags. */
+export function withFlags(message: string): string {
+  return ADVICE.reduce((text, [from, to]) => text.replaceAll(from, to), message);
+}

@@ -1,0 +1,111 @@
+/** Turns the keys that a user names into those that PD and single stores know. */
+import { concatBytes, EMPTY_BYTES, startsWith, TikvError } from "../../base/index.js";
+import {
+  inKeyspace,
+  isEncodedKey,
+  type KeyKind,
+  keyFromRaw,
+  keyspacePrefix,
+  kindOfBoundaries,
+  parseArrayKey,
+} from "../../codec/index.js";
+import type { PdClient } from "../../pd_client/index.js";
+import { ClusterKinds, checkTransactional, storeMode } from "../data/index.js";
+import { spelledKeyOf } from "./arguments.js";
+import { type CtlContext, CtlError, mustPd } from "./context.js";
+
+export const TXN_KEYS_HELP = "transactional keys, as those of open() are (default: by the cluster)";
+
+export interface KindFlags {
+  /** True with --txn, false with --no-txn, undefined without either. */
+  readonly txn?: boolean;
+}
+
+/** So many Regions show for which kind of keys a cluster was split. */
+const SAMPLED_REGIONS = 64;
+
+/** Returns the kind of keys for which the first Regions were split; undefined if there is one Region. */
+export async function splitKind(pd: PdClient): Promise<KeyKind | undefined> {
+  return kindOfBoundaries(mustPd(await pd.scanRegions(EMPTY_BYTES, EMPTY_BYTES, SAMPLED_REGIONS)));
+}
+
+async function prefixOf({ options }: CtlContext, pd: PdClient, kind: KeyKind): Promise<Uint8Array> {
+  return keyspacePrefix(kind, mustPd(await pd.loadKeyspace(options.keyspace)).id);
+}
+
+/** The keys of TiDB's tables, which lie outside of all keyspaces, begin so. No text does. */
+const TABLE_START = Uint8Array.of(0x74, 0x80);
+
+/** Returns undefined if no store answers: PD takes questions and operators without them. */
+async function kindsOf(context: CtlContext): Promise<ClusterKinds | undefined> {
+  try {
+    return await ClusterKinds.of({ ...(await context.rawOptions()), cf: "" });
+  } catch (error) {
+    if (!(error instanceof TikvError && error.code === "RUTILE:Client:StoreUnavailable"))
+      throw error;
+    context.note("no store tells its key mode, so this assumes API V1; see --api-version");
+    return undefined;
+  }
+}
+
+/**
+ * In doubt the keys of API V1 count as transactional. Raw clients work with any boundary, but
+ * transactions fail on both sides of a raw one.
+ */
+async function isTxnInV1(
+  context: CtlContext,
+  pd: PdClient,
+  kinds: ClusterKinds | undefined,
+  { txn }: KindFlags,
+): Promise<boolean> {
+  if (kinds?.showsVersions === true) {
+    if (txn !== false) return true;
+    throw new CtlError(
+      "the cluster holds transactional keys, so a raw key cannot be a boundary; leave --no-txn out",
+    );
+  }
+  if (txn !== undefined) return txn;
+  if ((await splitKind(pd)) === "raw" || (await kinds?.seemsToHaveRaw({}))) return false;
+  context.note("no raw key was found, so this takes transactional keys; --no-txn takes raw ones");
+  return true;
+}
+
+/** Returns the boundaries at some keys. A key that is an encoded boundary already stays as it is. */
+export async function boundariesAt(
+  context: CtlContext,
+  pd: PdClient,
+  keys: readonly Uint8Array[],
+  flags: KindFlags,
+): Promise<readonly Uint8Array[]> {
+  const isBoundary = (key: Uint8Array): boolean => key.length === 0 || isEncodedKey(key);
+  if (keys.every(isBoundary)) return keys;
+  const kinds = await kindsOf(context);
+  let prefix = EMPTY_BYTES;
+  if (kinds?.mode === "V2") {
+    const isTxn = flags.txn ?? !(await kinds.seemsToHaveRaw({}));
+    prefix = await prefixOf(context, pd, isTxn ? "txn" : "raw");
+  } else if (kinds?.mode === "V1TTL") {
+    if (flags.txn === true) checkTransactional(kinds.mode, "leave --txn out");
+    return keys;
+  } else if (!(await isTxnInV1(context, pd, kinds, flags))) return keys;
+  return keys.map((key) => {
+    if (isBoundary(key)) return key;
+    const isWhole = inKeyspace(key) !== undefined || startsWith(key, TABLE_START);
+    return keyFromRaw(isWhole ? key : concatBytes(prefix, key));
+  });
+}
+
+/**
+ * Returns a transactional key as requests carry it. Text and hex name all of its bytes; an array cannot,
+ * so it gets the prefix of its keyspace here.
+ */
+export async function wireKeyNamed(
+  context: CtlContext,
+  pd: PdClient,
+  text: string,
+): Promise<Uint8Array> {
+  const key = spelledKeyOf(text);
+  if (parseArrayKey(text) === undefined) return key;
+  const isV2 = (await storeMode(await context.clientOptions())) === "V2";
+  return isV2 ? concatBytes(await prefixOf(context, pd, "txn"), key) : key;
+}

@@ -1,0 +1,71 @@
+/**
+ * Access rules cover the keys that programs write: text, bytes and arrays, in each key mode.
+ * @full
+ * @seconds 8
+ */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { connect, open } from "../../../src/open/index.js";
+import { TestAuthority } from "../../support/certificates.js";
+import { PATIENT, rejection } from "../../support/client/cluster.js";
+import { runCtl } from "../../support/client/ctl.js";
+import { eventually } from "../../support/eventually.js";
+import { KEY_MODES } from "../../support/key_modes.js";
+import { startRutile } from "../../support/process/rutile_process.js";
+
+const authority = new TestAuthority();
+const [server, tls] = [authority.issue("server"), authority.issue("app")];
+
+for (const [mode, keys] of Object.entries(KEY_MODES)) {
+  const keyspace = mode === "V2" ? ", keyspace-id = 0" : "";
+  const prefixes = [`'["user"]'`, `"app/"${keyspace}`, `"0xfe"${keyspace}`];
+  const config = [
+    ...Object.entries(keys).map((entry) => entry.join(" = ")),
+    ...(["ca", "cert", "key"] as const).map((name) => `security.${name}-path = "${server[name]}"`),
+    `security.access-rules = [${prefixes.map((it) => `{ name = "app", allow = "write", prefix = ${it} }`)}]`,
+  ].join("\n");
+
+  test(`${mode}: a client has its prefixes and no more`, async () => {
+    const node = await startRutile({ config });
+    const { pd } = node.ready;
+    try {
+      const options = { tls, ...PATIENT };
+      const db = await (mode === "V1TTL" ? connect(pd, options) : open(`rutile://${pd}`, options));
+      try {
+        for (const key of [["user"], ["user", 1], "app/1", Uint8Array.of(0xfe, 1)])
+          await db.put(key, "1");
+        assert.is(await db.count({ prefix: ["user"] }), 2);
+        for (const key of [["users"], ["user\0"], "user", "apq", Uint8Array.of(0xff)])
+          assert.match(await rejection(db.get(key)), "permission denied");
+      } finally {
+        await db.close();
+      }
+      const flags = [
+        "--pd",
+        pd,
+        "--timeout",
+        "60",
+        "--cacert",
+        tls.ca,
+        "--cert",
+        tls.cert,
+        "--key",
+        tls.key,
+      ];
+      const kind = mode === "V1TTL" ? "--no-txn" : "--txn";
+      assert.is((await runCtl(...flags, "get", kind, '["user",1]')).out, "1");
+      if (mode !== "V1") return;
+      for (const command of [["watch"], ["get", "a"], ["stores"]]) {
+        // On a machine that stalls, the command may give up before it has found the reason.
+        await eventually(`the advice of ${command}`, async () => {
+          const { error } = await runCtl("--pd", pd, "--timeout", "1", ...command);
+          return /TLS.*: give --cacert/.test(error);
+        });
+      }
+    } finally {
+      await node.stop();
+    }
+  });
+}
+
+test.run();
