@@ -277,7 +277,7 @@ export class LoadedCluster {
       if (this.cases++ === 0) {
         await cluster.start();
         await cluster.ready();
-        await cluster.splitAt("m");
+        await cluster.splitAt("m", { kind: "raw" });
       }
       await load.start();
       await load.reaches(OPERATIONS_BEFORE);

@@ -41,7 +41,7 @@ test("slow and lossy links between all stores cost time, nothing else", async ()
     cluster.delayLink(10, { from: 0, to: 1 });
     cluster.dropRaft(0.1);
     await load.back(QUICK_BACK_MS);
-    await cluster.splitAt("e");
+    await cluster.splitAt("e", { kind: "raw" });
     await load.back(QUICK_BACK_MS);
     cluster.heal();
     await cluster.ready();

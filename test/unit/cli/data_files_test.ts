@@ -113,7 +113,7 @@ const REFUSED: readonly (readonly [string, Content, RegExp, ColumnChoice?])[] = 
   ["a.json", '[{"key":"a","value":1},{"value":1}]', /^line 1, item 2: no member key/],
   ["a.json", '[{"key":"a","value":1},\n', /^line 1: no JSON: the file ends before/],
   ["a.json", '{"key":"a","value":1\n{"key":"b"}', /^line 1: no JSON: in line 2, found "\{"/],
-  ["a.json", '{"key":["a"],"value":1}', /^line 1: key is an object or an array/],
+  ["a.json", '{"key":{"a":1},"value":1}', /^line 1: key is an object/],
   ["a.json", `${ETCD},"kvs":[{"key":"YQ=="}`, /the file ends before/],
   ["a.gz", gzipSync("key,value\na,1\n").subarray(0, -6), /^this gzip is damaged or cut/],
   ["a.gz", gzipSync(gzipSync("key,value\n")), /gzip within gzip/],
