@@ -12,6 +12,7 @@ import {
   KEYSPACE_ID_NULL,
   keyspacePrefix,
   prefixedRange,
+  suitsBothKinds,
 } from "../codec/index.js";
 import { ClientError } from "./errors.js";
 import type { ApiVersionName } from "./options.js";
@@ -65,7 +66,11 @@ function decodeBoundary(boundary: Uint8Array): Uint8Array {
 
 const encodeBoundary = (key: Uint8Array): Uint8Array => (key.length === 0 ? key : encodeBytes(key));
 
-const TXN_V1: KeyMode = { ...RAW_V1, toPd: encodeBoundary, fromPd: decodeBoundary };
+const TXN_V1: KeyMode = {
+  ...RAW_V1,
+  toPd: encodeBoundary,
+  fromPd: (boundary) => (suitsBothKinds(boundary) ? boundary : decodeBoundary(boundary)),
+};
 
 /** Returns the key mode of an API version; `keyspaceId` is used in V2 only. */
 export function keyModeOf(

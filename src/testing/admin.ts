@@ -85,10 +85,10 @@ export class Admin {
   }
 
   /**
-   * Returns the kind of keys of a cluster of API V1: by its boundaries, or else by its pairs. An empty one
-   * counts as transactional, because raw clients work with any boundary and transactions do not.
+   * Returns the kind of keys of a cluster of API V1: by its boundaries, or else by its pairs; undefined if
+   * neither tells.
    */
-  async usualKind(limitMs: number): Promise<KeyKind> {
+  async usualKind(limitMs: number): Promise<KeyKind | undefined> {
     let kind: KeyKind | undefined;
     await until(limitMs, "split", async () => {
       const regions = await this.regions();
@@ -103,7 +103,7 @@ export class Admin {
       }
       return undefined;
     });
-    return kind ?? "txn";
+    return kind;
   }
 
   /** Splits a region at `key` and waits until PD knows the new region. */

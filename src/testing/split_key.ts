@@ -8,6 +8,7 @@ import {
   keyFromRaw,
   keyspacePrefix,
   keyToRaw,
+  kindInDoubt,
 } from "../codec/index.js";
 import { keyBytes } from "./arguments.js";
 import { ClusterError } from "./options.js";
@@ -29,7 +30,7 @@ export async function splitKeyOf(
   given: KeyLike,
   { kind }: KeyOptions,
   version: ApiVersionName,
-  usualKind: () => Promise<KeyKind>,
+  usualKind: () => Promise<KeyKind | undefined>,
 ): Promise<SplitKey> {
   const key = keyBytes(given);
   const isArray = Array.isArray(given);
@@ -47,7 +48,7 @@ export async function splitKeyOf(
     isBoundary ||
     key.length === 0 ||
     version === "V1TTL" ||
-    (kind ?? (await usualKind())) === "raw";
+    (kind ?? (await usualKind()) ?? kindInDoubt([key])) === "raw";
   const boundary = stays ? key : keyFromRaw(key);
   return { boundary, sent: boundary };
 }

@@ -6,6 +6,7 @@ import {
   type KeyKind,
   keyFromRaw,
   keyspacePrefix,
+  kindInDoubt,
   kindOfBoundaries,
   parseArrayKey,
 } from "../../codec/index.js";
@@ -48,14 +49,11 @@ async function kindsOf(context: CtlContext): Promise<ClusterKinds | undefined> {
   }
 }
 
-/**
- * In doubt the keys of API V1 count as transactional. Raw clients work with any boundary, but
- * transactions fail on both sides of a raw one.
- */
 async function isTxnInV1(
   context: CtlContext,
   pd: PdClient,
   kinds: ClusterKinds | undefined,
+  keys: readonly Uint8Array[],
   { txn }: KindFlags,
 ): Promise<boolean> {
   if (kinds?.showsVersions === true) {
@@ -66,6 +64,7 @@ async function isTxnInV1(
   }
   if (txn !== undefined) return txn;
   if ((await splitKind(pd)) === "raw" || (await kinds?.seemsToHaveRaw({}))) return false;
+  if (kindInDoubt(keys) === "raw") return false;
   context.note("no raw key was found, so this takes transactional keys; --no-txn takes raw ones");
   return true;
 }
@@ -87,7 +86,7 @@ export async function boundariesAt(
   } else if (kinds?.mode === "V1TTL") {
     if (flags.txn === true) checkTransactional(kinds.mode, "leave --txn out");
     return keys;
-  } else if (!(await isTxnInV1(context, pd, kinds, flags))) return keys;
+  } else if (!(await isTxnInV1(context, pd, kinds, keys, flags))) return keys;
   return keys.map((key) => {
     if (isBoundary(key)) return key;
     const isWhole = inKeyspace(key) !== undefined || startsWith(key, TABLE_START);

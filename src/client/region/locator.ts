@@ -69,7 +69,7 @@ export class RegionLocator {
       if (end.length === 0) return this.#pd.getRegion(ABOVE_ALL_KEYS, options);
       const found = await this.#pd.getRegion(boundary, options);
       if (!found.ok || found.value === undefined) return found;
-      const startsThere = compareBytes(found.value.startKey, boundary) === 0;
+      const startsThere = compareBytes(this.#mode.fromPd(found.value.startKey), end) === 0;
       return startsThere ? this.#pd.getPrevRegion(boundary, options) : found;
     });
   }

@@ -23,7 +23,12 @@ import type { ReadDelegate } from "../../raftstore/index.js";
 import type { LockInfo, MvccInfo } from "../../txn/index.js";
 import type { Failure } from "../errors.js";
 import type { ReadPool, SlicedRead, ThreadRead } from "../read_pool.js";
-import { keysFailure, rangesFailure, scanStartFailure } from "../region/key_check.js";
+import {
+  keysFailure,
+  rangesFailure,
+  scanStartFailure,
+  txnScanStartFailure,
+} from "../region/key_check.js";
 import { EMPTY_RANGE, type LentRegion, type RegionSnapshot } from "../region/kv_engine.js";
 import type { ReadReply, Reply } from "../request.js";
 import { newExecDetails } from "../txn/details.js";
@@ -106,7 +111,7 @@ export class TxnScans {
         ? { lower: EMPTY_RANGE, upper: EMPTY_RANGE }
         : { lower, upper };
     const place = { start: range.lower, end: range.upper };
-    const outside = (peer: ReadDelegate) => scanStartFailure(startKey, peer);
+    const outside = (peer: ReadDelegate) => txnScanStartFailure(startKey, reverse, peer);
     const refused = refuseRange(this.deps, run.tag, ctx, lower, upper);
     return this.pooled<readonly TxnPair[]>(run, version, { place, outside, refused }, (point) => {
       const blocked = this.preparer.blocked(run, point, place);

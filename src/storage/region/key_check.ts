@@ -1,5 +1,6 @@
 /** Whether keys and ranges lie in a region, as the failures of requests. Keys are region keys. */
-import { compareBytes, toHex } from "../../base/index.js";
+import { compareBytes, equalBytes, toHex } from "../../base/index.js";
+import { keyFromRaw, suitsBothKinds } from "../../codec/index.js";
 import { checkKeysInRegion, type ReadDelegate } from "../../raftstore/index.js";
 import { keyNotInRegion, type Region } from "../../region/index.js";
 import { type Failure, keyFailure, regionFailure } from "../errors.js";
@@ -16,6 +17,18 @@ export function scanStartFailure(start: Uint8Array, { region }: ReadDelegate): F
     compareBytes(start, region.startKey) >= 0 &&
     (region.endKey.length === 0 || compareBytes(start, region.endKey) <= 0);
   return inside ? undefined : regionFailure(keyNotInRegion(start, region));
+}
+
+/** The same for a transactional scan. One that goes back from a raw boundary starts at its encoding. */
+export function txnScanStartFailure(
+  start: Uint8Array,
+  reverse: boolean,
+  peer: ReadDelegate,
+): Failure | undefined {
+  const { endKey } = peer.region;
+  const isRawEnd =
+    reverse && endKey.length > 0 && suitsBothKinds(endKey) && equalBytes(start, keyFromRaw(endKey));
+  return isRawEnd ? undefined : scanStartFailure(start, peer);
 }
 
 /**

@@ -49,7 +49,7 @@ test("stores that live, and requests that make no sense, are refused", async () 
 });
 
 test("the loss is said first; then all keys are served again, and replicated", async () => {
-  const { id } = await cluster.splitAt("m", { kind: "raw" });
+  const { id } = await cluster.splitAt("m");
   const client = await cluster.client({ timeoutMs: LIMIT_MS, retryBudgetMs: LIMIT_MS });
   // Store 0 gets "a" for sure, and gives up the region of "x".
   await post("config", { "halt-scheduling": "true" });

@@ -237,7 +237,7 @@ test("splits of an empty cluster of V1 leave transactions working, and no raw on
   on("V1", "txn", async (site) => {
     const { id } = await site.cluster.splitAt("m");
     assert.match(
-      (await site.run("operator", "add", "split-region", `${id}`, "t")).error,
+      (await site.run("operator", "add", "split-region", `${id}`, "the long key")).error,
       "--no-txn",
     );
     await eventually("three regions", async () => (await site.cluster.regions()).length === 3);

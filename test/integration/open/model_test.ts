@@ -6,8 +6,9 @@
  * @seconds 8
  */
 import { test } from "uvu";
+import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
-import { keyModeOf } from "../../../src/client/internal.js";
+import { connectTxnAdmin, keyModeOf } from "../../../src/client/internal.js";
 import { encodeArrayKey } from "../../../src/codec/index.js";
 import { type Client, open } from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
@@ -16,7 +17,7 @@ import { MODEL_BOUNDS, OpenModel } from "../../support/open/model.js";
 import { requires } from "../../support/requires.js";
 import { testPrng } from "../../support/seeds.js";
 import { tmpDirInMemory } from "../../support/tmp.js";
-import { startTxnCluster } from "../../support/txn/cluster.js";
+import { startTxnCluster, text } from "../../support/txn/cluster.js";
 
 const CALLS = 120;
 const binding = process.env.RUTILE_ENGINE ?? "rocksdb";
@@ -67,6 +68,28 @@ for (const [version, apiVersion] of [
       }
     });
   }
+}
+
+if (binding === "rocksdb") {
+  test("V1 in a cluster that was split at raw keys while it was empty", async () => {
+    const { cluster, stop } = await startTxnCluster();
+    for (const key of ["ab", "user"]) assert.is(text((await cluster.splitAt(key)).startKey), key);
+    const db = await open(cluster.pdEndpoints, PATIENT);
+    const admin = await connectTxnAdmin({ pdEndpoints: cluster.pdEndpoints });
+    try {
+      assert.equal(await db.reverseScan({ end: "user" }).toArray(), []);
+      await new OpenModel(testPrng(3)).run(db, CALLS);
+      const watch = db.text.watch();
+      for (const key of ["a", "ab", "user"]) {
+        await db.put(key, "1");
+        assert.is((await watch.next()).value?.key, key);
+      }
+      assert.ok(await admin.resolve(await db.timestamp()), "GC can pass every Region");
+    } finally {
+      await Promise.all([db.close(), admin.close()]);
+      await stop();
+    }
+  });
 }
 
 test.run();
