@@ -10,6 +10,7 @@ import {
   decodeRawValue,
   encodeWrite,
   isDataKey,
+  isExpiringRecord,
   keyModeOf,
   keyToRawVersioned,
   keyTs,
@@ -98,7 +99,11 @@ class EntryChecks {
       const unmarked = { hasOverlappedRollback: false, gcFence: undefined };
       return encodeWrite({ ...write, ...unmarked, startTs: rule.newTs });
     }
-    if (keyModeOf(storeVersion, key) !== "raw") return value;
+    if (keyModeOf(storeVersion, key) !== "raw") {
+      // A raw backup of cf write holds the records of transactions as they are.
+      found.hasExpiry ||= isExpiringRecord(cf, key, value);
+      return value;
+    }
     decodeRawValue(storeVersion, value);
     if (isV2 && keyTs(key) > found.newestRawTs) found.newestRawTs = keyTs(key);
     return value;

@@ -19,6 +19,7 @@ export {
 export * from "./array_key.js";
 export * from "./array_key_text.js";
 export * from "./boundary.js";
+export { isExpiringRecord } from "./expiring_record.js";
 export { hasExpired } from "./expiry.js";
 export * from "./key.js";
 export * from "./key_text.js";

@@ -26,6 +26,7 @@ import { ManualCompaction } from "./gc/space/manual.js";
 import { RawLeftovers } from "./gc/space/raw_leftovers.js";
 import { SpaceReclaimer } from "./gc/space/reclaimer.js";
 import { GcWorker } from "./gc/worker.js";
+import { guardingExpiry } from "./import/expiry.js";
 import { Importer } from "./import/importer.js";
 import type { OpenDeadlockTransport } from "./lock/deadlock.js";
 import { bindStorageMetrics, StorageMetrics } from "./metrics.js";
@@ -255,7 +256,8 @@ export class RaftStorage implements Storage, BatchPath {
     const reads = new RawReads(raw, this.pool, checksumWith(deps.kernels));
     const causalTs = new CausalTs(pd);
     this.causalTs = causalTs;
-    this.raw = rawStorage(reads, new RawWrites(raw, latches, causalTs));
+    const writes = new RawWrites(raw, latches, causalTs);
+    this.raw = guardingExpiry(rawStorage(reads, writes), options.apiVersion, router);
     this.txn = new RaftTxnStorage(options, {
       ...deps,
       nextTurn,

@@ -29,6 +29,7 @@ import { RateLimit } from "../file_threads/rate_limit.js";
 import type { StorageOptions } from "../options.js";
 import { keysFailure } from "../region/key_check.js";
 import type { Caller, Reply } from "../request.js";
+import { acquireExpiry } from "./expiry.js";
 import { type LoadDeps, loadBatchBytes, passRawTs, writeLoad } from "./load_writer.js";
 
 /** What an import_sstpb.SSTMeta says of a file. */
@@ -209,10 +210,8 @@ export class Downloads {
 
   /** Makes the cluster ready for what a file holds. */
   private async prepare({ hasExpiry, newestRawTs }: Downloaded): Promise<Reply<void>> {
-    const { capabilities } = this.deps.router;
-    const heldBack = hasExpiry ? await capabilities?.acquire("txn-expiry") : undefined;
-    if (heldBack === undefined) return passRawTs(this.deps, newestRawTs);
-    return heldBack.isPassing ? busyFailure(heldBack.message) : keyFailure(heldBack.message);
+    const acquired = hasExpiry ? await acquireExpiry(this.deps.router) : ok(undefined);
+    return acquired.ok ? passRawTs(this.deps, newestRawTs) : acquired;
   }
 
   /** Reads a download in a thread; with `write`, it passes the entries on in batches. */
