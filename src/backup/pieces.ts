@@ -58,7 +58,7 @@ export class Pieces {
 
   /** Removes the files that are not finished. */
   async abort(): Promise<void> {
-    for (const file of Object.values(this.files)) await file.abort();
+    await Promise.all(Object.values(this.files).map((file) => file.abort()));
   }
 
   private async endAt(end: Uint8Array): Promise<void> {

@@ -15,6 +15,7 @@ export * from "./metrics.js";
 export * from "./nearest.js";
 export * from "./prng.js";
 export * from "./result.js";
+export * from "./secrets.js";
 export * from "./size.js";
 export * from "./sorted.js";
 export * from "./u64.js";

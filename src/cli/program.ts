@@ -1,6 +1,6 @@
 /** The command tree of `rutile`: commands, help, usage errors. Each command is in its own file. */
 import { Command, CommanderError } from "commander";
-import { VERSION } from "../base/index.js";
+import { VERSION, withoutSecrets } from "../base/index.js";
 import { registerCert } from "./cert.js";
 import { EXIT, exitFailed, tolerateClosedPipes } from "./exit.js";
 import { CTL_DESCRIPTION } from "./flags.js";
@@ -56,7 +56,7 @@ function pathOf(command: Command): string {
 
 /** One line: what is wrong, the nearest name, and where help is. */
 function writeUsageError(text: string, path: string, write: (line: string) => void): void {
-  const line = text
+  const line = withoutSecrets(text)
     .trim()
     .replace(/^error: /, "")
     .replaceAll("\n", " ");

@@ -6,6 +6,7 @@ import { LocalStorage } from "./local.js";
 import { S3Storage } from "./s3.js";
 import { endpointOf } from "./s3_requests.js";
 import type { ExternalStorage, StorageLocation } from "./types.js";
+import { checkIsPath } from "./url.js";
 
 const nothing = async (): Promise<undefined> => undefined;
 
@@ -24,8 +25,9 @@ export async function openStorage(
   if (location.kind === "noop") return NOOP;
   if (location.kind === "s3") {
     checkEndpoint(endpointOf(location), allowed);
-    return new S3Storage(location, signal);
+    return new S3Storage(location, { signal });
   }
+  checkIsPath(location.path);
   if (!isAbsolute(location.path)) {
     const example = "local:///backups/monday";
     throw notAllowed(`${JSON.stringify(location.path)} is no absolute path, as in ${example}`);

@@ -1,9 +1,20 @@
-/** Requests to one bucket of S3: their addresses, signatures, repetitions and errors. */
+/** Requests to one bucket of S3: their addresses, signatures, deadlines and repetitions. */
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
-import { concatBytes, errorMessage, escapeControls, KIB, utf8Decode } from "../base/index.js";
-import { sleep } from "../timers/index.js";
+import {
+  concatBytes,
+  err,
+  escapeControls,
+  KIB,
+  MIB,
+  namesSecret,
+  ok,
+  type Result,
+  type Timers,
+} from "../base/index.js";
+import { startTimer } from "../timers/index.js";
 import { notAllowed, storageFailure } from "./errors.js";
+import { networkProblem, type Problem, problemOf, type S3Answer } from "./s3_answers.js";
 import type { S3Location } from "./types.js";
 
 const DEFAULT_REGION = "us-east-1";
@@ -11,11 +22,36 @@ const DEFAULT_REGION = "us-east-1";
 const BUCKET = /^[A-Za-z0-9][\w.-]*$/;
 const REGION = /^[\w-]*$/;
 const HOST_LABEL = /^[a-z0-9-]+$/;
-/** For one request with its whole answer. */
-const REQUEST_TIMEOUT_MS = 120_000;
-/** The waits before a request is sent again. */
-const RETRY_WAITS_MS = [200, 1000, 3000];
-const ERROR_BYTES_MAX = 64 * KIB;
+/** A try ends when no byte of its answer has come for so long. A completion can send blanks for minutes. */
+export const SILENCE_MS = 120_000;
+/** A request gets that time once more for each so many bytes that it sends. */
+const BYTES_PER_SILENCE = 8 * MIB;
+/** TiKV's numbers. The waits double, and come to about three minutes. */
+const TRIES_MAX = 14;
+const WAIT_MS_MAX = 32_000;
+const FIRST_WAIT_MS = 250;
+/** A mistyped endpoint is reported within seconds. */
+const DOUBTFUL_TRIES_MAX = 5;
+/** How long a cancellation waits for a request that `outlivesCancel`. */
+export const GRACE_MS = 8000;
+const DOCUMENT_BYTES_MAX = 64 * KIB;
+/** A shorter key is a placeholder, and hiding it would take letters out of every word. */
+const KEY_LENGTH_MIN = 4;
+const PROBLEM_LENGTH_MAX = 300;
+
+/** They keep the process alive: during a wait, a command may have nothing else that does. */
+const REAL_TIMERS: Timers = {
+  after(delayMs, callback) {
+    const timer = startTimer(callback, delayMs);
+    return () => timer.stop();
+  },
+};
+
+export interface S3Deps {
+  /** Ends requests and waits that are under way. */
+  readonly signal?: AbortSignal | undefined;
+  readonly timers?: Timers;
+}
 
 export interface S3Request {
   readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
@@ -28,92 +64,100 @@ export interface S3Request {
   readonly answerBytesMax?: number;
   /** Whether 404 is an answer, and no failure. */
   readonly mayBeMissing?: boolean;
+  /** Whether something would stay behind if a cancellation ended it at once. */
+  readonly outlivesCancel?: boolean;
+  readonly triesMax?: number;
 }
 
-export interface S3Answer {
-  readonly status: number;
-  readonly headers: Headers;
-  readonly body: Uint8Array;
-}
+/** Takes an answer with a good status, and says whether the rest of it is good too. */
+type ReadAnswer<T> = (answer: S3Answer) => Result<T, Problem>;
 
-/** Returns the address of the service. Throws if the location has none. */
-export function endpointOf({ bucket, endpoint, region }: S3Location): URL {
-  if (!BUCKET.test(bucket)) throw notAllowed(`${JSON.stringify(bucket)} is no name of a bucket`);
-  if (!REGION.test(region)) throw notAllowed(`${JSON.stringify(region)} is no name of a region`);
-  const text = endpoint || `https://s3.${region || DEFAULT_REGION}.amazonaws.com`;
-  const url = /^https?:\/\//i.test(text) && URL.canParse(text) ? new URL(text) : undefined;
-  if (url !== undefined && url.username === "" && url.password === "") return url;
+/**
+ * Returns the address of the service. Throws if the location is malformed, without quoting it: after a
+ * typing error, any part of a URL can hold a secret.
+ */
+export function endpointOf(location: S3Location): URL {
+  const { acl, bucket, endpoint, prefix, region, sse, sseKmsKeyId, storageClass } = location;
+  if ([bucket, prefix, endpoint, region, acl, sse, sseKmsKeyId, storageClass].some(namesSecret)) {
+    throw notAllowed(
+      'a key of S3 stands inside another part of the URL; write "?" before the first parameter, ' +
+        'and "&" before each other',
+    );
+  }
+  if (!BUCKET.test(bucket)) {
+    throw notAllowed("what follows s3:// is no name of a bucket; write s3://BUCKET/PREFIX");
+  }
+  if (!REGION.test(region)) throw notAllowed("the region of S3 must look like eu-west-1");
+  const domain = region.startsWith("cn-") ? "amazonaws.com.cn" : "amazonaws.com";
+  const text = endpoint || `https://s3.${region || DEFAULT_REGION}.${domain}`;
+  if (/^https?:\/\/[^@=]+$/i.test(text) && URL.canParse(text)) return new URL(text);
   throw notAllowed("the endpoint of S3 must look like http://host:9000 or https://host");
 }
 
-/** Returns the text of each element with this name. S3's answers have no attributes and no nesting of a name. */
-export function xmlTexts(body: Uint8Array, name: string): string[] {
-  const entities: Record<string, string> = { lt: "<", gt: ">", amp: "&", quot: '"', apos: "'" };
-  const unescaped = (text: string): string =>
-    text.replace(/&(#x?)?(\w{1,6});/g, (whole, number: string | undefined, code: string) => {
-      if (number === undefined) return entities[code] ?? whole;
-      return String.fromCharCode(Number.parseInt(code, number === "#" ? 10 : 16));
-    });
-  const found = utf8Decode(body).matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g"));
-  return [...found].map((match) => unescaped(match[1] ?? ""));
+function keysOf({ accessKey, secretAccessKey: secret, sessionToken: token }: S3Location) {
+  const { env } = process;
+  const [accessKeyId = "", secretAccessKey = "", sessionToken = ""] =
+    accessKey === ""
+      ? [env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY, env.AWS_SESSION_TOKEN]
+      : [accessKey, secret, token];
+  return { accessKeyId, secretAccessKey, sessionToken };
 }
 
-async function bodyOf({ body }: Response, bytesMax: number): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of (body ?? []) as AsyncIterable<Uint8Array>) {
-    bytes += chunk.length;
-    if (bytes > bytesMax) throw new Error(`the answer has more than ${bytesMax} bytes`);
-    chunks.push(chunk);
-  }
-  return concatBytes(...chunks);
+/** Calls back when the signal is aborted, or at once if it is. Returns what ends the listening. */
+function onAbort(signal: AbortSignal | undefined, callback: () => void): () => void {
+  if (signal?.aborted === true) callback();
+  else signal?.addEventListener("abort", callback);
+  return () => signal?.removeEventListener("abort", callback);
 }
 
-/** BR asks again if a failure to put or get an object says "connection refused". */
-function networkProblem(error: unknown): string {
-  const cause = (error as Error).cause ?? error;
-  const isRefused = (cause as NodeJS.ErrnoException).code === "ECONNREFUSED";
-  return isRefused ? "connection refused" : errorMessage(cause);
+/** Half of a wait is random, so that stores which S3 has throttled together do not return together. */
+function waitMsAfter(tries: number, { retryAfterMs = 0 }: Problem): number {
+  const fullMs = Math.min(FIRST_WAIT_MS * 2 ** (tries - 1), WAIT_MS_MAX);
+  return Math.max((fullMs * (1 + Math.random())) / 2, Math.min(retryAfterMs, WAIT_MS_MAX));
 }
 
-function statusProblem({ body, status }: S3Answer): string {
-  const said = [...xmlTexts(body, "Code"), ...xmlTexts(body, "Message")].join(": ");
-  const text = escapeControls(`HTTP ${status} ${said}`.trim().slice(0, 300));
-  if (status === 401 || status === 403) return `${text}; check the keys and their rights`;
-  return status >= 300 && status < 400 ? `${text}; check the region and the endpoint` : text;
+export function md5Of(bytes: Uint8Array): string {
+  return createHash("md5").update(bytes).digest("base64");
 }
 
 export class S3Requests {
   private readonly bucketUrl: string;
   private readonly origin: string;
+  private readonly signal: AbortSignal | undefined;
+  private readonly timers: Timers;
+  /** Whether the endpoint has behaved like S3. */
+  private hasAnswered = false;
 
   constructor(
     private readonly location: S3Location,
-    private readonly signal: AbortSignal | undefined,
+    { signal, timers = REAL_TIMERS }: S3Deps,
   ) {
     const { bucket, forcePathStyle } = location;
     const { host, hostname, origin, pathname, protocol } = endpointOf(location);
     const hasSubdomains = hostname.includes(".") && isIP(hostname) === 0;
     const path = pathname.replace(/\/$/, "");
     const isInHost = !forcePathStyle && hasSubdomains && HOST_LABEL.test(bucket);
+    this.signal = signal;
+    this.timers = timers;
     this.origin = origin;
     this.bucketUrl = isInHost
       ? `${protocol}//${bucket}.${host}${path}`
       : `${origin}${path}/${bucket}`;
   }
 
-  /** Returns a successful answer. It repeats a request after a failure that may pass. */
-  async send(request: S3Request): Promise<S3Answer> {
-    for (let tries = 0; ; tries++) {
-      const answer = await this.sendOnce(request).catch(networkProblem);
-      const isAnswered = typeof answer !== "string";
-      if (isAnswered && isSuccess(request, answer)) return answer;
-      const mayPass = !isAnswered || answer.status >= 500 || [200, 429].includes(answer.status);
-      const waitMs = RETRY_WAITS_MS[tries];
-      if (!mayPass || waitMs === undefined || this.signal?.aborted === true) {
-        throw this.failure(request, isAnswered ? statusProblem(answer) : answer);
-      }
-      await sleep(waitMs);
+  /** Returns what `read` makes of the answer. It repeats the request after a failure that may pass. */
+  async send<T>(request: S3Request, read: ReadAnswer<T>): Promise<T> {
+    const cancel = new AbortController();
+    let endGrace = (): void => {};
+    const endListening = onAbort(this.signal, () => {
+      if (request.outlivesCancel !== true) cancel.abort();
+      else endGrace = this.timers.after(GRACE_MS, () => cancel.abort());
+    });
+    try {
+      return await this.repeat(request, read, cancel.signal);
+    } finally {
+      endListening();
+      endGrace();
     }
   }
 
@@ -124,46 +168,109 @@ export class S3Requests {
     return storageFailure(`failed to ${what} ${place} at ${this.origin}: ${problem}`);
   }
 
-  private async sendOnce(request: S3Request): Promise<S3Answer> {
-    const { answerBytesMax = 0, body, key, method, query = {} } = request;
+  private async repeat<T>(
+    request: S3Request,
+    read: ReadAnswer<T>,
+    cancel: AbortSignal,
+  ): Promise<T> {
+    const { triesMax = TRIES_MAX } = request;
+    for (let tries = 1; !cancel.aborted; tries++) {
+      const answer = await this.sendOnce(request, cancel);
+      const outcome = answer.ok ? read(answer.value) : answer;
+      this.hasAnswered ||= outcome.ok || outcome.error.kind === "passing";
+      if (outcome.ok) return outcome.value;
+      const problem = outcome.error;
+      if (problem.kind === "final" || tries >= (this.hasAnswered ? triesMax : DOUBTFUL_TRIES_MAX)) {
+        throw this.failure(request, this.shown(problem, tries));
+      }
+      await this.pause(waitMsAfter(tries, problem), cancel);
+    }
+    throw this.failure(request, "cancelled");
+  }
+
+  /** A service may quote the request in its error, and with it a key. */
+  private shown({ advice, text }: Problem, tries: number): string {
+    const keys = Object.values(keysOf(this.location)).map((key) => key.trim());
+    const hidden = keys
+      .flatMap((key) => (key.length < KEY_LENGTH_MIN ? [] : [key, encodeURIComponent(key)]))
+      .sort((a, b) => b.length - a.length)
+      .reduce((rest, key) => rest.replaceAll(key, "…"), text);
+    const said = escapeControls(hidden.slice(0, PROBLEM_LENGTH_MAX));
+    return `${said}${tries > 1 ? ` (${tries} tries)` : ""}${advice ? `; ${advice}` : ""}`;
+  }
+
+  private async pause(waitMs: number, cancel: AbortSignal): Promise<void> {
+    const ends: (() => void)[] = [];
+    await new Promise<void>((resolve) => {
+      ends.push(this.timers.after(waitMs, resolve), onAbort(cancel, resolve));
+    });
+    for (const end of ends) end();
+  }
+
+  /** Returns an answer with a good status. */
+  private async sendOnce(
+    request: S3Request,
+    cancel: AbortSignal,
+  ): Promise<Result<S3Answer, Problem>> {
+    const { answerBytesMax = 0, body = null, mayBeMissing = false, method } = request;
+    const { headers, url } = await this.signed(request).catch(() => {
+      // The error quotes the header.
+      const problem =
+        "a key or a parameter has a character that HTTP forbids, such as a line break";
+      throw this.failure(request, problem);
+    });
+    const end = new AbortController();
+    const onSilence = (): void => end.abort(new Error("the answer has timed out"));
+    const firstMs = SILENCE_MS * (1 + Math.floor((body?.length ?? 0) / BYTES_PER_SILENCE));
+    let endSilence = this.timers.after(firstMs, onSilence);
+    const endListening = onAbort(cancel, () => end.abort());
+    try {
+      // A redirect would lead to a host that nobody has allowed.
+      const response = await fetch(url, {
+        method,
+        headers,
+        body,
+        signal: end.signal,
+        redirect: "manual",
+      });
+      const bytesMax = Math.max(answerBytesMax, DOCUMENT_BYTES_MAX);
+      const chunks: Uint8Array[] = [];
+      let bytes = 0;
+      for await (const chunk of (response.body ?? []) as AsyncIterable<Uint8Array>) {
+        endSilence();
+        endSilence = this.timers.after(SILENCE_MS, onSilence);
+        bytes += chunk.length;
+        if (bytes > bytesMax) throw new Error(`the answer has more than ${bytesMax} bytes`);
+        chunks.push(chunk);
+      }
+      const { status } = response;
+      const answer = { status, headers: response.headers, body: concatBytes(...chunks) };
+      return response.ok || (mayBeMissing && status === 404) ? ok(answer) : err(problemOf(answer));
+    } catch (error) {
+      return err(networkProblem(error));
+    } finally {
+      endSilence();
+      endListening();
+    }
+  }
+
+  private async signed(request: S3Request): Promise<{ url: string; headers: Headers }> {
+    const { body, key, method, query = {} } = request;
     const search = Object.entries(query).map(
       ([name, text]) => `${name}=${encodeURIComponent(text)}`,
     );
     const path = key.split("/").map(encodeURIComponent).join("/");
     const url = `${this.bucketUrl}/${path}${search.length > 0 ? "?" : ""}${search.join("&")}`;
-    const digest = body && { "content-md5": createHash("md5").update(body).digest("base64") };
-    const headers = await this.signed(method, url, { ...request.headers, ...digest });
-    const timeout = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
-    const signal = this.signal === undefined ? timeout : AbortSignal.any([timeout, this.signal]);
-    // A redirect would lead to a host that nobody has allowed.
-    const init = { method, headers, body: body ?? null, signal, redirect: "manual" } as const;
-    const response = await fetch(url, init);
-    const bytes = await bodyOf(response, Math.max(answerBytesMax, ERROR_BYTES_MAX));
-    return { status: response.status, headers: response.headers, body: bytes };
+    let headers = new Headers(request.headers);
+    if (body !== undefined && !headers.has("content-md5")) headers.set("content-md5", md5Of(body));
+    const keys = keysOf(this.location);
+    if (keys.accessKeyId !== "") {
+      const { AwsV4Signer } = await import("aws4fetch");
+      const scope = { service: "s3", region: this.location.region || DEFAULT_REGION };
+      ({ headers } = await new AwsV4Signer({ method, url, headers, ...keys, ...scope }).sign());
+    }
+    // A compressed answer has another length and ETag. Proxies change this header, so it is not signed.
+    if (method === "HEAD") headers.set("accept-encoding", "identity");
+    return { url, headers };
   }
-
-  private async signed(
-    method: string,
-    url: string,
-    headers: Record<string, string>,
-  ): Promise<Headers> {
-    const { env } = process;
-    const { accessKey, region, secretAccessKey, sessionToken } = this.location;
-    const [accessKeyId = "", secret = "", token = ""] =
-      accessKey === ""
-        ? [env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY, env.AWS_SESSION_TOKEN]
-        : [accessKey, secretAccessKey, sessionToken];
-    if (accessKeyId === "") return new Headers(headers);
-    const { AwsV4Signer } = await import("aws4fetch");
-    const keys = { accessKeyId, secretAccessKey: secret, sessionToken: token };
-    const scope = { service: "s3", region: region || DEFAULT_REGION };
-    return (await new AwsV4Signer({ method, url, headers, ...keys, ...scope }).sign()).headers;
-  }
-}
-
-function isSuccess({ mayBeMissing, method }: S3Request, { body, status }: S3Answer): boolean {
-  if (status === 404) return mayBeMissing === true;
-  // S3 sends the status of a completion before it knows the outcome.
-  const hasError = method === "POST" && xmlTexts(body, "Code").length > 0;
-  return status >= 200 && status < 300 && !hasError;
 }

@@ -1,5 +1,5 @@
 /** The places of backups as people write them, in BR's syntax. */
-import { nearestName } from "../base/index.js";
+import { namesSecret, nearestName } from "../base/index.js";
 import { notAllowed } from "./errors.js";
 import type { S3Location, StorageLocation } from "./types.js";
 
@@ -18,6 +18,20 @@ const PARAMETERS = {
   "sse-kms-key-id": "sseKmsKeyId",
 } as const;
 const PATH_STYLE = "force-path-style";
+const NAMES = [...Object.keys(PARAMETERS), PATH_STYLE];
+/** A parameter where none belongs. After a slash it is a folder, such as "region=eu". */
+const STRAY_PARAMETER = new RegExp(`[?&;#\\s](?:${NAMES.join("|")})=`, "i");
+/** Such as "s3:/b", "s3:b", "s3//b", " s3://b" and "gcs:/b". One letter before a colon is a drive. */
+const BROKEN_SCHEME = /^[\s"']*(?:s3(?:[:;]|\/\/)|[a-z0-9]{2,}:[/\\])/i;
+const FORM = "s3://BUCKET/PREFIX with parameters such as ?NAME=VALUE&NAME=VALUE";
+
+/** Throws if a path is a mistyped URL. A folder of that name would be no backup in S3, and could show a secret. */
+export function checkIsPath(path: string): void {
+  if (!BROKEN_SCHEME.test(path) && !STRAY_PARAMETER.test(path) && !namesSecret(path)) return;
+  throw notAllowed(
+    `the name of the folder looks like a mistyped URL; name another, or write ${FORM}`,
+  );
+}
 
 /** A text that is no valid escape stands for itself. A plus stays a plus: secret keys have them. */
 function unescaped(text: string): string {
@@ -30,6 +44,9 @@ function unescaped(text: string): string {
 
 function parseS3(rest: string): S3Location {
   const [, bucket = "", prefix = "", query = ""] = /^([^/?]*)([^?]*)\??(.*)$/s.exec(rest) ?? [];
+  if (STRAY_PARAMETER.test(prefix)) {
+    throw notAllowed(`the URL of S3 has a parameter before its "?"; write ${FORM}`);
+  }
   const { env } = process;
   const location: { -readonly [F in keyof S3Location]: S3Location[F] } = {
     kind: "s3",
@@ -44,25 +61,30 @@ function parseS3(rest: string): S3Location {
   for (const parameter of query.split("&").filter((text) => text !== "")) {
     const [given = "", ...value] = parameter.split("=");
     const [name, text] = [given.toLowerCase().replaceAll("_", "-"), unescaped(value.join("="))];
+    if (STRAY_PARAMETER.test(parameter)) {
+      throw notAllowed(`the URL of S3 lacks an "&" between two parameters; write ${FORM}`);
+    }
     if (name === PATH_STYLE) location.forcePathStyle = !/^(false|0)$/i.test(text);
     else if (Object.hasOwn(PARAMETERS, name)) {
       location[PARAMETERS[name as keyof typeof PARAMETERS]] = text;
     } else {
       // The name is not shown: after a typing error it may be a part of a secret.
-      const known = [...Object.keys(PARAMETERS), PATH_STYLE];
-      const meant = nearestName(name, known);
-      const hint = meant === undefined ? `it takes ${known.join(", ")}` : `did you mean ${meant}?`;
+      const meant = nearestName(name, NAMES);
+      const hint = meant === undefined ? `it takes ${NAMES.join(", ")}` : `did you mean ${meant}?`;
       throw notAllowed(`the URL of S3 has an unknown parameter; ${hint}`);
     }
   }
   return location;
 }
 
-/** Reads a path, local://PATH or s3://BUCKET/PREFIX?PARAMETERS. Throws for another scheme. */
+/** Reads a path, local://PATH or s3://BUCKET/PREFIX?PARAMETERS. Throws for anything else. */
 export function parseLocation(text: string): Exclude<StorageLocation, { kind: "noop" }> {
   const [, scheme, rest = ""] = SCHEME.exec(text) ?? [];
-  if (scheme === undefined) return { kind: "local", path: text };
-  if (/^(local|file)$/i.test(scheme)) return { kind: "local", path: unescaped(rest) };
+  if (scheme === undefined || /^(local|file)$/i.test(scheme)) {
+    const path = scheme === undefined ? text : unescaped(rest);
+    checkIsPath(path);
+    return { kind: "local", path };
+  }
   if (/^s3$/i.test(scheme)) return parseS3(rest);
   throw notAllowed(`${scheme}:// is not supported; name a directory, local://… or s3://…`);
 }

@@ -4,7 +4,13 @@
  */
 
 import { type Command, CommanderError } from "commander";
-import { errorMessage, LOGICAL_BITS, TikvError, utf8Decode } from "../../base/index.js";
+import {
+  errorMessage,
+  LOGICAL_BITS,
+  TikvError,
+  utf8Decode,
+  withoutSecrets,
+} from "../../base/index.js";
 import type { ApiVersionOption } from "../../client/index.js";
 import type { TxnAdmin } from "../../client/internal.js";
 import { printWireKey } from "../../codec/index.js";
@@ -243,7 +249,7 @@ export class CtlContext {
   /** Prints an error on one line and makes the command exit with 1, or 2 for wrong usage. */
   fail(error: unknown): void {
     const code = error instanceof TikvError ? error.code : undefined;
-    const message = withFlags(errorMessage(error));
+    const message = withoutSecrets(withFlags(errorMessage(error)));
     if (this.options.json === true) this.io.error(json({ error: { code, message } }));
     else this.io.error(`error: ${message}${code === undefined ? "" : ` [${code}]`}`);
     this.io.setExitCode(error instanceof CommanderError ? EXIT.usage : EXIT.failed);

@@ -23,6 +23,10 @@ export class RegionShare {
     return new RegionShare(starts);
   }
 
+  get regions(): number {
+    return this.starts.length;
+  }
+
   /** Returns the share of Regions that end at or before `key`, 0 to 1. */
   before(key: Uint8Array): number {
     const begun = lowerBound(this.starts, (start) => compareBytes(start, key) <= 0);

@@ -12,13 +12,15 @@ export interface S3Mock {
 
 /** Runs `work` with a server that answers as `answer` says; a request that it does not answer stays open. */
 export async function withS3Mock(
-  answer: (response: ServerResponse, request: IncomingMessage, count: number) => void,
+  answer: (response: ServerResponse, request: IncomingMessage, body: Buffer) => void,
   work: (mock: S3Mock) => Promise<void>,
 ): Promise<void> {
   const requests: string[] = [];
   const server = createServer((request, response) => {
-    const count = requests.push(`${request.method} ${request.url}`);
-    request.resume().on("end", () => answer(response, request, count));
+    requests.push(`${request.method} ${request.url}`);
+    const chunks: Buffer[] = [];
+    request.on("data", (chunk: Buffer) => chunks.push(chunk));
+    request.on("end", () => answer(response, request, Buffer.concat(chunks)));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const location: S3Location = {

@@ -1,10 +1,10 @@
-/** What a store may touch, how URLs are read, and what becomes of a storage's failures. */
+/** What a store may touch, and how URLs are read. */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { MIB, utf8 } from "../../../src/base/index.js";
+import { utf8, withoutSecrets } from "../../../src/base/index.js";
 import { checkEndpoint } from "../../../src/external_storage/allowed.js";
 import {
   type AllowedStorage,
@@ -14,7 +14,6 @@ import {
   S3Storage,
 } from "../../../src/external_storage/index.js";
 import { endpointOf } from "../../../src/external_storage/s3_requests.js";
-import { withS3Mock } from "../../support/backup/s3_mock.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const only = (given: Partial<AllowedStorage>): AllowedStorage => ({
@@ -143,75 +142,58 @@ test("URLs are read as BR reads them, and a wrong one shows no secret", async ()
   assert.match(await outcomeOf(() => parseLocation("gcs://b")), /gcs:\/\/ is not supported/);
 });
 
-async function put(location: S3Location, bytes: Uint8Array): Promise<void> {
-  const file = await new S3Storage(location).create("a b");
-  await file.write(bytes);
-  await file.finish();
+/** Returns all that a command could show of a place. It sends nothing. */
+function shownOf(text: string): string {
+  try {
+    const location = parseLocation(text);
+    if (location.kind === "local") return `the folder ${location.path}`;
+    return `${new S3Storage(location).placeOf("")} at ${endpointOf(location).origin}`;
+  } catch (error) {
+    assert.is((error as { code?: string }).code, "RUTILE:ExternalStorage:NotAllowed", text);
+    return `refused: ${(error as Error).message}`;
+  }
 }
 
-test("S3: a passing failure is repeated; a refusal is not, and a redirect is not followed", async () => {
-  await withS3Mock(
-    (response, _request, count) => (count === 1 ? response.writeHead(503).end() : response.end()),
-    async ({ location, requests }) => {
-      await put(location, utf8("x"));
-      assert.equal(requests, Array(2).fill("PUT /bucket/some/prefix/a%20b"));
-    },
-  );
-  for (const [status, advice] of [
-    [403, /check the keys/],
-    [307, /check the region/],
-  ] as const) {
-    await withS3Mock(
-      (response) =>
-        response
-          .writeHead(status, { location: "/other" })
-          .end("<Error><Code>No&amp;\u001b</Code></Error>"),
-      async ({ location, requests }) => {
-        const message = await outcomeOf(() => put(location, utf8("x")));
-        assert.match(
-          message,
-          `failed to put object s3://bucket/some/prefix/a b at ${location.endpoint}`,
-        );
-        assert.match(message, `HTTP ${status} No&\\u001b`);
-        assert.match(message, advice);
-        assert.not.match(message, /SECRET|TOKEN/);
-        assert.is(requests.length, 1);
-      },
-    );
+test("no slip of one character makes a folder of a URL, or shows its secret", () => {
+  for (const before of ["?", "/p?", "/p?region=r&", "/p?endpoint=http://h.test&"]) {
+    for (const name of ["access-key", "secret_access_key", "session-token"]) {
+      const head = `s3://b${before}${name}=`;
+      for (let at = 0; at < head.length; at++) {
+        for (const slip of ["", "%3F", ..." /\\:;?&#=@,'x"]) {
+          for (const dropped of [0, 1]) {
+            const text = `${head.slice(0, at)}${slip}${head.slice(at + dropped)}hidden/hidden`;
+            assert.not.match(shownOf(text), /hidden|^the folder/, text);
+          }
+        }
+      }
+    }
   }
 });
 
-test("S3: a completion that fails after its status of 200 is repeated", () =>
-  withS3Mock(
-    (response, _request, count) => {
-      const bodies = [
-        "<UploadId>a&amp;b</UploadId>",
-        "",
-        "<Error><Code>InternalError</Code></Error>",
-      ];
-      response.writeHead(200, { etag: '"1"' }).end(bodies[count - 1]);
-    },
-    async ({ location, requests }) => {
-      await put(location, new Uint8Array(5 * MIB));
-      const steps = [
-        "POST uploads=",
-        "PUT partNumber=1&uploadId=a%26b",
-        ...Array(2).fill("POST uploadId=a%26b"),
-      ];
-      assert.equal(
-        requests.map((line) => line.replace(/\/.*\?/, "")),
-        steps,
-      );
-    },
-  ));
-
-test("S3: an answer that is not the range that was asked for is refused", () =>
-  withS3Mock(
-    (response) => response.writeHead(200, { "content-length": 10 }).end("0123456789"),
-    async ({ location }) => {
-      const file = await new S3Storage(location).open("a");
-      assert.match(await outcomeOf(() => file?.read(2, 3)), /got 10 bytes for bytes=2-4/);
-    },
-  ));
+test("what is nearly a URL is refused, and what is a path is not", async () => {
+  const secrets = [
+    ...["s3://id:hidden@b/p", "s3://id:hidden/hidden@b", "s3://b?endpoint=http://id:hidden@h.test"],
+    ...[
+      "local:///a?secret-access-key=hidden",
+      "b/p?AWS_SECRET_ACCESS_KEY=hidden",
+      "s3://b?scret=hidden",
+    ],
+  ];
+  const others = [
+    ...["s3:/b/p", "S3:b", "s3//b", " s3://b", "s3:///b", "gcs:/b", "local:/a", "b/p?region=r"],
+    ...["s3://b/p&endpoint=http://h.test", "s3://b?acl=a?endpoint=http://h.test"],
+  ];
+  for (const text of [...secrets, ...others]) {
+    assert.match(shownOf(text), /^refused/, text);
+    assert.not.match(shownOf(text) + withoutSecrets(`cannot open '${text}'`), "hidden", text);
+  }
+  for (const path of ["s3", "s3/monday", "./s3:/b", "at 12:30", "C:/x", "a/region=eu", "why?"]) {
+    assert.is(shownOf(path), `the folder ${path}`);
+  }
+  assert.match(shownOf("s3://b/region=eu/a@b"), "s3://b/region=eu/a@b/");
+  const root = tmpDir("mistyped");
+  const byStore = () => write(`${root}/s3/b?access-key=hidden`, "a", only({ folders: [root] }));
+  assert.match(await outcomeOf(byStore), /^the name of the folder looks like a mistyped URL/);
+});
 
 test.run();

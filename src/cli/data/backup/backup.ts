@@ -1,10 +1,12 @@
 /** `rutile ctl backup`: all that a cluster holds, into a directory. */
+import { EMPTY_BYTES, MIB } from "../../../base/index.js";
 import { GcTooEarlyError } from "../../../client/index.js";
 import { timeOf } from "../../ctl/context.js";
 import { exportPairs } from "../export.js";
 import { SAVE_MS } from "../part_file.js";
 import { patiently } from "../patience.js";
 import type { ProgressLine } from "../progress.js";
+import { RegionShare } from "../region_share.js";
 import { snapshotAt, withTxnClient } from "../sides.js";
 import { savedTotals } from "../totals.js";
 import { BackupJournal, type FinishedPart } from "./journal.js";
@@ -20,6 +22,8 @@ import { readPdState } from "./pd_state.js";
 import { type BackupPlace, backupPlace } from "./place.js";
 
 const ANY_KEY = "a";
+/** The default of coprocessor.region-max-size. */
+const REGION_BYTES_MAX = 384 * MIB;
 
 export type Session = Pick<Access, "config" | "pd"> & { readonly progress: ProgressLine };
 
@@ -48,7 +52,10 @@ export async function backUp(
   { config, pd, progress }: Session,
   { note = () => {}, saveMs = SAVE_MS }: BackupOptions = {},
 ): Promise<Manifest> {
-  const place = backupPlace(where);
+  const place = backupPlace(where, async () => {
+    const { regions } = await RegionShare.of(pd, EMPTY_BYTES, EMPTY_BYTES);
+    return regions * REGION_BYTES_MAX;
+  });
   // Taken first: if the cluster has no transactional keys after it, it had none at this timestamp.
   const began = await patiently(() => pd.getTimestamps(1));
   const access = await accessTo(pd, config);

@@ -102,6 +102,8 @@ export class BackupJournal {
 
 async function savedIn(place: BackupPlace, { clusterId }: BackupPlan): Promise<Saved | undefined> {
   const names = (await place.list()).filter((name) => !NO_CONTENT.has(name));
+  // In some services, a listing lags behind the objects.
+  if ((await place.input(MANIFEST_NAME)) !== undefined) names.push(MANIFEST_NAME);
   if (names.length === 0) return undefined;
   const saved: Partial<Saved> | undefined = jsonObjectOf(await textIn(place, NAME));
   const folder = place.pathOf();

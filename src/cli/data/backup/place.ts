@@ -3,13 +3,14 @@ import { createReadStream } from "node:fs";
 import { mkdir, readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { concatBytes, MIB, utf8, utf8Decode } from "../../../base/index.js";
-import { parseLocation, S3Storage } from "../../../external_storage/index.js";
+import { parseLocation, type S3Location, S3Storage } from "../../../external_storage/index.js";
 import type { InputFile } from "../import.js";
 import { lock, type Output, openOutput, replaceFile, unlock } from "../part_file.js";
 
 /** Bytes of one request for a part of an object, and of the pieces in which they are passed on. */
 const S3_READ_BYTES = 8 * MIB;
 const CHUNK_BYTES = MIB / 4;
+const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
 export interface BackupPlace {
   /** Returns the place of a file, or without a name that of the backup, for messages. It has no secret. */
@@ -49,13 +50,39 @@ function inFolder(folder: string): BackupPlace {
   };
 }
 
-function inS3(storage: S3Storage): BackupPlace {
+/** Runs `cleanUp` before a signal ends the process; a second signal ends it at once. Returns what undoes this. */
+function beforeSignal(cleanUp: () => Promise<void>): () => void {
+  const undo = (): void => {
+    for (const signal of SIGNALS) process.off(signal, onSignal);
+  };
+  const onSignal = (signal: NodeJS.Signals): void => {
+    undo();
+    void cleanUp().then(() => process.kill(process.pid, signal));
+  };
+  for (const signal of SIGNALS) process.on(signal, onSignal);
+  return undo;
+}
+
+function inS3(location: S3Location, fileBytesMax: () => Promise<number>): BackupPlace {
+  const cancel = new AbortController();
+  const storage = new S3Storage(location, { signal: cancel.signal });
+  let expectedBytes: number | undefined;
   const output = async <S>(name: string): Promise<Output<S>> => {
-    const file = await storage.create(name);
+    expectedBytes ??= await fileBytesMax();
+    const file = await storage.create(name, expectedBytes);
+    // S3 keeps the parts of an open upload, and charges for them, although no listing shows them.
+    const undo = beforeSignal(() => {
+      cancel.abort();
+      return file.abort();
+    });
+    const close = (): Promise<void> => file.abort().then(undo);
     // An encoder may use its buffer again, and the upload keeps what it gets.
     const write = (bytes: Uint8Array): Promise<void> => file.write(new Uint8Array(bytes));
-    const finish = (last: Uint8Array): Promise<void> => write(last).then(() => file.finish());
-    return { saved: undefined, isTerminal: false, write, finish, close: () => file.abort() };
+    const finish = (last: Uint8Array): Promise<void> =>
+      write(last)
+        .then(() => file.finish())
+        .finally(close);
+    return { saved: undefined, isTerminal: false, write, finish, close };
   };
   return {
     pathOf: (name = "") => storage.placeOf(name),
@@ -80,10 +107,10 @@ function inS3(storage: S3Storage): BackupPlace {
   };
 }
 
-/** Takes a path, local://… or s3://…. It touches nothing yet. */
-export function backupPlace(given: string): BackupPlace {
+/** Takes a path, local://… or s3://…. It touches nothing yet. `fileBytesMax` estimates the largest file. */
+export function backupPlace(given: string, fileBytesMax = async () => 0): BackupPlace {
   const location = parseLocation(given);
-  return location.kind === "s3" ? inS3(new S3Storage(location)) : inFolder(location.path);
+  return location.kind === "s3" ? inS3(location, fileBytesMax) : inFolder(location.path);
 }
 
 /** Returns the text of a small file, or undefined if there is none. */
