@@ -8,7 +8,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Cluster } from "../../../src/testing/index.js";
+import { RawClient } from "../../../src/client/index.js";
 import { filesOf, withBackupRig } from "../../support/backup/rig.js";
 import {
   type Bucket,
@@ -21,6 +21,7 @@ import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";
 import { Rutile } from "../../support/process/rutile.js";
+import { startRutile } from "../../support/process/rutile_process.js";
 import { tmpDir } from "../../support/tmp.js";
 
 /** Resolves when a part has arrived. It gets no answer. */
@@ -62,13 +63,13 @@ test("a store aborts the upload of a cancelled backup, and stores the next one",
 
 test("ctl aborts its upload at a signal, goes on, and never writes over the finished backup", () =>
   withBucket(async (bucket, { location }) => {
-    const cluster = new Cluster({ mode: "inProcess", stores: 1, memory: true });
+    const node = await startRutile();
     try {
-      await cluster.start();
-      const client = await cluster.client(NO_DEADLINES);
+      const client = await RawClient.connect({ pdEndpoints: [node.ready.pd], ...NO_DEADLINES });
       for (let i = 0; i < 12; i++) await client.put(`k${i}`, randomBytes(1_000_000));
+      await client.close();
       const url = `s3://bucket/monday?endpoint=${location.endpoint}&access-key=a&secret-access-key=b`;
-      const args = ["--pd", cluster.pdEndpoints.join(), "backup", url];
+      const args = ["--pd", node.ready.pd, "backup", url];
       for (const signal of ["SIGINT", "SIGTERM"] as const) {
         const held = heldPart(bucket);
         const ctl = new Rutile(["ctl", ...args], { isServer: false });
@@ -101,7 +102,7 @@ test("ctl aborts its upload at a signal, goes on, and never writes over the fini
       }
       assert.equal(readdirSync(folder), []);
     } finally {
-      await cluster.stop();
+      await node.stop();
     }
   }));
 
