@@ -1,35 +1,93 @@
-/** `rutile/keyv`: a storage adapter for Keyv. Its pairs have the keys `["keyv", namespace, key]`. */
+/** `rutile/keyv`: a storage adapter for Keyv 5 and 6. keyv_pairs.ts says where its pairs lie. */
 import { EventEmitter } from "node:events";
-import type { ArrayKey, Client, TextForm } from "../client/index.js";
-import { AdapterClient, type Source } from "./source.js";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { ClientError } from "../client/index.js";
+import { Keyv6Pairs, KeyvPairs, SharedPairs, sharedAdapter } from "./keyv_pairs.js";
+import { AdapterClient, isClient, type Source } from "./source.js";
 import type { OpenOptions } from "./target.js";
 
 /**
- * `new Keyv({ store: new KeyvRutile("./data") })`. Each Keyv needs an adapter of its own, which holds its
- * namespace. Several adapters can share a directory or a client.
- *
- * It has no has(): stores count whole seconds, and only Keyv knows the millisecond of an expiry.
+ * Keyv 6 tells its namespace only to an adapter that has these. Keyv 5 must not see them: it expects another
+ * result of deleteMany(), and would trust has(), although stores count whole seconds and only Keyv knows the
+ * millisecond of an expiry.
+ */
+function methodsForKeyv6(store: KeyvRutile) {
+  return {
+    has: async (key: string) => (await store.get(key)) !== undefined,
+    hasMany: async (keys: readonly string[]) =>
+      (await store.getMany(keys)).map((value) => value !== undefined),
+    setMany: async (entries: readonly { key: string; value: string; ttl?: number }[]) =>
+      Promise.all(entries.map(({ key, ttl, value }) => store.set(key, value, ttl))),
+    deleteMany: async (keys: readonly string[]) =>
+      Promise.all(keys.map((key) => store.delete(key))),
+  };
+}
+
+/**
+ * `new Keyv({ store: new KeyvRutile("./data") })`. Give each namespace an adapter of its own: one that has several
+ * refuses what it cannot assign to one of them. Adapters can share a directory or a client.
  */
 export class KeyvRutile extends EventEmitter {
   /** Keyv 5 offers iterator() only for the dialects that it knows; etcd's keys are ordered like these. */
   readonly opts = { dialect: "etcd" };
-  /** Set by Keyv. */
-  namespace: string | undefined = undefined;
   private readonly client: AdapterClient;
+  private readonly isLent: boolean;
+  private _namespace: string | undefined;
+  /** All namespaces, if Keyvs of version 5 have named several. */
+  private shared: readonly string[] | undefined;
+  private isOfKeyv6 = false;
+  /** Each Keyv listens for errors before it names its namespace. This is the count with the first Keyv. */
+  private firstListeners: number | undefined;
+  /** Whether a further Keyv 6 has come and named no namespace. It would work in that of the first. */
+  private hasUnnamedGuest = false;
+  private readonly underWay = new Set<Promise<unknown>>();
+  private closing: Promise<void> | undefined;
 
   /** Opens `source` at the first call. */
   constructor(source: Source, options?: OpenOptions) {
     super();
     this.client = new AdapterClient(source, options);
+    this.isLent = isClient(source);
+  }
+
+  /**
+   * Keyv 6 reads this before anything else, and Keyv 5 never does: it is the only sign of the version. With no
+   * capabilities, Keyv 6 passes times to live as Keyv 5 does.
+   */
+  get capabilities(): undefined {
+    const listeners = this.listenerCount("error") + 1;
+    this.firstListeners ??= listeners;
+    this.hasUnnamedGuest = listeners > this.firstListeners;
+    this.isOfKeyv6 = true;
+    Object.assign(this, methodsForKeyv6(this));
+    return undefined;
+  }
+
+  /** Set by Keyv. A Keyv may change it as long as it is the only one. */
+  get namespace(): string | undefined {
+    return this._namespace;
+  }
+
+  set namespace(namespace: string | undefined) {
+    const listeners = this.listenerCount("error");
+    if (listeners > 0) this.firstListeners ??= listeners;
+    this.hasUnnamedGuest = false;
+    const [before, named] = [this._namespace ?? "", namespace ?? ""];
+    if (listeners > (this.firstListeners ?? 0) && named !== before) {
+      if (this.isOfKeyv6) throw sharedAdapter([before, named]);
+      this.shared = [...new Set([...(this.shared ?? [before]), named])];
+      // Keyv 5 binds this method next, so each Keyv keeps the one of its namespace.
+      this.iterator = () => this.entries(named);
+    }
+    this._namespace = namespace;
   }
 
   async get<Value = string>(key: string): Promise<Value | undefined> {
-    return (await (await this.text()).get(this.keyOf(key))) as Value | undefined;
+    return (await this.call((pairs) => pairs.get(key))) as Value | undefined;
   }
 
   async getMany<Value = string>(keys: readonly string[]): Promise<(Value | undefined)[]> {
-    const values = await (await this.text()).batchGet(keys.map((key) => this.keyOf(key)));
-    return values as (Value | undefined)[];
+    return (await this.call((pairs) => pairs.getMany(keys))) as (Value | undefined)[];
   }
 
   /** The store deletes the pair within a second after `ttlMs`. */
@@ -37,48 +95,63 @@ export class KeyvRutile extends EventEmitter {
     const seconds = Math.ceil(ttlMs / 1000);
     // A time that is over already must not turn into 0, which means never.
     const ttlSeconds = ttlMs < 0 ? 1 : Number.isSafeInteger(seconds) ? seconds : 0;
-    await (await this.text()).put(this.keyOf(key), value, { ttlSeconds });
+    await this.call((pairs) => pairs.set(key, value, ttlSeconds));
     return true;
   }
 
   /** Returns whether the key had a value; of concurrent calls, one is told so. */
   async delete(key: string): Promise<boolean> {
-    const [client, name] = [await this.client.get(), this.keyOf(key)];
-    for (let value = await client.get(name); value !== undefined; ) {
-      const { deleted, previous } = await client.compareAndDelete(name, value);
-      if (deleted) return true;
-      value = previous;
-    }
-    return false;
+    return this.call((pairs) => pairs.delete(key));
   }
 
   /** Deletes the pairs of the namespace. */
   async clear(): Promise<void> {
-    await (await this.text()).deleteRange({ prefix: this.prefix() });
+    await this.call((pairs) => pairs.clear());
   }
 
   /** Yields `[key, value]` for each pair of the namespace. */
   async *iterator<Value = string>(): AsyncGenerator<[string, Awaited<Value>], void> {
-    for await (const { key, value } of (await this.text()).scan({ prefix: this.prefix() })) {
-      yield [key.at(-1) as string, value as Awaited<Value>];
+    yield* this.entries<Value>(this.shared?.[0]);
+  }
+
+  /**
+   * Waits for the calls under way. A client that this adapter has opened is then closed for good; until then it
+   * keeps the process alive.
+   */
+  async disconnect(): Promise<void> {
+    // Keyv awaits its serializer, so a set that was called earlier arrives later.
+    await nextTurn();
+    const settled = Promise.allSettled(this.underWay);
+    if (!this.isLent) this.closing ??= settled.then(() => this.client.close());
+    await (this.closing ?? settled);
+  }
+
+  /** Keyv 5 drops the entries that are not of the namespace that was named last, so only that one can be walked. */
+  private async *entries<Value>(
+    asked: string | undefined,
+  ): AsyncGenerator<[string, Awaited<Value>], void> {
+    if (this.shared !== undefined && asked !== this.namespace) throw sharedAdapter(this.shared);
+    yield* (await this.call(async (pairs) => pairs.entries())) as AsyncGenerator<
+      [string, Awaited<Value>]
+    >;
+  }
+
+  /** Every method takes this way, so all reach the client in the order of their calls. */
+  private async call<T>(work: (pairs: KeyvPairs) => Promise<T>): Promise<T> {
+    const { namespace = "", shared } = this;
+    if (this.hasUnnamedGuest && namespace !== "") throw sharedAdapter([namespace, ""]);
+    if (this.closing !== undefined) {
+      const remedy = "Await each call before disconnect(), or make a new KeyvRutile.";
+      throw new ClientError("RUTILE:Client:Closed", "the adapter was disconnected", { remedy });
     }
-  }
-
-  /** Closes the client, if this adapter has opened it. Until then it keeps the process alive. */
-  disconnect(): Promise<void> {
-    return this.client.close();
-  }
-
-  private async text(): Promise<Client<TextForm>> {
-    return (await this.client.get()).text;
-  }
-
-  private prefix(): ArrayKey {
-    return ["keyv", this.namespace ?? ""];
-  }
-
-  private keyOf(key: string): ArrayKey {
-    return [...this.prefix(), key];
+    const Pairs = this.isOfKeyv6 ? Keyv6Pairs : KeyvPairs;
+    const working = this.client
+      .get()
+      .then(({ text }) =>
+        work(shared ? new SharedPairs(text, namespace, shared) : new Pairs(text, namespace)),
+      );
+    this.underWay.add(working);
+    return working.finally(() => this.underWay.delete(working));
   }
 }
 

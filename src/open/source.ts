@@ -6,7 +6,7 @@ import type { OpenOptions, OpenTarget } from "./target.js";
 /** What open() takes, or a client that it has returned. An adapter does not close such a client. */
 export type Source = OpenTarget | Client;
 
-function isClient(source: Source): source is Client {
+export function isClient(source: Source): source is Client {
   return typeof source === "object" && source !== null && "transaction" in source;
 }
 
