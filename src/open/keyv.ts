@@ -115,15 +115,24 @@ export class KeyvRutile extends EventEmitter {
   }
 
   /**
-   * Waits for the calls under way. A client that this adapter has opened is then closed for good; until then it
-   * keeps the process alive.
+   * Waits for the calls under way, and refuses others meanwhile. A client that this adapter has opened is then
+   * closed; until then it keeps the process alive. A call after the end opens it again.
    */
   async disconnect(): Promise<void> {
     // Keyv awaits its serializer, so a set that was called earlier arrives later.
     await nextTurn();
     const settled = Promise.allSettled(this.underWay);
-    if (!this.isLent) this.closing ??= settled.then(() => this.client.close());
+    if (!this.isLent) this.closing ??= this.closeAfter(settled);
     await (this.closing ?? settled);
+  }
+
+  private async closeAfter(calls: Promise<unknown>): Promise<void> {
+    try {
+      await calls;
+      await this.client.close();
+    } finally {
+      this.closing = undefined;
+    }
   }
 
   /** Keyv 5 drops the entries that are not of the namespace that was named last, so only that one can be walked. */
@@ -141,8 +150,8 @@ export class KeyvRutile extends EventEmitter {
     const { namespace = "", shared } = this;
     if (this.hasUnnamedGuest && namespace !== "") throw sharedAdapter([namespace, ""]);
     if (this.closing !== undefined) {
-      const remedy = "Await each call before disconnect(), or make a new KeyvRutile.";
-      throw new ClientError("RUTILE:Client:Closed", "the adapter was disconnected", { remedy });
+      const remedy = "Await each call before disconnect().";
+      throw new ClientError("RUTILE:Client:Closed", "the adapter is disconnecting", { remedy });
     }
     const Pairs = this.isOfKeyv6 ? Keyv6Pairs : KeyvPairs;
     const working = this.client

@@ -72,13 +72,10 @@ for (const suite of [suites.default, suites.keyvIteratorTests]) {
 
 test("a directory keeps the pairs, and the store knows their expiry", async () => {
   const dir = tmpDir("keyv");
-  const cache = () =>
-    new Keyv({ store: new KeyvRutile(dir), namespace: "cache", throwOnErrors: true });
-  let keyv = cache();
+  const keyv = new Keyv({ store: new KeyvRutile(dir), namespace: "cache", throwOnErrors: true });
   await keyv.set("day", { n: 1 }, 86_400_000);
   await keyv.set("ever", 2);
   await keyv.disconnect();
-  keyv = cache();
   const db = await open(dir);
   ok(((await db.ttl(["keyv", "cache", "cache:day"])) ?? 0) > 80_000);
   equal(await db.ttl(["keyv", "cache", "cache:ever"]), 0);

@@ -152,12 +152,11 @@ for (const version of [5, 6]) {
     }
   });
 
-  test(`Keyv ${version}: disconnect() lets a set finish, and nothing opens the store afterwards`, async () => {
+  test(`Keyv ${version}: disconnect() lets a set finish, which does not open the store again`, async () => {
     const dir = join(tmpDir("keyv"), "data");
     const onDisk = (): Keyv6 => keyvOf("a", new KeyvRutile(dir, NO_DEADLINES));
     const [unused, writer, reader] = [onDisk(), onDisk(), onDisk()];
     await unused.disconnect();
-    await rejects(unused.set("k", 0), { code: "RUTILE:Client:Closed" });
     ok(!existsSync(dir));
     const [isSet] = await Promise.all([
       writer.set("k", 1),
@@ -165,7 +164,8 @@ for (const version of [5, 6]) {
       writer.disconnect(),
     ]);
     ok(isSet);
-    await rejects(writer.set("k", 2), { code: "RUTILE:Client:Closed" });
+    // A store that still ran would refuse another configuration.
+    await (await open(dir, { config: { "gc.life-time": "1h" } })).close();
     deepEqual(await Promise.all([reader.get("k"), reader.disconnect()]), [1, undefined]);
   });
 }
