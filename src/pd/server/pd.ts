@@ -109,12 +109,14 @@ async function startOn(engine: Engine, options: PdOptions, deps: PdDeps): Promis
       term.rest();
       await port.stop();
       await term.stop();
+      await term.parts.tso.giveBack();
       // Writes in flight finish before the engine closes.
       await engine.close();
     };
     return { address, clientUrls, clusterId, engine: engine.description, gc: term.gc, stop };
   } catch (error) {
     await term.stop();
+    await term.parts.tso.giveBack();
     throw error;
   }
 }

@@ -7,8 +7,10 @@ import {
   type Kv,
   loadAheadUntil,
   loadTimestamp,
+  loadTimestampUsed,
   saveAheadUntil,
   saveTimestamp,
+  saveTimestampUsed,
 } from "../storage/index.js";
 import {
   catchUpMs,
@@ -38,6 +40,8 @@ export class TsoService {
   private readonly physical: PhysicalClock;
   private readonly logger: Logger;
   private readonly aheadUsualMs: number;
+  /** Earlier terms have given only timestamps below this millisecond. */
+  private readonly usedMs: number;
   private isAhead = false;
   private readonly updateIntervalMs: number;
   private readonly onFatal: (error: Error) => void;
@@ -70,11 +74,12 @@ export class TsoService {
     this.aheadUsualMs = options.saveIntervalMs + AHEAD_TOLERATED_MS;
     const savedMs = loadTimestamp(deps.kv, deps.clusterId);
     this.allocator = new TsoAllocator(savedMs, options);
-    this.physical = new PhysicalClock(savedMs, deps.clock.monotonicMs());
+    this.usedMs = loadTimestampUsed(deps.kv, deps.clusterId);
+    this.physical = new PhysicalClock(this.usedMs, deps.clock.monotonicMs());
     const nowMs = deps.clock.nowMs();
-    if (savedMs > nowMs && loadAheadUntil(deps.kv, deps.clusterId) > nowMs) {
+    if (this.usedMs > nowMs && loadAheadUntil(deps.kv, deps.clusterId) > nowMs) {
       this.isAhead = true;
-      const fields = { ahead_ms: Math.round(savedMs - nowMs) };
+      const fields = { ahead_ms: Math.round(this.usedMs - nowMs) };
       this.logger.info("timestamps are ahead of the clock since they were reset", fields);
     }
   }
@@ -130,7 +135,7 @@ export class TsoService {
 
   /** Resolves when the first window is saved and timestamps can be given. */
   async start(): Promise<void> {
-    this.perform(this.allocator.start(this.now()));
+    this.perform(this.allocator.start(this.now(), this.clock.nowMs(), this.usedMs));
     await this.saving;
     this.timer = startTimer(this.tick, this.updateIntervalMs);
   }
@@ -149,6 +154,15 @@ export class TsoService {
     for (const end of this.waiting ?? []) end(undefined);
     this.waiting = undefined;
     await this.saving;
+  }
+
+  /** Call it after `stop`: lets the next term go on from here, and not from the end of the window. */
+  async giveBack(): Promise<void> {
+    const usedMs = this.allocator.close(this.now());
+    await this.saving;
+    if (usedMs >= this.windowEndMs) return;
+    // Without the note, the next term skips the window as after a crash.
+    await saveTimestampUsed(this.kv, this.clusterId, usedMs, this.windowEndMs).catch(() => {});
   }
 
   /**

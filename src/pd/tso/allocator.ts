@@ -56,6 +56,7 @@ export class TsoAllocator<T> {
   private readonly waiting: Waiting<T>[] = [];
   private last: Timestamp = { physical: 0, logical: 0 };
   private saving = false;
+  private isClosed = false;
   /** Whether the current millisecond is too old to serve while the next window is saved. */
   private isBehind = false;
 
@@ -81,11 +82,17 @@ export class TsoAllocator<T> {
     return Math.max(0, this.oracle.windowEndMs - nowMs);
   }
 
-  /** Asks for the first window. Requests wait until it is saved. */
-  start(nowMs: number): TsoEffects<T> {
+  /** Asks for the first window. Requests wait until it is saved. See `TimestampOracle.sync`. */
+  start(nowMs: number, wallMs = nowMs, usedMs = this.windowEndMs): TsoEffects<T> {
     const effects = noEffects<T>();
-    this.perform(this.oracle.sync(nowMs), effects);
+    this.perform(this.oracle.sync(nowMs, wallMs, usedMs), effects);
     return effects;
+  }
+
+  /** Gives no more timestamps. Returns a millisecond above all that it has given. */
+  close(nowMs: number): number {
+    this.isClosed = true;
+    return Math.max(this.last.physical, Math.floor(nowMs)) + 1;
   }
 
   /** Takes a request for `count` timestamps. */
@@ -137,7 +144,7 @@ export class TsoAllocator<T> {
   }
 
   private serve(nowMs: number, effects: TsoEffects<T>): void {
-    if (this.isBehind) return;
+    if (this.isBehind || this.isClosed) return;
     // While a window is being saved the current millisecond still serves: it lies below the
     // window saved before.
     let mayUpdate = !this.saving;

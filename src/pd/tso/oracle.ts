@@ -5,15 +5,21 @@
  *
  * Why the window: PD loses its memory. After a crash the next process starts above the persisted
  * end, so it can never give a timestamp twice, even if the clock went back meanwhile.
+ *
+ * That puts the next process ahead of the clock, and keys expire by timestamps. So that crashes do not
+ * add up, a process that starts ahead saves narrower windows, and widens them as the clock catches up.
  */
 
 import { assert, LIMITS } from "../../base/index.js";
 import { composeTsUnchecked } from "../../codec/index.js";
+import { PACE_AHEAD } from "./physical_clock.js";
 
 /** Default milliseconds of physical time that one save makes available (tso-save-interval). */
 export const TSO_SAVE_INTERVAL_MS = 5000;
 /** Differences up to this are not worth an update (updateTimestampGuard). */
 const GUARD_MS = 1;
+/** The narrowest window. A process takes longer to start, so the clock gains more than a crash skips. */
+const WINDOW_MIN_MS = 50;
 
 /** The largest timestamp of a block; the block is `logical - count + 1 .. logical`. */
 export interface Timestamp {
@@ -41,6 +47,8 @@ export class TimestampOracle {
   /** No timestamp is given below this millisecond. */
   private floorMs = 0;
   private synced = false;
+  /** Where the first window begins, and its width. */
+  private first = { physical: 0, widthMs: 0 };
 
   /** `savedMs` is the end of the window persisted last, 0 if none. */
   constructor(savedMs: number, saveIntervalMs: number) {
@@ -63,11 +71,24 @@ export class TimestampOracle {
     this.floorMs = Math.max(this.floorMs, ms);
   }
 
-  /** Starts above everything that earlier processes can have given. */
-  sync(nowMs: number): OracleStep {
+  /**
+   * Starts above `usedMs`, beyond which earlier processes have given nothing. `wallMs` is the wall
+   * clock, which may be behind `nowMs`.
+   */
+  sync(nowMs: number, wallMs: number, usedMs: number): OracleStep {
     assert(!this.synced, "an oracle is synced once");
-    this.nextPhysical = Math.max(Math.floor(nowMs), this.savedMs + GUARD_MS);
-    return { kind: "save", untilMs: this.nextPhysical + this.saveIntervalMs };
+    this.nextPhysical = Math.max(Math.floor(nowMs), usedMs + GUARD_MS);
+    const aheadMs = this.nextPhysical - Math.floor(wallMs);
+    const widthMs = Math.max(WINDOW_MIN_MS, this.saveIntervalMs - aheadMs);
+    this.first = { physical: this.nextPhysical, widthMs };
+    return this.nextWindow();
+  }
+
+  /** The end always grows, even if the last process gave its window back: that voids its note. */
+  private nextWindow(): OracleStep {
+    const caughtUpMs = Math.floor((this.nextPhysical - this.first.physical) * (1 - PACE_AHEAD));
+    const widthMs = Math.min(this.saveIntervalMs, this.first.widthMs + caughtUpMs);
+    return { kind: "save", untilMs: Math.max(this.nextPhysical + widthMs, this.savedMs + 1) };
   }
 
   /** Follows the clock: forward to now, or one step when the logical part is half used. */
@@ -90,9 +111,7 @@ export class TimestampOracle {
   private moveTo(physical: number): OracleStep {
     assert(this.synced, "an oracle is synced before it follows the clock");
     this.nextPhysical = physical;
-    if (this.savedMs - this.nextPhysical <= GUARD_MS) {
-      return { kind: "save", untilMs: this.nextPhysical + this.saveIntervalMs };
-    }
+    if (this.savedMs - this.nextPhysical <= GUARD_MS) return this.nextWindow();
     this.publish();
     return { kind: "done" };
   }

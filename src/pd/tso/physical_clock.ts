@@ -12,7 +12,7 @@
 import { assert } from "../../base/index.js";
 
 /** Share of the elapsed time that counts while physical time is ahead of the wall clock. */
-const PACE_AHEAD = 0.9;
+export const PACE_AHEAD = 0.9;
 
 /** Returns how long the wall clock needs to catch up with physical time that is `aheadMs` ahead. */
 export function catchUpMs(aheadMs: number): number {

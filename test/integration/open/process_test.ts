@@ -68,19 +68,14 @@ each(
 
 each("a directory goes from open() to rutile start and back, again and again", async () => {
   const dir = tmpDir("open");
-  // Each start skips the saved window of timestamps. PD warns when quick starts add up to seconds.
-  const window = "500ms";
   const count = async (target: string): Promise<number> => {
-    const db = await open(target, {
-      config: { ...config, "tso-save-interval": window },
-      ...PATIENT,
-    });
+    const db = await open(target, { config, ...PATIENT });
     return db.increment(["visits", 1]).finally(() => db.close());
   };
   for (const round of [0, 1]) {
     assert.is(await count(dir), 2 * round + 1);
     const server = new Rutile(["start", ...ANY_PORTS, "--data-dir", dir], {
-      env: { RUTILE_ENGINE_BINDING: binding, RUTILE_TSO_SAVE_INTERVAL: window },
+      env: { RUTILE_ENGINE_BINDING: binding },
     });
     try {
       const pd = (await server.ready()).pd as string;

@@ -1,13 +1,12 @@
 /**
  * Writes test/fixtures/pd_keyspace_gc: `node build/js/test/support/pd/make_gc_fixture.js DIRECTORY`.
  * Run once per format, never to make a failing test pass: the fixture stands for directories that
- * already exist. OPTIONS and LOG are left out: they name the machine, and RocksDB opens without.
+ * already exist.
  */
-import { cpSync, readdirSync } from "node:fs";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { fromBigInt } from "../../../src/pb/index.js";
 import { TTL_NEVER } from "../../../src/pd/gc/index.js";
+import { saveFixture } from "../engine/fixture.js";
 import { tmpDir } from "../tmp.js";
 import { startTestPd, testRegion, testStore } from "./embedded.js";
 import { mustAsk } from "./http.js";
@@ -46,7 +45,5 @@ const [, program, target] = process.argv;
 if (program === fileURLToPath(import.meta.url) && target !== undefined) {
   const dataDir = tmpDir("pd-gc-fixture");
   await writeKeyspaceGc(dataDir);
-  for (const name of readdirSync(dataDir).filter((file) => !/^(OPTIONS|LOG|LOCK)/.test(file))) {
-    cpSync(join(dataDir, name), join(target, name));
-  }
+  saveFixture(dataDir, target);
 }

@@ -22,6 +22,7 @@ class Driver {
   given = 0;
   readonly refused: string[] = [];
   private pendingSave: number | undefined;
+  private note: { usedMs: number; endMs: number } | undefined;
   private physical: PhysicalClock;
   private allocator: TsoAllocator<number>;
   private tokenNext = 0;
@@ -87,13 +88,22 @@ class Driver {
     if (saveReachedDisk && this.pendingSave !== undefined) this.persistedMs = this.pendingSave;
     this.pendingSave = undefined;
     this.tokenAnswered = this.tokenNext - 1;
-    this.allocator = this.make();
-    this.absorb(this.allocator.start(this.nowMs));
+    const usedMs = this.note?.endMs === this.persistedMs ? this.note.usedMs : this.persistedMs;
+    this.allocator = this.make(usedMs);
+    this.absorb(this.allocator.start(this.nowMs, this.wallMs, usedMs));
   }
 
-  private make(): TsoAllocator<number> {
+  /** A clean stop, and a start. */
+  restart(): void {
+    const usedMs = this.allocator.close(this.nowMs);
+    this.save();
+    if (usedMs < this.persistedMs) this.note = { usedMs, endMs: this.persistedMs };
+    this.crash(false);
+  }
+
+  private make(usedMs = 0): TsoAllocator<number> {
     const options = { pendingMax: this.pendingMax, saveIntervalMs: TSO_SAVE_INTERVAL_MS };
-    this.physical = new PhysicalClock(this.persistedMs, this.monotonicMs);
+    this.physical = new PhysicalClock(usedMs, this.monotonicMs);
     return new TsoAllocator(this.persistedMs, options);
   }
 
@@ -123,7 +133,7 @@ class Driver {
   }
 }
 
-type StepKind = "request" | "tick" | "wake" | "save" | "jump" | "crash";
+type StepKind = "request" | "tick" | "wake" | "save" | "jump" | "crash" | "restart";
 function step(weight: number, kind: StepKind, min: number, max: number) {
   return { weight, arbitrary: fc.record({ kind: fc.constant(kind), n: fc.integer({ min, max }) }) };
 }
@@ -135,22 +145,52 @@ const arbitraryStep = fc.oneof(
   step(4, "save", 0, 0),
   step(1, "jump", -HOUR_MS, HOUR_MS),
   step(1, "crash", 0, 1),
+  step(1, "restart", 0, 0),
 );
+
+function perform(driver: Driver, kind: StepKind, n: number): void {
+  if (kind === "tick" || kind === "wake") driver.pass(n);
+  if (kind === "request") driver.request(n);
+  else if (kind === "jump") driver.wallMs += n;
+  else if (kind === "crash") driver.crash(n === 1);
+  else driver[kind]();
+}
+
+test("property: crashes and restarts do not add up, even under a clock that was set back", () => {
+  const run = fc.record({ ms: fc.oneof(fc.nat(200), fc.nat(20_000)), isClean: fc.boolean() });
+  const runs = fc.array(run, { minLength: 30, maxLength: 60 });
+  const property = fc.property(runs, fc.constantFrom(0, HOUR_MS), (all, backMs) => {
+    const driver = new Driver();
+    driver.wallMs -= backMs;
+    for (const { isClean, ms } of all) {
+      driver.save();
+      const aheadMs = driver.runFor(ms) - driver.wallMs - backMs;
+      assert.ok(aheadMs <= TSO_SAVE_INTERVAL_MS, `${aheadMs} ms ahead`);
+      // No process starts sooner.
+      driver.pass(60);
+      if (isClean) driver.restart();
+      else driver.crash(true);
+    }
+  });
+  fc.assert(property, { numRuns: 30 });
+});
+
+test("windows regain their width within a minute, however far timestamps are ahead", () => {
+  const driver = new Driver();
+  driver.wallMs -= HOUR_MS;
+  driver.crash(true);
+  driver.runFor(MINUTE_MS);
+  const endMs = driver.persistedMs;
+  while (driver.persistedMs === endMs) driver.runFor(50);
+  near(driver.persistedMs - endMs, TSO_SAVE_INTERVAL_MS, 50, "width");
+});
 
 test("property: unique and increasing over crashes, clock jumps and slow saves", () => {
   let given = 0;
   fc.assert(
     fc.property(fc.array(arbitraryStep, { maxLength: 200 }), (steps) => {
       const driver = new Driver();
-      for (const { kind, n } of steps) {
-        if (kind === "request") driver.request(n);
-        if (kind === "jump") driver.wallMs += n;
-        if (kind === "tick" || kind === "wake") driver.pass(n);
-        if (kind === "wake") driver.wake();
-        if (kind === "tick") driver.tick();
-        if (kind === "save") driver.save();
-        if (kind === "crash") driver.crash(n === 1);
-      }
+      for (const { kind, n } of steps) perform(driver, kind, n);
       given += driver.given;
     }),
     { numRuns: 300 },

@@ -23,6 +23,8 @@ function gcRoot(cluster: bigint, keyspace: number): string {
 export const keyPath = {
   timestamp: (cluster: bigint) => `/pd/${cluster}/timestamp`,
   timestampAheadUntil: (cluster: bigint) => `/pd/${cluster}/timestamp_ahead_until`,
+  timestampUsed: (cluster: bigint) => `/pd/${cluster}/timestamp_used`,
+  timestampUsedOf: (cluster: bigint) => `/pd/${cluster}/timestamp_used_of`,
   allocId: (cluster: bigint) => `/pd/${cluster}/alloc_id`,
   gcSafePoint: (cluster: bigint, keyspace: number) => `${gcRoot(cluster, keyspace)}/safe_point`,
   gcBarrierPrefix: (cluster: bigint, keyspace: number) =>

@@ -16,6 +16,33 @@ export function saveTimestamp(kv: Kv, clusterId: bigint, untilMs: number): Promi
   return kv.save([{ key: keyPath.timestamp(clusterId), value }]);
 }
 
+/**
+ * Returns the millisecond from which on no timestamp was given: the end of the window, or less if a PD
+ * has given the rest of that very window back.
+ */
+export function loadTimestampUsed(kv: Kv, clusterId: bigint): number {
+  const endMs = loadTimestamp(kv, clusterId);
+  if (loadU64(kv, keyPath.timestampUsedOf(clusterId)) !== BigInt(endMs)) return endMs;
+  return Number(loadU64(kv, keyPath.timestampUsed(clusterId)) ?? endMs);
+}
+
+/**
+ * Notes that the window that ends at `endMs` was used only below `usedMs`. The end itself stays: stores
+ * remember it, and would take a lower one for an old copy. Every version saves a later end before it
+ * gives a timestamp, and so voids the note.
+ */
+export function saveTimestampUsed(
+  kv: Kv,
+  clusterId: bigint,
+  usedMs: number,
+  endMs: number,
+): Promise<void> {
+  return kv.save([
+    { key: keyPath.timestampUsed(clusterId), value: u64Bytes(BigInt(usedMs)) },
+    { key: keyPath.timestampUsedOf(clusterId), value: u64Bytes(BigInt(endMs)) },
+  ]);
+}
+
 /** Returns the wall-clock milliseconds until which timestamps are ahead on purpose; 0 if never. */
 export function loadAheadUntil(kv: Kv, clusterId: bigint): number {
   return Number(loadU64(kv, keyPath.timestampAheadUntil(clusterId)) ?? 0n);
