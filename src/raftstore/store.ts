@@ -198,11 +198,15 @@ export class Store implements RegionRouter {
     pd.recovery.onRunning(() => worker.join());
   }
 
-  /** Stops reporting to PD, then shuts the peers down. */
-  async stop(): Promise<void> {
+  /**
+   * Stops reporting to PD, then shuts the peers down. The last report waits for a write, unless
+   * `writeFailed` resolves.
+   */
+  async stop(writeFailed?: Promise<unknown>): Promise<void> {
     this.pdTasks.stop();
     this.splitCheck.stop();
-    await Promise.all([this.heartbeats.stop(), this.markReports.finish()]);
+    const reported = Promise.all([this.heartbeats.stop(), this.markReports.finish()]);
+    await (writeFailed === undefined ? reported : Promise.race([reported, writeFailed]));
     this.shutdown();
     this.apply.abandonWrites();
   }

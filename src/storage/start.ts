@@ -115,7 +115,16 @@ const APPLY_LAG_MAX = 128;
  */
 export async function startStore(options: StartOptions, deps: StartDeps): Promise<RunningStore> {
   let splitLimits = splitLimitsOf(options);
-  const store = await openStore(
+  // A failed write never calls back. Start and stop must end all the same, or the directory stays locked.
+  let onWriteFailed = (_error: TikvError): void => {};
+  const writeFailed = new Promise<TikvError>((resolve) => {
+    onWriteFailed = resolve;
+  });
+  const port = enginePort(deps.engine, (error) => {
+    onWriteFailed(asTikvError(error));
+    deps.onFatal(asTikvError(error));
+  });
+  const opening = openStore(
     {
       ...options.raftstore,
       apiVersion: options.storage.apiVersion,
@@ -123,10 +132,12 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
     },
     {
       ...deps,
-      port: enginePort(deps.engine, (error) => deps.onFatal(asTikvError(error))),
+      port,
       statFs: deps.statFs ?? realStatFs,
     },
   );
+  const store = await Promise.race([opening, writeFailed]);
+  if (store instanceof TikvError) throw store;
   const { engine, pd, clock, timers, logger, metrics, kernels, deadlockTransport } = deps;
   const storage = new RaftStorage(options.storage, {
     engine,
@@ -143,7 +154,12 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
     ...(deps.checkLeader && { checkLeader: deps.checkLeader }),
   });
   // A peer that is alone in its region becomes its leader here, before requests arrive.
-  await new Promise<void>((resolve) => store.start(resolve));
+  const started = new Promise<void>((resolve) => store.start(resolve));
+  const failure = await Promise.race([started, writeFailed]);
+  if (failure instanceof TikvError) {
+    await stopStore(storage, store, timers, writeFailed);
+    throw failure;
+  }
   store.startHeartbeats();
   storage.start();
   let stopping: Promise<void> | undefined;
@@ -178,7 +194,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
       for (const { regionId } of store.delegates()) store.send(regionId, { kind: "splitLimits" });
     },
     stop: () => {
-      stopping ??= stopStore(storage, store, deps.timers);
+      stopping ??= stopStore(storage, store, deps.timers, writeFailed);
       return stopping;
     },
   };
@@ -203,16 +219,23 @@ const STOP_WAIT_MS = 3000;
  * Refuses new requests, waits for those under way, then stops raftstore, which answers the rest: a
  * region without a quorum would never answer them.
  */
-async function stopStore(storage: RaftStorage, store: Store, timers: Timers): Promise<void> {
+async function stopStore(
+  storage: RaftStorage,
+  store: Store,
+  timers: Timers,
+  writeFailed: Promise<unknown>,
+): Promise<void> {
   storage.close();
   let isLate = false;
-  const cancel = timers.after(STOP_WAIT_MS, () => {
+  const giveUp = (): void => {
     isLate = true;
-  });
+  };
+  const cancel = timers.after(STOP_WAIT_MS, giveUp);
+  void writeFailed.then(giveUp);
   while (storage.running > 0 && !isLate) {
     await new Promise<void>((resolve) => setImmediate(resolve));
   }
   cancel();
-  await store.stop();
+  await store.stop(writeFailed);
   await storage.stop();
 }
