@@ -21,7 +21,8 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { errorMessage, TikvError, VERSION } from "../base/index.js";
+import { TikvError, VERSION } from "../base/index.js";
+import { syncParents, syncPath } from "./directory/sync.js";
 
 const FORMAT_FILE = "RUTILE_FORMAT";
 /** CF prefixes in one RocksDB column family; CRC32c, table format 4, Snappy. */
@@ -31,32 +32,28 @@ const FORMAT_EXPIRY = 2;
 /** A file that RocksDB creates in every directory that it opens. */
 const ROCKSDB_FILE = "CURRENT";
 
-/**
- * Creates the directory if needed and checks or writes its marker. Errs with TikvError:
- * RUTILE:Engine:Format for a format that this version does not know, and for a RocksDB directory
- * without a marker; RUTILE:Engine:Corruption for a damaged marker; RUTILE:Engine:Io.
- */
+/** Creates the directory if needed. Throws what the file system throws, also if it is not writable. */
 export function prepareDirectory(path: string): void {
-  let marker: string | undefined;
-  let hasData: boolean;
-  try {
-    makeDirectory(path);
-    accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
-    hasData = existsSync(join(path, ROCKSDB_FILE));
-    marker = readMarker(path);
-    if (marker === undefined && !hasData) {
-      writeMarker(path, FORMAT_FIRST);
-      return;
-    }
-  } catch (error) {
-    const text = `${path} cannot be used as a data directory: ${errorMessage(error)}`;
-    throw new TikvError("RUTILE:Engine:Io", text, { cause: error });
-  }
-  if (marker === undefined) {
+  makeDirectory(path);
+  accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
+}
+
+/**
+ * Checks the marker of a locked directory, or writes that of a new one. Throws RUTILE:Engine:Format for
+ * a format that this version does not know, and for a RocksDB directory without a marker;
+ * RUTILE:Engine:Corruption for a damaged marker; or what the file system throws.
+ */
+export function prepareMarker(path: string): void {
+  const marker = readMarker(path);
+  if (marker !== undefined) {
+    checkMarker(path, marker);
+  } else if (existsSync(join(path, ROCKSDB_FILE))) {
     const text = `${path} holds a RocksDB database that Rutile did not write (no ${FORMAT_FILE})`;
     throw new TikvError("RUTILE:Engine:Format", text);
+  } else {
+    syncParents(path);
+    writeMarker(path, FORMAT_FIRST);
   }
-  checkMarker(path, marker);
 }
 
 /**
@@ -121,10 +118,5 @@ function writeMarker(path: string, format: number): void {
     closeSync(file);
   }
   renameSync(temporary, join(path, FORMAT_FILE));
-  const directory = openSync(path, "r");
-  try {
-    fsyncSync(directory);
-  } finally {
-    closeSync(directory);
-  }
+  syncPath(path);
 }

@@ -2,12 +2,13 @@
  * Opens the engine that the configuration names; the only place that chooses a binding. A binding's
  * library is loaded only when the binding is chosen: a process that loads both RocksDBs aborts.
  */
-import { assert, TikvError } from "../base/index.js";
+import { assert, errorMessage, TikvError } from "../base/index.js";
+import { lockedError, lockHolder } from "./directory/holder.js";
+import { type DirectoryLock, lockDirectory } from "./directory/lock.js";
 import { noSpaceError } from "./disk_full.js";
-import { prepareDirectory } from "./format.js";
+import { prepareDirectory, prepareMarker } from "./format.js";
 import { librocksdbPresent } from "./librocksdb/api.js";
 import { openLibrocksdbEngine } from "./librocksdb/engine.js";
-import { lockedError, lockHolder } from "./lock_holder.js";
 import { openMemoryEngine } from "./memory/engine.js";
 import { openRocksdbEngine } from "./rocksdb/engine.js";
 import type { Engine, EngineBinding, EngineOptions } from "./types.js";
@@ -28,19 +29,30 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
     ...options,
     onFatal: (error: Error) => options.onFatal(noSpaceError(options.path, error) ?? error),
   };
+  let lock: DirectoryLock | undefined;
   try {
     prepareDirectory(options.path);
+    // When a worker thread ends, the npm binding closes its databases. Those of librocksdb run on.
+    lock = lockDirectory(options.path, binding === "librocksdb");
+    prepareMarker(options.path);
     return await (binding === "librocksdb"
-      ? openLibrocksdbEngine(onDisk)
-      : openRocksdbEngine(onDisk));
+      ? openLibrocksdbEngine(onDisk, lock)
+      : openRocksdbEngine(onDisk, lock));
   } catch (error) {
-    // If another process has the directory open, its files change while the check reads them.
+    lock?.release();
+    // An older version holds only RocksDB's lock, and its files change while the check reads them.
     const looksDamaged = error instanceof TikvError && error.code === "RUTILE:Engine:Corruption";
     if (looksDamaged && lockHolder(options.path) !== undefined) {
       throw lockedError(options.path, error);
     }
-    throw noSpaceError(options.path, error) ?? error;
+    throw noSpaceError(options.path, error) ?? typed(options.path, error);
   }
+}
+
+function typed(path: string, error: unknown): TikvError {
+  if (error instanceof TikvError) return error;
+  const text = `${path} cannot be used as a data directory: ${errorMessage(error)}`;
+  return new TikvError("RUTILE:Engine:Io", text, { cause: error });
 }
 
 /** Returns the binding that "auto" stands for on this machine. */

@@ -1,11 +1,12 @@
 /**
  * Checks a directory before RocksDB opens it, because RocksDB itself would silently continue with a
- * gap, an older state or an empty database. Only reads; must not run while another process has the
- * directory open. Not here: the format marker and the lock.
+ * gap, an older state or an empty database. The caller holds the lock of the directory.
+ * Not here: the format marker and the lock.
  */
-import { existsSync, readdirSync, statSync } from "node:fs";
+import { existsSync, readdirSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { damaged } from "../../sst/index.js";
+import { syncPath } from "../directory/sync.js";
 import { currentManifest, type Manifest, readManifest } from "./manifest_check.js";
 import { checkSeen, SEEN_FILE } from "./manifest_seen.js";
 import { checkTable } from "./table_check.js";
@@ -19,6 +20,21 @@ export interface DirectoryCheckOptions {
 export interface DirectoryState {
   readonly manifest: Manifest;
   readonly wal: WalState;
+}
+
+/**
+ * Checks a directory, and cuts off what a power cut has left of writes that were not synced: librocksdb
+ * would refuse that, and the npm binding would replay the batches after a gap. A refused directory
+ * stays as it is. Throws as `checkDirectory` does, or what the file system throws.
+ */
+export function recoverDirectory(directory: string, options: DirectoryCheckOptions): void {
+  const state = checkDirectory(directory, options);
+  if (state === undefined) return;
+  // The last log first, so that after another power cut the logs end at the same record.
+  for (const { file, offset } of [...state.manifest.tornEnds, ...state.wal.tornEnds].reverse()) {
+    truncateSync(file, offset);
+    syncPath(file);
+  }
 }
 
 /**

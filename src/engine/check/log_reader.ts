@@ -5,13 +5,15 @@
  *   record   ┌ u32 masked crc32c ┬ u16 length ┬ u8 type ┬ (u32 log number, types 5–8) ┬ payload ┐
  *            └ the crc covers type, log number and payload; < 7 bytes at a block's end are skipped
  *
- * A log that was being written when the process or machine stopped ends in a torn record; that is
- * not damage. Damage is a bad record followed by a good one. Source: RocksDB wiki, "Write Ahead Log
- * File Format".
+ * A log that was being written when the process or machine stopped is cut off, or has zeros in the
+ * sectors that did not reach the disk. The callers decide what is damage. Source: RocksDB wiki, "Write
+ * Ahead Log File Format".
  */
 import { crc32c, maskedCrc } from "../../sst/index.js";
 
 const BLOCK = 32 * 1024;
+/** The least that a disk writes or loses at once. */
+const SECTOR = 512;
 const HEADER = 7;
 const HEADER_RECYCLABLE = 11;
 
@@ -28,13 +30,27 @@ export interface LogRecord {
   readonly payload: Uint8Array;
 }
 
-export interface LogContents {
+/** The bytes of a log from `offset` on, which must go before RocksDB reads it. */
+export interface TornEnd {
+  readonly file: string;
+  readonly offset: number;
+}
+
+/** Whole records that follow each other. */
+interface Run {
   readonly records: readonly LogRecord[];
   /** Offset of the first byte that does not belong to a whole record; undefined for a clean end. */
   readonly badAt: number | undefined;
   readonly badWhy: string;
-  /** Whether a good record starts after `badAt`: then the log is damaged in the middle. */
+  /** The file ends inside the bad record, or that has a sector of zeros, or neither. */
+  readonly badKind: "cut" | "zeros" | "other" | undefined;
+}
+
+export interface LogContents extends Run {
+  /** Whether a good record starts after `badAt`. */
   readonly goodAfter: boolean;
+  /** The whole records after `badAt`. */
+  readonly recordsAfter: readonly LogRecord[];
 }
 
 interface Physical {
@@ -46,16 +62,27 @@ interface Physical {
 
 /** Returns all whole records before the first bad byte, with the reason why it is bad. */
 export function readLog(bytes: Uint8Array): LogContents {
+  const first = readRun(bytes, 0);
+  const later: Run[] = [];
+  for (let { badAt } = first; badAt !== undefined; ) {
+    const start = startAfter(bytes, badAt);
+    if (start === undefined) break;
+    const run = readRun(bytes, start);
+    later.push(run);
+    badAt = run.badAt;
+  }
+  const recordsAfter = later.flatMap(({ records }) => records);
+  return { ...first, goodAfter: later.length > 0, recordsAfter };
+}
+
+function readRun(bytes: Uint8Array, from: number): Run {
   const records: LogRecord[] = [];
   let parts: Uint8Array[] = [];
-  let started = 0;
-  let at = 0;
-  const bad = (offset: number, why: string): LogContents => ({
-    records,
-    badAt: offset,
-    badWhy: why,
-    goodAfter: startsAfter(bytes, offset),
-  });
+  let started = from;
+  let at = from;
+  const bad = (badAt: number, badWhy: string): Run => {
+    return { records, badAt, badWhy, badKind: badKindAt(bytes, at) };
+  };
   for (;;) {
     if (BLOCK - (at % BLOCK) < HEADER) at += BLOCK - (at % BLOCK);
     if (at >= bytes.length) break;
@@ -73,7 +100,24 @@ export function readLog(bytes: Uint8Array): LogContents {
     at = physical.end;
   }
   if (parts.length > 0) return bad(started, "a record has no end");
-  return { records, badAt: undefined, badWhy: "", goodAfter: false };
+  return { records, badAt: undefined, badWhy: "", badKind: undefined };
+}
+
+/** Returns what has happened to the physical record at `at`. */
+function badKindAt(bytes: Uint8Array, at: number): Run["badKind"] {
+  if (at + HEADER > bytes.length) return "cut";
+  const end = at + HEADER + lengthAt(bytes, at);
+  if (end > bytes.length) return bytes[at + 6] === 0 ? "zeros" : "cut";
+  // A sector that was written before this record came keeps what it had then.
+  for (let from = at; from < end; from += SECTOR - (from % SECTOR)) {
+    const piece = bytes.subarray(from, from + SECTOR - (from % SECTOR));
+    if (piece.every((byte) => byte === 0)) return "zeros";
+  }
+  return "other";
+}
+
+function lengthAt(bytes: Uint8Array, at: number): number {
+  return (bytes[at + 4] as number) | ((bytes[at + 5] as number) << 8);
 }
 
 function joined(parts: readonly Uint8Array[]): Uint8Array {
@@ -85,7 +129,7 @@ function physicalAt(bytes: Uint8Array, at: number): Physical | string {
   const blockLeft = BLOCK - (at % BLOCK);
   if (at + HEADER > bytes.length) return "a header is cut off";
   const type = bytes[at + 6] as number;
-  const length = (bytes[at + 4] as number) | ((bytes[at + 5] as number) << 8);
+  const length = lengthAt(bytes, at);
   if (type === 0 || type > TYPE_MAX) return `unknown record type ${type}`;
   const header = type >= RECYCLABLE_FIRST ? HEADER_RECYCLABLE : HEADER;
   if (header + length > blockLeft) return "a record leaves its block";
@@ -101,14 +145,14 @@ function physicalAt(bytes: Uint8Array, at: number): Physical | string {
 }
 
 /**
- * Returns whether a logical record with a matching checksum starts anywhere after `offset`. MIDDLE
+ * Returns where the next logical record with a matching checksum starts after `offset`. MIDDLE
  * and LAST records do not count: they may belong to the torn record.
  */
-function startsAfter(bytes: Uint8Array, offset: number): boolean {
+function startAfter(bytes: Uint8Array, offset: number): number | undefined {
   for (let at = offset + 1; at + HEADER <= bytes.length; at++) {
     const type = bytes[at + 6] as number;
     const opens = type === FULL || type === FIRST || type === 5 || type === 6;
-    if (opens && typeof physicalAt(bytes, at) !== "string") return true;
+    if (opens && typeof physicalAt(bytes, at) !== "string") return at;
   }
-  return false;
+  return undefined;
 }

@@ -6,13 +6,14 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { utf8Decode } from "../../base/index.js";
 import { ByteEnd, ByteReader, damaged } from "../../sst/index.js";
-import { readLog } from "./log_reader.js";
+import { readLog, type TornEnd } from "./log_reader.js";
 
 export interface Manifest {
   /** File name. */
   readonly name: string;
   /** Bytes of whole records. */
   readonly sizeBytes: number;
+  readonly tornEnds: readonly TornEnd[];
   /** Logs below this number are not replayed. */
   readonly logNumber: number;
   readonly lastSequence: number;
@@ -54,12 +55,15 @@ export function currentManifest(directory: string): string {
   return text.trimEnd();
 }
 
-/** Reads the MANIFEST `name`. A torn last record is accepted. Throws RUTILE:Engine:Corruption. */
+/**
+ * Reads the MANIFEST `name` up to a torn end, which the caller compares with the length that was synced
+ * (manifest_seen.ts). Throws RUTILE:Engine:Corruption.
+ */
 export function readManifest(directory: string, name: string): Manifest {
   const file = join(directory, name);
   const bytes = read(file);
-  const { records, badAt, badWhy, goodAfter } = readLog(bytes);
-  if (badAt !== undefined && (goodAfter || !/cut off|has no end/.test(badWhy))) {
+  const { records, badAt, badWhy, badKind, goodAfter } = readLog(bytes);
+  if (badKind === "other" || (badKind === "cut" && goodAfter)) {
     throw damaged(file, badAt, badWhy);
   }
   if (records.length === 0) throw damaged(file, 0, "it has no records");
@@ -74,7 +78,8 @@ export function readManifest(directory: string, name: string): Manifest {
   }
   const { logNumber, lastSequence, nextFileNumber, tables } = state;
   const sizeBytes = badAt ?? bytes.length;
-  return { name, sizeBytes, logNumber, lastSequence, nextFileNumber, tables };
+  const tornEnds = badKind === "zeros" ? [{ file, offset: sizeBytes }] : [];
+  return { name, sizeBytes, tornEnds, logNumber, lastSequence, nextFileNumber, tables };
 }
 
 function read(file: string): Uint8Array {

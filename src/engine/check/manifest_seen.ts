@@ -20,6 +20,7 @@ import {
 import { join } from "node:path";
 import { MIB, utf8, utf8Decode } from "../../base/index.js";
 import { crc32c, damaged } from "../../sst/index.js";
+import { syncPath } from "../directory/sync.js";
 
 /** PERSISTED. */
 export const SEEN_FILE = "RUTILE_MANIFEST";
@@ -87,6 +88,8 @@ export class ManifestNote {
     const name = utf8Decode(readFileSync(join(this.directory, "CURRENT"))).trimEnd();
     const text = `${name} ${statSync(join(this.directory, name)).size} `;
     if (text === this.noted) return;
+    // RocksDB may be between an append and its sync, and the record must not promise more than the disk has.
+    syncPath(join(this.directory, name));
     const file = join(this.directory, SEEN_FILE);
     const handle = openSync(`${file}.tmp`, "w");
     try {

@@ -1,16 +1,20 @@
 /**
  * Checks the write-ahead logs that RocksDB will replay when it opens. Without paranoid checks (the
  * npm binding) RocksDB skips damaged records and leaves a gap, and it detects zeroed or missing
- * pieces in no mode. This check accepts a torn end of the last log and refuses everything else.
+ * pieces in no mode.
  *
  * The sequence numbers of the batches in the logs continue the MANIFEST's last one without gaps. So
  * a gap reveals a lost log file, a lost end of a log that another log follows, and a MANIFEST that
  * has lost its last flush.
+ *
+ * The logs end at their first bad record or gap. That is a torn end if every whole batch after it says
+ * that the missing records were not synced (unsynced.ts). Otherwise it is damage.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { damaged } from "../../sst/index.js";
-import { readLog } from "./log_reader.js";
+import { type LogRecord, readLog, type TornEnd } from "./log_reader.js";
+import { unsyncedBefore } from "./unsynced.js";
 
 /** Bytes of a batch before its records: u64 sequence, u32 count. */
 const BATCH_HEADER = 12;
@@ -18,7 +22,19 @@ const BATCH_HEADER = 12;
 export interface WalState {
   /** Sequence number of the last record that will be replayed. */
   readonly lastSequence: number;
-  readonly recordsCount: number;
+  /** In the order of the logs. */
+  readonly tornEnds: readonly TornEnd[];
+}
+
+interface Batch {
+  readonly sequence: number;
+  readonly count: number;
+  readonly unsynced: number;
+}
+
+/** Where the logs end, and the refusal for a batch in `laterFile` that shows this to be damage. */
+interface End extends TornEnd {
+  refusal(laterFile: string): Error;
 }
 
 /**
@@ -30,32 +46,68 @@ export function checkWals(
   logs: readonly number[],
   lastSequence: number,
 ): WalState {
-  let last = lastSequence;
-  let recordsCount = 0;
-  let torn: string | undefined;
-  for (const number of logs) {
-    const file = join(directory, logName(number));
-    const { records, badAt, badWhy, goodAfter } = readLog(readFileSync(file));
-    if (badAt !== undefined && goodAfter) {
-      throw damaged(file, badAt, `${badWhy}, and whole records follow`);
-    }
-    for (const { offset, payload } of records) {
-      if (torn !== undefined) throw damaged(torn, undefined, `it is torn, and ${file} follows`);
-      if (payload.length < BATCH_HEADER) throw damaged(file, offset, "a batch has no header");
-      const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
-      const sequence = Number(view.getBigUint64(0, true));
-      if (sequence > last + 1) {
-        throw damaged(file, offset, `records ${last + 1} to ${sequence - 1} are missing before it`);
-      }
-      last = Math.max(last, sequence + view.getUint32(8, true) - 1);
-      recordsCount++;
-    }
-    if (badAt !== undefined) torn = file;
-  }
-  return { lastSequence: last, recordsCount };
+  const replay = new Replay(lastSequence);
+  for (const number of logs) replay.read(join(directory, `${String(number).padStart(6, "0")}.log`));
+  return replay.state();
 }
 
-/** Returns the file name of a write-ahead log. */
-function logName(number: number): string {
-  return `${String(number).padStart(6, "0")}.log`;
+class Replay {
+  /** Sequence number of the last record before the end. The MANIFEST's may be that of a lost record. */
+  private last: number | undefined;
+  private isAfterEmptyLog = false;
+  private end: End | undefined;
+  /** The files that have more than a record that is cut off after the end; RocksDB copes only with that. */
+  private readonly torn = new Set<string>();
+
+  constructor(private readonly lastInManifest: number) {}
+
+  read(file: string): void {
+    const { records, badAt, badWhy, badKind, goodAfter, recordsAfter } = readLog(
+      readFileSync(file),
+    );
+    for (const record of records) this.take(file, record);
+    this.isAfterEmptyLog = this.last === undefined;
+    if (badAt === undefined) return;
+    const inMiddle = (): Error => damaged(file, badAt, `${badWhy}, and whole records follow`);
+    if (goodAfter && badKind !== "zeros") throw inMiddle();
+    if (badKind !== "cut") this.torn.add(file);
+    const refusal = (later: string): Error =>
+      later === file ? inMiddle() : damaged(file, undefined, `it is torn, and ${later} follows`);
+    this.end ??= { file, offset: badAt, refusal };
+    for (const record of recordsAfter) this.take(file, record);
+  }
+
+  state(): WalState {
+    const { end } = this;
+    return {
+      lastSequence: Math.max(this.last ?? 0, this.lastInManifest),
+      tornEnds: [...this.torn].map((file) => ({
+        file,
+        offset: file === end?.file ? end.offset : 0,
+      })),
+    };
+  }
+
+  private take(file: string, record: LogRecord): void {
+    const { count, sequence, unsynced } = batchIn(file, record);
+    const expected = (this.last ?? this.lastInManifest) + 1;
+    // RocksDB leaves a log only when that has records. So an empty one has lost them, whatever the MANIFEST counts.
+    const followsLoss = this.isAfterEmptyLog && this.last === undefined && unsynced > 0;
+    if (this.end === undefined && sequence <= expected && !followsLoss) {
+      this.last = Math.max(this.last ?? 0, sequence + count - 1);
+      return;
+    }
+    const { offset } = record;
+    const gap = `records ${expected} to ${sequence - 1} are missing before it`;
+    this.end ??= { file, offset, refusal: () => damaged(file, offset, gap) };
+    if (unsynced === 0 || sequence - unsynced > expected) throw this.end.refusal(file);
+    this.torn.add(file);
+  }
+}
+
+function batchIn(file: string, { offset, payload }: LogRecord): Batch {
+  if (payload.length < BATCH_HEADER) throw damaged(file, offset, "a batch has no header");
+  const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
+  const sequence = Number(view.getBigUint64(0, true));
+  return { sequence, count: view.getUint32(8, true), unsynced: unsyncedBefore(payload) };
 }

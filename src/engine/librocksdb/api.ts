@@ -1,14 +1,13 @@
 /**
- * The C functions of librocksdb that the engine calls, loaded through koffi. The only importer of
- * koffi. Pointers are passed as Numbers: user-space addresses are below 2^53, and a Number needs no
+ * The C functions of librocksdb that the engine calls, loaded through koffi.
+ * Pointers are passed as Numbers: user-space addresses are below 2^53, and a Number needs no
  * allocation, while a BigInt costs about 50 ns per call. Not here: anything about keys, batches or
  * the engine. Hot path.
  */
 import { readFileSync } from "node:fs";
-import { createRequire } from "node:module";
-import type Koffi from "koffi";
 import { errorMessage, TikvError } from "../../base/index.js";
 import { installCommand } from "../install_hint.js";
+import { type Koffi, LIBC_NAME, loadKoffi } from "../koffi.js";
 import { libraryCandidates } from "./find.js";
 
 const POINTER = "uintptr_t";
@@ -29,6 +28,7 @@ const LIBROCKSDB = {
   rocksdb_multi_get: ["void", POINTER, POINTER, SIZE, POINTER, POINTER, POINTER, POINTER, POINTER],
   rocksdb_write: ["void", POINTER, POINTER, POINTER, POINTER],
   rocksdb_writebatch_create_from: [POINTER, "const void *", SIZE],
+  rocksdb_writebatch_put_log_data: ["void", POINTER, "const void *", SIZE],
   rocksdb_writebatch_destroy: ["void", POINTER],
   rocksdb_flush_wal: ["void", POINTER, BYTE, POINTER],
   rocksdb_create_snapshot: [POINTER, POINTER],
@@ -126,11 +126,9 @@ export type Librocksdb = Readonly<
   readonly version: string;
 };
 
-const LIBC_NAME = process.platform === "darwin" ? "libSystem.B.dylib" : null;
-
 let loaded: Librocksdb | TikvError | undefined;
 /** An optional package; set by load(), before any function can be called. */
-let koffi: typeof Koffi;
+let koffi: Koffi;
 
 /**
  * Returns the functions; loads the library on the first call. Err RUTILE:Engine:Unavailable when no
@@ -161,7 +159,7 @@ export function librocksdbPresent(): boolean {
 
 function load(): Librocksdb {
   try {
-    koffi = createRequire(import.meta.url)("koffi") as typeof Koffi;
+    koffi = loadKoffi();
   } catch (cause) {
     const text = "librocksdb needs the package koffi; install it: npm install koffi";
     throw new TikvError("RUTILE:Engine:Unavailable", text, { cause });

@@ -9,9 +9,12 @@
 import { compareBytes, type KeyRange, KIB } from "../../base/index.js";
 import { RangeCache } from "../cache/range_cache.js";
 import { cfKey, cfUpperBound } from "../cf.js";
-import { checkDirectory } from "../check/directory_check.js";
+import { recoverDirectory } from "../check/directory_check.js";
 import { ManifestNote } from "../check/manifest_seen.js";
-import { lockedError } from "../lock_holder.js";
+import { UnsyncedRecords } from "../check/unsynced.js";
+import { lockedError } from "../directory/holder.js";
+import type { DirectoryLock } from "../directory/lock.js";
+import { DirectoryPlace, inPlaceOnly } from "../directory/place.js";
 import { LockKeys } from "../locks/keys.js";
 import { OpenHandles } from "../open_handles.js";
 import { pressureOf } from "../pressure.js";
@@ -38,26 +41,34 @@ import { withNativeOptions } from "./options.js";
 import { LibrocksdbSnapshot } from "./snapshot.js";
 
 /**
- * Opens a directory that exists. Errs with TikvError RUTILE:Engine:Unavailable, Locked, Corruption
- * or Io.
+ * Opens a locked directory; `close` releases the lock. Errs with TikvError RUTILE:Engine:Unavailable,
+ * Locked, Corruption or Io, and then RocksDB is closed.
  */
-export async function openLibrocksdbEngine(options: EngineOptions): Promise<Engine> {
+export async function openLibrocksdbEngine(
+  options: EngineOptions,
+  lock: DirectoryLock,
+): Promise<Engine> {
   const api = loadLibrocksdb();
   // RocksDB verifies each block that it reads, but it does not detect gaps and lost ends.
-  checkDirectory(options.path, { tables: false });
+  recoverDirectory(options.path, { tables: false });
   const db = await withNativeOptions(api, options, (native) =>
-    openNative(api, native, options.path),
+    openNative(api, native, options.path, lock),
   );
-  const engine = new LibrocksdbEngine(new NativeDatabase(api, options.path, db), options);
+  const engine = new LibrocksdbEngine(new NativeDatabase(api, options.path, db), options, lock);
   engine.note.update();
   await engine.locks.load();
   return engine;
 }
 
-function openNative(api: Librocksdb, native: number, path: string): Promise<number> {
+function openNative(
+  api: Librocksdb,
+  native: number,
+  path: string,
+  lock: DirectoryLock,
+): Promise<number> {
   const failure = allocateFixed(8);
   return new Promise((resolve, reject) => {
-    api.rocksdb_open.async(native, path, failure.address, (error, db) => {
+    api.rocksdb_open.async(native, lock.pinnedPath, failure.address, (error, db) => {
       const text = loadU64(failure.words, 0);
       if (error !== null) reject(error);
       else if (text === 0) resolve(db);
@@ -121,15 +132,20 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   private readonly writeOptionsSync: number;
   /** With these RocksDB refuses a write that it would otherwise delay for a flush or a compaction. */
   private readonly writeOptionsInline: number;
+  private readonly unsynced = new UnsyncedRecords();
   private readonly compactor: Compactor;
   readonly tables: TableFiles;
 
-  constructor(database: NativeDatabase, { onFatal, rangeCache }: EngineOptions) {
+  constructor(
+    database: NativeDatabase,
+    { onFatal, rangeCache }: EngineOptions,
+    private readonly lock: DirectoryLock,
+  ) {
     super();
     const { api } = database;
     this.database = database;
     this.path = database.path;
-    this.note = new ManifestNote(database.path);
+    this.note = new ManifestNote(lock.pinnedPath);
     this.description = `librocksdb ${api.version}`;
     this.multi = new MultiGet(database);
     this.readOptions = api.rocksdb_readoptions_create();
@@ -138,8 +154,9 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     api.rocksdb_writeoptions_set_sync(this.writeOptionsSync, 1);
     this.writeOptionsInline = api.rocksdb_writeoptions_create();
     api.rocksdb_writeoptions_set_no_slowdown(this.writeOptionsInline, 1);
-    const syncLog = (): Promise<void> => database.callAsync("rocksdb_flush_wal", database.db, 1);
-    const port = { apply: this.apply.bind(this), syncLog };
+    const place = new DirectoryPlace(this.path, lock.pinnedPath);
+    const native = { apply: this.apply.bind(this), syncLog: this.syncLog.bind(this) };
+    const port = inPlaceOnly(native, () => place.loss());
     this.cache = new RangeCache(this.handles, rangeCache);
     this.queue = new WriteQueue(this.cache.watch(this.locks.watch(port)), onFatal);
     this.compactor = new Compactor(database, this.note);
@@ -231,18 +248,26 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
       api.rocksdb_close.async(db, (error) => (error === null ? resolve() : reject(error)));
     });
     this.note.update();
+    this.lock.release();
+  }
+
+  private async syncLog(): Promise<void> {
+    await this.database.callAsync("rocksdb_flush_wal", this.database.db, 1);
+    this.unsynced.wrote(0, true);
   }
 
   private async apply(representation: Uint8Array, sync: boolean): Promise<void> {
     const { api, db } = this.database;
     const batch = api.rocksdb_writebatch_create_from(representation, representation.length);
+    const trailer = this.unsynced.trailer();
+    if (trailer.length > 0) api.rocksdb_writebatch_put_log_data(batch, trailer, trailer.length);
+    const records = representationCount(representation);
     const options = sync ? this.writeOptionsSync : this.writeOptions;
-    const isSmall =
-      representation.length <= INLINE_BYTES_MAX &&
-      representationCount(representation) <= INLINE_RECORDS_MAX;
+    const isSmall = representation.length <= INLINE_BYTES_MAX && records <= INLINE_RECORDS_MAX;
     try {
       const isWritten = !sync && isSmall && this.writeInline(batch);
       if (!isWritten) await this.database.callAsync("rocksdb_write", db, options, batch);
+      this.unsynced.wrote(records, sync);
       this.note.wrote(representation.length);
     } finally {
       api.rocksdb_writebatch_destroy(batch);

@@ -9,6 +9,7 @@
  */
 import { assert, TikvError, TWO_32, utf8Decode } from "../../base/index.js";
 import { CF_PREFIX } from "../cf.js";
+import { withPath } from "../directory/lock.js";
 import type { CfName } from "../types.js";
 import { addressOf, allocateFixed, type FixedBlock, type Librocksdb } from "./api.js";
 
@@ -33,7 +34,8 @@ export function storeU64(words: Uint32Array, offset: number, value: number): voi
 }
 
 /** Returns the TikvError for a status text of RocksDB. */
-export function statusError(path: string, text: string): TikvError {
+export function statusError(path: string, status: string): TikvError {
+  const text = withPath(status, path);
   const where = path === "" ? "" : `${path}: `;
   if (/^Corruption/.test(text)) {
     return new TikvError("RUTILE:Engine:Corruption", `${where}${text}`);

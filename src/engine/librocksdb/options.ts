@@ -16,8 +16,8 @@ const COMPRESSION_SNAPPY = 1;
 /** 7.8 defaults to 5; RocksDB 6.17 opens such a directory, but then fails on every get. */
 const FORMAT_VERSION = 4;
 /**
- * kTolerateCorruptedTailRecords: accepts a torn record at the end of the last log, which a crash
- * leaves, and refuses to open a log with earlier damage. The default mode would silently drop
+ * kTolerateCorruptedTailRecords: accepts a record that is cut off at the end of a log, which a crash
+ * leaves, and refuses to open a log with other damage. The default mode would silently drop
  * everything after the damage.
  */
 const WAL_RECOVERY_TOLERATE_TAIL = 0;

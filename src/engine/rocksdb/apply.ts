@@ -10,6 +10,7 @@
  * prefix missing; snapshots do not.
  */
 import { compareBytes, EMPTY_BYTES } from "../../base/index.js";
+import { UnsyncedRecords } from "../check/unsynced.js";
 import { writeRecords } from "../write_batch.js";
 import type { NativeBatch, NativeDb } from "./native.js";
 import { Cursor, END_MARKER_KEY, MARKER_KEY } from "./pins.js";
@@ -24,6 +25,7 @@ export class Applier {
   private readonly chunkKeys: number;
   /** Starts at a random number and counts up: consecutive native writes carry different markers. */
   private readonly marker: BigUint64Array;
+  private readonly unsynced = new UnsyncedRecords();
   private _lastMarker = EMPTY_BYTES;
 
   /**
@@ -102,9 +104,11 @@ export class Applier {
 
   private async write(batch: NativeBatch, sync: boolean): Promise<void> {
     this.marker[0] = (this.marker[0] as bigint) + 1n;
-    this._lastMarker = new Uint8Array(this.marker.buffer.slice(0));
+    // The marker is the last record, so its value ends the batch in the log.
+    this._lastMarker = Buffer.concat([new Uint8Array(this.marker.buffer), this.unsynced.trailer()]);
     batch.put(MARKER_KEY, this._lastMarker);
-    await batch.write(sync);
+    await this.db.write(batch, sync);
+    this.unsynced.wrote(batch.records, sync);
   }
 }
 

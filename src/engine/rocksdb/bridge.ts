@@ -152,8 +152,11 @@ export class RocksdbBridge {
 
   /** Closes the database and ends the worker. */
   async close(): Promise<void> {
-    if (this.fatal === undefined) await this.call({ kind: "close" });
-    await this.abandon();
+    try {
+      if (this.fatal === undefined) await this.call({ kind: "close" });
+    } finally {
+      await this.abandon();
+    }
   }
 
   /** Ends the worker, whose database is closed or has failed to open. */

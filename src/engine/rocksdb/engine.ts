@@ -8,7 +8,9 @@
 import { compareBytes, type KeyRange, MIB, TikvError } from "../../base/index.js";
 import { RangeCache } from "../cache/range_cache.js";
 import { cfKey, cfUpperBound } from "../cf.js";
-import { lockedError } from "../lock_holder.js";
+import { lockedError } from "../directory/holder.js";
+import type { DirectoryLock } from "../directory/lock.js";
+import { DirectoryPlace, inPlaceOnly } from "../directory/place.js";
 import { LockKeys } from "../locks/keys.js";
 import { OpenHandles } from "../open_handles.js";
 import { pressureOf } from "../pressure.js";
@@ -58,14 +60,15 @@ export const ROCKSDB_TUNING: RocksdbTuning = {
 };
 
 /**
- * Opens a directory that exists. Errs with TikvError RUTILE:Engine:Locked, Corruption, Io, or
- * Unavailable when the binding has no build for this platform.
+ * Opens a locked directory; `close` releases the lock. Errs with TikvError RUTILE:Engine:Locked,
+ * Corruption, Io, or Unavailable when the binding has no build for this platform; then RocksDB is closed.
  */
 export async function openRocksdbEngine(
   options: EngineOptions,
+  lock: DirectoryLock,
   tuning: RocksdbTuning = ROCKSDB_TUNING,
 ): Promise<Engine> {
-  const engine = new RocksdbEngine(options, tuning);
+  const engine = new RocksdbEngine(options, lock, tuning);
   await engine.open({
     createIfMissing: true,
     cacheSize: Math.min(options.blockCacheBytes, NATIVE_SIZE_MAX),
@@ -93,9 +96,14 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     multiGetArena: (request) => readManyArena(this.bridge, this.snapshots.frame, PIN_NONE, request),
   };
   readonly tables: TableFiles;
-  private opening = true;
+  /** Undefined while it opens. */
+  private place: DirectoryPlace | undefined;
 
-  constructor(options: EngineOptions, tuning: RocksdbTuning) {
+  constructor(
+    options: EngineOptions,
+    private readonly lock: DirectoryLock,
+    tuning: RocksdbTuning,
+  ) {
     super();
     this.path = options.path;
     this.cache = new RangeCache(this.handles, options.rangeCache);
@@ -104,14 +112,15 @@ class RocksdbEngine extends QueuedEngine implements Engine {
       onFatal: (error) => {
         this.cache.stop();
         // While opening, the caller gets the error; onFatal is not called.
-        if (!this.opening) this.queue.fail(error);
+        if (this.place !== undefined) this.queue.fail(error);
       },
     });
     this.snapshots = new Snapshots(this.bridge, this.handles, tuning.snapshotsMax);
-    const port = {
+    const native = {
       apply: (representation: Uint8Array, sync: boolean) => this.apply(representation, sync),
       syncLog: () => this.bridge.write(new Uint8Array(0), true, PIN_NONE),
     };
+    const port = inPlaceOnly(native, () => this.place?.loss());
     const watched = this.cache.watch(this.locks.watch(port), () => this.engineSnapshot());
     this.queue = new WriteQueue(watched, options.onFatal);
     this.tables = new RocksdbTables(this, this.handles, {
@@ -124,8 +133,9 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   }
 
   async open(options: NativeOpenOptions): Promise<void> {
+    const { pinnedPath } = this.lock;
     try {
-      await this.bridge.call({ kind: "open", path: this.path, options });
+      await this.bridge.call({ kind: "open", path: this.path, pinnedPath, options });
     } catch (error) {
       await this.bridge.abandon();
       if (error instanceof TikvError && error.code === "RUTILE:Engine:Locked") {
@@ -133,7 +143,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
       }
       throw error;
     }
-    this.opening = false;
+    this.place = new DirectoryPlace(this.path, pinnedPath);
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
@@ -198,7 +208,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     this.handles.markClosed();
     this.cache.stop();
     await this.queue.close();
-    await this.bridge.close();
+    await this.bridge.close().finally(() => this.lock.release());
   }
 
   private async apply(representation: Uint8Array, sync: boolean): Promise<void> {

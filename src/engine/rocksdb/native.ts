@@ -12,8 +12,10 @@
  * - `next` on an iterator that has ended or failed aborts the process;
  * - an iterator sees the state at its creation and runs in one direction only; `seek` runs on the
  *   calling thread; the first `next` after a seek returns one entry, later ones up to 1,000;
+ * - a synced write that makes RocksDB begin a new log does not sync the name of that log;
  * - an empty value passed as a Buffer leaks its copy; a number stands for an empty value and does not.
  */
+import { open } from "node:fs/promises";
 import { workerData } from "node:worker_threads";
 import { loadBinding } from "./binary.js";
 import type { NativeOpenOptions, WorkerStart } from "./protocol.js";
@@ -112,29 +114,30 @@ export class NativeIterator {
 }
 
 export class NativeBatch {
-  private readonly handle: NativeHandle;
+  records = 0;
+  readonly handle: NativeHandle;
 
   constructor(handle: NativeHandle) {
     this.handle = handle;
   }
 
   put(key: Bytes, value: Bytes): void {
+    this.records++;
     native.batch_put(this.handle, key, value.length === 0 ? 0 : value);
   }
 
   delete(key: Bytes): void {
+    this.records++;
     native.batch_del(this.handle, key);
-  }
-
-  write(sync: boolean): Promise<void> {
-    return promised((done) => native.batch_write(this.handle, { sync }, done));
   }
 }
 
 export class NativeDb {
   private readonly handle = native.db_init();
+  private path = "";
 
   open(path: string, options: NativeOpenOptions): Promise<void> {
+    this.path = path;
     return promised((done) => native.db_open(this.handle, path, options, done));
   }
 
@@ -159,6 +162,16 @@ export class NativeDb {
 
   batch(): NativeBatch {
     return new NativeBatch(native.batch_init(this.handle));
+  }
+
+  /** One write at a time. */
+  async write(batch: NativeBatch, sync: boolean): Promise<void> {
+    await promised((done) => native.batch_write(batch.handle, { sync }, done));
+    if (!sync) return;
+    // Each log has its own memtable, so a batch that is alone in that is the first of its log.
+    if (Number(this.property("rocksdb.num-entries-active-mem-table")) > batch.records) return;
+    const directory = await open(this.path, "r");
+    await directory.sync().finally(() => directory.close());
   }
 
   approximateSize(start: Bytes, end: Bytes): Promise<number> {

@@ -79,6 +79,7 @@ export type ToWorker =
       readonly kind: "open";
       readonly id: number;
       readonly path: string;
+      readonly pinnedPath: string;
       readonly options: NativeOpenOptions;
     }
   | ({ readonly kind: "write"; readonly id: number } & WriteRequest)

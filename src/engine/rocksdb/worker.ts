@@ -13,8 +13,9 @@ import {
   utf8,
   utf8Decode,
 } from "../../base/index.js";
-import { checkDirectory } from "../check/directory_check.js";
+import { recoverDirectory } from "../check/directory_check.js";
 import { ManifestNote } from "../check/manifest_seen.js";
+import { withPath } from "../directory/lock.js";
 import { Applier } from "./apply.js";
 import { NativeDb } from "./native.js";
 import { type Cursor, Pins } from "./pins.js";
@@ -65,6 +66,7 @@ const db = new NativeDb();
 const pins = new Pins(db);
 const applier = new Applier(db, randomBytes(8).readBigUInt64LE());
 
+let directory = "";
 let note: ManifestNote | undefined;
 let isWriting = false;
 
@@ -264,7 +266,7 @@ function isOutside(key: Uint8Array, bound: Uint8Array, reverse: boolean): boolea
 async function act(message: Exclude<ToWorker, { kind: "unpin" }>): Promise<void> {
   switch (message.kind) {
     case "open":
-      return open(message.path, message.options);
+      return open(message.path, message.pinnedPath, message.options);
     case "write":
       if (message.pin !== PIN_NONE) openPin(message.pin);
       if (message.representation.length === 0) return applier.syncLog();
@@ -283,16 +285,17 @@ async function act(message: Exclude<ToWorker, { kind: "unpin" }>): Promise<void>
   }
 }
 
-async function open(path: string, options: NativeOpenOptions): Promise<void> {
-  checkDirectory(path, { tables: true });
-  await db.open(path, options);
+async function open(path: string, pinnedPath: string, options: NativeOpenOptions): Promise<void> {
+  directory = path;
+  recoverDirectory(path, { tables: true });
+  await db.open(pinnedPath, options);
   await applier.mark();
-  note = new ManifestNote(path);
+  note = new ManifestNote(pinnedPath);
   note.update();
 }
 
 function described(error: unknown): { code: string; message: string } {
-  const message = errorMessage(error);
+  const message = withPath(errorMessage(error), directory);
   if (error instanceof TikvError) return { code: error.code, message };
   if (message.startsWith("Corruption")) return { code: "RUTILE:Engine:Corruption", message };
   if (/lock file|LOCK/.test(message)) return { code: "RUTILE:Engine:Locked", message };

@@ -3,11 +3,13 @@
  * between any two acknowledgements. The same check must find fault with unsynced writes.
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  */
-import { readFileSync } from "node:fs";
+import { readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { bindingOfEnvironment, bindingPresent } from "../../support/engine/harness.js";
+import { trace as traceFiles } from "../../support/engine/power/trace.js";
+import { PROGRAM } from "../../support/engine/power/workloads.js";
 import { startEngine } from "../../support/engine/process.js";
 import { hasProgram, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -65,6 +67,24 @@ if (bindingPresent(binding) && requires("strace", () => hasProgram("strace"))) {
   test("no read sees a synced write before its fdatasync has ended", async () => {
     const { acks, uncovered } = await trace("sync", "sightings");
     assert.equal({ acks, uncovered }, { acks: COUNT, uncovered: 0 });
+  });
+
+  test("the name of a new log is synced before a write in it is acknowledged", async () => {
+    const root = realpathSync(tmpDir("fsync"));
+    const args = [PROGRAM, "synced batches", root, "1"];
+    const steps = await traceFiles({ args, root, traceFile: join(tmpDir("fsync"), "trace") });
+    const paths = new Map<number, string>();
+    const letters = steps.map((step) => {
+      if (step.kind === "print") return "A";
+      if (step.kind === "sync begins") return paths.get(step.fd) === root ? "S" : "";
+      if (step.kind !== "open") return "";
+      paths.set(step.fd, step.path);
+      return step.path.endsWith(".log") ? "L" : "";
+    });
+    // A log, a sync of the directory, an acknowledgement. The first acknowledgement is that of the start.
+    const order = letters.join("").replace("A", "");
+    assert.match(order, /A.*L.*A/);
+    assert.not.match(order, "LA");
   });
 
   test("the same check fails with sync off", async () => {

@@ -5,6 +5,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { equalBytes, MIB, TikvError, utf8, utf8Decode } from "../../../src/base/index.js";
+import { lockDirectory } from "../../../src/engine/directory/lock.js";
 import type { Engine } from "../../../src/engine/index.js";
 import { RocksdbBridge } from "../../../src/engine/rocksdb/bridge.js";
 import {
@@ -18,9 +19,10 @@ import { tmpDir } from "../../support/tmp.js";
 const SILENT = new URL("../../support/engine/silent_worker.js", import.meta.url);
 
 function open(tuning: Partial<RocksdbTuning> = {}): Promise<Engine> {
+  const path = tmpDir("bridge");
   return openRocksdbEngine(
     {
-      path: tmpDir("bridge"),
+      path,
       binding: "rocksdb",
       blockCacheBytes: MIB,
       writeBufferBytes: 8 * MIB,
@@ -28,6 +30,7 @@ function open(tuning: Partial<RocksdbTuning> = {}): Promise<Engine> {
         throw error;
       },
     },
+    lockDirectory(path, false),
     { ...ROCKSDB_TUNING, ...tuning },
   );
 }

@@ -3,6 +3,7 @@
  *   node child.js MODE PATH [COUNT] [sync|nosync]      binding: RUTILE_ENGINE
  *   open     opens, prints the outcome as JSON, closes
  *   hold     opens, prints the outcome, stays until stdin ends, then exits without closing
+ *   copy     the same, after it has copied its directory to PATH.copy
  *   writer   continues the sequence of kill_sequence.ts until killed; prints "ack N" when batch N,
  *            which asked for sync, is acknowledged
  *   acks     writes COUNT batches, one after the other, and prints "ack N" for each
@@ -11,7 +12,7 @@
  *   dump     prints the hash of all entries, read in all ways, as JSON
  */
 import { createHash } from "node:crypto";
-import { writeSync } from "node:fs";
+import { cpSync, writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { toHex, utf8 } from "../../../src/base/index.js";
 import { CF_NAMES, type Engine, type Snapshot } from "../../../src/engine/index.js";
@@ -135,6 +136,7 @@ function dump(engine: Engine): void {
 async function run(engine: Engine, mode: string, count: number, sync: boolean): Promise<void> {
   switch (mode) {
     case "open":
+    case "copy":
     case "hold":
       say(JSON.stringify({ description: engine.description }));
       return;
@@ -163,8 +165,9 @@ async function main(): Promise<void> {
     say(JSON.stringify({ code, message }));
     return;
   }
+  if (mode === "copy") cpSync(path, `${path}.copy`, { recursive: true });
   await run(engine, mode, Number(count), sync === "sync");
-  if (mode === "hold") {
+  if (mode === "hold" || mode === "copy") {
     process.stdin.resume().on("end", () => process.exit(0));
     return;
   }

@@ -7,6 +7,7 @@ import { utf8, utf8Decode } from "../../../src/base/index.js";
 import {
   CF_NAMES,
   type CfName,
+  type Engine,
   type Snapshot,
   type WriteBatch,
 } from "../../../src/engine/index.js";
@@ -68,5 +69,16 @@ export function checkSequence(snapshot: Snapshot): void {
     }
     const number = checkEntries(snapshot, cf, Math.max(0, last - WINDOW));
     if (number !== last) throw new Error(`${cf}: entries end at ${number}, seq is ${last}`);
+  }
+}
+
+/** Checks the sequence in an engine, and returns its newest batch. */
+export function wholeBatches(engine: Engine): number {
+  const snapshot = engine.snapshot();
+  try {
+    checkSequence(snapshot);
+    return lastSequence(snapshot);
+  } finally {
+    snapshot.close();
   }
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TikvError } from "../../../../src/base/index.js";
-import { checkDirectory } from "../../../../src/engine/check/directory_check.js";
+import { checkDirectory, recoverDirectory } from "../../../../src/engine/check/directory_check.js";
 import { ManifestNote, SEEN_FILE } from "../../../../src/engine/check/manifest_seen.js";
 import { batchOf, logOf } from "../../../support/engine/log_writer.js";
 import { tmpDir } from "../../../support/tmp.js";
@@ -88,6 +88,59 @@ test("damage inside a log is refused with file, offset and reason", () => {
   bytes[60] = (bytes[60] as number) ^ 1;
   const text = "damaged file 000004.log at offset 49: a checksum does not match, and whole records";
   assert.match(String(checked(make({ logs: { "000004.log": bytes } }))), text);
+});
+
+/** A batch of one record, written while `unsynced` records before it were not synced. */
+function after(unsynced: number, sequence: number): Buffer {
+  const trailer = unsynced === 0 ? "" : `${String.fromCharCode(unsynced)}\0\0\0\0\0\0\0unsynced`;
+  return Buffer.concat([batchOf(sequence, 1, 1005 - trailer.length), Buffer.from(trailer)]);
+}
+
+/** Returns how many bytes each log has after the recovery; each batch of `after` takes 1,024. */
+function recovered(made: Made): number[] {
+  const path = make(made);
+  recoverDirectory(path, { tables: false });
+  return Object.keys(made.logs ?? {}).map((name) => readFileSync(join(path, name)).length);
+}
+
+test("zeros before whole batches are cut off only if no sync is known to have covered them", () => {
+  const logs = (byte: number, ...later: Buffer[]): Made => ({
+    logs: { "000004.log": logOf([after(0, 11), after(0, 12), ...later]).fill(byte, 1536, 2048) },
+  });
+  assert.equal(recovered(logs(0)), [1024]);
+  assert.equal(recovered(logs(0, after(1, 13), after(2, 14))), [1024]);
+  for (const made of [
+    logs(0, after(0, 13)),
+    logs(0, after(1, 13), after(0, 14)),
+    logs(0, after(1, 14)),
+    logs(0x55, after(1, 13)),
+  ]) {
+    const path = make(made);
+    assert.throws(() => recoverDirectory(path, { tables: false }), /whole records follow/);
+    assert.equal(readFileSync(join(path, "000004.log")), made.logs?.["000004.log"]);
+  }
+});
+
+test("a log that follows a lost end is emptied, also if the MANIFEST counts the lost records", () => {
+  for (const lastSequence of [10, 13]) {
+    for (const kept of [0, 1024, 1500]) {
+      const old = logOf([after(0, 11), after(1, 12)]).subarray(0, kept);
+      const logs = { "000004.log": old, "000009.log": logOf([after(2, 13)]) };
+      assert.equal(recovered({ logs, lastSequence }), [kept, 0]);
+    }
+  }
+});
+
+test("zeros in a MANIFEST are cut off after its noted length, and refused before it", () => {
+  const path = make({});
+  const file = join(path, "MANIFEST-000003");
+  const good = readFileSync(file);
+  new ManifestNote(path).update();
+  writeFileSync(file, Buffer.concat([good, Buffer.alloc(90)]));
+  recoverDirectory(path, { tables: false });
+  assert.equal(readFileSync(file), good);
+  writeFileSync(file, good.fill(0, 12));
+  assert.match(String(checked(path)), `it had ${good.length} bytes before`);
 });
 
 test("a table that is missing or has another size is refused", () => {

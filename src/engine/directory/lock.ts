@@ -1,0 +1,44 @@
+/**
+ * The lock of a data directory. RocksDB's own is a POSIX lock on the file LOCK, which a process loses
+ * when it closes any descriptor of that file, as it does when it copies its directory.
+ */
+import { existsSync } from "node:fs";
+import { type Descriptor, openLocked } from "./descriptor.js";
+import { isHeldBy, lockedError, otherHolder } from "./holder.js";
+
+export interface DirectoryLock {
+  /**
+   * The name under which RocksDB opens the directory. On Linux it leads through the descriptor: RocksDB
+   * creates and deletes files by name, even while it closes, and would do so in a directory that has
+   * taken the place of its own.
+   */
+  readonly pinnedPath: string;
+  /** Idempotent. RocksDB must have closed: `pinnedPath` may lead elsewhere afterwards. */
+  release(): void;
+}
+
+/**
+ * Locks a directory until `release`, or the end of the process, or that of the thread unless the lock
+ * `outlivesThread`. Throws RUTILE:Engine:Locked, or what the file system throws.
+ */
+export function lockDirectory(path: string, outlivesThread: boolean): DirectoryLock {
+  let descriptor: Descriptor | undefined = openLocked(path, outlivesThread);
+  if (descriptor === undefined) throw lockedError(path);
+  const { fd, isLocked } = descriptor;
+  const release = (): void => {
+    descriptor?.close();
+    descriptor = undefined;
+  };
+  // Without flock, the descriptor itself is the claim. Of two that claim at once, at least one sees the other.
+  if (isHeldBy("self", path, fd) || (!isLocked && otherHolder(path) !== undefined)) {
+    release();
+    throw lockedError(path);
+  }
+  const pinned = `/proc/self/fd/${fd}`;
+  return { pinnedPath: existsSync(`${pinned}/.`) ? pinned : path, release };
+}
+
+/** Returns a message of RocksDB with the directory's `path` in place of its pinned path. */
+export function withPath(message: string, path: string): string {
+  return message.replace(/\/proc\/self\/fd\/\d+/g, () => path);
+}

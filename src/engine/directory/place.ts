@@ -1,0 +1,67 @@
+/**
+ * Notices that an open directory is no longer at its path. Writes to its files would still succeed,
+ * and nobody who opens the path would find them.
+ */
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import { TikvError } from "../../base/index.js";
+import type { WritePort } from "../write_queue.js";
+
+/** RocksDB keeps this file open, so no other file can get its identity meanwhile. */
+export const LOCK_FILE = "LOCK";
+
+/** Returns a text that only the names of one file share. Throws what the file system throws. */
+export function identityOf(path: string): string {
+  const { dev, ino } = statSync(path, { bigint: true });
+  return `${dev}:${ino}`;
+}
+
+export class DirectoryPlace {
+  private readonly lockFile: string;
+  private readonly identity: string | undefined;
+
+  /** RocksDB must have the directory open, under the name `openedAs`. */
+  constructor(
+    private readonly path: string,
+    openedAs = path,
+  ) {
+    this.lockFile = join(path, LOCK_FILE);
+    this.identity = this.identityAt(join(openedAs, LOCK_FILE));
+  }
+
+  /** Returns RUTILE:Engine:Io if the path no longer leads to the open directory. One system call. */
+  loss(): TikvError | undefined {
+    const found = this.identityAt(this.lockFile);
+    if (found !== undefined && found === this.identity) return undefined;
+    const what = `${this.path} was removed, moved or replaced while it was open`;
+    return new TikvError("RUTILE:Engine:Io", `${what}; open the directory again where it is now`);
+  }
+
+  private identityAt(file: string): string | undefined {
+    try {
+      return identityOf(file);
+    } catch (error) {
+      // Other errors, as after a process has given up its rights, do not say that the file is gone.
+      const { code } = error as NodeJS.ErrnoException;
+      return code === "ENOENT" || code === "ENOTDIR" ? undefined : this.identity;
+    }
+  }
+}
+
+/** Returns a port whose syncs neither begin nor succeed after a `loss`. */
+export function inPlaceOnly(port: WritePort, loss: DirectoryPlace["loss"]): WritePort {
+  const mustBeInPlace = (): void => {
+    const error = loss();
+    if (error !== undefined) throw error;
+  };
+  const checked = async (sync: () => Promise<void>): Promise<void> => {
+    mustBeInPlace();
+    await sync();
+    mustBeInPlace();
+  };
+  return {
+    apply: (bytes, sync) =>
+      sync ? checked(() => port.apply(bytes, true)) : port.apply(bytes, false),
+    syncLog: () => checked(() => port.syncLog()),
+  };
+}
