@@ -8,6 +8,7 @@ import { existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage, type Logger, TikvError } from "../base/index.js";
 import { type Loaded, loadProgramKeys, startDirs } from "../config/index.js";
+import { DirectoryPlace } from "../engine/index.js";
 import { PdClient } from "../pd_client/index.js";
 import { newInProcessAddress } from "../tls/index.js";
 import { nodeDirs } from "./layout.js";
@@ -23,6 +24,8 @@ export interface EmbeddedNode {
   readonly keyMode: TikvNode["keyMode"];
   /** Fires with the cause when the node has failed, as after an error of the disk. It stops then. */
   readonly failed: AbortSignal;
+  /** Fails the node if its directory was removed, moved or replaced; else its next sync would. */
+  checkPlace(): void;
   /** Resolves when the directory is free again. Idempotent. */
   stop(): Promise<void>;
 }
@@ -95,7 +98,8 @@ async function startRoles(
   dir: string,
   config: Loaded<"start">,
   env: Environment,
-): Promise<Pick<EmbeddedNode, "keyMode" | "pdAddress">> {
+): Promise<Pick<EmbeddedNode, "checkPlace" | "keyMode" | "pdAddress">>
+{
   const dirs = dir === "" ? { pd: "", store: "" } : nodeDirs(startDirs(config, dir));
   const values = {
     ...config.values,
@@ -114,7 +118,13 @@ async function startRoles(
     env,
   );
   if (store.warning !== undefined) env.logger.warn(store.warning);
-  return { pdAddress, keyMode: store.keyMode };
+  const engineDirs = dir === "" ? [] : [dirs.pd, join(dirs.store, ENGINE_DIR)];
+  const places = engineDirs.map((path) => new DirectoryPlace(path));
+  const checkPlace = (): void => {
+    const loss = places.map((place) => place.loss()).find((error) => error !== undefined);
+    if (loss !== undefined) env.fatal(loss);
+  };
+  return { pdAddress, keyMode: store.keyMode, checkPlace };
 }
 
 function openUrlAdvice(command: string): string {

@@ -14,6 +14,7 @@ type Keys = NonNullable<OpenOptions["config"]>;
 interface SharedNode {
   readonly keys: Keys;
   readonly starting: Promise<EmbeddedNode>;
+  started?: EmbeddedNode;
   clients: number;
   /** Set when the last client has left, or the node has failed: it takes no new clients then. */
   stopping: Promise<void> | undefined;
@@ -64,6 +65,7 @@ async function leaseNode(path: string, keys: Keys, log: Logger): Promise<Lease> 
     return { node, release: node.stop };
   }
   const dir = embeddedDir(path);
+  await Promise.all([...nodes.values()].map(stopIfDisplaced));
   while (nodes.get(dir)?.stopping !== undefined) await nodes.get(dir)?.stopping;
   const shared = nodes.get(dir) ?? share(dir, keys, startEmbedded(dir, config, log));
   if (Object.keys(keys).length > 0 && !isDeepStrictEqual(keys, shared.keys)) {
@@ -78,11 +80,20 @@ async function leaseNode(path: string, keys: Keys, log: Logger): Promise<Lease> 
   return { node: await shared.starting, release: () => (released ??= leave()) };
 }
 
+/** A node whose directory has left its path must neither serve that path nor lock the new one. */
+async function stopIfDisplaced(shared: SharedNode): Promise<void> {
+  if (shared.stopping === undefined) shared.started?.checkPlace();
+  if (shared.started?.failed.aborted) await shared.stopping;
+}
+
 function share(dir: string, keys: Keys, starting: Promise<EmbeddedNode>): SharedNode {
   const shared: SharedNode = { keys, starting, clients: 0, stopping: undefined };
   nodes.set(dir, shared);
   starting.then(
-    ({ failed }) => failed.addEventListener("abort", () => void stop(dir, shared)),
+    (node) => {
+      shared.started = node;
+      node.failed.addEventListener("abort", () => void stop(dir, shared));
+    },
     () => nodes.delete(dir),
   );
   return shared;
