@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { errorMessage, type Logger, TikvError } from "../base/index.js";
 import { type Loaded, loadProgramKeys, startDirs } from "../config/index.js";
 import { DirectoryPlace } from "../engine/index.js";
+import { onlyStoreAt } from "../pd/index.js";
 import { PdClient } from "../pd_client/index.js";
 import { newInProcessAddress } from "../tls/index.js";
 import { nodeDirs } from "./layout.js";
@@ -111,7 +112,13 @@ async function startRoles(
     // Only our own client reaches this store, and that sets barriers.
     "gc.max-wait-time": 0,
   };
-  const { advertisedAddress: pdAddress } = await startPdNode(values, dirs.pd, "the path", env);
+  const { advertisedAddress: pdAddress } = await startPdNode(
+    values,
+    dirs.pd,
+    "the path",
+    env,
+    onlyStoreAt(values["server.addr"]),
+  );
   if (dir !== "") await checkAlone(dir, dirs.store, pdAddress);
   const store = await startTikvNode(
     { config: values, given: config.given, dataDir: dirs.store, pdEndpoints: [pdAddress] },

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { type Host, type PdConfig, parseAddress } from "../config/index.js";
 import { type Engine, openEngine } from "../engine/index.js";
-import { type PdDeps, startElectedPd, startPd } from "../pd/index.js";
+import { type PdDeps, type StoreCalls, startElectedPd, startPd } from "../pd/index.js";
 import { addressOf } from "../pd_client/index.js";
 import type { ClientTls } from "../tls/index.js";
 import { diagnosticsHandlers } from "./diagnostics/service.js";
@@ -37,6 +37,7 @@ export async function startPdNode(
   dataDir: string,
   flag: string,
   env: Environment,
+  storeCalls: StoreCalls = {},
 ): Promise<PdNode> {
   const { clock, metrics, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "pd" });
@@ -52,6 +53,7 @@ export async function startPdNode(
   let endpoint = "";
   let level = config["log.level"];
   const deps: PdDeps = {
+    ...storeCalls,
     openEngine: async (options) => {
       engine = await openEngine({ ...options, openTablesMax: fileShares().pdTables });
       return engine;

@@ -5,6 +5,7 @@ export type { EtcdOptions } from "./server/election/etcd_link.js";
 export { moveToEtcd } from "./server/election/move.js";
 export { startElectedPd } from "./server/election/start.js";
 export type { PdGc } from "./server/gc_control.js";
+export { onlyStoreAt, type StoreCalls } from "./server/grpc/only_store.js";
 export type { StoreProbe } from "./server/grpc/store_probe.js";
 export { type Json, jsonText } from "./server/http/json.js";
 export { PD_DEFAULTS, PD_LIMITS, type PdLimits, type PdOptions } from "./server/options.js";
