@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { bindingOfEnvironment, bindingPresent } from "../../support/engine/harness.js";
-import { trace as traceFiles } from "../../support/engine/power/trace.js";
+import { type Step, trace as traceFiles } from "../../support/engine/power/trace.js";
 import { PROGRAM } from "../../support/engine/power/workloads.js";
 import { startEngine } from "../../support/engine/process.js";
 import { hasProgram, requires } from "../../support/requires.js";
@@ -56,6 +56,28 @@ async function trace(sync: "sync" | "nosync", mode: "acks" | "sightings" = "acks
   return read(file);
 }
 
+/**
+ * Returns a letter for each new log (L), sync of the directory (S) and acknowledgement (A) after the
+ * start. Syncs by threads that write tables do not count: no write waits for them.
+ */
+function orderOf(steps: readonly Step[], directory: string): string {
+  const paths = new Map<number, string>();
+  const background = new Set<string>();
+  const start = steps.findIndex(({ kind }) => kind === "print");
+  const ofSync = (path: string | undefined, thread: string): string => {
+    if (path?.endsWith(".sst")) background.add(thread);
+    return path === directory && !background.has(thread) ? "S" : "";
+  };
+  const letters = steps.map((step, at) => {
+    if (step.kind === "open") paths.set(step.fd, step.path);
+    if (at <= start) return "";
+    if (step.kind === "sync begins") return ofSync(paths.get(step.fd), step.thread);
+    if (step.kind === "open" && step.path.endsWith(".log")) return "L";
+    return step.kind === "print" ? "A" : "";
+  });
+  return letters.join("");
+}
+
 if (bindingPresent(binding) && requires("strace", () => hasProgram("strace"))) {
   test("each acknowledged synced write is covered by its own fdatasync", async () => {
     const { acks, uncovered, syncs } = await trace("sync");
@@ -73,17 +95,8 @@ if (bindingPresent(binding) && requires("strace", () => hasProgram("strace"))) {
     const root = realpathSync(tmpDir("fsync"));
     const args = [PROGRAM, "synced batches", root, "1"];
     const steps = await traceFiles({ args, root, traceFile: join(tmpDir("fsync"), "trace") });
-    const paths = new Map<number, string>();
-    const letters = steps.map((step) => {
-      if (step.kind === "print") return "A";
-      if (step.kind === "sync begins") return paths.get(step.fd) === root ? "S" : "";
-      if (step.kind !== "open") return "";
-      paths.set(step.fd, step.path);
-      return step.path.endsWith(".log") ? "L" : "";
-    });
-    // A log, a sync of the directory, an acknowledgement. The first acknowledgement is that of the start.
-    const order = letters.join("").replace("A", "");
-    assert.match(order, /A.*L.*A/);
+    const order = orderOf(steps, root);
+    assert.match(order, /L.*A/);
     assert.not.match(order, "LA");
   });
 

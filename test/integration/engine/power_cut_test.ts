@@ -1,6 +1,6 @@
 /**
  * After a power cut at any moment a directory opens, with all that was acknowledged and without a gap.
- * `SEED=1..30` runs more of them.
+ * `SEED=1..10` runs more of them.
  * @variants RUTILE_ENGINE=librocksdb,rocksdb
  * @seconds 12
  */

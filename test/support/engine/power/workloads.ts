@@ -18,6 +18,9 @@ interface Workload {
   check(dir: string, promised: string): Promise<void>;
 }
 
+/** When a batch is synced. */
+type Sync = "with" | "after" | "no";
+
 const BATCHES = 70;
 const TRANSACTIONS = 25;
 const PATIENCE_MS = 120_000;
@@ -50,12 +53,12 @@ async function withEngine(
 }
 
 /** Each round draws one of `periods`, and promises one batch in so many. */
-function batches(isHonest: boolean, periods = [2, 6, 30]): Workload {
-  const writeOne = async (
-    engine: Engine,
-    number: number,
-    sync: "with" | "after" | "no",
-  ): Promise<void> => {
+function batches(
+  isHonest: boolean,
+  periods = [2, 6, 30],
+  ways: readonly Sync[] = ["with", "after"],
+): Workload {
+  const writeOne = async (engine: Engine, number: number, sync: Sync): Promise<void> => {
     const batch = engine.newWriteBatch();
     sequenceBatch(batch, number);
     await engine.write(batch, { sync: isHonest && sync === "with" });
@@ -69,11 +72,7 @@ function batches(isHonest: boolean, periods = [2, 6, 30]): Workload {
         promise(`${last}`);
         const syncEvery = prng.pick(periods);
         for (let number = last + 1; number <= last + BATCHES; number++) {
-          await writeOne(
-            engine,
-            number,
-            prng.ratio(1, syncEvery) ? prng.pick(["with", "after"]) : "no",
-          );
+          await writeOne(engine, number, prng.ratio(1, syncEvery) ? prng.pick(ways) : "no");
           if (prng.ratio(1, BATCHES)) await engine.compact();
         }
       }),
@@ -124,7 +123,7 @@ const transactions: Workload = {
 
 export const WORKLOADS = {
   batches: batches(true),
-  "synced batches": batches(true, [1]),
+  "synced batches": batches(true, [1], ["with"]),
   "missing sync": batches(false),
   transactions,
 };
