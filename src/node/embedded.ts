@@ -99,8 +99,7 @@ async function startRoles(
   dir: string,
   config: Loaded<"start">,
   env: Environment,
-): Promise<Pick<EmbeddedNode, "checkPlace" | "keyMode" | "pdAddress">>
-{
+): Promise<Pick<EmbeddedNode, "checkPlace" | "keyMode" | "pdAddress">> {
   const dirs = dir === "" ? { pd: "", store: "" } : nodeDirs(startDirs(config, dir));
   const values = {
     ...config.values,

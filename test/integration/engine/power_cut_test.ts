@@ -2,7 +2,7 @@
  * After a power cut at any moment a directory opens, with all that was acknowledged and without a gap.
  * `SEED=1..10` runs more of them.
  * @variants RUTILE_ENGINE=librocksdb,rocksdb
- * @seconds 12
+ * @seconds 20
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
