@@ -84,7 +84,8 @@ export class LockWaitDriver implements LockWaits {
 
   /** The detector found a deadlock for an edge of this store. */
   onDeadlock(found: DeadlockFound): void {
-    this.carryOut(this.deps.clock.monotonicMs(), this.deps.manager.onDeadlock(found));
+    const nowMs = this.deps.clock.monotonicMs();
+    this.carryOut(nowMs, this.deps.manager.onDeadlock(nowMs, found));
   }
 
   /** Returns all waits on this store. */

@@ -392,9 +392,8 @@ export class TxnScheduler {
       txnMetrics.onStage(task.command.tag, "next_cmd");
       // Other commands get a turn between the batches of a long one.
       nextTurn(() => this.takeLatches(task, outcome.next));
-    } else if (lockWaits.hasWaiters) {
-      lockWaits.onAcquired(locksOf(outcome));
     }
+    if (lockWaits.hasWaiters) lockWaits.onAcquired(locksOf(outcome));
   }
 
   /** Lets a command wait for a pessimistic lock that another transaction holds. */
@@ -502,7 +501,10 @@ function releaseGuards<K extends TxnCommandKind>({ outcome }: Decided<K>): void 
 }
 
 /** Returns the locks that a write left, new or changed. */
-function locksOf({ modifies, pessimisticLocks }: WriteOutcome<unknown>): readonly KeyedLock[] {
+function locksOf({
+  modifies,
+  pessimisticLocks,
+}: Pick<WriteOutcome<unknown>, "modifies" | "pessimisticLocks">): readonly KeyedLock[] {
   if (pessimisticLocks !== undefined) return pessimisticLocks;
   return modifies.flatMap(({ cf, key, value }) =>
     cf === "lock" && value !== undefined ? [{ key, lock: parseLock(value) }] : [],

@@ -5,11 +5,12 @@
  * Source: tikv src/server/lock_manager/{mod,waiter_manager}.rs.
  *
  * A wait ends once, by the first of: the lock's release, its deadline, a deadlock, `cancel`. Its
- * edge is removed when it ends, except after a deadlock, whose edge was never added to the graph.
+ * edges, one to each holder of the lock, are removed when it ends. An edge that closed a cycle was
+ * never added to the graph.
  */
 import { assert, compareBytes, fingerprint64, MinHeap } from "../../base/index.js";
-import { keyToRaw, type Lock } from "../../codec/index.js";
-import type { ReleasedLock } from "../../mvcc/index.js";
+import { keyToRaw, LOCK_TYPE, type Lock } from "../../codec/index.js";
+import { holderOf, holdersOf, type ReleasedLock } from "../../mvcc/index.js";
 import type { LockInfo, TxnError, WaitForEntry } from "../errors.js";
 import type {
   DeadlockDetector,
@@ -50,8 +51,8 @@ interface Waiter extends QueueEntry {
   lock: LockInfo;
   /** When a transaction last took the lock during the wait; undefined = none did. */
   updatedMs: number | undefined;
-  /** The edge that the detector has; it may be for an earlier lock. */
-  edge: WaitForEntry | undefined;
+  /** The edges that the detector has, by holder; they may be for an earlier lock. */
+  readonly edges: Map<bigint, WaitForEntry>;
 }
 
 /** An event with a time: the deadline of a waiter, or a delayed wake-up of a queue. */
@@ -142,32 +143,33 @@ export class LockManager {
   }
 
   /**
-   * A transaction got the lock on `key`: the requests that wait there now wait for this lock. Only
-   * force-lock requests are checked for deadlocks again; others are woken soon and repeated by
-   * their clients.
+   * The lock on `key` is new or has changed: the requests that wait there now wait for its holders.
+   * For an exclusive lock, only force-lock requests are checked for deadlocks again; others are woken
+   * soon and repeated by their clients. The holders of a shared lock change without a wake-up.
    */
   acquired(nowMs: number, key: Uint8Array, lock: Lock): readonly LockWaitEffect[] {
     if (this.waiters.size === 0) return [];
     const effects: LockWaitEffect[] = [];
+    const isShared = lock.type === LOCK_TYPE.shared;
     for (const waiter of this.queues.entriesOf(key)) {
-      const isSame = waiter.lock.lock.startTs === lock.startTs;
+      const before = blockersOf(waiter);
       waiter.lock = { key: waiter.userKey, lock };
-      // The same transaction has changed its own lock.
-      if (isSame) continue;
-      waiter.updatedMs = nowMs;
-      if (!waiter.resumable) continue;
-      this.removeEdge(nowMs, waiter);
-      effects.push(...this.detect(nowMs, waiter));
+      const isTaken = [...blockersOf(waiter)].some((ts) => !before.has(ts));
+      if (isTaken) waiter.updatedMs = nowMs;
+      if (isShared || waiter.resumable) effects.push(...this.detect(nowMs, waiter));
     }
     return effects;
   }
 
   /** Answers the wait that closed a cycle; none if it is over, or now waits for another lock. */
-  onDeadlock({ edge, deadlockKeyHash, waitChain }: DeadlockFound): readonly LockWaitEffect[] {
+  onDeadlock(
+    nowMs: number,
+    { edge, deadlockKeyHash, waitChain }: DeadlockFound,
+  ): readonly LockWaitEffect[] {
     const waiter = this.digests.get(digest(edge.keyHash, edge.txn));
-    if (waiter === undefined || waiter.lock.lock.startTs !== edge.waitForTxn) return [];
-    this.queues.remove(waiter);
-    this.drop(waiter);
+    if (waiter === undefined || !holderOf(waiter.lock.lock, edge.waitForTxn)) return [];
+    waiter.edges.delete(edge.waitForTxn);
+    this.end(nowMs, waiter);
     const error: TxnError = {
       kind: "deadlock",
       startTs: edge.txn,
@@ -207,7 +209,12 @@ export class LockManager {
   /** Returns the waits, oldest first, and how long they have lasted, for GetWaitForEntries. */
   waitForEntries(nowMs: number): readonly (WaitForEntry & { readonly waitMs: number })[] {
     const waiters = [...this.waiters.values()];
-    return waiters.map((waiter) => ({ ...edgeOf(waiter), waitMs: nowMs - waiter.sinceMs }));
+    return waiters.flatMap((waiter) =>
+      [...blockersOf(waiter)].map((ts) => ({
+        ...edgeOf(waiter, ts),
+        waitMs: nowMs - waiter.sinceMs,
+      })),
+    );
   }
 
   private timeoutMs(requestedMs: number): number {
@@ -231,7 +238,7 @@ export class LockManager {
       resumable: wait.request.allowLockWithConflict,
       lock: wait.lock,
       updatedMs: undefined,
-      edge: undefined,
+      edges: new Map(),
     };
     this.waiters.set(token, waiter);
     this.digests.set(digest(waiter.keyHash, waiter.startTs), waiter);
@@ -245,24 +252,34 @@ export class LockManager {
   }
 
   /**
-   * Checks a wait for a deadlock. The first lock of a transaction closes no cycle: no other waits
-   * for it yet.
+   * Brings the edges of a wait up to date, and checks the new ones for a deadlock. The first lock of
+   * a transaction closes no cycle: no other waits for it yet.
    */
   private detect(nowMs: number, waiter: Waiter): readonly LockWaitEffect[] {
     if (waiter.wait.request.isFirstLock) return [];
-    waiter.edge = edgeOf(waiter);
-    const found = this.detector.detect(nowMs, waiter.edge);
-    return found === undefined ? [] : this.onDeadlock(found);
+    const blockers = blockersOf(waiter);
+    this.removeEdges(nowMs, waiter, blockers);
+    for (const ts of blockers) {
+      if (waiter.edges.has(ts)) continue;
+      const edge = edgeOf(waiter, ts);
+      waiter.edges.set(ts, edge);
+      const found = this.detector.detect(nowMs, edge);
+      if (found !== undefined) return this.onDeadlock(nowMs, found);
+    }
+    return [];
   }
 
-  private removeEdge(nowMs: number, waiter: Waiter): void {
-    if (waiter.edge !== undefined) this.detector.cleanUpWaitFor(nowMs, waiter.edge);
-    waiter.edge = undefined;
+  private removeEdges(nowMs: number, { edges }: Waiter, kept?: ReadonlySet<bigint>): void {
+    for (const [ts, edge] of edges) {
+      if (kept?.has(ts) === true) continue;
+      edges.delete(ts);
+      this.detector.cleanUpWaitFor(nowMs, edge);
+    }
   }
 
   private wake(nowMs: number, { entry: waiter, reason }: Woken<Waiter>): LockWaitEffect {
     this.drop(waiter);
-    this.removeEdge(nowMs, waiter);
+    this.removeEdges(nowMs, waiter);
     const { token, wait, deadlineMs } = waiter;
     if (waiter.resumable) return { type: "resume", token, request: wait.request, deadlineMs };
     return answer(token, {
@@ -280,7 +297,7 @@ export class LockManager {
   private end(nowMs: number, waiter: Waiter): void {
     this.queues.remove(waiter);
     this.drop(waiter);
-    this.removeEdge(nowMs, waiter);
+    this.removeEdges(nowMs, waiter);
   }
 
   /** Forgets a waiter that has left its queue. */
@@ -311,10 +328,17 @@ function timedOut(nowMs: number, { lock, updatedMs }: Waiter): TxnError {
   return lockedError({ ...lock, sinceUpdateMs: Math.max(1, Math.trunc(nowMs - updatedMs)) });
 }
 
-function edgeOf({ startTs, lock, keyHash, userKey, wait }: Waiter): WaitForEntry {
+/** Returns the transactions that a request waits for. Its own counts only if no other holds the key. */
+function blockersOf({ lock, startTs }: Waiter): Set<bigint> {
+  const holders = new Set(holdersOf(lock.lock).map((holder) => holder.startTs));
+  if (holders.size > 1) holders.delete(startTs);
+  return holders;
+}
+
+function edgeOf({ startTs, keyHash, userKey, wait }: Waiter, waitForTxn: bigint): WaitForEntry {
   return {
     txn: startTs,
-    waitForTxn: lock.lock.startTs,
+    waitForTxn,
     keyHash,
     key: userKey,
     resourceGroupTag: wait.request.resourceGroupTag,

@@ -1,6 +1,6 @@
 /**
  * Shared pessimistic locks over gRPC, unary and in a batch: two transactions hold a key, a writer waits
- * for both.
+ * for both, and a deadlock with either is reported.
  * @variants REQUEST_BATCH=on,off
  */
 import { test } from "uvu";
@@ -9,6 +9,7 @@ import { utf8 } from "../../../../src/base/index.js";
 import { composeTs } from "../../../../src/codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../../src/pb/index.js";
 import { STORAGE_DEFAULTS } from "../../../../src/storage/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { BatchClient, startServed, unary } from "../../../support/store/tikv_server.js";
 
 const { Op } = kvrpcpb;
@@ -66,5 +67,83 @@ test("two transactions share a key; a writer gets it when both have committed", 
   assert.equal(again.errors, []);
   await served.stop();
 });
+
+/** ONE and TWO share "k". The writer holds "w". */
+async function withHolders(use: (calls: Awaited<ReturnType<typeof lockCalls>>) => Promise<void>) {
+  const calls = await lockCalls();
+  try {
+    for (const ts of [ONE, TWO]) await calls.lock(ts, "k", Op.SharedPessimisticLock);
+    await calls.lock(WRITER, "w");
+    await use(calls);
+  } finally {
+    await calls.stop();
+  }
+}
+
+async function lockCalls() {
+  const txn = { ...STORAGE_DEFAULTS.txn, waitForLockTimeoutMs: WAIT_MS };
+  const served = await startServed({ storage: { txn } });
+  const client = served.connect();
+  const { context } = served;
+  const of = (ts: bigint) => ({
+    context,
+    startVersion: fromBigInt(ts),
+    forUpdateTs: fromBigInt(ts),
+  });
+  return {
+    stop: () => served.stop(),
+    /** Resolves with the transaction that it has a deadlock with, if any. */
+    lock: async (ts: bigint, key: string, op: number = Op.PessimisticLock) => {
+      const { errors } = await unary(client, "KvPessimisticLock", {
+        ...{ ...of(ts), mutations: [{ op, key: utf8(key) }], primaryLock: utf8(`p${ts}`) },
+        ...{ waitTimeout: WAIT_MS, lockTtl: WAIT_MS },
+      });
+      return errors[0]?.deadlock ? toBigInt(errors[0].deadlock.lockTs) : undefined;
+    },
+    unlock: (ts: bigint, key: string) =>
+      unary(client, "KVPessimisticRollback", { ...of(ts), keys: [utf8(key)] }),
+    waits: (ts: bigint) =>
+      eventually(`${ts} waits`, async () => {
+        const { entries } = await unary(client, "GetLockWaitInfo", {});
+        return entries.some((entry) => toBigInt(entry.txn) === ts);
+      }),
+  };
+}
+
+test("the second holder closes a cycle, but no longer when it has left", () =>
+  withHolders(async ({ lock, unlock, waits }) => {
+    const writing = lock(WRITER, "k");
+    await waits(WRITER);
+    assert.is(await lock(TWO, "w"), WRITER);
+    await unlock(TWO, "k");
+    const waiting = lock(TWO, "w");
+    await Promise.race([waiting, waits(TWO)]);
+    assert.is(await lock(ONE, "w"), WRITER);
+    await Promise.all([unlock(ONE, "k"), unlock(WRITER, "w")]);
+    assert.equal(await Promise.all([writing, waiting]), [undefined, undefined]);
+  }));
+
+test("the writer closes a cycle through the second holder, and leaves no edge to the first", () =>
+  withHolders(async ({ lock, unlock, waits }) => {
+    const second = lock(TWO, "w");
+    await waits(TWO);
+    assert.is(await lock(WRITER, "k"), TWO);
+    const first = lock(ONE, "w");
+    await Promise.race([first, waits(ONE)]);
+    // Time stands still here, so each release wakes one request.
+    await unlock(WRITER, "w");
+    await lock(WRITER, "w");
+    await unlock(WRITER, "w");
+    assert.equal(await Promise.all([first, second]), [undefined, undefined]);
+  }));
+
+test("two holders that both want the key alone have a deadlock", () =>
+  withHolders(async ({ lock, unlock, waits }) => {
+    const first = lock(ONE, "k");
+    await waits(ONE);
+    assert.is(await lock(TWO, "k"), ONE);
+    await Promise.all([unlock(ONE, "k"), unlock(TWO, "k")]);
+    assert.is(await first, undefined);
+  }));
 
 test.run();

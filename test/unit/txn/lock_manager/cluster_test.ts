@@ -257,7 +257,7 @@ class Store implements DeadlockTransport {
         this.arm();
       } else if (served.value !== undefined) {
         const found: DeadlockFound = served.value;
-        this.travel(() => this.carryOut(this.manager.onDeadlock(found)));
+        this.travel(() => this.carryOut(this.manager.onDeadlock(this.cluster.now, found)));
       }
     });
   }

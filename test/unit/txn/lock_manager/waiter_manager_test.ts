@@ -5,6 +5,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fingerprint64, utf8 } from "../../../../src/base/index.js";
+import { newSharedLock } from "../../../../src/codec/index.js";
 import {
   type DeadlockFound,
   LOCK_MANAGER_DEFAULTS,
@@ -272,9 +273,9 @@ test("a deadlock that is reported later finds its wait by key hash and start_ts"
   const waits = new Waits();
   const token = waits.wait(0, waitFor("k", 10, 5));
   const other = waits.wait(0, waitFor("other", 10, 5));
-  assert.equal(told(waits.manager.onDeadlock(foundAt("k", 10, 5))), [`${token} deadlock`]);
-  assert.equal(waits.manager.onDeadlock(foundAt("k", 10, 5)), [], "the wait is over");
-  assert.equal(waits.manager.onDeadlock(foundAt("other", 10, 4)), [], "waits for another lock");
+  assert.equal(told(waits.manager.onDeadlock(0, foundAt("k", 10, 5))), [`${token} deadlock`]);
+  assert.equal(waits.manager.onDeadlock(0, foundAt("k", 10, 5)), [], "the wait is over");
+  assert.equal(waits.manager.onDeadlock(0, foundAt("other", 10, 4)), [], "waits for another lock");
   assert.equal(waits.tick(1000), [`${other} keyIsLocked`]);
 });
 
@@ -383,5 +384,32 @@ function edgeOf(key: string, txn: number, waitForTxn: number): DeadlockFound["ed
 function foundAt(key: string, txn: number, waitForTxn: number): DeadlockFound {
   return { edge: edgeOf(key, txn, waitForTxn), deadlockKeyHash: 1n, waitChain: [] };
 }
+
+test("the edges of a wait follow the holders of a shared lock, and a verdict counts for each", () => {
+  for (const fields of [{}, FORCE]) {
+    const waits = new Waits();
+    const { detector, manager } = waits;
+    const token = waits.wait(0, waitFor("k", 10, 4, fields));
+    const sharedBy = (...holders: number[]): string[] => {
+      const lock = newSharedLock(
+        holders.map((ts) => pessimisticLock("k", ts)),
+        false,
+      );
+      assert.equal(manager.acquired(1, encode("k"), lock), []);
+      return detector.notes.splice(0);
+    };
+    assert.equal(sharedBy(5), ["+10>4", "-10>4", "+10>5"]);
+    assert.equal(sharedBy(5, 6, 7), ["+10>6", "+10>7"]);
+    assert.equal(sharedBy(6, 7, 10), ["-10>5"]);
+    assert.equal(
+      manager.waitForEntries(1).map(({ waitForTxn }) => waitForTxn),
+      [6n, 7n],
+    );
+    assert.equal(manager.onDeadlock(2, foundAt("k", 10, 5)), [], "that holder has left");
+    assert.equal(told(manager.onDeadlock(2, foundAt("k", 10, 7))), [`${token} deadlock`]);
+    assert.equal(detector.notes, ["-10>6"]);
+    waits.mustBeEmpty();
+  }
+});
 
 test.run();
