@@ -49,6 +49,11 @@ class EntryRows {
   readonly bySubscription = new Map<Subscription, FeedRow[]>();
   /** The entry's puts into the default CF, by versioned key. */
   readonly longValues = new Map<string, Uint8Array>();
+  /** Its raw versions likewise. A batch may name a key twice, and then only the last value is stored. */
+  readonly rawVersions = new Map<
+    string,
+    { readonly key: Uint8Array; readonly value: Uint8Array }
+  >();
   lateCommits = 0;
   private opened: RowBuilder | undefined;
 
@@ -140,6 +145,7 @@ export class FeedDelegate {
           isInLoad = equalBytes(record.key.subarray(1), LOAD_BEGIN_KEY);
         } else if (!isInLoad) this.onRecord(entry, record);
       }
+      for (const { key, value } of entry.rawVersions.values()) this.onRawVersion(entry, key, value);
     } finally {
       entry.close();
     }
@@ -165,7 +171,7 @@ export class FeedDelegate {
       if (version !== undefined) this.onVersion(entry, version);
     } else if (record.kind === "put" && cf === CF_PREFIX.default) {
       const isRaw = this.rawCount > 0 && keyModeOf(API_VERSION.V2, key) === "raw";
-      if (isRaw) this.onRawVersion(entry, key, record.value);
+      if (isRaw) entry.rawVersions.set(keyText(key), { key, value: record.value });
       else entry.longValues.set(keyText(key), record.value);
     }
   }

@@ -4,7 +4,7 @@
  *
  * V2: a superseded version may always be removed. A dead newest version hides the older ones, so it
  * may be removed only together with all of them: if it went first, a read in between would show an
- * older value. For the same reason it stays while a write with an older timestamp is under way.
+ * older value. No older version can follow it, because versions are written in their order.
  */
 import { keyTs, tsPhysical } from "../codec/index.js";
 import { type RawFormat, sameUserKey } from "./format.js";
@@ -17,13 +17,11 @@ export interface StoredSlice {
   readonly before: Uint8Array | undefined;
   /** Whether the region ends with the slice. */
   readonly ended: boolean;
-  /** V2: the timestamp of the oldest write that was under way when the slice was read. */
-  readonly oldestPendingTs?: bigint | undefined;
 }
 
 /** Returns the indexes of the entries that may be removed, ascending, in one atomic batch. */
 export function removable(format: RawFormat, slice: StoredSlice, nowSeconds: number): number[] {
-  const { keys, oldestPendingTs, values } = slice;
+  const { keys, values } = slice;
   if (!format.versioned) {
     const found: number[] = [];
     values.forEach((value, i) => {
@@ -38,8 +36,7 @@ export function removable(format: RawFormat, slice: StoredSlice, nowSeconds: num
     while (end < keys.length && sameUserKey(head, keys[end] as Uint8Array)) end++;
     const before = start === 0 ? slice.before : undefined;
     const continued = before !== undefined && sameUserKey(before, head);
-    const isSettled = oldestPendingTs === undefined || keyTs(head) < oldestPendingTs;
-    const whole = isSettled && (end < keys.length || slice.ended);
+    const whole = end < keys.length || slice.ended;
     const dead = format.liveValue(values[start] as Uint8Array, nowSeconds) === undefined;
     if (continued || (dead && whole)) found.push(start);
     for (let i = start + 1; i < end; i++) found.push(i);

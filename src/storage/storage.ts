@@ -42,6 +42,7 @@ import { ReadPool } from "./read_pool.js";
 import { regionAdmin } from "./region/admin.js";
 import { RaftKv } from "./region/raft_kv.js";
 import { RegionViews } from "./region/views.js";
+import type { WritePlace } from "./region/write_order.js";
 import type { Reply } from "./request.js";
 import { type AdvanceDeps, AdvanceTsWorker } from "./resolved_ts/advance.js";
 import {
@@ -235,7 +236,7 @@ export class RaftStorage implements Storage, BatchPath {
     private readonly options: StorageOptions,
     private readonly deps: StorageDeps,
   ) {
-    const { engine, router, disk, clock, logger, pd } = deps;
+    const { engine, router, disk, clock, logger } = deps;
     this.apiVersion = options.apiVersion;
     this.keySizeMaxBytes = options.maxKeySizeBytes;
     this.entrySizeMaxBytes = options.raftEntryMaxSizeBytes;
@@ -254,7 +255,7 @@ export class RaftStorage implements Storage, BatchPath {
     const { slow } = this;
     const raw: RawDeps = { format, options, kv: this.kv, clock, metrics, slow };
     const reads = new RawReads(raw, this.pool, checksumWith(deps.kernels));
-    const causalTs = new CausalTs(pd);
+    const causalTs = new CausalTs(deps);
     this.causalTs = causalTs;
     const writes = new RawWrites(raw, latches, causalTs);
     this.raw = guardingExpiry(rawStorage(reads, writes), options.apiVersion, router);
@@ -290,7 +291,6 @@ export class RaftStorage implements Storage, BatchPath {
       format,
       kv: this.kv,
       latches,
-      causalTs,
       clock,
       timers: deps.timers,
       nextTurn,
@@ -398,12 +398,16 @@ export class RaftStorage implements Storage, BatchPath {
   ): Promise<Reply<void>> | undefined {
     // With the term, the write is refused if another store can have written its keys since.
     const header = { ...region.header, term: region.peer.term };
-    return this.causalTs.tryWith(region.peer, count, (firstTs) =>
-      this.writeBytes({ ...region, header }, build(firstTs)),
+    return this.causalTs.tryWith(region.peer, count, ({ place, ts }) =>
+      this.writeBytes({ ...region, header }, build(ts), place),
     );
   }
 
-  async writeBytes(region: RegionView, representation: Uint8Array): Promise<Reply<void>> {
+  async writeBytes(
+    region: RegionView,
+    representation: Uint8Array,
+    place?: WritePlace,
+  ): Promise<Reply<void>> {
     const { clock } = this.deps;
     const count = representationCount(representation);
     const started = clock.monotonicMs();
@@ -412,7 +416,7 @@ export class RaftStorage implements Storage, BatchPath {
       sizeBytes: representation.length,
       bytes: () => representation.slice(),
     };
-    const reply = await this.kv.write(region.peer, region.header, changes, { frees: false });
+    const reply = await this.kv.write(region.peer, region.header, changes, { frees: false, place });
     this.metrics.onBatch("raw_batch_write", count, clock.monotonicMs() - started);
     if (!reply.ok) this.metrics.onRefused("batch", reply.error);
     return reply;

@@ -141,7 +141,7 @@ export class Timeline {
   /** Notes that a key holds the value of `change` from now on. */
   #trackExpiry(change: FeedChange): void {
     const { commitTs, expiresTs, name } = change;
-    // Raw writes may reach a store out of order, so a late one can be older than the standing value.
+    // Stores of earlier versions apply raw writes out of order, so one can be older than the standing value.
     if (commitTs < (this.#expiries.get(name)?.change.commitTs ?? 0n)) return;
     this.#expiries.delete(name);
     if (expiresTs <= commitTs || expiresTs <= this.#position || expiresTs > this.#horizon) return;

@@ -1,5 +1,5 @@
 /** The published face of a watch: the changes in the form of a view, for `for await`. */
-import { type Coding, type Form, keyFor } from "../coding.js";
+import { type Coding, type Form, keyFor, UndecodableError } from "../coding.js";
 import { toWatchCall, type WatchArguments } from "./arguments.js";
 import type { WireChange } from "./types.js";
 import type { Watches } from "./watches.js";
@@ -12,6 +12,8 @@ export type Change<K = Uint8Array, V = Uint8Array> = (
   readonly key: K;
   /** What the key held just before; undefined if nothing, and for the pairs of `initial`. */
   readonly previous: V | undefined;
+  /** Only if the view cannot decode what the key held: those bytes. `previous` is then undefined. */
+  readonly previousBytes?: Uint8Array;
   /** Of the commit or of the expiry. The pairs of `initial` have the one at which the watch began. */
   readonly timestamp: bigint;
 };
@@ -51,12 +53,21 @@ function sourceOf<F extends Form>(
   const { mode } = watches;
   const { givesArrays, plan } = toWatchCall(mode, given);
   const watch = watches.begin(plan);
+  // The reader may never have met the old value, so that must not keep it from the new one.
+  const readPrevious = (bytes: Uint8Array | undefined, key: Uint8Array) => {
+    try {
+      return { previous: bytes && coding.value(bytes, key, mode) };
+    } catch (error) {
+      if (!(error instanceof UndecodableError)) throw error;
+      return { previous: undefined, previousBytes: bytes };
+    }
+  };
   const read = ({ key, previous, timestamp, value }: WireChange): Change<unknown, unknown> =>
     ({
       type: value === undefined ? "delete" : "put",
       key: keyFor(coding, key, mode, givesArrays),
       value: value && coding.value(value, key, mode),
-      previous: previous && coding.value(previous, key, mode),
+      ...readPrevious(previous, key),
       timestamp,
     }) as Change<unknown, unknown>;
   return {

@@ -32,7 +32,6 @@ import type { StorageMetrics } from "../metrics.js";
 import type { RaftKv } from "../region/raft_kv.js";
 import type { Reply } from "../request.js";
 import type { LatchQueue } from "../txn/latches.js";
-import type { CausalTs } from "./causal_ts.js";
 import { nowSeconds } from "./context.js";
 
 const SLICE_KEYS = 256;
@@ -45,7 +44,6 @@ export interface TtlCheckerDeps {
   readonly format: RawFormat;
   readonly kv: RaftKv;
   readonly latches: LatchQueue;
-  readonly causalTs: Pick<CausalTs, "oldestPending">;
   readonly clock: Clock;
   readonly timers: Timers;
   /** Calls back in a later turn of the event loop. */
@@ -153,7 +151,7 @@ export class TtlChecker {
     from: Uint8Array,
     before: Uint8Array | undefined,
   ): { dead: Found[]; last: Uint8Array | undefined; ended: boolean } {
-    const { causalTs, clock, format, kv } = this.deps;
+    const { clock, format, kv } = this.deps;
     const lower = format.versioned && compareBytes(from, V2_RAW_START) < 0 ? V2_RAW_START : from;
     const upper = format.versioned ? V2_RAW_END : EMPTY_BYTES;
     const snapshot = kv.snapshot(peer);
@@ -171,7 +169,6 @@ export class TtlChecker {
         values: taken.values.slice(0, cut),
         before,
         ended: ended || head > 0,
-        oldestPendingTs: causalTs.oldestPending,
       };
       const { keptAboveTs } = kv.rawHistory;
       const indexes =

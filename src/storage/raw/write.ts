@@ -5,7 +5,7 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { assert, ok } from "../../base/index.js";
-import { dataKey, keyAppendTs } from "../../codec/index.js";
+import { dataKey, decodeRawValue, keyAppendTs } from "../../codec/index.js";
 import type { CfName, WriteBatch } from "../../engine/index.js";
 import type { ReadDelegate, RequestHeader } from "../../raftstore/index.js";
 import {
@@ -25,7 +25,7 @@ import { readAsLeader } from "../region/leader_read.js";
 import type { ReadReply, Reply, RequestContext } from "../request.js";
 import { SLICE_ITEMS } from "../slices.js";
 import type { LatchQueue } from "../txn/latches.js";
-import type { CausalTs } from "./causal_ts.js";
+import type { CausalTs, Stamp } from "./causal_ts.js";
 import {
   nowSeconds,
   observeCommand,
@@ -142,24 +142,49 @@ export class RawWrites {
     if (!this.deps.format.ttlEnabled && request.ttl !== 0n && request.ttl !== "keep") {
       return Promise.resolve(keyFailure(TTL_NOT_ENABLED));
     }
-    const { format, clock } = this.deps;
-    const [encoded] = checked.value.keys as [Uint8Array];
     return this.latched(command, checked.value.keys, async () => {
-      const now = nowSeconds(clock);
-      const read = await this.readForCas(ctx, checked.value);
-      if (!read.ok) return read;
-      const decision = decideCas(format, read.value.stored, request, now);
-      const { swapped, previous, write } = decision;
-      if (write !== "none") {
-        const value =
-          write === "put" ? swappedValue(format, read.value.stored, request, now) : undefined;
-        // The term of the read: another leader since then may have written the key.
-        const header = { ...ctx, term: read.value.term };
-        const written = await this.write(header, checked.value, () => [{ key: encoded, value }]);
-        if (!written.ok) return written;
+      for (;;) {
+        const reply = await this.swap(ctx, checked.value, request);
+        if (reply !== "expired") return reply;
       }
-      return ok({ swapped, previous });
     });
+  }
+
+  /**
+   * Decides a swap on what its key holds, and writes. In V2 its version lies on the same side of that
+   * value's expiry as its answer says, so that a watch tells the same story. Returns "expired", and
+   * writes nothing, if the value has expired while the swap waited for its timestamp.
+   */
+  private async swap(
+    ctx: RequestContext,
+    checked: CheckedWrite,
+    request: CasRequest,
+  ): Promise<Reply<CasResult> | "expired"> {
+    const { format, clock } = this.deps;
+    const now = nowSeconds(clock);
+    const read = await this.readForCas(ctx, checked);
+    if (!read.ok) return read;
+    const { stored, term } = read.value;
+    const { swapped, previous, write } = decideCas(format, stored, request, now);
+    if (write === "none") return ok({ swapped, previous });
+    const expiry =
+      format.versioned && stored ? decodeRawValue(format.version, stored).expireTs : undefined;
+    if (expiry !== undefined && previous === undefined) {
+      const reached = await this.causalTs.reach(Number(expiry) * 1000);
+      if (!reached.ok) return reached;
+    }
+    let hasExpired = false;
+    // The term of the read: another leader since then may have written the key.
+    const written = await this.stamped({ ...ctx, term }, (ofTerm, stamp) => {
+      const then = stamp === undefined ? now : Math.max(now, nowSeconds(clock));
+      hasExpired = previous !== undefined && expiry !== undefined && expiry <= then;
+      if (hasExpired) return Promise.resolve(ok(undefined));
+      const key = checked.keys[0] as Uint8Array;
+      const value = write === "put" ? swappedValue(format, stored, request, then) : undefined;
+      return this.submit(ofTerm, checked, () => [{ key, value }], stamp);
+    });
+    if (!written.ok) return written;
+    return hasExpired ? "expired" : ok({ swapped, previous });
   }
 
   /** Reads the one key of a CAS on the leader, with the term in which it was read. */
@@ -201,8 +226,11 @@ export class RawWrites {
     forCas: boolean,
     changes: Changes,
   ): Promise<Reply<void>> {
-    if (forCas) return this.latched(command, checked.keys, () => this.write(ctx, checked, changes));
-    return this.timed(command, checked.keys, () => this.write(ctx, checked, changes));
+    const write = (): Promise<Reply<void>> =>
+      this.stamped(ctx, (header, stamp) => this.submit(header, checked, changes, stamp));
+    return forCas
+      ? this.latched(command, checked.keys, write)
+      : this.timed(command, checked.keys, write);
   }
 
   private latched<T>(
@@ -220,20 +248,19 @@ export class RawWrites {
     );
   }
 
-  /** Submits the changes; in V2 as versions, under a timestamp of the term that they carry. */
-  private write(
+  /** Calls `write`; in V2 with a timestamp, and with a header that carries the term of that. */
+  private stamped(
     header: RequestHeader,
-    checked: CheckedWrite,
-    changes: Changes,
+    write: (header: RequestHeader, stamp: Stamp | undefined) => Promise<Reply<void>>,
   ): Promise<Reply<void>> {
     const { kv, format } = this.deps;
-    if (!format.versioned) return this.submit(header, checked, changes, undefined);
+    if (!format.versioned) return write(header, undefined);
     const leader = kv.check(header);
     if (!leader.ok) return Promise.resolve(leader);
     // The header names the region's version already. With the term too, the write is refused if
     // another store can have written its keys since the timestamp was taken.
     const ofTerm = { ...header, term: leader.value.term };
-    return this.causalTs.with(leader.value, (ts) => this.submit(ofTerm, checked, changes, ts));
+    return this.causalTs.with(leader.value, (stamp) => write(ofTerm, stamp));
   }
 
   /**
@@ -244,8 +271,9 @@ export class RawWrites {
     header: RequestHeader,
     { cf, keys }: CheckedWrite,
     changes: Changes,
-    ts: bigint | undefined,
+    stamp: Stamp | undefined,
   ): Promise<Reply<void>> {
+    const ts = stamp?.ts;
     const { format, kv } = this.deps;
     assert(format.versioned === (ts !== undefined), "in V2 every write is a version");
     assert(ts === undefined || header.term > 0n, "a version carries the term of its timestamp");
@@ -268,7 +296,7 @@ export class RawWrites {
         frees &&= change.value === undefined;
       }
     }
-    return kv.write(peer.value, header, batch, { frees });
+    return kv.write(peer.value, header, batch, { frees, place: stamp?.place });
   }
 
   private readStored(peer: ReadDelegate, cf: CfName, key: Uint8Array): Uint8Array | undefined {

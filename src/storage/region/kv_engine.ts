@@ -22,6 +22,7 @@ import type { LockInfo } from "../../txn/index.js";
 import type { Reply } from "../request.js";
 import { RegionCursor } from "./cursor.js";
 import type { ReadCheck } from "./read_check.js";
+import type { WritePlace } from "./write_order.js";
 
 /** A header, and which replica may answer. */
 export interface ReadHeader extends RequestHeader {
@@ -74,6 +75,8 @@ export interface WriteKind {
   readonly frees: boolean;
   /** Whether the write quota already holds its bytes. */
   readonly admitted?: boolean;
+  /** Its place among the writes that must not overtake each other. */
+  readonly place?: WritePlace | undefined;
   /** Called once the write is in the leader's log; it may still be lost. */
   readonly onProposed?: () => void;
   /** Called once the write is committed and sure to take effect, not later than the answer. */

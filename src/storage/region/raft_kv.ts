@@ -4,7 +4,8 @@
  * applied, and so durable on a quorum.
  *
  * Invariant: the writes of one region are handed to its peer in the order of `write` calls,
- * `exclusive` sections included. Only writes that flow control delays can be overtaken.
+ * `exclusive` sections included. Only writes that flow control delays can be overtaken. Writes with a
+ * place keep the order of their places instead (write_order.ts).
  * Source: tikv src/server/raftkv/mod.rs, raftstore/store/worker/read.rs.
  */
 import { assert, ok } from "../../base/index.js";
@@ -182,13 +183,13 @@ export class RaftKv implements KvEngine {
       const write = { peer, kind, header, data, count, isExclusive: false, resolve };
       const mayGo = flow.pass(data.length, kind.frees, (refusal) => {
         if (refusal === undefined) {
-          this.propose(write);
+          this.proposeInTurn(write);
           return;
         }
         if (kind.admitted !== true) quota.release(data.length);
         resolve(refusal);
       });
-      if (mayGo) this.propose(write);
+      if (mayGo) this.proposeInTurn(write);
     });
   }
 
@@ -297,6 +298,19 @@ export class RaftKv implements KvEngine {
     return quota.tryAcquire(sizeBytes)
       ? undefined
       : busyFailure("too many bytes of writes are under way");
+  }
+
+  private proposeInTurn(write: Admitted): void {
+    const { place } = write.kind;
+    if (place === undefined) {
+      this.propose(write);
+      return;
+    }
+    this.inFlight++;
+    place.inTurn(() => {
+      this.inFlight--;
+      this.propose(write);
+    });
   }
 
   /** Sends a write to the region's peer, or keeps it until the region's barrier opens. */

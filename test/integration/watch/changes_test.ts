@@ -95,6 +95,63 @@ const suites = KINDS.map(({ reach, title, version }) => {
     await Promise.all([json.return(), bytes.return(), one.return()]);
   });
 
+  test("an old value that the view cannot decode comes as bytes, and the watch goes on", async () => {
+    await client.put("i", Uint8Array.of(0xff));
+    const watches = [client.json.watch("i"), db.watch("i")];
+    await db.put("i", "1");
+    await db.put("i", "2");
+    for (const watch of watches) {
+      const changes = await take<string, unknown>(watch, 2);
+      assert.equal(changes.map(lineOf), ["i=1", "i=2 was 1"]);
+      assert.equal(
+        changes.map(({ previousBytes }) => previousBytes),
+        [Uint8Array.of(0xff), undefined],
+      );
+      await watch.return();
+    }
+  });
+
+  test("when long batches and puts race, each change has the one before it as previous", async () => {
+    const watch = db.watch("j");
+    const filler = Array.from({ length: 1500 }, (_, i) => ({
+      key: `j${i.toString(36)}`,
+      value: "",
+    }));
+    const other = await reach(started.cluster.pdEndpoints, { ...OPTIONS, atomic: false });
+    await watch.ready;
+    const [rounds, puts] = [3, 5];
+    for (let round = 0; round < rounds; round++) {
+      const batch = db.batchPut([{ key: "j", value: `batch ${round}` }, ...filler]);
+      const putting = Array.from({ length: puts }, (_, i) => other.put("j", `${round}.${i}`));
+      await Promise.all([batch, ...putting]);
+    }
+    const changes = await take(watch, rounds * (puts + 1));
+    const before = [...changes.map(({ previous }) => previous), await db.get("j")];
+    assert.equal(before, [undefined, ...changes.map(({ value }) => value)]);
+    await Promise.all([watch.return(), other.close()]);
+  });
+
+  test("a swap or put that follows an expiry is reported after it, also if nobody watched then", async () => {
+    const first = db.watch("k");
+    const since = await first.ready;
+    await first.return();
+    const lease = { ttlSeconds: 1000 };
+    const expire = async (): Promise<void> => {
+      clock.advance(2_000_000);
+      await eventually("PD follows", async () => (await db.timestamp()) >> 18n >= clock.nowMs());
+    };
+    await db.put("k", "1", lease);
+    await expire();
+    assert.ok((await db.compareAndSwap("k", undefined, "2", lease)).swapped);
+    await expire();
+    await db.put("k", "3");
+    const watch = db.watch("k", { since });
+    for (const line of ["k=1", "-k was 1", "k=2", "-k was 2", "k=3"]) {
+      assert.equal(await lines(watch, 1), [line]);
+    }
+    await watch.return();
+  });
+
   test("initial is the state at the call, in pages, however late it is read", async () => {
     const keys = Array.from({ length: 300 }, (_, i) => `d/${1000 + i}`);
     await db.batchPut(keys.map((key) => ({ key, value: "0" })));

@@ -93,7 +93,7 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
   }),
   ...inFile("unit/storage/raw/versions", {
     swap_reads_across_terms: "a swap is refused if the term changed",
-    tombstone_goes_early: "the TTL pass keeps a tombstone",
+    timestamps_outlive_the_second: "a write gets a timestamp of its own second",
     ttl_pass_takes_transactions: "the TTL pass leaves the long values",
     version_without_term: "a write is refused if another store has led",
   }),

@@ -60,7 +60,7 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     name: "raw_feed_passes_writes",
     what: "API V2: the resolved timestamp of raw keys passes a write that is under way",
     file: "src/storage/raw/causal_ts.ts",
-    edits: [{ find: "(this.oldestPending ?? this.next) - 1n", replace: "this.next - 1n" }],
+    edits: [{ find: "(oldestPending ?? this.next) - 1n", replace: "this.next - 1n" }],
   },
   {
     name: "ttl_pass_takes_history",

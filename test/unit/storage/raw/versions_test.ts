@@ -6,13 +6,14 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import {
   EMPTY_BYTES,
+  err,
   MIB,
   NULL_LOGGER,
   NULL_METRICS,
   utf8,
   utf8Decode,
 } from "../../../../src/base/index.js";
-import { dataKey, keyAppendTs, keyFromRaw } from "../../../../src/codec/index.js";
+import { composeTs, dataKey, keyAppendTs, keyFromRaw } from "../../../../src/codec/index.js";
 import type { Engine } from "../../../../src/engine/index.js";
 import { loadKernels } from "../../../../src/kernel/index.js";
 import { type Reply, STORAGE_DEFAULTS } from "../../../../src/storage/index.js";
@@ -34,12 +35,19 @@ class SlowPd extends FakePd {
   held: Promise<void> | undefined;
   /** Subtracted from all answers. */
   setBack = 0n;
+  /** The time in its timestamps. */
+  nowMs = new FakeClock().nowMs();
+  isDown = false;
+  asked = 0;
 
   override async getTimestamps(count: number) {
     const { held } = this;
     const reply = await super.getTimestamps(count);
+    const offset = composeTs(BigInt(this.nowMs), 0n) - this.setBack;
+    this.asked++;
     await held;
-    return reply.ok ? { ...reply, value: reply.value - this.setBack } : reply;
+    if (this.isDown) return err({ kind: "unavailable", message: "down" } as const);
+    return reply.ok ? { ...reply, value: reply.value + offset } : reply;
   }
 
   /** Holds the answer to requests of this turn; returns what releases it. */
@@ -59,17 +67,20 @@ function openStore(engine: Engine, pd: FakePd) {
   const regions = new FakeRegions(engine);
   const peer = regions.add(2, EMPTY_BYTES, EMPTY_BYTES);
   const clock = new FakeClock();
+  const timers = new FakeTimers(clock);
   const storage = new RaftStorage(
     { ...STORAGE_DEFAULTS, apiVersion: 2 },
     {
-      ...{ engine, pd, clock, router: regions, timers: new FakeTimers(clock), kernels: KERNELS },
+      ...{ engine, pd, clock, router: regions, timers, kernels: KERNELS },
       ...{ disk: { refuses: () => false }, logger: NULL_LOGGER, metrics: NULL_METRICS },
     },
   );
   const { raw } = storage;
   const ctx = () => ({ ...regions.context(peer), apiVersion: 2 });
   return {
-    ...{ regions, peer, storage, ctx },
+    ...{ regions, peer, storage, ctx, timers },
+    putForASecond: (key: string, value: string) =>
+      raw.put(ctx(), "", { ...pair(key, value), ttl: 1n }, false),
     put: (key: string, value: string) => raw.put(ctx(), "", pair(key, value), false),
     delete: (key: string) => raw.delete(ctx(), "", utf8(key), false),
     swap: (key: string, from: string | undefined, to: string) =>
@@ -214,24 +225,107 @@ test("timestamps of a PD that went back are not used", async () => {
   });
 });
 
-test("the TTL pass keeps a tombstone while an older write is under way", async () => {
+const longBatch = (first: string, last: string) =>
+  [first, ...Array.from({ length: 4 * SLICE_ITEMS }, (_, i) => `rl${i}`), last].map((key) =>
+    pair(key, "v"),
+  );
+
+test("a delete does not overtake a long batch, so the TTL pass may take its tombstone", async () => {
   await withStores(async ({ a, engine }) => {
     await a.put("rk", "first");
-    // A long batch takes several turns, in which the delete overtakes it.
-    const pairs = Array.from({ length: 8 * SLICE_ITEMS }, (_, i) =>
-      pair(i === 0 ? "rk" : `rz${i}`, "v"),
-    );
+    const pairs = longBatch("rk", "rz");
     const batch = a.storage.raw.batchPut(a.ctx(), "", pairs, false);
     assert.ok((await a.delete("rk")).ok);
-    a.regions.holds = true;
-    const pass = a.storage.ttlChecker.runOnce();
-    await settle(16);
-    a.regions.holds = false;
-    a.regions.deliver();
-    await Promise.all([batch, pass]);
+    assert.is(await a.get("rz"), "v");
+    await Promise.all([batch, a.storage.ttlChecker.runOnce()]);
     assert.is(await a.get("rk"), undefined);
-    await a.storage.ttlChecker.runOnce();
-    assert.is(dumpEngine(engine).length, pairs.length - 1, "the next pass removes it");
+    assert.is(dumpEngine(engine).length, pairs.length - 1);
+  });
+});
+
+test("a long batch that is refused at its end lets the writes behind it go on, in order", async () => {
+  await withStores(async ({ a }) => {
+    a.peer.region = { ...a.peer.region, endKey: keyFromRaw(utf8("rm")) };
+    const batch = a.storage.raw.batchPut(a.ctx(), "", longBatch("rk", "rz"), false);
+    const replies = await Promise.all([
+      batch,
+      a.put("rk", "1"),
+      a.put("rz", "2"),
+      a.put("rk", "3"),
+    ]);
+    assert.equal(replies.map(outcomeOf), ["keyNotInRegion", "ok", "keyNotInRegion", "ok"]);
+    assert.is(await a.get("rk"), "3");
+  });
+});
+
+/** Returns the time in the timestamp of the first key's newest version. */
+function newestMs(engine: Engine): number {
+  const key = dumpEngine(engine)[0]?.split(/[ =]/)[1] ?? "";
+  return Number(BigInt.asUintN(64, ~BigInt(`0x${key.slice(-16)}`)) >> 18n);
+}
+
+test("a write gets a timestamp of its own second, for one request to PD", async () => {
+  await withStores(async ({ a, engine, pd }) => {
+    await a.putForASecond("rk", "old");
+    const { asked } = pd;
+    pd.nowMs += 1000;
+    a.timers.advance(1000);
+    for (let i = 0; i < 9; i++) {
+      await a.put("rk", "new");
+      assert.is(newestMs(engine), pd.nowMs);
+      a.timers.advance(100);
+    }
+    assert.is(pd.asked, asked + 1);
+  });
+});
+
+test("without PD, writes use the old batch, except for a swap over an expired value", async () => {
+  await withStores(async ({ a, engine, pd }) => {
+    await a.putForASecond("rk", "old");
+    pd.isDown = true;
+    pd.nowMs += 2000;
+    a.timers.advance(1000);
+    assert.is(outcomeOf(await a.put("ra", "1")), "ok");
+    assert.is(outcomeOf(await a.swap("rk", undefined, "new")), "serverIsBusy");
+    a.timers.advance(1000);
+    const release = pd.hold();
+    assert.is(outcomeOf(await a.put("ra", "2")), "ok", "it does not wait for PD again");
+    pd.isDown = false;
+    release();
+    await settle();
+    await a.put("ra", "3");
+    assert.is(newestMs(engine), pd.nowMs);
+  });
+});
+
+test("a swap over an expired value waits for a PD that is a little behind, but not far behind", async () => {
+  await withStores(async ({ a, engine, pd }) => {
+    await a.putForASecond("rk", "old");
+    a.timers.advance(1000);
+    const swap = a.swap("rk", undefined, "new");
+    await settle();
+    pd.nowMs += 1000;
+    a.timers.advance(1000);
+    assert.is(outcomeOf(await swap), "ok");
+    assert.is(newestMs(engine), pd.nowMs);
+    a.timers.advance(60_000);
+    await a.putForASecond("rk", "old");
+    a.timers.advance(1000);
+    await a.swap("rk", undefined, "last");
+    assert.is(await a.get("rk"), "last");
+  });
+});
+
+test("a swap does not replace a value that has expired while it waited for its timestamp", async () => {
+  await withStores(async ({ a, elect, pd }) => {
+    await a.putForASecond("rk", "old");
+    elect(a);
+    const release = pd.hold();
+    const swap = a.swap("rk", "old", "new");
+    await turn();
+    a.timers.advance(1000);
+    release();
+    assert.equal(await swap, { ok: true, value: { swapped: false, previous: undefined } });
   });
 });
 
