@@ -53,11 +53,12 @@ export const DONE: Outcome = { seen: null, swapped: false };
 export class History {
   readonly records: Record[] = [];
   acknowledged = 0;
+  private calls = 0;
   private readonly acknowledgedOf = new Map<string, number>();
 
   call(client: number, key: string, operation: Operation, nowUs: number): Record {
     const record: Record = {
-      id: this.records.length,
+      id: this.calls++,
       client,
       key,
       operation,
@@ -75,6 +76,11 @@ export class History {
     record.returnedUs = nowUs;
     this.acknowledged++;
     this.acknowledgedOf.set(record.key, this.acknowledgedOn(record.key) + 1);
+  }
+
+  /** Drops operations that are said to have had no effect: nothing explains a read of their values. */
+  withdraw(records: readonly Record[]): void {
+    for (const record of records) this.records.splice(this.records.lastIndexOf(record), 1);
   }
 
   /** Drops the operations that have returned, after a disaster has taken their data. */

@@ -13,6 +13,9 @@
  *     --lose                            loses stores for good, and recovers
  *     --feed                            runs transactions, with readers of the change feed
  *     --watch                           runs transactions, with users of watch; odd seeds have expiry
+ *     --raw-watch                       runs API V2 with users of watch on raw keys, and --late
+ *     --single                          runs the single calls of open(), and --late
+ *     --late                            delivers some requests after their repeats were answered
  *     --bug NAME                        plants a bug; every seed is expected to pass without it
  */
 import { appendFileSync } from "node:fs";
@@ -36,6 +39,9 @@ const { values } = parseArgs({
     lose: { type: "boolean", default: false },
     feed: { type: "boolean", default: false },
     watch: { type: "boolean", default: false },
+    "raw-watch": { type: "boolean", default: false },
+    single: { type: "boolean", default: false },
+    late: { type: "boolean", default: false },
     bug: { type: "string" },
   },
 });

@@ -103,8 +103,12 @@ export interface SimOptions {
   readonly skewMaxMs: number;
   /** The options of the change feed, in a run that has readers of it. */
   readonly feed?: FeedOptions;
-  /** Whether those readers are users of the client's `watch`. */
-  readonly hasWatchers?: boolean;
+  /** If those readers are users of the client's `watch`: the keys that they follow. */
+  readonly watched?: "txn" | "raw";
+  /** Whether the transactions are the single calls of open(). */
+  readonly isSingle?: boolean;
+  /** Whether some requests of production's clients arrive after their repeats; see calls/late_rpc.ts. */
+  readonly deliversLate?: boolean;
   /** Undefined for the plain cluster; see draw/draw.ts. */
   readonly drawn?: Drawn;
 }

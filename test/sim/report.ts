@@ -21,6 +21,8 @@ export interface SimReport {
   readonly feed?: Readonly<Record<string, number>>;
   /** Raw gets, puts and deletes that stores have served on a fast path of BatchCommands. */
   readonly fastRequests: number;
+  /** Requests that a store has answered after their repeats. */
+  readonly lateRequests: number;
   readonly splits: number;
   /** Regions that the nemesis had merged and that are gone. */
   readonly merges: number;
@@ -70,6 +72,7 @@ export function describeReport(report: SimReport): string {
     `open ${report.open} stale reads ${report.staleReads} on fast paths ${report.fastRequests}`,
     `regions ${report.regions} splits ${report.splits} merges ${report.merges}`,
     `leader changes ${report.leaderChanges} snapshots ${report.snapshots}`,
+    ...(report.lateRequests === 0 ? [] : [`late requests ${report.lateRequests}`]),
     `faults asleep ${report.faultsAsleep}`,
     ...(report.feed === undefined ? [] : [`feed ${JSON.stringify(report.feed)}`]),
     faults.join(" "),

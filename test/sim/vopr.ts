@@ -74,7 +74,7 @@ function newWorkload(
   const hosts = cluster.clientHosts;
   const prng = streams.workload;
   if (!isTxn && drawn === undefined) return new RawWorkload(cluster, options, streams);
-  if (!isTxn) return new CallsWorkload(cluster, hosts, prng);
+  if (!isTxn || options.isSingle) return new CallsWorkload(cluster, hosts, prng);
   const hasRawKeys = drawn?.mode === "V2" && options.hasExpiry !== true;
   const txnHosts = hasRawKeys ? hosts.length >>> 1 : hosts.length;
   const Txns = options.hasExpiry === true ? ExpiryWorkload : TxnWorkload;
@@ -82,7 +82,7 @@ function newWorkload(
   const parts: Workload[] = [txn];
   if (hasRawKeys) parts.push(new CallsWorkload(cluster, hosts.slice(txnHosts), prng));
   const ofReaders = feedStream(options.seed, 1n);
-  if (log && options.hasWatchers) parts.push(new WatchWorkload(cluster, log, ofReaders));
+  if (log && options.watched) parts.push(new WatchWorkload(cluster, log, ofReaders));
   else if (log) parts.push(new FeedWorkload(cluster, log, txn.snapshots, ofReaders));
   return parts.length === 1 ? txn : new Together(parts);
 }
@@ -272,6 +272,7 @@ export class Vopr {
       clients: workload.clients,
       ...workload.counts(),
       ...cluster.counts(),
+      lateRequests: cluster.lateRequests,
       leaderChanges: this.leaders.changes,
       regions: cluster.pd.regions.length,
       faultsAsleep: this.faultsAsleep,

@@ -12,12 +12,19 @@ import { RawRequests } from "../../../src/client/raw/requests.js";
 import type { CommandName } from "../../../src/client/rpc/commands.js";
 import type { kvrpcpb } from "../../../src/pb/index.js";
 
+export function rawRequestsOver(
+  ports: ClientPorts<number>,
+  config: Partial<RawClientOptions>,
+): RawRequests {
+  const options = { ...RAW_CLIENT_DEFAULTS, pdEndpoints: [], ...config };
+  const { signal: closing } = new AbortController();
+  setMaxListeners(0, closing);
+  return new RawRequests(partsOver(ports, options), options, closing);
+}
+
 export class SimRawClient extends PairOperations<TextForm> {
   constructor(ports: ClientPorts<number>, config: Partial<RawClientOptions>) {
-    const options = { ...RAW_CLIENT_DEFAULTS, pdEndpoints: [], ...config };
-    const { signal: closing } = new AbortController();
-    setMaxListeners(0, closing);
-    super(new RawPairs(new RawRequests(partsOver(ports, options), options, closing)), TEXT);
+    super(new RawPairs(rawRequestsOver(ports, config)), TEXT);
   }
 }
 

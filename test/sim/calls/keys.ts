@@ -1,10 +1,12 @@
-/** The raw keys of a drawn cluster. */
+/** The keys of single calls in a drawn cluster. */
 import { keyAt } from "../workload/kv.js";
 
 /** Written once before the clients start, so calls on their range have one right answer. */
 export const STILL_PREFIX = "m";
 export const STILL = Array.from({ length: 8 }, (_, i) => `${STILL_PREFIX}${i}`);
 export const COUNTER = "n0";
+/** Always written together. They lie below and above all others, so in two regions after a split. */
+export const TWINS = ["a-twin", "z-twin"];
 
 /** The keys that clients overwrite, each with a history. */
 export interface Registers {

@@ -1,4 +1,4 @@
-/** What the raw clients of a run have done and seen, and the check of it. */
+/** What the single calls of a run have done and seen, and the check of it. */
 import { type Prng, utf8 } from "../../../src/base/index.js";
 import type { KeyMode } from "../../../src/client/key_mode.js";
 import type { RawChecksum } from "../../../src/client/pairs/types.js";
@@ -20,7 +20,7 @@ export interface Fresh {
   readonly ttlSeconds: number;
 }
 
-export class RawModel {
+export class CallsModel {
   readonly history = new History();
   readonly increments: Increment[] = [];
   readonly registers: Registers;
@@ -37,7 +37,8 @@ export class RawModel {
   constructor(options: SimOptions, prng: Prng) {
     this.registers = registersOf(options.keys);
     this.hottest = this.registers.all[(options.keys >>> 1) - prng.below(2)] as string;
-    this.hasTtl = options.drawn?.mode !== "V1";
+    // The keys of open() expire by PD's time, which leaps; ../expiry has the model for that.
+    this.hasTtl = options.drawn?.mode !== "V1" && options.isSingle !== true;
     this.skewUs = 1_000 + (options.faults.clockSkew > 0 ? 2_000 * options.skewMaxMs : 0);
   }
 
@@ -76,7 +77,7 @@ export class RawModel {
   /** Throws CheckFailed if an answer was wrong. */
   check(): void {
     const [wrong] = this.wrongAnswers;
-    if (wrong !== undefined) throw new CheckFailed("raw calls", wrong);
+    if (wrong !== undefined) throw new CheckFailed("calls", wrong);
     this.checkRegisters();
     checkIncrements(this.increments);
   }

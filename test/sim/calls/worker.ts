@@ -1,16 +1,15 @@
-/** A program that makes every call of production's raw client, and tells the model what it gets. */
-import { type Prng, utf8, utf8Decode } from "../../../src/base/index.js";
+/** A program that makes every call on pairs, raw or transactional, and tells the model what it gets. */
+import type { Prng } from "../../../src/base/index.js";
+import type { TextForm } from "../../../src/client/coding.js";
 import type { ClientPorts } from "../../../src/client/connect.js";
 import { ClientError } from "../../../src/client/errors.js";
-import type { kvrpcpb } from "../../../src/pb/index.js";
+import type { PairOperations } from "../../../src/client/pairs/operations.js";
 import type { Increment } from "../checkers/increments.js";
 import { DONE, type Operation, type Outcome, type Value } from "../history.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimOptions } from "../options.js";
-import { askReplica } from "../txn/ports.js";
-import { SimRawClient, watchingWrites } from "./client.js";
 import { COUNTER, STILL, STILL_PREFIX } from "./keys.js";
-import { LONG_TTL_SECONDS, type RawModel, stillChecksum, stillValue } from "./model.js";
+import { type CallsModel, LONG_TTL_SECONDS, stillChecksum, stillValue } from "./model.js";
 
 /** Most programs give up soon, so that few of them wait in a long backoff when a fault is over. */
 const TIMEOUTS_MS = [5_000, 1_500, 1_500];
@@ -19,11 +18,11 @@ const REMEMBERED_MAX = 4;
 /** What faults may do to a call. Any other error fails the run. */
 const EXPECTED = /^RUTILE:Client:(Timeout|Undetermined|DiskFull|(Store|Region|Pd)Unavailable)$/;
 
-export interface RawWorkerDeps {
+export interface WorkerDeps {
   readonly number: number;
   readonly host: SimHost;
   readonly ports: ClientPorts<number>;
-  readonly model: RawModel;
+  readonly model: CallsModel;
   readonly prng: Prng;
   readonly options: SimOptions;
 }
@@ -31,10 +30,28 @@ export interface RawWorkerDeps {
 type Pair = { readonly key: string; readonly value: string };
 /** Makes a call; resolves with whether it has succeeded. */
 type Step = () => Promise<boolean>;
+export type Weighted = readonly [weight: number, step: Step];
+/** What a call that has thrown may have written. */
+export type Effect = "none" | "unknown";
 
-const GET: Operation = { kind: "get" };
+export const GET: Operation = { kind: "get" };
 
-function seen(value: string | undefined): Outcome {
+export function isFault({ code }: ClientError): boolean {
+  return EXPECTED.test(code);
+}
+
+/** Returns the options of a worker's clients. */
+export function configOf({ number, options }: WorkerDeps): {
+  timeoutMs: number;
+  requestTimeoutMs: number;
+} {
+  return {
+    timeoutMs: TIMEOUTS_MS[number % TIMEOUTS_MS.length] as number,
+    requestTimeoutMs: options.requestTimeoutUs / 1000,
+  };
+}
+
+export function seen(value: string | undefined): Outcome {
   return { seen: value ?? null, swapped: false };
 }
 
@@ -44,40 +61,39 @@ async function collect(pairs: AsyncIterable<Pair>): Promise<Pair[]> {
   return all;
 }
 
-export class RawWorker {
-  private readonly plain: SimRawClient;
-  private readonly atomic: SimRawClient;
+export abstract class CallsWorker {
   private readonly remembered = new Map<string, Value[]>();
   /** Each step is listed as often as its weight says. */
   private readonly steps: readonly Step[];
 
-  constructor(private readonly deps: RawWorkerDeps) {
-    const { host, model, number, options, ports } = deps;
-    const rpc = watchingWrites(ports, model.registers.all, () => {
-      const sentUs = host.localUs;
-      return ({ key, value }) => model.history.call(number, key, model.writeOf(value), sentUs);
-    });
-    const config = {
-      timeoutMs: TIMEOUTS_MS[number % TIMEOUTS_MS.length] as number,
-      requestTimeoutMs: options.requestTimeoutUs / 1000,
-    };
-    this.plain = new SimRawClient({ ...ports, rpc }, config);
-    this.atomic = new SimRawClient({ ...ports, rpc }, { ...config, atomic: true });
-    const weights: [number, Step][] = [
+  /** `atomic` is the client for the keys that are swapped. */
+  constructor(
+    protected readonly deps: WorkerDeps,
+    protected readonly plain: PairOperations<TextForm>,
+    private readonly atomic: PairOperations<TextForm>,
+  ) {
+    const weights: Weighted[] = [
       [12, () => this.get(this.someKey())],
       [10, () => this.put(this.someKey())],
       [6, () => this.swap()],
-      [2, () => this.replicaGet()],
+      ...this.ownSteps(),
       [2, () => this.batchGet()],
       [2, () => this.scan()],
       [2, () => this.batchWrite()],
       [2, () => this.increment(deps.prng.ratio(1, 5) ? 0 : 1)],
       [1, () => this.delete()],
-      [1, () => this.deleteRange()],
+      // A watch of raw keys does not see it.
+      [deps.options.watched === "raw" ? 0 : 1, () => this.deleteRange()],
       [2, () => this.readStill()],
     ];
     this.steps = weights.flatMap(([weight, step]) => Array<Step>(weight).fill(step));
   }
+
+  /** Returns the steps that only this kind of client has. */
+  protected abstract ownSteps(): Weighted[];
+
+  /** Returns undefined for an error that no fault explains. */
+  protected abstract effectOf(error: ClientError): Effect | undefined;
 
   /** Makes a random call. Sometimes it makes several at once, which then share a frame. */
   async anything(): Promise<void> {
@@ -112,17 +128,21 @@ export class RawWorker {
     const { host, model } = this.deps;
     const increment: Increment = { by, calledUs: host.localUs };
     model.increments.push(increment);
-    return this.attempt(async () => {
-      const { atomic } = this;
-      // Only the first increments give it an expiry; the later ones must keep that.
-      const options = model.hasTtl && !model.counterExpires ? { ttlSeconds: LONG_TTL_SECONDS } : {};
-      const sum = await (by === 0 ? atomic.get(COUNTER) : atomic.increment(COUNTER, by, options));
-      increment.end = { sum: Number(sum ?? 0), returnedUs: host.localUs };
-      if (by === 0 && model.counterExpires) {
-        model.expectLongTtl(COUNTER, await atomic.getKeyTtl(COUNTER), host.localUs);
-      }
-      model.counterExpires ||= by === 1 && model.hasTtl;
-    });
+    return this.attempt(
+      async () => {
+        const { atomic } = this;
+        // Only the first increments give it an expiry; the later ones must keep that.
+        const options =
+          model.hasTtl && !model.counterExpires ? { ttlSeconds: LONG_TTL_SECONDS } : {};
+        const sum = await (by === 0 ? atomic.get(COUNTER) : atomic.increment(COUNTER, by, options));
+        increment.end = { sum: Number(sum ?? 0), returnedUs: host.localUs };
+        if (by === 0 && model.counterExpires) {
+          model.expectLongTtl(COUNTER, await atomic.getKeyTtl(COUNTER), host.localUs);
+        }
+        model.counterExpires ||= by === 1 && model.hasTtl;
+      },
+      () => model.increments.splice(model.increments.indexOf(increment), 1),
+    );
   }
 
   /** Checks that all keys that never change are there. */
@@ -152,19 +172,6 @@ export class RawWorker {
         { ttlSeconds },
       );
       return [{ seen: previous ?? null, swapped }];
-    });
-  }
-
-  /** Reads from any replica, as other clients than production's do. */
-  private replicaGet(): Promise<boolean> {
-    const { options, ports, prng } = this.deps;
-    const key = this.someKey();
-    return this.record([[key, GET]], async () => {
-      const read = { command: "RawGet", key: utf8(key), context: { replicaRead: true } } as const;
-      const answer = await askReplica<kvrpcpb.RawGetResponse>(ports, prng, options, read);
-      return answer === undefined
-        ? []
-        : [seen(answer.notFound ? undefined : utf8Decode(answer.value))];
     });
   }
 
@@ -251,18 +258,18 @@ export class RawWorker {
     return this.attempt(prng.pick(model.hasTtl ? [...calls, readTtl] : calls));
   }
 
-  private writerOf(key: string): SimRawClient {
+  private writerOf(key: string): PairOperations<TextForm> {
     return this.deps.model.registers.atomic.includes(key) ? this.atomic : this.plain;
   }
 
-  private someKey(keys = this.deps.model.registers.all): string {
+  protected someKey(keys = this.deps.model.registers.all): string {
     const { model, options, prng } = this.deps;
     const isHot = keys.includes(model.hottest) && prng.below(100) < options.hotPercent;
     return isHot ? model.hottest : prng.pick(keys);
   }
 
   /** Returns up to three different keys, in any order. */
-  private someKeys(keys: readonly string[]): string[] {
+  protected someKeys(keys: readonly string[]): string[] {
     const { prng } = this.deps;
     return [...new Set([this.someKey(keys), prng.pick(keys), prng.pick(keys)])];
   }
@@ -279,7 +286,7 @@ export class RawWorker {
     return { keys, range: { start: keys[0] as string, end } };
   }
 
-  private write(
+  protected write(
     writes: readonly (readonly [string, Value])[],
     call: () => Promise<void>,
   ): Promise<boolean> {
@@ -290,38 +297,44 @@ export class RawWorker {
   }
 
   /** Records a call as one operation for each key. Those without an outcome stay open. */
-  private record(
+  protected record(
     operations: readonly (readonly [string, Operation])[],
     call: () => Promise<readonly Outcome[]>,
   ): Promise<boolean> {
     const { host, model, number } = this.deps;
     const { history } = model;
     const records = operations.map(([key, what]) => history.call(number, key, what, host.localUs));
-    return this.attempt(async () => {
-      const outcomes = await call();
-      for (const [i, record] of records.entries()) {
-        const outcome = outcomes[i];
-        if (outcome === undefined) return;
-        history.complete(record, outcome, host.localUs);
-        const { key, operation } = record;
-        const hasWritten =
-          operation.kind === "put" || (operation.kind === "cas" && outcome.swapped);
-        const values = [
-          ...(this.remembered.get(key) ?? []),
-          hasWritten ? operation.value : outcome.seen,
-        ];
-        this.remembered.set(key, values.slice(-REMEMBERED_MAX));
-      }
-    });
+    return this.attempt(
+      async () => {
+        const outcomes = await call();
+        for (const [i, record] of records.entries()) {
+          const outcome = outcomes[i];
+          if (outcome === undefined) return;
+          history.complete(record, outcome, host.localUs);
+          const { key, operation } = record;
+          const hasWritten =
+            operation.kind === "put" || (operation.kind === "cas" && outcome.swapped);
+          const values = [
+            ...(this.remembered.get(key) ?? []),
+            hasWritten ? operation.value : outcome.seen,
+          ];
+          this.remembered.set(key, values.slice(-REMEMBERED_MAX));
+        }
+      },
+      () => history.withdraw(records),
+    );
   }
 
-  private async attempt(call: () => Promise<void>): Promise<boolean> {
+  /** Calls `onNoEffect` if the call fails in a way which promises that it has written nothing. */
+  protected async attempt(call: () => Promise<void>, onNoEffect?: () => void): Promise<boolean> {
     try {
       await call();
       return true;
     } catch (error) {
-      if (error instanceof ClientError && EXPECTED.test(error.code)) return false;
-      throw error;
+      const effect = error instanceof ClientError ? this.effectOf(error) : undefined;
+      if (effect === undefined) throw error;
+      if (effect === "none") onNoEffect?.();
+      return false;
     }
   }
 }

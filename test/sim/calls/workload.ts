@@ -1,4 +1,4 @@
-/** Runs production's raw client on the machines of a drawn cluster. */
+/** Runs production's raw client, or the single calls of open(), on the machines of a drawn cluster. */
 import type { Prng } from "../../../src/base/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import { CheckFailed } from "../cluster/view.js";
@@ -6,12 +6,14 @@ import type { SimHost } from "../machine/host.js";
 import { type SimOptions, thinkUs } from "../options.js";
 import { clientPorts } from "../txn/ports.js";
 import type { RunUntil, Workload, WorkloadCounts } from "../workload/workload.js";
-import { RawModel } from "./model.js";
-import { RawWorker } from "./worker.js";
+import { CallsModel } from "./model.js";
+import { RawWorker } from "./raw_worker.js";
+import { SingleWorker } from "./single_worker.js";
+import type { CallsWorker } from "./worker.js";
 
 export class CallsWorkload implements Workload {
-  private readonly model: RawModel;
-  private readonly workers: readonly RawWorker[];
+  private readonly model: CallsModel;
+  private readonly workers: readonly CallsWorker[];
   private readonly options: SimOptions;
   private running = 0;
   private isStopping = false;
@@ -23,13 +25,14 @@ export class CallsWorkload implements Workload {
     private readonly prng: Prng,
   ) {
     const { options } = cluster.deps;
-    const model = new RawModel(options, prng);
+    const model = new CallsModel(options, prng);
     // Beside transactions there are fewer raw clients, so each does more.
     this.options = options.isTxn ? { ...options, thinkMeanUs: options.thinkMeanUs / 2 } : options;
     this.model = model;
     this.workers = hosts.map((host, number) => {
-      const ports = clientPorts(cluster, host, prng, "raw");
-      return new RawWorker({ number, host, ports, model, prng, options });
+      const ports = clientPorts(cluster, host, prng, options.isSingle ? "txn" : "raw");
+      const Worker = options.isSingle ? SingleWorker : RawWorker;
+      return new Worker({ number, host, ports, model, prng, options });
     });
   }
 
@@ -90,8 +93,8 @@ export class CallsWorkload implements Workload {
     };
   }
 
-  private get first(): RawWorker {
-    return this.workers[0] as RawWorker;
+  private get first(): CallsWorker {
+    return this.workers[0] as CallsWorker;
   }
 
   private think(number: number): void {

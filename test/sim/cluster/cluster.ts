@@ -272,6 +272,8 @@ export class SimStore implements FaultStore, StoreView {
 }
 
 export class SimCluster implements FaultTarget, KvAccess {
+  /** See SimReport. */
+  lateRequests = 0;
   readonly network: SimNetwork;
   readonly pds: readonly SimPd[];
   /** Undefined for a PD that is alone. */

@@ -12,6 +12,7 @@ export function splitKeysOf(options: SimOptions): Uint8Array[] {
     const mode = keyModeFor(options, kind);
     return names.map((name) => mode.toPd(mode.toWire(utf8(name))));
   };
+  if (options.isSingle) return encoded("txn", rawSplitKeys(keys));
   const raw = encoded("raw", rawSplitKeys(keys));
   const txn = encoded("txn", drawn === undefined ? TXN_NAMES : [...TXN_NAMES, ...SLOTS]);
   if (drawn?.mode === "V2") return [...raw, ...txn];

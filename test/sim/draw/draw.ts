@@ -37,11 +37,14 @@ export interface RunKind {
   readonly lose?: boolean;
   readonly feed?: boolean;
   readonly watch?: boolean;
+  readonly "raw-watch"?: boolean;
+  readonly single?: boolean;
+  readonly late?: boolean;
 }
 
 /** Returns the arguments that ask for a kind of run. */
 export function flagsOf(kind: RunKind): string[] {
-  return (["txn", "gc", "expiry", "lose", "feed", "watch"] as const)
+  return (["txn", "gc", "expiry", "lose", "feed", "watch", "raw-watch", "single", "late"] as const)
     .filter((flag) => kind[flag])
     .map((flag) => `--${flag}`);
 }
@@ -55,11 +58,22 @@ const LOSES_EVERY = 10;
 
 /** Returns the options of a run. */
 export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
+  if (kind.late === true)
+    return { ...runOptions(seed, { ...kind, late: false }), deliversLate: true };
+  if (kind.single === true || kind["raw-watch"] === true) {
+    const isOdd = seed % 2n === 1n;
+    const draw = (mode: ApiVersionName, more: Partial<SimOptions>): SimOptions => {
+      const plain = { ...optionsOf(seed), isTxn: true, deliversLate: true, ...more };
+      return drawCluster(plain, kind.lose === true, streamsOf(seed).cluster, [mode]);
+    };
+    if (kind.single === true) return draw(isOdd ? "V2" : "V1", { isSingle: true });
+    return withFeed(draw("V2", { hasGc: isOdd, watched: "raw" }));
+  }
   if (kind.watch === true) {
     const expiry = kind.expiry === true || seed % 2n === 1n;
     return {
       ...runOptions(seed, { ...kind, expiry, feed: true, watch: false }),
-      hasWatchers: true,
+      watched: "txn",
     };
   }
   if (kind.feed === true) {
@@ -81,8 +95,13 @@ function pick(choice: Choice, seed: bigint): Settings {
   return choice[hash.integer() % choice.length] as Settings;
 }
 
-function drawCluster(plain: SimOptions, mustLose: boolean, prng: Prng): SimOptions {
-  const mode = prng.pick<ApiVersionName>(plain.isTxn ? ["V1", "V2"] : ["V1", "V1TTL", "V2"]);
+function drawCluster(
+  plain: SimOptions,
+  mustLose: boolean,
+  prng: Prng,
+  modes: readonly ApiVersionName[] = plain.isTxn ? ["V1", "V2"] : ["V1", "V1TTL", "V2"],
+): SimOptions {
+  const mode = prng.pick(modes);
   const chosen: Settings = Object.assign({}, ...CHOICES.map((choice) => pick(choice, plain.seed)));
   const replicas = prng.pick([1, 3, 3, 3, 5]);
   const shaped: SimOptions = {

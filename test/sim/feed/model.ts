@@ -6,6 +6,7 @@
 import { compareBytes, toHex } from "../../../src/base/index.js";
 import {
   API_VERSION,
+  composeTs,
   decodeRawValue,
   hasExpired,
   keyAppendTs,
@@ -26,7 +27,7 @@ export interface Change {
   readonly commitTs: bigint;
   readonly value: string | undefined;
   readonly oldValue: string | undefined;
-  /** Of the value of a transaction; 0n if it never expires. */
+  /** Of the value; 0n if it never expires. */
   readonly expiresTs?: bigint;
 }
 
@@ -117,6 +118,20 @@ export class CommitLog {
     return [...this.rawVersions.values()];
   }
 
+  /** As `txnChanges` for raw keys, in a run without range deletes. */
+  rawHistory(): Change[] {
+    const newest = new Map<string, Change>();
+    const changes = this.rawChanges().map(({ change }) => change);
+    return changes
+      .sort((a, b) => Number(a.commitTs - b.commitTs))
+      .map((change) => {
+        const { expiresTs = 0n, value } = newest.get(change.key) ?? {};
+        newest.set(change.key, change);
+        const isAlive = expiresTs === 0n || expiresTs > change.commitTs;
+        return { ...change, oldValue: isAlive ? value : undefined };
+      });
+  }
+
   private valueOf({ encoded, write }: Version): string | undefined {
     if (write.type === WRITE_TYPE.delete) return undefined;
     if (write.shortValue !== undefined) return toHex(write.shortValue);
@@ -135,13 +150,15 @@ export class CommitLog {
     } else if (!this.hasRawKeys || mode !== RAW_PREFIX) {
       this.longValues.set(name, toHex(value));
       return;
-    } else if (!this.rawVersions.has(name)) {
+    } else {
       const raw = decodeRawValue(API_VERSION.V2, value);
       const change = {
         ...{ key: toHex(keyToRaw(encoded)), startTs: ts, commitTs: ts },
         ...{ value: raw.isDelete ? undefined : toHex(raw.value), oldValue: undefined },
+        expiresTs: composeTs((raw.expireTs ?? 0n) * 1000n, 0n),
       };
-      this.rawVersions.set(name, { stored: stored.slice(), change, isErased: false });
+      const isErased = this.rawVersions.get(name)?.isErased ?? false;
+      this.rawVersions.set(name, { stored: stored.slice(), change, isErased });
     }
     if (ts > this.newestTs) this.newestTs = ts;
   }

@@ -8,16 +8,18 @@ import { ClientError, WatchTooOldError } from "../../../src/client/index.js";
 import type { WireRange } from "../../../src/client/key_mode.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
+import { Gate } from "../../../src/client/region/gate.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import type { OpenWatch } from "../../../src/client/watch/open_watch.js";
 import { Watches } from "../../../src/client/watch/watches.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import { CheckFailed } from "../cluster/view.js";
 import type { SimHost } from "../machine/host.js";
-import { clientPorts } from "../txn/ports.js";
+import { clientPorts, keyModeFor } from "../txn/ports.js";
 import type { RunUntil, Workload, WorkloadCounts } from "../workload/workload.js";
 import { openFeed } from "./connection.js";
-import type { CommitLog } from "./model.js";
+import type { Change, CommitLog } from "./model.js";
+import { RawWriters } from "./raw_writers.js";
 import { checkReading, type Reading } from "./watch_model.js";
 
 const WATCHERS = 3;
@@ -40,7 +42,7 @@ class Watcher {
   constructor(
     cluster: SimCluster,
     host: SimHost,
-    private readonly log: CommitLog,
+    private readonly commits: () => Change[],
     private readonly prng: Prng,
   ) {
     const ports = clientPorts(cluster, host, prng, "txn");
@@ -57,8 +59,14 @@ class Watcher {
       ...{ pdEndpoints: [], timeoutMs: TIMEOUT_MS, retryBudgetMs: TIMEOUT_MS },
       requestTimeoutMs: cluster.deps.options.requestTimeoutUs / 1000,
     };
-    this.transactions = new Transactions(partsOver({ ...ports, rpc }, options), options);
-    this.watches = new Watches(this.transactions);
+    const parts = partsOver({ ...ports, rpc }, options);
+    const mode = keyModeFor(cluster.deps.options, "raw");
+    const raw = { parts: { ...parts, mode }, gate: new Gate(), admit: () => {} };
+    this.transactions = new Transactions(parts, options);
+    this.watches = new Watches(
+      this.transactions,
+      cluster.deps.options.watched === "raw" ? raw : undefined,
+    );
     this.sleep = (ms) => ports.time.sleep(ms, []);
   }
 
@@ -88,7 +96,7 @@ class Watcher {
   /** Returns all keys, or those between two that have been written. */
   private drawRange(): WireRange {
     const all = this.watches.mode.range(EMPTY_BYTES, EMPTY_BYTES);
-    const keys = [...new Set(this.log.txnChanges().map(({ key }) => key))];
+    const keys = [...new Set(this.commits().map(({ key }) => key))];
     if (keys.length === 0 || this.prng.ratio(2, 3)) return all;
     const [start, last] = [this.prng.pick(keys), this.prng.pick(keys)].sort();
     return { start: Buffer.from(`${start}`, "hex"), end: Buffer.from(`${last}00`, "hex") };
@@ -129,19 +137,26 @@ export class WatchWorkload implements Workload {
   readonly clients = 0;
   readonly isIdle = true;
   private readonly watchers: readonly Watcher[];
+  private readonly rawWriters: RawWriters | undefined;
+  /** Returns the changes of the watched kind of keys. */
+  private readonly commits: () => Change[];
 
   constructor(
     private readonly cluster: SimCluster,
     private readonly log: CommitLog,
     prng: Prng,
   ) {
+    const isRaw = cluster.deps.options.watched === "raw";
+    this.commits = () => (isRaw ? log.rawHistory() : log.txnChanges());
+    if (isRaw) this.rawWriters = new RawWriters(cluster, prng);
     this.watchers = Array.from(
       { length: WATCHERS },
-      () => new Watcher(cluster, prng.pick(cluster.clientHosts), log, prng),
+      () => new Watcher(cluster, prng.pick(cluster.clientHosts), this.commits, prng),
     );
   }
 
   start(): void {
+    this.rawWriters?.start();
     for (const watcher of this.watchers) {
       watcher.run().catch((error: unknown) => {
         watcher.problem = error;
@@ -150,6 +165,7 @@ export class WatchWorkload implements Workload {
   }
 
   stop(): void {
+    this.rawWriters?.stop();
     for (const watcher of this.watchers) watcher.isErratic = false;
   }
 
@@ -164,18 +180,21 @@ export class WatchWorkload implements Workload {
   }
 
   check(): void {
-    const changes = this.log.txnChanges();
+    const changes = this.commits();
     for (const { problem, readings } of this.watchers) {
       if (problem instanceof CheckFailed) throw problem;
       if (problem !== undefined) throw new CheckFailed("watch hides faults", `${problem}`);
-      for (const reading of readings) checkReading(reading, changes);
+      for (const reading of readings) {
+        checkReading(reading, changes);
+        this.rawWriters?.check(reading);
+      }
     }
   }
 
   counts(): WorkloadCounts {
     const sum = (of: (watcher: Watcher) => number): number =>
       this.watchers.reduce((total, watcher) => total + of(watcher), 0);
-    const commits = new Set(this.log.txnChanges().map(({ commitTs }) => commitTs));
+    const commits = new Set(this.commits().map(({ commitTs }) => commitTs));
     const later = this.watchers
       .flatMap(({ readings }) => readings)
       .flatMap(({ changes, fromTs }) => changes.filter(({ timestamp }) => timestamp > fromTs));
@@ -183,6 +202,7 @@ export class WatchWorkload implements Workload {
       watches: sum(({ readings }) => readings.length),
       resumed: sum(({ counts }) => counts.resumed),
       tooOld: sum(({ counts }) => counts.tooOld),
+      ...(this.rawWriters && { leases: this.rawWriters.leases }),
       changes: later.length,
       expiries: later.filter(({ timestamp }) => !commits.has(timestamp)).length,
     };

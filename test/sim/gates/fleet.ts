@@ -91,6 +91,8 @@ export const GATE_SEEDS = {
   expiry: 2,
   feed: 2,
   watch: 4,
+  "raw-watch": 2,
+  single: 3,
   lose: 12,
 } as const;
 

@@ -12,6 +12,7 @@ import type { kvrpcpb } from "../../../src/pb/index.js";
 import type { RegionInfo as PdRegion } from "../../../src/pd/core/index.js";
 import type { LocatedRegion, StoreRecord } from "../../../src/pd_client/index.js";
 import { batchRpc } from "../calls/batch_rpc.js";
+import { lateRpc } from "../calls/late_rpc.js";
 import type { Timestamps } from "../checkers/timestamps.js";
 import type { FrameSink } from "../cluster/batch_port.js";
 import type { SimCluster } from "../cluster/cluster.js";
@@ -162,9 +163,10 @@ export function clientPorts(
     storeById: (id: number) => cluster.rpcTarget(id),
   };
   const unary = simStoreRpc(deps);
+  const rpc = options.drawn?.batchCommands === true ? batchRpc(deps, unary) : unary;
   return {
     pd: simClientPd(deps),
-    rpc: options.drawn?.batchCommands === true ? batchRpc(deps, unary) : unary,
+    rpc: options.deliversLate ? lateRpc(rpc, host, prng, () => cluster.lateRequests++) : rpc,
     time: simTime(deps),
     mode: keyModeFor(options, kind),
     clusterId: CLUSTER_ID,

@@ -1,0 +1,53 @@
+/**
+ * Requests that outlive their connection, as in a proxy or in the buffer of a stalled store. The client
+ * sees the connection break and sends the request again. The first one arrives after that was answered.
+ */
+import { err, type Prng, toHex } from "../../../src/base/index.js";
+import type { StoreRpc } from "../../../src/client/ports.js";
+import { type CommandName, unaryMethod } from "../../../src/client/rpc/commands.js";
+import type { SimHost } from "../machine/host.js";
+
+/** A late read changes nothing that a later one would not. */
+const READS = /Get|Scan|Checksum/;
+/** One request in so many is late; more of the prewrites, which can commit by themselves. */
+const LATE_EVERY = { prewrite: 4, other: 10 };
+/** The longest times from the answer to the repeat until the first request arrives. */
+const DELAYS_US = [20_000, 300_000, 2_000_000, 2_000_000, 8_000_000];
+/** A request that is not repeated within this time arrives all the same. */
+const UNREPEATED_US = 2_000_000;
+
+/** Returns what a request has in common with its repeats, whose context and lock TTL may differ. */
+function subjectOf(command: CommandName, request: object): string {
+  const { key, startVersion } = request as { key?: Uint8Array; startVersion?: unknown };
+  return `${command} ${JSON.stringify(startVersion)} ${key && toHex(key)}`;
+}
+
+/** Returns `rpc` with late requests. Calls `onLate` when a store answers one after its repeat. */
+export function lateRpc(rpc: StoreRpc, host: SimHost, prng: Prng, onLate: () => void): StoreRpc {
+  /** By subject: what lets the request go on. */
+  const held = new Map<string, (isRepeated: boolean) => void>();
+  const send: StoreRpc["send"] = async (address, command, request, timeoutMs, signal) => {
+    const subject = subjectOf(command, request);
+    const first = held.get(subject);
+    const every = LATE_EVERY[command === "Prewrite" ? "prewrite" : "other"];
+    if (first !== undefined || READS.test(command) || !prng.ratio(1, every)) {
+      const reply = await rpc.send(address, command, request, timeoutMs, signal);
+      if (reply.ok && reply.value.regionError === null) first?.(true);
+      return reply;
+    }
+    const type = unaryMethod(command).request;
+    const copy = type.decode(type.encode(request).finish()) as object;
+    const release = (isRepeated: boolean): void => {
+      if (held.get(subject) !== release) return;
+      held.delete(subject);
+      host.afterUs(prng.below(prng.pick(DELAYS_US)), async () => {
+        const reply = await rpc.send(address, command, copy, timeoutMs);
+        if (reply.ok && isRepeated) onLate();
+      });
+    };
+    held.set(subject, release);
+    host.afterUs(UNREPEATED_US, () => release(false));
+    return err({ kind: "unreachable", message: "the connection broke", sent: true });
+  };
+  return { send, close: () => rpc.close() };
+}
