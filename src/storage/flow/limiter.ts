@@ -5,7 +5,7 @@
  *
  * Bounds: a write waits at most 5 s and is then refused as busy; the write quota bounds how many
  * wait. A waiting write may be overtaken by one that frees something, or by one that arrives after
- * the limit has ended.
+ * the limit has ended, unless both have places (../region/write_order.ts).
  */
 import type { Clock, Timers } from "../../base/index.js";
 import { type EnginePressure, NO_PRESSURE } from "../../engine/index.js";

@@ -111,26 +111,6 @@ const suites = KINDS.map(({ reach, title, version }) => {
     }
   });
 
-  test("when long batches and puts race, each change has the one before it as previous", async () => {
-    const watch = db.watch("j");
-    const filler = Array.from({ length: 1500 }, (_, i) => ({
-      key: `j${i.toString(36)}`,
-      value: "",
-    }));
-    const other = await reach(started.cluster.pdEndpoints, { ...OPTIONS, atomic: false });
-    await watch.ready;
-    const [rounds, puts] = [3, 5];
-    for (let round = 0; round < rounds; round++) {
-      const batch = db.batchPut([{ key: "j", value: `batch ${round}` }, ...filler]);
-      const putting = Array.from({ length: puts }, (_, i) => other.put("j", `${round}.${i}`));
-      await Promise.all([batch, ...putting]);
-    }
-    const changes = await take(watch, rounds * (puts + 1));
-    const before = [...changes.map(({ previous }) => previous), await db.get("j")];
-    assert.equal(before, [undefined, ...changes.map(({ value }) => value)]);
-    await Promise.all([watch.return(), other.close()]);
-  });
-
   test("a swap or put that follows an expiry is reported after it, also if nobody watched then", async () => {
     const first = db.watch("k");
     const since = await first.ready;

@@ -95,6 +95,7 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     swap_reads_across_terms: "a swap is refused if the term changed",
     timestamps_outlive_the_second: "a write gets a timestamp of its own second",
     ttl_pass_takes_transactions: "the TTL pass leaves the long values",
+    versions_overtake: "a delete does not overtake a long batch",
     version_without_term: "a write is refused if another store has led",
   }),
   ...inFile("unit/storage/txn/scheduler", {

@@ -27,10 +27,18 @@ export const CLIENT_BUGS: readonly Bug[] = [
     workload: "single",
   },
   {
-    name: "undetermined_write_repeated",
-    what: "a single write whose outcome is unknown is treated like one that has met a conflict",
-    file: "src/client/txn/single/writer.ts",
-    edits: [{ find: "!isRetryable(error)", replace: "!isRetryable(error) && !/Undetermined/.test(error.code)" }],
+    name: "batch_in_several_commits",
+    what: "a batch of open() commits each of its pairs by itself",
+    file: "src/client/txn/single/pairs.ts",
+    edits: [
+      {
+        find: 'this.#writeAll("Batch", puts, deletes, options)',
+        replace: `Promise.all([
+          ...puts.map((put) => this.#writeAll("Batch", [put], [], options)),
+          this.#writeAll("Batch", [], deletes, options),
+        ])`,
+      },
+    ],
     workload: "single",
   },
 ];

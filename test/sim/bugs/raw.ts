@@ -46,7 +46,6 @@ export const RAW_BUGS: readonly Bug[] = [
     what: "API V2: a put reaches the log before a batch with an older timestamp",
     file: "src/storage/region/raft_kv.ts",
     edits: [{ find: "if (place === undefined)", replace: "if (true)" }],
-    workload: "raw-watch",
   },
   {
     name: "raw_change_for_each_mention",

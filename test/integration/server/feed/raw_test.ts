@@ -1,7 +1,7 @@
 /** The feed of raw keys in API V2, beside transactions in the same region. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { ok, utf8 } from "../../../../src/base/index.js";
+import { ok, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { API_VERSION } from "../../../../src/codec/index.js";
 import { cdcpb, fromBigInt, toBigInt } from "../../../../src/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
@@ -9,6 +9,7 @@ import { type FeedRig, withRig } from "../../../support/feed/rig.js";
 import { Consent } from "../../../support/pd/consenting_pd.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";
 import { dumpEngine } from "../../../support/store/fixture.js";
+import { SLICE_ITEMS } from "../../../../src/storage/slices.js";
 import { unary } from "../../../support/store/tikv_server.js";
 
 const storage = { apiVersion: API_VERSION.V2 };
@@ -76,6 +77,28 @@ test("the scan has the newest version of each key, and that of a watch all with 
       "put r000a=1",
       "INITIALIZED",
     ]);
+  }));
+
+test("a put that races a long batch has the true old value, and a key changes once in a batch", () =>
+  withRig({ storage }, async (rig) => {
+    const watch = rig.watch(rig.ts(), { isRaw: true });
+    await watch.scanned();
+    const [context, key] = [rig.contextOf("r000a"), utf8("r000a")];
+    const pairs = Array.from({ length: 24 * SLICE_ITEMS }, () => ({ key, value: utf8("early") }));
+    pairs.push({ key, value: utf8("batch") });
+    let isWritten = false;
+    const batch = unary(rig.client, "RawBatchPut", { context, pairs }).finally(() => {
+      isWritten = true;
+    });
+    let puts = 0;
+    while (!isWritten) await write(rig, "r000a", `${puts++}`);
+    await batch;
+    await watch.take();
+    const changes = watch.events.flatMap((event) => event.changes);
+    changes.sort((a, b) => Number(toBigInt(a.commitTs) - toBigInt(b.commitTs)));
+    const values = changes.map(({ current }) => current && utf8Decode(current.value));
+    assert.equal([values.length, values.includes("batch")], [puts + 1, true]);
+    assert.equal(changes.map(({ previous }) => previous && utf8Decode(previous.value)), [null, ...values.slice(0, -1)]);
   }));
 
 test("a watch of raw keys is resolved promptly, without a question to PD", () =>
