@@ -520,20 +520,24 @@ test("an engine that lags: writes wait or are refused, deletes go on, a stop ans
 });
 
 test("in API V2, a delete waits behind an older version that flow control delays", async () => {
-  await withRegions(async ({ storage, regions, timers, press, right }) => {
-    storage.start();
-    const ctx = { ...regions.context(right), apiVersion: 2 };
-    const put = (key: string) => storage.raw.put(ctx, "", pair(key, "v".repeat(16 * 1024)), false);
-    press({ ...NO_PRESSURE, level0Files: 21 });
-    timers.advance(41_000);
-    assert.ok((await put("ra")).ok);
-    const sent = regions.sent.length;
-    const writes = [put("rb"), storage.raw.delete(ctx, "", utf8("rb"), false)];
-    await turn();
-    assert.equal([regions.sent.length - sent, storage.running], [0, 2]);
-    timers.advance(1000);
-    for (const reply of await Promise.all(writes)) assert.ok(reply.ok);
-  }, { apiVersion: 2 });
+  await withRegions(
+    async ({ storage, regions, timers, press, right }) => {
+      storage.start();
+      const ctx = { ...regions.context(right), apiVersion: 2 };
+      const put = (key: string) =>
+        storage.raw.put(ctx, "", pair(key, "v".repeat(16 * 1024)), false);
+      press({ ...NO_PRESSURE, level0Files: 21 });
+      timers.advance(41_000);
+      assert.ok((await put("ra")).ok);
+      const sent = regions.sent.length;
+      const writes = [put("rb"), storage.raw.delete(ctx, "", utf8("rb"), false)];
+      await turn();
+      assert.equal([regions.sent.length - sent, storage.running], [0, 2]);
+      timers.advance(1000);
+      for (const reply of await Promise.all(writes)) assert.ok(reply.ok);
+    },
+    { apiVersion: 2 },
+  );
 });
 
 test.run();

@@ -4,12 +4,12 @@ import * as assert from "uvu/assert";
 import { ok, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { API_VERSION } from "../../../../src/codec/index.js";
 import { cdcpb, fromBigInt, toBigInt } from "../../../../src/pb/index.js";
+import { SLICE_ITEMS } from "../../../../src/storage/slices.js";
 import { eventually } from "../../../support/eventually.js";
 import { type FeedRig, withRig } from "../../../support/feed/rig.js";
 import { Consent } from "../../../support/pd/consenting_pd.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";
 import { dumpEngine } from "../../../support/store/fixture.js";
-import { SLICE_ITEMS } from "../../../../src/storage/slices.js";
 import { unary } from "../../../support/store/tikv_server.js";
 
 const storage = { apiVersion: API_VERSION.V2 };
@@ -98,7 +98,10 @@ test("a put that races a long batch has the true old value, and a key changes on
     changes.sort((a, b) => Number(toBigInt(a.commitTs) - toBigInt(b.commitTs)));
     const values = changes.map(({ current }) => current && utf8Decode(current.value));
     assert.equal([values.length, values.includes("batch")], [puts + 1, true]);
-    assert.equal(changes.map(({ previous }) => previous && utf8Decode(previous.value)), [null, ...values.slice(0, -1)]);
+    assert.equal(
+      changes.map(({ previous }) => previous && utf8Decode(previous.value)),
+      [null, ...values.slice(0, -1)],
+    );
   }));
 
 test("a watch of raw keys is resolved promptly, without a question to PD", () =>
