@@ -34,6 +34,8 @@ export interface FeedAdvanceDeps {
   nextTurn(next: () => void): void;
   /** Makes a leader that hibernates ask its followers through Raft. */
   wake(peer: ReadDelegate): void;
+  /** Calls `use` if the log confirms the leader in its present term and epoch, as for a read. */
+  asLeader(peer: ReadDelegate, use: () => void): Promise<void>;
 }
 
 /** Timestamps that were safe to promise when they were read, for the two kinds of keys. */
@@ -46,6 +48,11 @@ interface Limits {
 type Due = Map<WatchedRegion, Map<Feed, boolean>>;
 
 const FEEDS_PER_TURN = 2048;
+/**
+ * A missing lease usually comes with the next heartbeat, or its leader steps down. But after a failed
+ * transfer a leader has none for the rest of its term, so after this time the log has to confirm it.
+ */
+const LEASE_PATIENCE_MS = 2000;
 
 function addDue(due: Due, feed: Feed, isPeriodic: boolean): void {
   const feeds = due.get(feed.region) ?? new Map<Feed, boolean>();
@@ -71,6 +78,8 @@ export class FeedAdvance {
   /** Regions that hibernate and wait for the next question to their followers. */
   private unconfirmed: Due = new Map();
   private isConfirming = false;
+  /** Regions without a lease that wait for their log. */
+  private readonly askingLog = new Set<WatchedRegion>();
   private isStopped = false;
 
   constructor(
@@ -120,6 +129,7 @@ export class FeedAdvance {
     this.urgent = new Set();
     const due: Due = new Map();
     for (const { feeds } of periodic) for (const feed of feeds) addDue(due, feed, true);
+    for (const region of due.keys()) region.leaselessMs += this.intervalMs;
     for (const { feeds } of urgent) {
       for (const feed of feeds.values()) if (lags(feed)) addDue(due, feed, false);
     }
@@ -132,7 +142,10 @@ export class FeedAdvance {
         count = 0;
       }
       count += feeds.size;
-      if (region.peer.canReadLocally()) this.resolve(region, feeds, limits);
+      const hasLease = region.peer.canReadLocally();
+      if (hasLease || region.peer.isHibernating) region.leaselessMs = 0;
+      if (hasLease) this.resolve(region, feeds, limits);
+      else if (region.leaselessMs >= LEASE_PATIENCE_MS) this.askLog(region, feeds, limits);
       else if (!region.peer.isHibernating) this.postpone(feeds);
       else for (const [feed, isPeriodic] of feeds) addDue(this.unconfirmed, feed, isPeriodic);
     }
@@ -187,6 +200,19 @@ export class FeedAdvance {
   private postpone(feeds: Map<Feed, boolean>): void {
     this.deps.metrics.advanceFailures.lease++;
     for (const feed of feeds.keys()) if (lags(feed)) this.retry(feed.group);
+  }
+
+  /** Resolves a region once its log has confirmed the leader. It asks one question at a time. */
+  private askLog(region: WatchedRegion, feeds: Map<Feed, boolean>, limits: Limits): void {
+    if (this.askingLog.has(region)) {
+      this.postpone(feeds);
+      return;
+    }
+    this.askingLog.add(region);
+    this.deps
+      .asLeader(region.peer, () => this.resolve(region, feeds, limits))
+      .catch((error: unknown) => this.deps.logger.error("confirm the leader of a feed", {}, error))
+      .finally(() => this.askingLog.delete(region));
   }
 
   /** Asks the followers of the regions that hibernate, which wakes none of them. */

@@ -11,6 +11,7 @@ import {
   type Logger,
   type MetricsRegistry,
   MIB,
+  ok,
   type Timers,
 } from "../../base/index.js";
 import {
@@ -31,6 +32,7 @@ import {
 } from "../../region/index.js";
 import type { FeedOptions } from "../options/feed.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
+import { readAsLeader } from "../region/leader_read.js";
 import type { RaftKv } from "../region/raft_kv.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import { FeedAdvance, type FeedAdvanceDeps } from "./advance.js";
@@ -42,7 +44,7 @@ import { type FeedSink, FeedStream, type StreamOwner } from "./stream.js";
 export interface ChangeFeedDeps
   extends Pick<FeedAdvanceDeps, "causalTs" | "concurrencyManager" | "nextTurn" | "port" | "tso"> {
   readonly apiVersion: ApiVersion;
-  readonly kv: Pick<RaftKv, "rawHistory" | "check" | "snapshot">;
+  readonly kv: Pick<RaftKv, "rawHistory" | "check" | "read" | "snapshot">;
   readonly router: RegionRouter;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -105,6 +107,7 @@ export class ChangeFeed {
       ...deps,
       metrics,
       wake: (peer) => this.wake(peer),
+      asLeader: (peer, use) => this.asLeader(peer, use),
     });
     this.scans = this.newScans();
     this.owner = this.newOwner();
@@ -188,7 +191,7 @@ export class ChangeFeed {
     const peer = this.deps.router.delegate(regionId) as ReadDelegate;
     const region = this.regions.get(regionId) ?? {
       ...{ peer, term: peer.term, version },
-      ...{ feeds: new Set(), stage: "untapped", delegate: undefined },
+      ...{ feeds: new Set(), leaselessMs: 0, stage: "untapped", delegate: undefined },
     };
     const group: FeedGroup = stream.groups.get(requestId) ?? { feeds: new Map(), wantedTs: 0n };
     const unlist = (): void => {
@@ -323,6 +326,11 @@ export class ChangeFeed {
       this.scans.evictBlocked();
       this.advance.advanceAll(this.regions.values());
     });
+  }
+
+  private async asLeader(peer: ReadDelegate, use: () => void): Promise<void> {
+    const header = { ...headerOf(peer), replicaRead: false, staleRead: false };
+    await readAsLeader(this.deps.kv, header, () => ok(use()));
   }
 
   /** Any read wakes a leader. Its answer is of no interest. */

@@ -8,6 +8,8 @@ export interface WatchedRegion {
   readonly term: bigint;
   readonly version: number;
   readonly feeds: Set<Feed>;
+  /** For how long the rounds have found its leader awake and without a lease; see advance.ts. */
+  leaselessMs: number;
   /** How far the first scan has come in making the region ready; see scans.ts. */
   stage: "untapped" | "tapping" | "tapped" | "ready";
   /** Exists from the snapshot on from which the region's locks are loaded. */

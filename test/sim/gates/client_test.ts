@@ -4,7 +4,7 @@
  *
  * @full
  * @timeout 1200
- * @seconds 25
+ * @seconds 60
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

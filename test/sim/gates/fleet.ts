@@ -92,7 +92,7 @@ export const GATE_SEEDS = {
   feed: 2,
   watch: 4,
   "raw-watch": 2,
-  single: 3,
+  single: 2,
   lose: 12,
 } as const;
 

@@ -4,6 +4,7 @@ import * as assert from "uvu/assert";
 import { ok, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { API_VERSION } from "../../../../src/codec/index.js";
 import { cdcpb, fromBigInt, toBigInt } from "../../../../src/pb/index.js";
+import { Peer } from "../../../../src/raftstore/peer/peer.js";
 import { SLICE_ITEMS } from "../../../../src/storage/slices.js";
 import { eventually } from "../../../support/eventually.js";
 import { type FeedRig, withRig } from "../../../support/feed/rig.js";
@@ -117,6 +118,20 @@ test("a watch of raw keys is resolved promptly, without a question to PD", () =>
       toBigInt(watch.events.find(({ changes }) => changes[0])?.changes[0]?.commitTs ?? 0),
     );
     assert.is(pd.nextTs, issued);
+  }));
+
+test("a leader that gets no lease any more, as after a failed transfer, still resolves", () =>
+  withRig({ storage }, async (rig) => {
+    const watches = [rig.watch(rig.ts(), { isRaw: true }), rig.watch(rig.ts())];
+    for (const watch of watches) await watch.scanned();
+    const { canReadLocally } = Peer.prototype;
+    Peer.prototype.canReadLocally = () => false;
+    try {
+      const ts = rig.ts();
+      for (const watch of watches) await watch.reaches(ts);
+    } finally {
+      Peer.prototype.canReadLocally = canReadLocally;
+    }
   }));
 
 test("from the first subscription on, the TTL pass keeps history down to the GC safe point", () => {
