@@ -9,6 +9,11 @@
  * Unlike in TiKV, a record of a rollback at exactly the safe point stays: the oldest transaction
  * may hold the safe point at its own start_ts. A late prewrite of it is not refused there, and must
  * find the record.
+ *
+ * A key with many versions takes several slices. Each goes on where the one before ended, because the
+ * engine would otherwise step over all deleted records again. Such a slice relies on nothing that was
+ * read earlier: it treats its first Put or Delete as the newest, as GC at a lower safe point would. At
+ * the end, a slice from the key's newest version deletes what they have left.
  */
 import { assert } from "../base/index.js";
 import {
@@ -29,6 +34,8 @@ import { tsSuffix, versioned } from "./visible.js";
 export interface GcRequest {
   /** Encoded; empty = the start of the region. */
   readonly from: Uint8Array;
+  /** The `nextTs` of the slice before: read only the key `from`, from this version down. */
+  readonly fromTs?: bigint | undefined;
   /** Encoded, exclusive; empty = the end of the region. */
   readonly upper: Uint8Array;
   readonly safePoint: bigint;
@@ -60,6 +67,8 @@ export interface GcSlice {
    * Where the next slice starts, encoded; perhaps in the same key. undefined = the region is done.
    */
   readonly nextKey: Uint8Array | undefined;
+  /** The version at which the slice ended, if that was inside `nextKey`. */
+  readonly nextTs: bigint | undefined;
   readonly stats: Readonly<GcStats>;
   /** Counts for each key; a key in which the slice ends occurs again in the next slice. */
   readonly keys: readonly GcKey[];
@@ -92,17 +101,22 @@ class Gc {
   private readonly stats: GcStats = { keys: 0, foundVersions: 0, deletedVersions: 0, bytes: 0 };
   private readonly keys: GcKey[] = [];
   private readonly suffix: Uint8Array;
+  private nextTs: bigint | undefined;
 
   constructor(
     private readonly cursor: EntryCursor,
     private readonly request: GcRequest,
   ) {
-    this.suffix = tsSuffix(request.safePoint);
+    this.suffix = tsSuffix(request.fromTs ?? request.safePoint);
   }
 
   run(): GcSlice {
     const { cursor, stats } = this;
-    const { maxKeys, maxBytes } = this.request;
+    const { from, fromTs, maxKeys, maxBytes } = this.request;
+    if (fromTs !== undefined) {
+      if (cursor.seek(versioned(from, this.suffix))) this.sweepCounted(from);
+      return this.slice(from);
+    }
     this.cursor.seekToFirst();
     while (cursor.valid) {
       const key = keyTruncateTs(cursor.key);
@@ -113,8 +127,8 @@ class Gc {
   }
 
   private slice(nextKey: Uint8Array | undefined): GcSlice {
-    const { deletes, keys, stats } = this;
-    return { deletes, nextKey: nextKey?.slice(), stats, keys };
+    const { deletes, keys, nextTs, stats } = this;
+    return { deletes, nextKey: nextKey?.slice(), nextTs, stats, keys };
   }
 
   private sweepCounted(key: Uint8Array): boolean {
@@ -154,7 +168,10 @@ class Gc {
       }
       this.delete(key, versionedKey, write);
       // The Delete stays as long as anything older does: without it, that would be visible.
-      if (stats.bytes >= this.request.maxBytes) return false;
+      if (stats.bytes >= this.request.maxBytes) {
+        this.nextTs = keyTs(versionedKey);
+        return false;
+      }
     }
     if (last !== undefined) this.delete(key, last.versionedKey, last.write);
     return true;

@@ -1,7 +1,7 @@
 export { EntryCursor, SEEK_BOUND } from "./entry_cursor.js";
 export { flushedPairs } from "./flushed.js";
 export { type GcKey, type GcRequest, type GcSlice, type GcStats, gcSlice } from "./gc.js";
-export { GcSkimmer } from "./gc_skim.js";
+export { type GcSkim, GcSkimmer } from "./gc_skim.js";
 export type { PointSink } from "./kernel/call.js";
 export { PointList } from "./kernel/point_list.js";
 export { KernelPoints } from "./kernel/points.js";

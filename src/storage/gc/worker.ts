@@ -28,6 +28,7 @@ import { type Clock, errorMessage, type Logger, type Timers } from "../../base/i
 import { dataKey, TS_MAX } from "../../codec/index.js";
 import type { Engine } from "../../engine/index.js";
 import {
+  type GcSkim,
   GcSkimmer,
   type GcSlice,
   gcSlice,
@@ -192,6 +193,7 @@ export class GcWorker {
     /** The peer's state before the first read: the engine holds at least that. */
     let first: { readonly peer: ReadDelegate; version: number; applied: number } | undefined;
     let from: Uint8Array | undefined;
+    let fromTs: bigint | undefined;
     let dueTs = TS_MAX;
     while (!this.stopped) {
       const peer = router.delegate(regionId);
@@ -203,16 +205,27 @@ export class GcWorker {
       first ??= { peer, version: peer.region.version, applied: peer.applied };
       const bounds = { from: from ?? peer.region.startKey, upper: peer.region.endKey, safePoint };
       const sliceStarted = clock.monotonicMs();
-      const skim = this.read(peer, bounds.from, (source) => skimmer.skim(source, bounds));
+      // A skim would begin at the newest version of a key that is half collected.
+      const skim: GcSkim =
+        fromTs === undefined
+          ? this.read(peer, bounds.from, (source) => skimmer.skim(source, bounds))
+          : { nextKey: from, isDue: true, dueTs };
       if (skim.dueTs < dueTs) dueTs = skim.dueTs;
       from = skim.nextKey;
       if (from !== undefined && skim.isDue) {
         // What a slice leaves is not known, so the next pass looks again.
         dueTs = 0n;
-        const request = { ...bounds, from, maxKeys: GC_SLICE_KEYS, maxBytes: GC_SLICE_BYTES };
+        const request = {
+          ...bounds,
+          from,
+          fromTs,
+          maxKeys: GC_SLICE_KEYS,
+          maxBytes: GC_SLICE_BYTES,
+        };
         const slice = this.read(peer, from, (source) => gcSlice(source, request));
         await this.deleteVersions(regionId, slice, sliceStarted);
         from = slice.nextKey;
+        fromTs = slice.nextTs;
       }
       if (from === undefined) {
         this.settled.set(first.peer, { version: first.version, applied: first.applied, dueTs });

@@ -49,14 +49,16 @@ function collect(
   const slices: (readonly Modify[])[] = [];
   engine.gcSafePoint = safePoint;
   let from: Uint8Array | undefined = EMPTY_BYTES;
+  let fromTs: bigint | undefined;
   while (from !== undefined) {
     assert.ok(slices.length < 1000, "GC comes to its end");
     const source = { snapshot: engine.snapshot(), statistics: new Statistics() };
-    const request = { from, upper: EMPTY_BYTES, safePoint, maxKeys, maxBytes };
+    const request = { from, fromTs, upper: EMPTY_BYTES, safePoint, maxKeys, maxBytes };
     const slice = gcSlice(source, request);
     engine.apply(slice.deletes);
     slices.push(slice.deletes);
     from = slice.nextKey;
+    fromTs = slice.nextTs;
   }
   assert.is(engine.openCursors, 0, "cursors are closed");
   return slices;

@@ -14,6 +14,7 @@ import {
   dataKey,
   keyAppendTs,
   keyFromRaw,
+  keyTs,
   newWrite,
   WRITE_TYPE,
 } from "../../../../src/codec/index.js";
@@ -64,7 +65,7 @@ interface Store {
   readonly worker: GcWorker;
   readonly metrics: GcMetrics;
   readonly logs: LogLines;
-  readonly view: (peer: ReadDelegate) => { snapshot: TxnSnapshot; close(): void };
+  view: (peer: ReadDelegate) => { snapshot: TxnSnapshot; close(): void };
   /** What PD answers. */
   reply: PdReply<bigint>;
   /** PD's clock, if it is known. */
@@ -93,7 +94,7 @@ async function withStore(use: (store: Store) => Promise<void>): Promise<void> {
       router: regions,
       newestTs: () => store.newestTs,
       getGcSafePoint: async () => store.reply,
-      view,
+      view: (peer) => store.view(peer),
       clock: REAL_CLOCK,
       timers: TIMERS,
       logger: logs,
@@ -264,6 +265,52 @@ test("a pass gets past a key with more versions than it skims at once", () =>
     store.regions.add(1, EMPTY_BYTES, EMPTY_BYTES);
     await store.worker.collect(20n);
     assert.is(countOf(store.engine, "write"), 3002);
+  }));
+
+const MANY_COMMITS = Array.from({ length: 40_000 }, (_, i) => BigInt(10 + i));
+
+test("the slices of one key do not begin above what is deleted, which RocksDB would step over", () =>
+  withStore(async (store) => {
+    await write(store.engine, puts(1, MANY_COMMITS));
+    store.regions.add(1, EMPTY_BYTES, EMPTY_BYTES);
+    const { view } = store;
+    let readsOfNewest = 0;
+    store.view = (peer) => {
+      const made = view(peer);
+      const open = made.snapshot.cursor.bind(made.snapshot);
+      made.snapshot.cursor = (...given) => {
+        const cursor = open(...given);
+        for (const name of ["seek", "seekToFirst"] as const) {
+          const move = cursor[name].bind(cursor);
+          cursor[name] = (key: Uint8Array = EMPTY_BYTES) => {
+            const result = move(key);
+            if (cursor.valid && keyTs(cursor.key()) === MANY_COMMITS.at(-1)) readsOfNewest++;
+            return result;
+          };
+        }
+        return cursor;
+      };
+      return made;
+    };
+    await store.worker.collect(1_000_000n);
+    assert.is(countOf(store.engine, "write"), 1);
+    assert.ok(store.metrics.slices >= 5, `${store.metrics.slices} slices`);
+    assert.is(readsOfNewest, 6, "a skim and a slice's two seeks, at the start and at the end");
+  }));
+
+test("a deleted key stays deleted if its versions come back between slices, as by a snapshot", () =>
+  withStore(async (store) => {
+    const txn = new MvccTxn(0n);
+    const gone = newWrite({ type: WRITE_TYPE.delete, startTs: 99_999n });
+    txn.putWrite(keyFromRaw(utf8("k00000")), 100_000n, gone);
+    const all = [...puts(1, MANY_COMMITS.slice(0, 20_000)), ...txn.modifies];
+    await write(store.engine, all);
+    store.regions.add(1, EMPTY_BYTES, EMPTY_BYTES);
+    const pass = store.worker.collect(1_000_000n);
+    assert.is(store.metrics.slices, 1);
+    await write(store.engine, all);
+    await pass;
+    assert.is(countOf(store.engine, "write"), 0);
   }));
 
 test("a follower collects too; a region whose data is being replaced is left alone", () =>
