@@ -13,10 +13,11 @@ import type { Engine } from "../../engine/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import { type EntriesResult, type Entry, entryBytes } from "../../raft/index.js";
 import { decodeEntries } from "../wire/entries.js";
+import type { CacheReserve } from "./cache_reserve.js";
 
 /**
- * Most entry bytes that one peer caches. A guess: several times what a follower usually has not
- * acknowledged; `misses` grows if it is too small.
+ * Most entry bytes that one peer caches without a loan from the store's reserve. A guess: several
+ * times what a near follower has not acknowledged; `misses` grows if it is too small.
  */
 export const ENTRY_CACHE_MAX_BYTES = MIB;
 /** Most entries in one read from the engine. */
@@ -40,6 +41,7 @@ export class EntryStorage {
   private cache: Entry[] = [];
   private head = 0;
   private cacheBytes = 0;
+  private borrowedBytes = 0;
   private runs: TermRun[] = [];
   /** Bytes appended since the start, minus the estimated share of compacted entries. */
   private bytes = 0;
@@ -55,6 +57,7 @@ export class EntryStorage {
       readonly truncatedTerm: number;
       readonly lastIndex: number;
     },
+    private readonly reserve: CacheReserve,
   ) {
     assert(log.truncatedIndex <= log.lastIndex, "the log ends at or after its compacted part");
     this.regionId = regionId;
@@ -111,7 +114,9 @@ export class EntryStorage {
     }
     this._lastIndex = (entries[entries.length - 1] as Entry).index;
     assert(this._lastIndex === first.index + entries.length - 1, "entries are consecutive");
-    while (this.cacheBytes > ENTRY_CACHE_MAX_BYTES && this.cachedCount > 0) this.dropFirst();
+    this.adjustLoan();
+    const bytesMax = ENTRY_CACHE_MAX_BYTES + this.borrowedBytes;
+    while (this.cacheBytes > bytesMax && this.cachedCount > 0) this.dropFirst();
     this.shrink();
   }
 
@@ -170,6 +175,7 @@ export class EntryStorage {
     this.cacheBytes = 0;
     this.bytes = 0;
     this.runs = [];
+    this.adjustLoan();
   }
 
   /** Removes entries up to `index` from the cache. */
@@ -177,7 +183,14 @@ export class EntryStorage {
     while (this.cachedCount > 0 && (this.cache[this.head] as Entry).index <= index) {
       this.dropFirst();
     }
+    this.adjustLoan();
     this.shrink();
+  }
+
+  private adjustLoan(): void {
+    const wanted = Math.max(0, this.cacheBytes - ENTRY_CACHE_MAX_BYTES);
+    if (wanted === this.borrowedBytes) return;
+    this.borrowedBytes = this.reserve.lend(this.regionId, wanted);
   }
 
   private dropFirst(): void {

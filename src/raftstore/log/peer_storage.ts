@@ -33,6 +33,7 @@ import {
   readRaftLocalState,
 } from "../types/local_state.js";
 import type { GeneratedSnapshot, SnapshotTask } from "../types/snapshot.js";
+import type { CacheReserve } from "./cache_reserve.js";
 import { EntryStorage } from "./entry_storage.js";
 import type { ReadyWrite } from "./ready.js";
 import type { SnapshotStates, WriteRow } from "./write_task.js";
@@ -101,6 +102,7 @@ export class PeerStorage implements Storage {
     region: Region,
     engine: Reader,
     kernels: Kernels,
+    reserve: CacheReserve,
     private readonly requestSnapshot: (task: SnapshotTask) => void,
     applying = false,
   ) {
@@ -113,11 +115,8 @@ export class PeerStorage implements Storage {
     this._raftState = load(engine, region, this._applyState);
     const { truncatedIndex, truncatedTerm } = this._applyState;
     const { lastIndex } = this._raftState;
-    this.log = new EntryStorage(region.id, engine, kernels, {
-      truncatedIndex,
-      truncatedTerm,
-      lastIndex,
-    });
+    const extent = { truncatedIndex, truncatedTerm, lastIndex };
+    this.log = new EntryStorage(region.id, engine, kernels, extent, reserve);
     this.writtenTo = lastIndex;
     const appliedTerm = this.log.term(this._applyState.appliedIndex);
     assert(appliedTerm !== undefined, "what is applied is in the log");

@@ -10,6 +10,7 @@ import type { PeerInfo, Region } from "../../region/index.js";
 import { gapsBetween, spansWithin } from "../../region/index.js";
 import { uninitializedRegion } from "../fsm/create.js";
 import { PeerFsm } from "../fsm/peer.js";
+import { CacheReserve } from "../log/cache_reserve.js";
 import { holdsData, leftoverSpans } from "../log/leftovers.js";
 import { isOnlyVoter, loadRegions } from "../log/loader.js";
 import { PeerStorage } from "../log/peer_storage.js";
@@ -26,6 +27,7 @@ export class StorePeers implements PeerTable {
   private readonly router: Pick<RaftRouter, "mailboxes" | "notify">;
   private readonly storage: Pick<StorageHooks, "onViewChanged">;
   private readonly fsms = new Map<number, PeerFsm>();
+  private readonly reserve = new CacheReserve();
   /** Cache of `sorted`; undefined after a change. */
   private _sorted: readonly Peer[] | undefined;
   private incarnations = 0;
@@ -88,7 +90,7 @@ export class StorePeers implements PeerTable {
       ctx.meta.setSpans(region.id, [region]);
     }
     for (const region of normal) {
-      const storage = newStorage(ctx, region, false);
+      const storage = this.newStorage(ctx, region, false);
       const peer = this.register(
         ctx,
         storage,
@@ -111,7 +113,7 @@ export class StorePeers implements PeerTable {
   /** Applies the snapshots whose application a crash interrupted, then starts their peers. */
   private resumeSnapshots(ctx: PeerContext, regions: readonly Region[]): void {
     const tasks = regions.map((region) => {
-      const storage = newStorage(ctx, region, true);
+      const storage = this.newStorage(ctx, region, true);
       const { truncatedIndex: index, truncatedTerm: term } = storage.applyState;
       return { storage, region, key: { regionId: region.id, term, index } };
     });
@@ -150,7 +152,7 @@ export class StorePeers implements PeerTable {
     assert(before?.storage.isInitialized !== true, "a split creates regions that are new here");
     const self = ownPeer(ctx, region);
     ctx.meta.setSpans(regionId, [region]);
-    this.register(ctx, newStorage(ctx, region, false), region, before !== undefined);
+    this.register(ctx, this.newStorage(ctx, region, false), region, before !== undefined);
     ctx.meta.creates.releaseSplit(regionId, self.id);
     this.router.notify(regionId, { kind: "start", campaign });
     const vote = ctx.meta.takeVote(regionId);
@@ -162,7 +164,7 @@ export class StorePeers implements PeerTable {
     ctx.meta.setSpans(region.id, [region]);
     if (this.stopped) return;
     ctx.logger.warn("region is created by unsafe recovery", { region_id: region.id });
-    this.register(ctx, newStorage(ctx, region, false), region, false);
+    this.register(ctx, this.newStorage(ctx, region, false), region, false);
     this.router.notify(region.id, { kind: "start", campaign: true });
   }
 
@@ -172,7 +174,7 @@ export class StorePeers implements PeerTable {
   createByMessage(ctx: PeerContext, message: RaftMessage): void {
     const { regionId, toPeer } = message;
     const region = uninitializedRegion(regionId);
-    const storage = newStorage(ctx, region, false);
+    const storage = this.newStorage(ctx, region, false);
     this.register(ctx, storage, region, storage.raftState.term > 0, toPeer);
     this.router.notify(regionId, { kind: "raftMessage", message });
   }
@@ -182,6 +184,7 @@ export class StorePeers implements PeerTable {
     const { regionId } = peer;
     if (this.fsms.get(regionId)?.peer !== peer) return;
     this.fsms.delete(regionId);
+    this.reserve.lend(regionId, 0);
     this.router.mailboxes.close(regionId);
     this._sorted = undefined;
     if (this.awaited.delete(regionId)) this.checkServing();
@@ -207,6 +210,13 @@ export class StorePeers implements PeerTable {
     }
   }
 
+  private newStorage(ctx: PeerContext, region: Region, applying: boolean): PeerStorage {
+    const request = (task: SnapshotTask): void => {
+      ctx.apply.send(task.regionId, { kind: "snapshot", task });
+    };
+    return new PeerStorage(region, ctx.port.engine, ctx.kernels, this.reserve, request, applying);
+  }
+
   private checkServing(): void {
     if (this.awaited.size > 0) return;
     this.onServing?.();
@@ -218,13 +228,6 @@ function ownPeer(ctx: PeerContext, region: Region): PeerInfo {
   const own = region.peers.find((peer) => peer.storeId === ctx.storeId);
   assert(own !== undefined, "a region on this store has a peer on this store");
   return own;
-}
-
-function newStorage(ctx: PeerContext, region: Region, applying: boolean): PeerStorage {
-  const request = (task: SnapshotTask): void => {
-    ctx.apply.send(task.regionId, { kind: "snapshot", task });
-  };
-  return new PeerStorage(region, ctx.port.engine, ctx.kernels, request, applying);
 }
 
 /**

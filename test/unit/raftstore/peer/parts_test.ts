@@ -11,6 +11,11 @@ import type {
   WriteCommand,
 } from "../../../../src/raftstore/index.js";
 import {
+  CacheReserve,
+  LOAN_MAX_BYTES,
+  RESERVE_BYTES,
+} from "../../../../src/raftstore/log/cache_reserve.js";
+import {
   ENTRY_CACHE_MAX_BYTES,
   EntryStorage,
 } from "../../../../src/raftstore/log/entry_storage.js";
@@ -221,7 +226,8 @@ async function storedLog(
   }
   await engine.write(batch, { sync: true });
   const lastIndex = entries[entries.length - 1]?.index ?? 5;
-  return new EntryStorage(2, engine, KERNELS, { truncatedIndex: 5, truncatedTerm: 5, lastIndex });
+  const extent = { truncatedIndex: 5, truncatedTerm: 5, lastIndex };
+  return new EntryStorage(2, engine, KERNELS, extent, new CacheReserve());
 }
 
 function indexesOf(result: readonly Entry[] | string): unknown {
@@ -289,14 +295,29 @@ test("what is cut off is Compacted, its last term stays known", async () => {
   assert.equal([log.firstIndex, log.lastIndex, log.term(20)], [21, 20, 10]);
 });
 
-test("the cache is bounded", async () => {
-  const log = await storedLog([]);
-  const large = ENTRY_CACHE_MAX_BYTES / 4;
-  for (let index = 6; index < 20; index++) log.append([entry(index, 6, large)]);
-  assert.ok(log.cachedBytes <= ENTRY_CACHE_MAX_BYTES);
-  assert.ok(log.cachedCount >= 3);
-  log.trimCache(19);
-  assert.equal([log.cachedCount, log.cachedBytes], [0, 0]);
+test("caches borrow for what is not applied yet, within the bounds of a peer and of the store", async () => {
+  const [engine, reserve] = [openMemoryEngine(() => assert.unreachable()), new CacheReserve()];
+  const large = entry(0, 6, ENTRY_CACHE_MAX_BYTES / 4);
+  let regionId = 0;
+  /** Returns a new log that has got more than any cache holds, and checks its loan. */
+  const filled = (loanBytes: number): EntryStorage => {
+    const extent = { truncatedIndex: 5, truncatedTerm: 5, lastIndex: 5 };
+    const log = new EntryStorage(++regionId, engine, KERNELS, extent, reserve);
+    for (let index = 6; index <= 100; index++) log.append([{ ...large, index }]);
+    const unused = ENTRY_CACHE_MAX_BYTES + loanBytes - log.cachedBytes;
+    assert.ok(unused >= 0 && unused <= large.data.length, `region ${regionId}: ${unused}`);
+    return log;
+  };
+  const [applied, replaced] = [filled(LOAN_MAX_BYTES), filled(LOAN_MAX_BYTES)];
+  assert.equal([indexesOf(applied.entries(50, 52, Infinity)), applied.misses], [[50, 51], 0]);
+  while (regionId < RESERVE_BYTES / LOAN_MAX_BYTES) filled(LOAN_MAX_BYTES);
+  filled(0);
+  applied.trimCache(100);
+  assert.equal([applied.cachedCount, applied.cachedBytes], [0, 0]);
+  filled(LOAN_MAX_BYTES);
+  replaced.reset(200, 6);
+  filled(LOAN_MAX_BYTES);
+  filled(0);
 });
 
 test.run();
