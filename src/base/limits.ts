@@ -22,6 +22,8 @@ export const LIMITS = {
   batchCommandsResponsesMax: 128,
   /** Concurrent HTTP/2 streams per connection (grpc-concurrent-stream). */
   grpcConcurrentStreams: 1024,
+  /** Bytes that an HTTP/2 stream may have on their way (grpc-stream-initial-window-size). */
+  grpcStreamWindowBytes: 2 * MIB,
   /** Logical timestamps per millisecond. */
   tsoLogicalMax: Number(1n << LOGICAL_BITS),
 } as const;

@@ -3,6 +3,12 @@ import { duration, int, size } from "./schema.js";
 
 export const TRANSPORT_FIELDS = {
   "server.grpc-raft-conn-num": int(1, 1, 64, "Connections for Raft messages to each store."),
+  "server.grpc-stream-initial-window-size": size(
+    "2MiB",
+    "0B",
+    "2GiB",
+    "Bytes in flight on a stream; four times as many between stores. Windows stay within 64KiB and 64MiB.",
+  ),
   "server.raft-client-queue-size": int(
     16_384,
     1,

@@ -8,9 +8,10 @@ import type { Socket } from "node:net";
 import { type Server, ServerCredentials } from "@grpc/grpc-js";
 import { startTimer, TIMER_MAX_MS } from "../timers/index.js";
 import { connectionName, PROCESS_CONNECTIONS } from "./connection_budget.js";
-import { newestHttp2Server, raiseResetLimit } from "./grpc_internals.js";
+import { newestHttp2Server, raiseResetLimit, streamsRequests } from "./grpc_internals.js";
 import { LINK_DEFAULTS, type LinkOptions } from "./grpc_link.js";
 import { linkStreams } from "./grpc_streams.js";
+import { GrpcWindows } from "./grpc_windows.js";
 
 export interface GrpcInjector {
   /** Passes the gRPC server a socket whose first unread bytes are the HTTP/2 preface. */
@@ -49,6 +50,7 @@ export function grpcInjector(server: Server, options: LinkOptions = LINK_DEFAULT
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const http2 = newestHttp2Server(server);
   linkStreams(http2, options);
+  new GrpcWindows(options.streamWindowBytes, streamsRequests(server)).govern(http2);
   // Only here are the headers accessible before grpc-js sets the deadline: interceptors run later.
   http2.prependListener("stream", (_stream, headers) => dropFarDeadline(headers));
   http2.on("session", (session) => {

@@ -32,6 +32,16 @@ export function newestHttp2Server(server: Server): Http2Server {
   return newest;
 }
 
+/** Returns a function that tells whether the method at a path takes a stream of requests. */
+export function streamsRequests(server: Server): (path: string) => boolean {
+  const { handlers } = server as unknown as { handlers?: Map<string, { readonly type: string }> };
+  assert(handlers !== undefined, "grpc-js keeps its methods in handlers");
+  return (path) => {
+    const type = handlers.get(path)?.type;
+    return type === "bidi" || type === "clientStream";
+  };
+}
+
 /** A call as grpc-js creates it. An interceptor that wraps a call must pass the stream on. */
 export interface CallWithStream extends ServerInterceptingCallInterface {
   readonly stream?: ServerHttp2Stream | undefined;

@@ -7,11 +7,14 @@
  */
 import { constants, type ServerHttp2Session, type ServerHttp2Stream } from "node:http2";
 import type { Duplex } from "node:stream";
+import { LIMITS } from "../base/index.js";
 import { AWAKE_STEPS, startTimer, type Timer } from "../timers/index.js";
 import { ResetBudget } from "./reset_budget.js";
 import { PIECE_MIN_BYTES, SendCredit } from "./send_credit.js";
 
 export interface LinkOptions {
+  /** Bytes that a stream may have on their way (server.grpc-stream-initial-window-size). */
+  readonly streamWindowBytes: number;
   /** Milliseconds after the last answered ping until the next one is sent; Infinity = never. */
   readonly keepaliveTimeMs: number;
   /** Milliseconds that a ping's answer may take when no answers are under way. */
@@ -29,6 +32,7 @@ export interface LinkOptions {
  * tolerates.
  */
 export const LINK_DEFAULTS: LinkOptions = {
+  streamWindowBytes: LIMITS.grpcStreamWindowBytes,
   keepaliveTimeMs: Number.POSITIVE_INFINITY,
   keepaliveTimeoutMs: 3000,
   slowReaderTimeoutMs: 60_000,
@@ -70,7 +74,7 @@ export function takenBytes(stream: ServerHttp2Stream | undefined): number {
 export class GrpcLink {
   private readonly session: ServerHttp2Session;
   private readonly options: LinkOptions;
-  private readonly credit = new SendCredit();
+  private readonly credit: SendCredit;
   private readonly resets: ResetBudget;
   private waiting: Sending[] = [];
   private isPingDue = false;
@@ -93,6 +97,7 @@ export class GrpcLink {
   constructor(session: ServerHttp2Session, options: LinkOptions) {
     this.session = session;
     this.options = options;
+    this.credit = new SendCredit(options.streamWindowBytes);
     const { resetBurst, resetRatePerSecond, keepaliveTimeMs } = options;
     this.resets = new ResetBudget(resetBurst, resetRatePerSecond, performance.now());
     if (keepaliveTimeMs !== Number.POSITIVE_INFINITY) this.arm(keepaliveTimeMs);

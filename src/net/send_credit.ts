@@ -6,7 +6,7 @@
  */
 import { assert, KIB } from "../base/index.js";
 
-/** The initial limit and its bounds. A link of 100 MB/s and 40 ms needs the largest. */
+/** The initial limit and its bounds. A larger window than the usual one raises the upper bound. */
 const LIMIT_START_BYTES = 256 * KIB;
 const LIMIT_MIN_BYTES = 64 * KIB;
 const LIMIT_MAX_BYTES = 4096 * KIB;
@@ -35,6 +35,12 @@ export class SendCredit {
   private covered = 0;
   /** Milliseconds that a PING takes when nothing is under way. */
   private idleMs = 0;
+  private readonly limitMax: number;
+
+  constructor(windowBytes = 0) {
+    // A PING confirms about half of the limit.
+    this.limitMax = Math.max(LIMIT_MAX_BYTES, 2 * windowBytes);
+  }
 
   /** Bytes that are not known to have arrived. */
   get underWay(): number {
@@ -81,7 +87,7 @@ export class SendCredit {
     if (covered === 0) this.idleMs = ms;
     else if (waitedMs > LATE_MS) this.limit = Math.max(LIMIT_MIN_BYTES, this.limit / 2);
     else if (waitedMs < SOON_MS && covered > this.limit / 2) {
-      this.limit = Math.min(LIMIT_MAX_BYTES, this.limit * 2);
+      this.limit = Math.min(this.limitMax, this.limit * 2);
     }
   }
 }

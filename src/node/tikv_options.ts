@@ -137,6 +137,7 @@ export function serverOptions(config: TikvConfig): ServerOptions {
   return {
     ...SERVER_DEFAULTS,
     concurrentStreams: config["server.grpc-concurrent-stream"],
+    streamWindowBytes: config["server.grpc-stream-initial-window-size"],
     connectionsMax: config["limits.connections-max"],
     sniffTimeoutMs: config["limits.sniff-timeout"],
     keepaliveTimeMs: config["server.grpc-keepalive-time"],

@@ -14,6 +14,7 @@ import {
   IN_PROCESS_TARGET,
   isInProcess,
   type OnSocket,
+  widenAnswers,
 } from "../tls/index.js";
 
 /** A call that did not get an answer. `status` is gRPC's number. */
@@ -48,9 +49,17 @@ const CHANNEL_OPTIONS = {
 
 /**
  * Returns a channel to host:port. It connects at the first call. The caller closes it. `onSocket`
- * receives each connection that it makes.
+ * receives each connection that it makes. Over a long link, its answers are fast, and its requests
+ * are limited to 64 KiB in a round trip (tls/flow/one_way.ts).
  */
 export function openChannel(address: string, tls?: ClientTls, onSocket?: OnSocket): Client {
+  const channel = openUploadChannel(address, tls, onSocket);
+  if (!isInProcess(address)) widenAnswers(channel);
+  return channel;
+}
+
+/** Like openChannel(), but its requests are fast and its answers are limited. */
+export function openUploadChannel(address: string, tls?: ClientTls, onSocket?: OnSocket): Client {
   const credentials = channelCredentials(address, tls, onSocket);
   if (!isInProcess(address)) return new Client(dialAddress(address), credentials, CHANNEL_OPTIONS);
   const channel = new Client(IN_PROCESS_TARGET, credentials, CHANNEL_OPTIONS);

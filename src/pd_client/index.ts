@@ -1,5 +1,11 @@
 export { type WithIds, withBigints, withNumbers } from "./bigint_ids.js";
-export { type CallFailure, callUnary, deadlineAfter, openChannel } from "./channel.js";
+export {
+  type CallFailure,
+  callUnary,
+  deadlineAfter,
+  openChannel,
+  openUploadChannel,
+} from "./channel.js";
 export { PdClient, type PdClientConfig } from "./client.js";
 export { converted, regionInfo } from "./convert.js";
 export type { GcBarrier, GcState, TxnSafePointAdvance } from "./gc.js";

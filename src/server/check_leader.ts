@@ -7,7 +7,7 @@
 import type { Client } from "@grpc/grpc-js";
 import type { Logger } from "../base/index.js";
 import { fromBigInt, type kvrpcpb, methodInfo, toBigInt, toNumber } from "../pb/index.js";
-import { callUnary, openChannel } from "../pd_client/index.js";
+import { callUnary, openUploadChannel } from "../pd_client/index.js";
 import { idFromPb } from "../region/index.js";
 import type { CheckLeaderPort, LeaderInfo, Storage } from "../storage/index.js";
 import type { ClientTls } from "../tls/index.js";
@@ -129,7 +129,7 @@ export class CheckLeaderClient implements CheckLeaderPort {
     const known = this.connections.get(storeId);
     if (known?.address === address) return known.channel;
     known?.channel.close();
-    const channel = openChannel(address, this.deps.tls);
+    const channel = openUploadChannel(address, this.deps.tls);
     this.connections.set(storeId, { address, channel });
     return channel;
   }

@@ -9,6 +9,8 @@ export interface ServerOptions {
   readonly port: number;
   /** HTTP/2 streams per connection (server.grpc-concurrent-stream). */
   readonly concurrentStreams: number;
+  /** Bytes that a stream may have on their way (server.grpc-stream-initial-window-size). */
+  readonly streamWindowBytes: number;
   /** Connections above which new ones are closed at once. */
   readonly connectionsMax: number;
   /** Milliseconds within which the first bytes of a connection must show its protocol. */
@@ -57,6 +59,7 @@ export const SERVER_DEFAULTS: ServerOptions = {
   host: LOOPBACK,
   port: 20160,
   concurrentStreams: LIMITS.grpcConcurrentStreams,
+  streamWindowBytes: LIMITS.grpcStreamWindowBytes,
   ...FRONT_DEFAULTS,
   keepaliveTimeMs: 10_000,
   keepaliveTimeoutMs: 3000,

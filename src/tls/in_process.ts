@@ -8,6 +8,7 @@ import { randomBytes } from "node:crypto";
 import type { Socket } from "node:net";
 import type { Client } from "@grpc/grpc-js";
 import { assert } from "../base/index.js";
+import { onConnector } from "./connector.js";
 import { socketPair } from "./socket_pair.js";
 
 /** No real host has a name below .invalid (RFC 2606). */
@@ -45,29 +46,9 @@ export function connectInProcess(address: string): Socket {
 /** A target that grpc-js resolves without asking anybody; see dialInProcess(). */
 export const IN_PROCESS_TARGET = "unix:in-process";
 
-/** The members of grpc-js through which a channel gets its sockets. */
-interface SubchannelPool {
-  getOrCreateSubchannel(...given: unknown[]): {
-    readonly connector?: { tcpConnect?: () => Promise<Socket> };
-  };
-}
-
-/**
- * Makes a new channel to IN_PROCESS_TARGET connect to `address`. The channel must have a subchannel pool
- * of its own. grpc-js has no option for this; package.json allows only its patch releases.
- */
+/** Makes a new channel to IN_PROCESS_TARGET connect to `address`. */
 export function dialInProcess(channel: Client, address: string): void {
-  const internals = channel.getChannel() as {
-    internalChannel?: { subchannelPool?: SubchannelPool };
-  };
-  const pool = internals.internalChannel?.subchannelPool;
-  assert(pool !== undefined, "a channel of grpc-js has a subchannelPool");
-  const create = pool.getOrCreateSubchannel.bind(pool);
-  pool.getOrCreateSubchannel = (...given) => {
-    const subchannel = create(...given);
-    const { connector } = subchannel;
-    assert(connector?.tcpConnect !== undefined, "a subchannel of grpc-js connects by tcpConnect");
+  onConnector(channel, (connector) => {
     connector.tcpConnect = async () => connectInProcess(address);
-    return subchannel;
-  };
+  });
 }

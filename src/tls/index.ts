@@ -7,6 +7,9 @@ export {
   socketAddress,
 } from "./connect.js";
 export { explainServerError } from "./explain.js";
+export { mayWidenRequests } from "./flow/one_way.js";
+export { HTTP2_WINDOW_BYTES, ReceiveWindows } from "./flow/receive_windows.js";
+export { widenAnswers } from "./flow/wide_channel.js";
 export { askHttp, type HttpAnswer, type HttpRequest, openHttp } from "./http.js";
 export {
   dialInProcess,

@@ -50,8 +50,7 @@ export interface BatchConnOptions extends PendingLimits {
  * undefined if it is not. A single request may have any size.
  */
 export function pendingLimitText(
-  count: number,
-  countBytes: number,
+  { count, bytes: countBytes }: Waiting,
   bytes: number,
   { pendingBytesMax, pendingMax }: PendingLimits,
 ): string | undefined {
@@ -62,25 +61,32 @@ export function pendingLimitText(
   return `requests of ${countBytes} bytes wait for this store, pendingBytesMax is ${pendingBytesMax}`;
 }
 
+/** Requests that wait for their answers. */
+export interface Waiting {
+  count: number;
+  bytes: number;
+}
+
 export class BatchConn {
   readonly #channel: Client;
   readonly #arrivals: Arrivals;
   readonly #options: BatchConnOptions;
+  /** Counts #pending, together with the requests of other streams to the same store. */
+  readonly #waiting: Waiting;
   /** Requests by id, in the order of their ids. */
   readonly #pending = new Map<number, Pending>();
   /** Ids of requests that are not sent yet. */
   #queue: number[] = [];
   #stream: BatchStream | undefined;
   #nextId = 1;
-  /** Bytes of #pending. */
-  #pendingBytes = 0;
   /** Whether a flush is scheduled. A full stream does not count: it may break and never drain. */
   #flushing = false;
   #timer: Timer | undefined;
   #timerAtMs = 0;
 
   /** `arrivals` watches the channel's connections; this class reports each answer to it. */
-  constructor(channel: Client, arrivals: Arrivals, options: BatchConnOptions) {
+  constructor(channel: Client, arrivals: Arrivals, options: BatchConnOptions, waiting: Waiting) {
+    this.#waiting = waiting;
     this.#channel = channel;
     this.#arrivals = arrivals;
     this.#options = options;
@@ -95,7 +101,7 @@ export class BatchConn {
     mostMs = timeoutMs,
   ): Promise<SendReply> {
     const bytes = requestBytes(request);
-    const full = pendingLimitText(this.#pending.size, this.#pendingBytes, bytes, this.#options);
+    const full = pendingLimitText(this.#waiting, bytes, this.#options);
     if (full !== undefined) {
       return Promise.resolve(err({ kind: "tooMany", message: full, sent: false }));
     }
@@ -110,7 +116,8 @@ export class BatchConn {
       const deadlineMs = nowMs + timeoutMs;
       const lastMs = nowMs + mostMs;
       this.#pending.set(id, { command, request, bytes, deadlineMs, lastMs, settle });
-      this.#pendingBytes += bytes;
+      this.#waiting.count++;
+      this.#waiting.bytes += bytes;
       this.#queue.push(id);
       this.#arm(deadlineMs);
       if (signal?.aborted === true) abort();
@@ -225,12 +232,14 @@ export class BatchConn {
   #forget(id: number, { bytes }: Pending): void {
     const wasPending = this.#pending.delete(id);
     assert(wasPending, "a request ends once");
-    this.#pendingBytes -= bytes;
+    this.#waiting.count--;
+    this.#waiting.bytes -= bytes;
   }
 
   #failAll(message: string): void {
     for (const id of [...this.#pending.keys()]) this.#fail(id, "unreachable", message);
-    assert(this.#pendingBytes === 0, "a request gives back the bytes that it took");
+    const { bytes, count } = this.#waiting;
+    assert(count > 0 || bytes === 0, "a request gives back the bytes that it took");
     this.#queue = [];
   }
 

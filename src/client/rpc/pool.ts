@@ -1,8 +1,16 @@
-/** Holds one connection to each store, opened at its first request. */
+/**
+ * Holds a connection to each store, opened at its first request. It has a large window only for
+ * answers (tls/flow/one_way.ts), so writes that would wait for its other window take a second one.
+ */
 import { type Client, status } from "@grpc/grpc-js";
 import { assert, err, MIB } from "../../base/index.js";
-import { type CallFailure, callUnary, openChannel } from "../../pd_client/index.js";
-import type { ClientTls } from "../../tls/index.js";
+import {
+  type CallFailure,
+  callUnary,
+  openChannel,
+  openUploadChannel,
+} from "../../pd_client/index.js";
+import { type ClientTls, HTTP2_WINDOW_BYTES, isInProcess } from "../../tls/index.js";
 import { Arrivals } from "./arrivals.js";
 import {
   BatchConn,
@@ -10,6 +18,7 @@ import {
   pendingLimitText,
   type SendFailure,
   type SendReply,
+  type Waiting,
 } from "./batch_conn.js";
 import { type CommandName, isBatched, unaryMethod } from "./commands.js";
 import { type FeedCall, type FeedListener, openFeedCall } from "./feed_call.js";
@@ -27,13 +36,28 @@ export interface RpcPoolOptions extends BatchConnOptions {
  */
 const BATCHED_BYTES_MAX = 16 * MIB;
 
+/** What the main connection can always send at once: a window is renewed when half of it is used. */
+const MAIN_BYTES_MAX = HTTP2_WINDOW_BYTES / 2;
+/** The commands that carry values. */
+const UPLOADS: ReadonlySet<CommandName> = new Set([
+  "RawPut",
+  "RawBatchPut",
+  "RawCompareAndSwap",
+  "Prewrite",
+]);
+
 interface Connection {
   readonly channel: Client;
   readonly arrivals: Arrivals;
   readonly batch: BatchConn;
-  /** Pending unary calls and the bytes of their requests. */
-  unary: number;
-  unaryBytes: number;
+}
+
+interface Store {
+  readonly main: Connection;
+  upload: Connection | undefined;
+  /** Of both connections together. */
+  readonly batched: Waiting;
+  readonly unary: Waiting;
 }
 
 /** Maps a failed call to a SendFailure; `sent` is false if the store cannot have executed it. */
@@ -51,7 +75,7 @@ function sendFailure({ message, status: code }: CallFailure): SendFailure {
 export class RpcPool {
   readonly #options: RpcPoolOptions;
   readonly #tls: ClientTls | undefined;
-  readonly #connections = new Map<string, Connection>();
+  readonly #stores = new Map<string, Store>();
   #isClosed = false;
 
   constructor(options: RpcPoolOptions, tls?: ClientTls) {
@@ -77,20 +101,21 @@ export class RpcPool {
       const message = `the request has ${bytes} bytes, and the option requestBytesMax is ${requestBytesMax}`;
       return err({ kind: "tooLarge", message, sent: false });
     }
-    const connection = this.#connection(address);
+    const store = this.#store(address);
+    const connection = this.#connectionFor(store, address, command, bytes);
     if (batchCommands && isBatched(command) && bytes <= BATCHED_BYTES_MAX) {
       return connection.batch.send(command, request, timeoutMs, signal, mostMs);
     }
-    const full = pendingLimitText(connection.unary, connection.unaryBytes, bytes, this.#options);
+    const full = pendingLimitText(store.unary, bytes, this.#options);
     if (full !== undefined) return err({ kind: "tooMany", message: full, sent: false });
-    connection.unary++;
-    connection.unaryBytes += bytes;
+    store.unary.count++;
+    store.unary.bytes += bytes;
     const method = unaryMethod(command);
     const deadline = new UnaryDeadline(connection.arrivals, timeoutMs, signal);
     const reply = await callUnary(connection.channel, method, request, mostMs, deadline.signal);
     deadline.stop();
-    connection.unary--;
-    connection.unaryBytes -= bytes;
+    store.unary.count--;
+    store.unary.bytes -= bytes;
     if (reply.ok) {
       connection.arrivals.onAnswer();
       return reply;
@@ -104,28 +129,42 @@ export class RpcPool {
   /** See StoreRpc.openFeed(). Watches end before their pool is closed. */
   openFeed(address: string, listener: FeedListener): FeedCall {
     assert(!this.#isClosed, "a closed pool opens no stream");
-    return openFeedCall(this.#connection(address).channel, listener);
+    return openFeedCall(this.#store(address).main.channel, listener);
   }
 
   /** Closes all connections; pending requests fail. */
   close(): void {
     this.#isClosed = true;
-    for (const { batch, channel } of this.#connections.values()) {
-      batch.close("the client was closed");
-      channel.close();
+    for (const { main, upload } of this.#stores.values()) {
+      for (const connection of [main, upload]) {
+        connection?.batch.close("the client was closed");
+        connection?.channel.close();
+      }
     }
-    this.#connections.clear();
+    this.#stores.clear();
   }
 
-  #connection(address: string): Connection {
-    let connection = this.#connections.get(address);
-    if (connection === undefined) {
-      const arrivals = new Arrivals();
-      const channel = openChannel(address, this.#tls, (socket) => arrivals.watch(socket));
-      const batch = new BatchConn(channel, arrivals, this.#options);
-      connection = { channel, arrivals, batch, unary: 0, unaryBytes: 0 };
-      this.#connections.set(address, connection);
+  #store(address: string): Store {
+    let store = this.#stores.get(address);
+    if (store === undefined) {
+      const batched = { count: 0, bytes: 0 };
+      const main = this.#connect(openChannel, address, batched);
+      store = { main, upload: undefined, batched, unary: { count: 0, bytes: 0 } };
+      this.#stores.set(address, store);
     }
-    return connection;
+    return store;
+  }
+
+  #connectionFor(store: Store, address: string, command: CommandName, bytes: number): Connection {
+    const fits = store.batched.bytes + store.unary.bytes + bytes <= MAIN_BYTES_MAX;
+    if (fits || !UPLOADS.has(command) || isInProcess(address)) return store.main;
+    store.upload ??= this.#connect(openUploadChannel, address, store.batched);
+    return store.upload;
+  }
+
+  #connect(open: typeof openChannel, address: string, batched: Waiting): Connection {
+    const arrivals = new Arrivals();
+    const channel = open(address, this.#tls, (socket) => arrivals.watch(socket));
+    return { channel, arrivals, batch: new BatchConn(channel, arrivals, this.#options, batched) };
   }
 }

@@ -22,7 +22,7 @@ import type { AddressInfo } from "node:net";
 import { MIB } from "../../base/index.js";
 import { FrameSplitter, frameOf, LOOPBACK, messageOf } from "../../net/index.js";
 import { sleep } from "../../timers/index.js";
-import { type ClientTls, connectSession } from "../../tls/index.js";
+import { type ClientTls, connectSession, mayWidenRequests } from "../../tls/index.js";
 import type { Network, Party } from "../network.js";
 import { contextOf, errorResponse, regionError } from "../region_errors.js";
 import type { RpcFaults } from "../rpc_faults.js";
@@ -95,15 +95,14 @@ export class RpcRelay {
   }
 
   #onSession(session: ServerHttp2Session): void {
-    session.setLocalWindowSize(WINDOW_BYTES);
+    session.prependOnceListener("stream", (_stream, headers) => {
+      if (mayWidenRequests(session, headers)) session.setLocalWindowSize(WINDOW_BYTES);
+    });
     const port = session.socket.remotePort as number;
+    // This connection keeps its small window, or both ends could block (tls/flow/one_way.ts).
     const upstream = connectSession(`${LOOPBACK}:${this.#targetPort}`, this.#options.tls, {
       maxSessionMemory: SESSION_MEMORY_MB,
       settings: { initialWindowSize: WINDOW_BYTES, enablePush: false },
-    });
-    // The event also comes for a session whose caller has hung up meanwhile.
-    upstream.once("connect", () => {
-      if (!upstream.destroyed) upstream.setLocalWindowSize(WINDOW_BYTES);
     });
     this.#upstreams.set(session, upstream);
     upstream.on("error", () => session.destroy());

@@ -36,6 +36,7 @@ export const NOT_DRAWN: Readonly<Record<string, readonly string[]>> = {
     "limits.reset-burst",
     "limits.reset-rate",
     "server.grpc-concurrent-stream",
+    "server.grpc-stream-initial-window-size",
     "server.grpc-keepalive-time",
     "server.grpc-keepalive-timeout",
     "server.grpc-raft-conn-num",

@@ -29,8 +29,8 @@ const SESSION = { maxSessionMemory: 512, settings: { initialWindowSize: WINDOW_B
 
 /** Opens a connection to host:port. When it fails, its streams close. */
 export function openSession(address: string): ClientHttp2Session {
+  // The connection keeps its small window, or both ends could block (src/tls/flow/one_way.ts).
   const session = connect(`http://${address}`, SESSION);
-  session.once("connect", () => session.destroyed || session.setLocalWindowSize(WINDOW_BYTES));
   session.on("error", () => session.destroy());
   return session;
 }

@@ -1,0 +1,40 @@
+/**
+ * The internals of grpc-js through which a channel makes its connections. grpc-js has no options for
+ * this; package.json allows only its patch releases.
+ */
+import type { ClientHttp2Session } from "node:http2";
+import type { Socket } from "node:net";
+import type { Client } from "@grpc/grpc-js";
+import { assert } from "../base/index.js";
+
+interface Connector {
+  tcpConnect(): Promise<Socket>;
+  /** Resolves when the server's SETTINGS have arrived. */
+  createSession(...given: unknown[]): Promise<{ readonly session: ClientHttp2Session }>;
+}
+
+interface SubchannelPool {
+  getOrCreateSubchannel(...given: unknown[]): { readonly connector?: Connector };
+}
+
+/** Calls `adapt` once for each connector of a new channel, which must have its own subchannel pool. */
+export function onConnector(channel: Client, adapt: (connector: Connector) => void): void {
+  const internals = channel.getChannel() as {
+    internalChannel?: { subchannelPool?: SubchannelPool };
+  };
+  const pool = internals.internalChannel?.subchannelPool;
+  assert(pool !== undefined, "a channel of grpc-js has a subchannelPool");
+  const create = pool.getOrCreateSubchannel.bind(pool);
+  const adapted = new WeakSet<Connector>();
+  pool.getOrCreateSubchannel = (...given) => {
+    const subchannel = create(...given);
+    const { connector } = subchannel;
+    assert(
+      connector?.tcpConnect !== undefined && connector.createSession !== undefined,
+      "a subchannel of grpc-js connects by tcpConnect and createSession",
+    );
+    if (!adapted.has(connector)) adapt(connector);
+    adapted.add(connector);
+    return subchannel;
+  };
+}

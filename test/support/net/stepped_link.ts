@@ -1,0 +1,101 @@
+/**
+ * A long link between a client and a server of this process, in virtual time. It holds all bytes until
+ * both ends have nothing more to send, and then passes them on: that is half a round trip. While it is
+ * open, performance.now() moves only with these steps, so the machine's speed changes no count.
+ */
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
+
+export const ROUND_TRIP_MS = 50;
+const QUIET_TURNS = 40;
+
+/** One direction of a connection. */
+interface Lane {
+  readonly to: Socket;
+  readonly held: Buffer[];
+}
+
+export interface Passage {
+  readonly roundTrips: number;
+  /** Most bytes that were on their way in one direction of a connection. */
+  readonly bytesInFlight: number;
+}
+
+export class SteppedLink {
+  bytesPerSecond = Number.POSITIVE_INFINITY;
+  private readonly lanes: Lane[] = [];
+  private readonly server = createServer({ noDelay: true });
+  private nowMs = performance.now();
+  private quietTurns = 0;
+
+  static async open(targetPort: number): Promise<SteppedLink> {
+    const link = new SteppedLink();
+    link.server.on("connection", (near) => {
+      const far = connect({ host: "127.0.0.1", port: targetPort, noDelay: true });
+      link.addLane(near, far);
+      link.addLane(far, near);
+    });
+    await once(link.server.listen(0, "127.0.0.1"), "listening");
+    performance.now = () => link.nowMs;
+    return link;
+  }
+
+  get address(): string {
+    return `127.0.0.1:${(this.server.address() as AddressInfo).port}`;
+  }
+
+  get connections(): number {
+    return this.lanes.length / 2;
+  }
+
+  /** Passes bytes until `work` is done. */
+  async carry(work: Promise<unknown>): Promise<Passage> {
+    let isDone = false;
+    void Promise.allSettled([work]).then(() => {
+      isDone = true;
+    });
+    let [steps, bytesInFlight] = [0, 0];
+    for (await this.quiet(); !isDone; await this.quiet()) {
+      const bytes = Math.max(0, ...this.lanes.map((lane) => this.pass(lane)));
+      if (bytes === 0) continue;
+      bytesInFlight = Math.max(bytesInFlight, bytes);
+      this.nowMs += ROUND_TRIP_MS / 2;
+      steps++;
+    }
+    await work;
+    return { roundTrips: steps / 2, bytesInFlight };
+  }
+
+  close(): void {
+    Reflect.deleteProperty(performance, "now");
+    for (const { to } of this.lanes) to.destroy();
+    this.server.close();
+  }
+
+  private addLane(from: Socket, to: Socket): void {
+    const held: Buffer[] = [];
+    this.lanes.push({ to, held });
+    from.on("error", () => {});
+    from.on("data", (bytes: Buffer) => {
+      held.push(bytes);
+      this.quietTurns = 0;
+    });
+  }
+
+  private async quiet(): Promise<void> {
+    for (this.quietTurns = 0; this.quietTurns < QUIET_TURNS; this.quietTurns++) {
+      await (this.quietTurns === QUIET_TURNS / 2 ? sleep(1) : turn());
+      if (this.lanes.some(({ to }) => to.writable && to.writableLength > 0)) this.quietTurns = 0;
+    }
+  }
+
+  /** Passes what the link carries in a step; returns how many bytes it held. */
+  private pass({ held, to }: Lane): number {
+    const bytes = Buffer.concat(held.splice(0));
+    const most = Math.floor((this.bytesPerSecond * ROUND_TRIP_MS) / 2000);
+    if (bytes.length > 0) to.write(bytes.subarray(0, most));
+    if (bytes.length > most) held.push(bytes.subarray(most));
+    return bytes.length;
+  }
+}
