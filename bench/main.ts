@@ -69,7 +69,7 @@ that it works; its figures are meaningless. The two sides of a ratio alternate i
 machine matters less. With RUTILE_BENCH_PROFILE=DIR the store processes of the server benches write CPU
 profiles into DIR. The published figures are in docs/performance.md.
 
-Flags of the areas client and sql:
+Flags of the areas client, sql and steady:
   --quick              fewer and shorter rounds, and no series with 128 connections
   --rows A,B           only these rows; "all" adds those without a goal; a wrong name lists them
   --binding NAME       only librocksdb, or only npm

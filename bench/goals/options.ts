@@ -1,4 +1,4 @@
-/** The flags of the benches `client` and `sql`, which choose what is measured and for how long. */
+/** The flags of the benches `client`, `sql` and `steady`, which choose what is measured and for how long. */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { librocksdbPresent } from "../../src/engine/index.js";

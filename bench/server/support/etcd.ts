@@ -54,15 +54,22 @@ interface Member {
   readonly process: ChildProcess;
 }
 
+interface Ports {
+  readonly port: number;
+  readonly peer: number;
+  /** Where the other members reach `peer`. */
+  readonly advertised: number;
+}
+
 function startMember(
   index: number,
-  addresses: readonly { readonly port: number; readonly peer: number }[],
+  addresses: readonly Ports[],
   directory: string,
   core: string,
 ): Member {
   const peerUrlOf = (peer: number): string => `http://127.0.0.1:${peer}`;
-  const cluster = addresses.map(({ peer }, i) => `m${i}=${peerUrlOf(peer)}`).join(",");
-  const { port, peer } = addresses[index] as { port: number; peer: number };
+  const cluster = addresses.map(({ advertised }, i) => `m${i}=${peerUrlOf(advertised)}`).join(",");
+  const { advertised, port, peer } = addresses[index] as Ports;
   const url = `http://127.0.0.1:${port}`;
   const peerUrl = peerUrlOf(peer);
   const flags = [
@@ -71,7 +78,7 @@ function startMember(
     ["--listen-client-urls", url],
     ["--advertise-client-urls", url],
     ["--listen-peer-urls", peerUrl],
-    ["--initial-advertise-peer-urls", peerUrl],
+    ["--initial-advertise-peer-urls", peerUrlOf(advertised)],
     ["--initial-cluster", cluster],
     ["--logger", "zap"],
     ["--log-level", "fatal"],
@@ -99,13 +106,14 @@ async function usageOfMember(member: Member): Promise<Usage> {
 /**
  * Starts etcd members on free ports, with default settings, and waits until all serve. A single
  * member runs on SERVER_CORE; several members run on any core, like the stores with which they are
- * compared. `port` is that of the leader.
+ * compared. `port` is that of the leader. `route` returns the port by which others reach a member.
  */
-export async function startEtcd(members = 1): Promise<Etcd> {
+export async function startEtcd(members = 1, route = async (port: number) => port): Promise<Etcd> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-bench-etcd-"));
-  const addresses: { port: number; peer: number }[] = [];
+  const addresses: Ports[] = [];
   for (let i = 0; i < members; i++) {
-    addresses.push({ port: await freePort(), peer: await freePort() });
+    const peer = await freePort();
+    addresses.push({ port: await freePort(), peer, advertised: await route(peer) });
   }
   const core = members === 1 ? SERVER_CORE : ANY_CORE;
   const all = addresses.map((_, index) => startMember(index, addresses, directory, core));
