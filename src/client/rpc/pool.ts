@@ -1,6 +1,6 @@
 /**
  * Holds a connection to each store, opened at its first request. It has a large window only for
- * answers (tls/flow/one_way.ts), so writes that would wait for its other window take a second one.
+ * answers (tls/flow/one_way.ts), so raw writes and large prewrites take a second one.
  */
 import { type Client, status } from "@grpc/grpc-js";
 import { assert, err, MIB } from "../../base/index.js";
@@ -38,12 +38,14 @@ const BATCHED_BYTES_MAX = 16 * MIB;
 
 /** What the main connection can always send at once: a window is renewed when half of it is used. */
 const MAIN_BYTES_MAX = HTTP2_WINDOW_BYTES / 2;
-/** The commands that carry values. */
-const UPLOADS: ReadonlySet<CommandName> = new Set([
+/** They all take the same connection, so that a small one does not overtake a large one. */
+const RAW_WRITES: ReadonlySet<CommandName> = new Set([
   "RawPut",
   "RawBatchPut",
   "RawCompareAndSwap",
-  "Prewrite",
+  "RawDelete",
+  "RawBatchDelete",
+  "RawDeleteRange",
 ]);
 
 interface Connection {
@@ -157,7 +159,8 @@ export class RpcPool {
 
   #connectionFor(store: Store, address: string, command: CommandName, bytes: number): Connection {
     const fits = store.batched.bytes + store.unary.bytes + bytes <= MAIN_BYTES_MAX;
-    if (fits || !UPLOADS.has(command) || isInProcess(address)) return store.main;
+    const isUpload = RAW_WRITES.has(command) || (command === "Prewrite" && !fits);
+    if (!isUpload || isInProcess(address)) return store.main;
     store.upload ??= this.#connect(openUploadChannel, address, store.batched);
     return store.upload;
   }

@@ -19,7 +19,7 @@ for (const batchCommands of [true, false]) {
     const served = await startServed();
     const link = await SteppedLink.open(served.server.port);
     const pool = new RpcPool({ batchCommands, ...LIMITS });
-    const send = (command: "RawGet" | "RawPut", key: string, value?: Buffer) =>
+    const send = (command: "RawGet" | "RawPut" | "RawDelete", key: string, value?: Buffer) =>
       pool.send(link.address, command, { context: served.context, key: utf8(key), value }, 600_000);
     const carry = async (...sent: Promise<SendReply>[]): Promise<SendReply[]> => {
       const { roundTrips } = await link.carry(Promise.all(sent));
@@ -28,7 +28,10 @@ for (const batchCommands of [true, false]) {
     };
     try {
       await carry(send("RawPut", "small", Buffer.alloc(KIB)), send("RawGet", "small"));
-      assert.is(link.connections, 1, "small requests share a connection");
+      await carry(send("RawPut", "order", LARGE), send("RawDelete", "order"));
+      const [left] = await carry(send("RawGet", "order"));
+      // Unary calls are streams of their own, and have no order.
+      assert.ok(!batchCommands || (left?.ok && (left.value as kvrpcpb.RawGetResponse).notFound));
       const puts = await carry(send("RawPut", "a", LARGE), send("RawPut", "b", LARGE));
       assert.equal(outcomes(puts), ["ok", "tooMany"]);
 
