@@ -8,7 +8,7 @@ import type { Backoffer } from "../region/backoff.js";
 import type { Heartbeat } from "./commit/heartbeat.js";
 import type { TxnClientContext } from "./context.js";
 import { KeyExistsError } from "./errors.js";
-import { checkKey } from "./isolation/changes.js";
+import { changed, checkKey } from "./isolation/changes.js";
 import type { ReadSet } from "./isolation/read_set.js";
 import type { LockedValues, PessimisticLocks } from "./pessimistic.js";
 import type { SnapshotReader } from "./snapshot_reader.js";
@@ -45,10 +45,13 @@ export class LockedKeys {
     return options.returnValues ? this.#newest(keys, known, op) : [];
   }
 
-  /** Locks a key that must have no value. Throws KeyExists. */
+  /** Locks a key that must have no value. Throws KeyExists, and WriteConflict if serializable. */
   async lockAbsent(key: Uint8Array, options: LockOptions, op: Backoffer): Promise<void> {
     if (!this.locks.has(key)) {
-      await this.#lock([key], options, true, op);
+      await this.#lock([key], options, true, op).catch(async (error: unknown) => {
+        if (error instanceof KeyExistsError) await this.#checkInSnapshot(key, op);
+        throw error;
+      });
       return;
     }
     const [value] = await this.#newest([key], new Map(), op);
@@ -66,6 +69,17 @@ export class LockedKeys {
     if (forUpdateTs === startTs || own.get(key) !== undefined || !reads?.mayBeStale(key)) return;
     const { mode } = context.parts;
     await checkKey(key, { earlier: readerAt(startTs), later: readerAt(forUpdateTs), mode }, op);
+  }
+
+  /**
+   * Throws WriteConflict if a serializable transaction has met a key that its snapshot lacks. The commit would
+   * not notice: it checks nothing if nothing is locked, and the key may be gone again by then.
+   */
+  async #checkInSnapshot(key: Uint8Array, op: Backoffer): Promise<void> {
+    const { context, isSerializable, readerAt } = this.#deps;
+    if (!isSerializable) return;
+    const value = await readerAt(this.locks.startTs).get(key, op);
+    if (value === undefined) throw changed(key, undefined, context.parts.mode);
   }
 
   /** Locks those of `wanted` that are not locked yet. */

@@ -5,6 +5,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { Transaction, TxnClient } from "../../../../src/client/index.js";
+import { KeyExistsError } from "../../../../src/client/txn/errors.js";
 import { rejection } from "../../../support/client/cluster.js";
 import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
 import { passSeconds } from "../../../support/time/cluster_time.js";
@@ -120,6 +121,29 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
         assert.is(booked.filter(Boolean).length, 3);
       }));
   }
+
+  test("a pessimistic insert tells of no key that the snapshot lacks", () =>
+    run(async ({ connect }) => {
+      const client = await connect(config);
+      const p = await filled(client);
+      let runs = 0;
+      const look = async (txn: Transaction): Promise<unknown> => {
+        const b = await txn.text.get(`${p}b`);
+        if (runs++ === 0) {
+          await client.transaction((it) => Promise.all([it.delete(`${p}b`), it.put(`${p}c`, "1")]));
+        }
+        const hasC = await txn.insert(`${p}c`, "2").then(
+          () => false,
+          (error: unknown) => error instanceof KeyExistsError || Promise.reject(error),
+        );
+        return { hasB: b !== undefined, hasC };
+      };
+      // The two keys never exist together.
+      assert.equal(await client.transaction(look, { pessimistic: true }), {
+        hasB: false,
+        hasC: true,
+      });
+    }));
 
   test("only reads of keys that are not written cost requests, and only with this isolation", () =>
     run(async ({ connect }) => {
