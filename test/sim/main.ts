@@ -15,6 +15,7 @@
  *     --watch                           runs transactions, with users of watch; odd seeds have expiry
  *     --raw-watch                       runs API V2 with users of watch on raw keys, and --late
  *     --single                          runs the single calls of open(), and --late
+ *     --serializable                    runs serializable transactions, and --late; odd seeds have GC
  *     --late                            delivers some requests after their repeats were answered
  *     --bug NAME                        plants a bug; every seed is expected to pass without it
  */
@@ -41,6 +42,7 @@ const { values } = parseArgs({
     watch: { type: "boolean", default: false },
     "raw-watch": { type: "boolean", default: false },
     single: { type: "boolean", default: false },
+    serializable: { type: "boolean", default: false },
     late: { type: "boolean", default: false },
     bug: { type: "string" },
   },

@@ -107,6 +107,8 @@ export interface SimOptions {
   readonly watched?: "txn" | "raw";
   /** Whether the transactions are the single calls of open(). */
   readonly isSingle?: boolean;
+  /** Whether the transactions are the serializable ones of serial/. */
+  readonly isSerializable?: boolean;
   /** Whether some requests of production's clients arrive after their repeats; see calls/late_rpc.ts. */
   readonly deliversLate?: boolean;
   /** Undefined for the plain cluster; see draw/draw.ts. */

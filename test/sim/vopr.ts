@@ -31,6 +31,7 @@ import { loseStores, recover } from "./nemesis/disaster.js";
 import { Nemesis } from "./nemesis/nemesis.js";
 import { optionsOf, type SimOptions, type SimStreams, streamsOf } from "./options.js";
 import { poorness, SimFailure, type SimReport } from "./report.js";
+import { SerialWorkload } from "./serial/workload.js";
 import { SimTrace } from "./trace.js";
 import { TxnWorkload } from "./txn/workload.js";
 import { RawWorkload } from "./workload/raw.js";
@@ -75,6 +76,7 @@ function newWorkload(
   const prng = streams.workload;
   if (!isTxn && drawn === undefined) return new RawWorkload(cluster, options, streams);
   if (!isTxn || options.isSingle) return new CallsWorkload(cluster, hosts, prng);
+  if (options.isSerializable) return new SerialWorkload(cluster, hosts, prng);
   const hasRawKeys = drawn?.mode === "V2" && options.hasExpiry !== true;
   const txnHosts = hasRawKeys ? hosts.length >>> 1 : hosts.length;
   const Txns = options.hasExpiry === true ? ExpiryWorkload : TxnWorkload;

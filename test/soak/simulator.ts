@@ -3,7 +3,16 @@ import { constants } from "node:os";
 import { isFailure, runRange } from "../sim/gates/fleet.js";
 import { failedLine, type Ledger } from "./ledger.js";
 
-const WORKLOADS = ["raw", "txn", "gc", "lose", "expiry", "single", "raw-watch"] as const;
+const WORKLOADS = [
+  "raw",
+  "txn",
+  "gc",
+  "lose",
+  "expiry",
+  "single",
+  "raw-watch",
+  "serializable",
+] as const;
 
 /** Runs one seed at least. */
 export async function soakSimulator(ledger: Ledger, stopMs: number): Promise<void> {

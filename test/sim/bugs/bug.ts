@@ -17,7 +17,16 @@ export interface Bug {
   readonly file: string;
   readonly edits: readonly Edit[];
   /** What clients have to do for it to show; default: operations on raw keys. */
-  readonly workload?: "txn" | "gc" | "expiry" | "feed" | "watch" | "raw-watch" | "single" | "lose";
+  readonly workload?:
+    | "txn"
+    | "gc"
+    | "expiry"
+    | "feed"
+    | "watch"
+    | "raw-watch"
+    | "single"
+    | "serializable"
+    | "lose";
   /** Further files whose asserts would find it before a checker does. */
   readonly quiet?: readonly string[];
 }

@@ -12,6 +12,7 @@ import { RAFT_BUGS } from "./raft.js";
 import { RAFTSTORE_BUGS } from "./raftstore.js";
 import { RAW_BUGS } from "./raw.js";
 import { RECOVERY_BUGS } from "./recovery.js";
+import { SERIAL_BUGS } from "./serial.js";
 import { TXN_BUGS } from "./txn.js";
 import { WATCH_BUGS } from "./watch.js";
 
@@ -24,6 +25,7 @@ export const BUGS: readonly Bug[] = [
   ...HIBERNATE_BUGS,
   ...RECOVERY_BUGS,
   ...TXN_BUGS,
+  ...SERIAL_BUGS,
   ...EXPIRY_BUGS,
   ...OPERATION_BUGS,
   ...CLIENT_BUGS,

@@ -2,7 +2,7 @@
 import { utf8 } from "../../../src/base/index.js";
 import { rawSplitKeys } from "../calls/keys.js";
 import type { SimOptions } from "../options.js";
-import { SLOTS, TXN_NAMES } from "../txn/keys.js";
+import { LISTS, SLOTS, TXN_NAMES } from "../txn/keys.js";
 import { keyModeFor } from "../txn/ports.js";
 
 /** Returns them in order, as regions encode them. */
@@ -13,6 +13,7 @@ export function splitKeysOf(options: SimOptions): Uint8Array[] {
     return names.map((name) => mode.toPd(mode.toWire(utf8(name))));
   };
   if (options.isSingle) return encoded("txn", rawSplitKeys(keys));
+  if (options.isSerializable) return encoded("txn", LISTS);
   const raw = encoded("raw", rawSplitKeys(keys));
   const txn = encoded("txn", drawn === undefined ? TXN_NAMES : [...TXN_NAMES, ...SLOTS]);
   if (drawn?.mode === "V2") return [...raw, ...txn];

@@ -39,14 +39,26 @@ export interface RunKind {
   readonly watch?: boolean;
   readonly "raw-watch"?: boolean;
   readonly single?: boolean;
+  readonly serializable?: boolean;
   readonly late?: boolean;
 }
 
+const FLAGS = [
+  "txn",
+  "gc",
+  "expiry",
+  "lose",
+  "feed",
+  "watch",
+  "raw-watch",
+  "single",
+  "serializable",
+  "late",
+] as const;
+
 /** Returns the arguments that ask for a kind of run. */
 export function flagsOf(kind: RunKind): string[] {
-  return (["txn", "gc", "expiry", "lose", "feed", "watch", "raw-watch", "single", "late"] as const)
-    .filter((flag) => kind[flag])
-    .map((flag) => `--${flag}`);
+  return FLAGS.filter((flag) => kind[flag]).map((flag) => `--${flag}`);
 }
 
 /** Keys expire by the wall clocks of stores. With more skew the model could say little about expiry. */
@@ -60,6 +72,16 @@ const LOSES_EVERY = 10;
 export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
   if (kind.late === true)
     return { ...runOptions(seed, { ...kind, late: false }), deliversLate: true };
+  if (kind.serializable === true) {
+    const hasGc = kind.gc === true || seed % 2n === 1n;
+    const own = { isTxn: true, isSerializable: true, deliversLate: true, hasGc };
+    return drawCluster(
+      { ...optionsOf(seed), ...own },
+      kind.lose === true,
+      streamsOf(seed).cluster,
+      [seed % 3n === 1n ? "V2" : "V1"],
+    );
+  }
   if (kind.single === true || kind["raw-watch"] === true) {
     const isOdd = seed % 2n === 1n;
     const draw = (mode: ApiVersionName, more: Partial<SimOptions>): SimOptions => {

@@ -1,6 +1,6 @@
 /**
- * The gate for clients whose requests arrive late: the single calls of open() beside transactions, and raw
- * calls with watches. SIM_SEEDS=n runs fewer seeds.
+ * The gate for clients whose requests arrive late: the single calls of open() beside transactions,
+ * serializable transactions, and raw calls with watches. SIM_SEEDS=n runs fewer seeds.
  *
  * @full
  * @timeout 1200
@@ -13,7 +13,7 @@ import { GATE_SEEDS, isFailure, runRange, seedShare } from "./fleet.js";
 const LATE_MIN = 10;
 
 /** Runs the seeds of a workload, which must all pass and prove something. */
-async function reportsOf(workload: "single" | "raw-watch") {
+async function reportsOf(workload: "single" | "serializable" | "raw-watch") {
   const { from, to } = seedShare(GATE_SEEDS[workload]);
   const lines = await runRange(from, to, { args: [`--${workload}`] });
   return lines.map((line) => {
@@ -27,6 +27,10 @@ async function reportsOf(workload: "single" | "raw-watch") {
 
 test("a single call takes effect once, and not at all if it says that it has failed", async () => {
   await reportsOf("single");
+});
+
+test("serializable transactions have no cycle of dependencies, predicates included", async () => {
+  await reportsOf("serializable");
 });
 
 test("watches of raw keys report every change and expiry once, with the previous value", async () => {

@@ -93,6 +93,7 @@ export const GATE_SEEDS = {
   watch: 4,
   "raw-watch": 2,
   single: 2,
+  serializable: 2,
   lose: 12,
 } as const;
 

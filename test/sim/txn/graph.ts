@@ -1,8 +1,8 @@
 /**
  * Dependency graphs of transactions and the cycles that isolation levels forbid. Kinds of edges,
- * a → b: "ww" b overwrote a's version, "wr" b read it, "rw" b overwrote what a read, "rt" b began
- * after a's commit was acknowledged. Source: Adya, Weak Consistency (1999); Kingsbury and Alvaro,
- * Elle (2020).
+ * a → b: "ww" b overwrote a's version, "wr" b read it, "rw" b overwrote what a read or put a key
+ * where a found none, "rt" b began after a's commit was acknowledged. Source: Adya, Weak
+ * Consistency (1999); Kingsbury and Alvaro, Elle (2020).
  */
 
 export type EdgeKind = "ww" | "wr" | "rw" | "rt";
@@ -13,7 +13,9 @@ export interface Edge {
   readonly kind: EdgeKind;
 }
 
-export type Anomaly = "G0" | "G1c" | "G-single" | "G-nonadjacent";
+export type Anomaly = "G0" | "G1c" | "G-single" | "G-nonadjacent" | "G2";
+
+export type Isolation = "snapshot" | "serializable";
 
 export interface Cycle {
   readonly anomaly: Anomaly;
@@ -140,7 +142,7 @@ function pathOf(visit: Visit): Edge[] {
  * The cycles that snapshot isolation forbids, strongest first: of ww edges (G0); of ww and wr edges
  * (G1c); with one rw edge (G-single, which includes lost updates); with rw edges that are not
  * adjacent. All of them may contain real-time edges, since a snapshot includes everything
- * acknowledged before it.
+ * acknowledged before it. Serializability also forbids all other cycles (G2), such as write skew.
  */
 const FORBIDDEN: readonly {
   readonly anomaly: Anomaly;
@@ -151,11 +153,16 @@ const FORBIDDEN: readonly {
   { anomaly: "G1c", starts: "wr", kinds: ["ww", "wr", "rt"] },
   { anomaly: "G-single", starts: "rw", kinds: ["ww", "wr", "rt"] },
   { anomaly: "G-nonadjacent", starts: "rw", kinds: ["ww", "wr", "rw", "rt"] },
+  { anomaly: "G2", starts: "rw", kinds: ["ww", "wr", "rw", "rt"] },
 ];
 
 /** Returns a forbidden cycle if there is one. */
-export function forbiddenCycle(graph: DependencyGraph): Cycle | undefined {
+export function forbiddenCycle(
+  graph: DependencyGraph,
+  isolation: Isolation = "snapshot",
+): Cycle | undefined {
   for (const { anomaly, starts, kinds } of FORBIDDEN) {
+    if (anomaly === "G2" && isolation === "snapshot") continue;
     const walked = new Set(kinds);
     const counted = new Set([...kinds, starts]);
     for (const component of components(graph, counted)) {

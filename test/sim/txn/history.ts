@@ -5,7 +5,23 @@
  */
 import { assert } from "../../../src/base/index.js";
 
+/** Returns the list that a value holds. */
+export function parseList(text: string): number[] {
+  return text === "" ? [] : text.split(",").map(Number);
+}
+
+/** A scan of `[start, end)`, and the keys and lists that it has returned, in their order. */
+export interface ListScan {
+  readonly kind: "scan";
+  readonly start: string;
+  readonly end: string;
+  readonly reverse: boolean;
+  readonly limit: number;
+  readonly found: readonly (readonly [string, readonly number[]])[];
+}
+
 export type TxnOperation =
+  | ListScan
   | { readonly kind: "append"; readonly key: string; readonly value: number }
   /** `list` undefined: the transaction did not learn what it read. */
   | { readonly kind: "read"; readonly key: string; readonly list: readonly number[] | undefined };

@@ -2,11 +2,14 @@
  * Elle's list-append check: derives the order of each key's versions from the lists that
  * transactions read, and from that the dependencies between transactions. Reports reads that no
  * isolation level allows (garbage, duplicates, aborted and intermediate reads, contradictory lists,
- * missing own writes) and cycles that snapshot isolation forbids (graph.ts).
+ * missing own writes) and cycles that the isolation level forbids (graph.ts).
+ *
+ * No list is ever deleted, so an absent key is an empty list. A scan therefore reads every key of the history
+ * that it has covered, and its rw edges to the first appends are Adya's predicate anti-dependencies.
  */
 import { CheckFailed } from "../cluster/view.js";
-import { type Cycle, DependencyGraph, forbiddenCycle } from "./graph.js";
-import type { TxnOperation, TxnRecord } from "./history.js";
+import { type Cycle, DependencyGraph, forbiddenCycle, type Isolation } from "./graph.js";
+import type { ListScan, TxnOperation, TxnRecord } from "./history.js";
 
 const NAME = "list-append";
 
@@ -32,13 +35,18 @@ function fail(message: string, ...records: readonly TxnRecord[]): never {
   throw new CheckFailed(NAME, `${message}${shown}`);
 }
 
+function showOperation(operation: TxnOperation): string {
+  if (operation.kind === "append") return `append ${operation.key} ${operation.value}`;
+  if (operation.kind === "read")
+    return `read ${operation.key} [${operation.list?.join(" ") ?? "?"}]`;
+  const { end, found, limit, reverse, start } = operation;
+  const pairs = found.map(([key, list]) => `${key} [${list.join(" ")}]`).join(" ");
+  return `${reverse ? "reverse scan" : "scan"} ${start}..${end} limit ${limit} {${pairs}}`;
+}
+
 /** Returns a transaction as one line of text. */
 export function show({ id, client, outcome, operations, calledUs, returnedUs }: TxnRecord): string {
-  const steps = operations.map((operation) =>
-    operation.kind === "append"
-      ? `append ${operation.key} ${operation.value}`
-      : `read ${operation.key} [${operation.list?.join(" ") ?? "?"}]`,
-  );
+  const steps = operations.map(showOperation);
   return `T${id} client ${client} ${outcome} ${calledUs}..${returnedUs}: ${steps.join(", ")}`;
 }
 
@@ -62,14 +70,32 @@ function appendsOf(records: readonly TxnRecord[]): Map<string, Map<number, Appen
   return keys;
 }
 
+/** Returns a read for each of the sorted `keys` that a scan has covered: up to its limit, or all of its range. */
+function readsOfScan(scan: ListScan, keys: readonly string[], record: TxnRecord): Read[] {
+  const { end, found, limit, reverse, start } = scan;
+  const inRange = keys.filter((key) => start <= key && key < end);
+  const reads: Read[] = [];
+  let taken = 0;
+  for (const key of reverse ? inRange.reverse() : inRange) {
+    if (taken === limit) break;
+    const pair = found[taken]?.[0] === key ? found[taken++] : undefined;
+    reads.push({ kind: "read", key, list: pair?.[1] ?? [] });
+  }
+  if (taken < found.length) fail(`a scan returns ${found[taken]?.[0]} out of place`, record);
+  return reads;
+}
+
 /**
  * Checks that a transaction's reads agree with its own appends; returns its reads of the snapshot.
  */
-function snapshotReads(record: TxnRecord): SnapshotRead[] {
+function snapshotReads(record: TxnRecord, keys: readonly string[]): SnapshotRead[] {
   const own = new Map<string, number[]>();
   const first = new Map<string, readonly number[]>();
   const reads: SnapshotRead[] = [];
-  for (const operation of record.operations) {
+  const operations = record.operations.flatMap<Exclude<TxnOperation, ListScan>>((operation) =>
+    operation.kind === "scan" ? readsOfScan(operation, keys, record) : operation,
+  );
+  for (const operation of operations) {
     const appended = own.get(operation.key) ?? [];
     own.set(operation.key, appended);
     if (operation.kind === "append") {
@@ -183,7 +209,8 @@ function addRealTimeEdges(graph: DependencyGraph, records: readonly TxnRecord[])
 export function dependencies(records: readonly TxnRecord[]): DependencyGraph {
   const appends = appendsOf(records);
   const seen = records.filter(({ outcome }) => outcome !== "aborted");
-  const reads = seen.flatMap(snapshotReads);
+  const keys = [...appends.keys()].sort();
+  const reads = seen.flatMap((record) => snapshotReads(record, keys));
   const orders = versionOrders(reads);
   const graph = new DependencyGraph();
   for (const [key, { list }] of orders) {
@@ -207,9 +234,12 @@ function describe({ anomaly, edges }: Cycle, records: readonly TxnRecord[]): str
   return `${anomaly}: ${steps}${shown}`;
 }
 
-/** Throws CheckFailed when snapshot isolation cannot explain `records`; ids are their indexes. */
-export function checkListAppend(records: readonly TxnRecord[]): void {
-  const cycle = forbiddenCycle(dependencies(records));
+/** Throws CheckFailed when the isolation level cannot explain `records`; ids are their indexes. */
+export function checkListAppend(
+  records: readonly TxnRecord[],
+  isolation: Isolation = "snapshot",
+): void {
+  const cycle = forbiddenCycle(dependencies(records), isolation);
   if (cycle !== undefined) throw new CheckFailed(NAME, describe(cycle, records));
 }
 

@@ -8,7 +8,7 @@ import { checkLinearizability } from "../checkers/index.js";
 import { DONE, History, type Record } from "../history.js";
 import type { Frailty, SimTxn, TxnAccess, TxnChoice } from "./access.js";
 import { type AppendHow, type AppendStep, FrailSteps, pause } from "./frail_steps.js";
-import { TxnHistory, type TxnOperation, type TxnRecord } from "./history.js";
+import { parseList, TxnHistory, type TxnOperation, type TxnRecord } from "./history.js";
 import { ACCOUNTS, COUNTERS, EDGES, LISTS, REGISTER } from "./keys.js";
 import { checkListAppend, checkNothingLost } from "./list_append.js";
 import { checkBank, checkLongFork, checkMonotonic, type SnapshotRow } from "./snapshots.js";
@@ -58,10 +58,6 @@ export class TxnShared {
     checkMonotonic(counters);
     checkLinearizability(this.register.byKey());
   }
-}
-
-function parseList(text: string): number[] {
-  return text === "" ? [] : text.split(",").map(Number);
 }
 
 function valuesOf(texts: readonly string[]): number[] {

@@ -1,10 +1,10 @@
-/** The transaction checkers accept what snapshot isolation allows and nothing else. */
+/** The transaction checkers accept what an isolation level allows and nothing else. */
 import fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng } from "../../../src/base/index.js";
 import { DependencyGraph, type Edge, type EdgeKind, forbiddenCycle } from "../../sim/txn/graph.js";
-import type { TxnOperation, TxnOutcome, TxnRecord } from "../../sim/txn/history.js";
+import type { ListScan, TxnOperation, TxnOutcome, TxnRecord } from "../../sim/txn/history.js";
 import { checkListAppend, checkNothingLost } from "../../sim/txn/list_append.js";
 import {
   checkBank,
@@ -125,6 +125,70 @@ test("what snapshot isolation allows passes", () => {
   checkListAppend(skew);
   checkListAppend(history(["unknown", [append("x", 1)]], [ok, [read("x", 1)]], [ok, [read("x")]]));
   checkListAppend(history(["aborted", [append("x", 1), read("y", 7)]], [ok, [read("x")]]));
+});
+
+/** A scan from b up to y that has found `keys`, each with the list [1]. */
+function scan(keys: string, how: Partial<ListScan> = {}): ListScan {
+  const found = [...keys].map((key) => [key, [1]] as const);
+  return { kind: "scan", start: "b", end: "y", reverse: false, limit: Infinity, found, ...how };
+}
+
+test("write skew is G2 exactly if a read has covered the other's key, present or absent", () => {
+  const table: readonly (readonly [TxnOperation, string])[] = [
+    [read("m", 1), "m"],
+    [read("b"), "b"],
+    [scan("m"), "bmx"],
+    [scan("m", { limit: 2 }), "bmx"],
+    [scan("m", { limit: 1 }), "bm"],
+    [scan("m", { limit: 1, reverse: true }), "mx"],
+    [scan("", { end: "m" }), "b"],
+  ];
+  for (const [operation, covered] of table) {
+    for (const key of "abmxy") {
+      const records = history(
+        [ok, [append("m", 1)]],
+        [ok, [operation, append("z", 1)]],
+        [ok, [read("z"), append(key, 2)]],
+        [ok, [read("z", 1), key === "m" ? read(key, 1, 2) : read(key, 2)]],
+      );
+      checkListAppend(records);
+      const check = () => checkListAppend(records, "serializable");
+      if (covered.includes(key)) assert.throws(check, /G2/, `${key} of ${covered}`);
+      else check();
+    }
+  }
+});
+
+test("a transaction of unknown outcome closes a cycle only if its write is seen", () => {
+  const check = (last: string) =>
+    checkListAppend(
+      history(
+        [ok, [scan(""), append("c", 1)]],
+        ["unknown", [scan(""), append("d", 1)]],
+        [ok, [scan(last)]],
+      ),
+      "serializable",
+    );
+  check("c");
+  assert.throws(() => check("cd"), /G2/);
+});
+
+test("a scan keeps its order, range and limit, and omits no key", () => {
+  const writes = [..."acd"].map((key) => append(key, 1));
+  const check = (it: ListScan) =>
+    checkListAppend(history([ok, writes], [ok, [it]], [ok, [scan("cd")]]));
+  check(scan("dc", { reverse: true }));
+  for (const wrong of [
+    scan("dc"),
+    scan("ccd"),
+    scan("acd"),
+    scan("cde"),
+    scan("cd", { limit: 1 }),
+  ]) {
+    assert.throws(() => check(wrong), /out of place/);
+  }
+  assert.throws(() => check(scan("d")), /G-single/);
+  assert.throws(() => checkListAppend(history([ok, [...writes, scan("c")]])), /own appends/);
 });
 
 test("a lost acknowledged append is reported", () => {

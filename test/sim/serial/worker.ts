@@ -1,0 +1,160 @@
+/** A client that reads lists in every way and appends to others, in production's serializable transactions. */
+import type { Prng } from "../../../src/base/index.js";
+import type { TextForm } from "../../../src/client/coding.js";
+import { ClientError } from "../../../src/client/errors.js";
+import { CommitUndeterminedError } from "../../../src/client/txn/errors.js";
+import type { Transaction } from "../../../src/client/txn/transaction.js";
+import { TxnClient } from "../../../src/client/txn/txn_client.js";
+import type { SimCluster } from "../cluster/cluster.js";
+import type { SimHost } from "../machine/host.js";
+import { clientConfig, OneTxn } from "../txn/client.js";
+import { lateCommitRpc } from "../txn/frail.js";
+import {
+  type ListScan,
+  parseList,
+  type TxnHistory,
+  type TxnOperation,
+  type TxnOutcome,
+} from "../txn/history.js";
+import { clientPorts } from "../txn/ports.js";
+import type { StepWorker } from "../workload/steps.js";
+import { ALL_KEYS, liveKeys } from "./keys.js";
+
+export interface SerialShared {
+  readonly history: TxnHistory;
+  /** The lists at the end of the run. */
+  finals: ReadonlyMap<string, readonly number[]>;
+  nextValue: number;
+}
+
+/** One run of a transaction, and what it has done so far. */
+interface Run {
+  readonly txn: Transaction<TextForm>;
+  readonly operations: TxnOperation[];
+}
+
+const STEPS = ["get", "batchGet", "scan", "scan", "getForUpdate", "append"] as const;
+
+export class SerialWorker implements StepWorker {
+  private readonly client: TxnClient;
+
+  constructor(
+    cluster: SimCluster,
+    private readonly number: number,
+    private readonly host: SimHost,
+    private readonly prng: Prng,
+    private readonly shared: SerialShared,
+  ) {
+    const { options } = cluster.deps;
+    const ports = clientPorts(cluster, host, prng, "txn");
+    // One client leaves the others time between the check of its reads and its commit.
+    const rpc = number === 0 ? lateCommitRpc(ports.rpc, host, prng) : ports.rpc;
+    this.client = TxnClient.over({ ...ports, rpc }, clientConfig(options));
+  }
+
+  anything(): Promise<boolean> {
+    const { prng, shared } = this;
+    return this.transact(async (run) => {
+      const keys = liveKeys(prng, shared.history.committed);
+      for (let left = prng.range(1, 3); left > 0; left--) await this.step(run, keys);
+      if (prng.ratio(1, 2)) await this.append(run, prng.pick(keys));
+    });
+  }
+
+  readAll(): Promise<boolean> {
+    return this.transact(async (run) => {
+      const all = { ...ALL_KEYS, reverse: false, limit: Infinity };
+      this.shared.finals = new Map(await this.scan(run, all, 256));
+    });
+  }
+
+  /** Commits `work` through begin() or transaction(). Each of its runs has a record of its own. */
+  private async transact(work: (run: Run) => Promise<void>): Promise<boolean> {
+    const { client, host, number, prng } = this;
+    const { history } = this.shared;
+    const options = {
+      isolation: "serializable",
+      pessimistic: prng.ratio(1, 3),
+      asyncCommit: prng.ratio(1, 2),
+      onePc: prng.ratio(1, 2),
+    } as const;
+    let record = history.begin(number, host.localUs);
+    let runs = 0;
+    const run = ({ text }: Transaction): Promise<void> => {
+      if (runs++ > 0) {
+        history.end(record, "aborted", host.localUs);
+        // This run has its start_ts already, so the present time would be too late for its call.
+        record = history.begin(number, record.calledUs);
+      }
+      return work({ txn: text, operations: record.operations });
+    };
+    let outcome: TxnOutcome = "committed";
+    let begun: Transaction | undefined;
+    try {
+      if (prng.ratio(1, 2)) {
+        await client.transaction(run, { ...options, retry: 2 });
+      } else {
+        begun = await client.begin(options);
+        await run(begun);
+        await new OneTxn(begun, prng).commit();
+      }
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error;
+      outcome = error instanceof CommitUndeterminedError ? "unknown" : "aborted";
+      await begun?.rollback();
+    }
+    history.end(record, outcome, host.localUs);
+    return outcome === "committed";
+  }
+
+  private async step(run: Run, keys: readonly string[]): Promise<void> {
+    const { prng } = this;
+    const step = prng.pick(STEPS);
+    const [key, other] = [prng.pick(keys), prng.pick(keys)];
+    if (step === "append") {
+      await this.append(run, key);
+    } else if (step === "batchGet") {
+      const [first, second] = await run.txn.batchGet([key, other]);
+      noteRead(run, key, first);
+      noteRead(run, other, second);
+    } else if (step === "scan") {
+      const [start, last] = key < other ? [key, other] : [other, key];
+      const how = { reverse: prng.ratio(1, 2), limit: prng.pick([1, 2, Infinity]) };
+      await this.scan(run, { start, end: `${last}~`, ...how }, prng.pick([1, 2, 256]));
+    } else {
+      noteRead(run, key, await run.txn[step](key));
+    }
+  }
+
+  private async scan(
+    { operations, txn }: Run,
+    asked: Omit<ListScan, "kind" | "found">,
+    pageSize: number,
+  ): Promise<ListScan["found"]> {
+    const { reverse, ...range } = asked;
+    const pairs = await txn[reverse ? "reverseScan" : "scan"]({ ...range, pageSize }).toArray();
+    const found = pairs.map(({ key, value }) => [key, parseList(value)] as const);
+    operations.push({ kind: "scan", ...asked, found });
+    return found;
+  }
+
+  private async append(run: Run, key: string): Promise<void> {
+    const { prng, shared } = this;
+    const { operations, txn } = run;
+    const list = noteRead(
+      run,
+      key,
+      await (prng.ratio(1, 3) ? txn.getForUpdate(key) : txn.get(key)),
+    );
+    const value = shared.nextValue++;
+    operations.push({ kind: "append", key, value });
+    const write = list.length === 0 && prng.ratio(1, 2) ? "insert" : "put";
+    await txn[write](key, [...list, value].join());
+  }
+}
+
+function noteRead({ operations }: Run, key: string, text: string | undefined): readonly number[] {
+  const list = parseList(text ?? "");
+  operations.push({ kind: "read", key, list });
+  return list;
+}
