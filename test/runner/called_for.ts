@@ -19,7 +19,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^bench\//, ["bench_smoke"]],
   [/^(proto|src\/pb)\//, ["integration/compatibility/", "interop/client_", "interop/pd_client"]],
   [/^(docs\/|README\.md)/, ["integration/docs/"]],
-  [/^docs\/(operations|pd)\.md/, ["integration/procedures/"]],
+  [/^docs\/operations\.md/, ["integration/procedures/"]],
   [/^src\/(access|tls)\//, ["integration/node/access", "tls_test"]],
   [/^src\/(base|config|node|status)\//, ["integration/node/", "integration/procedures/"]],
   [

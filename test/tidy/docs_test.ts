@@ -98,15 +98,13 @@ test("comments refer to pages and headings that exist", () => {
   assert.is(problems.join("\n"), "");
 });
 
-test("the README has every page in its table, and repeats figures that stand there", () => {
+test("the README has every page in its table, and leaves figures to the page on performance", () => {
   const readme = textOf("README.md");
   const lost = filesBelow("docs", ".md").filter((page) => !readme.includes(`](${page}) |`));
   assert.is(lost.join("\n"), "");
   const speed = readme.split("\n## ").find((part) => part.startsWith("Speed\n")) ?? "";
-  const figures = speed.match(/\d+\.\d+/g) ?? [];
-  assert.ok(figures.length > 0, "the README has figures");
-  const page = textOf("docs/performance.md");
-  for (const figure of figures) assert.ok(page.includes(figure), figure);
+  assert.match(speed, "](docs/performance.md)");
+  assert.not.match(speed, /\d/, "a measured figure stands once");
 });
 
 test("npm scripts exist", () => {

@@ -7,12 +7,21 @@
  * @seconds 150
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Container, composeServices, Image } from "../../support/docs/image.js";
+import { blocksOf, PAGES } from "../../support/docs/pages.js";
 import { takeTour } from "../../support/docs/tour.js";
 import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
@@ -86,6 +95,29 @@ function assertEmbeds(project: string, binding: string): void {
   writeFileSync(join(project, "embedded.js"), EMBEDDED);
   const output = run(project, process.execPath, "embedded.js", binding);
   assert.is(output, '[{"key":["user",10],"value":"Ada"}]\n');
+}
+
+/** Bundles the README's program with the manual's command, and runs the bundle. */
+function assertBundles(project: string): void {
+  const folder = join(project, "bundled");
+  mkdirSync(folder);
+  writeFileSync(join(folder, "app.js"), blocksOf("README.md", "js")[0]?.text ?? "");
+  const command = blocksOf("docs/client.md", "sh").find(({ text }) =>
+    text.startsWith("npx esbuild "),
+  );
+  assert.ok(command, "the manual shows how to bundle");
+  run(folder, join(ROOT, "node_modules/.bin/esbuild"), ...command.text.trim().split(" ").slice(2));
+  assert.is(run(folder, process.execPath, "bundle.mjs"), "9 Grace\n10 Ada\n");
+}
+
+/** Asserts that an installed package has every page, and every file to which one links. */
+function assertHasManual(installed: string): void {
+  for (const page of PAGES) {
+    const path = join(installed, page);
+    for (const [, link = ""] of readFileSync(path, "utf8").matchAll(/\]\(([^):#]+)[)#]/g)) {
+      assert.ok(existsSync(join(dirname(path), link)), `${page} links to ${link}`);
+    }
+  }
 }
 
 const ADAPTED = `
@@ -185,12 +217,14 @@ if (registry) {
     assert.ok(bytes < TARBALL_BYTES_MAX, `${bytes} bytes`);
     const project = projectWith(tarball);
     const inside = readdirSync(join(project, "node_modules/rutile")).sort();
-    assert.equal(inside, ["LICENSE", "README.md", "build", "package.json"]);
+    assert.equal(inside, ["LICENSE", "README.md", "build", "docs", "package.json"]);
+    assertHasManual(join(project, "node_modules/rutile"));
     assert.equal(readdirSync(join(project, "node_modules/rutile/build")), ["app"]);
     assert.not.ok(readdirSync(join(project, "node_modules")).includes("rocksdb"));
     await assertServes(project, "rocksdb");
     assertTypes(project);
     assertEmbeds(project, "rocksdb");
+    assertBundles(project);
     await takeTour(project);
     assertAdapters(project);
   });

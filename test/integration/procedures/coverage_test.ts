@@ -1,16 +1,13 @@
 /**
- * Every procedure of the operator's pages has a test in this folder. A procedure is a section, or a row
+ * Every procedure of the operator's page has a test in this folder. A procedure is a section, or a row
  * of a table whose first column is "to".
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { filesBelow, textOf } from "../../tidy/sources.js";
 
-const PAGES = ["docs/operations.md", "docs/pd.md"];
-
 /** What needs no test here, and why. */
 const EXEMPT: Readonly<Record<string, string>> = {
-  "What runs where": "it only describes",
   Tasks: "each of its rows is a procedure",
   "open it from elsewhere while PD listens on loopback": "ssh does the work",
 };
@@ -36,7 +33,7 @@ function testedIn(source: string): string[] {
   );
 }
 
-const written = PAGES.flatMap((page) => proceduresIn(textOf(page)));
+const written = proceduresIn(textOf("docs/operations.md"));
 const tested = filesBelow("test/integration/procedures", "_test.ts")
   .filter((path) => !path.endsWith("coverage_test.ts"))
   .flatMap((path) => testedIn(textOf(path)));

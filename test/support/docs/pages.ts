@@ -4,11 +4,11 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { filesBelow, ROOT } from "../../tidy/sources.js";
 
-/** The README, which is shipped alone, and the pages below docs. */
+/** The README and the pages below docs. */
 export const PAGES: readonly string[] = ["README.md", ...filesBelow("docs", ".md")];
 
 /** A new user's way, which a project that has installed the package goes as a whole. */
-export const TOUR = "docs/tour.md";
+export const TOUR = "docs/getting-started.md";
 
 export interface CodeBlock {
   readonly page: string;

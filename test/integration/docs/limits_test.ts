@@ -1,0 +1,32 @@
+/** The limits that the manual gives for `open` hold to the byte. */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { MIB } from "../../../src/base/index.js";
+import { type ClientError, open } from "../../../src/open/index.js";
+import { sectionOf } from "../../support/docs/pages.js";
+
+for (const [page, apiVersion, keyspaceBytes] of [
+  ["README.md", "V1", 0],
+  ["docs/client.md", "V2", 4],
+] as const) {
+  test(`${page}: the longest key and the largest pair, in ${apiVersion}`, async () => {
+    const limits = sectionOf(page, "Limits");
+    const keyMax = Number(/([\d,]+) bytes/.exec(limits)?.[1]?.replace(",", "")) - keyspaceBytes;
+    const pairMax = Number(/its value\W+(\d+) MiB/.exec(limits)?.[1]) * MIB - keyspaceBytes;
+    const db = await open(":memory:", { apiVersion });
+    const put = (keyBytes: number, valueBytes: number): Promise<string> =>
+      db.put("k".repeat(keyBytes), new Uint8Array(valueBytes)).then(
+        () => "stored",
+        ({ code }: ClientError) => code,
+      );
+    try {
+      assert.is(await put(keyMax, pairMax - keyMax), "stored");
+      assert.is(await put(keyMax + 1, 1), "KV:Storage:KeyTooLarge");
+      assert.is(await put(1, pairMax), "RUTILE:Client:TxnTooLarge");
+    } finally {
+      await db.close();
+    }
+  });
+}
+
+test.run();
