@@ -187,7 +187,8 @@ export const ERROR_CODES = {
     remedy: DAMAGED,
   },
   "KV:Storage:KeyTooLarge": {
-    cause: "A key is longer than storage.max-key-size.",
+    cause:
+      "A key is longer than storage.max-key-size. That of a transaction counts with its encoding, an eighth more.",
     remedy: "Use shorter keys, or raise storage.max-key-size on the stores.",
   },
   "KV:Storage:TtlNotEnabled": {

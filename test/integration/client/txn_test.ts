@@ -26,10 +26,10 @@ async function putAll(client: TxnClient, entries: Record<string, string>): Promi
   });
 }
 
-const MODES: readonly (readonly [string, BeginOptions, string])[] = [
-  ["1PC", { onePc: true, asyncCommit: true }, "Prewrite"],
-  ["async commit", { onePc: false, asyncCommit: true }, "Prewrite"],
-  ["two phases", { onePc: false, asyncCommit: false }, "Prewrite Commit"],
+const MODES: readonly (readonly [string, BeginOptions, RegExp])[] = [
+  ["1PC", { onePc: true, asyncCommit: true }, /^Prewrite$/],
+  ["async commit", { onePc: false, asyncCommit: true }, /^Prewrite( Commit)?$/],
+  ["two phases", { onePc: false, asyncCommit: false }, /^Prewrite Commit/],
 ];
 
 for (const pessimistic of [false, true]) {
@@ -46,9 +46,14 @@ for (const pessimistic of [false, true]) {
         await txn.put(at("b"), "new");
         await txn.delete(at("c"));
         const sent = wire.log.length;
-        const commitTs = (await txn.commit()) as bigint;
+        const committing = txn.commit();
+        // Only a commit in two phases may wait for this request.
+        wire.before = async (command) => {
+          if (command === "Commit" && options.asyncCommit) await committing;
+        };
+        const commitTs = (await committing) as bigint;
         assert.ok(commitTs > txn.startTs);
-        assert.is(wire.log.slice(sent).slice(0, 2).join(" "), commands);
+        assert.match(wire.log.slice(sent).join(" "), commands);
         assert.is(txn.state, "committed");
         const range = { start: at(""), end: at("~") };
         const before = await client.snapshot(commitTs - 1n);

@@ -1,4 +1,8 @@
-/** The connections of a client to a store that is far away. */
+/**
+ * The connections of a client to a store that is far away.
+ *
+ * @alone
+ */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KIB, MIB, utf8 } from "../../../src/base/index.js";

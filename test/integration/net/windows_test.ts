@@ -1,4 +1,8 @@
-/** Flow control over long and slow links, counted in round trips and bytes, and with many streams. */
+/**
+ * Flow control over long and slow links, counted in round trips and bytes, and with many streams.
+ *
+ * @alone
+ */
 import { once } from "node:events";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { test } from "uvu";

@@ -2,6 +2,7 @@
  * A long link between a client and a server of this process, in virtual time. It holds all bytes until
  * both ends have nothing more to send, and then passes them on: that is half a round trip. While it is
  * open, performance.now() moves only with these steps, so the machine's speed changes no count.
+ * A test file that uses it needs a process of its own.
  */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
@@ -9,6 +10,7 @@ import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises"
 
 export const ROUND_TRIP_MS = 50;
 const QUIET_TURNS = 40;
+const realNow = performance.now.bind(performance);
 
 /** One direction of a connection. */
 interface Lane {
@@ -68,7 +70,9 @@ export class SteppedLink {
   }
 
   close(): void {
-    Reflect.deleteProperty(performance, "now");
+    // The steps may have run ahead of real time, and a monotonic clock never goes back.
+    const aheadMs = Math.max(0, this.nowMs - realNow());
+    performance.now = () => realNow() + aheadMs;
     for (const { to } of this.lanes) to.destroy();
     this.server.close();
   }
