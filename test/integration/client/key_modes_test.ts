@@ -61,9 +61,9 @@ for (const mode of ["V1", "V1TTL", "V2"] as const) {
       await client.put("visits", "0", { ttlSeconds: 600 });
       const latest = nowSeconds() + 600;
       // A TTL that is read and written again grows whenever a second begins between the two.
-      while (nowSeconds() < latest - 597) {
-        await Promise.all([client.increment("visits"), other.increment("visits")]);
-      }
+      started.cluster.delayRequests(1000, { method: "RawCompareAndSwap" });
+      await Promise.all([client.increment("visits"), other.increment("visits")]);
+      started.cluster.clearRequestFaults();
       const asked = nowSeconds();
       const ttl = (await client.getKeyTtl("visits")) ?? 0;
       assert.ok(ttl > 0 && asked + ttl <= latest, `${ttl} s are left of ${latest - asked}`);

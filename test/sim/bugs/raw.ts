@@ -6,7 +6,11 @@ export const RAW_BUGS: readonly Bug[] = [
     name: "timestamps_outlive_the_term",
     what: "API V2: a new leader writes with timestamps that it got before its election",
     file: "src/storage/raw/causal_ts.ts",
-    edits: [{ find: "this.batchRequest < firstRequest || ", replace: "" }],
+    edits: [
+      { find: "this.batchRequest < firstRequest || ", replace: "" },
+      // The renewal in each second would hide it after all but the quickest changes of leader.
+      { find: "step !== this.outdated.step", replace: "false" },
+    ],
   },
   {
     name: "version_without_term",
