@@ -3,12 +3,11 @@
  * applied where arguments come in and results go out, the same for raw pairs and transactions.
  */
 import { EMPTY_BYTES, equalBytes } from "../base/index.js";
-import { decodeArrayKey, type KeyPart } from "../codec/index.js";
+import { decodeArrayKey, type KeyPart, quoteKey } from "../codec/index.js";
 import { type ScanCall, toBytes } from "./arguments.js";
 import { ClientError } from "./errors.js";
 import { jsonText } from "./json_text.js";
 import type { KeyMode } from "./key_mode.js";
-import { keyText } from "./key_text.js";
 import type { BytesLike, KvPair } from "./types.js";
 
 /** The types of the keys and values of a view. */
@@ -76,7 +75,7 @@ function textKey(wireKey: Uint8Array, mode: KeyMode): string {
   const key = mode.fromWire(wireKey);
   const text = textOf(key);
   if (text !== undefined) return text;
-  throw new UndecodableError(`the key ${keyText(key)} is no UTF-8 text`, key, undefined);
+  throw new UndecodableError(`the key ${quoteKey(key)} is no UTF-8 text`, key, undefined);
 }
 
 /** Returns what `read` returns; throws Undecodable, which names the key, if `read` throws. */
@@ -85,7 +84,7 @@ function read<T>(what: string, wireKey: Uint8Array, mode: KeyMode, parse: () => 
     return parse();
   } catch (cause) {
     const key = mode.fromWire(wireKey);
-    throw new UndecodableError(`the value of ${keyText(key)} is no ${what}`, key, cause);
+    throw new UndecodableError(`the value of ${quoteKey(key)} is no ${what}`, key, cause);
   }
 }
 

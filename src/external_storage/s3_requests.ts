@@ -12,7 +12,7 @@ import {
   type Result,
   type Timers,
 } from "../base/index.js";
-import { startTimer } from "../timers/index.js";
+import { offAbort, onAbort, startTimer } from "../timers/index.js";
 import { notAllowed, storageFailure } from "./errors.js";
 import { networkProblem, type Problem, problemOf, type S3Answer } from "./s3_answers.js";
 import type { S3Location } from "./types.js";
@@ -104,10 +104,11 @@ function keysOf({ accessKey, secretAccessKey: secret, sessionToken: token }: S3L
 }
 
 /** Calls back when the signal is aborted, or at once if it is. Returns what ends the listening. */
-function onAbort(signal: AbortSignal | undefined, callback: () => void): () => void {
-  if (signal?.aborted === true) callback();
-  else signal?.addEventListener("abort", callback);
-  return () => signal?.removeEventListener("abort", callback);
+function whenAborted(signal: AbortSignal | undefined, callback: () => void): () => void {
+  if (signal === undefined) return () => {};
+  if (signal.aborted) callback();
+  else onAbort(signal, callback);
+  return () => offAbort(signal, callback);
 }
 
 /** Half of a wait is random, so that stores which S3 has throttled together do not return together. */
@@ -149,7 +150,7 @@ export class S3Requests {
   async send<T>(request: S3Request, read: ReadAnswer<T>): Promise<T> {
     const cancel = new AbortController();
     let endGrace = (): void => {};
-    const endListening = onAbort(this.signal, () => {
+    const endListening = whenAborted(this.signal, () => {
       if (request.outlivesCancel !== true) cancel.abort();
       else endGrace = this.timers.after(GRACE_MS, () => cancel.abort());
     });
@@ -202,7 +203,7 @@ export class S3Requests {
   private async pause(waitMs: number, cancel: AbortSignal): Promise<void> {
     const ends: (() => void)[] = [];
     await new Promise<void>((resolve) => {
-      ends.push(this.timers.after(waitMs, resolve), onAbort(cancel, resolve));
+      ends.push(this.timers.after(waitMs, resolve), whenAborted(cancel, resolve));
     });
     for (const end of ends) end();
   }
@@ -223,7 +224,7 @@ export class S3Requests {
     const onSilence = (): void => end.abort(new Error("the answer has timed out"));
     const firstMs = SILENCE_MS * (1 + Math.floor((body?.length ?? 0) / BYTES_PER_SILENCE));
     let endSilence = this.timers.after(firstMs, onSilence);
-    const endListening = onAbort(cancel, () => end.abort());
+    const endListening = whenAborted(cancel, () => end.abort());
     try {
       // A redirect would lead to a host that nobody has allowed.
       const response = await fetch(url, {

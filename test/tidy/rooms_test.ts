@@ -30,7 +30,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   client: [
     ["errors.ts", "types.ts", "logger.ts", "tls.ts", "options.ts"],
-    ["key_mode.ts", "key_text.ts", "json_text.ts", "spans.ts", "options", "rpc"],
+    ["key_mode.ts", "json_text.ts", "spans.ts", "options", "rpc"],
     ["ports.ts", "published_pd.ts", "real_time.ts"],
     ["region"],
     ["option_kinds.ts", "option_rules.ts", "arguments.ts", "coding.ts", "scans.ts"],

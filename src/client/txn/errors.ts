@@ -3,15 +3,15 @@
  * keys, timestamps come from the TSO.
  */
 import { type ErrorCode, errorMessage } from "../../base/index.js";
+import { quoteKey } from "../../codec/index.js";
 import { ClientError } from "../errors.js";
-import { keyText } from "../key_text.js";
 
 /** An error about a key of a transaction. */
 class KeyedError extends ClientError {
   readonly key: Uint8Array;
 
   constructor(code: ErrorCode, key: Uint8Array, message: string) {
-    super(code, `key ${keyText(key)}: ${message}`);
+    super(code, `key ${quoteKey(key)}: ${message}`);
     this.key = key;
   }
 }
