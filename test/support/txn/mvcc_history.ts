@@ -1,6 +1,6 @@
 /**
  * Random contents of the write and lock CF over a tiny key space, and a naive reader of them that
- * knows the rules of docs/rules.md#reads over plain objects. It shares no code with kernels or
+ * knows the rules of src/txn/rules.md#reads over plain objects. It shares no code with kernels or
  * src/mvcc.
  */
 import * as fc from "fast-check";

@@ -6,30 +6,27 @@ import { assertSection } from "../../support/docs/pages.js";
 
 const STORE: Fields = TIKV_FIELDS;
 const PD: Fields = PD_FIELDS;
-const HEAD = "| key | of | default | what |\n|---|---|---|---|";
+const HEAD = "| key | default | what |\n|---|---|---|";
 
-/** The first part of a key; keys without parts stand together. */
-function groupOf(key: string): string {
-  return key.includes(".") ? (key.split(".")[0] as string) : "Keys without a section";
-}
+const ownerOf = (key: string): string =>
+  STORE[key] === undefined ? "PD" : PD[key] === undefined ? "Store" : "PD and store";
+
+/** The first part of a key; keys without parts stand first, as in a file. */
+const sectionOf = (key: string): string => key.slice(0, key.indexOf(".") + 1);
 
 function rowOf(key: string): string {
   const { defaultValue, doc, format, online } = (STORE[key] ?? PD[key]) as Field<unknown>;
-  const of = STORE[key] === undefined ? "PD" : PD[key] === undefined ? "store" : "both";
   const shown = format(defaultValue).replaceAll('"', "");
-  return `| \`${key}\` | ${of}${online ? ", online" : ""} | ${shown} | ${doc} |`.replaceAll(
-    "  ",
-    " ",
-  );
+  return `| \`${key}\`${online ? " (online)" : ""} | ${shown} | ${doc} |`.replaceAll("  ", " ");
 }
 
 test("the manual has every key, with its default and its own words", () => {
-  const groups = new Map<string, string[]>();
-  for (const key of new Set([...Object.keys(PD), ...Object.keys(STORE)])) {
-    const rows = groups.get(groupOf(key)) ?? [];
-    groups.set(groupOf(key), [...rows, rowOf(key)]);
-  }
-  const parts = [...groups].map(([name, rows]) => `### ${name}\n\n${HEAD}\n${rows.join("\n")}`);
+  const keys = Object.keys({ ...PD, ...STORE });
+  keys.sort((a, b) => sectionOf(a).localeCompare(sectionOf(b), "en"));
+  const parts = ["PD and store", "PD", "Store"].map((owner) => {
+    const rows = keys.filter((key) => ownerOf(key) === owner).map(rowOf);
+    return `### ${owner}\n\n${HEAD}\n${rows.join("\n")}`;
+  });
   assertSection("docs/configuration.md", "All keys", parts.join("\n\n"));
 });
 

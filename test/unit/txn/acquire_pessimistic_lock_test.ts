@@ -1,4 +1,4 @@
-/** Rows of the decision table of AcquirePessimisticLock (docs/rules.md#pessimistic-lock). */
+/** Rows of the decision table of AcquirePessimisticLock (src/txn/rules.md#pessimistic-lock). */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";

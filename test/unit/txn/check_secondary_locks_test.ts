@@ -1,4 +1,4 @@
-/** Rows of CheckSecondaryLocks (docs/rules.md#checksecondarylocks). */
+/** Rows of CheckSecondaryLocks (src/txn/rules.md#checksecondarylocks). */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";

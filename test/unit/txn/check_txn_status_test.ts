@@ -1,4 +1,4 @@
-/** Rows of the decision table of CheckTxnStatus (docs/rules.md#checktxnstatus). */
+/** Rows of the decision table of CheckTxnStatus (src/txn/rules.md#checktxnstatus). */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";

@@ -1,6 +1,6 @@
 /**
  * Rows of the decision table of Cleanup, BatchRollback, ResolveLock rollback
- * (docs/rules.md#rollback).
+ * (src/txn/rules.md#rollback).
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,5 +1,5 @@
 /**
- * Rows of the decision table of commit (docs/rules.md#commit), and what a record takes from its
+ * Rows of the decision table of commit (src/txn/rules.md#commit), and what a record takes from its
  * lock.
  */
 import { test } from "uvu";

@@ -1,4 +1,4 @@
-/** The rules of values that expire (docs/rules.md#expiry) on a region in memory. */
+/** The rules of values that expire (src/txn/rules.md#expiry) on a region in memory. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, fromHex, toHex, utf8 } from "../../../src/base/index.js";

@@ -1,4 +1,4 @@
-/** The steps of a flashback (docs/rules.md#flashback) on a region in memory. */
+/** The steps of a flashback (src/txn/rules.md#flashback) on a region in memory. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8 } from "../../../src/base/index.js";

@@ -1,4 +1,4 @@
-/** Rows of Flush (docs/rules.md#flush), and what other commands do with flushed locks. */
+/** Rows of Flush (src/txn/rules.md#flush), and what other commands do with flushed locks. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { U64_MAX, utf8, utf8Decode } from "../../../src/base/index.js";

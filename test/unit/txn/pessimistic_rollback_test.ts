@@ -1,4 +1,4 @@
-/** Rows of PessimisticRollback (docs/rules.md#pessimisticrollback), with keys and over a region. */
+/** Rows of PessimisticRollback (src/txn/rules.md#pessimisticrollback), with keys and over a region. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { keyInRange, utf8 } from "../../../src/base/index.js";

@@ -1,5 +1,5 @@
 /**
- * Steps B, C and D of the decision table of prewrite (docs/rules.md#prewrite): constraints,
+ * Steps B, C and D of the decision table of prewrite (src/txn/rules.md#prewrite): constraints,
  * assertions.
  */
 import { test } from "uvu";

@@ -1,5 +1,5 @@
 /**
- * Step A of the decision table of prewrite (docs/rules.md#prewrite): the lock that is on the key.
+ * Step A of the decision table of prewrite (src/txn/rules.md#prewrite): the lock that is on the key.
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,6 +1,6 @@
 /**
  * The order of steps that makes async commit and 1PC linearizable
- * (docs/rules.md#reads-and-prewrites). A read at every step of a real prewrite either pushes
+ * (src/txn/rules.md#reads-and-prewrites). A read at every step of a real prewrite either pushes
  * min_commit_ts above its timestamp or meets the lock; then all interleavings of the two orders are
  * tried, and all but the right orders are caught.
  */

@@ -1,5 +1,5 @@
 /**
- * Step E of prewrite and the results of whole requests (docs/rules.md#prewrite): locks, async
+ * Step E of prewrite and the results of whole requests (src/txn/rules.md#prewrite): locks, async
  * commit, 1PC.
  */
 import { test } from "uvu";

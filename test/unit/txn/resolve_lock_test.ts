@@ -1,4 +1,4 @@
-/** Rows of ResolveLock (docs/rules.md#resolvelock), with keys ("lite") and over a region. */
+/** Rows of ResolveLock (src/txn/rules.md#resolvelock), with keys ("lite") and over a region. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Result } from "../../../src/base/index.js";

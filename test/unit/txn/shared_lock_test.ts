@@ -1,4 +1,4 @@
-/** Rows of shared locks (docs/rules.md#shared-locks). */
+/** Rows of shared locks (src/txn/rules.md#shared-locks). */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { LOCK_TYPE, type Lock } from "../../../src/codec/index.js";

@@ -1,4 +1,4 @@
-/** Rows of TxnHeartBeat (docs/rules.md#txnheartbeat). */
+/** Rows of TxnHeartBeat (src/txn/rules.md#txnheartbeat). */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";

@@ -1,5 +1,5 @@
 /**
- * Changes of peers as applied (docs/rules.md#changes-of-peers): roles, epoch, refusals, what is
+ * Changes of peers as applied (src/raftstore/rules.md#changes-of-peers): roles, epoch, refusals, what is
  * written.
  */
 import { test } from "uvu";

@@ -1,4 +1,4 @@
-/** Splits and log cuts as applied (docs/rules.md#splits, docs/rules.md#log-cuts). */
+/** Splits and log cuts as applied (src/raftstore/rules.md#splits, src/raftstore/rules.md#log-cuts). */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";

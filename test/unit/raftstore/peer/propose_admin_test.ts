@@ -1,6 +1,6 @@
 /**
- * Which changes of peers and splits a leader proposes (docs/rules.md#changes-of-peers,
- * docs/rules.md#splits).
+ * Which changes of peers and splits a leader proposes (src/raftstore/rules.md#changes-of-peers,
+ * src/raftstore/rules.md#splits).
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,4 +1,4 @@
-/** The epoch table (docs/rules.md#epochs): one row a command, at propose and at apply. */
+/** The epoch table (src/raftstore/rules.md#epochs): one row a command, at propose and at apply. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import {

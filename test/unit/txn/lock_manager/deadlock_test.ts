@@ -1,6 +1,6 @@
 /**
  * The wait-for graph: cycles are found, with their chain, and nothing else is
- * (docs/rules.md#waits-and-deadlocks).
+ * (src/txn/rules.md#waits-and-deadlocks).
  */
 import * as fc from "fast-check";
 import { test } from "uvu";

@@ -1,6 +1,6 @@
 /**
  * Who detects deadlocks, and how edges get there: roles, connections, what is lost
- * (docs/rules.md#waits-and-deadlocks).
+ * (src/txn/rules.md#waits-and-deadlocks).
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

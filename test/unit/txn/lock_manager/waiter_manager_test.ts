@@ -1,6 +1,6 @@
 /**
  * Lock waits: order, wake-ups and their delay, deadlines, deadlocks, bounds
- * (docs/rules.md#waits-and-deadlocks).
+ * (src/txn/rules.md#waits-and-deadlocks).
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
