@@ -25,6 +25,8 @@ export interface Sample {
   readonly p50Us?: number;
   readonly p99Us?: number;
   readonly failedShare?: number;
+  /** What a load measures that is none of the above; see `figureIn`. */
+  readonly figure?: number;
 }
 
 export interface Load {
@@ -48,6 +50,10 @@ export const SERVER_TIME: Metric = { unit: "us", better: "lower", of: (it) => it
 export const BOTH_TIMES: Metric = { ...SERVER_TIME, of: (it) => it.serverUs + it.clientUs };
 export const CLIENT_TIME: Metric = { ...SERVER_TIME, of: (it) => it.clientUs };
 export const LATENCY: Metric = { ...SERVER_TIME, of: (it) => it.p50Us ?? Number.NaN };
+
+export function figureIn(unit: string): Metric {
+  return { unit, better: "lower", of: (it) => it.figure ?? Number.NaN };
+}
 
 /** A bound for a figure of Rutile: an upper one for times, a lower one for rates. */
 export interface Goal {
