@@ -1,5 +1,6 @@
 export { rangeCacheLimits } from "./cache/limits.js";
 export { CF_PREFIX, cfKey, cfUpperBound } from "./cf.js";
+export { attempt, type ColdReads, type MayBeCold, Miss, readThrough } from "./cold/attempt.js";
 export { DirectoryPlace } from "./directory/place.js";
 export { noSpaceError } from "./disk_full.js";
 export { EngineFaults, FaultEngine } from "./fault.js";

@@ -14,6 +14,7 @@
 
 import type { KeyRange } from "../base/index.js";
 import type { RangeCacheLimits } from "./cache/limits.js";
+import type { MayBeCold } from "./cold/attempt.js";
 import type { EnginePressure } from "./pressure.js";
 
 export const CF_NAMES = ["default", "lock", "write", "raft"] as const;
@@ -136,7 +137,7 @@ export interface Entries {
 }
 
 /** An immutable view of all CFs at one moment; it does not see later writes. */
-export interface Snapshot {
+export interface Snapshot extends MayBeCold {
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined;
   /** Returns the value of each key, in the order given. */
   multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[];

@@ -8,9 +8,11 @@ import {
   type ArenaGet,
   type ArenaGetResult,
   type CfName,
+  type ColdReads,
   type Iter,
   type IterOptions,
   type LentSnapshot,
+  type MayBeCold,
   openLentSnapshot,
   type Snapshot,
   type WriteBatch,
@@ -33,7 +35,7 @@ export interface ReadHeader extends RequestHeader {
 }
 
 /** A consistent view of one region, bounded by it. Close it. */
-export interface RegionSnapshot extends RawReader {
+export interface RegionSnapshot extends RawReader, MayBeCold {
   readonly peer: ReadDelegate;
   /** See MvccSnapshot.gcSafePoint. */
   readonly gcSafePoint: bigint;
@@ -143,6 +145,10 @@ export class BoundedSnapshot implements RegionSnapshot {
     readonly gcSafePoint: bigint,
   ) {
     this.region = peer.region;
+  }
+
+  get cold(): ColdReads | undefined {
+    return this.inner.cold;
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {

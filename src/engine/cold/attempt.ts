@@ -1,0 +1,43 @@
+/** Runs synchronous reads without waiting for the disk. README.md has the rules for such a read. Hot path. */
+
+/** The outcome of a read that needs data from the disk. */
+export class Miss {
+  /**
+   * `fetch` resolves when the snapshot holds what its attempts have missed so far. It rejects with
+   * RUTILE:Engine:Closed if the snapshot is closed first.
+   */
+  constructor(readonly fetch: () => Promise<void>) {}
+}
+
+/** The part of a snapshot that keeps its reads off the disk. */
+export interface ColdReads {
+  /** Whether an attempt is running. */
+  readonly isAttempting: boolean;
+  /** Whether the running attempt has got an answer that was made up. */
+  readonly hasMissed: boolean;
+  attempt<T>(read: () => T, ahead?: number): T | Miss;
+  /** Returns the native writes that had not ended when the snapshot was taken; undefined if some are forgotten. */
+  laterWrites(): readonly { readonly representation: Uint8Array }[] | undefined;
+}
+
+/** A snapshot, or a view of one. */
+export interface MayBeCold {
+  /** Absent where all data is in memory. */
+  readonly cold?: ColdReads | undefined;
+}
+
+/**
+ * Runs `read` once. Where memory has no answer, the snapshot makes one up, so that one run finds many
+ * misses. Then a Miss replaces whatever `read` returns or throws, and the iterators that it has moved
+ * are good only for a seek. `ahead`: the entries that it expects to read after a seek.
+ */
+export function attempt<T>({ cold }: MayBeCold, read: () => T, ahead?: number): T | Miss {
+  return cold === undefined ? read() : cold.attempt(read, ahead);
+}
+
+/** Repeats `attempt` until it misses nothing. Returns a promise only if it has to wait. */
+export function readThrough<T>(snapshot: MayBeCold, read: () => T, ahead?: number): T | Promise<T> {
+  const result = attempt(snapshot, read, ahead);
+  if (!(result instanceof Miss)) return result;
+  return result.fetch().then(() => readThrough(snapshot, read, ahead));
+}
