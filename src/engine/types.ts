@@ -362,6 +362,8 @@ export interface EngineOptions {
   readonly rangeCache?: RangeCacheLimits;
   /** Most table files that are kept open; default OPEN_TABLES_MAX. */
   readonly openTablesMax?: number;
+  /** Whether `close` moves the write-ahead log into table files (tables/closing.ts). */
+  readonly flushAtClose?: boolean;
   /** Called once with the first write or sync error, or a missed deadline of the bridge. */
   readonly onFatal: (error: Error) => void;
 }

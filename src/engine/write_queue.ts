@@ -189,6 +189,10 @@ export class WriteQueue {
     while (this.inFlight !== undefined) await this.inFlight.settled.catch(() => {});
   }
 
+  get hasFailed(): boolean {
+    return this.fatal !== undefined;
+  }
+
   stats(): WriteQueueStats {
     return {
       writes: this.writes,

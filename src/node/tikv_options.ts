@@ -41,6 +41,7 @@ export function engineOptions(
     ),
     writeBufferBytes: config["rocksdb.defaultcf.write-buffer-size"],
     openTablesMax: fileShares().storeTables,
+    flushAtClose: true,
     onFatal,
   };
 }

@@ -24,6 +24,7 @@ import { ApplyMetrics, bindApplyMetrics } from "./apply/metrics.js";
 import { newRaftSystem, type RaftSystem } from "./fsm/raft.js";
 import { HibernatedPeers } from "./hibernate/hibernated_peers.js";
 import { JoiningPort } from "./log/joining_port.js";
+import { truncateSoleLog } from "./log/sole_log.js";
 import { RoundWriter } from "./log/write_task.js";
 import type { PeerContext, StorageHooks } from "./peer/context.js";
 import { bindRaftMetrics, RaftMetrics } from "./peer/metrics.js";
@@ -207,8 +208,22 @@ export class Store implements RegionRouter {
     this.splitCheck.stop();
     const reported = Promise.all([this.heartbeats.stop(), this.markReports.finish()]);
     await (writeFailed === undefined ? reported : Promise.race([reported, writeFailed]));
+    const unmerged = this.peers.sorted().filter((peer) => !peer.isMerging);
     this.shutdown();
     this.apply.abandonWrites();
+    // The engine reports its own failure, and a log that stays does no harm.
+    await this.dropSoleLogs(unmerged).catch(() => {});
+  }
+
+  private async dropSoleLogs(peers: readonly Peer[]): Promise<void> {
+    const { engine } = this.deps.port;
+    await engine.sync();
+    const batch = engine.newWriteBatch();
+    for (const { regionId, storage } of peers) {
+      if (truncateSoleLog(engine, batch, storage))
+        this.logGc.deleteLog(batch, regionId, storage.log);
+    }
+    if (batch.count > 0) await engine.write(batch, { sync: false });
   }
 
   /**

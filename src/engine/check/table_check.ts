@@ -1,7 +1,7 @@
 /**
- * Verifies every block checksum of a block-based table file. The npm binding needs this at
+ * Verifies every block checksum of a block-based table file. An uncorrected npm binding needs this at
  * start-up: its iterators do not verify checksums, and a seek into a block that cannot be decoded
- * returns "not found". librocksdb does not need it, because it verifies each block that it reads.
+ * returns "not found". The corrected one and librocksdb verify each block that they read.
  */
 import { readFileSync } from "node:fs";
 import { ENGINE_TABLES, type Span, TableReader } from "../../sst/index.js";

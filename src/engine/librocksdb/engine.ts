@@ -19,6 +19,7 @@ import { LockKeys } from "../locks/keys.js";
 import { OpenHandles } from "../open_handles.js";
 import { pressureOf } from "../pressure.js";
 import { QueuedEngine } from "../queued_engine.js";
+import { closingWork } from "../tables/closing.js";
 import { ALL_KEYS, RocksdbTables } from "../tables/files.js";
 import type {
   ArenaGet,
@@ -134,11 +135,12 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   private readonly writeOptionsInline: number;
   private readonly unsynced = new UnsyncedRecords();
   private readonly compactor: Compactor;
+  private readonly flushesAtClose: () => boolean;
   readonly tables: TableFiles;
 
   constructor(
     database: NativeDatabase,
-    { onFatal, rangeCache }: EngineOptions,
+    { flushAtClose, onFatal, rangeCache }: EngineOptions,
     private readonly lock: DirectoryLock,
   ) {
     super();
@@ -157,6 +159,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     const place = new DirectoryPlace(this.path, lock.pinnedPath);
     const native = { apply: this.apply.bind(this), syncLog: this.syncLog.bind(this) };
     const port = inPlaceOnly(native, () => place.loss());
+    this.flushesAtClose = () => flushAtClose === true && place.loss() === undefined;
     this.cache = new RangeCache(this.handles, rangeCache);
     this.queue = new WriteQueue(this.cache.watch(this.locks.watch(port)), onFatal);
     this.compactor = new Compactor(database, this.note);
@@ -237,6 +240,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     this.handles.markClosed();
     this.cache.stop();
     await this.queue.close();
+    if (this.flushesAtClose()) await this.emptyLog();
     await this.compactor.stop();
     const { api, db } = this.database;
     api.rocksdb_readoptions_destroy(this.readOptions);
@@ -249,6 +253,16 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     });
     this.note.update();
     this.lock.release();
+  }
+
+  private async emptyLog(): Promise<void> {
+    const work = closingWork(this.path, this.queue, (name) => this.database.property(name));
+    try {
+      if (work === "flush") await this.compactor.flush();
+      if (work === "compact") await this.compactor.compact(ALL_KEYS, false);
+    } catch {
+      // The log still has everything, and the next start replays it.
+    }
   }
 
   private async syncLog(): Promise<void> {

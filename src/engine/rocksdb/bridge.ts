@@ -17,6 +17,7 @@ import {
   utf8Decode,
 } from "../../base/index.js";
 import { AwakeTimeouts } from "../../timers/index.js";
+import type { ClosingWork } from "../tables/closing.js";
 import { bindingFile, loadBinding } from "./binary.js";
 import {
   CONTROL_BYTES,
@@ -151,9 +152,9 @@ export class RocksdbBridge {
   }
 
   /** Closes the database and ends the worker. */
-  async close(): Promise<void> {
+  async close(work: ClosingWork = "nothing"): Promise<void> {
     try {
-      if (this.fatal === undefined) await this.call({ kind: "close" });
+      if (this.fatal === undefined) await this.call({ kind: "close", work });
     } finally {
       await this.abandon();
     }

@@ -16,6 +16,7 @@ import { OpenHandles } from "../open_handles.js";
 import { pressureOf } from "../pressure.js";
 import { QueuedEngine } from "../queued_engine.js";
 import { ENGINE_SUPPORTS } from "../supports.js";
+import { closingWork } from "../tables/closing.js";
 import { ALL_KEYS, RocksdbTables } from "../tables/files.js";
 import type {
   ArenaGet,
@@ -96,6 +97,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     multiGetArena: (request) => readManyArena(this.bridge, this.snapshots.frame, PIN_NONE, request),
   };
   readonly tables: TableFiles;
+  private readonly flushAtClose: boolean;
   /** Undefined while it opens. */
   private place: DirectoryPlace | undefined;
 
@@ -106,6 +108,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   ) {
     super();
     this.path = options.path;
+    this.flushAtClose = options.flushAtClose === true;
     this.cache = new RangeCache(this.handles, options.rangeCache);
     this.bridge = new RocksdbBridge(tuning.workerUrl, {
       ...tuning,
@@ -208,7 +211,11 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     this.handles.markClosed();
     this.cache.stop();
     await this.queue.close();
-    await this.bridge.close().finally(() => this.lock.release());
+    const work =
+      this.flushAtClose && this.place?.loss() === undefined
+        ? closingWork(this.path, this.queue, (name) => Number(this.property(name)))
+        : "nothing";
+    await this.bridge.close(work).finally(() => this.lock.release());
   }
 
   private async apply(representation: Uint8Array, sync: boolean): Promise<void> {

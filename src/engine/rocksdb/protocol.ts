@@ -13,6 +13,7 @@
  * the data area is sent in pieces: the receiver copies a piece and returns the area with status
  * MORE.
  */
+import type { ClosingWork } from "../tables/closing.js";
 
 export const CONTROL_WORDS = 8;
 export const CONTROL_BYTES = CONTROL_WORDS * 4;
@@ -91,7 +92,7 @@ export type ToWorker =
       readonly first: Uint8Array;
       readonly last: Uint8Array;
     }
-  | { readonly kind: "close"; readonly id: number };
+  | { readonly kind: "close"; readonly id: number; readonly work: ClosingWork };
 
 /** Wakes the worker for a frame in the shared area; a plain number is the cheapest message. */
 export const WAKE = 1;

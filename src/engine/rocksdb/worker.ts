@@ -4,6 +4,7 @@
  * asynchronous, so a read is served while a write waits for its fsync. Hot path.
  */
 import { randomBytes } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
 import {
   assert,
@@ -16,7 +17,10 @@ import {
 import { recoverDirectory } from "../check/directory_check.js";
 import { ManifestNote } from "../check/manifest_seen.js";
 import { withPath } from "../directory/lock.js";
+import type { ClosingWork } from "../tables/closing.js";
+import { ALL_KEYS } from "../tables/files.js";
 import { Applier } from "./apply.js";
+import { hasCorrectIterators } from "./edits.js";
 import { NativeDb } from "./native.js";
 import { type Cursor, Pins } from "./pins.js";
 import {
@@ -56,7 +60,7 @@ import {
 } from "./protocol.js";
 import { WriteArea } from "./write_area.js";
 
-const { shared, writes } = workerData as WorkerStart;
+const { binding, shared, writes } = workerData as WorkerStart;
 const writeArea = new WriteArea(writes);
 const control = new Int32Array(shared, 0, CONTROL_WORDS);
 const data = new Uint8Array(shared, CONTROL_BYTES);
@@ -68,6 +72,7 @@ const applier = new Applier(db, randomBytes(8).readBigUInt64LE());
 
 let directory = "";
 let note: ManifestNote | undefined;
+let opened: { readonly pinnedPath: string; readonly options: NativeOpenOptions } | undefined;
 let isWriting = false;
 
 /** Frames that are being received or sent in pieces. */
@@ -280,14 +285,34 @@ async function act(message: Exclude<ToWorker, { kind: "unpin" }>): Promise<void>
       note?.update();
       return;
     case "close":
-      await db.close();
-      note?.update();
+      return close(message.work);
   }
+}
+
+async function close(work: ClosingWork): Promise<void> {
+  if (work === "compact") await db.compact(ALL_KEYS.first, ALL_KEYS.last);
+  await db.close();
+  // The log still has everything if this fails, and the next start replays it or reports why it cannot.
+  if (work === "flush") await flushByOpening().catch(() => {});
+  note?.update();
+}
+
+/**
+ * The binding flushes on request only as a part of a compaction, which would rewrite all of levels 0 and 1. But
+ * RocksDB also flushes the log that it finds when it opens.
+ */
+async function flushByOpening(): Promise<void> {
+  assert(opened !== undefined, "a database that closes was opened");
+  recoverDirectory(directory, { tables: false });
+  const again = new NativeDb();
+  await again.open(opened.pinnedPath, opened.options);
+  await again.close();
 }
 
 async function open(path: string, pinnedPath: string, options: NativeOpenOptions): Promise<void> {
   directory = path;
-  recoverDirectory(path, { tables: true });
+  opened = { pinnedPath, options };
+  recoverDirectory(path, { tables: !hasCorrectIterators(readFileSync(binding)) });
   await db.open(pinnedPath, options);
   await applier.mark();
   note = new ManifestNote(pinnedPath);

@@ -29,6 +29,7 @@ function engineOptions(
     binding,
     blockCacheBytes: BLOCK_CACHE_BYTES,
     writeBufferBytes: WRITE_BUFFER_BYTES,
+    flushAtClose: true,
     onFatal,
   };
 }

@@ -9,6 +9,7 @@
  */
 import { assert, type Timers } from "../../base/index.js";
 import { parseRaftLogKey, raftLogKey, raftLogRange } from "../../codec/index.js";
+import type { WriteBatch } from "../../engine/index.js";
 import { BUSY_RETRY_MS, takeSnapshot } from "../snapshot/delete_range.js";
 import type { EnginePort } from "../types/engine_port.js";
 import type { ReplicationOptions } from "../types/options.js";
@@ -121,6 +122,31 @@ export class RaftLogGc {
     this.cancelTimer();
   }
 
+  /**
+   * After `close`: adds to `batch` the deletion of a whole log, and of the entries before it that were still to
+   * be deleted.
+   */
+  deleteLog(
+    batch: WriteBatch,
+    regionId: number,
+    log: Pick<RaftLogView, "firstIndex" | "lastIndex">,
+  ): void {
+    const { firstIndex, lastIndex } = log;
+    const left = this.tasks.has(regionId) ? this.firstToDelete(regionId, firstIndex) : undefined;
+    this.deleteEntries(batch, regionId, left ?? firstIndex, lastIndex + 1);
+  }
+
+  private deleteEntries(batch: WriteBatch, regionId: number, from: number, to: number): void {
+    for (let index = from; index < to; index++) {
+      batch.delete("raft", raftLogKey(regionId, BigInt(index)));
+    }
+    this.deletedEntries += to - from;
+  }
+
+  private firstToDelete(regionId: number, endIndex: number): number | undefined {
+    return this.firstOnDisk.get(regionId) ?? this.findFirst(regionId, endIndex);
+  }
+
   private schedule(delayMs = 0): void {
     if (this.isClosed || this.running || this.tasks.size === 0) return;
     this.running = true;
@@ -132,7 +158,7 @@ export class RaftLogGc {
     const task = this.tasks.values().next().value;
     if (task === undefined) return;
     const { regionId, endIndex } = task;
-    const from = this.firstOnDisk.get(regionId) ?? this.findFirst(regionId, endIndex);
+    const from = this.firstToDelete(regionId, endIndex);
     if (from === undefined) {
       this.schedule(BUSY_RETRY_MS);
       return;
@@ -145,10 +171,7 @@ export class RaftLogGc {
       return;
     }
     const batch = this.port.engine.newWriteBatch();
-    for (let index = from; index < to; index++) {
-      batch.delete("raft", raftLogKey(regionId, BigInt(index)));
-    }
-    this.deletedEntries += to - from;
+    this.deleteEntries(batch, regionId, from, to);
     this.running = true;
     this.port.write(batch.bytes(), false, () => {
       this.running = false;

@@ -168,6 +168,16 @@ function damageTests(): void {
     });
   }
 
+  test("table: flips in its footer and the blocks that describe it lose nothing unnoticed", async () => {
+    const name = fileOf(/\.sst$/);
+    const { size } = statSync(join(good, name));
+    // No checksum covers the footer: the type of checksums, two block handles, padding, the version.
+    const footer = [53, 52, 49, 48, 45, 12];
+    const blocks = Array.from({ length: 5 }, (_, i) => 54 + i * 188);
+    const offsets = [...footer, ...blocks].map((back) => size - back);
+    assert.equal((await damageAll(name, offsets, flip)).short, []);
+  });
+
   test("log: a flip in the middle is refused, one in the last record is a torn end", async () => {
     const name = fileOf(/\.log$/);
     const { short, refused } = await damageAll(name, offsetsOf(name, FLIPS), flip);
