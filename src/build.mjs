@@ -5,7 +5,7 @@
  *
  * Programs, exports and threads keep their paths (build/js/src/cli/main.js is
  * build/app/src/cli/main.js); what they share is in chunks beside them. Dependencies stay outside.
- * The files of the page are copied as they are. Other steps write pb, wasm, native and types there.
+ * The files of the page are copied as they are. Other steps write pb, wasm, native, types and commonjs there.
  */
 import { mkdir, readdir, readFile, rm, utimes, writeFile } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
@@ -28,15 +28,36 @@ const ENTRIES = [
   "testing/index.js",
 ];
 
+/**
+ * Returns the URL of build/app. A program's bundler moves this code away from the threads, kernels
+ * and libraries there. A client needs none of them, so only a module that asks gets the error.
+ */
+const APP_URL = `
+import { existsSync } from "node:fs";
+import { TikvError } from "./src/base/index.js";
+export function appUrl() {
+  const own = String(import.meta.url);
+  const app = own.slice(0, own.lastIndexOf("/app/") + 5);
+  if (/^file:.*\\/app\\/$/.test(app) && existsSync(new URL(app + "src/open/index.js"))) return app;
+  throw new TikvError(
+    "RUTILE:Engine:Unavailable",
+    'a store needs the files of its package, so "rutile" must stay external in a bundled program ' +
+      '(esbuild: --external:rutile; Next.js: serverExternalPackages: ["rutile"])',
+  );
+}`;
+
 /** A module finds files by its own URL, which is then that of a chunk: says where it would be. */
 const OWN_URL = {
   name: "own-url",
-  setup({ onLoad }) {
+  setup({ onLoad, onResolve }) {
+    onResolve({ filter: /^app-url$/ }, ({ path }) => ({ path, namespace: "own-url" }));
+    onLoad({ filter: /^/, namespace: "own-url" }, () => ({ contents: APP_URL, resolveDir: MODULES }));
     onLoad({ filter: /[\\/]build[\\/]js[\\/]src[\\/].*\.js$/ }, async ({ path }) => {
       const contents = await readFile(path, "utf8");
+      if (!contents.includes("import.meta.url")) return { contents };
       const own = JSON.stringify(relative(MODULES, path).replaceAll("\\", "/"));
-      const folder = `import.meta.url.slice(0, import.meta.url.lastIndexOf("/app/") + 5)`;
-      return { contents: contents.replaceAll("import.meta.url", `(${folder} + ${own})`) };
+      const moved = contents.replaceAll("import.meta.url", `(appUrl() + ${own})`);
+      return { contents: `${moved}\nimport { appUrl } from "app-url";` };
     });
   },
 };

@@ -15,6 +15,7 @@ export const SHARED_FIELDS = {
     "auto",
     "auto = librocksdb if the library loads, else the npm package; memory keeps no data.",
   ),
+  "engine.library": filePath("The file of librocksdb; empty = look for it."),
   "security.redact-info-log": bool(false, "Whether the log shows ? instead of keys."),
   "security.cert-path": filePath(
     "This process's certificate (PEM), for the connections that it accepts and makes; empty = no TLS.",

@@ -49,8 +49,8 @@ export function installCommand({ osRelease, platform }: System = thisSystem()): 
   return names.map((name) => COMMANDS.get(name)).find(Boolean) ?? FROM_CONDA;
 }
 
-/** Returns the advice for a store whose engine has this description; undefined unless it is the npm binding. */
+/** Returns the advice for a store whose engine has this description; undefined if none is faster here. */
 export function speedHint(description: string): string | undefined {
-  if (!description.endsWith("(npm)")) return undefined;
+  if (!description.endsWith("(npm)") || process.platform === "win32") return undefined;
   return `librocksdb is faster than this binding; to install it: ${installCommand()}`;
 }

@@ -2,12 +2,13 @@
  * Opens the engine that the configuration names; the only place that chooses a binding. A binding's
  * library is loaded only when the binding is chosen: a process that loads both RocksDBs aborts.
  */
+import { resolve } from "node:path";
 import { assert, errorMessage, TikvError } from "../base/index.js";
 import { lockedError, lockHolder } from "./directory/holder.js";
 import { type DirectoryLock, lockDirectory } from "./directory/lock.js";
 import { noSpaceError } from "./disk_full.js";
 import { prepareDirectory, prepareMarker } from "./format.js";
-import { librocksdbPresent } from "./librocksdb/api.js";
+import { librocksdbPresent, loadLibrocksdb } from "./librocksdb/api.js";
 import { openLibrocksdbEngine } from "./librocksdb/engine.js";
 import { openMemoryEngine } from "./memory/engine.js";
 import { openRocksdbEngine } from "./rocksdb/engine.js";
@@ -21,10 +22,10 @@ let loadedBinding: EngineBinding | undefined;
  * Errs with TikvError: RUTILE:Engine:Locked, Corruption, Format, Unavailable or Io.
  */
 export async function openEngine(options: EngineOptions): Promise<Engine> {
-  const binding = chooseBinding(options.binding);
+  const binding = chooseBinding(options);
   if (binding === "memory") return openMemoryEngine(options.onFatal);
   assert(options.path !== "", "an engine on disk has a directory");
-  claimProcess(binding);
+  claimProcess(binding, options.library);
   const onDisk = {
     ...options,
     onFatal: (error: Error) => options.onFatal(noSpaceError(options.path, error) ?? error),
@@ -56,19 +57,21 @@ function typed(path: string, error: unknown): TikvError {
 }
 
 /** Returns the binding that "auto" stands for on this machine. */
-function chooseBinding(binding: EngineOptions["binding"]): EngineBinding {
+function chooseBinding({ binding, library }: EngineOptions): EngineBinding {
   if (binding !== "auto") return binding;
+  if (library) return "librocksdb";
   return loadedBinding ?? (librocksdbPresent() ? "librocksdb" : "rocksdb");
 }
 
 /** Refuses a second RocksDB. A program can ask for one: `rutile/testing` runs clusters in its process. */
-function claimProcess(binding: EngineBinding): void {
+function claimProcess(binding: EngineBinding, library: string | undefined): void {
   if (loadedBinding !== undefined && loadedBinding !== binding) {
     const text =
       `cannot open the binding ${binding}: this process has loaded ${loadedBinding}; ` +
       "use one engine.binding in a process";
     throw new TikvError("RUTILE:Engine:Unavailable", text);
   }
+  if (binding === "librocksdb" && library) loadLibrocksdb(resolve(library));
   // A library that is missing leaves the process free for the other.
   if (binding === "rocksdb" || librocksdbPresent()) loadedBinding = binding;
 }

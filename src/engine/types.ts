@@ -161,6 +161,8 @@ export type PointReads = Pick<Snapshot, "get" | "multiGet" | "multiGetArena">;
 
 /** A snapshot by its native addresses; good until its owner closes it. */
 export interface LentSnapshot {
+  /** The file of librocksdb to which the handles belong. */
+  readonly library: string;
   readonly path: string;
   readonly db: number;
   readonly snapshot: number;
@@ -308,6 +310,8 @@ export interface Engine {
   readonly binding: EngineBinding;
   /** The implementation, for display: "memory", "rocksdb 6.17.3 (npm)", "librocksdb 7.8.3". */
   readonly description: string;
+  /** What this build of RocksDB does not promise, and what to do about it. A start must show it. */
+  readonly warning?: string | undefined;
   /** Directory, or the empty string for memory. */
   readonly path: string;
 
@@ -356,6 +360,8 @@ export interface EngineOptions {
   readonly path: string;
   /** "auto": librocksdb if the library can be loaded, otherwise the npm binding. */
   readonly binding: "auto" | EngineBinding;
+  /** The file of librocksdb, which "auto" then insists on; absent or empty: it is looked for. */
+  readonly library?: string;
   readonly blockCacheBytes: number;
   readonly writeBufferBytes: number;
   /** Absent: no range cache. The memory engine never has one. */

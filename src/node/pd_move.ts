@@ -18,5 +18,7 @@ export async function movePdToEtcd(config: PdConfig): Promise<number> {
     throw new TikvError("RUTILE:Pd:Move", `there is no directory ${dataDir}: check --data-dir`);
   checkPdDir(dataDir);
   const directory = { dataDir, binding: config["engine.binding"] };
-  return withPdDirectory(directory, openEngine, (kv) => moveToEtcd(kv, etcd, REAL_CLOCK));
+  const open: typeof openEngine = (options) =>
+    openEngine({ ...options, library: config["engine.library"] });
+  return withPdDirectory(directory, open, (kv) => moveToEtcd(kv, etcd, REAL_CLOCK));
 }

@@ -55,7 +55,8 @@ export async function startPdNode(
   const deps: PdDeps = {
     ...storeCalls,
     openEngine: async (options) => {
-      engine = await openEngine({ ...options, openTablesMax: fileShares().pdTables });
+      const library = config["engine.library"];
+      engine = await openEngine({ ...options, library, openTablesMax: fileShares().pdTables });
       return engine;
     },
     clock,

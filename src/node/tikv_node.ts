@@ -272,6 +272,7 @@ async function openStoreEngine(
     usable_memory: formatSize(usableMemoryBytes()),
     block_cache: formatSize(blockCacheBytes(config)),
   });
+  if (engine.warning !== undefined) env.logger.warn(engine.warning);
   return engine;
 }
 

@@ -35,6 +35,7 @@ export function engineOptions(
   return {
     path,
     binding: path === "" ? "memory" : config["engine.binding"],
+    library: config["engine.library"],
     blockCacheBytes: blockCacheBytes(config),
     rangeCache: rangeCacheLimits(
       config["in-memory-engine.enable"] ? config["in-memory-engine.capacity"] : 0,

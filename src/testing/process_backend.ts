@@ -65,7 +65,7 @@ export class ProcessBackend implements Backend {
   }
 
   setPaused(index: number, paused: boolean): void {
-    this.#child(index).signal(paused ? "SIGSTOP" : "SIGCONT");
+    this.#child(index).setPaused(paused);
   }
 
   pids(): ReadonlyMap<number, number | "pd"> {

@@ -5,12 +5,13 @@
 import { existsSync } from "node:fs";
 import { type Descriptor, openLocked } from "./descriptor.js";
 import { isHeldBy, lockedError, otherHolder } from "./holder.js";
+import { lockOnWindows } from "./windows.js";
 
 export interface DirectoryLock {
   /**
    * The name under which RocksDB opens the directory. On Linux it leads through the descriptor: RocksDB
    * creates and deletes files by name, even while it closes, and would do so in a directory that has
-   * taken the place of its own.
+   * taken the place of its own. On Windows it is short and in ASCII.
    */
   readonly pinnedPath: string;
   /** Idempotent. RocksDB must have closed: `pinnedPath` may lead elsewhere afterwards. */
@@ -22,6 +23,11 @@ export interface DirectoryLock {
  * `outlivesThread`. Throws RUTILE:Engine:Locked, or what the file system throws.
  */
 export function lockDirectory(path: string, outlivesThread: boolean): DirectoryLock {
+  if (process.platform === "win32") {
+    const lock = lockOnWindows(path);
+    if (lock === undefined) throw lockedError(path);
+    return lock;
+  }
   let descriptor: Descriptor | undefined = openLocked(path, outlivesThread);
   if (descriptor === undefined) throw lockedError(path);
   const { fd, isLocked } = descriptor;

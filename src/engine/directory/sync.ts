@@ -1,15 +1,27 @@
 /** Syncs by name. */
-import { closeSync, fsyncSync, openSync, realpathSync } from "node:fs";
+import { closeSync, fsyncSync, openSync, realpathSync, statSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { dirname } from "node:path";
+
+/** Windows syncs only files, and only those that are open for writing. NTFS keeps names in its journal. */
+const IS_WINDOWS = process.platform === "win32";
 
 /** Syncs the bytes of a file, or the names in a directory. Throws what the file system throws. */
 export function syncPath(path: string): void {
-  const fd = openSync(path, "r");
+  if (IS_WINDOWS && statSync(path).isDirectory()) return;
+  const fd = openSync(path, IS_WINDOWS ? "r+" : "r");
   try {
     fsyncSync(fd);
   } finally {
     closeSync(fd);
   }
+}
+
+/** Syncs the names in a directory, on the thread pool. Errs with what the file system throws. */
+export async function syncDirectory(path: string): Promise<void> {
+  if (IS_WINDOWS) return;
+  const directory = await open(path, "r");
+  await directory.sync().finally(() => directory.close());
 }
 
 /** Makes the names that lead to a directory durable: each of them may be as new as the directory. */

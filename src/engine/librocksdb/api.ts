@@ -124,6 +124,8 @@ export type Librocksdb = Readonly<
 > & {
   /** For example "7.8.3"; if the system does not reveal it, the name of the loaded library. */
   readonly version: string;
+  /** The path or name by which it was loaded. */
+  readonly file: string;
 };
 
 let loaded: Librocksdb | TikvError | undefined;
@@ -131,10 +133,16 @@ let loaded: Librocksdb | TikvError | undefined;
 let koffi: Koffi;
 
 /**
- * Returns the functions; loads the library on the first call. Err RUTILE:Engine:Unavailable when no
- * library is found or one of its functions is missing.
+ * Returns the functions; the first call loads `file`, or else the first library that it finds. Err
+ * RUTILE:Engine:Unavailable when none loads with all its functions, or another than `file` is loaded.
  */
-export function loadLibrocksdb(): Librocksdb {
+export function loadLibrocksdb(file?: string): Librocksdb {
+  if (file !== undefined) {
+    if (loaded === undefined || loaded instanceof TikvError) loaded = load(file);
+    if (loaded.file === file) return loaded;
+    const text = `cannot load ${file}: this process has loaded ${loaded.file}; use one engine.library in a process`;
+    throw new TikvError("RUTILE:Engine:Unavailable", text);
+  }
   if (loaded === undefined) {
     try {
       loaded = load();
@@ -157,7 +165,11 @@ export function librocksdbPresent(): boolean {
   }
 }
 
-function load(): Librocksdb {
+function load(file?: string): Librocksdb {
+  if (process.platform === "win32") {
+    const text = "Windows has the npm binding only; leave out engine.binding and engine.library";
+    throw new TikvError("RUTILE:Engine:Unavailable", text);
+  }
   try {
     koffi = loadKoffi();
   } catch (cause) {
@@ -165,18 +177,23 @@ function load(): Librocksdb {
     throw new TikvError("RUTILE:Engine:Unavailable", text, { cause });
   }
   const failures: string[] = [];
-  for (const name of libraryCandidates()) {
+  for (const name of file === undefined ? libraryCandidates() : [file]) {
     try {
       return bind(name);
     } catch (error) {
       failures.push(`${name} (${errorMessage(error)})`);
     }
   }
-  throw new TikvError(
-    "RUTILE:Engine:Unavailable",
-    `no librocksdb of version 7 or newer loads; install it with ${installCommand()}, or set ` +
-      `engine.binding; tried ${failures.join(", ")}`,
-  );
+  const tried = failures.join(", ");
+  const problem =
+    file === undefined
+      ? `no librocksdb of version 7 or newer loads; install it with ${installCommand()}, or set engine.binding`
+      : "engine.library must name the file of a librocksdb of version 7 or newer";
+  // A process has one C++ library: the one with which Node has started.
+  const remedy = /GLIBCXX|CXXABI/.test(tried)
+    ? "; for a library with a newer libstdc++ beside it, as under conda, put its folder in LD_LIBRARY_PATH"
+    : "";
+  throw new TikvError("RUTILE:Engine:Unavailable", `${problem}; tried ${tried}${remedy}`);
 }
 
 function bind(name: string): Librocksdb {
@@ -191,7 +208,7 @@ function bind(name: string): Librocksdb {
   };
   declare(koffi.load(name), LIBROCKSDB);
   declare(koffi.load(LIBC_NAME), LIBC);
-  return { ...functions, version: versionOf(name) } as Librocksdb;
+  return { ...functions, file: name, version: versionOf(name) } as Librocksdb;
 }
 
 /** Returns the version from the name of the mapped file, which is more exact than `name`. */

@@ -9,15 +9,16 @@ const MAJOR_MIN = 7;
 const VERSIONED = /librocksdb\.so\.\d+(?:\.\d+)*/g;
 /** The link that a development package adds. It may lead to any version, so it comes last. */
 const UNVERSIONED = "librocksdb.so";
-const MAC_NAMES = [
-  "librocksdb.dylib",
-  "/opt/homebrew/lib/librocksdb.dylib",
-  "/usr/local/lib/librocksdb.dylib",
-];
+const MAC_NAME = "librocksdb.dylib";
+/** Those of Homebrew on both processors, and of MacPorts. */
+const MAC_DIRECTORIES = ["/opt/homebrew/lib", "/usr/local/lib", "/opt/local/lib"];
+const LINUXBREW = "/home/linuxbrew/.linuxbrew/lib";
 
 export interface LibraryPlaces {
   /** LD_LIBRARY_PATH: directories that the operator has chosen, which win over the system's. */
   readonly libraryPath: string;
+  /** CONDA_PREFIX: the active environment of conda, which comes next. */
+  readonly condaPrefix?: string | undefined;
   /** The index of glibc's dynamic linker, which has the names of all libraries as plain text. */
   readonly linkerCache: string;
   /** For systems without that index, such as Alpine, and for libraries that it does not have yet. */
@@ -28,8 +29,16 @@ function systemPlaces(): LibraryPlaces {
   const multiarch = `/usr/lib/${process.arch === "arm64" ? "aarch64" : "x86_64"}-linux-gnu`;
   return {
     libraryPath: process.env.LD_LIBRARY_PATH ?? "",
+    condaPrefix: process.env.CONDA_PREFIX,
     linkerCache: "/etc/ld.so.cache",
-    directories: [multiarch, "/usr/lib64", "/usr/lib", "/usr/local/lib64", "/usr/local/lib"],
+    directories: [
+      multiarch,
+      "/usr/lib64",
+      "/usr/lib",
+      "/usr/local/lib64",
+      "/usr/local/lib",
+      LINUXBREW,
+    ],
   };
 }
 
@@ -60,11 +69,14 @@ function librariesIn(directory: string): string[] {
 }
 
 /** Returns the names and paths to try to load, in order. */
-export function libraryCandidates(places = systemPlaces()): string[] {
-  if (process.platform === "darwin") return MAC_NAMES;
+export function libraryCandidates(places = systemPlaces(), platform = process.platform): string[] {
+  const conda = places.condaPrefix ? [join(places.condaPrefix, "lib")] : [];
+  if (platform === "darwin") {
+    return [MAC_NAME, ...[...conda, ...MAC_DIRECTORIES].map((folder) => join(folder, MAC_NAME))];
+  }
   const chosen = places.libraryPath.split(delimiter).filter((directory) => directory !== "");
   return [
-    ...chosen.flatMap((directory) => librariesIn(resolve(directory))),
+    ...[...chosen, ...conda].flatMap((directory) => librariesIn(resolve(directory))),
     ...versionedNames(() => readFileSync(places.linkerCache, "latin1")),
     ...places.directories.flatMap(librariesIn),
     UNVERSIONED,

@@ -48,8 +48,8 @@ export class LibrocksdbSnapshot implements Snapshot {
 
   lend(): LentSnapshot {
     this.mustBeOpen();
-    const { db, path } = this.database;
-    return { path, db, snapshot: this.handle };
+    const { api, db, path } = this.database;
+    return { library: api.file, path, db, snapshot: this.handle };
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
@@ -114,10 +114,10 @@ export class LibrocksdbSnapshot implements Snapshot {
 const borrowed = new Map<number, { database: NativeDatabase; multi: MultiGet }>();
 
 /** Returns a snapshot that another thread lends. Close it before that thread closes its own. */
-export function openLentSnapshot({ db, path, snapshot }: LentSnapshot): Snapshot {
+export function openLentSnapshot({ db, library, path, snapshot }: LentSnapshot): Snapshot {
   let known = borrowed.get(db);
   if (known === undefined) {
-    const database = new NativeDatabase(loadLibrocksdb(), path, db);
+    const database = new NativeDatabase(loadLibrocksdb(library), path, db);
     known = { database, multi: new MultiGet(database) };
     borrowed.set(db, known);
   }

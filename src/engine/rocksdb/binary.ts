@@ -21,24 +21,25 @@ import {
 } from "node:fs";
 import { createRequire } from "node:module";
 import { homedir, tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname, join, toNamespacedPath } from "node:path";
+import { threadId } from "node:worker_threads";
 import { errorMessage, TikvError } from "../../base/index.js";
 import { installCommand } from "../install_hint.js";
 import { correctIterators } from "./edits.js";
 import { damagedBinary, hideSymbols } from "./elf.js";
-import { hasPackedLibrary, PACKED_FILE, packedLibrary } from "./packed.js";
+import { PACKED_FOLDER, packedFile, packedLibrary, prebuildFor } from "./packed.js";
 
 /** build/native: beside the published directory, so that no copy is ever published. */
-const NATIVE_DIRECTORY = join(PACKED_FILE, "../../../native");
+const NATIVE_DIRECTORY = join(PACKED_FOLDER, "../../native");
 
 const CONFLICTING = /regex|St8__detail/;
 /**
  * Part of a copy's name. Increase it with every change to the copy, so that old copies are not
  * used.
  */
-const COPY_VERSION = 2;
-/** The systems for which the npm package has a prebuilt library. */
-const PREBUILT = new Set(["linux-x64", "darwin-x64", "darwin-arm64", "win32-x64"]);
+const COPY_VERSION = 3;
+/** Ends the name of a copy whose iterators are corrected, so that a start need not search its bytes. */
+const CORRECTED = "-corrected.node";
 
 interface NodeGypBuild {
   /** Returns the file that the package in `directory` would load. */
@@ -54,27 +55,48 @@ export function bindingFile(): string {
   try {
     const file = installedFile();
     if (file === undefined) {
-      if (!hasPackedLibrary()) throw new Error(noBinaryText(`${process.platform}-${process.arch}`));
-      return adaptedCopy(`packed-${statSync(PACKED_FILE).size}`, packedLibrary);
+      const system = `${process.platform}-${process.arch}`;
+      const build = prebuildFor(system);
+      if (build === undefined) throw new Error(noBinaryText(system));
+      return adaptedCopy(`packed-${statSync(packedFile(build)).size}`, () => packedLibrary(build));
     }
     // A binary compiled on this machine matches its Node.
-    const prebuilt = process.platform === "linux" && file.includes("prebuilds");
-    return prebuilt ? adaptedCopy(`${statSync(file).size}`, () => readFileSync(file)) : file;
+    if (!file.includes("prebuilds")) return file;
+    return adaptedCopy(`${statSync(file).size}`, () => readFileSync(file));
   } catch (error) {
     throw unavailable(error);
   }
 }
 
-/** Returns what to do on a system, such as "linux-arm64", for which no binary is installed. */
+/** Returns whether the iterators of a `bindingFile` verify checksums and report their errors. */
+export function isCorrected(file: string): boolean {
+  return file.endsWith(CORRECTED);
+}
+
+/** Returns what a `bindingFile` does not promise, and what to do; undefined if it promises all. */
+export function bindingWarning(file: string, platform = process.platform): string | undefined {
+  const unverified = "its scans verify no checksums, so tables are verified only at each start";
+  if (platform === "darwin") {
+    return (
+      "on macOS the npm binding of RocksDB does not flush the drive, so a power cut can lose " +
+      `acknowledged writes, and ${unverified}; for data that matters, use librocksdb: ` +
+      installCommand({ platform, osRelease: "" })
+    );
+  }
+  if (isCorrected(file)) return undefined;
+  return (
+    `${file} is a build of the npm package rocksdb that Rutile cannot correct: ${unverified}; ` +
+    "remove that package, or use librocksdb"
+  );
+}
+
+/** Returns what to do on a system, such as "linux-arm64", for which there is no binary. */
 export function noBinaryText(system: string): string {
-  const binding = "`npm install --ignore-scripts rocksdb`";
-  if (system === "win32-x64") return `it is not installed; install it with ${binding}`;
-  const library =
-    `install RocksDB's own library with ${installCommand()} (it needs the optional package koffi, ` +
-    'and engine.binding "auto" or "librocksdb")';
-  return PREBUILT.has(system)
-    ? `it is not installed; ${library}, or the binding with ${binding}`
-    : `it has no binary for ${system}; ${library}`;
+  const remedy = system.startsWith("win32")
+    ? "use Node for x64"
+    : `install RocksDB's own library with ${installCommand()} (it needs the optional package koffi, ` +
+      'and engine.binding "auto" or "librocksdb")';
+  return `it has no binary for ${system}; ${remedy}`;
 }
 
 /** Returns the library of the npm package; undefined if it is not installed or has none for this system. */
@@ -100,7 +122,7 @@ function installedFile(): string | undefined {
 export function loadBinding(file: string): unknown {
   const module: { exports: unknown } = { exports: {} };
   try {
-    process.dlopen(module, file);
+    process.dlopen(module, toNamespacedPath(file));
   } catch (error) {
     throw unavailable(error);
   }
@@ -112,16 +134,21 @@ export function loadBinding(file: string): unknown {
  * under `name`, in the build directory or, if that cannot be written, in the user's cache.
  */
 function adaptedCopy(name: string, read: () => Buffer): string {
-  const file = `rocksdb-${process.arch}-${name}-v${COPY_VERSION}.node`;
+  const stem = `rocksdb-${process.arch}-${name}-v${COPY_VERSION}`;
   const cache = process.env.XDG_CACHE_HOME || join(homedir(), ".cache");
   const directories = [NATIVE_DIRECTORY, join(cache, "rutile")];
-  const kept = directories.map((directory) => join(directory, file)).find(existsSync);
+  const kept = directories
+    .flatMap((directory) => [CORRECTED, ".node"].map((end) => join(directory, stem + end)))
+    .find(existsSync);
   if (kept !== undefined) return kept;
   const bytes = read();
-  if (hideSymbols(bytes, (symbol) => CONFLICTING.test(symbol)) === 0) {
+  if (
+    process.platform === "linux" &&
+    hideSymbols(bytes, (symbol) => CONFLICTING.test(symbol)) === 0
+  ) {
     throw damagedBinary("no symbols");
   }
-  correctIterators(bytes);
+  const file = stem + (correctIterators(bytes) ? CORRECTED : ".node");
   for (const directory of directories) {
     try {
       return writeWhole(join(directory, file), bytes);
@@ -130,16 +157,24 @@ function adaptedCopy(name: string, read: () => Buffer): string {
     }
   }
   const own = mkdtempSync(join(tmpdir(), "rutile-native-"));
-  process.once("exit", () => rmSync(own, { recursive: true, force: true }));
+  // Windows does not remove a loaded library.
+  if (process.platform !== "win32")
+    process.once("exit", () => rmSync(own, { recursive: true, force: true }));
   return writeWhole(join(own, file), bytes);
 }
 
 /** Writes a file atomically, even if other processes write it too; returns its path. */
 function writeWhole(path: string, bytes: Uint8Array): string {
   mkdirSync(dirname(path), { recursive: true });
-  const temporary = `${path}.${process.pid}`;
+  const temporary = `${path}.${process.pid}-${threadId}`;
   writeFileSync(temporary, bytes, { mode: 0o755, flush: true });
-  renameSync(temporary, path);
+  try {
+    renameSync(temporary, path);
+  } catch (error) {
+    rmSync(temporary);
+    // Windows does not replace a library that a quicker process has written and loaded.
+    if (!existsSync(path)) throw error;
+  }
   return path;
 }
 

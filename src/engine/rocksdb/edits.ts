@@ -1,6 +1,7 @@
 /**
- * Corrects the machine code of the prebuilt Linux binaries of npm `rocksdb` 5.2.1, the package's
- * last release, by changing a few bytes. A binary that does not match stays unchanged.
+ * Corrects the machine code of the prebuilt Linux and Windows binaries of npm `rocksdb` 5.2.1, the
+ * package's last release, by changing a few bytes. A binary that does not match stays unchanged. So
+ * does that of macOS: it is signed, and no test could run the result.
  *
  * The corrections (see its binding.cc):
  * - `BaseIterator::Seek`: when RocksDB's seek ends without an entry, the binding moves the iterator to
@@ -28,6 +29,11 @@ const BUILDS: readonly (readonly Edit[])[] = [
   [
     ["ff501084c00f84bb00000049", "ff501084c00f84a8feffff49"],
     ["4d8974245041c6462c00", "4d8974245041c6462c01"],
+  ],
+  // win32-x64
+  [
+    ["488b4b1884c0488b010f848e000000", "488b4b1884c0488b010f846e010000"],
+    ["88412d488b47504088702c", "88412d488b4750c6402c01"],
   ],
 ];
 

@@ -32,6 +32,7 @@ import type {
 } from "../types.js";
 import { OPEN_TABLES_MAX } from "../types.js";
 import { WriteQueue } from "../write_queue.js";
+import { bindingFile, bindingWarning } from "./binary.js";
 import { RocksdbBridge } from "./bridge.js";
 import { MARKER_KEY } from "./pins.js";
 import { type NativeOpenOptions, OP_APPROXIMATE_SIZE, OP_PROPERTY, PIN_NONE } from "./protocol.js";
@@ -83,6 +84,7 @@ export async function openRocksdbEngine(
 class RocksdbEngine extends QueuedEngine implements Engine {
   readonly binding = "rocksdb";
   readonly description = DESCRIPTION;
+  readonly warning = bindingWarning(bindingFile());
   readonly path: string;
   private readonly bridge: RocksdbBridge;
   protected override readonly queue: WriteQueue;

@@ -15,8 +15,8 @@
  * - a synced write that makes RocksDB begin a new log does not sync the name of that log;
  * - an empty value passed as a Buffer leaks its copy; a number stands for an empty value and does not.
  */
-import { open } from "node:fs/promises";
 import { workerData } from "node:worker_threads";
+import { syncDirectory } from "../directory/sync.js";
 import { loadBinding } from "./binary.js";
 import type { NativeOpenOptions, WorkerStart } from "./protocol.js";
 
@@ -170,8 +170,7 @@ export class NativeDb {
     if (!sync) return;
     // Each log has its own memtable, so a batch that is alone in that is the first of its log.
     if (Number(this.property("rocksdb.num-entries-active-mem-table")) > batch.records) return;
-    const directory = await open(this.path, "r");
-    await directory.sync().finally(() => directory.close());
+    await syncDirectory(this.path);
   }
 
   approximateSize(start: Bytes, end: Bytes): Promise<number> {

@@ -1,11 +1,18 @@
 /**
- * Packs the library of the npm `rocksdb` binding for Rutile's own package, with the licences of its
- * parts: `npm run build:native`. Does nothing if the packed file is up to date.
+ * Packs the libraries of the npm `rocksdb` binding for Rutile's own package, with the licences of their
+ * parts: `npm run build:native`. Leaves the files that are up to date.
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
-import { PACKED_FILE, pack, packedLibrary } from "./packed.js";
+import {
+  PACKED_FOLDER,
+  PREBUILDS,
+  type Prebuild,
+  pack,
+  packedFile,
+  packedLibrary,
+} from "./packed.js";
 
 const LICENCES = [
   "LICENSE",
@@ -15,22 +22,21 @@ const LICENCES = [
 ];
 
 const binding = dirname(createRequire(import.meta.url).resolve("rocksdb/package.json"));
-const library = readFileSync(join(binding, "prebuilds/linux-x64/node.napi.glibc.node"));
 
-function isUpToDate(): boolean {
+function isUpToDate(build: Prebuild, library: Buffer): boolean {
   try {
-    return packedLibrary().equals(library);
+    return packedLibrary(build).equals(library);
   } catch {
     // There is none yet, or an earlier version has written it.
     return false;
   }
 }
 
-if (!isUpToDate()) {
-  const texts = LICENCES.map(
-    (file) => `== ${file}\n\n${readFileSync(join(binding, file), "utf8")}`,
-  );
-  mkdirSync(dirname(PACKED_FILE), { recursive: true });
-  writeFileSync(join(dirname(PACKED_FILE), "LICENSES"), texts.join("\n"));
-  writeFileSync(PACKED_FILE, pack(library));
+const texts = LICENCES.map((file) => `== ${file}\n\n${readFileSync(join(binding, file), "utf8")}`);
+for (const build of Object.keys(PREBUILDS) as Prebuild[]) {
+  const library = readFileSync(join(binding, "prebuilds", PREBUILDS[build]));
+  if (isUpToDate(build, library)) continue;
+  mkdirSync(PACKED_FOLDER, { recursive: true });
+  writeFileSync(join(PACKED_FOLDER, "LICENSES"), texts.join("\n"));
+  writeFileSync(packedFile(build), pack(library));
 }

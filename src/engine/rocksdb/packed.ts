@@ -1,37 +1,48 @@
 /**
- * The prebuilt Linux library of the npm `rocksdb` binding, packed for Rutile's own package. The
- * package of the binding has 43 MB of sources, and on recent Node versions its install script runs
- * a compiler, so dependents get this file instead of that package (`pack.ts` writes it).
+ * The prebuilt libraries of the npm `rocksdb` binding, packed for Rutile's own package. The package
+ * of the binding has 43 MB of sources, and on recent Node versions its install script runs a
+ * compiler, so dependents get these files instead of that package (`pack.ts` writes them).
  */
 import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 
-export const PACKED_FILE = fileURLToPath(
-  new URL("../../../../app/native/rocksdb-linux-x64-glibc.br", import.meta.url),
-);
+export const PACKED_FOLDER = fileURLToPath(new URL("../../../../app/native", import.meta.url));
+/** Each build, and its file in the binding's folder `prebuilds`. */
+export const PREBUILDS = {
+  "linux-x64-glibc": "linux-x64/node.napi.glibc.node",
+  "linux-x64-musl": "linux-x64/node.napi.musl.node",
+  darwin: "darwin-x64+arm64/node.napi.node",
+  "win32-x64": "win32-x64/node.napi.node",
+} as const;
+export type Prebuild = keyof typeof PREBUILDS;
 /** Higher qualities save a tenth of the size, and make each build many seconds longer. */
 const QUALITY = 9;
 
-/** Returns whether there is a packed library for this platform. */
-export function hasPackedLibrary(): boolean {
-  const { platform, arch } = process;
-  return platform === "linux" && arch === "x64" && existsSync(PACKED_FILE) && usesGlibc();
+/** Returns the build for a system such as "darwin-arm64"; undefined if there is none. */
+export function prebuildFor(system: string): Prebuild | undefined {
+  if (system === "linux-x64") return usesMusl() ? "linux-x64-musl" : "linux-x64-glibc";
+  if (system === "darwin-x64" || system === "darwin-arm64") return "darwin";
+  return system === "win32-x64" ? system : undefined;
 }
 
-/** Returns the library of PACKED_FILE. */
-export function packedLibrary(): Buffer {
-  return brotliDecompressSync(readFileSync(PACKED_FILE));
+export function packedFile(build: Prebuild): string {
+  return join(PACKED_FOLDER, `rocksdb-${build}.br`);
 }
 
-function usesGlibc(): boolean {
-  const report = process.report as NodeJS.ProcessReport & { excludeNetwork: boolean };
-  const { excludeNetwork } = report;
-  // Otherwise the report looks up the name of every connected host and waits for DNS.
-  report.excludeNetwork = true;
-  const { header } = report.getReport() as { header: Record<string, unknown> };
-  report.excludeNetwork = excludeNetwork;
-  return header.glibcVersionRuntime !== undefined;
+/** Returns the library of `packedFile`. */
+export function packedLibrary(build: Prebuild): Buffer {
+  return brotliDecompressSync(readFileSync(packedFile(build)));
+}
+
+/** Does not ask `process.report`, which waits for every thread, and which other runtimes only imitate. */
+function usesMusl(): boolean {
+  try {
+    return /\/(ld-musl-[^/]*|libc\.so)$/m.test(readFileSync("/proc/self/maps", "latin1"));
+  } catch {
+    return existsSync("/etc/alpine-release");
+  }
 }
 
 /** Returns the packed library. */

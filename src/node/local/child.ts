@@ -13,10 +13,12 @@ import { withoutKeyVariables } from "../../config/index.js";
 import { startTimer } from "../../timers/index.js";
 import { clearReadyFile, type ReadyInfo } from "../process/ready_file.js";
 import { REMOVED_TEXT } from "../process/removal.js";
+import { setSuspended } from "./suspend.js";
 
 /** The program's entry point, as a path: a child is another process, not an import. */
 const HERE = dirname(fileURLToPath(import.meta.url));
 const MAIN = join(HERE, "../../../../app/src/cli/main.js");
+const IS_WINDOWS = process.platform === "win32";
 const READY_POLL_MS = 20;
 /** Last lines of a child's output that are kept for the report of its end. */
 const LAST_LINES_MAX = 10;
@@ -53,6 +55,7 @@ export class ChildServer {
   private readonly _lastLines: string[] = [];
   private _exit: ChildExit | undefined;
   private _isExpected = false;
+  private isSuspended = false;
 
   /** Starts the process. Errs with RUTILE:Start:Child when the system refuses. */
   constructor({ args, name, onLine, runDir }: ChildOptions) {
@@ -63,6 +66,7 @@ export class ChildServer {
     const line = [MAIN, ...args, "--ready-file", this.readyFile, "--stop-with-stdin"];
     this.process = spawn(process.execPath, line, {
       detached: true,
+      windowsHide: true,
       // Its keys are in its file. A variable would win over that, and give all members the same value.
       env: withoutKeyVariables(process.env),
       stdio: ["pipe", "ignore", "pipe"],
@@ -126,8 +130,16 @@ export class ChildServer {
     return new TikvError(this.wasRemoved ? "RUTILE:Store:Tombstone" : "RUTILE:Start:Child", text);
   }
 
-  /** Sends a signal that does not end it: SIGSTOP, SIGCONT, SIGHUP. */
-  signal(signal: NodeJS.Signals): void {
+  /** Stops all its threads, or lets them go on. */
+  setPaused(isPaused: boolean): void {
+    if (!IS_WINDOWS) this.signal(isPaused ? "SIGSTOP" : "SIGCONT");
+    else if (this._exit === undefined && isPaused !== this.isSuspended) {
+      setSuspended(this.pid, isPaused);
+      this.isSuspended = isPaused;
+    }
+  }
+
+  private signal(signal: NodeJS.Signals): void {
     if (this._exit === undefined) this.process.kill(signal);
   }
 
@@ -138,12 +150,14 @@ export class ChildServer {
     return this.exited;
   }
 
-  /** Sends SIGTERM, SIGKILL after `graceMs`, and waits for the end. */
+  /** Asks it to stop, sends SIGKILL after `graceMs`, and waits for the end. */
   async stop(graceMs: number): Promise<ChildExit> {
     this._isExpected = true;
-    this.signal("SIGTERM");
+    // On Windows every signal kills.
+    if (IS_WINDOWS) this.process.stdin?.destroy();
+    else this.signal("SIGTERM");
     // A process that is stopped by SIGSTOP handles signals only when it continues.
-    this.signal("SIGCONT");
+    this.setPaused(false);
     const timer = startTimer(() => this.signal("SIGKILL"), graceMs);
     const exit = await this.exited;
     timer.stop();

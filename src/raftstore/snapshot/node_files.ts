@@ -20,6 +20,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { errorMessage, TikvError } from "../../base/index.js";
+import { syncDirectory } from "../../engine/index.js";
 import type { SnapFileReader, SnapFiles, SnapFileWriter } from "./files.js";
 
 const TEMPORARY = ".tmp";
@@ -124,18 +125,12 @@ class NodeSnapFileWriter implements SnapFileWriter {
 
   commit(done: (problem: string | undefined) => void): void {
     this.state = "committing";
-    let folder = -1;
     const steps: Step[] = [
       this.opened,
       (next) => fsync(this.fd as number, next),
       (next) => this.closeFile(next),
       (next) => rename(this.temporary, join(this.where, this.name), next),
-      (next) =>
-        open(this.where, "r", (error, fd) => {
-          folder = fd;
-          next(error);
-        }),
-      (next) => fsync(folder, (error) => close(folder, () => next(error))),
+      (next) => void syncDirectory(this.where).then(() => next(null), next),
     ];
     this.run(steps, (problem) => {
       if (problem !== undefined) this.cleanUp();

@@ -1,5 +1,5 @@
 /** Which librocksdb files are tried, and what a system without one is told to install. */
-import { writeFileSync } from "node:fs";
+import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
@@ -48,11 +48,23 @@ test("the command is that of the system", () => {
   assert.is(installCommand({ platform: "darwin", osRelease: "" }), "brew install rocksdb");
 });
 
-test("the npm package is advised only where it has a binary", () => {
+test("conda's library comes after LD_LIBRARY_PATH and before the system's", () => {
+  const [libraryPath, system, condaPrefix] = [directoryWith("9"), directoryWith("8"), tmpDir()];
+  renameSync(directoryWith("11"), join(condaPrefix, "lib"));
+  const places = { libraryPath, condaPrefix, linkerCache: "", directories: [system] };
+  assert.equal(libraryCandidates(places, "linux").slice(0, 3), [
+    join(libraryPath, "librocksdb.so.9"),
+    join(condaPrefix, "lib/librocksdb.so.11"),
+    join(system, "librocksdb.so.8"),
+  ]);
+  assert.is(libraryCandidates(places, "darwin")[1], join(condaPrefix, "lib/librocksdb.dylib"));
+});
+
+test("a system without a binary is told what to use", () => {
   assert.match(noBinaryText("linux-arm64"), "no binary for linux-arm64");
   assert.match(noBinaryText("linux-arm64"), installCommand());
   assert.not.match(noBinaryText("linux-arm64"), "npm install");
-  assert.match(noBinaryText("linux-x64"), "npm install --ignore-scripts rocksdb");
+  assert.match(noBinaryText("win32-arm64"), "Node for x64");
 });
 
 test.run();

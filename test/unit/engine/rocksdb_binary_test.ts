@@ -5,9 +5,15 @@ import { dirname, join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { TikvError } from "../../../src/base/index.js";
-import { bindingFile, loadBinding } from "../../../src/engine/rocksdb/binary.js";
+import {
+  bindingFile,
+  bindingWarning,
+  isCorrected,
+  loadBinding,
+} from "../../../src/engine/rocksdb/binary.js";
 import { correctIterators } from "../../../src/engine/rocksdb/edits.js";
 import { hideSymbols } from "../../../src/engine/rocksdb/elf.js";
+import { PREBUILDS, packedLibrary, prebuildFor } from "../../../src/engine/rocksdb/packed.js";
 
 const require = createRequire(import.meta.url);
 const REGEX = /regex|St8__detail/;
@@ -38,15 +44,15 @@ if (process.platform === "linux") {
   });
 }
 
-test("the iterators of both prebuilt Linux binaries are corrected, in a few bytes, once", () => {
+test("the iterators of the binaries for Linux and Windows are corrected, in a few bytes, once", () => {
   const directory = dirname(require.resolve("rocksdb/package.json"));
-  for (const libc of ["glibc", "musl"]) {
-    const before = readFileSync(join(directory, `prebuilds/linux-x64/node.napi.${libc}.node`));
+  for (const build of ["linux-x64-glibc", "linux-x64-musl", "win32-x64"] as const) {
+    const before = readFileSync(join(directory, "prebuilds", PREBUILDS[build]));
     const after = Buffer.from(before);
-    assert.ok(correctIterators(after), `${libc} is known`);
+    assert.ok(correctIterators(after), `${build} is known`);
     const changed = before.filter((byte, at) => byte !== after[at]).length;
-    assert.ok(changed > 1 && changed <= 6, `${libc}: ${changed} bytes`);
-    assert.not.ok(correctIterators(after), `${libc}: nothing is left to correct`);
+    assert.ok(changed > 1 && changed <= 6, `${build}: ${changed} bytes`);
+    assert.not.ok(correctIterators(after), `${build}: nothing is left to correct`);
   }
   const other = Buffer.alloc(1000, 7);
   assert.not.ok(correctIterators(other));
@@ -56,7 +62,23 @@ test("the iterators of both prebuilt Linux binaries are corrected, in a few byte
   );
 });
 
+test("both processors of macOS get the binding's own library, with its signature", () => {
+  assert.equal(["darwin-x64", "darwin-arm64"].map(prebuildFor), ["darwin", "darwin"]);
+  const library = packedLibrary("darwin");
+  assert.not.ok(correctIterators(library));
+  assert.ok(library.equals(readFileSync(require.resolve(`rocksdb/prebuilds/${PREBUILDS.darwin}`))));
+});
+
+test("macOS is warned of the flush and of checksums, and a corrected library of nothing", () => {
+  assert.match(
+    bindingWarning("rocksdb.node", "darwin") ?? "",
+    /power cut.*checksums.*brew install/,
+  );
+  if (process.platform !== "darwin") assert.is(bindingWarning(bindingFile()), undefined);
+});
+
 test("the binding loads on this Node", () => {
+  assert.is(isCorrected(bindingFile()), process.platform !== "darwin");
   const exports = loadBinding(bindingFile()) as Record<string, unknown>;
   assert.type(exports.db_open, "function");
 });
