@@ -7,8 +7,9 @@
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { toHex, utf8 } from "../../../src/base/index.js";
+import { fromHex, toHex, utf8 } from "../../../src/base/index.js";
 import type { KeyLike } from "../../../src/client/index.js";
+import { textOrHex } from "../../../src/codec/index.js";
 import { type Client, connect, open } from "../../../src/open/index.js";
 import type {
   FromStores,
@@ -16,6 +17,7 @@ import type {
   KeyNames,
   KeysJson,
   RegionsJson,
+  SlowJson,
   TxnJson,
 } from "../../../src/page/web/types.js";
 import type { Cluster } from "../../../src/testing/index.js";
@@ -83,7 +85,8 @@ class Site {
 }
 
 async function on(mode: KeyModeName, kind: Kind, work: (site: Site) => Promise<void>) {
-  const { cluster, stop } = await startTxnCluster({ config: KEY_MODES[mode] });
+  const config = { ...KEY_MODES[mode], "slow-log-threshold": "0s", "replication.max-replicas": 1 };
+  const { cluster, stop } = await startTxnCluster({ config });
   try {
     const pd = cluster.pdEndpoints.join();
     const db = await (kind === "txn" ? open(`rutile://${pd}`, PATIENT) : connect(pd, PATIENT));
@@ -210,6 +213,50 @@ async function assertSplits(site: Site, { key, typed }: Form): Promise<void> {
   assert.is(await cluster.leaderOf(key(2), options), 0);
 }
 
+async function assertSlowCommands(site: Site, { key, typed }: Form): Promise<void> {
+  await site.db.put(key(2), "old");
+  const { keyNames, stores } = await site.page<KeyNames & FromStores<SlowJson>>("slow");
+  const newest = stores[0]?.value?.commands[0]?.first_key as string;
+  assert.is(keyNames?.[newest] ?? textOrHex(fromHex(newest)), site.placed(typed(2)));
+}
+
+/** Deletes all pairs, form by form. */
+async function assertRestore(site: Site): Promise<void> {
+  const backup = tmpDir("backup");
+  await site.out("backup", backup);
+  for (const { key, typed } of FORMS) {
+    assert.match((await site.run("restore", backup)).error, `${site.kind} key ${typed(1)};`);
+    await site.db.batchDelete([...NUMBERS.map(key), ["users"]]);
+  }
+}
+
+/** Loses the store with the only replicas of a range of each form. */
+async function assertOutage(site: Site): Promise<void> {
+  const { cluster, kind } = site;
+  await site.out("scheduler", "pause", "all", "3600");
+  const added = await cluster.addStore();
+  for (const { key, typed } of FORMS.toReversed()) {
+    const [region] = await site.rows("region", "--key", typed(2));
+    await site.out("operator", "add", "transfer-region", `${region?.id}`, `${added.id}`);
+    await eventually("the move", async () => (await site.rows("operator", "list")).length === 0);
+    assert.is(await cluster.leaderOf(key(2), { kind }), 1);
+    const args = ["--data-dir", join(tmpDir("pd"), "new"), `${cluster.stores[0]?.address}`];
+    const gap = await eventually("a gap", async () => {
+      const { error } = await site.run("pd", "recover", ...args);
+      return !error.includes("holds replicas too") && error;
+    });
+    assert.match(gap, `no store holds the key "${site.placed(typed(2))}"`);
+  }
+  await cluster.kill(1);
+  const note = await eventually(
+    "the outage",
+    async () => (await site.run("regions")).error || null,
+  );
+  for (const { typed } of FORMS) {
+    assert.match(note, `from ${site.placed(typed(2))} to ${site.placed(typed(3))}`);
+  }
+}
+
 const SITES = [
   ["V1", "raw"],
   ["V1", "txn"],
@@ -226,10 +273,14 @@ for (const [mode, kind] of SITES) {
       for (const form of FORMS) {
         await assertPairs(site, form);
         if (kind === "txn") await assertLocks(site, form);
+        await assertSlowCommands(site, form);
         await assertSplits(site, form);
       }
       await site.db.batchPut(PAIRS);
       assert.is((await site.db.reverseScan().toArray()).length, PAIRS.length + 1);
+      await assertRestore(site);
+      await site.db.batchPut(PAIRS);
+      await assertOutage(site);
     }));
 }
 

@@ -3,13 +3,12 @@ import type { PdClient } from "../../../pd_client/index.js";
 import { CtlError } from "../../ctl/context.js";
 import { shownKey } from "../../ctl/output.js";
 import { importPairs } from "../import.js";
-import { storeMode } from "../modes.js";
 import { SAVE_MS } from "../part_file.js";
 import { patiently } from "../patience.js";
 import { savedTotals } from "../totals.js";
 import type { Session } from "./backup.js";
 import { type Manifest, verifiedBackup } from "./manifest.js";
-import { type Access, partsOf, readingPart, writingPart } from "./parts.js";
+import { type Access, accessTo, partsOf, readingPart, writingPart } from "./parts.js";
 import { keyspacesOf, restoreKeyspaces, restorePdState } from "./pd_state.js";
 import { backupPlace } from "./place.js";
 
@@ -30,9 +29,8 @@ export async function restore(
   const place = backupPlace(where);
   const manifest = await verifiedBackup(where);
   const { config, pd, progress } = session;
-  // Raw requests see everything that API V1 holds: versions need no separate check.
-  const mode = await storeMode(config);
-  const access: Access = { config, pd, mode, hasTransactions: mode === "V2" };
+  const access = await accessTo(pd, config);
+  const { mode } = access;
   if (mode !== manifest.mode) {
     const fix = "start the stores with the same storage.api-version and storage.enable-ttl";
     throw new CtlError(`the backup is of mode ${manifest.mode}, the stores have ${mode}; ${fix}`);
@@ -84,7 +82,11 @@ async function passIds(pd: PdClient, nextId: number): Promise<void> {
 /** Throws CtlError if there is a raw or transactional key. PD's etcd API has some from the start. */
 async function checkEmpty(access: Access): Promise<void> {
   const keyspaces = access.mode === "V2" ? await keyspacesOf(access.pd) : [];
-  for (const part of partsOf(access, keyspaces)) {
+  const parts = partsOf(access, keyspaces);
+  // Raw reads of API V1 find transactional keys too, but in a stored form that nobody would recognize.
+  for (const part of parts.toSorted(
+    (a, b) => Number(a.kind === "raw") - Number(b.kind === "raw"),
+  )) {
     if (part.kind === "etcd") continue;
     await readingPart(access, part, undefined, async (reader) => {
       for await (const [pair] of reader.read({})) {
