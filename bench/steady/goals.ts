@@ -8,8 +8,9 @@ import { chosenLines, measureLines, type Rows } from "../goals/rows.js";
 import { printGoals } from "../goals/table.js";
 import type { BenchContext, Mode, Report } from "../harness.js";
 import { distanceRows } from "./distance.js";
+import { sizeRows } from "./size.js";
 
-const SUBJECTS: readonly ((options: GoalOptions, mode: Mode) => Rows)[] = [distanceRows];
+const SUBJECTS: readonly ((options: GoalOptions, mode: Mode) => Rows)[] = [distanceRows, sizeRows];
 
 /** Bench entry. */
 export async function run(context: BenchContext): Promise<Report[]> {

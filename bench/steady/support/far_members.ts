@@ -1,6 +1,4 @@
 /** Members of Rutile or etcd that reach each other over long links. Writers are near the leader. */
-import { rmSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "@grpc/grpc-js";
 import { EMPTY_BYTES } from "../../../src/base/index.js";
@@ -13,12 +11,10 @@ import {
 } from "../../../src/pd_client/index.js";
 import { eventually } from "../../../test/support/eventually.js";
 import { freePort } from "../../../test/support/free_ports.js";
-import { type Ready, Rutile } from "../../../test/support/process/rutile.js";
-import { tmpDir } from "../../../test/support/tmp.js";
-import { BINDINGS, type Binding, programOf } from "../../goals/options.js";
+import type { Ready } from "../../../test/support/process/rutile.js";
 import { startEtcd } from "../../server/support/etcd.js";
-import { profilerFlags, usageOf } from "../../server/support/processes.js";
 import type { FarLinks } from "./far_links.js";
+import { MemberProcesses, type OwnSide } from "./members.js";
 
 const TIMEOUT_MS = 60_000;
 /** Seldom enough that asking PD costs next to nothing. */
@@ -52,8 +48,6 @@ export async function farEtcd(links: FarLinks): Promise<FarMembers> {
 
 /** One Region, which the first store leads. */
 export class FarStores implements FarMembers {
-  private readonly directory = tmpDir("far");
-  private readonly processes: Rutile[] = [];
   private readonly stores: Ready[] = [];
   private pdAddress = "";
   private pd!: PdClient;
@@ -61,14 +55,14 @@ export class FarStores implements FarMembers {
   private region!: LocatedRegion;
 
   private constructor(
-    private readonly side: { readonly name: Binding; readonly build: string },
+    private readonly processes: MemberProcesses,
     private readonly links: FarLinks,
   ) {}
 
   /** Resolves when each of `count` stores has a replica. */
-  static async start(side: FarStores["side"], links: FarLinks, count: number): Promise<FarStores> {
-    const own = new FarStores(side, links);
-    own.pdAddress = (await own.spawn(["pd", "--client-urls", "http://127.0.0.1:0"])).pd as string;
+  static async start(side: OwnSide, links: FarLinks, count: number): Promise<FarStores> {
+    const own = new FarStores(new MemberProcesses(side), links);
+    own.pdAddress = await own.processes.startPd();
     own.pd = new PdClient({ endpoints: [own.pdAddress] });
     own.leader = openChannel(await own.addStore());
     for (let i = 1; i < count; i++) await own.addStore();
@@ -85,9 +79,8 @@ export class FarStores implements FarMembers {
       RUTILE_COPROCESSOR_REGION_SPLIT_SIZE: "8GiB",
       RUTILE_COPROCESSOR_REGION_MAX_SIZE: "12GiB",
     };
-    this.stores.push(
-      await this.spawn(["store", "--pd-endpoints", this.pdAddress, ...addresses], env),
-    );
+    const args = ["store", "--pd-endpoints", this.pdAddress, ...addresses];
+    this.stores.push(await this.processes.spawn(`${this.stores.length}`, args, { env }).ready());
     return near;
   }
 
@@ -122,16 +115,13 @@ export class FarStores implements FarMembers {
   }
 
   async cpuUs(): Promise<number> {
-    return this.processes.reduce((sum, { child }) => sum + usageOf(child.pid).cpuUs, 0);
+    return this.processes.cpuUs();
   }
 
   async stop(): Promise<void> {
     this.pd.close();
     this.leader.close();
-    // Only a process that stops in order writes its profile.
-    const isProfiled = profilerFlags().length > 0;
-    await Promise.all(this.processes.map((it) => (isProfiled ? it.stop() : it.kill())));
-    rmSync(this.directory, { recursive: true, force: true });
+    await this.processes.stop();
   }
 
   private async until(what: string, holds: (region: LocatedRegion) => boolean): Promise<void> {
@@ -141,16 +131,5 @@ export class FarStores implements FarMembers {
       const region = found.ok ? found.value : undefined;
       return region?.peers.length === this.stores.length && holds(region) && region;
     });
-  }
-
-  private spawn(args: readonly string[], env = {}): Promise<Ready> {
-    const directory = join(this.directory, String(this.processes.length));
-    const member = new Rutile([...args, "--data-dir", directory], {
-      main: programOf(this.side.build),
-      nodeFlags: profilerFlags(),
-      env: { RUTILE_ENGINE_BINDING: BINDINGS[this.side.name], ...env },
-    });
-    this.processes.push(member);
-    return member.ready();
   }
 }
