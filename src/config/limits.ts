@@ -48,7 +48,14 @@ export const LIMIT_FIELDS = {
     "4MiB",
     "1KiB",
     "1GiB",
-    "Responses that wait for a slow reader; above, the store stops reading its stream.",
+    "Responses that wait for one client; above, its reads and its stream wait.",
+  ),
+  "limits.read-budget-size": size(
+    "256MiB",
+    "1KiB",
+    "64GiB",
+    "Responses that all reads share. If waiting reads ask for more, the answer is ServerIsBusy. " +
+      "If not set, at most 1/8 of the memory.",
   ),
   "limits.connection-buffered-size": size(
     "256MiB",

@@ -55,6 +55,7 @@ const MEMORY_SHARES = {
   "storage.memory-quota": 1 / 8,
   "storage.scheduler-pending-write-threshold": 1 / 16,
   "pessimistic-txn.in-memory-instance-size-limit": 1 / 16,
+  "limits.read-budget-size": 1 / 8,
   "limits.connection-buffered-size": 1 / 8,
   "cdc.sink-memory-quota": 1 / 8,
 } as const;

@@ -3,8 +3,8 @@
  * stream of a call, and how a call reads. For this reason package.json allows only patch releases of
  * grpc-js, and the tests of test/integration/net fail when the internals change.
  */
-import type { Http2Server, ServerHttp2Stream } from "node:http2";
-import type { Server, ServerInterceptingCallInterface } from "@grpc/grpc-js";
+import type { Http2Server, Http2Session, ServerHttp2Stream } from "node:http2";
+import type { Server, ServerInterceptingCallInterface, ServerUnaryCall } from "@grpc/grpc-js";
 import { assert } from "../base/index.js";
 
 /**
@@ -50,6 +50,13 @@ export interface CallWithStream extends ServerInterceptingCallInterface {
 /** Returns the HTTP/2 stream of a call; calls that tests create may have none. */
 export function http2Stream(call: CallWithStream): ServerHttp2Stream | undefined {
   return call.stream;
+}
+
+/** Returns the connection of the call that a unary handler gets; undefined if the call has ended. */
+export function sessionOf(unary: ServerUnaryCall<unknown, unknown>): Http2Session | undefined {
+  const { call } = unary as unknown as { call?: CallWithStream };
+  assert(call?.stream !== undefined, "grpc-js keeps the intercepted call in `call`");
+  return call.stream.session;
 }
 
 /** The state of a decoder that holds no part of a message. */

@@ -12,7 +12,7 @@ export {
 } from "./front.js";
 export { type GrpcInjector, grpcInjector } from "./grpc.js";
 export { FrameSplitter, frameOf, messageOf } from "./grpc_frames.js";
-export { type CallWithStream, http2Stream, readingCall } from "./grpc_internals.js";
+export { type CallWithStream, http2Stream, readingCall, sessionOf } from "./grpc_internals.js";
 export { takenBytes } from "./grpc_link.js";
 export {
   forbid,

@@ -21,6 +21,7 @@ import {
 } from "../net/index.js";
 import { type MethodName, methodsOf, serviceDefinition } from "../pb/index.js";
 import type { Storage } from "../storage/index.js";
+import { ReadBudget } from "./admission/budget.js";
 import { backupHandlers } from "./backup/backup_service.js";
 import { importHandlers } from "./backup/import_service.js";
 import { BatchCommands } from "./batch/commands.js";
@@ -165,7 +166,9 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   const observe = coprMetrics(deps.metrics);
   const copr = { observe, looksUpRows: deps.access === undefined, ...context };
   const rpcs = [...TIKV_RPCS, ...TXN_RPCS, ...coprRpcs(copr), health.feedbackRpc()];
+  const budget = new ReadBudget(options, deps.metrics);
   const batch = new BatchCommands(options, {
+    budget,
     context,
     kernels,
     logger,
@@ -189,7 +192,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
     ],
   });
   server.addService(serviceDefinition("tikvpb.Tikv", RAW_METHODS), {
-    ...unaryHandlers(rpcs, { context, metrics, clock }),
+    ...unaryHandlers(rpcs, { budget, context, metrics, clock }),
     ...BATCH_HANDLER,
     ...coprStreamHandler(copr),
     ...deps.raft?.handlers(),

@@ -34,8 +34,10 @@ export interface ServerOptions {
   readonly batchStreamInflightMax: number;
   /** Requests of all BatchCommands streams that wait for an answer; above, none is read. */
   readonly batchTotalInflightMax: number;
-  /** Response bytes that wait for a slow reader; above, its stream is not read. */
+  /** Response bytes that wait for a slow reader; above, its reads wait and its stream is not read. */
   readonly streamBufferedMaxBytes: number;
+  /** Bytes that the reads of all clients may hold, and that those which wait may ask for (admission/). */
+  readonly readBudgetBytes: number;
   /** Response bytes that a connection may leave unread; above, its new requests are refused. */
   readonly connectionBufferedMaxBytes: number;
   /**
@@ -70,6 +72,7 @@ export const SERVER_DEFAULTS: ServerOptions = {
   batchStreamInflightMax: 16_384,
   batchTotalInflightMax: 131_072,
   streamBufferedMaxBytes: 4 * MIB,
+  readBudgetBytes: 256 * MIB,
   connectionBufferedMaxBytes: 256 * MIB,
   slowReaderTimeoutMs: 60_000,
   resetBurst: 500,

@@ -5,7 +5,11 @@
  */
 import type { ServerUnaryCall, sendUnaryData, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { Clock } from "../base/index.js";
+import { sessionOf } from "../net/index.js";
+import type { ReadAccount } from "./admission/account.js";
+import type { ReadBudget } from "./admission/budget.js";
 import { checkLeader } from "./check_leader.js";
+import { COUNTED_MIN_BYTES } from "./guard/slow_readers.js";
 import type { ServerMetrics } from "./metrics.js";
 import {
   rawBatchDelete,
@@ -46,35 +50,48 @@ export const TIKV_RPCS: readonly Rpc[] = [
 ];
 
 interface UnaryDeps {
+  readonly budget: ReadBudget;
   readonly context: RpcContext;
   readonly metrics: ServerMetrics;
   readonly clock: Clock;
 }
 
+type UnaryCall = ServerUnaryCall<Buffer, Uint8Array>;
+
 /** Returns grpc-js handlers from bytes to bytes, by method name. */
-export function unaryHandlers(
-  rpcs: readonly Rpc[],
-  { context, metrics, clock }: UnaryDeps,
-): UntypedServiceImplementation {
-  const handlers: UntypedServiceImplementation = {};
-  for (const entry of rpcs) {
-    handlers[entry.method] = (
-      call: ServerUnaryCall<Buffer, Uint8Array>,
-      respond: sendUnaryData<Uint8Array>,
-    ): void => {
-      const startMs = clock.monotonicMs();
-      const finish = (served: Served): void => {
-        metrics.observeCalls(entry.metric, (clock.monotonicMs() - startMs) / 1000);
-        if (isStatus(served)) {
-          metrics.countFailure(entry.metric);
-          const { code, details } = served;
-          respond({ code, details });
-        } else respond(null, served);
-      };
-      const served = entry.serve(context, call.request, call);
-      if (served instanceof Promise) void served.then(finish);
-      else finish(served);
+export function unaryHandlers(rpcs: readonly Rpc[], deps: UnaryDeps): UntypedServiceImplementation {
+  return Object.fromEntries(rpcs.map((entry) => [entry.method, unaryHandler(entry, deps)]));
+}
+
+function unaryHandler(entry: Rpc, { budget, context, metrics, clock }: UnaryDeps) {
+  // A connection has an account for each method, so its gets never wait for answers to its scans.
+  const accounts = new WeakMap<object, ReadAccount>();
+  const accountOf = (connection: object): ReadAccount => {
+    if (!accounts.has(connection)) accounts.set(connection, budget.account("unordered"));
+    return accounts.get(connection) as ReadAccount;
+  };
+  return (call: UnaryCall, respond: sendUnaryData<Uint8Array>): void => {
+    const startMs = clock.monotonicMs();
+    const account = accountOf(sessionOf(call) ?? call);
+    const finish = (served: Served): void => {
+      metrics.observeCalls(entry.metric, (clock.monotonicMs() - startMs) / 1000);
+      if (isStatus(served)) {
+        metrics.countFailure(entry.metric);
+        const { code, details } = served;
+        respond({ code, details });
+        return;
+      }
+      if (served.length >= COUNTED_MIN_BYTES) holdUntilSent(account, call, served.length);
+      respond(null, served);
     };
-  }
-  return handlers;
+    const { request } = call;
+    account.admit(entry, request.length, call, () => entry.serve(context, request, call), finish);
+  };
+}
+
+function holdUntilSent(account: ReadAccount, call: UnaryCall, bytes: number): void {
+  if (call.cancelled) return;
+  account.hold(bytes);
+  // grpc-js reports every end of a call so, also the one after its answer has left.
+  call.once("cancelled", () => account.release(bytes));
 }

@@ -68,6 +68,8 @@ export interface UndecidedRow {
 
 /** Receives the results of point reads, item by item. */
 export interface PointSink {
+  /** Returns whether it wants no more. The read then ends soon, and leaves items out. */
+  isFull(): boolean;
   /** A call of the kernel is over; its results follow. */
   onResults(): void;
   /**

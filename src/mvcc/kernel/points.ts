@@ -51,6 +51,9 @@ export type PointsReader = Omit<ReadPoint, "ts" | "isolation"> & {
 /** Bytes of a scope's write entries, and of its locks; a smaller arena makes them smaller. */
 const ENTRY_BYTES_MAX = 256 * 1024;
 
+/** Unfinished rows whose values, which may be large, are read together. */
+const OTHER_ROWS_MAX = 32;
+
 /** Tables of one scope; items are those from `from` on. */
 interface Placed {
   readonly count: number;
@@ -92,7 +95,7 @@ export class KernelPoints {
     const mayHaveLocks = this.mayHaveLocks(list);
     // If not, the getter reads each item, and refuses those below the safe point.
     const isWhole = list.oldestTs >= this.source.snapshot.gcSafePoint;
-    for (let from = 0; from < list.length; ) {
+    for (let from = 0; from < list.length && !sink.isFull(); ) {
       arena.enter();
       let done: number;
       try {
@@ -104,11 +107,12 @@ export class KernelPoints {
       if (done === 0) this.readSingly(list, from, sink, others);
       from += Math.max(done, 1);
     }
-    const rows = others.map(({ row }) => row);
-    const pairs = pairsOf(this.source, rows, false);
-    others.forEach(({ item }, i) => {
-      sink.pair(item, pairs[i] as ReadPair);
-    });
+    for (let from = 0; from < others.length && !sink.isFull(); from += OTHER_ROWS_MAX) {
+      const part = others.slice(from, from + OTHER_ROWS_MAX);
+      const rows = part.map(({ row }) => row);
+      const pairs = pairsOf(this.source, rows, false);
+      for (const [i, { item }] of part.entries()) sink.pair(item, pairs[i] as ReadPair);
+    }
   }
 
   close(): void {
@@ -251,6 +255,10 @@ class PointPairSink implements PointSink {
     const commitTs = view.getBigUint64(commitAt, true);
     const { key } = this.items[item] as PointItem;
     this.pairs[item] = { key, value, commitTs };
+  }
+
+  isFull(): boolean {
+    return false;
   }
 
   onResults(): void {

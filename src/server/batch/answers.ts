@@ -46,7 +46,7 @@ export function addCompletions(deps: TurnDeps, tables: TurnTables): void {
     const { completions } = stream;
     if (completions.length === 0) continue;
     const taken = completions.findIndex((each) => !addCompletion(deps, tables, index, each));
-    stream.completions = taken < 0 ? [] : completions.slice(taken);
+    stream.takeCompletions(taken < 0 ? completions.length : taken);
   }
 }
 

@@ -10,6 +10,7 @@ import type { ServerInterceptingCallInterface, ServerInterceptor } from "@grpc/g
 import type { Logger } from "../../base/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import { forwardCall } from "../../net/index.js";
+import type { ReadBudget } from "../admission/budget.js";
 import { resourceExhausted, SERVER_DRAINING } from "../grpc_status.js";
 import { ReaderWatchdog } from "../guard/reader_watchdog.js";
 import type { HealthController } from "../health.js";
@@ -26,6 +27,7 @@ export const BATCH_COMMANDS_PATH = "/tikvpb.Tikv/BatchCommands";
 const PENDING_MAX_BYTES = 8 * 1024 * 1024;
 
 export interface BatchDeps {
+  readonly budget: ReadBudget;
   readonly context: RpcContext;
   readonly kernels: Kernels;
   readonly logger: Logger;
@@ -96,7 +98,7 @@ export class BatchCommands implements StreamEvents {
   }
 
   private open(call: ServerInterceptingCallInterface): void {
-    const stream = new BatchStream(call, this);
+    const stream = new BatchStream(call, this, this.deps.budget.account());
     this.streams.add(stream);
     this.deps.counters.streams = this.streams.size;
     stream.open();

@@ -32,7 +32,7 @@ export class GroupedRawReads {
 
   /**
    * Reads and answers the planned keys, as many at a time as the value area holds. Commands whose
-   * values are too large or damaged go to `alone`.
+   * values are too large or damaged go to `alone`, and so do those of a client that has used up its share.
    */
   serve(tables: TurnTables, prefix: KeyPrefix, alone: SlowRequest[]): void {
     const { kernels, counters, logger } = this.deps;
@@ -43,9 +43,14 @@ export class GroupedRawReads {
     const keyTable = this.engineKeys(tables, prefix, count);
     tables.set(BATCH_PARAM_REST_COUNT, 0);
     for (let from = 0; from < count; ) {
+      const end = admittedEnd(tables, from, count);
+      if (end === from) {
+        from = leaveAlone(tables, from, alone);
+        continue;
+      }
       let done: number;
       try {
-        done = this.read(tables, keyTable, from, count - from);
+        done = this.read(tables, keyTable, from, end - from);
       } catch (error) {
         // The slow path finds the damaged key and reports it; the others are still answered.
         logger.error("read of a batch failed", { gets: count - from }, error);
@@ -100,6 +105,14 @@ export class GroupedRawReads {
     }
     return done;
   }
+}
+
+/** Returns the first get from `from` on that the budget holds back, or `count`. */
+function admittedEnd(tables: TurnTables, from: number, count: number): number {
+  if (tables.streams.every(({ account }) => account.isClear)) return count;
+  let end = from;
+  while (end < count && tables.mayRead(tables.commandIn(tables.layout.getCommands, end))) end++;
+  return end;
 }
 
 /** Leaves the command of get `from` to the slow path; returns the first get of the next command. */

@@ -3,6 +3,7 @@
  * calls. It owns a copy of the request's bytes, so a request may outlive its turn.
  */
 
+import { assert } from "../../base/index.js";
 import { CMD_EMPTY } from "../../kernel/index.js";
 import { tikvpb } from "../../pb/index.js";
 import { type GrpcStatus, invalidArgument } from "../grpc_status.js";
@@ -50,16 +51,21 @@ export class SlowPath {
    * Serves one request, which gets its answer as a completion of its stream, now or later. Its bytes
    * belong to this call from here on.
    */
-  dispatch(request: SlowRequest): void {
-    const startMs = this.context.clock.monotonicMs();
-    this.answerWhenServed(request.origin, startMs, this.serve(request));
+  dispatch({ body, origin }: SlowRequest): void {
+    const { cmd, stream } = origin;
+    const rpc = this.rpcs.get(cmd);
+    if (cmd === CMD_GET_HEALTH_FEEDBACK) this.feedbackWanted = true;
+    if (rpc === undefined) {
+      const served = cmd === CMD_EMPTY ? emptyBody(body) : undefined;
+      this.answer(origin, this.context.clock.monotonicMs(), served);
+    } else this.admit(rpc, origin, body.length, () => rpc.serve(this.context, body, stream));
   }
 
   /** As `dispatch`, for a request that is decoded already. */
   resume(origin: Origin, request: object): void {
-    const startMs = this.context.clock.monotonicMs();
-    const served = this.rpcs.get(origin.cmd)?.run(this.context, request, origin.stream);
-    this.answerWhenServed(origin, startMs, served);
+    const rpc = this.rpcs.get(origin.cmd);
+    assert(rpc !== undefined, "a command of a group has a complete path");
+    this.admit(rpc, origin, 0, () => rpc.run(this.context, request, origin.stream));
   }
 
   /**
@@ -81,20 +87,15 @@ export class SlowPath {
     if (type !== undefined) this.metrics.observeCalls(type, ms / 1000, count);
   }
 
-  private answerWhenServed(
+  private admit(
+    rpc: Rpc,
     origin: Origin,
-    startMs: number,
-    served: Served | undefined | Promise<Served>,
+    requestBytes: number,
+    serve: () => Served | Promise<Served>,
   ): void {
-    if (served instanceof Promise) void served.then((later) => this.answer(origin, startMs, later));
-    else this.answer(origin, startMs, served);
-  }
-
-  private serve({ body, origin }: SlowRequest): Served | undefined | Promise<Served> {
-    const { cmd, stream } = origin;
-    if (cmd === 0) return undefined;
-    if (cmd === CMD_EMPTY) return emptyBody(body);
-    if (cmd === CMD_GET_HEALTH_FEEDBACK) this.feedbackWanted = true;
-    return this.rpcs.get(cmd)?.serve(this.context, body, stream);
+    const { stream } = origin;
+    const startMs = this.context.clock.monotonicMs();
+    const answer = (served: Served): void => this.answer(origin, startMs, served);
+    stream.account.admit(rpc, requestBytes, stream, serve, answer);
   }
 }

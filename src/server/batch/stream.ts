@@ -8,6 +8,7 @@
 import type { ServerInterceptingCallInterface } from "@grpc/grpc-js";
 import { assert } from "../../base/index.js";
 import { http2Stream, takenBytes } from "../../net/index.js";
+import type { ReadAccount } from "../admission/account.js";
 import { type GrpcStatus, OK } from "../grpc_status.js";
 
 /** Where a request came from, which is where its answer goes. */
@@ -53,7 +54,12 @@ export class BatchStream {
   /** Whether the next turn has this stream in its list. */
   awake = false;
 
-  constructor(call: ServerInterceptingCallInterface, events: StreamEvents) {
+  /** `account` holds the bodies in `completions`, and the messages that have not left. */
+  constructor(
+    call: ServerInterceptingCallInterface,
+    events: StreamEvents,
+    readonly account: ReadAccount,
+  ) {
     this.call = call;
     this.events = events;
   }
@@ -138,8 +144,10 @@ export class BatchStream {
     if (this.closed) return;
     const { length } = message;
     this._buffered += length;
+    this.account.hold(length);
     this.call.sendMessage(message, () => {
       this._buffered -= length;
+      this.account.release(length);
       this.leftBytes += length;
       this.events.drained(this);
     });
@@ -153,7 +161,15 @@ export class BatchStream {
   /** Queues an answer for the next turn and wakes the stream. */
   complete(completion: Completion): void {
     this.completions.push(completion);
+    this.account.hold(completion.body?.length ?? 0);
     this.events.wake(this);
+  }
+
+  /** Removes the oldest `count` answers from the queue: a turn has taken them. */
+  takeCompletions(count: number): void {
+    const { account, completions } = this;
+    for (let i = 0; i < count; i++) account.release(completions[i]?.body?.length ?? 0);
+    this.completions = completions.slice(count);
   }
 
   /** Ends the call at once; missing answers are dropped. */
@@ -197,6 +213,7 @@ export class BatchStream {
     this.frames = [];
     this.head = 0;
     this._pendingBytes = 0;
+    this.account.close();
     this.events.closed(this);
   }
 }

@@ -70,6 +70,12 @@ export class TurnTables {
     };
   }
 
+  /** Returns whether the budget lets a group read for a command now. If not, the command waits alone. */
+  mayRead(command: number): boolean {
+    const { account } = this.streams[this.word(command + BATCH_COMMAND_STREAM)] as BatchStream;
+    return account.lane(this.word(command + BATCH_COMMAND_CMD)).isOpen;
+  }
+
   /** Returns a command in the form that the slow path takes. */
   requestOf(command: number): SlowRequest {
     return { origin: this.originOf(command), body: this.copyOf(command + BATCH_COMMAND_BODY_PTR) };

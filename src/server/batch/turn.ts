@@ -135,7 +135,7 @@ export class TurnRunner {
     for (let i = 0; i < count; i++) {
       const command = tables.commandIn(tables.layout.restCommands, i);
       const group = tables.word(command + BATCH_COMMAND_GROUP);
-      const isRead = group === BATCH_GROUP_TXN_READS;
+      const isRead = group === BATCH_GROUP_TXN_READS && tables.mayRead(command);
       const context = isRead || group === BATCH_GROUP_TXN_WRITES ? contexts.of(command) : undefined;
       if (context === undefined) alone.push(tables.requestOf(command));
       else (isRead ? reads : writes).take(command, context);

@@ -2,7 +2,7 @@
  * The KvGets of a turn. Those of one context share its check, a snapshot and a call of the mvccPoint
  * kernel. A get that must wait, or that meets a lock, goes on alone. Hot path.
  */
-import { EMPTY_BYTES } from "../../base/index.js";
+import { EMPTY_BYTES, MIB } from "../../base/index.js";
 import { keyToRaw } from "../../codec/index.js";
 import { BATCH_COMMAND_KEY, CMD_KV_GET, SLICE_BYTES } from "../../kernel/index.js";
 import { PointList, type PointSink, type ReadPair } from "../../mvcc/index.js";
@@ -22,6 +22,8 @@ const TAG_VALUE = 0x1a;
 const TAG_NOT_FOUND = 0x20;
 /** Stands for the length of a value that does not exist. */
 const ABSENT = -1;
+/** Bytes of answers after which a group stops reading. Its other gets go on alone, within the budget. */
+const GROUP_BYTES_MAX = 4 * MIB;
 
 export class GroupedTxnReads {
   private readonly taken: { readonly command: number; readonly context: DecodedContext }[] = [];
@@ -68,6 +70,7 @@ class GetGroup implements PointSink {
   private readonly detailsBySize = new Map<number, Uint8Array>();
   private startMs = 0;
   private totalMs = 0;
+  private bytes = 0;
 
   constructor(
     private readonly deps: TurnDeps,
@@ -100,6 +103,10 @@ class GetGroup implements PointSink {
     if (answered > 0) slowPath.observe(CMD_KV_GET, this.totalMs, answered);
   }
 
+  isFull(): boolean {
+    return this.bytes >= GROUP_BYTES_MAX;
+  }
+
   onResults(): void {
     this.totalMs = this.deps.slowPath.context.clock.monotonicMs() - this.startMs;
     this.detailsBySize.clear();
@@ -117,6 +124,7 @@ class GetGroup implements PointSink {
     }
     writer.copy(details, 0, details.length);
     this.bodies[item] = writer.finish();
+    this.bytes += size;
   }
 
   none(item: number): void {
@@ -131,6 +139,8 @@ class GetGroup implements PointSink {
   /** Returns false if each get must go on alone. */
   private read(): boolean {
     const { clock, storage } = this.deps.slowPath.context;
+    // An earlier group of the turn may have used up a share.
+    if (!this.origins.every(({ stream }) => stream.account.takesAnswers)) return false;
     this.startMs = clock.monotonicMs();
     try {
       return storage.txn.getMany(this.context.ctx, this.list, this.details, this);

@@ -136,6 +136,7 @@ function withBlocked(sink: PointSink, blocked: ReadonlyMap<number, ReadPair>): P
     return pair === undefined;
   };
   return {
+    isFull: () => sink.isFull(),
     onResults: () => sink.onResults(),
     value: (item, ...place) => void (isFree(item) && sink.value(item, ...place)),
     none: (item) => void (isFree(item) && sink.none(item)),

@@ -4,6 +4,7 @@
  */
 import { type ServerInterceptingCallInterface, status } from "@grpc/grpc-js";
 import { NULL_METRICS } from "../../../src/base/index.js";
+import { ReadBudget } from "../../../src/server/admission/budget.js";
 import { BATCH_COMMANDS_PATH, BatchCommands } from "../../../src/server/batch/commands.js";
 import type { GrpcStatus } from "../../../src/server/grpc_status.js";
 import { HealthController } from "../../../src/server/health.js";
@@ -74,7 +75,8 @@ export class BatchPort {
     const kernels = sharedKernels();
     const metrics = registerServerMetrics(NULL_METRICS, counters, kernels);
     const health = new HealthController(storage.storeId, clock);
-    const deps = { context, kernels, clock, logger, health, rpcs, counters, metrics };
+    const budget = new ReadBudget(options, NULL_METRICS);
+    const deps = { budget, context, kernels, clock, logger, health, rpcs, counters, metrics };
     this.batch = new BatchCommands(options, deps);
   }
 

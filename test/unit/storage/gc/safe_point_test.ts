@@ -129,6 +129,7 @@ test("gets of a turn: those below the safe point are errors, the others have the
     for (const [i, ts] of times.entries()) list.add(enc(KEYS[i] as string), ts);
     const told: string[] = [];
     const sink: PointSink = {
+      isFull: () => false,
       onResults: () => {},
       none: (item) => {
         told[item] = "none";

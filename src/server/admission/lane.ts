@@ -1,0 +1,198 @@
+/**
+ * The reads of one client by one method, in order of arrival. Nobody knows the size of an answer before
+ * it is read, so a read that is under way or waits counts with the size of the lane's recent answers.
+ * Hot path.
+ */
+import { assert, KIB } from "../../base/index.js";
+import type { Caller } from "../../storage/index.js";
+import type { AwakeTimeouts } from "../../timers/index.js";
+import { isStatus, type Rpc, type Served } from "../rpc.js";
+import { busyResponse } from "./reads.js";
+
+/** What a read is expected to take before its lane has seen an answer. */
+const UNKNOWN_BYTES = 64 * KIB;
+/** The least that a read counts, which bounds their number. */
+const READ_MIN_BYTES = 4 * KIB;
+/** The weight of the newest answer in the mean. */
+const NEWEST_WEIGHT = 1 / 8;
+/** Reads of any size that may be under way together, so that they can wait for the disk together. */
+const RUNNING_MIN = 8;
+
+/** The sums of a store; see budget.ts. */
+export interface Ledger {
+  /** Unsent answers, and what is expected of reads that are under way. */
+  heldBytes: number;
+  /** Requests that wait, and what is expected of them. */
+  waitingBytes: number;
+  /** What one client may hold while the budget has room. */
+  readonly shareBytes: number;
+  /** The part of its share that a client gets at present. */
+  readonly scale: number;
+  readonly isOverloaded: boolean;
+  readonly stalls: AwakeTimeouts<ReadLane>;
+  /** Since the last scrape. */
+  readonly counts: { delayed: number; refused: number };
+}
+
+/** The account of a lane. */
+export interface LaneOwner {
+  /** Its share less its unsent answers; may be negative. */
+  readonly freeBytes: number;
+  readonly takesAnswers: boolean;
+  /** Asks for calls of `advance`, from the next turn of the event loop on. */
+  wake(lane: ReadLane): void;
+}
+
+interface Read {
+  readonly rpc: Rpc;
+  readonly requestBytes: number;
+  readonly caller: Caller | undefined;
+  serve(): Served | Promise<Served>;
+  answer(served: Served): void;
+}
+
+export class ReadLane {
+  private readonly waiting: Read[] = [];
+  private requestBytes = 0;
+  private running = 0;
+  /** Those of `running` that keep no other read waiting any more. */
+  private stalled = 0;
+  private isWatched = false;
+  /** Of recent answers; 0 = there was none. */
+  private meanBytes = 0;
+  /** Its parts of the ledger's sums. */
+  private heldBytes = 0;
+  private waitingBytes = 0;
+
+  constructor(
+    private readonly ledger: Ledger,
+    private readonly owner: LaneOwner,
+  ) {}
+
+  get hasWaiting(): boolean {
+    return this.waiting.length > 0;
+  }
+
+  /** Whether a read may run that is answered at once, and so needs no reservation. */
+  get isOpen(): boolean {
+    return !this.hasWaiting && this.owner.takesAnswers;
+  }
+
+  /** Reserves room for a read, if there is any and no other read waits. `end` must follow. */
+  tryBegin(): boolean {
+    if (!this.isOpen || !this.hasRoom) return false;
+    this.begin();
+    return true;
+  }
+
+  /** Gives a reservation back. `answerBytes`: undefined if the read has no answer. */
+  end(answerBytes: number | undefined): void {
+    assert(this.running > 0, "a read ends once");
+    this.running--;
+    this.stalled = Math.min(this.stalled, this.running);
+    if (answerBytes !== undefined) {
+      const weight = this.meanBytes === 0 ? 1 : NEWEST_WEIGHT;
+      const change = weight * (Math.max(answerBytes, READ_MIN_BYTES) - this.meanBytes);
+      this.meanBytes += Math.floor(change);
+    }
+    this.book();
+    if (this.isWatched) this.ledger.stalls.cancel(this);
+    this.isWatched = false;
+    if (this.hasWaiting) this.owner.wake(this);
+  }
+
+  /** Runs a read, queues it, or refuses it. A lane with little in its queue refuses none. */
+  admit(read: Read): void {
+    const { ledger } = this;
+    if (this.tryBegin()) this.run(read);
+    else if (ledger.isOverloaded && this.waitingBytes > ledger.scale * ledger.shareBytes) {
+      ledger.counts.refused++;
+      read.answer(busyResponse(read.rpc));
+    } else {
+      ledger.counts.delayed++;
+      this.waiting.push(read);
+      this.requestBytes += read.requestBytes;
+      this.book();
+      this.owner.wake(this);
+    }
+  }
+
+  /** Begins the oldest waiting read, or drops it if its client has gone. Returns false if it must wait on. */
+  advance(): boolean {
+    if (this.waiting[0]?.caller?.cancelled === true) {
+      this.refuseOldest();
+      return true;
+    }
+    if (!this.owner.takesAnswers) return false;
+    if (!this.hasRoom) {
+      if (!this.isWatched) this.ledger.stalls.start(this);
+      this.isWatched = true;
+      return false;
+    }
+    this.begin();
+    this.run(this.takeOldest());
+    return true;
+  }
+
+  /** No read has ended for long. Long queries, or a Region without a quorum, must not stop the lane. */
+  onStall(): void {
+    this.isWatched = false;
+    this.stalled = this.running;
+    this.owner.wake(this);
+  }
+
+  refuseAll(): void {
+    while (this.hasWaiting) this.refuseOldest();
+  }
+
+  private get expectedBytes(): number {
+    return this.meanBytes || UNKNOWN_BYTES;
+  }
+
+  private get hasRoom(): boolean {
+    const counted = this.running - this.stalled;
+    if (counted < this.ledger.scale * RUNNING_MIN) return true;
+    return counted * this.expectedBytes < this.owner.freeBytes;
+  }
+
+  private begin(): void {
+    this.running++;
+    this.book();
+  }
+
+  private run(read: Read): void {
+    const served = read.serve();
+    if (served instanceof Promise) void served.then((later) => this.finish(read, later));
+    else this.finish(read, served);
+  }
+
+  private finish(read: Read, served: Served): void {
+    read.answer(served);
+    this.end(isStatus(served) ? undefined : served.length);
+  }
+
+  private refuseOldest(): void {
+    const read = this.takeOldest();
+    read.answer(busyResponse(read.rpc));
+  }
+
+  private takeOldest(): Read {
+    const read = this.waiting.shift();
+    assert(read !== undefined, "a read waits");
+    this.requestBytes -= read.requestBytes;
+    this.book();
+    return read;
+  }
+
+  /** Brings the ledger up to date. */
+  private book(): void {
+    const { ledger } = this;
+    const held = this.running * this.expectedBytes;
+    // A mere guess must not get reads refused.
+    const waiting = this.requestBytes + this.waiting.length * (this.meanBytes || READ_MIN_BYTES);
+    ledger.heldBytes += held - this.heldBytes;
+    ledger.waitingBytes += waiting - this.waitingBytes;
+    this.heldBytes = held;
+    this.waitingBytes = waiting;
+  }
+}
