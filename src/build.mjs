@@ -20,6 +20,7 @@ const ENTRIES = [
   "client/index.js",
   "engine/rocksdb/worker.js",
   "node/diagnostics/thread.js",
+  "node/thread/main.js",
   "open/index.js",
   "open/keyv.js",
   "open/level.js",

@@ -1,6 +1,7 @@
 /** Connects a client and builds its parts: first PD, then the keyspace, then everything else. */
 
 import { setMaxListeners } from "node:events";
+import type { Link } from "../link/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
 import type { PdReply } from "../region/index.js";
 import { graceMs } from "../timers/index.js";
@@ -17,6 +18,7 @@ import { onPdFailure, RegionLocator } from "./region/locator.js";
 import { RegionSender } from "./region/request.js";
 import { StoreCache } from "./region/store_cache.js";
 import { findApiVersion } from "./region/store_version.js";
+import { LinkRpc } from "./rpc/link_rpc.js";
 import { RpcPool } from "./rpc/pool.js";
 import { Spans } from "./spans.js";
 import { openTls } from "./tls.js";
@@ -97,24 +99,29 @@ export interface Connection extends Omit<ClientPorts, "mode" | "pd"> {
   readonly keyspaceId: number;
 }
 
+export interface Linked {
+  /** Leads to PD and its only store, in place of every address. The connection closes it. */
+  readonly link?: Link | undefined;
+}
+
 /**
  * Connects to PD. Throws PdUnavailable, PdRefused, InvalidArgument; then no connection stays open.
  * `limits` are those of connecting; `reach` asks PD for the cluster's id.
  */
 export async function openConnection(
-  options: ClientOptions,
+  options: ClientOptions & Linked,
   limits: Pick<ClientOptions, "timeoutMs" | "retryBudgetMs"> & {
     readonly signal?: AbortSignal | undefined;
   },
   reach = (pd: PdClient): Promise<PdReply<bigint>> => pd.clusterId(),
 ): Promise<Connection> {
-  const { keyspace, log, pdEndpoints } = options;
+  const { keyspace, link, log, pdEndpoints } = options;
   checkEndpoints(pdEndpoints);
   const time = awakeTime();
   const op = newBackoffer(limits, time, limits.signal ? { signal: limits.signal } : {});
   const tls = openTls(options.tls, pdEndpoints);
-  const pd = new PdClient({ endpoints: pdEndpoints, log, tls, ...pdLimits(options) });
-  const rpc = new RpcPool(options, tls);
+  const pd = new PdClient({ endpoints: pdEndpoints, link, log, tls, ...pdLimits(options) });
+  const rpc = link === undefined ? new RpcPool(options, tls) : new LinkRpc(link, options);
   const open = async (): Promise<Connection> => {
     const clusterId = await untilAnswered(op, () => reach(pd));
     const apiVersion =
@@ -172,7 +179,7 @@ export async function beforeEnd<T>(op: Backoffer, time: ClientTime, work: Promis
 
 /** As openConnection, and builds the parts. `kind`: whether keys are raw or transactional. */
 export async function connectParts(
-  options: ClientOptions & { readonly signal?: AbortSignal },
+  options: ClientOptions & Linked & { readonly signal?: AbortSignal },
   kind: "raw" | "txn",
 ): Promise<ClientParts & { readonly pd: PdClient }> {
   const connection = await openConnection(options, options);

@@ -1,9 +1,9 @@
 /** The machine's clock, timers and random numbers. */
-import { offAbort, onAbort, startTimer } from "../timers/index.js";
+import { monotonicMs, offAbort, onAbort, startTimer } from "../timers/index.js";
 import type { ClientTime } from "./ports.js";
 
 export const REAL_TIME: ClientTime = {
-  nowMs: () => performance.now(),
+  nowMs: () => monotonicMs(),
   random: Math.random,
   after: (delayMs, callback) => {
     const timer = startTimer(callback, delayMs);

@@ -6,11 +6,13 @@
 import { setMaxListeners } from "node:events";
 import { existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
-import { errorMessage, type Logger, TikvError } from "../base/index.js";
+import { assert, errorMessage, type Logger, TikvError } from "../base/index.js";
 import { type Loaded, loadProgramKeys, startDirs } from "../config/index.js";
 import { DirectoryPlace } from "../engine/index.js";
-import { onlyStoreAt } from "../pd/index.js";
+import { LINK_ENDPOINTS, LinkServer, type Pipe } from "../link/index.js";
+import { type LinkedPd, onlyStoreAt, startLinkedPd } from "../pd/index.js";
 import { PdClient } from "../pd_client/index.js";
+import { storeRoutes } from "../server/index.js";
 import { newInProcessAddress } from "../tls/index.js";
 import { nodeDirs } from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
@@ -20,16 +22,23 @@ import { checkDataDir } from "./process/startup_checks.js";
 import { ENGINE_DIR, startTikvNode, type TikvNode } from "./tikv_node.js";
 
 export interface EmbeddedNode {
-  /** host:port of PD, which works in this process only. */
+  /** host:port of PD, which works after listen(). */
   readonly pdAddress: string;
   readonly keyMode: TikvNode["keyMode"];
   /** Fires with the cause when the node has failed, as after an error of the disk. It stops then. */
   readonly failed: AbortSignal;
   /** Fails the node if its directory was removed, moved or replaced; else its next sync would. */
   checkPlace(): void;
+  /** Serves the client at the other end of a pipe, until one of them closes. */
+  serve(pipe: Pipe): void;
+  /** Lets PD and the store serve gRPC and HTTP too, for tools. Idempotent. */
+  listen(): Promise<void>;
   /** Resolves when the directory is free again. Idempotent. */
   stop(): Promise<void>;
 }
+
+/** Keys of the configuration file, as a program gives them. */
+export type ProgramKeys = Parameters<typeof loadProgramKeys>[0];
 
 /** Keys for ports, for other processes and for other directories. */
 const NOT_EMBEDDED = [
@@ -45,7 +54,7 @@ function invalid(text: string): TikvError {
 }
 
 /** Returns the configuration with these keys of the file. Throws InvalidArgument. */
-export function embeddedConfig(keys: Parameters<typeof loadProgramKeys>[0]): Loaded<"start"> {
+export function embeddedConfig(keys: ProgramKeys): Loaded<"start"> {
   const foreign = Object.keys(keys).find((key) =>
     NOT_EMBEDDED.some((pattern) => pattern.test(key)),
   );
@@ -69,19 +78,20 @@ export function embeddedDir(path: string): string {
 
 /**
  * Starts a node on `dir`; "" is in memory. Throws TikvError, and then nothing stays open.
+ * Whoever aborts `failure` fails the node.
  */
 export async function startEmbedded(
   dir: string,
   config: Loaded<"start">,
   logger: Logger,
+  failure = new AbortController(),
 ): Promise<EmbeddedNode> {
-  const failure = new AbortController();
   // Each client listens.
   setMaxListeners(0, failure.signal);
   const graceMs = config.values["server.graceful-shutdown-timeout"];
-  const env = memberEnvironment(rootOver(logger), graceMs, (error) => {
-    logger.error("the embedded store has failed, and stops", { dir }, error);
-    failure.abort(error);
+  const env = memberEnvironment(rootOver(logger), graceMs, (error) => failure.abort(error));
+  failure.signal.addEventListener("abort", () => {
+    logger.error("the embedded store has failed, and stops", { dir }, failure.signal.reason);
     void env.shutdown.run();
   });
   const stop = async (): Promise<void> => void (await env.shutdown.run());
@@ -99,7 +109,7 @@ async function startRoles(
   dir: string,
   config: Loaded<"start">,
   env: Environment,
-): Promise<Pick<EmbeddedNode, "checkPlace" | "keyMode" | "pdAddress">> {
+): Promise<Omit<EmbeddedNode, "failed" | "stop">> {
   const dirs = dir === "" ? { pd: "", store: "" } : nodeDirs(startDirs(config, dir));
   const values = {
     ...config.values,
@@ -111,16 +121,20 @@ async function startRoles(
     // Only our own client reaches this store, and that sets barriers.
     "gc.max-wait-time": 0,
   };
-  const { advertisedAddress: pdAddress } = await startPdNode(
-    values,
-    dirs.pd,
-    "the path",
-    env,
-    onlyStoreAt(values["server.addr"]),
-  );
-  if (dir !== "") await checkAlone(dir, dirs.store, pdAddress);
+  const links = new LinkServer();
+  env.shutdown.add("links", async () => links.close());
+  const pd = await startOwnPd(values, dirs.pd, links, env);
+  if (dir !== "") await checkAlone(dir, dirs.store, links);
   const store = await startTikvNode(
-    { config: values, given: config.given, dataDir: dirs.store, pdEndpoints: [pdAddress] },
+    {
+      ...{ config: values, given: config.given, dataDir: dirs.store, pdEndpoints: [pd.address] },
+      openPd: (options) => new PdClient({ ...options, link: links.connect() }),
+      serve: ({ recallMarks, storage }) => {
+        const context = { storage, logger: env.logger, clock: env.clock };
+        const withdraw = links.add(storeRoutes(context, recallMarks));
+        env.shutdown.add("routes of the store", async () => withdraw());
+      },
+    },
     env,
   );
   if (store.warning !== undefined) env.logger.warn(store.warning);
@@ -130,7 +144,29 @@ async function startRoles(
     const loss = places.map((place) => place.loss()).find((error) => error !== undefined);
     if (loss !== undefined) env.fatal(loss);
   };
-  return { pdAddress, keyMode: store.keyMode, checkPlace };
+  return {
+    pdAddress: pd.address,
+    keyMode: store.keyMode,
+    checkPlace,
+    serve: (pipe) => links.serve(pipe),
+    listen: async () => void (await Promise.all([pd.listen(), store.listen()])),
+  };
+}
+
+async function startOwnPd(
+  values: Loaded<"start">["values"],
+  dir: string,
+  links: LinkServer,
+  env: Environment,
+): Promise<LinkedPd> {
+  const toStore = onlyStoreAt(values["server.addr"], links.connect());
+  let pd: Promise<LinkedPd> | undefined;
+  await startPdNode(values, dir, "the path", env, {
+    start: (options, deps) => (pd = startLinkedPd(options, { ...deps, ...toStore }, links)),
+    connect: () => links.connect(),
+  });
+  assert(pd !== undefined, "an embedded PD keeps its own data");
+  return pd;
 }
 
 function openUrlAdvice(command: string): string {
@@ -138,8 +174,8 @@ function openUrlAdvice(command: string): string {
 }
 
 /** Refuses a cluster with other stores: they cannot reach this one, so writes would wait for ever. */
-async function checkAlone(dir: string, storeDir: string, pdAddress: string): Promise<void> {
-  const pd = new PdClient({ endpoints: [pdAddress] });
+async function checkAlone(dir: string, storeDir: string, links: LinkServer): Promise<void> {
+  const pd = new PdClient({ endpoints: LINK_ENDPOINTS, link: links.connect() });
   // A PD without a cluster refuses the question.
   const reply = await pd.getAllStores().finally(() => pd.close());
   const count = reply.ok ? reply.value.filter(({ removed }) => !removed).length : 0;

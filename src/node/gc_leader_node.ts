@@ -7,6 +7,7 @@ import {
   tlsOptionOf,
 } from "../client/internal.js";
 import type { PdConfig } from "../config/index.js";
+import type { Link } from "../link/index.js";
 import type { PdGc } from "../pd/index.js";
 import type { ClientTls } from "../tls/index.js";
 import { GcLeader } from "./gc_leader.js";
@@ -24,13 +25,20 @@ const OTHER_VERSION: readonly ErrorCode[] = [
   "RUTILE:Client:Protocol",
 ];
 
+interface OwnPd {
+  readonly address: string;
+  readonly gc: PdGc;
+  /** Returns a new link to a PD that has no port. */
+  readonly connect?: (() => Link) | undefined;
+}
+
 class GcLockResolver {
   private versions: readonly (typeof API_VERSIONS)[number][] = API_VERSIONS;
   private service: TxnAdmin | undefined;
   private closed = false;
 
   constructor(
-    private readonly endpoint: string,
+    private readonly pd: OwnPd,
     private readonly tls: ClientTls | undefined,
     private readonly env: Environment,
   ) {}
@@ -62,7 +70,8 @@ class GcLockResolver {
   ): Promise<GcLocksResult> {
     const logger = this.env.logger.child({ component: "gc leader" });
     const service = await connectTxnAdmin({
-      pdEndpoints: [this.endpoint],
+      pdEndpoints: [this.pd.address],
+      link: this.pd.connect?.(),
       apiVersion: version ?? "V1",
       tls: tlsOptionOf(this.tls),
       log: logger,
@@ -85,12 +94,12 @@ class GcLockResolver {
 /** Starts the leader, unless the configuration disables it. */
 export function startGcLeader(
   config: PdConfig,
-  pd: { readonly address: string; readonly gc: PdGc },
+  pd: OwnPd,
   tls: ClientTls | undefined,
   env: Environment,
 ): void {
   if (!config["gc.enable"]) return;
-  const resolver = new GcLockResolver(pd.address, tls, env);
+  const resolver = new GcLockResolver(pd, tls, env);
   const leader = new GcLeader(
     {
       runIntervalMs: config["gc.run-interval"],

@@ -1,2 +1,2 @@
-/** The face for open(), which must not load what only the command line needs. */
-export { type EmbeddedNode, embeddedConfig, embeddedDir, startEmbedded } from "./embedded.js";
+/** The face for open(). It has only types: the nodes run in a thread, which loads their code. */
+export type { FromNode, LeaseRequest, SentError, ToNode } from "./thread/protocol.js";

@@ -2,7 +2,8 @@
 import { randomBytes } from "node:crypto";
 import { type Host, type PdConfig, parseAddress } from "../config/index.js";
 import { type Engine, openEngine } from "../engine/index.js";
-import { type PdDeps, type StoreCalls, startElectedPd, startPd } from "../pd/index.js";
+import type { Link } from "../link/index.js";
+import { type PdDeps, startElectedPd, startPd } from "../pd/index.js";
 import { addressOf } from "../pd_client/index.js";
 import type { ClientTls } from "../tls/index.js";
 import { diagnosticsHandlers } from "./diagnostics/service.js";
@@ -28,6 +29,12 @@ export interface PdNode {
   readonly clientTls: ClientTls | undefined;
 }
 
+/** How a PD without etcd starts, and how its GC leader reaches the cluster if not by its ports. */
+interface PdWays {
+  readonly start: typeof startPd;
+  readonly connect?: () => Link;
+}
+
 /**
  * Starts PD and waits until it serves requests. `dataDir` is empty in memory; `flag` names the flag
  * that sets the address, for errors.
@@ -37,7 +44,7 @@ export async function startPdNode(
   dataDir: string,
   flag: string,
   env: Environment,
-  storeCalls: StoreCalls = {},
+  { connect, start }: PdWays = { start: startPd },
 ): Promise<PdNode> {
   const { clock, metrics, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "pd" });
@@ -53,7 +60,6 @@ export async function startPdNode(
   let endpoint = "";
   let level = config["log.level"];
   const deps: PdDeps = {
-    ...storeCalls,
     openEngine: async (options) => {
       const library = config["engine.library"];
       engine = await openEngine({ ...options, library, openTablesMax: fileShares().pdTables });
@@ -82,7 +88,7 @@ export async function startPdNode(
   const pd = await listenOn(wanted, (at) => {
     const options = pdOptions(config, dataDir, address, at);
     return etcd === undefined
-      ? startPd(options, deps)
+      ? start(options, deps)
       : startElectedPd(options, etcd, deps, env.signal);
   });
   const advertised = pd.clientUrls.flatMap((url) => addressOf(url) ?? []);
@@ -91,7 +97,7 @@ export async function startPdNode(
   shutdown.add("pd", () => pd.stop());
   // Not earlier: with --port-retry, earlier attempts opened engines that are closed again.
   if (engine !== undefined) bindEngineMetrics(metrics, engine, "pd");
-  startGcLeader(config, { address: endpoint, gc: pd.gc }, tls?.client, env);
+  startGcLeader(config, { address: endpoint, gc: pd.gc, connect }, tls?.client, env);
   return {
     address: pd.address,
     advertisedAddress: endpoint,

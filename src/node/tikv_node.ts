@@ -75,6 +75,8 @@ export interface TikvNodeOptions {
   readonly pdEndpoints: readonly string[];
   /** Opens PD's client in place of the default; it gets this store's options. */
   readonly openPd?: (config: PdClientConfig) => PdClient;
+  /** Serves the store in another way. Then it has no port until listen() is called. */
+  readonly serve?: (store: RunningStore) => void;
 }
 
 export interface TikvNode {
@@ -89,6 +91,8 @@ export interface TikvNode {
   readonly keyMode: "V1" | "V1TTL" | "V2";
   /** Why the store refuses writes, if it does. */
   readonly warning: string | undefined;
+  /** Opens the port, unless it is open. */
+  listen(): Promise<void>;
 }
 
 /** The subdirectory of the data directory that is RocksDB's, as in TiKV. */
@@ -98,7 +102,7 @@ const DRAIN_SHARE = 0.75;
 
 /** Starts a store and waits until it serves requests, for as long as PD is absent. */
 export async function startTikvNode(
-  { config: asked, dataDir, given, openPd, pdEndpoints }: TikvNodeOptions,
+  { config: asked, dataDir, given, openPd, pdEndpoints, serve }: TikvNodeOptions,
   env: Environment,
 ): Promise<TikvNode> {
   const { metrics, clock, signal, shutdown, fatal } = env;
@@ -111,8 +115,9 @@ export async function startTikvNode(
   metrics.gauge(cores).set(cpuCoresQuota());
   const kernels = loadKernels();
   const running: { store?: RunningStore } = {};
-  const listener = await bindStore(config, { dataDir, kernels, tls }, env);
-  const bound = { host: hostOf(config).host, port: listener.port };
+  const bind = (): Promise<TikvListener> => bindStore(config, { dataDir, kernels, tls }, env);
+  const listener = serve === undefined ? await bind() : undefined;
+  const bound = { host: hostOf(config).host, port: (listener ?? hostOf(config)).port };
   const address = advertised(config["server.advertise-addr"], hostOf(config), bound);
   const listenAddress = formatAddress(bound);
   env.addOwnAddress(address, listenAddress);
@@ -163,9 +168,13 @@ export async function startTikvNode(
   store.reconfigure();
   const stopReports = startResolvedTsReports(store, pd);
   shutdown.add("resolved ts reports", async () => stopReports());
-  const server = listener.serve(store.storage, raft.running?.service, store.recallMarks);
-  const graceMs = config["server.graceful-shutdown-timeout"] * DRAIN_SHARE;
-  shutdown.add("grpc server", () => server.stop(graceMs));
+  const serveOn = (port: TikvListener): void => {
+    const server = port.serve(store.storage, raft.running?.service, store.recallMarks);
+    const graceMs = config["server.graceful-shutdown-timeout"] * DRAIN_SHARE;
+    shutdown.add("grpc server", () => server.stop(graceMs));
+  };
+  let listening = listener && Promise.resolve(serveOn(listener));
+  serve?.(store);
   const warning = store.warning();
   return {
     address,
@@ -174,6 +183,7 @@ export async function startTikvNode(
     engine: engine.description,
     keyMode: keyModeName(config),
     warning,
+    listen: () => (listening ??= bind().then(serveOn)),
   };
 }
 

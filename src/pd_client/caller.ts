@@ -7,6 +7,7 @@ import { status } from "@grpc/grpc-js";
 import { err, ok } from "../base/index.js";
 import { fromBigInt, type MethodInfo, type pdpb, toBigInt } from "../pb/index.js";
 import type { PdReply } from "../region/index.js";
+import { monotonicMs } from "../timers/index.js";
 import { callUnary } from "./channel.js";
 import { callFailure, headerFailure, isLeaderChange, unavailable } from "./failure.js";
 import type { Leader, PdMembers } from "./members.js";
@@ -43,12 +44,12 @@ export class PdCaller {
     options: CallOptions = {},
     retry = true,
   ): Promise<PdReply<Res>> {
-    const deadline = performance.now() + (options.timeoutMs ?? this.options.requestTimeoutMs);
+    const deadline = monotonicMs() + (options.timeoutMs ?? this.options.requestTimeoutMs);
     for (let attempt = 0; ; attempt++) {
       const leader = await this.members.leader();
       if (!leader.ok) return leader;
       if (options.signal?.aborted === true) return err(unavailable("aborted", status.CANCELLED));
-      const leftMs = deadline - performance.now();
+      const leftMs = deadline - monotonicMs();
       if (leftMs <= 0) return err(unavailable("timed out", status.DEADLINE_EXCEEDED));
       const { channel } = leader.value;
       const request = build(requestHeader(leader.value));

@@ -4,6 +4,7 @@
  */
 import { type CallOptions, Client, type ClientUnaryCall, Metadata, status } from "@grpc/grpc-js";
 import { err, errorMessage, ok, type Result } from "../base/index.js";
+import { Link } from "../link/index.js";
 import { deserializer, type MethodInfo, serializer } from "../pb/index.js";
 import { startDeadline, TIMER_MAX_MS } from "../timers/index.js";
 import {
@@ -92,13 +93,18 @@ function withTimeout(timeoutMs: number, given?: Readonly<Record<string, string>>
  * after a stall of this process, that of grpc-js would discard an answer that has arrived.
  */
 export function callUnary<ReqIn, Res>(
-  channel: Client,
+  channel: Client | Link,
   info: MethodInfo<ReqIn, unknown, never, Res>,
   request: ReqIn,
   timeoutMs: number,
   signal?: AbortSignal,
   headers?: Readonly<Record<string, string>>,
 ): Promise<Result<Res, CallFailure>> {
+  if (channel instanceof Link) {
+    return channel
+      .call(info.path, info.request.encode(request).finish(), timeoutMs, signal)
+      .then((reply) => (reply.ok ? ok(info.response.decode(reply.value)) : reply));
+  }
   return new Promise((resolve) => {
     let call: ClientUnaryCall;
     const cancel = (): void => call.cancel();

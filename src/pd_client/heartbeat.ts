@@ -24,6 +24,8 @@ const STORE_HEARTBEAT = methodInfo("pdpb.PD", "StoreHeartbeat");
 const REPORT_MIN_RESOLVED_TS = methodInfo("pdpb.PD", "ReportMinResolvedTS");
 const REGION_HEARTBEAT = methodInfo("pdpb.PD", "RegionHeartbeat");
 
+type ReportStream = Pick<MessageStream, "cancel" | "hasRoom" | "write">;
+
 /** Receives PD's orders to region leaders. */
 export type OnRegionOrder = (order: RegionOrder) => void;
 
@@ -52,7 +54,7 @@ export async function reportMinResolvedTs(
 
 export class RegionHeartbeats {
   private readonly caller: PdCaller;
-  private stream: MessageStream | undefined;
+  private stream: ReportStream | undefined;
   private leader: Leader | undefined;
   /** Callers that wait for room, longest first. true: check again; false: it took too long. */
   private readonly waiting = new Set<(isRoom: boolean) => void>();
@@ -107,7 +109,7 @@ export class RegionHeartbeats {
     this.wake();
   }
 
-  private streamTo(leader: Leader): MessageStream {
+  private streamTo(leader: Leader): ReportStream {
     if (this.stream !== undefined && leader === this.leader) return this.stream;
     this.stream?.cancel();
     if (this.leader !== undefined && this.leader !== leader) queueMicrotask(this._onReportsLost);
@@ -119,8 +121,12 @@ export class RegionHeartbeats {
       },
     };
     const { address } = leader;
-    const { tls } = this.caller.options;
-    const stream = new MessageStream(address, REGION_HEARTBEAT.path, events, tls);
+    const { link, tls } = this.caller.options;
+    const { path } = REGION_HEARTBEAT;
+    const stream: ReportStream =
+      link === undefined
+        ? new MessageStream(address, path, events, tls)
+        : { hasRoom: true, ...link.open(path, events) };
     this.stream = stream;
     this.leader = leader;
     this.wake();

@@ -6,6 +6,7 @@
 
 import type { Client } from "@grpc/grpc-js";
 import { err, ok } from "../base/index.js";
+import type { Link } from "../link/index.js";
 import { methodInfo, type pdpb, toBigInt } from "../pb/index.js";
 import type { PdFailure, PdReply } from "../region/index.js";
 import { startTimer, type Timer } from "../timers/index.js";
@@ -17,7 +18,7 @@ import type { MemberInfo } from "./types.js";
 
 /** The leader: its channel, and the cluster's id for request headers. */
 export interface Leader {
-  readonly channel: Client;
+  readonly channel: Client | Link;
   readonly address: string;
   readonly clusterId: bigint;
 }
@@ -76,6 +77,7 @@ export class PdMembers {
     this.timer?.stop();
     for (const channel of this.channels.values()) channel.close();
     this.channels.clear();
+    this.options.link?.close();
   }
 
   private discover(): Promise<PdReply<Discovered>> {
@@ -168,8 +170,9 @@ export class PdMembers {
     }
   }
 
-  private channel(address: string): Client | undefined {
+  private channel(address: string): Client | Link | undefined {
     if (this.closed || addressOf(address) === undefined) return undefined;
+    if (this.options.link !== undefined) return this.options.link;
     let channel = this.channels.get(address);
     if (channel === undefined) {
       channel = openChannel(address, this.options.tls);

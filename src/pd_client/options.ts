@@ -1,5 +1,6 @@
 /** Options of a PdClient, with defaults. Source of the defaults: pd client/opt/option.go. */
 import { type Logger, NULL_LOGGER } from "../base/index.js";
+import type { Link } from "../link/index.js";
 import type { ClientTls } from "../tls/index.js";
 
 export interface PdClientOptions {
@@ -18,6 +19,8 @@ export interface PdClientOptions {
   readonly log: Logger;
   /** For connections to PD; undefined = without TLS. */
   readonly tls: ClientTls | undefined;
+  /** Leads to PD in place of every address. The client closes it. */
+  readonly link?: Link | undefined;
 }
 
 export const PD_CLIENT_DEFAULTS: Omit<PdClientOptions, "endpoints"> = {

@@ -8,9 +8,10 @@
 import { type ClientDuplexStream, Metadata, status } from "@grpc/grpc-js";
 import { assert, err, ok } from "../base/index.js";
 import { composeTsUnchecked } from "../codec/index.js";
+import { Link, leadingU64, TIMESTAMPS_PATH, u64Bytes } from "../link/index.js";
 import { deserializer, methodInfo, type pdpb, serializer, toBigInt } from "../pb/index.js";
 import type { PdFailure, PdReply } from "../region/index.js";
-import { startDeadline, type Timer } from "../timers/index.js";
+import { monotonicMs, setImmediate, startDeadline, type Timer } from "../timers/index.js";
 import { requestHeader } from "./caller.js";
 import { callFailure, headerFailure, isLeaderChange, unavailable } from "./failure.js";
 import type { Leader, PdMembers } from "./members.js";
@@ -69,8 +70,14 @@ export class TsoClient {
       const message = `count must be 1 to ${BATCH_MAX}, not ${count}`;
       return Promise.resolve(err({ kind: "refused", message }));
     }
+    const { link, requestTimeoutMs } = this.options;
+    if (link !== undefined) {
+      return link
+        .call(TIMESTAMPS_PATH, u64Bytes(BigInt(count)), requestTimeoutMs)
+        .then((reply) => (reply.ok ? ok(leadingU64(reply.value)) : err(callFailure(reply.error))));
+    }
     return new Promise((resolve) => {
-      const deadline = performance.now() + this.options.requestTimeoutMs;
+      const deadline = monotonicMs() + requestTimeoutMs;
       this.waiting.push({ count, deadline, resolve });
       this.arm();
       if (this.pumping) return;
@@ -106,6 +113,7 @@ export class TsoClient {
   }
 
   private open(leader: Leader): void {
+    assert(!(leader.channel instanceof Link), "a link needs no stream for timestamps");
     const stream = leader.channel.makeBidiStreamRequest(
       TSO.path,
       serializer(TSO.request),
@@ -221,7 +229,7 @@ export class TsoClient {
       return;
     }
     if (this.timer !== undefined) return;
-    const waitMs = Math.max(1, oldest.deadline - performance.now());
+    const waitMs = Math.max(1, oldest.deadline - monotonicMs());
     this.timer = startDeadline(() => {
       this.timer = undefined;
       this.onTimer();
@@ -231,7 +239,7 @@ export class TsoClient {
   private onTimer(): void {
     const oldest = this.inFlight[0]?.waiters[0] ?? this.waiting[0];
     if (oldest === undefined) return;
-    if (oldest.deadline > performance.now()) {
+    if (oldest.deadline > monotonicMs()) {
       this.arm();
       return;
     }

@@ -7,6 +7,7 @@ export {
   type TikvListener,
   type TikvServer,
 } from "./grpc_server.js";
+export { storeRoutes } from "./link/routes.js";
 export { SERVER_DEFAULTS, type ServerOptions } from "./options.js";
 export type { RaftSource } from "./raft/channel.js";
 export { RAFT_TRANSPORT_DEFAULTS, type RaftTransportOptions } from "./raft/options.js";

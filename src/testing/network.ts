@@ -20,7 +20,7 @@ export interface LinkFaults {
 const NO_FAULTS: Readonly<LinkFaults> = { cut: false, refuse: false, delayMs: 0, drop: 0 };
 
 /** One direction between two parties. */
-export class Link {
+export class NetworkLink {
   readonly faults: LinkFaults = { ...NO_FAULTS };
   readonly #listeners = new Set<() => void>();
 
@@ -38,14 +38,14 @@ export class Link {
 }
 
 export class Network {
-  readonly #links = new Map<string, Link>();
+  readonly #links = new Map<string, NetworkLink>();
 
   /** Returns the link; creates it without faults if it is new. */
-  link(from: Party, to: Party): Link {
+  link(from: Party, to: Party): NetworkLink {
     const key = `${from}>${to}`;
     const known = this.#links.get(key);
     if (known !== undefined) return known;
-    const link = new Link();
+    const link = new NetworkLink();
     this.#links.set(key, link);
     return link;
   }

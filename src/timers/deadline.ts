@@ -3,6 +3,8 @@
  * timers that are due before it reads its sockets, so a plain timer reports a missing answer that
  * has been waiting all along. A deadline first lets the process read what has arrived.
  */
+
+import { monotonicMs, NODE_TIMERS, setImmediate } from "./real.js";
 import { startTimer, type Timer } from "./timer.js";
 
 /** Time for a few turns of the event loop: HTTP/2 hands an answer over in several steps. */
@@ -20,20 +22,20 @@ class Deadline implements Timer {
   private isUnref = false;
 
   constructor(callback: () => void, delayMs: number) {
-    const dueMs = performance.now() + delayMs;
+    const dueMs = monotonicMs() + delayMs;
     // An immediate runs after the sockets were read, even if the grace has passed in another stall.
     const afterReading = (): void => {
       this.lastTurn = setImmediate(callback);
     };
     this.timer = startTimer(() => {
-      this.timer = startTimer(afterReading, graceMs(performance.now() - dueMs));
+      this.timer = startTimer(afterReading, graceMs(monotonicMs() - dueMs));
       if (this.isUnref) this.timer.unref();
     }, delayMs);
   }
 
   stop(): void {
     this.timer.stop();
-    clearImmediate(this.lastTurn);
+    NODE_TIMERS.clearImmediate(this.lastTurn);
   }
 
   unref(): void {

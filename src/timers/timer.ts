@@ -7,6 +7,7 @@
  * checks that.
  */
 import { assert } from "../base/index.js";
+import { NODE_TIMERS } from "./real.js";
 
 /** The longest delay that Node's own timers take, ms. */
 export const TIMER_MAX_MS = 2 ** 31 - 1;
@@ -44,7 +45,7 @@ class PartedTimer implements Timer {
   }
 
   stop(): void {
-    clearTimeout(this.node);
+    NODE_TIMERS.clearTimeout(this.node);
     if (this.isRunning) runningCount--;
     this.isRunning = false;
   }
@@ -57,7 +58,7 @@ class PartedTimer implements Timer {
   private begin(delayMs: number): NodeJS.Timeout {
     const partMs = Math.min(delayMs, TIMER_MAX_MS);
     this.leftMs = delayMs - partMs;
-    const node = setTimeout(this.onPart, partMs);
+    const node = NODE_TIMERS.setTimeout(this.onPart, partMs);
     if (this.isUnref) node.unref();
     return node;
   }

@@ -16,6 +16,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   engine: 2,
   region: 2,
   tls: 2,
+  link: 2,
   raft: 3,
   mvcc: 3,
   txn: 3,
@@ -114,7 +115,8 @@ function problemOf(edge: Import): string | undefined {
   if (lower === upper && !SAME_LAYER.has(`${from}>${to}`))
     return `${where}: no arrow ${from} → ${to}`;
   if (FORBIDDEN.has(`${from}>${to}`)) return `${where}: ${from} must not know ${to}`;
-  const face = /\/(index|internal)\.ts$/.test(edge.target);
+  // The program of a thread is started by its path.
+  const face = /\/(index|internal|thread\/main)\.ts$/.test(edge.target);
   if (topOf(from) !== topOf(to) && !face) return `${where}: import the folder's index.ts`;
   return undefined;
 }

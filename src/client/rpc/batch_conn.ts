@@ -7,7 +7,14 @@
 import { type Client, type ClientDuplexStream, Metadata, status } from "@grpc/grpc-js";
 import { assert, err, ok, type Result } from "../../base/index.js";
 import { deserializer, methodInfo, serializer, type tikvpb, toSafeNumber } from "../../pb/index.js";
-import { offAbort, onAbort, startDeadline, type Timer } from "../../timers/index.js";
+import {
+  monotonicMs,
+  offAbort,
+  onAbort,
+  setImmediate,
+  startDeadline,
+  type Timer,
+} from "../../timers/index.js";
 import { LATE_CHECK_MS, MESSAGE_BYTES_MAX } from "../options.js";
 import type { Arrivals } from "./arrivals.js";
 import type { AnyResponse, CommandName } from "./commands.js";
@@ -112,7 +119,7 @@ export class BatchConn {
         if (signal !== undefined) offAbort(signal, abort);
         resolve(reply);
       };
-      const nowMs = performance.now();
+      const nowMs = monotonicMs();
       const deadlineMs = nowMs + timeoutMs;
       const lastMs = nowMs + mostMs;
       this.#pending.set(id, { command, request, bytes, deadlineMs, lastMs, settle });
@@ -248,13 +255,13 @@ export class BatchConn {
     if (this.#timer !== undefined && this.#timerAtMs <= deadlineMs) return;
     this.#timer?.stop();
     this.#timerAtMs = deadlineMs;
-    const waitMs = Math.max(1, deadlineMs - performance.now());
+    const waitMs = Math.max(1, deadlineMs - monotonicMs());
     this.#timer = startDeadline(() => this.#onTimer(), waitMs);
   }
 
   #onTimer(): void {
     this.#timer = undefined;
-    const nowMs = performance.now();
+    const nowMs = monotonicMs();
     const isUnderWay = this.#arrivals.isUnderWay(nowMs);
     let earliest = Number.POSITIVE_INFINITY;
     for (const [id, pending] of this.#pending) {

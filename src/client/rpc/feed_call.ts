@@ -1,5 +1,6 @@
 /** One call of rutilepb.ChangeFeed/Watch: a stream of encoded messages in each direction. */
 import { type Client, Metadata, type StatusObject, status } from "@grpc/grpc-js";
+import type { Link } from "../../link/index.js";
 import { methodInfo } from "../../pb/index.js";
 
 const WATCH = methodInfo("rutilepb.ChangeFeed", "Watch");
@@ -28,7 +29,7 @@ const REFUSALS: ReadonlySet<status> = new Set([
   status.INVALID_ARGUMENT,
 ]);
 
-function breakOf({ code, details }: StatusObject): FeedBreak {
+function breakOf({ code, details }: Pick<StatusObject, "code" | "details">): FeedBreak {
   if (code === status.UNIMPLEMENTED) {
     return { kind: "unsupported", message: "it is TiKV, or a Rutile without a change feed" };
   }
@@ -63,4 +64,13 @@ export function openFeedCall(channel: Client, listener: FeedListener): FeedCall 
       isOpen = false;
     },
   };
+}
+
+/** Opens the same stream over a link. */
+export function openLinkFeed(link: Link, listener: FeedListener): FeedCall {
+  const { cancel, write } = link.open(WATCH.path, {
+    onMessage: (bytes) => listener.onMessage(bytes),
+    onEnd: (end) => listener.onBroken(breakOf({ code: end.status, details: end.message })),
+  });
+  return { send: write, close: cancel };
 }

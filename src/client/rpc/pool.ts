@@ -63,7 +63,7 @@ interface Store {
 }
 
 /** Maps a failed call to a SendFailure; `sent` is false if the store cannot have executed it. */
-function sendFailure({ message, status: code }: CallFailure): SendFailure {
+export function sendFailure({ message, status: code }: CallFailure): SendFailure {
   if (code === status.DEADLINE_EXCEEDED) return { kind: "timeout", message, sent: true };
   if (code === status.CANCELLED) return { kind: "aborted", message, sent: true };
   const refused = /No connection established|ECONNREFUSED|shut down/.test(message);
@@ -72,6 +72,16 @@ function sendFailure({ message, status: code }: CallFailure): SendFailure {
     return { kind: "unreachable", message: text, sent: !refused };
   }
   return { kind: "protocol", message: text, sent: code !== status.UNIMPLEMENTED };
+}
+
+/** Returns the failure of a request that is too large to be sent. */
+export function sizeFailure(
+  bytes: number,
+  { requestBytesMax = Infinity }: RpcPoolOptions,
+): SendFailure | undefined {
+  if (bytes <= requestBytesMax) return undefined;
+  const message = `the request has ${bytes} bytes, and the option requestBytesMax is ${requestBytesMax}`;
+  return { kind: "tooLarge", message, sent: false };
 }
 
 export class RpcPool {
@@ -98,14 +108,11 @@ export class RpcPool {
       return err({ kind: "unreachable", message: "the client is closed", sent: false });
     }
     const bytes = requestBytes(request);
-    const { batchCommands, requestBytesMax = Infinity } = this.#options;
-    if (bytes > requestBytesMax) {
-      const message = `the request has ${bytes} bytes, and the option requestBytesMax is ${requestBytesMax}`;
-      return err({ kind: "tooLarge", message, sent: false });
-    }
+    const tooLarge = sizeFailure(bytes, this.#options);
+    if (tooLarge !== undefined) return err(tooLarge);
     const store = this.#store(address);
     const connection = this.#connectionFor(store, address, command, bytes);
-    if (batchCommands && isBatched(command) && bytes <= BATCHED_BYTES_MAX) {
+    if (this.#options.batchCommands && isBatched(command) && bytes <= BATCHED_BYTES_MAX) {
       return connection.batch.send(command, request, timeoutMs, signal, mostMs);
     }
     const full = pendingLimitText(store.unary, bytes, this.#options);

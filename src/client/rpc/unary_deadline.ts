@@ -1,5 +1,5 @@
 /** Ends a unary call after its time-out, unless parts of its answer are still arriving. */
-import { startDeadline, type Timer } from "../../timers/index.js";
+import { monotonicMs, startDeadline, type Timer } from "../../timers/index.js";
 import { LATE_CHECK_MS } from "../options.js";
 import type { Arrivals } from "./arrivals.js";
 
@@ -38,7 +38,7 @@ export class UnaryDeadline {
   readonly #abort = (): void => this.#ending.abort();
 
   readonly #onTimer = (): void => {
-    if (this.#arrivals.isUnderWay(performance.now())) {
+    if (this.#arrivals.isUnderWay(monotonicMs())) {
       this.#timer = startDeadline(this.#onTimer, LATE_CHECK_MS);
       return;
     }

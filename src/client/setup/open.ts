@@ -1,6 +1,7 @@
 /** Makes the clients of connect() and open(): finds the cluster, or says soon why there is none. */
 import { setMaxListeners } from "node:events";
 import { errorMessage, TikvError } from "../../base/index.js";
+import { LINK_ENDPOINTS, type Link } from "../../link/index.js";
 import { Client } from "../client.js";
 import { BYTES } from "../coding.js";
 import { assembleParts, type Connection, newBackoffer, openConnection } from "../connect.js";
@@ -64,6 +65,11 @@ export interface OwnStore {
   readonly failed: AbortSignal;
   /** Called when the client is closed. */
   readonly release: () => Promise<void>;
+  /**
+   * Whether the store may choose the start_ts of a single write. A client that outlives its store must
+   * know that timestamp, to find out what became of a write without an answer.
+   */
+  readonly stampsWrites: boolean;
 }
 
 /** Returns the options for connectInside() with their defaults. Throws InvalidArgument, or Aborted. */
@@ -80,16 +86,21 @@ export function checkedOptions(options: ConnectOptions): TxnClientOptions {
   return txn;
 }
 
-/** As connectTransactional(), to a PD in this process, which is known to run and needs no TLS. */
+/** As connectTransactional(), over a link, which the client closes. */
 export async function connectInside(
-  pdAddress: string,
+  link: Link,
   apiVersion: ApiVersionName,
   options: ConnectOptions,
   store: OwnStore,
 ): Promise<Client> {
-  const { txn } = optionsOf({ ...options, pdEndpoints: [pdAddress], apiVersion, tls: undefined });
+  const { txn } = optionsOf({
+    ...options,
+    pdEndpoints: LINK_ENDPOINTS,
+    apiVersion,
+    tls: undefined,
+  });
   const limits = { ...TXN_CLIENT_DEFAULTS, signal: options.signal };
-  return transactionalOn(await openConnection(txn, limits), txn, store);
+  return transactionalOn(await openConnection({ link, ...txn }, limits), txn, store);
 }
 
 interface Reached {
@@ -229,6 +240,7 @@ function transactionalOn(connection: Connection, txn: TxnClientOptions, store?: 
     disconnect();
   };
   store?.failed.addEventListener("abort", onFailure);
+  if (store?.failed.aborted) onFailure();
   const finish = async (): Promise<void> => {
     watches.close();
     await pairs.close();

@@ -3,7 +3,13 @@
  * versions of a key. Used by PD's GC leader and `rutile ctl`; not a part of the published client.
  */
 import type { kvrpcpb } from "../../pb/index.js";
-import { type ClientParts, type ClientPorts, connectParts, partsOver } from "../connect.js";
+import {
+  type ClientParts,
+  type ClientPorts,
+  connectParts,
+  type Linked,
+  partsOver,
+} from "../connect.js";
 import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../options/txn.js";
 import { TxnClientContext } from "./context.js";
 import { GcLocks, type GcLocksResult } from "./lock/gc_locks.js";
@@ -31,7 +37,7 @@ export interface TxnAdmin {
 
 /** Connects to a cluster. Throws when PD does not answer. */
 export async function connectTxnAdmin(
-  config: Pick<TxnClientOptions, "pdEndpoints"> & Partial<TxnClientOptions>,
+  config: Pick<TxnClientOptions, "pdEndpoints"> & Partial<TxnClientOptions> & Linked,
 ): Promise<TxnAdmin> {
   const options = { ...TXN_CLIENT_DEFAULTS, ...config };
   return adminOf(await connectParts(options, "txn"), options);

@@ -4,16 +4,18 @@
  */
 import { MIB, TikvError, utf8Decode } from "../../base/index.js";
 import type { Engine, EngineOptions } from "../../engine/index.js";
+import type { LinkServer, TimestampSource } from "../../link/index.js";
 import { engineKv, type Kv, loadClusterId, MOVED_PATH } from "../storage/index.js";
 import type { Pd, PdDeps } from "./deps.js";
 import { readClusterNote } from "./election/cluster_note.js";
-import { openClientPort } from "./front.js";
+import { type ClientPort, openClientPort } from "./front.js";
 import { PdHealth } from "./grpc/health.js";
 import { withProbes } from "./http/probes.js";
+import { pdRoutes, timestampSource } from "./link.js";
 import { OwnUrls, soleMember } from "./member.js";
 import { pdMetrics } from "./metrics.js";
 import type { PdOptions } from "./options.js";
-import { ownClusterId, startTerm } from "./term.js";
+import { ownClusterId, startTerm, type Term } from "./term.js";
 
 const BLOCK_CACHE_BYTES = 8 * MIB;
 const WRITE_BUFFER_BYTES = 4 * MIB;
@@ -61,18 +63,46 @@ function onceOnly(onFatal: (error: Error) => void): (error: Error) => void {
  * Starts a PD. Rejects with a TikvError: RUTILE:Engine:* or KV:Engine:Codec for the data directory,
  * RUTILE:Net:* for the port; nothing stays open then.
  */
-export async function startPd(options: PdOptions, given: PdDeps): Promise<Pd> {
+export function startPd(options: PdOptions, deps: PdDeps): Promise<Pd> {
+  return start(options, deps, undefined);
+}
+
+export interface LinkedPd extends Pd {
+  readonly timestamps: TimestampSource;
+  /** Opens the port too. Idempotent. */
+  listen(): Promise<void>;
+}
+
+/** Starts a PD that serves `links`, and has no port until somebody needs one. Rejects as startPd(). */
+export function startLinkedPd(
+  options: PdOptions,
+  deps: PdDeps,
+  links: LinkServer,
+): Promise<LinkedPd> {
+  return start(options, deps, links);
+}
+
+async function start(
+  options: PdOptions,
+  given: PdDeps,
+  links: LinkServer | undefined,
+): Promise<LinkedPd> {
   const deps = { ...given, onFatal: onceOnly(given.onFatal) };
   const engine = await deps.openEngine(engineOptions(options, deps.onFatal));
   try {
-    return await startOn(engine, options, deps);
+    return await startOn(engine, options, deps, links);
   } catch (error) {
     await engine.close();
     throw error;
   }
 }
 
-async function startOn(engine: Engine, options: PdOptions, deps: PdDeps): Promise<Pd> {
+async function startOn(
+  engine: Engine,
+  options: PdOptions,
+  deps: PdDeps,
+  links: LinkServer | undefined,
+): Promise<LinkedPd> {
   const kv = engineKv(engine);
   const movedTo = kv.load(MOVED_PATH);
   if (movedTo !== undefined) {
@@ -90,34 +120,51 @@ async function startOn(engine: Engine, options: PdOptions, deps: PdDeps): Promis
   const urls = new OwnUrls(options, deps.tls !== undefined);
   const term = await startTerm(kv, clusterId, soleMember(clusterId, urls, options), options, deps);
   const health = new PdHealth();
-  try {
-    const grpc = [...term.grpc, health.service({ ...deps, metrics: pdMetrics(deps.metrics) })];
-    const frontDeps = { ...deps, tls: deps.tls?.server };
-    // The port is open only while this PD has its data, and it leads for all that time.
-    const condition = {
-      whyUnready: () => undefined,
-      whyUnfitToLead: () => undefined,
-      isBootstrapped: async () => term.gc.isBootstrapped,
-    };
-    const http = withProbes(condition, term.http);
-    const port = await openClientPort(options, options.limits, { ...term, grpc, http }, frontDeps);
+  let port: Promise<ClientPort> | undefined;
+  const listen = async (): Promise<void> => {
+    port ??= openPort(term, health, options, deps);
     // No request has been read yet: connections are read in a later turn of the event loop.
-    urls.port = port.port;
+    urls.port = (await port).port;
+  };
+  try {
+    const withdraw = links?.add(pdRoutes(term));
+    if (links === undefined) await listen();
+    else urls.port = options.port;
     const { address, clients: clientUrls } = urls;
     deps.logger.info("pd serves", { address, cluster_id: clusterId });
     const stop = async (): Promise<void> => {
       health.drain();
       term.rest();
-      await port.stop();
+      withdraw?.();
+      await (await port?.catch(() => undefined))?.stop();
       await term.stop();
       await term.parts.tso.giveBack();
       // Writes in flight finish before the engine closes.
       await engine.close();
     };
-    return { address, clientUrls, clusterId, engine: engine.description, gc: term.gc, stop };
+    const facts = { address, clientUrls, clusterId, engine: engine.description };
+    return { ...facts, gc: term.gc, timestamps: timestampSource(term.parts.tso), listen, stop };
   } catch (error) {
     await term.stop();
     await term.parts.tso.giveBack();
     throw error;
   }
+}
+
+function openPort(
+  term: Term,
+  health: PdHealth,
+  options: PdOptions,
+  deps: PdDeps,
+): Promise<ClientPort> {
+  const grpc = [...term.grpc, health.service({ ...deps, metrics: pdMetrics(deps.metrics) })];
+  const frontDeps = { ...deps, tls: deps.tls?.server };
+  // The port is open only while this PD has its data, and it leads for all that time.
+  const condition = {
+    whyUnready: () => undefined,
+    whyUnfitToLead: () => undefined,
+    isBootstrapped: async () => term.gc.isBootstrapped,
+  };
+  const http = withProbes(condition, term.http);
+  return openClientPort(options, options.limits, { ...term, grpc, http }, frontDeps);
 }

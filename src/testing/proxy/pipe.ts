@@ -7,7 +7,7 @@
 import type { Socket } from "node:net";
 import { assert, MIB } from "../../base/index.js";
 import { startTimer, type Timer } from "../../timers/index.js";
-import type { Link } from "../network.js";
+import type { NetworkLink } from "../network.js";
 
 /** Most bytes held for one direction; above it the proxy stops reading, so the sender must wait. */
 const HELD_MAX_BYTES = MIB;
@@ -16,16 +16,16 @@ type Item =
   | { readonly kind: "bytes"; readonly bytes: Buffer; readonly dueMs: number }
   | { readonly kind: "end" | "reset"; readonly dueMs: number };
 
-export class Pipe {
+export class ProxyPipe {
   readonly #source: Socket;
   readonly #target: Socket;
-  readonly #link: Link;
+  readonly #link: NetworkLink;
   readonly #items: Item[] = [];
   readonly #unwatch: () => void;
   #heldBytes = 0;
   #timer: Timer | undefined;
 
-  constructor(source: Socket, target: Socket, link: Link) {
+  constructor(source: Socket, target: Socket, link: NetworkLink) {
     this.#source = source;
     this.#target = target;
     this.#link = link;

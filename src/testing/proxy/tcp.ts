@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { LOOPBACK } from "../../net/index.js";
 import type { Network, Party } from "../network.js";
-import { Pipe, resetSocket } from "./pipe.js";
+import { ProxyPipe, resetSocket } from "./pipe.js";
 
 /** Returns the party that opened a connection, from the connection's remote and local port. */
 export type IdentifySource = (theirPort: number, ourPort: number) => Party;
@@ -102,7 +102,7 @@ export class TcpProxy {
     inner.once("connect", () => {
       inner.off("error", onRefused);
       onConnect?.(inner.localPort as number, source);
-      const pipes = [new Pipe(outer, inner, towards), new Pipe(inner, outer, back)];
+      const pipes = [new ProxyPipe(outer, inner, towards), new ProxyPipe(inner, outer, back)];
       outer.resume();
       const done = (): void => {
         if (!inner.destroyed || !outer.destroyed) return;

@@ -1,31 +1,30 @@
 /**
- * Stores inside this process: who shares one, what is refused, what runs in the background, and what
- * the connection without a port carries.
+ * Stores inside this process: who shares one, what is refused, and what runs in the background.
  *
  * @seconds 6
  */
-import { once } from "node:events";
 import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
-import { Metadata, Server, type ServerDuplexStream, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, NULL_LOGGER, TikvError, utf8 } from "../../../src/base/index.js";
 import { connectInside, connectTxnAdmin } from "../../../src/client/internal.js";
-import { FRONT_DEFAULTS, grpcInjector, listenFront } from "../../../src/net/index.js";
-import { embeddedConfig, startEmbedded } from "../../../src/node/internal.js";
-import { PromMetrics } from "../../../src/node/metrics/registry.js";
-import { REAL_CLOCK } from "../../../src/node/process/real_clock.js";
+import { Link } from "../../../src/link/index.js";
+import { pipePair } from "../../../src/link/pipe.js";
+import { type EmbeddedNode, embeddedConfig, startEmbedded } from "../../../src/node/embedded.js";
 import { ClientError, type OpenOptions, open } from "../../../src/open/index.js";
-import { openChannel } from "../../../src/pd_client/index.js";
 import { runningTimers } from "../../../src/timers/index.js";
-import { newInProcessAddress, socketAddress } from "../../../src/tls/index.js";
-import { socketPair } from "../../../src/tls/socket_pair.js";
 import { rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { tmpDir } from "../../support/tmp.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
+
+function linkTo(node: EmbeddedNode): Link {
+  const [own, other] = pipePair();
+  node.serve(other);
+  return new Link(own);
+}
 
 test("all names of a directory share one store, until the last client is closed", async () => {
   const dir = join(tmpDir("open"), "new", "data");
@@ -109,8 +108,13 @@ test("old versions and expired values are deleted in the background", async () =
     "gc.poll-interval": "100ms",
   });
   const node = await startEmbedded("", config, NULL_LOGGER);
-  const db = await connectInside(node.pdAddress, "V1", {}, { ...node, release: node.stop });
-  const admin = await connectTxnAdmin({ pdEndpoints: [node.pdAddress] });
+  const db = await connectInside(
+    linkTo(node),
+    "V1",
+    {},
+    { ...node, stampsWrites: true, release: node.stop },
+  );
+  const admin = await connectTxnAdmin({ pdEndpoints: [node.pdAddress], link: linkTo(node) });
   try {
     for (const value of ["1", "2", "3"]) await db.put("kept", value);
     await db.put("brief", "1", { ttlSeconds: 1 });
@@ -127,65 +131,14 @@ test("old versions and expired values are deleted in the background", async () =
 test("when the store fails, calls throw the cause at once", async () => {
   const node = await startEmbedded("", embeddedConfig({}), NULL_LOGGER);
   const failure = new AbortController();
-  const store = { failed: failure.signal, release: node.stop };
-  const db = await connectInside(node.pdAddress, "V1", {}, store);
+  const store = { failed: failure.signal, stampsWrites: true, release: node.stop };
+  const db = await connectInside(linkTo(node), "V1", {}, store);
   const pending = rejection(db.put("k", "v"));
   failure.abort(new TikvError("RUTILE:Engine:Io", "the disk is gone"));
   for (const call of [pending, rejection(db.get("k")), rejection(db.begin())]) {
     assert.match(await call, /^RUTILE:Engine:Io: the store .* has stopped: the disk is gone/);
   }
   await db.close();
-});
-
-test("a stream in both directions is held back by its reader, and ends with its server", async () => {
-  const CHUNK = Buffer.alloc(64 * 1024, 7);
-  const same = (bytes: Buffer): Buffer => bytes;
-  const method = { path: "/test.Any/Feed", requestStream: true, responseStream: true };
-  const codings = { requestSerialize: same, requestDeserialize: same };
-  const server = new Server();
-  let [written, isFull] = [0, false];
-  server.addService(
-    { Feed: { ...method, ...codings, responseSerialize: same, responseDeserialize: same } },
-    {
-      Feed: (call: ServerDuplexStream<Buffer, Buffer>) =>
-        call.on("data", async (asked: Buffer) => {
-          for (let i = 0; i < Number(asked.toString()); i++, written++) {
-            isFull = !call.write(CHUNK);
-            if (isFull) await once(call, "drain");
-          }
-        }),
-    },
-  );
-  const address = newInProcessAddress("test");
-  const deps = { logger: NULL_LOGGER, clock: REAL_CLOCK, metrics: new PromMetrics() };
-  const options = { ...FRONT_DEFAULTS, ...socketAddress(address) };
-  const front = await listenFront(options, { h2: grpcInjector(server).inject }, deps);
-  const channel = openChannel(address);
-  const call = () => channel.makeBidiStreamRequest(method.path, same, same, new Metadata());
-  const stream = call();
-  const ended = once(stream, "error");
-  stream.write(Buffer.from("200"));
-  stream.read(0);
-  await eventually("a full stream", () => isFull && stream.readableLength > 0);
-  assert.ok(written < 200, "the server waits for the reader");
-  let read = 0;
-  stream.on("data", (chunk: Buffer) => {
-    read += chunk.equals(CHUNK) ? 1 : 0;
-    if (read === 200) stream.write(Buffer.from("1"));
-  });
-  await eventually("all chunks", () => read === 201);
-  await front.destroy();
-  await ended;
-  assert.is((await once(call(), "error"))[0].code, status.UNAVAILABLE);
-  channel.close();
-  server.forceShutdown();
-});
-
-test("both ends of a connection in this process can write while neither reads", async () => {
-  const ends = socketPair();
-  const bytes = Buffer.alloc(MIB, 1);
-  await Promise.all(ends.map((end) => new Promise((done) => end.write(bytes, done))));
-  for (const end of ends) assert.ok(bytes.equals(end.read()));
 });
 
 test("a close during a read throws nothing that the program cannot catch", async () => {

@@ -122,6 +122,7 @@ once("a program that opens only URLs loads no server code", async () => {
       "client",
       "codec",
       "kernel",
+      "link",
       "net/grpc_frames",
       "open",
       "pb",

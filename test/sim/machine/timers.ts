@@ -5,6 +5,7 @@
 import { syncBuiltinESMExports } from "node:module";
 import promised from "node:timers/promises";
 import { assert } from "../../../src/base/index.js";
+import { NODE_TIMERS } from "../../../src/timers/real.js";
 import { SimHost } from "./host.js";
 import type { SimLoop } from "./loop.js";
 import { replace } from "./traps.js";
@@ -26,11 +27,13 @@ export function useVirtualTimers(loop: SimLoop): () => void {
   };
   const nextTurn = (callback: () => void): void => void running().afterUs(TURN_US, callback);
   const undo = [
-    replace(globalThis, "setTimeout", (callback: () => void, delayMs: number): Handle => {
-      return { cancel: running().after(Math.max(1, delayMs), callback), unref: () => undefined };
-    }),
-    replace(globalThis, "clearTimeout", (handle?: Handle) => handle?.cancel()),
-    replace(globalThis, "setImmediate", nextTurn),
+    ...[globalThis, NODE_TIMERS].flatMap((owner) => [
+      replace(owner, "setTimeout", (callback: () => void, delayMs: number): Handle => {
+        return { cancel: running().after(Math.max(1, delayMs), callback), unref: () => undefined };
+      }),
+      replace(owner, "clearTimeout", (handle?: Handle) => handle?.cancel()),
+      replace(owner, "setImmediate", nextTurn),
+    ]),
     replace(promised, "setImmediate", () => new Promise<void>(nextTurn)),
   ];
   syncBuiltinESMExports();

@@ -2,6 +2,7 @@
  * Traps for real time and real randomness: code that uses them during a run fails the run. The loop
  * keeps the real `setImmediate` for itself.
  */
+import { NODE_TIMERS } from "../../../src/timers/real.js";
 
 /** Replaces a member of an object; returns a function that puts the earlier one back. */
 export function replace(owner: object, name: string, value: unknown): () => void {
@@ -18,6 +19,7 @@ export function setTraps(): () => void {
     });
   const undo = [
     ...["setTimeout", "setInterval", "setImmediate"].map((name) => trap(globalThis, name)),
+    ...["setTimeout", "setImmediate"].map((name) => trap(NODE_TIMERS, name)),
     trap(Date, "now"),
     trap(Math, "random"),
   ];

@@ -4,11 +4,15 @@ import { setImmediate as settle } from "node:timers/promises";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { startResolvedTsReports } from "../../../src/node/resolved_ts_reports.js";
+import { NODE_TIMERS } from "../../../src/timers/real.js";
 
 const test = suite("reports of the resolved timestamp");
 let stop = () => {};
 
-test.before.each(() => mock.timers.enable({ apis: ["setTimeout"] }));
+test.before.each(() => {
+  mock.timers.enable({ apis: ["setTimeout"] });
+  Object.assign(NODE_TIMERS, { setTimeout, clearTimeout });
+});
 test.after.each(() => {
   stop();
   mock.timers.reset();

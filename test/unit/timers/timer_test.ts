@@ -7,6 +7,7 @@ import { GcLeader } from "../../../src/node/gc_leader.js";
 import { realTimers } from "../../../src/node/process/real_timers.js";
 import type { PdGc } from "../../../src/pd/index.js";
 import { startInterval, startTimer, TIMER_MAX_MS } from "../../../src/timers/index.js";
+import { NODE_TIMERS } from "../../../src/timers/real.js";
 
 /** Node's timers in virtual time: a delay that they do not take is 1 ms, as in Node. */
 class NodeTimers {
@@ -22,11 +23,11 @@ class NodeTimers {
       return timer;
     };
     const clear = (timer: object): void => void this.due.delete(timer);
-    Object.assign(globalThis, { setTimeout: set, clearTimeout: clear });
+    Object.assign(NODE_TIMERS, { setTimeout: set, clearTimeout: clear });
   }
 
   restore(): void {
-    Object.assign(globalThis, this.real);
+    Object.assign(NODE_TIMERS, this.real);
   }
 
   /** Lets time pass; returns how many timers fired. */

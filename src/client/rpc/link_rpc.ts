@@ -1,0 +1,57 @@
+/** Requests to the one store that a link leads to, whatever address PD names for it. */
+import { status } from "@grpc/grpc-js";
+import { err, ok } from "../../base/index.js";
+import type { Link } from "../../link/index.js";
+import { pendingLimitText, type SendReply, type Waiting } from "./batch_conn.js";
+import { type CommandName, unaryMethod } from "./commands.js";
+import { type FeedCall, type FeedListener, openLinkFeed } from "./feed_call.js";
+import { type RpcPoolOptions, sendFailure, sizeFailure } from "./pool.js";
+import { requestBytes } from "./request_bytes.js";
+
+export class LinkRpc {
+  readonly #link: Link;
+  readonly #options: RpcPoolOptions;
+  readonly #waiting: Waiting = { count: 0, bytes: 0 };
+
+  constructor(link: Link, options: RpcPoolOptions) {
+    this.#link = link;
+    this.#options = options;
+  }
+
+  /** See StoreRpc.send(). */
+  async send(
+    _address: string,
+    command: CommandName,
+    request: object,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<SendReply> {
+    const waiting = this.#waiting;
+    const bytes = requestBytes(request);
+    const tooLarge = sizeFailure(bytes, this.#options);
+    if (tooLarge !== undefined) return err(tooLarge);
+    const full = pendingLimitText(waiting, bytes, this.#options);
+    if (full !== undefined) return err({ kind: "tooMany", message: full, sent: false });
+    const method = unaryMethod(command);
+    const encoded = method.request.encode(request).finish();
+    waiting.count++;
+    waiting.bytes += bytes;
+    const reply = await this.#link.call(method.path, encoded, timeoutMs, signal);
+    waiting.count--;
+    waiting.bytes -= bytes;
+    if (reply.ok) return ok(method.response.decode(reply.value));
+    const { message, sent, status: code } = reply.error;
+    // No connection has broken: the store's handler has thrown, and would do so again.
+    if (code === status.INTERNAL) return err({ kind: "protocol", message, sent });
+    return err({ ...sendFailure(reply.error), sent });
+  }
+
+  /** See StoreRpc.openFeed(). */
+  openFeed(_address: string, listener: FeedListener): FeedCall {
+    return openLinkFeed(this.#link, listener);
+  }
+
+  close(): void {
+    this.#link.close();
+  }
+}

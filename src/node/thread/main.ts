@@ -1,0 +1,36 @@
+/** The program of the thread in which open() runs its stores. src/open/thread.ts is the other side. */
+import { parentPort } from "node:worker_threads";
+import { PortPipe } from "../../link/index.js";
+import { failNodes, joinNode } from "./nodes.js";
+import type { FromNode, LeaseRequest, ToNode } from "./protocol.js";
+import { sentError } from "./sent_log.js";
+
+/** Serves one client, from its request until it has left. */
+async function serveClient({ keys, path, port, wantsLog }: LeaseRequest): Promise<void> {
+  const post = (message: FromNode): void => void port.postMessage(message);
+  const fail = (error: unknown): void => post({ kind: "failed", error: sentError(error) });
+  let leave = (): void => {};
+  const left = new Promise<void>((resolve) => {
+    leave = resolve;
+  });
+  const pipe = new PortPipe<ToNode>(port, leave);
+  port.on("close", leave);
+  const lease = await joinNode({ keys, path, log: wantsLog ? post : undefined }).catch(fail);
+  const node = await lease?.starting.catch(fail);
+  if (node) {
+    const onFailure = (): void => fail(node.failed.reason);
+    node.failed.addEventListener("abort", onFailure);
+    if (node.failed.aborted) onFailure();
+    node.serve(pipe);
+    post({ kind: "opened", keyMode: node.keyMode });
+    await left;
+    node.failed.removeEventListener("abort", onFailure);
+  }
+  await lease?.release();
+  post({ kind: "released" });
+}
+
+// These handlers belong to this thread; the program sees nothing of them.
+process.on("uncaughtException", failNodes);
+process.on("unhandledRejection", failNodes);
+parentPort?.on("message", serveClient);

@@ -1,0 +1,104 @@
+/**
+ * The nodes of this thread. All clients of one directory share its node: the first starts it, and the
+ * last one that leaves stops it.
+ */
+import { sep } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { TikvError } from "../../base/index.js";
+import {
+  type EmbeddedNode,
+  embeddedConfig,
+  embeddedDir,
+  type ProgramKeys,
+  startEmbedded,
+} from "../embedded.js";
+import { type LineSink, sendingLogger } from "./sent_log.js";
+
+export interface NodeClient {
+  readonly path: string;
+  readonly keys: ProgramKeys;
+  /** The oldest client that has one gets the node's log. */
+  readonly log: LineSink | undefined;
+}
+
+export interface NodeLease {
+  readonly starting: Promise<EmbeddedNode>;
+  /** Call it once. */
+  release(): Promise<void>;
+}
+
+/** A node stays here until its directory is free again. */
+const nodes = new Set<SharedNode>();
+
+class SharedNode {
+  readonly clients = new Set<NodeClient>();
+  readonly starting: Promise<EmbeddedNode>;
+  /** Fails the node, also during its start. */
+  readonly failure = new AbortController();
+  /** Set when the last client has left, or the node has failed: it takes no new clients then. */
+  stopping: Promise<void> | undefined;
+  private started: EmbeddedNode | undefined;
+
+  constructor(
+    readonly dir: string,
+    readonly keys: ProgramKeys,
+    config: ReturnType<typeof embeddedConfig>,
+  ) {
+    const logger = sendingLogger(() => [...this.clients].find(({ log }) => log)?.log);
+    nodes.add(this);
+    this.starting = startEmbedded(dir, config, logger, this.failure);
+    this.starting.then(
+      (node) => {
+        this.started = node;
+      },
+      () => this.stop(),
+    );
+    this.failure.signal.addEventListener("abort", () => void this.stop());
+  }
+
+  async leave(client: NodeClient): Promise<void> {
+    if (this.clients.size === 1 || this.stopping !== undefined) await this.stop();
+    this.clients.delete(client);
+  }
+
+  /** A node whose directory has left its path must neither serve that path nor lock the new one. */
+  async stopIfDisplaced(): Promise<void> {
+    if (this.stopping === undefined) this.started?.checkPlace();
+    if (this.failure.signal.aborted) await this.stopping;
+  }
+
+  private stop(): Promise<void> {
+    const ignore = (): void => {};
+    this.stopping ??= this.starting
+      .then((node) => node.stop(), ignore)
+      .finally(() => nodes.delete(this));
+    return this.stopping;
+  }
+}
+
+function nodeOn(dir: string): SharedNode | undefined {
+  return dir === "" ? undefined : [...nodes].find((node) => node.dir === dir);
+}
+
+/** Adds a client to the node on its path, which starts unless it runs already. Throws TikvError. */
+export async function joinNode(client: NodeClient): Promise<NodeLease> {
+  const { keys, path } = client;
+  const config = embeddedConfig(keys);
+  const dir = path === "" ? "" : embeddedDir(path);
+  if (dir !== "") await Promise.all([...nodes].map((node) => node.stopIfDisplaced()));
+  while (nodeOn(dir)?.stopping !== undefined) await nodeOn(dir)?.stopping;
+  const node = nodeOn(dir) ?? new SharedNode(dir, keys, config);
+  if (Object.keys(keys).length > 0 && !isDeepStrictEqual(keys, node.keys)) {
+    const what = `${dir} is open in this process with another config or apiVersion`;
+    const text = `${what}; give the same or none, or close the other clients first`;
+    throw new TikvError("RUTILE:Client:InvalidArgument", text);
+  }
+  node.clients.add(client);
+  return { starting: node.starting, release: () => node.leave(client) };
+}
+
+/** Fails the node whose directory an uncaught error names; all nodes if it names none. */
+export function failNodes(error: unknown): void {
+  const named = [...nodes].filter(({ dir }) => dir !== "" && String(error).includes(dir + sep));
+  for (const node of named.length > 0 ? named : nodes) node.failure.abort(error);
+}

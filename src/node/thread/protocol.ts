@@ -1,0 +1,40 @@
+/**
+ * What a client and the thread of the stores tell each other, beside the batches of their link. Each
+ * client has a port of its own; its first message brings the port to the thread.
+ */
+import type { MessagePort } from "node:worker_threads";
+import type { ErrorCode, LogFields } from "../../base/index.js";
+import type { EmbeddedNode, ProgramKeys } from "../embedded.js";
+
+export interface LeaseRequest {
+  readonly port: MessagePort;
+  /** Absolute; "" is in memory. */
+  readonly path: string;
+  readonly keys: ProgramKeys;
+  readonly wantsLog: boolean;
+}
+
+/** An error as data: a port would drop its code and its class. */
+export interface SentError {
+  readonly code: ErrorCode | undefined;
+  readonly message: string;
+  readonly stack: string | undefined;
+}
+
+export interface SentLine {
+  readonly kind: "log";
+  readonly level: "debug" | "info" | "warn" | "error";
+  readonly message: string;
+  readonly fields: LogFields;
+  readonly error: SentError | undefined;
+}
+
+export type ToNode = { readonly kind: "release" };
+
+export type FromNode =
+  | { readonly kind: "opened"; readonly keyMode: EmbeddedNode["keyMode"] }
+  /** The node has not started, or has stopped. */
+  | { readonly kind: "failed"; readonly error: SentError }
+  /** The last message. If this client was the last one, the directory is free. */
+  | { readonly kind: "released" }
+  | SentLine;

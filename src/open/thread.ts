@@ -1,0 +1,154 @@
+/**
+ * The program's side of the thread that runs its stores (src/node/thread). The thread starts with the
+ * first of them and then stays, so that the next one opens at once. It never keeps the process alive:
+ * the port of each client does that.
+ */
+import { resolve } from "node:path";
+import { MessageChannel, Worker } from "node:worker_threads";
+import { errorMessage, type Logger, NULL_LOGGER, TikvError, VERSION } from "../base/index.js";
+import { invalidArgument } from "../client/internal.js";
+import { type Pipe, PortPipe } from "../link/index.js";
+import type { FromNode, LeaseRequest, SentError, ToNode } from "../node/internal.js";
+import { offAbort, onAbort } from "../timers/index.js";
+import { IN_MEMORY } from "./target.js";
+
+/** One client's share of a node. */
+export interface Lease {
+  readonly pipe: Pipe;
+  readonly keyMode: Extract<FromNode, { kind: "opened" }>["keyMode"];
+  /** Fires with the cause when the node has failed. */
+  readonly failed: AbortSignal;
+  /** Resolves when the directory is free, unless other clients have it. Idempotent. */
+  readonly release: () => Promise<void>;
+}
+
+/**
+ * Copies of this package share the thread, and so their directories. They find it on a class of Node:
+ * Jest gives each test file globals of its own.
+ */
+const THREAD = Symbol.for(`rutile ${VERSION} thread`);
+const shelf = Worker as { [THREAD]?: Worker | undefined };
+
+function startThread(): Worker {
+  // Not the flags of the program: some, such as --input-type, stop a thread.
+  const worker = new Worker(new URL("../node/thread/main.js", import.meta.url), { execArgv: [] });
+  const forget = (): void => {
+    if (shelf[THREAD] === worker) shelf[THREAD] = undefined;
+  };
+  // Each client listens.
+  worker.setMaxListeners(0).on("error", forget).on("exit", forget).unref();
+  return worker;
+}
+
+function threadFailure(cause: unknown): TikvError {
+  const text = `the thread of the store does not run: ${errorMessage(cause)}`;
+  return new TikvError("RUTILE:Client:StoreUnavailable", text, { cause });
+}
+
+function theThread(): Worker {
+  try {
+    shelf[THREAD] ??= startThread();
+  } catch (error) {
+    throw threadFailure(error);
+  }
+  return shelf[THREAD];
+}
+
+function errorOf({ code, message, stack }: SentError): TikvError {
+  return Object.assign(new TikvError(code ?? "RUTILE:Client:StoreUnavailable", message), { stack });
+}
+
+/** The conversation of one client with the thread. */
+class NodePort {
+  readonly opened: Promise<Lease>;
+  private readonly worker = theThread();
+  private readonly channel = new MessageChannel();
+  private readonly pipe = new PortPipe<FromNode>(this.channel.port1, (it) => this.onMessage(it));
+  private readonly failure = new AbortController();
+  private readonly ended: Promise<void>;
+  private onOpened = (_lease: Lease): void => {};
+  private onEnded = (): void => {};
+  private isOver = false;
+
+  constructor(private readonly log: Logger) {
+    const { signal } = this.failure;
+    this.opened = new Promise((resolve, reject) => {
+      this.onOpened = resolve;
+      signal.addEventListener("abort", () => reject(signal.reason));
+    });
+    this.ended = new Promise((resolve) => {
+      this.onEnded = resolve;
+    });
+    this.worker.on("error", this.onGone).on("exit", this.onExit);
+    // The thread closes a port only by ending. The process must stay to hear why.
+    this.channel.port1.on("close", () => this.isOver || this.worker.ref());
+  }
+
+  ask(path: string, keys: LeaseRequest["keys"]): void {
+    const port = this.channel.port2;
+    const request: LeaseRequest = { port, path, keys, wantsLog: this.log !== NULL_LOGGER };
+    try {
+      this.worker.postMessage(request, [port]);
+    } catch (error) {
+      this.end(invalidArgument(`config: ${errorMessage(error)} Give texts, numbers or booleans`));
+    }
+  }
+
+  /** Closes the port, which the thread takes for a release. */
+  end(failure?: Error): void {
+    if (failure !== undefined) this.failure.abort(failure);
+    this.isOver = true;
+    this.worker.off("error", this.onGone).off("exit", this.onExit);
+    this.channel.port1.close();
+    this.onEnded();
+  }
+
+  private readonly onGone = (cause: unknown): void => this.end(threadFailure(cause));
+  private readonly onExit = (code: number): void => this.onGone(`it has ended with code ${code}`);
+
+  private readonly release = (): Promise<void> => {
+    if (!this.isOver) {
+      this.pipe.hold(true);
+      this.channel.port1.postMessage({ kind: "release" } satisfies ToNode);
+    }
+    return this.ended;
+  };
+
+  private onMessage(message: FromNode): void {
+    const { failure, pipe, release } = this;
+    switch (message.kind) {
+      case "opened":
+        this.onOpened({ pipe, keyMode: message.keyMode, failed: failure.signal, release });
+        return;
+      case "failed":
+        failure.abort(errorOf(message.error));
+        void release();
+        return;
+      case "released":
+        this.end();
+        return;
+      case "log":
+        this.log[message.level](
+          message.message,
+          message.fields,
+          message.error && errorOf(message.error),
+        );
+    }
+  }
+}
+
+/** Returns a share of the node on `path`, which starts unless it runs already. Throws TikvError. */
+export async function leaseNode(
+  path: string,
+  keys: LeaseRequest["keys"],
+  log: Logger,
+  signal?: AbortSignal,
+): Promise<Lease> {
+  const absolute = path === IN_MEMORY ? "" : resolve(path);
+  const port = new NodePort(log);
+  const abort = (): void =>
+    port.end(new TikvError("RUTILE:Client:Aborted", "aborted", { cause: signal?.reason }));
+  port.ask(absolute, keys);
+  if (signal) onAbort(signal, abort);
+  return port.opened.finally(() => signal && offAbort(signal, abort));
+}
