@@ -16,6 +16,7 @@ const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 const MODULES = join(ROOT, "build/js");
 const OUT = join(ROOT, "build/app");
 const ENTRIES = [
+  "cli/data/backup/thread.js",
   "cli/main.js",
   "client/index.js",
   "engine/rocksdb/worker.js",

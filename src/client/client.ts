@@ -14,6 +14,8 @@ import {
   TEXT,
   type TextForm,
 } from "./coding.js";
+import { invalidArgument } from "./errors.js";
+import type { BackupOptions, BackupResult, Backups } from "./options/backup.js";
 import type { BeginOptions, TransactionOptions } from "./options/txn.js";
 import type { ApiVersionName } from "./options.js";
 import type { PairAccess } from "./pairs/access.js";
@@ -31,6 +33,8 @@ export interface Shared {
   readonly pairs: PairAccess;
   readonly transactions: Transactions;
   readonly watches: Watches;
+  /** Only clients of open() have them. */
+  readonly backups?: Backups | undefined;
   /** Throws if this client cannot use transactions. */
   readonly admitTransactions: () => void;
   readonly apiVersion: ApiVersionName;
@@ -116,6 +120,17 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   ): Watch<NoInfer<K>, NoInfer<V>>;
   watch(...given: WatchArguments): Watch<unknown, unknown> {
     return beginWatch(this.#shared.watches, this.#coding, given);
+  }
+
+  /**
+   * Writes the backup of `rutile ctl backup` into a new or empty directory, or to "s3://…", while the
+   * program goes on. It holds all keys as of one timestamp. The same call finishes a backup that was
+   * interrupted, as by close().
+   */
+  async backup(target: string | URL, options: BackupOptions = {}): Promise<BackupResult> {
+    const { backups } = this.#shared;
+    if (backups !== undefined) return backups.run(target, options);
+    throw invalidArgument("backup: connect() makes none; use open(), or rutile ctl backup");
   }
 
   /** Returns a timestamp above all earlier ones. */

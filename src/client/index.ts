@@ -10,6 +10,7 @@ export {
 export type { ClientPorts } from "./connect.js";
 export { ClientError } from "./errors.js";
 export type { AnyLogger } from "./logger.js";
+export type { BackupOptions, BackupResult } from "./options/backup.js";
 export type { ConnectOptions, ConnectTarget } from "./options/connect.js";
 export type { ApiVersionName, ApiVersionOption, RawClientOptions } from "./options.js";
 export type { Batch } from "./pairs/batch.js";

@@ -2,6 +2,9 @@
 export { toKeyBytes } from "./arguments.js";
 export { invalidArgument } from "./errors.js";
 export { keyModeOf } from "./key_mode.js";
+export { checkKinds } from "./option_kinds.js";
+export type { BackupOutcome, BackupSource, Backups, BackupTask } from "./options/backup.js";
+export { connectOptions } from "./options/connect.js";
 export { CLIENT_DEFAULTS } from "./options.js";
 export { connectTtlScanner, type PairWithTtl } from "./raw/ttl_scanner.js";
 export {
@@ -10,7 +13,7 @@ export {
   connectLikeRaw,
   connectTransactional,
 } from "./setup/open.js";
-export { tlsOptionOf } from "./tls.js";
+export { openTls, tlsOptionOf } from "./tls.js";
 export { connectTxnAdmin, type TxnAdmin, txnAdminOver } from "./txn/admin.js";
 export { secondsLeft } from "./txn/expiry.js";
 export { type PairWithExpiry, scanWithExpiry } from "./txn/expiry_scan.js";

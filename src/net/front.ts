@@ -15,7 +15,7 @@ import {
   TikvError,
 } from "../base/index.js";
 import { startAwakeTimer } from "../timers/index.js";
-import { isInProcess, listenInProcess } from "../tls/index.js";
+import { isPortless, listenPortless } from "../tls/index.js";
 import { PROCESS_CONNECTIONS } from "./connection_budget.js";
 import { PeerLogLimit } from "./peer_log_limit.js";
 import { SNIFF_BYTES_MAX, type Sniffed, sniff } from "./sniff.js";
@@ -25,7 +25,7 @@ import { type ServerTls, TlsAcceptor } from "./tls_acceptor.js";
 export const LOOPBACK = "127.0.0.1";
 
 export interface FrontOptions {
-  /** With an in-process host, no port is bound: only this process can connect. */
+  /** With a portless host, connections come through the door of a directory. */
   readonly host: string;
   /** 0 = any free port, which `Front.port` then returns. */
   readonly port: number;
@@ -114,7 +114,7 @@ class FrontListener implements Front {
   private readonly tls: TlsAcceptor | undefined;
   private boundPort = 0;
   private closing: Promise<void> | undefined;
-  private stopInProcess: (() => void) | undefined;
+  private stopPortless: (() => void) | undefined;
 
   constructor(options: FrontOptions, handlers: FrontHandlers, deps: FrontDeps) {
     this.host = options.host;
@@ -147,8 +147,8 @@ class FrontListener implements Front {
 
   listen(): Promise<void> {
     const { host, port } = this.options;
-    if (isInProcess(host)) {
-      this.stopInProcess = listenInProcess(host, (socket) => this.onConnection(socket));
+    if (isPortless(host)) {
+      this.stopPortless = listenPortless(host, (socket) => this.onConnection(socket));
       this.boundPort = port;
       return Promise.resolve();
     }
@@ -172,7 +172,7 @@ class FrontListener implements Front {
 
   stopListening(): Promise<void> {
     this.closing ??= new Promise((resolve) => {
-      this.stopInProcess?.();
+      this.stopPortless?.();
       // The callback waits until all connections have ended, but listening stops at once.
       this.server.close(() => resolve());
     });

@@ -8,12 +8,14 @@ import { existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { assert, errorMessage, type Logger, TikvError } from "../base/index.js";
 import { type Loaded, loadProgramKeys, startDirs } from "../config/index.js";
+import { holderIn, type Pass } from "../door/index.js";
 import { DirectoryPlace } from "../engine/index.js";
 import { LINK_ENDPOINTS, LinkServer, type Pipe } from "../link/index.js";
 import { type LinkedPd, onlyStoreAt, startLinkedPd } from "../pd/index.js";
 import { PdClient } from "../pd_client/index.js";
 import { storeRoutes } from "../server/index.js";
-import { newInProcessAddress } from "../tls/index.js";
+import { newPortlessAddresses } from "../tls/index.js";
+import { openNodeDoor } from "./door.js";
 import { nodeDirs } from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
 import { startPdNode } from "./pd_node.js";
@@ -22,8 +24,6 @@ import { checkDataDir } from "./process/startup_checks.js";
 import { ENGINE_DIR, startTikvNode, type TikvNode } from "./tikv_node.js";
 
 export interface EmbeddedNode {
-  /** host:port of PD, which works after listen(). */
-  readonly pdAddress: string;
   readonly keyMode: TikvNode["keyMode"];
   /** Fires with the cause when the node has failed, as after an error of the disk. It stops then. */
   readonly failed: AbortSignal;
@@ -31,10 +31,17 @@ export interface EmbeddedNode {
   checkPlace(): void;
   /** Serves the client at the other end of a pipe, until one of them closes. */
   serve(pipe: Pipe): void;
-  /** Lets PD and the store serve gRPC and HTTP too, for tools. Idempotent. */
-  listen(): Promise<void>;
+  /** Returns what lets a tool through the node's door, behind which it finds gRPC and HTTP. */
+  pass(): Promise<Pass>;
   /** Resolves when the directory is free again. Idempotent. */
   stop(): Promise<void>;
+}
+
+export interface EmbeddedHooks {
+  /** Whoever aborts it fails the node. */
+  readonly failure?: AbortController;
+  /** Called when a program wants the directory. With it, the node takes no guests. */
+  readonly makeWay?: () => void;
 }
 
 /** Keys of the configuration file, as a program gives them. */
@@ -78,13 +85,12 @@ export function embeddedDir(path: string): string {
 
 /**
  * Starts a node on `dir`; "" is in memory. Throws TikvError, and then nothing stays open.
- * Whoever aborts `failure` fails the node.
  */
 export async function startEmbedded(
   dir: string,
   config: Loaded<"start">,
   logger: Logger,
-  failure = new AbortController(),
+  { failure = new AbortController(), makeWay }: EmbeddedHooks = {},
 ): Promise<EmbeddedNode> {
   // Each client listens.
   setMaxListeners(0, failure.signal);
@@ -97,7 +103,7 @@ export async function startEmbedded(
   const stop = async (): Promise<void> => void (await env.shutdown.run());
   try {
     const isInMemory = dir === "" || config.values["engine.binding"] === "memory";
-    const started = await startRoles(isInMemory ? "" : dir, config, env);
+    const started = await startRoles(isInMemory ? "" : dir, config, env, makeWay);
     return { ...started, failed: failure.signal, stop };
   } catch (error) {
     await stop();
@@ -109,14 +115,16 @@ async function startRoles(
   dir: string,
   config: Loaded<"start">,
   env: Environment,
+  makeWay: EmbeddedHooks["makeWay"],
 ): Promise<Omit<EmbeddedNode, "failed" | "stop">> {
   const dirs = dir === "" ? { pd: "", store: "" } : nodeDirs(startDirs(config, dir));
+  const addresses = newPortlessAddresses();
   const values = {
     ...config.values,
-    "client-urls": [newInProcessAddress("pd")],
-    "server.addr": newInProcessAddress("store"),
-    "server.status-addr": "",
-    // A client in this process that answers no ping is busy, not gone.
+    "client-urls": [addresses.pd],
+    "server.addr": addresses.store,
+    "server.status-addr": addresses.status,
+    // A client on a local socket that answers no ping is busy, not gone.
     "server.grpc-keepalive-time": Number.POSITIVE_INFINITY,
     // Only our own client reaches this store, and that sets barriers.
     "gc.max-wait-time": 0,
@@ -144,13 +152,9 @@ async function startRoles(
     const loss = places.map((place) => place.loss()).find((error) => error !== undefined);
     if (loss !== undefined) env.fatal(loss);
   };
-  return {
-    pdAddress: pd.address,
-    keyMode: store.keyMode,
-    checkPlace,
-    serve: (pipe) => links.serve(pipe),
-    listen: async () => void (await Promise.all([pd.listen(), store.listen()])),
-  };
+  const node = { keyMode: store.keyMode, checkPlace, serve: (pipe: Pipe) => links.serve(pipe) };
+  const listen = async (): Promise<void> => void (await Promise.all([pd.listen(), store.listen()]));
+  return { ...node, pass: await openNodeDoor({ ...node, dir, addresses, makeWay, listen }, env) };
 }
 
 async function startOwnPd(
@@ -194,9 +198,7 @@ function forProgram(error: unknown, dir: string): unknown {
     );
   }
   if (error.code === "RUTILE:Engine:Locked") {
-    const holder = / is open in (process \d+)/.exec(message)?.[1] ?? "another process or thread";
-    const share = openUrlAdvice(`rutile start --data-dir ${dir}`);
-    const text = `${dir} is open in ${holder}, and only one can have it. To share it, ${share} in each program`;
+    const text = `${dir} is open in ${holderIn(error)}. To share it, give each program the option { shared: true }`;
     return new TikvError(error.code, text, { cause: error });
   }
   if (!message.includes("another --data-dir")) return error;

@@ -4,6 +4,7 @@ export {
   SERVER_NAME,
   writeCertificates,
 } from "./certificate_folder.js";
+export { type EmbeddedNode, embeddedConfig, startEmbedded } from "./embedded.js";
 export { checkUpDir, claimUpStoreDir, upStoreDir } from "./layout.js";
 export * from "./local/index.js";
 export type { RootLogger } from "./log/logger.js";

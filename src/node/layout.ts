@@ -5,7 +5,7 @@
  * PERSISTED:
  *   rutile pd      RocksDB's files
  *   rutile store   db, snap
- *   open, start    pd, store
+ *   open, start    pd, store; while it is open, OWNER (src/door)
  *   rutile up      pd (or etcd, pd-1, …), store-1, store-2, …
  *
  * `up` grows a directory of `open` without moving anything, so a crash leaves no step half done: `store`

@@ -2,9 +2,11 @@
  * All in one: PD and a store in one process. They talk over loopback gRPC, as separate processes
  * would, and share only the environment (log, metrics, stop). Start reading here.
  */
+import { resolve } from "node:path";
 import { type Loaded, type LogOptions, logOptions } from "../config/index.js";
 import { requireWebAssembly } from "../kernel/index.js";
 import { sleep } from "../timers/index.js";
+import { openServerDoor } from "./door.js";
 import { type NodeDirs, nodeDirs } from "./layout.js";
 import { missingMajority } from "./local/majority.js";
 import { startPdNode } from "./pd_node.js";
@@ -63,6 +65,9 @@ export async function runPlayground(
       (own) => startTikvNode(options, own),
       () => env.logger.warn(removalText(dirs)),
     );
+    // The lock of PD stands for the whole directory only if PD lies in it.
+    const isWhole = dirs.base !== "" && resolve(dirs.pd) === resolve(dirs.base, "pd");
+    if (isWhole) await openServerDoor(dirs.base, pd.advertisedAddress, env);
     warnOfOpenPorts(values, env.logger);
     const storePart =
       store === undefined

@@ -91,7 +91,7 @@ export interface TikvNode {
   readonly keyMode: "V1" | "V1TTL" | "V2";
   /** Why the store refuses writes, if it does. */
   readonly warning: string | undefined;
-  /** Opens the port, unless it is open. */
+  /** Opens the ports, unless they are open. */
   listen(): Promise<void>;
 }
 
@@ -125,7 +125,8 @@ export async function startTikvNode(
   const facts = { ...addresses, dataDir, pdEndpoints, binding: engine.binding };
   const keyLoad = new KeyLoad({ clock, timers: realTimers, prng: randomPrng() });
   shutdown.add("samples of keys", async () => keyLoad.stop());
-  const statusAddress = await bindStatus(config, { facts, keyLoad, live, running, tls }, env);
+  const openStatus = () => bindStatus(config, { facts, keyLoad, live, running, tls }, env);
+  const statusAddress = serve === undefined ? await openStatus() : config["server.status-addr"];
   const pdConfig = { endpoints: pdEndpoints, log: logger, tls: tls?.client };
   const pd = openPd === undefined ? new PdClient(pdConfig) : openPd(pdConfig);
   shutdown.add("pd client", async () => pd.close());
@@ -183,7 +184,7 @@ export async function startTikvNode(
     engine: engine.description,
     keyMode: keyModeName(config),
     warning,
-    listen: () => (listening ??= bind().then(serveOn)),
+    listen: () => (listening ??= openStatus().then(bind).then(serveOn)),
   };
 }
 

@@ -1,10 +1,10 @@
-/** Clients of a store that runs in a thread of this process. */
+/** Clients of a store that runs in a thread of this process, or of the one that shares its directory. */
 import { errorMessage, TikvError } from "../base/index.js";
 import { type Client, ClientError, type ConnectOptions } from "../client/index.js";
 import { checkedOptions, connectInside } from "../client/internal.js";
-import { Link } from "../link/index.js";
+import { BackupThreads } from "./backup.js";
+import { type Hold, holdStore } from "./hold.js";
 import type { OpenOptions } from "./target.js";
-import { type Lease, leaseNode } from "./thread.js";
 
 type Keys = NonNullable<OpenOptions["config"]>;
 
@@ -18,17 +18,18 @@ const MODE_KEYS: Readonly<Record<string, Keys>> = {
 export async function openEmbedded(
   path: string,
   config: Keys,
+  shared: boolean,
   options: ConnectOptions,
 ): Promise<Client> {
   const { log } = checkedOptions(options);
   const keys = { ...MODE_KEYS[options.apiVersion ?? "auto"], ...config };
-  let lease: Lease | undefined;
+  let hold: Hold | undefined;
   try {
-    lease = await leaseNode(path, keys, log, options.signal);
-    const store = { stampsWrites: true, ...lease };
-    return await connectInside(new Link(lease.pipe), lease.keyMode, options, store);
+    hold = await holdStore({ path, keys, shared, log }, options);
+    const store = { backups: new BackupThreads(hold.backupSource), ...hold };
+    return await connectInside(hold.link, hold.keyMode, options, store);
   } catch (error) {
-    await lease?.release();
+    await hold?.release();
     if (error instanceof ClientError || !(error instanceof TikvError)) throw error;
     throw new ClientError(error.code, errorMessage(error), { cause: error, remedy: "" });
   }

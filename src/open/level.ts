@@ -26,6 +26,8 @@ export interface RutileLevelOptions<K, V> extends AbstractDatabaseOptions<K, V> 
    * @default "level/"
    */
   readonly prefix?: string;
+  /** Short for `client: { shared }`. */
+  readonly shared?: boolean;
   /** The options of open(). */
   readonly client?: OpenOptions;
 }
@@ -91,7 +93,7 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
   private readonly writes: KeyTurns;
 
   constructor(source: Source, options: RutileLevelOptions<K, V> = {}) {
-    const { client, prefix = "level/", ...others } = options;
+    const { client, prefix = "level/", shared, ...others } = options;
     // Without a prefix, level's empty key would be no key here.
     if (typeof prefix !== "string" || prefix === "") {
       throw invalidArgument(invalidValueText("prefix", prefix, "a text that is not empty"));
@@ -101,7 +103,7 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
       { ...supports, encodings: { view: true }, additionalMethods: { approximateSize: true } },
       others,
     );
-    this.source = new AdapterClient(source, client);
+    this.source = new AdapterClient(source, shared === undefined ? client : { ...client, shared });
     this.writes = new KeyTurns(client?.pendingMax ?? CLIENT_DEFAULTS.pendingMax);
     this.start = utf8(prefix);
   }

@@ -1,7 +1,8 @@
 /** open(): the client of connect() with transactional keys only, on a cluster or on a directory. */
 import { invalidValueText } from "../base/index.js";
 import type { Client } from "../client/index.js";
-import { connectTransactional, invalidArgument } from "../client/internal.js";
+import { connectOptions, connectTransactional, invalidArgument } from "../client/internal.js";
+import { BackupThreads } from "./backup.js";
 import { type OpenOptions, type OpenTarget, placeOf } from "./target.js";
 
 /**
@@ -15,13 +16,20 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
   if (typeof options !== "object" || options === null) {
     throw invalidArgument(invalidValueText("the options", options, "an object"));
   }
-  const { config = {}, ...ofClient } = options;
+  const { config = {}, shared = false, ...ofClient } = options;
   if (typeof config !== "object" || config === null || Array.isArray(config)) {
     const expected = 'an object such as { "gc.life-time": "1h" }';
     throw invalidArgument(invalidValueText("config", config, expected));
   }
-  if ("cluster" in place) return connectTransactional(place.cluster, ofClient);
+  if (typeof shared !== "boolean") {
+    throw invalidArgument(invalidValueText("shared", shared, "true or false"));
+  }
+  if ("cluster" in place) {
+    const { pdEndpoints, tls } = connectOptions(place.cluster, ofClient);
+    const backups = new BackupThreads(async () => ({ pdEndpoints, tls }));
+    return connectTransactional(place.cluster, ofClient, backups);
+  }
   // Loaded here, so that a program that opens only clusters loads no server.
   const { openEmbedded } = await import("./embedded.js");
-  return openEmbedded(place.path, config, ofClient);
+  return openEmbedded(place.path, config, shared, ofClient);
 }

@@ -14,6 +14,12 @@ export interface OpenOptions extends Omit<ConnectOptions, "pdEndpoints" | "cf" |
    * @default none
    */
   readonly config?: Readonly<Record<string, string | number | boolean | readonly string[]>>;
+  /**
+   * For a directory: if another process has it open, become a client of that process, and take the
+   * directory over when it closes or dies. A cluster and ":memory:" ignore it.
+   * @default false
+   */
+  readonly shared?: boolean;
 }
 
 export type Place = { readonly cluster: ConnectTarget } | { readonly path: string };
@@ -39,7 +45,8 @@ export function placeOf(target: OpenTarget): Place {
   return SCHEME.test(text) || ADDRESSES.test(text) ? { cluster: text } : { path: text };
 }
 
-function pathOf(url: string): string {
+/** Returns the path of a file URL. Throws InvalidArgument. */
+export function pathOf(url: string): string {
   try {
     return fileURLToPath(url);
   } catch {

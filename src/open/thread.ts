@@ -7,6 +7,7 @@ import { resolve } from "node:path";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { errorMessage, type Logger, NULL_LOGGER, TikvError, VERSION } from "../base/index.js";
 import { invalidArgument } from "../client/internal.js";
+import type { Pass } from "../door/index.js";
 import { type Pipe, PortPipe } from "../link/index.js";
 import type { FromNode, LeaseRequest, SentError, ToNode } from "../node/internal.js";
 import { offAbort, onAbort } from "../timers/index.js";
@@ -18,6 +19,8 @@ export interface Lease {
   readonly keyMode: Extract<FromNode, { kind: "opened" }>["keyMode"];
   /** Fires with the cause when the node has failed. */
   readonly failed: AbortSignal;
+  /** Returns what lets another thread through the node's door. */
+  readonly pass: () => Promise<Pass>;
   /** Resolves when the directory is free, unless other clients have it. Idempotent. */
   readonly release: () => Promise<void>;
 }
@@ -68,6 +71,8 @@ class NodePort {
   private readonly ended: Promise<void>;
   private onOpened = (_lease: Lease): void => {};
   private onEnded = (): void => {};
+  private onPass = (_answer: Pass | SentError): void => {};
+  private passing: Promise<Pass> | undefined;
   private isOver = false;
 
   constructor(private readonly log: Logger) {
@@ -114,15 +119,28 @@ class NodePort {
     return this.ended;
   };
 
+  private readonly pass = async (): Promise<Pass> => {
+    this.failure.signal.throwIfAborted();
+    this.passing ??= new Promise((resolve, reject) => {
+      this.onPass = (answer) => ("key" in answer ? resolve(answer) : reject(errorOf(answer)));
+      void this.ended.then(() => reject(this.failure.signal.reason));
+      this.channel.port1.postMessage({ kind: "pass" } satisfies ToNode);
+    });
+    return this.passing;
+  };
+
   private onMessage(message: FromNode): void {
-    const { failure, pipe, release } = this;
+    const { failure, pass, pipe, release } = this;
     switch (message.kind) {
       case "opened":
-        this.onOpened({ pipe, keyMode: message.keyMode, failed: failure.signal, release });
+        this.onOpened({ pipe, keyMode: message.keyMode, failed: failure.signal, pass, release });
         return;
       case "failed":
         failure.abort(errorOf(message.error));
         void release();
+        return;
+      case "pass":
+        this.onPass(message.answer);
         return;
       case "released":
         this.end();

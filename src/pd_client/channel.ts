@@ -11,10 +11,10 @@ import {
   type ClientTls,
   channelCredentials,
   dialAddress,
-  dialInProcess,
-  IN_PROCESS_TARGET,
-  isInProcess,
+  dialPortless,
+  isPortless,
   type OnSocket,
+  PORTLESS_TARGET,
   widenAnswers,
 } from "../tls/index.js";
 
@@ -55,16 +55,16 @@ const CHANNEL_OPTIONS = {
  */
 export function openChannel(address: string, tls?: ClientTls, onSocket?: OnSocket): Client {
   const channel = openUploadChannel(address, tls, onSocket);
-  if (!isInProcess(address)) widenAnswers(channel);
+  if (!isPortless(address)) widenAnswers(channel);
   return channel;
 }
 
 /** Like openChannel(), but its requests are fast and its answers are limited. */
 export function openUploadChannel(address: string, tls?: ClientTls, onSocket?: OnSocket): Client {
   const credentials = channelCredentials(address, tls, onSocket);
-  if (!isInProcess(address)) return new Client(dialAddress(address), credentials, CHANNEL_OPTIONS);
-  const channel = new Client(IN_PROCESS_TARGET, credentials, CHANNEL_OPTIONS);
-  dialInProcess(channel, address);
+  if (!isPortless(address)) return new Client(dialAddress(address), credentials, CHANNEL_OPTIONS);
+  const channel = new Client(PORTLESS_TARGET, credentials, CHANNEL_OPTIONS);
+  dialPortless(channel, address);
   return channel;
 }
 

@@ -17,8 +17,8 @@ import {
 } from "@grpc/grpc-js";
 import type { Certificates } from "./certificates.js";
 import { explainClientError, explainCut, explainPlaintextCut } from "./explain.js";
-import { connectInProcess, isInProcess } from "./in_process.js";
 import { dialAddress } from "./own_addresses.js";
+import { isPortless, portlessStream } from "./portless.js";
 
 /** How a client secures its connections. */
 export interface ClientTls {
@@ -128,8 +128,8 @@ export function connectSession(
   tls: ClientTls | undefined,
   session: ClientSessionOptions = {},
 ): ClientHttp2Session {
-  if (isInProcess(address)) {
-    const createConnection = (): Socket => connectInProcess(address);
+  if (isPortless(address)) {
+    const createConnection = () => portlessStream(address);
     return connectHttp2(`http://${address}`, { ...session, createConnection });
   }
   const dialed = dialAddress(address);

@@ -4,6 +4,7 @@ import { request as requestSecure } from "node:https";
 import { type ClientTls, identityOptions } from "./connect.js";
 import { explainClientError } from "./explain.js";
 import { dialAddress } from "./own_addresses.js";
+import { isPortless, portlessStream } from "./portless.js";
 
 export interface HttpAnswer {
   readonly status: number;
@@ -28,6 +29,10 @@ export function openHttp(
   given: RequestOptions,
   tls: ClientTls | undefined,
 ): ClientRequest {
+  if (isPortless(address)) {
+    const createConnection = () => portlessStream(address);
+    return requestPlain(`http://localhost${path}`, { ...given, createConnection });
+  }
   const options = { ...given, agent: false };
   const dialed = dialAddress(address);
   if (tls === undefined) return requestPlain(`http://${dialed}${path}`, options);

@@ -11,13 +11,16 @@ export { mayWidenRequests } from "./flow/one_way.js";
 export { HTTP2_WINDOW_BYTES, ReceiveWindows } from "./flow/receive_windows.js";
 export { widenAnswers } from "./flow/wide_channel.js";
 export { askHttp, type HttpAnswer, type HttpRequest, openHttp } from "./http.js";
-export {
-  dialInProcess,
-  IN_PROCESS_TARGET,
-  isInProcess,
-  listenInProcess,
-  newInProcessAddress,
-} from "./in_process.js";
 export { type Issued, type IssueOptions, issueAuthority, issueCertificate } from "./issue.js";
 export { addOwnAddress, dialAddress } from "./own_addresses.js";
 export { commonNames, type PemTexts, readPemTexts, type TlsFiles, type TlsNames } from "./pem.js";
+export {
+  acceptPortless,
+  dialPortless,
+  isPortless,
+  listenPortless,
+  newPortlessAddresses,
+  PORTLESS_TARGET,
+  type PortlessAddresses,
+  routePortless,
+} from "./portless.js";

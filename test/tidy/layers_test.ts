@@ -34,6 +34,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   "pd/keyspace": 3,
   "pd/resource_group": 3,
   net: 4,
+  door: 4,
   access: 4,
   batch: 4,
   raftstore: 4,
@@ -90,6 +91,9 @@ const FORBIDDEN = new Set([
   "pd_client>engine",
 ]);
 
+/** `db.backup()` starts this thread, and imports nothing of the command line. */
+const BACKUP_THREAD = "src/cli/data/backup/thread.ts";
+
 function folderOf(path: string): string {
   const parts = (insideSrc(path) as string).split("/");
   const nested = parts.slice(0, 2).join("/");
@@ -101,7 +105,7 @@ function topOf(folder: string): string {
 }
 
 function problemOf(edge: Import): string | undefined {
-  if (edge.target === undefined) return undefined;
+  if (edge.target === undefined || edge.target === BACKUP_THREAD) return undefined;
   const where = `${edge.from} imports ${edge.specifier}`;
   if (insideSrc(edge.target) === undefined) {
     const abi = /^assembly\/(\w+_)?abi\.ts$/.test(edge.target) && folderOf(edge.from) === "kernel";

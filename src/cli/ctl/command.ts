@@ -5,6 +5,7 @@
  */
 import { type Command, Option } from "commander";
 import { addBackupCommands, addDataCommands } from "../data/index.js";
+import { addPageCommand } from "../directory/page.js";
 import { CTL_DESCRIPTION } from "../flags.js";
 import { addRecoverCommand } from "../recover/command.js";
 import { endpointsOf, secondsOf } from "./arguments.js";
@@ -33,6 +34,7 @@ Each command has its own --help.
 Examples:
   rutile ctl put --txn hello world                       a pair that open() and transactions read
   rutile ctl get hello                                   its value; beside raw pairs it needs --txn too
+  rutile ctl --data-dir ./data scan                      the keys of open("./data"), also while it runs
   rutile ctl watch hello                                 its changes while they happen
   rutile ctl export pairs.jsonl                          pairs into a file, and from there by ctl import
   rutile ctl mvcc account/alice                          versions of a transactional key, and its lock
@@ -60,6 +62,7 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
         .argParser(endpointsOf)
         .default([PD_DEFAULT], PD_DEFAULT),
     )
+    .option("--data-dir <dir>", "in place of --pd: a directory, whether it is open or not")
     .addOption(
       new Option("--api-version <version>", "how the stores keep keys; auto = ask them")
         .choices(API_VERSIONS)
@@ -75,10 +78,12 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     .option("--hex", "print keys and values as hex")
     .addHelpText("after", HELP);
   const context = new CtlContext(ctl, io);
+  ctl.hook("postAction", () => context.close());
   addRawCommands(ctl, context);
   addWatchCommand(ctl, context);
   addDataCommands(ctl, context);
   addBackupCommands(ctl, context);
+  addPageCommand(ctl, context);
   addTxnCommands(ctl, context);
   addMemberCommands(ctl, context);
   addClusterCommands(ctl, context);

@@ -3,7 +3,7 @@
  * clients are loaded when a command runs, so that help does not wait for them.
  */
 
-import { type Command, CommanderError } from "commander";
+import { type Command, CommanderError, InvalidArgumentError } from "commander";
 import {
   errorMessage,
   LOGICAL_BITS,
@@ -17,6 +17,7 @@ import { printWireKey } from "../../codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import type { PdReply } from "../../region/index.js";
 import type { ClientTls } from "../../tls/index.js";
+import type { ConfigKeys, DataDir } from "../directory/data_dir.js";
 import { EXIT } from "../exit.js";
 import { withFlags } from "./advice.js";
 import {
@@ -32,6 +33,7 @@ import {
 
 export interface CtlOptions {
   readonly pdEndpoints: readonly string[];
+  readonly dataDir?: string;
   readonly apiVersion: ApiVersionOption;
   readonly keyspace: string;
   readonly cf: string;
@@ -64,11 +66,13 @@ const TLS_FLAGS = { ca: "--cacert", cert: "--cert", key: "--key" };
 export const API_VERSIONS: readonly ApiVersionOption[] = ["auto", "V1", "V1TTL", "V2"];
 
 /** How long a command that may run for hours retries one operation, ms. */
-const PATIENCE_MS = 180_000;
+export const PATIENCE_MS = 180_000;
 
 export class CtlContext {
   private readonly ctl: Command;
   private readonly io: CtlIo;
+  private dataDir: DataDir | undefined;
+  private reached: Promise<readonly string[]> | undefined;
 
   constructor(ctl: Command, io: CtlIo) {
     this.ctl = ctl;
@@ -91,6 +95,41 @@ export class CtlContext {
     return key.at(-1);
   }
 
+  /** Returns --data-dir for a command in which it means something else than the store to work on. */
+  takeDataDir(): string | undefined {
+    const { dataDir } = this.options;
+    this.ctl.setOptionValue("dataDir", undefined);
+    return dataDir;
+  }
+
+  /** Returns the path of --data-dir. Throws if --pd names a cluster too. */
+  dataPath(): string | undefined {
+    const { dataDir } = this.options;
+    if (dataDir === "") throw new InvalidArgumentError("--data-dir is empty; name a directory");
+    const hasBoth = dataDir !== undefined && this.ctl.getOptionValueSource("pdEndpoints") === "cli";
+    if (hasBoth) throw new InvalidArgumentError("give --data-dir or --pd, not both");
+    return dataDir;
+  }
+
+  /** Returns where PD is. The first call reaches --data-dir; a store that it starts there gets `keys`. */
+  endpoints(keys: ConfigKeys = {}): Promise<readonly string[]> {
+    this.reached ??= this.reach(keys);
+    return this.reached;
+  }
+
+  private async reach(keys: ConfigKeys): Promise<readonly string[]> {
+    const path = this.dataPath();
+    if (path === undefined) return this.options.pdEndpoints;
+    const { DataDir } = await import("../directory/data_dir.js");
+    this.dataDir = new DataDir(path, this.options.timeout * 1000, keys);
+    return [await this.dataDir.pdAddress()];
+  }
+
+  /** Frees the directory of --data-dir. */
+  async close(): Promise<void> {
+    await this.dataDir?.close();
+  }
+
   /** Runs `work` with a client of PD and prints its rows. */
   withPd(work: (pd: PdClient) => Promise<readonly Row[]>): Promise<void> {
     return this.guard(() => this.usePd(async (pd) => this.print(await work(pd))));
@@ -99,9 +138,13 @@ export class CtlContext {
   /** Runs `work` with a client of PD. */
   async usePd<T>(work: (pd: PdClient) => Promise<T>): Promise<T> {
     const { PdClient } = await import("../../pd_client/index.js");
-    const { pdEndpoints, timeout } = this.options;
+    const { timeout } = this.options;
     const limits = { requestTimeoutMs: timeout * 1000, memberTimeoutMs: timeout * 1000 };
-    const pd = new PdClient({ endpoints: pdEndpoints, ...limits, tls: await this.tls() });
+    const pd = new PdClient({
+      endpoints: await this.endpoints(),
+      ...limits,
+      tls: await this.tls(),
+    });
     try {
       return await work(pd);
     } finally {
@@ -128,16 +171,18 @@ export class CtlContext {
     const [key] = keys;
     const isSecure = pdEndpoints.some((endpoint) => endpoint.startsWith("https:"));
     if (ca === undefined && cert === undefined && key === undefined && !isSecure) return undefined;
-    const { Certificates } = await import("../../tls/index.js");
+    const { Certificates, isPortless } = await import("../../tls/index.js");
+    // The flags are for the times when a server has the directory.
+    if ((await this.endpoints()).some(isPortless)) return undefined;
     return { certificates: new Certificates({ ca, cert, key }, TLS_FLAGS), serverName: "" };
   }
 
   /** Returns the options of every client. */
   async clientOptions() {
     const { tlsOptionOf } = await import("../../client/internal.js");
-    const { apiVersion, keyspace, pdEndpoints, timeout } = this.options;
+    const { apiVersion, keyspace, timeout } = this.options;
     return {
-      pdEndpoints,
+      pdEndpoints: await this.endpoints(),
       apiVersion,
       keyspace,
       timeoutMs: timeout * 1000,

@@ -10,6 +10,8 @@ No PD of the cluster may run. Stores are only read. Then start PD on the new dir
 Example:
   rutile ctl pd recover --data-dir /var/lib/rutile/pd 10.0.0.2:20160 10.0.0.3:20160 --lost 5`;
 
+const DATA_DIR = "--data-dir <dir>";
+
 const NOT_RECOVERED =
   "not recovered: changes of the configuration, schedulers, placement rules, labels, " +
   "keyspaces, GC barriers, keys of the etcd API";
@@ -22,7 +24,8 @@ export function addRecoverCommand(ctl: Command, context: CtlContext): void {
     .command("recover")
     .description("writes PD's data anew, from the stores")
     .argument("<store...>", "each store: host:port if it runs, else its data directory")
-    .requiredOption("--data-dir <dir>", "the new directory of PD")
+    // For the help: the value arrives at the flag of ctl that has the same name.
+    .option(DATA_DIR, "the new directory of PD (required)")
     .option(
       "--lost <id>",
       "a store that is gone for good; repeat the flag",
@@ -30,8 +33,11 @@ export function addRecoverCommand(ctl: Command, context: CtlContext): void {
       [],
     )
     .addHelpText("after", HELP)
-    .action((stores: string[], { dataDir, lost }: { dataDir: string; lost: number[] }) =>
-      withDebug(context, async (debug) => {
+    .action((stores: string[], { lost }: { lost: number[] }, command: Command) => {
+      const dataDir =
+        context.takeDataDir() ??
+        command.error(`error: required option '${DATA_DIR}' not specified`);
+      return withDebug(context, async (debug) => {
         const [{ factsOf }, { rebuildPd }] = await Promise.all([
           import("./facts.js"),
           import("./rebuild.js"),
@@ -40,6 +46,6 @@ export function addRecoverCommand(ctl: Command, context: CtlContext): void {
         const row = await rebuildPd(dataDir, facts, lost, Date.now());
         context.note(NOT_RECOVERED);
         return [row];
-      }),
-    );
+      });
+    });
 }

@@ -10,7 +10,7 @@ import {
   openChannel,
   openUploadChannel,
 } from "../../pd_client/index.js";
-import { type ClientTls, HTTP2_WINDOW_BYTES, isInProcess } from "../../tls/index.js";
+import { type ClientTls, HTTP2_WINDOW_BYTES, isPortless } from "../../tls/index.js";
 import { Arrivals } from "./arrivals.js";
 import {
   BatchConn,
@@ -167,7 +167,7 @@ export class RpcPool {
   #connectionFor(store: Store, address: string, command: CommandName, bytes: number): Connection {
     const fits = store.batched.bytes + store.unary.bytes + bytes <= MAIN_BYTES_MAX;
     const isUpload = RAW_WRITES.has(command) || (command === "Prewrite" && !fits);
-    if (!isUpload || isInProcess(address)) return store.main;
+    if (!isUpload || isPortless(address)) return store.main;
     store.upload ??= this.#connect(openUploadChannel, address, store.batched);
     return store.upload;
   }

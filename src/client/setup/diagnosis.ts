@@ -8,7 +8,7 @@ import { status } from "@grpc/grpc-js";
 import { methodInfo } from "../../pb/index.js";
 import { callUnary, openChannel } from "../../pd_client/index.js";
 import { startAwakeTimer } from "../../timers/index.js";
-import { type ClientTls, socketAddress } from "../../tls/index.js";
+import { type ClientTls, isPortless, socketAddress } from "../../tls/index.js";
 
 export interface Diagnosis {
   readonly reason: string;
@@ -30,6 +30,8 @@ const SOCKET_ERRORS: Readonly<Record<string, Diagnosis>> = {
 
 /** Returns why host:port is no PD, or not yet. `tls`: how the client connects. */
 export async function diagnose(address: string, tls: ClientTls | undefined): Promise<Diagnosis> {
+  if (isPortless(address))
+    return { reason: "the directory has no owner that answers", isFinal: false };
   const failure = await tcpFailure(address);
   if (failure !== undefined) return failure;
   const channel = openChannel(address, tls);

@@ -9,6 +9,7 @@ import { ClientError, invalidArgument } from "../errors.js";
 import { type KeyMode, keyModeOf } from "../key_mode.js";
 import { clientOptions } from "../option_kinds.js";
 import { checkNoColumnFamily, isDefaultCf } from "../option_rules.js";
+import type { Backups } from "../options/backup.js";
 import {
   CONNECT_TIMEOUT_MS,
   type ConnectOptions,
@@ -52,15 +53,17 @@ export async function connect(
 export async function connectTransactional(
   target: ConnectTarget,
   options: ConnectOptions,
+  backups?: Backups,
 ): Promise<Client> {
   const given = connectOptions(target, options);
   checkNoColumnFamily(given.cf);
   const { connection, txn } = await reach(given);
-  return transactionalOn(connection, txn);
+  return transactionalOn(connection, txn, undefined, backups);
 }
 
 /** A store in this process, as one of its clients sees it. */
 export interface OwnStore {
+  readonly backups?: Backups;
   /** Fires with the cause when the store has failed. */
   readonly failed: AbortSignal;
   /** Called when the client is closed. */
@@ -220,7 +223,12 @@ function checkHasTransactions(apiVersion: ApiVersionOption): void {
 }
 
 /** Closes the connection if it throws. */
-function transactionalOn(connection: Connection, txn: TxnClientOptions, store?: OwnStore): Client {
+function transactionalOn(
+  connection: Connection,
+  txn: TxnClientOptions,
+  store?: OwnStore,
+  backups = store?.backups,
+): Client {
   const { apiVersion, rpc, spans } = connection;
   const pd = patientPd(connection.pd, txn);
   const disconnect = (): void => {
@@ -243,7 +251,7 @@ function transactionalOn(connection: Connection, txn: TxnClientOptions, store?: 
   if (store?.failed.aborted) onFailure();
   const finish = async (): Promise<void> => {
     watches.close();
-    await pairs.close();
+    await Promise.all([pairs.close(), backups?.close()]);
     await transactions.close();
     disconnect();
     store?.failed.removeEventListener("abort", onFailure);
@@ -253,7 +261,7 @@ function transactionalOn(connection: Connection, txn: TxnClientOptions, store?: 
   const close = (): Promise<void> => (closed ??= finish());
   const admitTransactions = (): void => {};
   return new Client(
-    { pairs, transactions, watches, admitTransactions, apiVersion, pd, close },
+    { pairs, transactions, watches, backups, admitTransactions, apiVersion, pd, close },
     BYTES,
   );
 }

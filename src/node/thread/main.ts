@@ -13,7 +13,10 @@ async function serveClient({ keys, path, port, wantsLog }: LeaseRequest): Promis
   const left = new Promise<void>((resolve) => {
     leave = resolve;
   });
-  const pipe = new PortPipe<ToNode>(port, leave);
+  const sendPass = async (): Promise<void> => {
+    if (node) post({ kind: "pass", answer: await node.pass().catch(sentError) });
+  };
+  const pipe = new PortPipe<ToNode>(port, ({ kind }) => (kind === "pass" ? sendPass() : leave()));
   port.on("close", leave);
   const lease = await joinNode({ keys, path, log: wantsLog ? post : undefined }).catch(fail);
   const node = await lease?.starting.catch(fail);

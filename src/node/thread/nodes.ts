@@ -46,7 +46,7 @@ class SharedNode {
   ) {
     const logger = sendingLogger(() => [...this.clients].find(({ log }) => log)?.log);
     nodes.add(this);
-    this.starting = startEmbedded(dir, config, logger, this.failure);
+    this.starting = startEmbedded(dir, config, logger, { failure: this.failure });
     this.starting.then(
       (node) => {
         this.started = node;

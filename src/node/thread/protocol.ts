@@ -4,6 +4,7 @@
  */
 import type { MessagePort } from "node:worker_threads";
 import type { ErrorCode, LogFields } from "../../base/index.js";
+import type { Pass } from "../../door/index.js";
 import type { EmbeddedNode, ProgramKeys } from "../embedded.js";
 
 export interface LeaseRequest {
@@ -29,12 +30,13 @@ export interface SentLine {
   readonly error: SentError | undefined;
 }
 
-export type ToNode = { readonly kind: "release" };
+export type ToNode = { readonly kind: "release" | "pass" };
 
 export type FromNode =
   | { readonly kind: "opened"; readonly keyMode: EmbeddedNode["keyMode"] }
   /** The node has not started, or has stopped. */
   | { readonly kind: "failed"; readonly error: SentError }
+  | { readonly kind: "pass"; readonly answer: Pass | SentError }
   /** The last message. If this client was the last one, the directory is free. */
   | { readonly kind: "released" }
   | SentLine;

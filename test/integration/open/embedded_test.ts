@@ -10,7 +10,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, NULL_LOGGER, TikvError, utf8 } from "../../../src/base/index.js";
 import { connectInside, connectTxnAdmin } from "../../../src/client/internal.js";
-import { Link } from "../../../src/link/index.js";
+import { LINK_ENDPOINTS, Link } from "../../../src/link/index.js";
 import { pipePair } from "../../../src/link/pipe.js";
 import { type EmbeddedNode, embeddedConfig, startEmbedded } from "../../../src/node/embedded.js";
 import { ClientError, type OpenOptions, open } from "../../../src/open/index.js";
@@ -114,7 +114,7 @@ test("old versions and expired values are deleted in the background", async () =
     {},
     { ...node, stampsWrites: true, release: node.stop },
   );
-  const admin = await connectTxnAdmin({ pdEndpoints: [node.pdAddress], link: linkTo(node) });
+  const admin = await connectTxnAdmin({ pdEndpoints: LINK_ENDPOINTS, link: linkTo(node) });
   try {
     for (const value of ["1", "2", "3"]) await db.put("kept", value);
     await db.put("brief", "1", { ttlSeconds: 1 });

@@ -25,23 +25,23 @@ const config = { "engine.binding": binding };
 const OPEN = `const db = await open(args[0], { config: ${JSON.stringify(config)} });`;
 
 each(
-  "a program has no socket, no handler and no output of ours, and ends after close()",
+  "a program has one socket, and no handler and no output of ours, and ends after close()",
   async () => {
     const program = new UserProgram(
       `import { readdirSync, readlinkSync } from "node:fs";
     const link = (fd) => { try { return readlinkSync("/proc/self/fd/" + fd); } catch { return ""; } };
     const sockets = () => readdirSync("/proc/self/fd").filter((fd) => link(fd).startsWith("socket:"));
     const EVENTS = ["SIGINT", "SIGTERM", "SIGHUP", "uncaughtException", "unhandledRejection"];
-    const state = () => JSON.stringify([sockets(), EVENTS.map((it) => process.listenerCount(it))]);
-    const before = state();
+    const state = () => JSON.stringify(EVENTS.map((it) => process.listenerCount(it)));
+    const [before, socketsBefore] = [state(), sockets().length];
     ${OPEN}
     await db.put("k", "v");
     await db.snapshot();
-    console.log(state() === before, await db.text.get("k"));
+    console.log(state() === before, sockets().length - socketsBefore, await db.text.get("k"));
     await db.close();`,
       tmpDir("open"),
     );
-    assert.is(await program.output(), "true v");
+    assert.is(await program.output(), "true 1 v");
   },
 );
 
@@ -53,7 +53,7 @@ each(
     await counter.printed("\n20\n");
     const refusal = await rejection(open(dir, { config }));
     assert.match(refusal, `RUTILE:Engine:Locked: ${dir} is open in process ${counter.child.pid}`);
-    assert.match(refusal, `rutile start --data-dir ${dir}, and open "rutile://127.0.0.1:2379"`);
+    assert.match(refusal, "{ shared: true }");
     counter.child.kill("SIGKILL");
     await counter.ended;
     const acknowledged = Number(counter.stdout.trimEnd().split("\n").at(-1));

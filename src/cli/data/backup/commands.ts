@@ -1,7 +1,9 @@
 /** `rutile ctl` backup, restore: a whole cluster into a directory, and from there. */
-import type { Command } from "commander";
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { type Command, InvalidArgumentError } from "commander";
 import { tsPhysical } from "../../../codec/index.js";
-import type { CtlContext } from "../../ctl/context.js";
+import { type CtlContext, CtlError } from "../../ctl/context.js";
 import { ProgressLine } from "../progress.js";
 import { backUp, type Session } from "./backup.js";
 import { type Manifest, verifiedBackup } from "./manifest.js";
@@ -21,13 +23,21 @@ Examples:
   rutile ctl restore /backups/monday             into a new cluster with the same key mode`;
 
 const RESTORE_HELP = `
-To keep the id of the cluster, run it twice: first with --pd-data-dir, before PD starts for the first time,
+With --data-dir it makes a new directory: rutile ctl --data-dir ./data restore /backups/monday
+
+To keep the id of a cluster of servers, run it twice: first with --pd-data-dir, before PD starts for the first time,
 then without it, when PD and a store run.
 
 Example:
   rutile ctl restore /backups/monday --pd-data-dir ./rutile-data/pd
   rutile start &
   rutile ctl restore /backups/monday`;
+
+const MODE_KEYS = {
+  V1: {},
+  V1TTL: { "storage.enable-ttl": true },
+  V2: { "storage.api-version": 2 },
+};
 
 interface RestoreFlags {
   readonly force?: boolean;
@@ -68,21 +78,52 @@ export function addBackupCommands(ctl: Command, context: CtlContext): void {
     .action((given: string, { force = false, pdDataDir }: RestoreFlags) => {
       if (pdDataDir !== undefined) {
         return context.guard(async () => {
+          if (context.dataPath() !== undefined) {
+            throw new InvalidArgumentError(
+              "--data-dir prepares its PD by itself; leave --pd-data-dir out",
+            );
+          }
           const manifest = await verifiedBackup(given);
-          const { prepareNewPd } = await import("../../recover/new_pd.js");
-          await prepareNewPd(pdDataDir, {
-            clusterId: BigInt(manifest.clusterId),
-            lastId: Number(manifest.nextId),
-            untilMs: Number(tsPhysical(BigInt(manifest.timestamp))) + 1,
-          });
+          await preparePd(pdDataDir, manifest);
           context.printOne(`cluster ${manifest.clusterId}`, { cluster_id: manifest.clusterId });
         });
       }
-      return inSession(context, async (session) => {
-        const note = noteBeside(context, session);
-        report(context, await restore(given, session, { force, note }));
+      return context.guard(async () => {
+        const verified = await makeDataDir(context, given);
+        await inSession(context, async (session) => {
+          const note = noteBeside(context, session);
+          report(context, await restore(given, session, { force, note, verified }));
+        });
       });
     });
+}
+
+async function preparePd(dir: string, manifest: Manifest): Promise<void> {
+  const { prepareNewPd } = await import("../../recover/new_pd.js");
+  await prepareNewPd(dir, {
+    clusterId: BigInt(manifest.clusterId),
+    lastId: Number(manifest.nextId),
+    untilMs: Number(tsPhysical(BigInt(manifest.timestamp))) + 1,
+  });
+}
+
+/**
+ * If --data-dir is missing or empty, checks the backup, makes a store of its key mode there, and returns
+ * its manifest.
+ */
+async function makeDataDir(context: CtlContext, backup: string): Promise<Manifest | undefined> {
+  const path = context.dataPath();
+  if (path === undefined) return undefined;
+  const { holdsData } = await import("../../directory/data_dir.js");
+  if (holdsData(path)) return undefined;
+  // A file system of its own is not empty.
+  if (existsSync(path) && readdirSync(path).some((name) => name !== "lost+found")) {
+    throw new CtlError(`--data-dir: ${path} holds other files; name a new or empty directory`);
+  }
+  const manifest = await verifiedBackup(backup);
+  await preparePd(join(path, "pd"), manifest);
+  await context.endpoints(MODE_KEYS[manifest.mode]);
+  return manifest;
 }
 
 /** Returns a function that prints a note without mixing it into the line of progress. */

@@ -18,16 +18,18 @@ export interface RestoreOptions {
   /** Whether the cluster may hold keys already. */
   readonly force: boolean;
   readonly note: (text: string) => void;
+  /** The manifest, if the caller has checked the files already. */
+  readonly verified?: Manifest | undefined;
 }
 
 /** Returns the manifest of what was restored. Nothing is written before all checks have passed. */
 export async function restore(
   where: string,
   session: Session,
-  { force, note }: RestoreOptions,
+  { force, note, verified }: RestoreOptions,
 ): Promise<Manifest> {
   const place = backupPlace(where);
-  const manifest = await verifiedBackup(where);
+  const manifest = verified ?? (await verifiedBackup(where));
   const { config, pd, progress } = session;
   const access = await accessTo(pd, config);
   const { mode } = access;

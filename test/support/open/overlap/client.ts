@@ -1,6 +1,6 @@
 /** Every call of open()'s client, for programs whose calls overlap. */
 import { ok, rejects } from "node:assert/strict";
-import type { Client, Scan, TextForm } from "../../../../src/open/index.js";
+import type { Client, ClientError, Scan, TextForm } from "../../../../src/open/index.js";
 import type { Ledger, Value, Write } from "./ledger.js";
 import { type Calls, type Draw, type Face, same } from "./wave.js";
 
@@ -131,9 +131,9 @@ function readsOf(db: Db, ledger: Ledger, draw: Draw): Calls {
 }
 
 /** Makes all calls of a transaction at once, its end included, on keys of its own. Each has one right result. */
-async function transactionAtOnce(db: Db, draw: Draw): Promise<void> {
+async function transactionAtOnce(db: Db, draw: Draw, losesLocks: boolean): Promise<void> {
   const { prng } = draw;
-  const prefix = `t${draw.unique()}`;
+  const prefix = `${draw.space}t${draw.unique()}`;
   const keys = ["a", "b", "c"].map((name) => prefix + name);
   const pessimistic = prng.ratio(1, 2);
   const isolation = prng.pick(["snapshot", "readCommitted", "serializable"] as const);
@@ -172,20 +172,25 @@ async function transactionAtOnce(db: Db, draw: Draw): Promise<void> {
       () => gives(pairsOf(txn.scan({ prefix, pageSize: 1 })), pairs()),
     ][kind]?.();
   });
-  await Promise.all([...calls, txn.commit()]);
-  same(await pairsOf(db.scan({ prefix })), pairs());
+  const commit = txn.commit().then(pairs, (error: ClientError) => {
+    if (!losesLocks || error.code !== "RUTILE:Client:TxnAborted") throw error;
+    return [[`${prefix}a`, "stored"]];
+  });
+  const [expected] = await Promise.all([commit, ...calls]);
+  same(await pairsOf(db.scan({ prefix })), expected);
 }
 
-function longOf(db: Db, ledger: Ledger, draw: Draw): Calls {
+function longOf(db: Db, ledger: Ledger, draw: Draw, losesLocks: boolean): Calls {
   const sums = new Set<number>();
+  const [first, last] = [`${draw.space}a sum`, `${draw.space}z sum`];
   return {
-    begin: () => transactionAtOnce(db, draw),
+    begin: () => transactionAtOnce(db, draw, losesLocks),
     transaction: async () => {
       const sum = await db.json.transaction(
         async (txn) => {
-          const [a = 0, z = 0] = await txn.batchGet<number>(["a sum", "z sum"]);
+          const [a = 0, z = 0] = await txn.batchGet<number>([first, last]);
           same(a, z);
-          await Promise.all([txn.put("a sum", a + 1), txn.put("z sum", z + 1)]);
+          await Promise.all([txn.put(first, a + 1), txn.put(last, z + 1)]);
           return a + 1;
         },
         { pessimistic: draw.prng.ratio(1, 2), retry: Infinity },
@@ -208,12 +213,18 @@ function longOf(db: Db, ledger: Ledger, draw: Draw): Calls {
   };
 }
 
-export function clientFace({ text: db }: Client, ledger: Ledger, draw: Draw): Face {
+/** If the store `losesLocks`, as in a restart, a commit may be aborted; it must then have written nothing. */
+export function clientFace(
+  { text: db }: Client,
+  ledger: Ledger,
+  draw: Draw,
+  losesLocks = false,
+): Face {
   return {
     writes: writesOf(db, ledger, draw),
     reads: readsOf(db, ledger, draw),
-    long: longOf(db, ledger, draw),
-    pairs: () => pairsOf(db.scan({ prefix: "k" })),
+    long: longOf(db, ledger, draw, losesLocks),
+    pairs: () => pairsOf(db.scan({ prefix: `${draw.space}k` })),
     close: () => db.close(),
   };
 }

@@ -37,14 +37,20 @@ export function same(actual: unknown, expected: unknown): void {
   ok(false, `${brief(actual).slice(0, 999)}, expected ${brief(expected).slice(0, 999)}`);
 }
 
-const keyAt = (index: number): string => `k${String(index).padStart(5, "0")}`;
-
 /** The arguments of calls. */
 export class Draw {
   shape: Shape = { calls: 1, keys: 1, bytes: 0 };
   private count = 0;
 
-  constructor(readonly prng: Prng) {}
+  /** All keys begin with `space`, so that several programs can run on one store. */
+  constructor(
+    readonly prng: Prng,
+    readonly space = "",
+  ) {}
+
+  private keyAt(index: number): string {
+    return `${this.space}k${String(index).padStart(5, "0")}`;
+  }
 
   /** Returns a text that no other call gets. */
   unique(): string {
@@ -52,7 +58,7 @@ export class Draw {
   }
 
   key(): string {
-    return keyAt(this.prng.below(this.shape.keys));
+    return this.keyAt(this.prng.below(this.shape.keys));
   }
 
   some<T>(make: () => T): T[] {
@@ -73,9 +79,9 @@ export class Draw {
   /** `keys` are all that the range can have, in the order of a scan. */
   range(reverse = this.prng.ratio(1, 2)) {
     const [first, length] = [this.prng.below(this.shape.keys), this.prng.below(9)];
-    const keys = Array.from({ length }, (_, i) => keyAt(first + i));
+    const keys = Array.from({ length }, (_, i) => this.keyAt(first + i));
     const limit = this.prng.pick([1, 3, Infinity, Infinity]);
-    const range = { start: keyAt(first), end: keyAt(first + length), limit, reverse };
+    const range = { start: this.keyAt(first), end: this.keyAt(first + length), limit, reverse };
     return { keys: reverse ? keys.reverse() : keys, range };
   }
 }
@@ -107,11 +113,12 @@ async function runWave(face: Face, { prng, shape }: Draw): Promise<void> {
 /** Runs waves, and compares all pairs after each. Unless `isDurable`, a store that is opened again is empty. */
 export async function runWaves(
   open: (ledger: Ledger, draw: Draw) => Promise<Face>,
-  shapes: readonly Shape[],
+  shapes: Iterable<Shape>,
   prng: Prng,
   isDurable: boolean,
+  space = "",
 ): Promise<void> {
-  const draw = new Draw(prng);
+  const draw = new Draw(prng, space);
   let ledger = new Ledger();
   let face = await open(ledger, draw);
   try {

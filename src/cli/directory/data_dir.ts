@@ -1,0 +1,106 @@
+/**
+ * The directory of `rutile ctl --data-dir`. The command is a client of whoever has it open. While nobody
+ * has, it runs the directory's node itself, and gives it up when a program asks for it.
+ */
+import { existsSync, realpathSync } from "node:fs";
+import { join } from "node:path";
+import { NULL_LOGGER, TikvError } from "../../base/index.js";
+import { type Entry, type Service, Visitor, visitOrOwn } from "../../door/index.js";
+import type { EmbeddedNode } from "../../node/index.js";
+import { OwnerRoutes } from "./routes.js";
+
+/** Keys of the configuration file. */
+export type ConfigKeys = Readonly<Record<string, number | boolean>>;
+
+/** How long the directory is left to a program that has asked for it, ms. */
+const MAKE_WAY_MS = 3000;
+const ADVICE = "stop it, raise --timeout, or name a server by --pd";
+
+/** The program's gc.life-time is not known here, and may keep more versions than the default. */
+const OWN_KEYS: ConfigKeys = { "gc.enable": false };
+
+/** Returns whether PD has run in `path`, alone or as one of several. */
+export function holdsData(path: string): boolean {
+  return ["pd", "pd-1"].some((name) => existsSync(join(path, name, "CURRENT")));
+}
+
+export class DataDir {
+  private readonly dir: string;
+  private readonly visitor: Visitor;
+  private readonly routes = new OwnerRoutes((service) => this.enter(service));
+  private readonly closing = new AbortController();
+  private node: Promise<EmbeddedNode> | undefined;
+  private makesWayUntilMs = 0;
+
+  /** Throws TikvError if `path` has no data: a mistyped path must not become a new directory. */
+  constructor(
+    path: string,
+    private readonly timeoutMs: number,
+    private readonly keys: ConfigKeys,
+  ) {
+    checkHoldsData(path);
+    this.dir = realpathSync(path);
+    this.visitor = new Visitor(this.dir);
+  }
+
+  /** Returns host:port of the directory's PD, which works in this thread until close(). */
+  async pdAddress(): Promise<string> {
+    return (await this.routes.owner()).pdAddress;
+  }
+
+  async close(): Promise<void> {
+    this.closing.abort();
+    this.routes.close();
+    await this.stopNode();
+  }
+
+  private enter(service: Service): Promise<Entry> {
+    const { signal } = this.closing;
+    const own = async (): Promise<Entry> => {
+      const node = await this.ownNode();
+      node.failed.throwIfAborted();
+      const entry = await new Visitor(await node.pass()).enter(service, signal);
+      if (!entry.ok) throw this.givenUp();
+      return entry.value;
+    };
+    const ways = { visit: () => this.visitor.enter(service, signal), own };
+    return visitOrOwn(this.dir, ways, { patienceMs: this.timeoutMs, signal, advice: ADVICE });
+  }
+
+  private ownNode(): Promise<EmbeddedNode> {
+    if (performance.now() < this.makesWayUntilMs) throw this.givenUp();
+    this.node ??= this.startNode().catch((error: unknown) => {
+      this.node = undefined;
+      throw error;
+    });
+    return this.node;
+  }
+
+  private async startNode(): Promise<EmbeddedNode> {
+    const { embeddedConfig, startEmbedded } = await import("../../node/index.js");
+    checkHoldsData(this.dir);
+    const config = embeddedConfig({ ...OWN_KEYS, ...this.keys });
+    return startEmbedded(this.dir, config, NULL_LOGGER, { makeWay: () => void this.makeWay() });
+  }
+
+  private async makeWay(): Promise<void> {
+    this.makesWayUntilMs = Number.POSITIVE_INFINITY;
+    await this.stopNode();
+    this.makesWayUntilMs = performance.now() + MAKE_WAY_MS;
+  }
+
+  private async stopNode(): Promise<void> {
+    await (await this.node?.catch(() => undefined))?.stop();
+    this.node = undefined;
+  }
+
+  private givenUp(): TikvError {
+    return new TikvError("RUTILE:Engine:Locked", `${this.dir} is left to a program`);
+  }
+}
+
+function checkHoldsData(path: string): void {
+  if (holdsData(path)) return;
+  const fix = "name the path of open() or rutile start; only restore makes a new directory";
+  throw new TikvError("RUTILE:Start:Directory", `--data-dir: ${path} holds no store; ${fix}`);
+}

@@ -1,0 +1,40 @@
+/** What `backup()` takes and returns, and what it tells the thread that does the work. */
+import type { ErrorCode } from "../../base/index.js";
+import type { Way } from "../../door/index.js";
+import type { TlsOptions } from "../tls.js";
+
+export interface BackupOptions {
+  /** Interrupts the backup. */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Interrupts it after so many ms.
+   * @default Infinity
+   */
+  readonly timeoutMs?: number | undefined;
+}
+
+export interface BackupResult {
+  /** The backup has what was committed up to it. */
+  readonly timestamp: bigint;
+  readonly pairs: number;
+  /** What the store has and the backup does not, in words. */
+  readonly leftOut: readonly string[];
+}
+
+/** The backups of one client. */
+export interface Backups {
+  run(target: string | URL, options: BackupOptions): Promise<BackupResult>;
+  /** Interrupts those that run, and waits for their end. */
+  close(): Promise<void>;
+}
+
+export type BackupSource =
+  | { readonly way: Way }
+  | { readonly pdEndpoints: readonly string[]; readonly tls: TlsOptions | undefined };
+
+export interface BackupTask {
+  readonly source: BackupSource;
+  readonly target: string;
+}
+
+export type BackupOutcome = BackupResult | { readonly code: ErrorCode; readonly message: string };

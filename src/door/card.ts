@@ -1,0 +1,91 @@
+/**
+ * The file by which the owner of a directory says where it listens. It holds no secret, and it may be
+ * left over or copied: it proves nothing until somebody answers at its socket with its key.
+ *
+ * PERSISTED: OWNER, one JSON object. Later versions may add fields, and must keep these.
+ */
+import { createHash } from "node:crypto";
+import { readFileSync, readlinkSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fieldsOf } from "./handshake.js";
+
+export const CARD_FILE = "OWNER";
+
+export interface Card {
+  /** The owner's public key, which is new at each start. It names the socket too. */
+  readonly key: string;
+  /** What `directoryIdentity` returned; that of a copy differs. */
+  readonly directory: string;
+  /** What `socketScope` returned. */
+  readonly scope: string;
+  /** As that of Owner. */
+  readonly kind: string;
+  readonly pid: string;
+}
+
+/** Node 20 fills a shorter name up with zeros and later versions do not, so they would not meet. */
+const ABSTRACT_NAME_BYTES = 108;
+
+/** Whether a socket is a file, which a killed owner leaves behind. */
+export const SOCKETS_ARE_FILES = process.platform !== "linux" && process.platform !== "win32";
+
+/**
+ * Returns where the owner with this key listens. That is outside the directory: the path of a socket
+ * has at most about 100 bytes, and programs that copy files refuse a socket.
+ */
+export function socketPath(key: string): string {
+  const name = `rutile-${createHash("sha256").update(key).digest("hex").slice(0, 32)}`;
+  // Not TMPDIR: it differs between users, and may be long.
+  if (SOCKETS_ARE_FILES) return `/tmp/${name}.sock`;
+  if (process.platform === "win32") return `\\\\.\\pipe\\${name}`;
+  return `\0${name}`.padEnd(ABSTRACT_NAME_BYTES, "-");
+}
+
+/** Returns the network namespace, to which Linux confines the name of a socket; "" if there is none. */
+export function socketScope(): string {
+  try {
+    return process.platform === "linux" ? readlinkSync("/proc/self/ns/net") : "";
+  } catch {
+    return "";
+  }
+}
+
+/** Returns a text that only the names of one directory share; undefined if the path leads to none. */
+export function directoryIdentity(dir: string): string | undefined {
+  try {
+    const { dev, ino } = statSync(dir, { bigint: true });
+    // On Windows, versions of Node disagree about the number of a volume.
+    return process.platform === "win32" ? `${ino}` : `${dev}:${ino}`;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the card of this directory; undefined if it is missing, half written, or that of another. */
+export function readCard(dir: string): Card | undefined {
+  try {
+    const text = readFileSync(join(dir, CARD_FILE), "utf8");
+    const card = fieldsOf(text, ["key", "directory", "scope", "kind", "pid"]);
+    return card?.directory === directoryIdentity(dir) ? card : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** The caller holds the lock of the directory. Throws what the file system throws. */
+export function writeCard(dir: string, key: string, kind: string): void {
+  const directory = directoryIdentity(dir) ?? "";
+  const card: Card = { pid: `${process.pid}`, kind, key, directory, scope: socketScope() };
+  // A new file: the old one may be another user's, or a hard link to the card of an original.
+  rmSync(join(dir, CARD_FILE), { force: true });
+  writeFileSync(join(dir, CARD_FILE), `${JSON.stringify(card)}\n`, { flag: "wx" });
+}
+
+/** Removes a file that does no harm if it stays. */
+export function tidyAway(path: string): void {
+  try {
+    rmSync(path, { force: true });
+  } catch {
+    // It is another user's, or the disk has failed.
+  }
+}

@@ -1,0 +1,135 @@
+/** The visitor's side: finds the owner of a directory, makes sure that it is the owner, and gets in. */
+import { createPublicKey, randomBytes, verify } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { connect, type Socket } from "node:net";
+import { join } from "node:path";
+import { err, errorMessage, ok, type Result, TikvError, VERSION } from "../base/index.js";
+import { startAwakeTimer } from "../timers/index.js";
+import { readCard, socketPath, socketScope, tidyAway } from "./card.js";
+import {
+  fieldsOf,
+  KNOCK_PREFIX,
+  type Owner,
+  type Pass,
+  PROTOCOL,
+  readLine,
+  type Service,
+  writeLine,
+} from "./handshake.js";
+
+/** A directory, whoever owns it; or one owner. */
+export type Way = string | Pass;
+
+export interface Entry {
+  /** Nobody reads it yet, and its errors are ignored: it closes after each. */
+  readonly socket: Socket;
+  readonly owner: Owner;
+}
+
+/** After so long without the end of the handshake, the visitor may try something else, ms. */
+const HANDSHAKE_MS = 5000;
+
+/** These complete "DIR is open in process N, which …". */
+const UNANNOUNCED =
+  "does not share it: it is still starting, or it is an older version of Rutile, or a server";
+const ELSEWHERE = "runs in another container, out of the reach of a local socket";
+const SILENT = "does not answer: it is stopped, still starting, or on another machine";
+
+export class Visitor {
+  private readonly dir: string;
+  /** That of the last owner. With it, further connections leave the directory alone. */
+  private pass: Pass | undefined;
+
+  constructor(way: Way) {
+    this.dir = typeof way === "string" ? way : "";
+    this.pass = typeof way === "string" ? undefined : way;
+  }
+
+  /**
+   * Returns a connection to the owner, or why there is none at the moment. Throws TikvError if waiting
+   * would not help: the versions do not fit, or this process may not write the directory.
+   */
+  async enter(service: Service, signal?: AbortSignal): Promise<Result<Entry, string>> {
+    const key = this.findKey();
+    if (!key.ok) return key;
+    if (signal?.aborted) return err(SILENT);
+    const socket = connect({ path: socketPath(key.value) }).on("error", () => {});
+    const giveUp = (): void => void socket.destroy();
+    const timer = startAwakeTimer(giveUp, HANDSHAKE_MS);
+    signal?.addEventListener("abort", giveUp);
+    let owner: Result<Owner, string> | undefined;
+    try {
+      owner = await this.shakeHands(socket, key.value, service);
+      return owner.ok ? ok({ socket, owner: owner.value }) : owner;
+    } finally {
+      timer.stop();
+      signal?.removeEventListener("abort", giveUp);
+      if (owner?.ok !== true) giveUp();
+    }
+  }
+
+  private findKey(): Result<string, string> {
+    if (this.dir === "" && this.pass !== undefined) return ok(this.pass.key);
+    const card = readCard(this.dir);
+    if (card === undefined) return err(UNANNOUNCED);
+    const scope = socketScope();
+    const isElsewhere = scope !== "" && card.scope !== "" && scope !== card.scope;
+    return isElsewhere ? err(ELSEWHERE) : ok(card.key);
+  }
+
+  private async shakeHands(
+    socket: Socket,
+    key: string,
+    service: Service,
+  ): Promise<Result<Owner, string>> {
+    const nonce = randomBytes(16).toString("hex");
+    writeLine(socket, { nonce });
+    const proof = fieldsOf(await readLine(socket), ["signature", "version", "protocols", "knock"]);
+    // Anybody can take the name of a dead owner's socket, but nobody has its key.
+    if (proof === undefined || !isSigned(nonce, proof.signature, key)) return err(SILENT);
+    if (!proof.protocols.split(",").includes(PROTOCOL)) {
+      const what = `${this.dir} is open in Rutile ${proof.version}, which cannot share it with Rutile ${VERSION}`;
+      const fix = "give all its programs the same version";
+      throw new TikvError("RUTILE:Engine:Locked", `${what}; ${fix}`);
+    }
+    const ticket = this.pass?.key === key ? this.pass.ticket : "";
+    const file = ticket === "" ? this.knock(proof.knock) : undefined;
+    writeLine(socket, { service, ticket });
+    const line = await readLine(socket);
+    if (file !== undefined) tidyAway(file);
+    const welcome = fieldsOf(line, ["ticket", "kind", "pdAddress", "keyMode"]);
+    if (welcome === undefined) {
+      const refusal = fieldsOf(line, ["refused"]);
+      return err(refusal === undefined ? SILENT : `refuses: ${refusal.refused}`);
+    }
+    const { ticket: given, ...owner } = welcome;
+    this.pass = { key, ticket: given };
+    return ok(owner);
+  }
+
+  /** Makes the empty file that the owner has asked for, and returns its path. */
+  private knock(name: string): string {
+    const file = join(this.dir, KNOCK_PREFIX + name.replace(/\W/g, ""));
+    try {
+      writeFileSync(file, "", { flag: "wx" });
+      return file;
+    } catch (cause) {
+      const what = `only a process that may write ${this.dir} can share it: ${errorMessage(cause)}`;
+      const fix = "make it writable, or run as the user of the program that has it open";
+      throw new TikvError("RUTILE:Engine:Io", `${what}; ${fix}`, { cause });
+    }
+  }
+}
+
+function isSigned(nonce: string, signature: string, key: string): boolean {
+  try {
+    const owners = createPublicKey({
+      key: Buffer.from(key, "base64"),
+      type: "spki",
+      format: "der",
+    });
+    return verify(null, Buffer.from(nonce), owners, Buffer.from(signature, "base64"));
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,93 @@
+/** What other processes find at the door of a node's directory (src/door). */
+import { errorMessage, TikvError } from "../base/index.js";
+import {
+  Door,
+  type DoorOptions,
+  type Pass,
+  type Serve,
+  SocketPipe,
+  Visitor,
+} from "../door/index.js";
+import type { Pipe } from "../link/index.js";
+import { acceptPortless, type PortlessAddresses, routePortless } from "../tls/index.js";
+import type { Environment } from "./process/environment.js";
+
+export interface NodeBehindDoor {
+  /** "" is in memory. */
+  readonly dir: string;
+  readonly addresses: PortlessAddresses;
+  readonly keyMode: string;
+  /** Given by `rutile ctl`, which takes no guests: it frees the directory for a program that comes. */
+  readonly makeWay: (() => void) | undefined;
+  checkPlace(): void;
+  serve(pipe: Pipe): void;
+  /** Lets the addresses serve gRPC and HTTP. */
+  listen(): Promise<void>;
+}
+
+/** The door closes as soon as the stop begins, so that no visitor holds the stop up. */
+async function openDoor(options: DoorOptions, { signal }: Environment): Promise<Door> {
+  const door = await Door.open(options).catch((cause: unknown) => {
+    const text = `other processes cannot reach this store: ${errorMessage(cause)}`;
+    throw new TikvError("RUTILE:Net:Listen", text, { cause });
+  });
+  if (signal.aborted) door.close();
+  else signal.addEventListener("abort", () => door.close());
+  return door;
+}
+
+/** Lets visitors of the directory of `rutile start` learn the address of its PD. */
+export async function openServerDoor(
+  dir: string,
+  pdAddress: string,
+  env: Environment,
+): Promise<void> {
+  const owner = { kind: "server", pdAddress, keyMode: "" };
+  await openDoor({ dir, owner, services: {} }, env).catch((error: unknown) =>
+    env.logger.info("rutile ctl needs --pd in place of --data-dir", {}, error),
+  );
+}
+
+/**
+ * Opens the door of an embedded node, and returns a function that gives its pass. A store in memory has no
+ * door until then. A store works without one, as in a sandbox that allows no sockets.
+ */
+export async function openNodeDoor(
+  node: NodeBehindDoor,
+  env: Environment,
+): Promise<() => Promise<Pass>> {
+  const { addresses, checkPlace, dir, keyMode, makeWay } = node;
+  const owner = { kind: makeWay ? "tool" : "program", pdAddress: addresses.pd, keyMode };
+  const options = { dir, owner, services: servicesOf(node), onVisit: checkPlace };
+  let door: Promise<Door> | undefined;
+  const pass = async (): Promise<Pass> => {
+    door ??= openDoor(options, env);
+    return (await door).pass;
+  };
+  // The page asks PD and the store as any visitor does.
+  const removeRoute = routePortless(addresses.pd, async (role) => {
+    const entry = await new Visitor(await pass()).enter(role);
+    if (entry.ok) return entry.value.socket;
+    throw new Error(`connect ECONNREFUSED ${addresses[role]}`);
+  });
+  env.signal.addEventListener("abort", removeRoute);
+  if (dir !== "")
+    await pass().catch((error: unknown) => env.logger.warn(errorMessage(error), { dir }));
+  return pass;
+}
+
+function servicesOf(node: NodeBehindDoor): DoorOptions["services"] {
+  const { addresses, makeWay } = node;
+  const port =
+    (address: string): Serve =>
+    async () => {
+      await node.listen();
+      return (socket) => acceptPortless(address, socket);
+    };
+  return {
+    link: async () => makeWay ?? ((socket) => node.serve(new SocketPipe(socket))),
+    pd: port(addresses.pd),
+    store: port(addresses.store),
+    status: port(addresses.status),
+  };
+}

@@ -1,0 +1,100 @@
+/** `db.backup()`: starts and ends the threads that write backups. */
+import { resolve } from "node:path";
+import { Worker } from "node:worker_threads";
+import { errorMessage, invalidValueText, withoutSecrets } from "../base/index.js";
+import { type BackupOptions, type BackupResult, ClientError } from "../client/index.js";
+import {
+  type BackupOutcome,
+  type BackupSource,
+  type Backups,
+  type BackupTask,
+  checkKinds,
+  invalidArgument,
+} from "../client/internal.js";
+import { startTimer, type Timer } from "../timers/index.js";
+import { pathOf } from "./target.js";
+
+/** How long an interrupted backup has to close its files, ms. */
+const CANCEL_MS = 2000;
+const RESUME = "The same call goes on with it.";
+
+/** Where backups are being written. Their lock files keep out only other processes. */
+const targets = new Set<string>();
+
+export class BackupThreads implements Backups {
+  private readonly running = new Map<AbortController, Promise<unknown>>();
+  private isClosed = false;
+
+  constructor(private readonly source: () => Promise<BackupSource>) {}
+
+  async run(given: string | URL, options: BackupOptions): Promise<BackupResult> {
+    const target = targetOf(given);
+    checkKinds(options);
+    if (this.isClosed) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
+    if (targets.has(target)) {
+      throw invalidArgument(`a backup to ${withoutSecrets(target)} runs already; await it`);
+    }
+    const { signal, timeoutMs } = options;
+    const end = new AbortController();
+    const onAbort = (): void => end.abort(interrupted("Aborted", "its signal"));
+    const onTime = (): void => end.abort(interrupted("Timeout", "timeoutMs"));
+    const timer = startTimer(onTime, timeoutMs ?? Number.POSITIVE_INFINITY);
+    if (signal?.aborted) onAbort();
+    signal?.addEventListener("abort", onAbort);
+    const work = this.source().then((source) => inThread({ source, target }, end.signal));
+    targets.add(target);
+    this.running.set(end, work);
+    try {
+      return await work;
+    } finally {
+      timer.stop();
+      signal?.removeEventListener("abort", onAbort);
+      targets.delete(target);
+      this.running.delete(end);
+    }
+  }
+
+  async close(): Promise<void> {
+    this.isClosed = true;
+    for (const end of this.running.keys()) end.abort(interrupted("Closed", "close()"));
+    await Promise.allSettled(this.running.values());
+  }
+}
+
+function interrupted(code: "Aborted" | "Closed" | "Timeout", by: string): ClientError {
+  const text = `the backup was interrupted by ${by}`;
+  return new ClientError(`RUTILE:Client:${code}`, text, { remedy: RESUME });
+}
+
+function targetOf(given: unknown): string {
+  const text = given instanceof URL ? given.href : given;
+  if (typeof text !== "string" || text.trim() === "" || text.includes("\0")) {
+    throw invalidArgument(invalidValueText("the target", text, 'a directory or "s3://…"'));
+  }
+  if (/^file:\/\//i.test(text)) return resolve(pathOf(text));
+  return /^\w\w+:\/\//.test(text) ? text : resolve(text);
+}
+
+async function inThread(task: BackupTask, end: AbortSignal): Promise<BackupResult> {
+  end.throwIfAborted();
+  const worker = new Worker(new URL("../cli/data/backup/thread.js", import.meta.url), {
+    workerData: task,
+    // Not the flags of the program: some, such as --input-type, stop a thread.
+    execArgv: [],
+  });
+  let grace: Timer | undefined;
+  const outcome = await new Promise<BackupOutcome>((settle) => {
+    const fail = (why: string): void =>
+      settle({ code: "RUTILE:ExternalStorage:Failed", message: `its thread has ended: ${why}` });
+    worker.on("message", settle).on("error", (error) => fail(errorMessage(error)));
+    end.addEventListener("abort", () => {
+      worker.postMessage("cancel");
+      grace = startTimer(() => fail("it was interrupted"), CANCEL_MS);
+    });
+  });
+  await worker.terminate();
+  grace?.stop();
+  if (!("code" in outcome)) return outcome;
+  end.throwIfAborted();
+  throw new ClientError(outcome.code, `backup: ${outcome.message}`, { remedy: "" });
+}

@@ -1,0 +1,89 @@
+/** How a client comes by the store of a path: as its owner, or as a guest of another process. */
+import { realpathSync } from "node:fs";
+import { resolve } from "node:path";
+import { type Logger, TikvError } from "../base/index.js";
+import type { ConnectOptions } from "../client/index.js";
+import { type BackupSource, invalidArgument } from "../client/internal.js";
+import { readCard, unlessLocked } from "../door/index.js";
+import { Link } from "../link/index.js";
+import type { LeaseRequest } from "../node/internal.js";
+import { Guest, leaseAlone, visitOrLease } from "./shared.js";
+import { IN_MEMORY } from "./target.js";
+import { type Lease, leaseNode } from "./thread.js";
+
+/** The default of connectTimeoutMs here. An owner lets nobody in before it has read its log. */
+const PATIENCE_MS = 30_000;
+
+export interface Wanted {
+  readonly path: string;
+  readonly keys: LeaseRequest["keys"];
+  readonly shared: boolean;
+  readonly log: Logger;
+}
+
+export interface Hold extends Pick<Lease, "failed" | "keyMode" | "release"> {
+  readonly link: Link;
+  /** False for a guest, which outlives its store. */
+  readonly stampsWrites: boolean;
+  readonly backupSource: () => Promise<BackupSource>;
+}
+
+/** Throws TikvError. */
+export async function holdStore(
+  wanted: Wanted,
+  { connectTimeoutMs, signal }: ConnectOptions,
+): Promise<Hold> {
+  const { keys, log, path, shared } = wanted;
+  if (path === IN_MEMORY) return asOwner(await leaseNode(path, keys, log, signal));
+  const dir = resolve(path);
+  const patienceMs = connectTimeoutMs ?? PATIENCE_MS;
+  const sharing = { dir, patienceMs, lease: () => leaseNode(dir, keys, log, signal) };
+  if (!shared) return asOwner(await leaseAlone(sharing, signal));
+  if (keys["engine.binding"] === "memory") {
+    throw invalidArgument(
+      'shared: the engine "memory" keeps nothing in the directory; choose another',
+    );
+  }
+  // Any other guest needs no thread. Wrong keys must show here, and not when this process takes over.
+  if (Object.keys(keys).length > 0 || readCard(dir)?.pid === `${process.pid}`) {
+    const leased = await unlessLocked(sharing.lease);
+    if (leased.ok) return asOwner(leased.value);
+  }
+  const found = await visitOrLease(sharing, signal);
+  if ("release" in found) return asOwner(found);
+  try {
+    checkKeyMode(wanted, found.keyMode);
+    // A symbolic link on the way may lead elsewhere by the time of a takeover.
+    const real = realpathSync(dir);
+    const lease = (): Promise<Lease> => leaseAtTakeover(real, wanted);
+    const { failed, link, release } = new Guest({ dir: real, patienceMs, lease }, found.pipe);
+    const backupSource = async (): Promise<BackupSource> => ({ way: real });
+    return { link, keyMode: found.keyMode, failed, release, stampsWrites: false, backupSource };
+  } catch (error) {
+    found.pipe.close();
+    throw error;
+  }
+}
+
+function asOwner(lease: Lease): Hold {
+  const backupSource = async (): Promise<BackupSource> => ({ way: await lease.pass() });
+  return { link: new Link(lease.pipe), stampsWrites: true, backupSource, ...lease };
+}
+
+/** Other keys may differ from the owner's, as during a rolling restart. */
+function checkKeyMode({ keys, path }: Wanted, keyMode: Lease["keyMode"]): void {
+  const version = keys["storage.api-version"];
+  if (version === undefined || keyMode.startsWith(`V${version}`)) return;
+  throw invalidArgument(`apiVersion: ${path} is open with API ${keyMode}; give that one or none`);
+}
+
+/** If another client of this process has taken over first, its keys hold, as those of any owner do. */
+async function leaseAtTakeover(dir: string, { keys, log }: Wanted): Promise<Lease> {
+  try {
+    return await leaseNode(dir, keys, log);
+  } catch (error) {
+    const isRefused = error instanceof TikvError && error.code === "RUTILE:Client:InvalidArgument";
+    if (isRefused) return leaseNode(dir, {}, log);
+    throw error;
+  }
+}

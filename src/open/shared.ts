@@ -1,0 +1,151 @@
+/**
+ * A client's hold on a directory that several processes share. It is a guest of the owner until that closes
+ * or dies. Then all guests race for the lock of the directory, and the losers become guests of the winner.
+ * To the client this is the restart of a store: it repeats its calls, and knows each write by its start_ts.
+ */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { err, errorMessage, ok, type Result, TikvError } from "../base/index.js";
+import {
+  directoryIdentity,
+  isLocked,
+  readCard,
+  SocketPipe,
+  unlessLocked,
+  Visitor,
+  visitOrOwn,
+} from "../door/index.js";
+import { Link, type Pipe } from "../link/index.js";
+import { NextPipe } from "./next_pipe.js";
+import type { Lease } from "./thread.js";
+
+/** What a guest has in place of a lease. */
+export interface Visit {
+  readonly pipe: Pipe;
+  readonly keyMode: Lease["keyMode"];
+}
+
+export interface Sharing {
+  /** Absolute. */
+  readonly dir: string;
+  /** How long a directory may be locked by a process that lets nobody in, ms. */
+  readonly patienceMs: number;
+  /** Opens the directory in this process. Throws Locked. */
+  lease(): Promise<Lease>;
+}
+
+const ADVICE = "stop that process, or raise connectTimeoutMs";
+
+/** Becomes a guest of the owner, or the owner. Throws TikvError. */
+export function visitOrLease(sharing: Sharing, signal?: AbortSignal): Promise<Lease | Visit> {
+  const { dir, lease, patienceMs } = sharing;
+  const ways = { visit: () => visit(dir, signal), own: lease };
+  return visitOrOwn<Lease | Visit>(dir, ways, { patienceMs, signal, advice: ADVICE });
+}
+
+async function visit(dir: string, signal?: AbortSignal): Promise<Result<Visit, string>> {
+  const entry = await new Visitor(dir).enter("link", signal);
+  if (!entry.ok) return entry;
+  const { owner, socket } = entry.value;
+  if (owner.kind === "program") {
+    return ok({ pipe: new SocketPipe(socket), keyMode: owner.keyMode as Lease["keyMode"] });
+  }
+  socket.destroy();
+  if (owner.kind === "tool") return err("is rutile ctl, and has not made way yet");
+  const text = `${dir} is served by rutile start; open "rutile://${owner.pdAddress}", or stop the server`;
+  throw new TikvError("RUTILE:Engine:Locked", text);
+}
+
+/**
+ * Returns a lease of a directory that is not to be shared. A visit makes `rutile ctl` give way, and finds the
+ * URL of a server. Throws Locked.
+ */
+export async function leaseAlone(sharing: Sharing, signal?: AbortSignal): Promise<Lease> {
+  const leased = await unlessLocked(sharing.lease);
+  if (leased.ok) return leased.value;
+  if ((readCard(sharing.dir)?.kind ?? "program") === "program") throw leased.error;
+  const found = await visitOrLease(sharing, signal);
+  if ("release" in found) return found;
+  found.pipe.close();
+  throw leased.error;
+}
+
+/** Keeps the link of a client that began as a guest attached to whoever owns the directory. */
+export class Guest {
+  readonly link = new Link();
+  private readonly failure = new AbortController();
+  /** Fires with the cause when the directory is gone, or this process has it and its store fails. */
+  readonly failed = this.failure.signal;
+  private readonly closing = new AbortController();
+  private readonly identity: string | undefined;
+  private next = this.attachNext();
+  private seeking: Promise<void> | undefined;
+  /** Set once this process has taken over. It then stays the owner until the client is closed. */
+  private lease: Lease | undefined;
+
+  constructor(
+    private readonly sharing: Sharing,
+    first: Pipe,
+  ) {
+    this.identity = directoryIdentity(sharing.dir);
+    this.next.connect(first);
+  }
+
+  /** Resolves when this client holds the directory no more. Idempotent. */
+  readonly release = async (): Promise<void> => {
+    this.closing.abort();
+    this.link.close();
+    await this.seeking;
+    await this.lease?.release();
+  };
+
+  private attachNext(): NextPipe {
+    const onLoss = (): void => {
+      if (this.lease !== undefined) return;
+      this.next = this.attachNext();
+      this.seek();
+    };
+    const next = new NextPipe({ onNeed: () => this.seek(), onLoss });
+    this.link.attach(next);
+    return next;
+  }
+
+  private seek(): void {
+    if (!this.closing.signal.aborted && !this.failed.aborted) this.seeking ??= this.findOwner();
+  }
+
+  private async findOwner(): Promise<void> {
+    const lease = (): Promise<Lease> => {
+      this.checkPlace();
+      return this.sharing.lease();
+    };
+    let found: Lease | Visit | undefined;
+    try {
+      found = await visitOrLease({ ...this.sharing, lease }, this.closing.signal);
+      if ("release" in found) this.takeOver(found);
+      else this.checkPlace();
+      this.next.connect(found.pipe);
+    } catch (error) {
+      found?.pipe.close();
+      // Whoever has the directory may leave it: the calls that wait learn why, and their retries seek again.
+      if (isLocked(error)) this.next.end(errorMessage(error));
+      else this.failure.abort(error);
+    }
+    this.seeking = undefined;
+  }
+
+  private takeOver(lease: Lease): void {
+    const onFailure = (): void => this.failure.abort(lease.failed.reason);
+    this.lease = lease;
+    lease.failed.addEventListener("abort", onFailure);
+    if (lease.failed.aborted) onFailure();
+  }
+
+  /** A guest must neither make a new directory in place of its own, nor go on in another. */
+  private checkPlace(): void {
+    const { dir } = this.sharing;
+    if (directoryIdentity(dir) === this.identity && existsSync(join(dir, "pd"))) return;
+    const what = `${dir} was removed, moved or replaced while it was open`;
+    throw new TikvError("RUTILE:Engine:Io", `${what}; open the directory again where it is now`);
+  }
+}
