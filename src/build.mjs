@@ -25,7 +25,6 @@ const ENTRIES = [
   "open/index.js",
   "open/keyv.js",
   "open/level.js",
-  "storage/file_threads/thread.js",
   "storage/threads/thread.js",
   "testing/index.js",
 ];

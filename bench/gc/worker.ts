@@ -13,11 +13,13 @@ import {
   librocksdbPresent,
   openEngine,
 } from "../../src/engine/index.js";
+import { REAL_CLOCK } from "../../src/node/process/real_clock.js";
 import { GcMetrics } from "../../src/storage/gc/metrics.js";
 import { GcWorker } from "../../src/storage/gc/worker.js";
 import { BoundedSnapshot } from "../../src/storage/region/kv_engine.js";
 import { TxnSnapshot } from "../../src/storage/txn/snapshot.js";
 import { FakeRegions } from "../../test/support/raft/fake_regions.js";
+import { testScheduler } from "../../test/support/time/scheduler.js";
 import type { BenchContext, Report } from "../harness.js";
 import { putVersion } from "../server/support/versions.js";
 
@@ -72,8 +74,9 @@ async function measured(binding: EngineBinding, keys: number): Promise<Report[]>
         const region = new BoundedSnapshot(peer, engine.snapshot(), regions.gcSafePoint.value);
         return { snapshot: new TxnSnapshot(region, false), close: () => region.close() };
       },
-      clock: { nowMs: () => Date.now(), monotonicMs: () => performance.now() },
+      clock: REAL_CLOCK,
       timers: TIMERS,
+      scheduler: testScheduler(undefined, REAL_CLOCK),
       logger: NULL_LOGGER,
       metrics,
     });

@@ -7,9 +7,7 @@ import { ENTRY_ROW_BYTES, MVCC_PREFIX_BYTES } from "../kernel/index.js";
 import type { MvccCf, MvccSnapshot } from "../mvcc/index.js";
 
 /** Reading so much takes about a millisecond. */
-const BLOCK_ENTRIES = 1024;
-const BLOCK_BYTES = 256 * KIB;
-const TABLE_BYTES = BLOCK_ENTRIES * ENTRY_ROW_BYTES;
+const BLOCK = { items: 1024, bytes: 256 * KIB };
 const ROW_WORDS = ENTRY_ROW_BYTES / 4;
 
 /** Rows and bytes, as the engine's `takeArena` fills them. */
@@ -23,17 +21,23 @@ export interface StoredBlock {
 export type ReadEntries = (cf: MvccCf, range: KeyRange) => Promise<StoredBlock>;
 
 /** Returns the first entries of a range of region keys: at least one, if it has any. */
-export function readEntries(snapshot: MvccSnapshot, cf: MvccCf, range: KeyRange): StoredBlock {
+export function readEntries(
+  snapshot: MvccSnapshot,
+  cf: MvccCf,
+  range: KeyRange,
+  most = BLOCK,
+): StoredBlock {
   const cursor = snapshot.cursor(cf, { lower: range.start, upper: range.end });
   try {
     assert(cursor.takeBlock !== undefined, "a backup reads an engine");
     if (!cursor.seekToFirst()) return { memory: new ArrayBuffer(0), count: 0, isLast: true };
-    for (let bytes = BLOCK_BYTES; ; bytes *= 4) {
-      const memory = new ArrayBuffer(TABLE_BYTES + bytes);
+    const tableBytes = most.items * ENTRY_ROW_BYTES;
+    for (let { bytes } = most; ; bytes *= 4) {
+      const memory = new ArrayBuffer(tableBytes + bytes);
       const area = {
         table: 0,
-        itemsMax: BLOCK_ENTRIES,
-        out: TABLE_BYTES,
+        itemsMax: most.items,
+        out: tableBytes,
         outEnd: memory.byteLength,
       };
       const { items } = cursor.takeBlock({

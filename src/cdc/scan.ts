@@ -15,29 +15,28 @@ import {
 } from "../codec/index.js";
 import { EntryCursor, type MvccCf, type MvccSnapshot, Statistics } from "../mvcc/index.js";
 import { keyText } from "./key_span.js";
-import { type FeedLockTable, trackedLock } from "./lock_table.js";
+import { type FeedLockTable, type TrackedLock, trackedLock } from "./lock_table.js";
 import { changeLockOf, feedKeyOf, isChange, writeVersionOf } from "./records.js";
 import { RowBuilder, rawRow, rowBytes } from "./rows.js";
 import type { Subscription } from "./subscription.js";
 import type { FeedRow } from "./types.js";
 
-/** A step ends after so many entries, or with the one that brings its bytes to the given bound. */
-const STEP_ENTRIES = 256;
 const FIRST_BLOCK = 16;
 /** In API V2, raw keys are those that begin with "r". */
 const RAW_KEYS: KeyRange = { start: Uint8Array.of(0x72), end: Uint8Array.of(0x73) };
 
 export interface ScanStep {
-  /** Bytes of the entries that it has looked at, and of the rows that it has queued. */
+  /** Bytes of the entries that it has looked at, and of the rows that it has found. */
   readonly readBytes: number;
   readonly sentBytes: number;
   readonly isComplete: boolean;
+  /** Passes on what was read, and moves the scan behind it. */
+  apply(): void;
 }
 
-/** Close it before its snapshot. */
 export interface FeedScan {
-  step(maxBytes: number): ScanStep;
-  close(): void;
+  /** Reads so many entries, or up to the one that reaches `maxBytes`. It changes nothing, so it can be repeated. */
+  read(maxEntries: number, maxBytes: number): ScanStep;
 }
 
 function openCursor(snapshot: MvccSnapshot, cf: MvccCf, { start, end }: KeyRange): EntryCursor {
@@ -46,6 +45,16 @@ function openCursor(snapshot: MvccSnapshot, cf: MvccCf, { start, end }: KeyRange
     reverse: false,
     firstBlock: FIRST_BLOCK,
   });
+}
+
+/** Returns the part of its range that a cursor has not passed; undefined at its end. */
+function restOf(
+  cursor: EntryCursor | undefined,
+  range: KeyRange | undefined,
+): KeyRange | undefined {
+  return cursor?.valid === true && range !== undefined
+    ? { start: new Uint8Array(cursor.key), end: range.end }
+    : undefined;
 }
 
 function entryBytes({ key, value }: EntryCursor): number {
@@ -60,66 +69,106 @@ function skipOlderVersions(cursor: EntryCursor): void {
 
 /** Loads the locks of a region into its table. */
 export class LockLoad implements FeedScan {
-  private readonly cursor: EntryCursor;
-  private hasBegun = false;
+  private rest: KeyRange = { start: EMPTY_BYTES, end: EMPTY_BYTES };
 
   constructor(
-    snapshot: MvccSnapshot,
+    private readonly snapshot: MvccSnapshot,
     private readonly table: FeedLockTable,
-  ) {
-    this.cursor = openCursor(snapshot, "lock", { start: EMPTY_BYTES, end: EMPTY_BYTES });
-  }
+  ) {}
 
-  step(maxBytes: number): ScanStep {
-    const { cursor, table } = this;
-    if (!this.hasBegun) cursor.seekToFirst();
-    this.hasBegun = true;
-    let readBytes = 0;
-    for (let left = STEP_ENTRIES; cursor.valid && left > 0 && readBytes < maxBytes; left--) {
-      readBytes += entryBytes(cursor);
-      const found = changeLockOf(cursor.key, cursor.value);
-      if (found !== undefined) table.load(keyText(cursor.key), trackedLock(found.lock));
-      cursor.next();
+  read(maxEntries: number, maxBytes: number): ScanStep {
+    const cursor = openCursor(this.snapshot, "lock", this.rest);
+    try {
+      cursor.seekToFirst();
+      const locks = new Map<string, TrackedLock>();
+      let readBytes = 0;
+      for (let left = maxEntries; cursor.valid && left > 0 && readBytes < maxBytes; left--) {
+        readBytes += entryBytes(cursor);
+        const found = changeLockOf(cursor.key, cursor.value);
+        if (found !== undefined) locks.set(keyText(cursor.key), trackedLock(found.lock));
+        cursor.next();
+      }
+      const rest = restOf(cursor, this.rest);
+      const apply = (): void => {
+        for (const [key, lock] of locks) this.table.load(key, lock);
+        if (rest === undefined) this.table.finishLoading();
+        else this.rest = rest;
+      };
+      return { readBytes, sentBytes: 0, isComplete: rest === undefined, apply };
+    } finally {
+      cursor.close();
     }
-    if (!cursor.valid) table.finishLoading();
-    return { readBytes, sentBytes: 0, isComplete: !cursor.valid };
   }
+}
 
-  close(): void {
-    this.cursor.close();
-  }
+/** What a scan has yet to read; undefined: nothing. */
+interface Unread {
+  readonly versions: KeyRange | undefined;
+  /** Only for a subscription that gets prewrites. */
+  readonly locks: KeyRange | undefined;
+}
+
+interface FoundRows extends Omit<ScanStep, "apply"> {
+  readonly rows: readonly FeedRow[];
+  readonly unread: Unread;
 }
 
 /** Sends a subscription the rows of a snapshot, and then says that it is initialized. */
 export class IncrementalScan implements FeedScan {
+  private unread: Unread;
+
+  constructor(
+    private readonly snapshot: MvccSnapshot,
+    private readonly subscription: Subscription,
+  ) {
+    const { keys, request } = subscription;
+    this.unread = {
+      versions: request.isRaw ? rawPartOf(keys) : keys,
+      locks: !request.isRaw && !request.isWatch ? keys : undefined,
+    };
+  }
+
+  read(maxEntries: number, maxBytes: number): ScanStep {
+    const { subscription } = this;
+    const walk = new RowWalk(this.snapshot, subscription, this.unread);
+    try {
+      const { rows, unread, ...step } = walk.take(maxEntries, maxBytes);
+      const apply = (): void => {
+        this.unread = unread;
+        subscription.send(rows);
+        if (step.isComplete) subscription.initialize();
+      };
+      return { apply, ...step };
+    } finally {
+      walk.close();
+    }
+  }
+}
+
+/** The cursors of one step of an incremental scan. */
+class RowWalk {
   private readonly reader: RowBuilder;
-  private readonly versions: EntryCursor;
-  /** Only for a subscription that gets prewrites. */
+  private readonly versions: EntryCursor | undefined;
   private readonly locks: EntryCursor | undefined;
-  private hasBegun = false;
 
   constructor(
     snapshot: MvccSnapshot,
     private readonly subscription: Subscription,
+    private readonly from: Unread,
   ) {
-    const { keys, request } = subscription;
+    const cf = subscription.request.isRaw ? "default" : "write";
     this.reader = new RowBuilder(snapshot);
-    this.versions = request.isRaw
-      ? openCursor(snapshot, "default", rawPartOf(keys))
-      : openCursor(snapshot, "write", keys);
-    if (!request.isRaw && !request.isWatch) this.locks = openCursor(snapshot, "lock", keys);
+    this.versions = from.versions && openCursor(snapshot, cf, from.versions);
+    this.locks = from.locks && openCursor(snapshot, "lock", from.locks);
   }
 
-  step(maxBytes: number): ScanStep {
-    if (!this.hasBegun) {
-      this.versions.seekToFirst();
-      this.locks?.seekToFirst();
-      this.hasBegun = true;
-    }
+  take(maxEntries: number, maxBytes: number): FoundRows {
+    this.versions?.seekToFirst();
+    this.locks?.seekToFirst();
     const rows: FeedRow[] = [];
     let [readBytes, sentBytes] = [0, 0];
     let cursor = this.nextCursor();
-    for (let left = STEP_ENTRIES; cursor !== undefined && left > 0; left--) {
+    for (let left = maxEntries; cursor !== undefined && left > 0; left--) {
       readBytes += entryBytes(cursor);
       const row = cursor === this.locks ? this.takeLock(cursor) : this.takeVersion(cursor);
       if (row !== undefined) {
@@ -129,22 +178,24 @@ export class IncrementalScan implements FeedScan {
       cursor = this.nextCursor();
       if (readBytes >= maxBytes || sentBytes >= maxBytes) break;
     }
-    this.subscription.send(rows);
-    if (cursor === undefined) this.subscription.initialize();
-    return { readBytes, sentBytes, isComplete: cursor === undefined };
+    const unread = {
+      versions: restOf(this.versions, this.from.versions),
+      locks: restOf(this.locks, this.from.locks),
+    };
+    return { rows, unread, readBytes, sentBytes, isComplete: cursor === undefined };
   }
 
   close(): void {
     this.reader.close();
-    this.versions.close();
+    this.versions?.close();
     this.locks?.close();
   }
 
   /** Returns the cursor whose entry comes next. A key sorts before its own versions. */
   private nextCursor(): EntryCursor | undefined {
     const { locks, versions } = this;
-    if (locks?.valid !== true) return versions.valid ? versions : undefined;
-    return versions.valid && compareBytes(versions.key, locks.key) < 0 ? versions : locks;
+    if (locks?.valid !== true) return versions?.valid ? versions : undefined;
+    return versions?.valid && compareBytes(versions.key, locks.key) < 0 ? versions : locks;
   }
 
   private takeLock(cursor: EntryCursor): FeedRow | undefined {

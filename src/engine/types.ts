@@ -295,7 +295,7 @@ export interface TableFiles {
    * Yields entries from all over a file, in key order, and reads a block for each. It yields none if
    * the file is gone. Throws if the file is damaged.
    */
-  sample(table: TableFile): Iterable<TableSample>;
+  sample(table: TableFile): AsyncIterable<TableSample>;
   /**
    * Merges the files that overlap `span` down to the last level that holds any of its keys. With
    * `rewrite`, librocksdb also rewrites the files of that level which nothing was merged into. The

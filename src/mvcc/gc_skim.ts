@@ -32,6 +32,7 @@ export class GcSkimmer {
   skim(
     { snapshot, statistics }: ReadSource,
     { from, safePoint, upper }: Pick<GcRequest, "from" | "upper" | "safePoint">,
+    entriesMax = Number.POSITIVE_INFINITY,
   ): GcSkim {
     const { memory } = this;
     const cursor = snapshot.cursor("write", { lower: from, upper });
@@ -41,8 +42,9 @@ export class GcSkimmer {
       let dueTs = TS_MAX;
       let rows = 0;
       let out = TABLE_BYTES;
-      for (const itemsMax of BLOCK_ENTRIES) {
-        if (!cursor.valid) break;
+      for (const entries of BLOCK_ENTRIES) {
+        const itemsMax = Math.min(entries, entriesMax - rows);
+        if (!cursor.valid || itemsMax <= 0) break;
         const table = rows * ENTRY_ROW_BYTES;
         const block = { memory, table, itemsMax, out, outEnd: memory.length, reverse: false };
         const { items = 0, outUsedEnd = out } = cursor.takeBlock?.(block) ?? {};

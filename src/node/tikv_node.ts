@@ -19,6 +19,7 @@ import {
 } from "../config/index.js";
 import { type Engine, markExpiryFormat, openEngine } from "../engine/index.js";
 import { type Kernels, loadKernels } from "../kernel/index.js";
+import { lowerPriorityOf } from "../pace/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
 import {
   MemorySnapDisk,
@@ -97,6 +98,8 @@ export interface TikvNode {
 
 /** The subdirectory of the data directory that is RocksDB's, as in TiKV. */
 export const ENGINE_DIR = "db";
+/** RocksDB's name for them. Flushes keep their priority, because writes wait for those. */
+const COMPACTION_THREADS = "rocksdb:low";
 /** Share of the grace period for running requests; the rest is for storage and the engine. */
 const DRAIN_SHARE = 0.75;
 
@@ -276,6 +279,7 @@ async function openStoreEngine(
   const path = dataDir === "" ? "" : join(dataDir, ENGINE_DIR);
   const engine = await openEngine(engineOptions(config, path, env.fatal));
   env.shutdown.add("engine", () => engine.close());
+  if (path !== "") lowerPriorityOf(COMPACTION_THREADS);
   bindEngineMetrics(env.metrics, engine, "kv");
   env.logger.info("engine is open", {
     engine: engine.description,

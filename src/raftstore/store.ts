@@ -18,6 +18,7 @@ import {
 } from "../base/index.js";
 import { BatchMetrics, immediateRunner, type RouteResult, type Runner } from "../batch/index.js";
 import type { Kernels } from "../kernel/index.js";
+import { JobScheduler } from "../pace/index.js";
 import type { Region, RegionError, StoreInfo } from "../region/index.js";
 import { ApplySystem } from "./apply/fsm.js";
 import { ApplyMetrics, bindApplyMetrics } from "./apply/metrics.js";
@@ -66,6 +67,8 @@ export interface StoreDeps {
   readonly timers: Timers;
   /** Runs poll rounds. Default: between turns of the event loop. */
   readonly runner?: Runner | undefined;
+  /** Runs the background jobs. Default: one of its own, on `timers`. */
+  readonly scheduler?: JobScheduler;
   /** The kernels of this thread. */
   readonly kernels: Kernels;
   readonly prng: Prng;
@@ -149,12 +152,13 @@ export class Store implements RegionRouter {
       this.peers.tick();
       this.ctx.hibernated.tick(this.ctx.transport);
     });
-    this.snapshots = this.newSnapshots();
+    const { scheduler = new JobScheduler(deps) } = deps;
+    this.snapshots = this.newSnapshots(scheduler);
     this.joiner = new JoiningPort(port);
     this.apply = this.newApplySystem(runner);
     this.reports = this.newReports();
-    this.logGc = new RaftLogGc(port, timers);
-    this.splitCheck = new SplitCheckWorker(replication, { engine: port.engine, timers, notify });
+    this.logGc = new RaftLogGc(port, scheduler);
+    this.splitCheck = new SplitCheckWorker(replication, { engine: port.engine, scheduler, notify });
     const rightDerive = replication.rightDeriveWhenSplit;
     this.markReports = new MarkReports(info, { ...deps, marks, regions: () => this.regions() });
     const newIds = this.markReports;
@@ -299,11 +303,12 @@ export class Store implements RegionRouter {
     return this.peers.sorted().map(({ region }) => region);
   }
 
-  private newSnapshots(): RegionSnapshots {
+  private newSnapshots(scheduler: JobScheduler): RegionSnapshots {
     const { clock, logger, onFatal, port, snapFiles: files, timers } = this.deps;
     return new RegionSnapshots(this.options.replication, {
       port,
       files,
+      scheduler,
       clock,
       timers,
       logger,

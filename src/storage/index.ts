@@ -12,7 +12,7 @@ export type { Caller } from "./request.js";
 export type { CheckLeaderPort, LeaderInfo } from "./resolved_ts/leaders.js";
 export { inSlices, SLICE_ITEMS } from "./slices.js";
 export { type RunningStore, type StartDeps, type StartOptions, startStore } from "./start.js";
-export { spareThreads } from "./threads/pool.js";
+export { spareThreads } from "./threads/reads.js";
 export { newExecDetails } from "./txn/details.js";
 export type * from "./txn/types.js";
 export * from "./types.js";

@@ -6,6 +6,7 @@ import {
   type MetricsRegistry,
   totalOf,
 } from "../base/index.js";
+import type { JobScheduler } from "../pace/index.js";
 import { DEADLINE_EXCEEDED } from "./errors.js";
 import type { KeyLoad } from "./flow/key_load.js";
 import type { RefusalLog } from "./flow/refusal_log.js";
@@ -36,6 +37,8 @@ export class StorageMetrics {
     private readonly refusals: RefusalLog,
     /** Samples the keys that are read and written; undefined where nobody would look at them. */
     readonly keyLoad: KeyLoad | undefined,
+    /** Every command is counted here, so this is where the scheduler learns of requests. */
+    private readonly scheduler: Pick<JobScheduler, "onRequest">,
   ) {
     this.duration = registry.histogram({
       name: "tikv_scheduler_command_duration_seconds",
@@ -62,11 +65,13 @@ export class StorageMetrics {
   }
 
   onCommands(type: CommandTag, count: number): void {
+    this.scheduler.onRequest();
     this.commands.set(type, (this.commands.get(type) ?? 0) + count);
   }
 
   /** Counts a batch of commands, keys of gets or records of writes, that took `ms` together. */
   onBatch(type: BatchCommand, count: number, ms: number): void {
+    this.scheduler.onRequest();
     this.commands.set(type, (this.commands.get(type) ?? 0) + count);
     this.duration.observe(ms / 1000, { type }, count);
     if (type === "raw_batch_get_command") this.onKeysRead(type, count);

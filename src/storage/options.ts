@@ -33,8 +33,6 @@ export interface StorageOptions {
   readonly readPoolMemoryMaxBytes: number;
   /** Bytes of one scan's result. Unbounded by default: the client's own limit bounds it. */
   readonly scanResponseMaxBytes: number;
-  /** How long long reads may hold the event loop in one turn, ms. */
-  readonly readSliceMs: number;
   /** Time on the event loop after which a scan, a checksum or a query goes on in a thread, ms. */
   readonly readThreadAfterMs: number;
   /** raftstore.consistency-check-interval, ms; 0 = never. */
@@ -53,8 +51,8 @@ export interface StorageOptions {
 }
 
 /**
- * TiKV's defaults. `readPoolActiveMax`, `readPoolMemoryMaxBytes`, `scanResponseMaxBytes` and
- * `readSliceMs` are ours: TiKV has a thread pool instead.
+ * TiKV's defaults. `readPoolActiveMax`, `readPoolMemoryMaxBytes` and `scanResponseMaxBytes`
+ * are ours: TiKV has a thread pool instead.
  */
 export const STORAGE_DEFAULTS: StorageOptions = {
   apiVersion: API_VERSION.V1,
@@ -73,7 +71,6 @@ export const STORAGE_DEFAULTS: StorageOptions = {
   readPoolActiveMax: 8,
   readPoolMemoryMaxBytes: 512 * MIB,
   scanResponseMaxBytes: Number.POSITIVE_INFINITY,
-  readSliceMs: 2,
   readThreadAfterMs: 20,
   consistencyCheckIntervalMs: 0,
   enableRequestBatch: true,

@@ -1,7 +1,7 @@
 /**
- * Runs long reads on the event loop, slice by slice. All of them together get a few milliseconds of
- * each turn, so that a cold block or a long scan cannot hold up heartbeats. A short scan that finds
- * the turn's budget unspent finishes in its first slice, without waiting. A read whose client has gone ends.
+ * Runs long reads on the event loop, in the steps of one job of the scheduler, so that a long scan cannot hold
+ * up heartbeats. A short scan that finds time left in its turn finishes in its first step, without waiting.
+ * A read whose client has gone ends.
  *
  * Scans, checksums and queries that turn out to be long move to a thread, if the engine can lend its
  * snapshot. Between two slices the read describes what is left of it: where its cursors stand, and what it
@@ -12,17 +12,21 @@
  * answer is ServerIsBusy.
  */
 import type { Clock } from "../base/index.js";
+import type { JobScheduler } from "../pace/index.js";
 import { busyFailure, type Failure, keyFailure } from "./errors.js";
 import type { LentRegion } from "./region/kv_engine.js";
 import type { Caller, ReadReply, Reply } from "./request.js";
 import { type ScannedPair, unpackPairs } from "./threads/packed_pairs.js";
-import { ReadThreads } from "./threads/pool.js";
+import type { ReadThreads } from "./threads/reads.js";
 import type { Findings, LongRead, ReadAnswer } from "./threads/task.js";
 
 /** A read that advances in steps. It is opened when it gets its first slice. */
 export interface SlicedRead<T> {
-  /** Reads one slice. Returns whether the read is finished. */
-  step(maxItems: number, maxBytes: number): boolean;
+  /**
+   * Reads one slice. Returns whether the read is finished, or a promise if it waits for the disk. The read
+   * goes on after that, unless the promise brings a failure.
+   */
+  step(maxItems: number, maxBytes: number): boolean | Promise<Failure | undefined>;
   /** Bytes of the result so far. */
   readonly bytes: number;
   /** The result; called once, after the last step. */
@@ -54,11 +58,15 @@ export type OpenRead<T> = () => ReadReply<SlicedRead<T>>;
 export interface ReadPoolOptions {
   readonly activeMax: number;
   readonly tasksMax: number;
-  readonly sliceMs: number;
   readonly responseMaxBytes: number;
   readonly memoryMaxBytes: number;
-  /** Absent: none. */
-  readonly threads?: { readonly count: number; readonly afterMs: number };
+}
+
+export interface ReadPoolDeps {
+  readonly clock: Clock;
+  readonly scheduler: JobScheduler;
+  /** Where a read goes on after `afterMs` on the event loop. Absent: it stays. */
+  readonly handover?: { readonly threads: ReadThreads; readonly afterMs: number };
 }
 
 /** Keys that a request reads in one turn; requests with more are read in the pool. */
@@ -67,8 +75,8 @@ export const TURN_KEYS_MAX = 256;
 const STEP_ITEMS = 256;
 const UNPACK_ITEMS = 2048;
 const STEP_BYTES = 256 * 1024;
-/** Bounds the steps of a turn where the clock is coarse, or stands still in a test. */
-const TURN_STEPS_MAX = 16;
+/** A step counts for at most this long, so that a pause of the process does not make a read long. */
+const STEP_MAX_MS = 2;
 
 interface Active extends Omit<Waiting, "open"> {
   read: SlicedRead<unknown>;
@@ -101,26 +109,21 @@ export class ReadPool {
   private readonly waiting: Waiting[] = [];
   /** Reads that have left the queue and wait for the log's confirmation, or for a thread. */
   private away = 0;
-  private readonly threads: ReadThreads;
+  /** Reads that wait for the disk. They leave their places to others, and whoever fetches bounds them. */
+  private parked = 0;
   onEvent = (_event: "moved" | "finished_in_thread" | "cancelled"): void => {};
-  private turnMs = 0;
-  private turnSteps = 0;
-  private turnEnds = false;
+  private isScheduled = false;
   private heldBytes = 0;
   private closed = false;
 
   constructor(
     private readonly options: ReadPoolOptions,
-    private readonly clock: Clock,
-    /** Calls back in a later turn of the event loop. */
-    private readonly nextTurn: (next: () => void) => void = setImmediate,
-  ) {
-    this.threads = new ReadThreads(options.threads?.count ?? 0);
-  }
+    private readonly deps: ReadPoolDeps,
+  ) {}
 
   /** Reads that are under way or wait. */
   get running(): number {
-    return this.active.length + this.away + this.waiting.length;
+    return this.active.length + this.away + this.parked + this.waiting.length;
   }
 
   /** Runs a read. Resolves with its result, or with the failure of `open`, or ServerIsBusy. */
@@ -137,8 +140,8 @@ export class ReadPool {
       });
       // Only a read that is alone starts inside the caller's turn: it may hold the arena, which
       // another read's kernel would need.
-      if (this.running === 1) this.pump();
-      else this.scheduleTurn();
+      if (this.running === 1) this.runNow();
+      this.schedule();
     });
   }
 
@@ -146,23 +149,36 @@ export class ReadPool {
   async stop(): Promise<void> {
     this.closed = true;
     for (const { resolve } of this.waiting.splice(0)) resolve(busyFailure(TOO_MANY_READS));
-    while (this.active.length + this.away > 0)
-      await new Promise<void>((resolve) => this.nextTurn(resolve));
-    await this.threads.close();
+    while (this.running > 0) await this.deps.scheduler.step("long_read", () => {});
   }
 
-  /** Spends what is left of this turn's budget, one slice per read in rotation. */
-  private pump(): void {
-    for (;;) {
-      this.admit();
-      const next = this.active[0];
-      if (next === undefined) return;
-      if (this.turnMs >= this.options.sliceMs || this.turnSteps >= TURN_STEPS_MAX) break;
-      this.active.shift();
-      if (!this.move(next) && !this.slice(next)) this.active.push(next);
-    }
-    this.scheduleTurn();
+  private get hasWork(): boolean {
+    return (
+      this.active.length > 0 || (this.waiting.length > 0 && this.away < this.options.activeMax)
+    );
   }
+
+  private runNow(): void {
+    let hasTime = true;
+    while (hasTime && this.hasWork) hasTime = this.deps.scheduler.runNow("long_read", this.step);
+  }
+
+  private schedule(): void {
+    if (this.isScheduled || !this.hasWork) return;
+    this.isScheduled = true;
+    this.deps.scheduler.schedule("long_read", () => {
+      this.isScheduled = false;
+      this.step();
+      this.schedule();
+    });
+  }
+
+  /** Gives one slice to the read whose turn it is. */
+  private readonly step = (): void => {
+    this.admit();
+    const next = this.active.shift();
+    if (next !== undefined && !this.move(next) && !this.slice(next)) this.active.push(next);
+  };
 
   private admit(): void {
     while (this.active.length + this.away < this.options.activeMax) {
@@ -182,7 +198,7 @@ export class ReadPool {
     if (opened.ok) {
       const { caller, reject, resolve } = task;
       const read = opened.value;
-      const afterMs = this.options.threads?.afterMs ?? Number.POSITIVE_INFINITY;
+      const afterMs = this.deps.handover?.afterMs ?? Number.POSITIVE_INFINITY;
       const leftMs = read.isLong === true && Number.isFinite(afterMs) ? 0 : afterMs;
       this.active.push({ read, caller, resolve, reject, leftMs, hasBegun: false });
     } else {
@@ -198,7 +214,7 @@ export class ReadPool {
     const settle = (then: () => void): void => {
       this.away--;
       then();
-      this.scheduleTurn();
+      this.schedule();
     };
     opened.then(
       (reply) => settle(() => this.activate(task, reply)),
@@ -206,10 +222,10 @@ export class ReadPool {
     );
   }
 
-  /** Runs one step. Returns whether the read is over. */
+  /** Runs one step. Returns whether the read has left the rotation. */
   private slice(task: Active): boolean {
     const { read, resolve, reject } = task;
-    const started = this.clock.monotonicMs();
+    const started = this.deps.clock.monotonicMs();
     const before = read.bytes;
     let reply: Reply<unknown> | undefined;
     task.hasBegun = true;
@@ -220,6 +236,10 @@ export class ReadPool {
       } else {
         const finished = read.step(STEP_ITEMS, STEP_BYTES);
         this.heldBytes += read.bytes - before;
+        if (finished instanceof Promise) {
+          this.park(task, finished);
+          return true;
+        }
         reply =
           this.overLimit(read.bytes) ?? (finished ? { ok: true, value: read.result() } : undefined);
       }
@@ -229,17 +249,33 @@ export class ReadPool {
       reject(error);
       return true;
     } finally {
-      this.turnSteps++;
-      const spentMs = this.clock.monotonicMs() - started;
-      this.turnMs += spentMs;
-      // A pause of the process does not make a read long.
-      task.leftMs -= Math.min(spentMs, this.options.sliceMs);
-      this.scheduleTurn();
+      task.leftMs -= Math.min(this.deps.clock.monotonicMs() - started, STEP_MAX_MS);
     }
     if (reply === undefined) return false;
     this.release(read);
     resolve(reply);
     return true;
+  }
+
+  private park(task: Active, fetched: Promise<Failure | undefined>): void {
+    this.parked++;
+    fetched.then(
+      (failure) => {
+        this.parked--;
+        if (failure === undefined) {
+          this.active.push(task);
+          this.schedule();
+        } else {
+          this.release(task.read);
+          task.resolve(failure);
+        }
+      },
+      (error: unknown) => {
+        this.parked--;
+        this.release(task.read);
+        task.reject(error);
+      },
+    );
   }
 
   private release(read: SlicedRead<unknown>): void {
@@ -252,10 +288,11 @@ export class ReadPool {
    * busy, it goes on here. Only a read that has not begun waits for a thread that still loads.
    */
   private move(task: Active): boolean {
-    if (task.leftMs > 0 || !this.threads.canRun) return false;
+    const threads = this.deps.handover?.threads;
+    if (task.leftMs > 0 || threads?.hasRoom !== true) return false;
     const { read } = task;
     const region = read.lend?.();
-    if (region === undefined || !this.threads.prepare(!task.hasBegun)) return false;
+    if (region === undefined || (!threads.prepare() && task.hasBegun)) return false;
     task.leftMs = Number.POSITIVE_INFINITY;
     const moved = restOf(read);
     if (moved === undefined) return false;
@@ -267,16 +304,18 @@ export class ReadPool {
     const keptBytes = moved.takesResult === true ? 0 : read.bytes;
     this.onEvent("moved");
     this.away++;
-    void this.threads
+    void threads
       .run({ read: moved.read, region, bytesMax: this.mostBytes - keptBytes }, caller)
-      .then((answer) => this.takeBack(task, moved, { ...answer, bytes: keptBytes + answer.bytes }));
+      .then((answer) => {
+        this.takeBack(task, moved, { ...answer, bytes: keptBytes + answer.bytes });
+        this.schedule();
+      });
     return true;
   }
 
   private takeBack(task: Active, moved: ThreadRead<unknown>, { bytes, found }: ReadAnswer): void {
     const { read } = task;
     this.away--;
-    this.scheduleTurn();
     if (found !== undefined) {
       const pairs: ScannedPair[] = [];
       this.onEvent("finished_in_thread");
@@ -311,17 +350,5 @@ export class ReadPool {
     return this.heldBytes > memoryMaxBytes
       ? busyFailure("the results of reads hold too much memory", "memory quota exceeded")
       : undefined;
-  }
-
-  /** Makes the budget full again in the next turn of the event loop. */
-  private scheduleTurn(): void {
-    if (this.turnEnds) return;
-    this.turnEnds = true;
-    this.nextTurn(() => {
-      this.turnEnds = false;
-      this.turnMs = 0;
-      this.turnSteps = 0;
-      this.pump();
-    });
   }
 }

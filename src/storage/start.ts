@@ -13,6 +13,7 @@ import {
 } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import type { Kernels } from "../kernel/index.js";
+import { JobScheduler } from "../pace/index.js";
 import {
   type BootstrapStep,
   enginePort,
@@ -124,6 +125,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
     onWriteFailed(asTikvError(error));
     deps.onFatal(asTikvError(error));
   });
+  const scheduler = new JobScheduler({ ...deps, nextTurn: setImmediate });
   const opening = openStore(
     {
       ...options.raftstore,
@@ -133,6 +135,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
     {
       ...deps,
       port,
+      scheduler,
       statFs: deps.statFs ?? realStatFs,
     },
   );
@@ -142,6 +145,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
   const storage = new RaftStorage(options.storage, {
     engine,
     router: store,
+    scheduler,
     disk: store.disk,
     pd,
     clock,

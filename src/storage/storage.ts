@@ -2,11 +2,13 @@
  * The facade that every RPC uses: raw commands with their checks, the batch path, and what acts on
  * the whole store. Not here: gRPC (server/), regions (raftstore/), formats (raw/).
  */
+import { setMaxListeners } from "node:events";
 import { assert, type Clock, type MetricsRegistry, ok, type Timers } from "../base/index.js";
 import { API_VERSION, keyFromRaw, keyToRawVersioned } from "../codec/index.js";
 import type { ArenaGet, ArenaGetResult, Engine } from "../engine/index.js";
 import { CF_PREFIX, representationCount } from "../engine/index.js";
 import { type Kernels, SLICE_BYTES } from "../kernel/index.js";
+import type { JobScheduler } from "../pace/index.js";
 import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
 import { rawFormat } from "../raw/index.js";
 import { BackupEndpoint } from "./backup/endpoint.js";
@@ -14,7 +16,6 @@ import { ConsistencyCheck } from "./debug/consistency.js";
 import { StoreDebug } from "./debug/store.js";
 import { closingFailure, keyFailure } from "./errors.js";
 import { ChangeFeed } from "./feed/endpoint.js";
-import { FileMetrics } from "./file_threads/metrics.js";
 import { ENGINE_PREFIX_BYTES, type KeyLoad } from "./flow/key_load.js";
 import { FlowLimiter } from "./flow/limiter.js";
 import { bindFlowMetrics, FlowMetrics } from "./flow/metrics.js";
@@ -54,7 +55,9 @@ import {
 import { ResolvedTsMetrics, resolvedTsView } from "./resolved_ts/metrics.js";
 import { ReadProgress } from "./resolved_ts/progress.js";
 import { SlowCommands } from "./slow_commands.js";
-import { spareThreads } from "./threads/pool.js";
+import { FileMetrics } from "./threads/file_metrics.js";
+import { ThreadPool } from "./threads/pool.js";
+import { ReadThreads, spareThreads } from "./threads/reads.js";
 import { LatchQueue } from "./txn/latches.js";
 import { TxnSnapshot } from "./txn/snapshot.js";
 import { txnStatus } from "./txn/status.js";
@@ -80,6 +83,8 @@ export interface StorageDeps {
   readonly pd: PdPort;
   readonly clock: Clock;
   readonly timers: Timers;
+  /** Runs long reads and background jobs, together with those of raftstore. */
+  readonly scheduler: JobScheduler;
   readonly metrics: MetricsRegistry;
   readonly logger: ConstructorParameters<typeof TtlChecker>[1]["logger"];
   readonly kernels: Kernels;
@@ -137,7 +142,11 @@ function gcWorker(
     getGcSafePoint: async () => (await pd.getGcSafePoint?.()) ?? ok(0n),
     view: (peer) => {
       const region = kv.snapshot(peer);
-      return { snapshot: new TxnSnapshot(region, false), close: () => region.close() };
+      return {
+        snapshot: new TxnSnapshot(region, false),
+        cold: region.cold,
+        close: () => region.close(),
+      };
     },
   });
 }
@@ -154,22 +163,16 @@ function spaceReclaimer(
 }
 
 /** Creates the pool of long reads and registers its metric. */
-function readPool(
-  options: StorageOptions,
-  deps: StorageDeps,
-  nextTurn: (next: () => void) => void,
-): ReadPool {
+function readPool(options: StorageOptions, deps: StorageDeps, workers: ThreadPool): ReadPool {
+  const threads = new ReadThreads(workers, spareThreads());
   const pool = new ReadPool(
     {
       activeMax: options.readPoolActiveMax,
       tasksMax: options.readPoolTasksMax,
-      sliceMs: options.readSliceMs,
       responseMaxBytes: options.scanResponseMaxBytes,
       memoryMaxBytes: options.readPoolMemoryMaxBytes,
-      threads: { count: spareThreads(), afterMs: options.readThreadAfterMs },
     },
-    deps.clock,
-    nextTurn,
+    { ...deps, handover: { threads, afterMs: options.readThreadAfterMs } },
   );
   const events = deps.metrics.counter({
     name: "rutile_long_reads_total",
@@ -230,18 +233,21 @@ export class RaftStorage implements Storage, BatchPath {
   private readonly progress = new ReadProgress();
   private readonly advance: AdvanceTsWorker;
   private readonly slow: SlowCommands;
+  private readonly threads = new ThreadPool();
+  private readonly closing = new AbortController();
   private closed = false;
 
   constructor(
     private readonly options: StorageOptions,
     private readonly deps: StorageDeps,
   ) {
-    const { engine, router, disk, clock, logger } = deps;
+    const { engine, router, disk, clock, logger, scheduler } = deps;
+    setMaxListeners(0, this.closing.signal);
     this.apiVersion = options.apiVersion;
     this.keySizeMaxBytes = options.maxKeySizeBytes;
     this.entrySizeMaxBytes = options.raftEntryMaxSizeBytes;
     this.refusals = new RefusalLog(deps);
-    this.metrics = new StorageMetrics(deps.metrics, this.refusals, deps.keyLoad);
+    this.metrics = new StorageMetrics(deps.metrics, this.refusals, deps.keyLoad, scheduler);
     this.slow = new SlowCommands(options.txn.slowLogThresholdMs, clock);
     this.quota = new WriteQuota(options.schedulerPendingWriteThresholdBytes);
     this.views = new RegionViews(router);
@@ -249,7 +255,7 @@ export class RaftStorage implements Storage, BatchPath {
     const { flow, metrics, quota } = this;
     const nextTurn = deps.nextTurn ?? setImmediate;
     this.kv = new RaftKv(options, { engine, router, disk, quota, flow, metrics });
-    this.pool = readPool(options, deps, nextTurn);
+    this.pool = readPool(options, deps, this.threads);
     const format = rawFormat(options.apiVersion);
     const latches = new LatchQueue();
     const { slow } = this;
@@ -272,7 +278,12 @@ export class RaftStorage implements Storage, BatchPath {
       safeTsOfRange: (start, end) => safeTsOfRange(start, end, this.progress, router),
     });
     this.regions = regionAdmin(router, format, (ts) => this.txn.maxTs.refusal(ts));
-    const files = { ...deps, kv: this.kv, fileMetrics: new FileMetrics(deps.metrics) };
+    const files = {
+      ...deps,
+      kv: this.kv,
+      threads: this.threads,
+      fileMetrics: new FileMetrics(deps.metrics),
+    };
     this.importer = new Importer(options, { ...files, causalTs });
     this.backup = new BackupEndpoint(options.backup, {
       ...files,
@@ -285,7 +296,7 @@ export class RaftStorage implements Storage, BatchPath {
       kv: this.kv,
       registry: deps.metrics,
     });
-    this.debug = new StoreDebug(engine, router);
+    this.debug = new StoreDebug(engine, router, scheduler);
     this.consistency = new ConsistencyCheck({ ...deps, debug: this.debug });
     const ttlDeps: TtlCheckerDeps = {
       format,
@@ -293,7 +304,7 @@ export class RaftStorage implements Storage, BatchPath {
       latches,
       clock,
       timers: deps.timers,
-      nextTurn,
+      scheduler,
       logger,
       metrics,
       peers: () => router.delegates(),
@@ -433,7 +444,7 @@ export class RaftStorage implements Storage, BatchPath {
     }
     const span = { startKey: keyFromRaw(startKey), endKey: keyFromRaw(endKey) };
     if (Buffer.compare(span.startKey, span.endKey) >= 0) return ok(undefined);
-    const reply = await destroyRange(span, this.deps, () => this.closed);
+    const reply = await destroyRange(span, this.deps, this.closing.signal);
     this.feed.onDestroyed({ start: span.startKey, end: span.endKey });
     return reply;
   }
@@ -465,6 +476,7 @@ export class RaftStorage implements Storage, BatchPath {
   /** Refuses new requests ("TiKV is Closing"); those under way go on. */
   close(): void {
     this.closed = true;
+    this.closing.abort();
     this.feed.stop();
     this.backup.close();
     this.importer.downloads.close();
@@ -494,6 +506,7 @@ export class RaftStorage implements Storage, BatchPath {
     await this.backup.stop();
     await this.importer.downloads.stop();
     await this.pool.stop();
+    await this.threads.close();
     while (this.running > 0) await new Promise<void>((resolve) => setImmediate(resolve));
   }
 }

@@ -37,7 +37,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^src\/(codec|mvcc|txn)\//, ["unit/mvcc/", "unit/txn/", ...TRANSACTIONS, ...PLANTED_BUGS]],
   [/^src\/(cdc|storage\/feed|server\/feed|client\/watch)\//, FEEDS],
   [
-    /^src\/(backup|external_storage|sst|server\/backup|storage\/(backup|file_threads|import))\//,
+    /^src\/(backup|external_storage|sst|server\/backup|storage\/(backup|threads|import))\//,
     ["integration/backup/", "interop/tidb/backup", "interop/tidb/br"],
   ],
   [/^src\/sst\//, ["integration/engine/"]],

@@ -24,6 +24,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   copr: 3,
   cdc: 3,
   backup: 3,
+  pace: 3,
   "pd/core": 3,
   "pd/schedule": 3,
   "pd/tso": 3,

@@ -56,7 +56,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["options.ts", "metrics.ts"],
     ["region"],
     ["txn"],
-    ["threads", "query", "file_threads"],
+    ["threads", "query"],
     ["read_pool.ts", "import", "backup"],
     ["raw", "read"],
     ["gc", "feed"],
@@ -65,7 +65,10 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
 };
 
 /** The programs of threads. A pool starts them without importing them, so they may import any room. */
-const PROGRAMS = new Set(["src/storage/threads/thread.ts", "src/storage/file_threads/thread.ts"]);
+const PROGRAMS = new Set([
+  "src/storage/threads/read_program.ts",
+  "src/storage/threads/file_program.ts",
+]);
 
 interface Place {
   readonly folder: string;

@@ -1,10 +1,11 @@
 /** What one store knows of its cluster: asked while it runs, else read from its directory. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { MIB } from "../../base/index.js";
+import { MIB, NULL_LOGGER, NULL_METRICS } from "../../base/index.js";
 import { DATA_MAX_KEY, DATA_MIN_KEY } from "../../codec/index.js";
 import { type Engine, openEngine } from "../../engine/index.js";
-import { ENGINE_DIR } from "../../node/index.js";
+import { ENGINE_DIR, REAL_CLOCK, realTimers } from "../../node/index.js";
+import { JobScheduler } from "../../pace/index.js";
 import { methodInfo, toBigInt } from "../../pb/index.js";
 import { addressOf } from "../../pd_client/index.js";
 import { loadRegions, readStoreIdent, readStoreMemory } from "../../raftstore/index.js";
@@ -88,7 +89,14 @@ export async function factsIn(engine: Engine): Promise<StoreFacts | undefined> {
     if (ident === undefined) return undefined;
     const { applying, normal } = loadRegions(engine);
     const all = { start: DATA_MIN_KEY, end: DATA_MAX_KEY };
-    const properties = await propertiesOf(snapshot, all, new AbortController().signal);
+    const scheduler = new JobScheduler({
+      clock: REAL_CLOCK,
+      timers: realTimers,
+      nextTurn: setImmediate,
+      logger: NULL_LOGGER,
+      metrics: NULL_METRICS,
+    });
+    const properties = await propertiesOf(snapshot, all, new AbortController().signal, scheduler);
     return {
       ...ident,
       regions: [...normal, ...applying],

@@ -55,7 +55,7 @@ export class RocksdbTables implements TableFiles {
     return Number(this.port.property("rocksdb.cur-size-all-mem-tables"));
   }
 
-  sample({ number, sizeBytes }: TableFile): Iterable<TableSample> {
+  sample({ number, sizeBytes }: TableFile): AsyncIterable<TableSample> {
     return sampleTable(join(this.engine.path, `${String(number).padStart(6, "0")}.sst`), sizeBytes);
   }
 

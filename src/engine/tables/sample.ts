@@ -3,7 +3,7 @@
  * dead entries among them estimates the share of the file that a compaction would free, whatever
  * the sizes of the values and however well they compress.
  */
-import { closeSync, openSync, readSync } from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
 import {
   BlockCursor,
   crc32c,
@@ -39,32 +39,38 @@ export function isStillStored(sample: TableSample, value: Uint8Array | undefined
 }
 
 /** See TableFiles.sample. */
-export function* sampleTable(file: string, sizeBytes: number): Generator<TableSample, void> {
-  let fd: number;
+export async function* sampleTable(
+  file: string,
+  sizeBytes: number,
+): AsyncGenerator<TableSample, void> {
+  let handle: FileHandle;
   try {
-    fd = openSync(file, "r");
+    handle = await open(file, "r");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
     throw error;
   }
   try {
-    const read = ({ length, offset }: Span): Uint8Array => {
+    const read = async ({ length, offset }: Span): Promise<Uint8Array> => {
       const bytes = new Uint8Array(length);
-      readSync(fd, bytes, 0, length, offset);
+      await handle.read(bytes, 0, length, offset);
       return bytes;
     };
     yield* drawFrom(new TableReader(file, sizeBytes, ENGINE_TABLES), read, sizeBytes / DRAWS);
   } finally {
-    closeSync(fd);
+    await handle.close();
   }
 }
 
-function* drawFrom(
+async function* drawFrom(
   table: TableReader,
-  read: (span: Span) => Uint8Array,
+  read: (span: Span) => Promise<Uint8Array>,
   partBytes: number,
-): Generator<TableSample, void> {
-  const { blocks } = table.index(read);
+): AsyncGenerator<TableSample, void> {
+  const steps = table.readIndex();
+  let step = steps.next();
+  while (step.done !== true) step = steps.next(await read(step.value));
+  const { blocks } = step.value;
   const dataBytes = blocks.reduce((sum, { size }) => sum + size + TRAILER, 0);
   const placeOf = (draw: number): number =>
     ((draw + (((draw + 1) * GOLDEN_RATIO) % 1)) / DRAWS) * dataBytes;
@@ -76,7 +82,7 @@ function* drawFrom(
       shares.push((placeOf(draw) - handle.offset) / storedBytes);
     }
     if (shares.length === 0) continue;
-    const block = table.contents(handle, read(table.spanOf(handle)));
+    const block = table.contents(handle, await read(table.spanOf(handle)));
     yield* drawInBlock(block, shares, storedBytes, partBytes);
   }
 }

@@ -1,12 +1,3 @@
-/**
- * Replaces the data of a region by a received snapshot, in slices: deletes the old data, ingests
- * the file chunk by chunk, and finally writes region state Normal, synced. Until that last write
- * the state on disk is Applying, so after a crash all of this work is simply repeated.
- *
- * Nothing outside of the given spans is touched: the keys in the file are checked against the
- * region when it is received, and again here.
- */
-import type { Timers } from "../../base/index.js";
 import {
   beforeSnapshotKey,
   dataKey,
@@ -15,17 +6,14 @@ import {
 } from "../../codec/index.js";
 import type { WriteBatch } from "../../engine/index.js";
 import { type KeySpan, mergeSpans } from "../../region/index.js";
-import type { EnginePort } from "../types/engine_port.js";
 import { encodeRegionLocalState, PEER_STATE } from "../types/local_state.js";
 import type { ApplySnapshotTask } from "../types/snapshot.js";
-import { deleteSpan } from "./delete_range.js";
+import { deleteSpan, type SliceDeps } from "./delete_range.js";
 import type { SnapFileReader } from "./files.js";
 import { CHUNK_MAX_BYTES } from "./format.js";
 import { chunkLength, StreamReader } from "./stream_reader.js";
 
-export interface ApplyDeps {
-  readonly port: EnginePort;
-  readonly timers: Timers;
+export interface ApplyDeps extends SliceDeps {
   /** Opens the file of the task; returns undefined if there is none. */
   readonly openFile: () => SnapFileReader | undefined;
   /** Called when the file cannot be used, which ends this store; no other callback follows. */
@@ -81,8 +69,15 @@ class Ingestion {
     this.file.read(this.offset, CHUNK_MAX_BYTES, (bytes) => {
       if (typeof bytes === "string") this.fail(bytes);
       else if (bytes.length === 0) this.finish();
-      else this.ingest(bytes, 0);
+      else this.schedule(bytes, 0);
     });
+  }
+
+  private schedule(bytes: Uint8Array, at: number): void {
+    const { scheduler, signal } = this.deps;
+    scheduler.schedule("snapshot_apply", () =>
+      signal.aborted ? this.file.close() : this.ingest(bytes, at),
+    );
   }
 
   /**
@@ -105,9 +100,7 @@ class Ingestion {
       this.fail(problem);
       return;
     }
-    const again = (): void => {
-      this.deps.timers.after(0, () => this.ingest(bytes, at + length));
-    };
+    const again = (): void => this.schedule(bytes, at + length);
     if (this.batch.count === 0) {
       again();
       return;

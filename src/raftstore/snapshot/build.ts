@@ -3,21 +3,28 @@
  * snapshot and a few hundred KiB of entries, but no file.
  */
 
-import { assert } from "../../base/index.js";
+import type { KeyRange } from "../../base/index.js";
 import { dataRange } from "../../codec/index.js";
-import type { Snapshot as EngineSnapshot, Entries, Iter } from "../../engine/index.js";
+import type { Snapshot as EngineSnapshot, Entries } from "../../engine/index.js";
+import { type Page, type Portion, readPage } from "../../pace/index.js";
 import { DATA_CFS } from "../types/snapshot.js";
 import { CHUNK_TARGET_BYTES, isLongEntry, type StreamHead, StreamWriter } from "./format.js";
 
-/** Most entries in one read; 2,048 small ones take a few ms with the slower binding. */
-const READ_ENTRIES = 2048;
+/** What `next` reads by itself if no entries are at hand. */
+const WHOLE_CHUNK: Portion = { items: 2048, bytes: CHUNK_TARGET_BYTES };
 const NOTHING: Entries = { keys: [], values: [] };
+
+/** Entries of DATA_CFS[cf]; none after the last CF. */
+interface CfPage extends Page {
+  readonly cf: number;
+}
 
 /** Produces the chunks of one region. Not here: limits and expiry (send.ts). */
 export class RegionReader {
   private readonly writer = new StreamWriter();
-  private iter: Iter | undefined;
   private cf = -1;
+  /** What has not been read of that CF. */
+  private rest: KeyRange | undefined;
   /** Entries read but not yet written to a chunk; keys without the data prefix. */
   private entries = NOTHING;
   private at = 0;
@@ -25,7 +32,7 @@ export class RegionReader {
 
   constructor(
     private readonly head: StreamHead,
-    private readonly snapshot: EngineSnapshot,
+    readonly snapshot: EngineSnapshot,
   ) {}
 
   /** Returns the next chunk, which the caller may keep; undefined after the last. */
@@ -36,7 +43,8 @@ export class RegionReader {
     }
     if (this.state !== "data") return undefined;
     if (this.writer.insideLong) return this.writer.part();
-    if (this.at >= this.entries.keys.length && !this.read()) {
+    this.fill(this.read(WHOLE_CHUNK));
+    if (this.at >= this.entries.keys.length) {
       this.state = "ended";
       return this.writer.end();
     }
@@ -55,28 +63,31 @@ export class RegionReader {
   close(): void {
     if (this.state === "closed") return;
     this.state = "closed";
-    this.iter?.close();
     this.entries = NOTHING;
     this.snapshot.close();
   }
 
-  /** Reads more entries, if necessary from the next CF. Returns whether there were any. */
-  private read(): boolean {
-    for (;;) {
-      if (this.iter?.valid === true) {
-        const { keys, values } = this.iter.take(READ_ENTRIES, CHUNK_TARGET_BYTES);
-        assert(keys.length > 0, "a valid iterator has an entry");
-        this.entries = { keys: keys.map((key) => key.subarray(1)), values };
-        this.at = 0;
-        return true;
-      }
-      this.iter?.close();
-      this.iter = undefined;
-      const cf = DATA_CFS[++this.cf];
-      if (cf === undefined) return false;
-      const { start, end } = dataRange(this.head.region.startKey, this.head.region.endKey);
-      this.iter = this.snapshot.iterate(cf, { lower: start, upper: end, fillCache: false });
-      this.iter.seekToFirst();
+  /** Returns further entries, if the next chunk needs them. It changes nothing. */
+  read({ bytes, items }: Portion): CfPage | undefined {
+    if (this.state !== "data" || this.writer.insideLong || this.at < this.entries.keys.length)
+      return undefined;
+    const { endKey, startKey } = this.head.region;
+    const portion = { items, bytes: Math.min(bytes, CHUNK_TARGET_BYTES) };
+    for (const [cf, name] of DATA_CFS.entries()) {
+      const range = cf === this.cf ? this.rest : dataRange(startKey, endKey);
+      if (cf < this.cf || range === undefined) continue;
+      const page = readPage(this.snapshot, name, range, portion);
+      if (page.keys.length > 0) return { cf, ...page };
     }
+    return { cf: DATA_CFS.length, rest: undefined, ...NOTHING };
+  }
+
+  /** Takes what `read` has returned. */
+  fill(page: CfPage | undefined): void {
+    if (page === undefined) return;
+    this.cf = page.cf;
+    this.rest = page.rest;
+    this.entries = { keys: page.keys.map((key) => key.subarray(1)), values: page.values };
+    this.at = 0;
   }
 }

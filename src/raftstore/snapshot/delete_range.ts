@@ -3,28 +3,30 @@
  * turn. Not synced: a caller that needs the deletion to be durable must sync a later write.
  * Idempotent.
  */
-import { nextKey, type Timers } from "../../base/index.js";
+import { type KeyRange, nextKey } from "../../base/index.js";
 import { dataRange } from "../../codec/index.js";
-import { ENGINE_SUPPORTS, type Snapshot } from "../../engine/index.js";
+import { type CfName, ENGINE_SUPPORTS, type Snapshot } from "../../engine/index.js";
+import { type JobScheduler, type Page, type Portion, readPage } from "../../pace/index.js";
 import type { KeySpan } from "../../region/index.js";
 import type { EnginePort } from "../types/engine_port.js";
 import { DATA_CFS } from "../types/snapshot.js";
 
-/** Most keys in one slice; below the npm binding's limit for one atomic batch. */
-const SLICE_KEYS = 2048;
-const SLICE_KEY_BYTES = 256 << 10;
 /** Pause before the next attempt to get a snapshot handle, when all are in use. */
 export const BUSY_RETRY_MS = 100;
 
 export interface SliceDeps {
   readonly port: EnginePort;
-  readonly timers: Timers;
+  readonly scheduler: JobScheduler;
+  /** Ends the work without a callback, so that the engine can be closed. */
+  readonly signal: AbortSignal;
+  /** Takes the error if the data cannot be read. Default: the store ends. */
+  readonly onUnreadable?: (error: unknown) => void;
 }
 
 /** Deletes all data in `span`; calls `done` once, after the last write took effect. */
 export function deleteSpan(deps: SliceDeps, span: KeySpan, done: () => void): void {
   if (ENGINE_SUPPORTS[deps.port.engine.binding].rangeDeleteCheap) deleteAtOnce(deps, span, done);
-  else deleteSlice(deps, span, 0, dataRange(span.startKey, span.endKey).start, done);
+  else new SlicedDeletion(deps, dataRange(span.startKey, span.endKey), done).schedule();
 }
 
 /** Deletes the span with one range tombstone per CF. */
@@ -35,38 +37,68 @@ function deleteAtOnce({ port }: SliceDeps, span: KeySpan, done: () => void): voi
   port.write(batch.bytes(), false, done);
 }
 
-/** Deletes a slice of DATA_CFS[cf] from engine key `from` on, then schedules the next. */
-function deleteSlice(
-  deps: SliceDeps,
-  span: KeySpan,
-  cf: number,
-  from: Uint8Array,
-  done: () => void,
-): void {
-  const name = DATA_CFS[cf];
-  if (name === undefined) {
-    done();
-    return;
+/** Deletes the CFs of a range one after the other. It holds a snapshot only while it reads a slice. */
+class SlicedDeletion {
+  private cf = 0;
+  private rest: KeyRange;
+
+  constructor(
+    private readonly deps: SliceDeps,
+    private readonly range: KeyRange,
+    private readonly done: () => void,
+  ) {
+    this.rest = range;
   }
-  const again = (nextCf: number, next: Uint8Array, delayMs: number): void => {
-    deps.timers.after(delayMs, () => deleteSlice(deps, span, nextCf, next, done));
-  };
-  const snapshot = takeSnapshot(deps.port);
-  if (snapshot === undefined) {
-    again(cf, from, BUSY_RETRY_MS);
-    return;
+
+  schedule(delayMs = 0): void {
+    this.deps.scheduler.schedule("delete_range", () => this.proceed(), delayMs);
   }
-  const { start, end } = dataRange(span.startKey, span.endKey);
-  const last = lastOfSlice(snapshot, name, from, end);
-  snapshot.close();
-  if (last === undefined) {
-    again(cf + 1, start, 0);
-    return;
+
+  private proceed(): void {
+    if (this.deps.signal.aborted) return;
+    const cf = DATA_CFS[this.cf];
+    if (cf === undefined) {
+      this.done();
+      return;
+    }
+    const snapshot = takeSnapshot(this.deps.port);
+    if (snapshot === undefined) this.schedule(BUSY_RETRY_MS);
+    else this.read(snapshot, cf);
   }
-  const batch = deps.port.engine.newWriteBatch();
-  const afterLast = nextKey(last);
-  batch.deleteRange(name, from, afterLast);
-  deps.port.write(batch.bytes(), false, () => again(cf, afterLast, 0));
+
+  private read(snapshot: Snapshot, cf: CfName): void {
+    const { onUnreadable, scheduler, signal } = this.deps;
+    const release = (): void => {
+      signal.removeEventListener("abort", release);
+      cancel();
+      snapshot.close();
+    };
+    const read = (portion: Portion): Page => readPage(snapshot, cf, this.rest, portion, true);
+    const use = (page: Page): void => {
+      release();
+      this.delete(cf, page);
+    };
+    const cancel = scheduler.scheduleRead("delete_range", { snapshot, read, use }, (error) => {
+      release();
+      if (onUnreadable === undefined) throw error;
+      onUnreadable(error);
+    });
+    signal.addEventListener("abort", release);
+  }
+
+  private delete(cf: CfName, { keys, rest }: Page): void {
+    const { port } = this.deps;
+    const [{ start }, last] = [this.rest, keys.at(-1)];
+    this.rest = rest ?? this.range;
+    if (rest === undefined) this.cf++;
+    if (last === undefined) {
+      this.schedule();
+      return;
+    }
+    const batch = port.engine.newWriteBatch();
+    batch.deleteRange(cf, start, nextKey(last));
+    port.write(batch.bytes(), false, () => this.schedule());
+  }
 }
 
 /** Returns a snapshot of the engine; undefined when all handles are in use. */
@@ -76,22 +108,5 @@ export function takeSnapshot(port: EnginePort): Snapshot | undefined {
   } catch (error) {
     if ((error as { code?: string }).code === "RUTILE:Engine:Busy") return undefined;
     throw error;
-  }
-}
-
-/** Returns the last key of the next slice of `[from, end)`; undefined when the range is empty. */
-function lastOfSlice(
-  snapshot: Snapshot,
-  cf: (typeof DATA_CFS)[number],
-  from: Uint8Array,
-  end: Uint8Array,
-): Uint8Array | undefined {
-  const options = { lower: from, upper: end, keysOnly: true, fillCache: false };
-  const iter = snapshot.iterate(cf, options);
-  try {
-    if (!iter.seekToFirst()) return undefined;
-    return iter.take(SLICE_KEYS, SLICE_KEY_BYTES).keys.at(-1);
-  } finally {
-    iter.close();
   }
 }

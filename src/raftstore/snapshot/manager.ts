@@ -4,6 +4,7 @@
  * Source: tikv src/server/snap.rs, raftstore/store/snap.rs, store/worker/region.rs.
  */
 import { assert, type Clock, type Logger, TikvError, type Timers } from "../../base/index.js";
+import { type JobScheduler, RateLimiter } from "../../pace/index.js";
 import type { KeySpan, Region } from "../../region/index.js";
 import type { GcSafePoint } from "../shared/gc_safe_point.js";
 import type { EnginePort } from "../types/engine_port.js";
@@ -28,7 +29,6 @@ import { RangeJobs } from "./range_jobs.js";
 import { SnapshotReceiver } from "./receive.js";
 import { OutgoingSnapshots } from "./send.js";
 import { decodeSnapshotData } from "./snapshot_data.js";
-import { Throttle } from "./throttle.js";
 
 export type SnapshotOptions = Pick<
   ReplicationOptions,
@@ -43,6 +43,7 @@ export interface SnapshotDeps {
   readonly files: SnapFiles;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly scheduler: JobScheduler;
   readonly logger: Logger;
   /** Called when a file that a region needs is damaged, which ends this store. */
   readonly onFatal: (error: TikvError) => void;
@@ -74,16 +75,17 @@ export class RegionSnapshots implements SnapshotManager {
   private readonly received = new Map<string, { readonly sizeBytes: number; atMs: number }>();
   private readonly applying = new Map<number, string>();
   private readonly jobs = new RangeJobs(RANGE_JOBS_MAX);
-  private readonly receiveThrottle: Throttle;
+  private readonly receiveLimit: RateLimiter;
+  private readonly closing = new AbortController();
   private cancelExpiry: (() => void) | undefined;
 
   constructor(
     private readonly options: SnapshotOptions,
     private readonly deps: SnapshotDeps,
   ) {
-    const { clock, timers, files } = deps;
+    const { clock, files } = deps;
     this.outgoing = new OutgoingSnapshots(options, { ...deps, metrics: this.metrics });
-    this.receiveThrottle = new Throttle(options.snapIoMaxBytesPerSec, clock, timers);
+    this.receiveLimit = new RateLimiter(options.snapIoMaxBytesPerSec, deps);
     for (const { name, sizeBytes } of files.list()) {
       if (parseSnapFileName(name) === undefined) continue;
       this.received.set(name, { sizeBytes, atMs: clock.monotonicMs() });
@@ -137,6 +139,7 @@ export class RegionSnapshots implements SnapshotManager {
       const startMs = this.deps.clock.monotonicMs();
       const apply = {
         ...this.deps,
+        signal: this.closing.signal,
         openFile: () => this.deps.files.open(name),
         onDamage: (problem: string) => this.onDamage(task, problem),
       };
@@ -159,7 +162,7 @@ export class RegionSnapshots implements SnapshotManager {
     const span = { startKey, endKey };
     this.mustBeFree(span, undefined);
     this.jobs.add([span], (jobDone) => {
-      deleteSpan(this.deps, span, () => {
+      deleteSpan({ ...this.deps, signal: this.closing.signal }, span, () => {
         // The caller's writes about this deletion must precede the next job on the range.
         done();
         jobDone();
@@ -182,9 +185,10 @@ export class RegionSnapshots implements SnapshotManager {
     };
   }
 
-  /** Closes all outgoing snapshots, so that the engine can be closed; their streams end early. */
+  /** Ends all work, so that the engine can be closed. The next start repeats what was being applied. */
   close(): void {
     this.cancelExpiry?.();
+    this.closing.abort();
     this.outgoing.close();
   }
 
@@ -214,7 +218,8 @@ export class RegionSnapshots implements SnapshotManager {
     return new SnapshotReceiver(
       { key, region },
       {
-        throttle: this.receiveThrottle,
+        limit: this.receiveLimit,
+        scheduler: this.deps.scheduler,
         file: here ? undefined : this.deps.files.create(name),
         onEnd: (result) => this.onReceived(name, here, result),
       },

@@ -3,11 +3,11 @@
  * end. Not here: limits, and which snapshots are accepted (manager.ts).
  */
 import { assert, MIB } from "../../base/index.js";
+import type { JobScheduler, RateLimiter } from "../../pace/index.js";
 import type { SnapshotSink } from "../types/snapshot.js";
 import type { SnapFileWriter } from "./files.js";
 import type { StreamHead } from "./format.js";
 import { StreamReader } from "./stream_reader.js";
-import type { Throttle } from "./throttle.js";
 
 /**
  * Most bytes of chunks that wait for the disk. A sender that awaits `ready` never has more than one
@@ -16,7 +16,8 @@ import type { Throttle } from "./throttle.js";
 const QUEUED_MAX_BYTES = 8 * MIB;
 
 export interface ReceiverDeps {
-  readonly throttle: Throttle;
+  readonly limit: RateLimiter;
+  readonly scheduler: JobScheduler;
   /** undefined if the snapshot is already here: chunks are then checked and dropped. */
   readonly file: SnapFileWriter | undefined;
   /**
@@ -48,7 +49,7 @@ export class SnapshotReceiver implements SnapshotSink {
   ready(go: () => void): void {
     if (this.state !== "open") {
       // The stream has ended; the next `write` reports it.
-      this.deps.throttle.ready(go);
+      this.schedule(go);
       return;
     }
     this.waiting = go;
@@ -66,7 +67,7 @@ export class SnapshotReceiver implements SnapshotSink {
       this.fail(problem);
       return problem;
     }
-    this.deps.throttle.spend(chunk.length);
+    this.deps.limit.spend(chunk.length);
     this.sizeBytes += chunk.length;
     if (this.deps.file !== undefined) {
       this.queue.push(chunk);
@@ -113,11 +114,15 @@ export class SnapshotReceiver implements SnapshotSink {
     });
   }
 
+  private schedule(go: () => void): void {
+    this.deps.scheduler.schedule("snapshot_receive", () => go(), this.deps.limit.waitMs);
+  }
+
   private grant(): void {
     const go = this.waiting;
     if (go === undefined || this.queuedBytes > 0) return;
     this.waiting = undefined;
-    this.deps.throttle.ready(go);
+    this.schedule(go);
   }
 
   /** Commits the file once the stream is complete and written. */

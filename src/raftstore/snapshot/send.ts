@@ -5,6 +5,7 @@
  */
 import { type Clock, errorMessage, type Logger, type Timers } from "../../base/index.js";
 import { dataRange } from "../../codec/index.js";
+import { type JobScheduler, RateLimiter } from "../../pace/index.js";
 import type { Region } from "../../region/index.js";
 import type { GcSafePoint } from "../shared/gc_safe_point.js";
 import type { EnginePort } from "../types/engine_port.js";
@@ -19,7 +20,6 @@ import { DATA_CFS } from "../types/snapshot.js";
 import { RegionReader } from "./build.js";
 import type { SnapshotMetrics } from "./metrics.js";
 import { encodeSnapshotData } from "./snapshot_data.js";
-import { Throttle } from "./throttle.js";
 
 /** Time after which an outgoing snapshot that nobody reads is closed. */
 export const SOURCE_IDLE_MAX_MS = 60_000;
@@ -37,6 +37,7 @@ export interface SendDeps {
   readonly port: EnginePort;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly scheduler: JobScheduler;
   readonly logger: Logger;
   readonly metrics: SnapshotMetrics;
   readonly gcSafePoint: Pick<GcSafePoint, "value">;
@@ -55,13 +56,13 @@ function sameKey(a: SnapKey, b: SnapKey): boolean {
 export class OutgoingSnapshots {
   /** All outgoing snapshots; each holds an engine snapshot. */
   private readonly all = new Set<Outgoing>();
-  private readonly throttle: Throttle;
+  private readonly limit: RateLimiter;
 
   constructor(
     private readonly options: SendOptions,
     private readonly deps: SendDeps,
   ) {
-    this.throttle = new Throttle(options.snapIoMaxBytesPerSec, deps.clock, deps.timers);
+    this.limit = new RateLimiter(options.snapIoMaxBytesPerSec, deps);
   }
 
   /** Number of snapshots that wait to be sent or are being sent. */
@@ -136,7 +137,7 @@ export class OutgoingSnapshots {
     outgoing.usedAtMs = openedAtMs;
     return {
       totalBytes: outgoing.sizeBytes,
-      ready: (go) => this.throttle.ready(go),
+      ready: (go) => this.prepare(outgoing, go),
       next: () => {
         const chunk = this.all.has(outgoing) ? this.read(outgoing) : undefined;
         if (chunk === undefined && this.all.has(outgoing)) {
@@ -149,12 +150,29 @@ export class OutgoingSnapshots {
     };
   }
 
+  /** Reads the entries of the next chunk. If that fails, `read` meets the error again, and reports it. */
+  private prepare({ reader }: Outgoing, go: () => void): void {
+    this.deps.scheduler.scheduleRead(
+      "snapshot_send",
+      {
+        snapshot: reader.snapshot,
+        read: (portion) => reader.read(portion),
+        use: (page) => {
+          reader.fill(page);
+          go();
+        },
+      },
+      () => go(),
+      this.limit.waitMs,
+    );
+  }
+
   /** Returns the next chunk; undefined at the end or when the data cannot be read. */
   private read(outgoing: Outgoing): Uint8Array | undefined {
     outgoing.usedAtMs = this.deps.clock.monotonicMs();
     try {
       const chunk = outgoing.reader.next();
-      this.throttle.spend(chunk?.length ?? 0);
+      this.limit.spend(chunk?.length ?? 0);
       this.deps.metrics.sentBytes += chunk?.length ?? 0;
       return chunk;
     } catch (error) {

@@ -5,10 +5,10 @@
 import { type KeyRange, MIB, nextKey } from "../../base/index.js";
 import { dataRange } from "../../codec/index.js";
 import type { CfName, Engine, Snapshot } from "../../engine/index.js";
+import { readPage } from "../../pace/index.js";
 import type { Region } from "../../region/index.js";
 
-const SAMPLE_KEYS = 2048;
-const SAMPLE_BYTES = MIB;
+export const SAMPLE = { items: 2048, bytes: MIB };
 /** The engine measures ranges in blocks of 4 KiB, so a smaller figure says little. */
 const MEASURED_BYTES_MIN = 12 * 1024;
 
@@ -25,19 +25,24 @@ export interface Estimate extends Approximate {
 
 /** Returns the estimated size of a region in CFs default and write. Reads only a small sample. */
 export function approximate(engine: Engine, region: Region): Estimate {
-  const range = dataRange(region.startKey, region.endKey);
   const snapshot = engine.snapshot();
   try {
-    const values = estimateCf(engine, snapshot, "default", range);
-    const versions = estimateCf(engine, snapshot, "write", range);
-    return {
-      sizeBytes: values.sizeBytes + versions.sizeBytes,
-      keys: versions.keys > 0 ? versions.keys : values.keys,
-      isExact: values.isExact && versions.isExact,
-    };
+    return approximateIn(engine, snapshot, region);
   } finally {
     snapshot.close();
   }
+}
+
+/** The same, with the sample from a given snapshot. */
+export function approximateIn(engine: Engine, snapshot: Snapshot, region: Region): Estimate {
+  const range = dataRange(region.startKey, region.endKey);
+  const values = estimateCf(engine, snapshot, "default", range);
+  const versions = estimateCf(engine, snapshot, "write", range);
+  return {
+    sizeBytes: values.sizeBytes + versions.sizeBytes,
+    keys: versions.keys > 0 ? versions.keys : values.keys,
+    isExact: values.isExact && versions.isExact,
+  };
 }
 
 function estimateCf(engine: Engine, snapshot: Snapshot, cf: CfName, range: KeyRange): Estimate {
@@ -58,15 +63,9 @@ function estimateCf(engine: Engine, snapshot: Snapshot, cf: CfName, range: KeyRa
 function sampleOf(
   snapshot: Snapshot,
   cf: CfName,
-  { start, end }: KeyRange,
+  range: KeyRange,
 ): Approximate & { readonly last: Uint8Array | undefined } {
-  const iter = snapshot.iterate(cf, { lower: start, upper: end, fillCache: false });
-  try {
-    iter.seekToFirst();
-    const { keys, values } = iter.take(SAMPLE_KEYS, SAMPLE_BYTES);
-    const sizeBytes = [...keys, ...values].reduce((sum, { length }) => sum + length, 0);
-    return { sizeBytes, keys: keys.length, last: iter.valid ? keys.at(-1) : undefined };
-  } finally {
-    iter.close();
-  }
+  const { keys, rest, values } = readPage(snapshot, cf, range, SAMPLE);
+  const sizeBytes = [...keys, ...values].reduce((sum, { length }) => sum + length, 0);
+  return { sizeBytes, keys: keys.length, last: rest && keys.at(-1) };
 }

@@ -7,10 +7,11 @@
  * Sizes are those of keys and values in CFs default and write. The number of keys is that of
  * entries in CF write, or in CF default if the region has none there.
  */
-import { compareBytes } from "../../base/index.js";
+import { compareBytes, type KeyRange } from "../../base/index.js";
 import { dataRange, originKey, TS_SUFFIX_BYTES } from "../../codec/index.js";
-import type { CfName, Entries, Iter, Snapshot } from "../../engine/index.js";
+import type { CfName, Snapshot } from "../../engine/index.js";
 import { memcomparableScan } from "../../kernel/index.js";
+import { type Page, type Portion, readPage } from "../../pace/index.js";
 import type { Region } from "../../region/index.js";
 
 export interface SplitOptions {
@@ -41,9 +42,6 @@ interface Checker {
   onEntry(dataKey: Uint8Array, bytes: number, counts: boolean): boolean;
   splitKeys(): readonly Uint8Array[];
 }
-
-const TAKE_ITEMS = 256;
-const TAKE_BYTES = 1 << 18;
 
 /** Returns a region key without the timestamp that a versioned key ends with. */
 export function withoutTimestamp(key: Uint8Array): Uint8Array {
@@ -178,53 +176,56 @@ const HALF_BUCKETS_MAX = 2048;
 
 /** Iterates over the entries of one CF, which it reads in portions. */
 class CfCursor {
-  private readonly iter: Iter;
-  private entries: Entries = { keys: [], values: [] };
+  private page: Page;
   private at = 0;
-  private ended = false;
 
-  constructor(snapshot: Snapshot, cf: CfName, range: { start: Uint8Array; end: Uint8Array }) {
-    this.iter = snapshot.iterate(cf, { lower: range.start, upper: range.end, fillCache: false });
-    this.iter.seekToFirst();
-    this.fill();
+  constructor(
+    private readonly cf: CfName,
+    range: KeyRange,
+  ) {
+    this.page = { keys: [], values: [], rest: range };
   }
 
-  /** The current key; undefined after the last. */
+  /** The current key; undefined after the last of the page. */
   get key(): Uint8Array | undefined {
-    return this.entries.keys[this.at];
+    return this.page.keys[this.at];
   }
 
   get bytes(): number {
-    const key = this.entries.keys[this.at] as Uint8Array;
-    return key.length + (this.entries.values[this.at] as Uint8Array).length;
+    return (this.key as Uint8Array).length + (this.page.values[this.at] as Uint8Array).length;
+  }
+
+  /** What is left of the range, if the page is used up. */
+  get unread(): KeyRange | undefined {
+    return this.key === undefined ? this.page.rest : undefined;
   }
 
   next(): void {
     this.at++;
-    if (this.at === this.entries.keys.length && !this.ended) this.fill();
   }
 
-  close(): void {
-    this.iter.close();
+  read(snapshot: Snapshot, portion: Portion): Page | undefined {
+    return this.unread && readPage(snapshot, this.cf, this.unread, portion);
   }
 
-  private fill(): void {
-    this.entries = this.iter.valid
-      ? this.iter.take(TAKE_ITEMS, TAKE_BYTES)
-      : { keys: [], values: [] };
+  fill(page: Page | undefined): void {
+    if (page === undefined) return;
+    this.page = page;
     this.at = 0;
-    this.ended = this.entries.keys.length === 0;
   }
 }
 
-/** A scan of one region. Owns the snapshot; `close` closes both. */
+/** The next page of each CF that needs one. */
+type Pages = Readonly<Record<"default" | "write", Page | undefined>>;
+
+/** A scan of one region. `close` closes its snapshot. */
 export class SplitScan {
-  private readonly snapshot: Snapshot;
+  readonly snapshot: Snapshot;
   private readonly default: CfCursor;
   private readonly write: CfCursor;
   private readonly checkers: readonly Checker[];
   /** Whether the number of keys is that of entries in CF write. */
-  private readonly versioned: boolean;
+  private versioned = false;
   private sizeBytes = 0;
   private keys = 0;
   private stopped = false;
@@ -233,25 +234,32 @@ export class SplitScan {
   constructor(snapshot: Snapshot, region: Region, policy: "size" | "half", options: SplitOptions) {
     this.snapshot = snapshot;
     const range = dataRange(region.startKey, region.endKey);
-    this.default = new CfCursor(snapshot, "default", range);
-    this.write = new CfCursor(snapshot, "write", range);
-    this.versioned = this.write.key !== undefined;
+    this.default = new CfCursor("default", range);
+    this.write = new CfCursor("write", range);
     this.checkers = policy === "half" ? [new HalfCheck()] : shareChecks(options);
   }
 
-  /**
-   * Scans at most `entries` more entries, and stops after the one with which their size reaches
-   * `bytes`. Returns whether the scan has ended.
-   */
-  step(entries: number, bytes: number): boolean {
-    const until = this.sizeBytes + bytes;
-    for (let i = 0; i < entries && this.sizeBytes < until && !this.stopped; i++) {
+  /** Returns what the next step needs, and changes nothing. */
+  read(portion: Portion): Pages {
+    const { snapshot } = this;
+    return {
+      default: this.default.read(snapshot, portion),
+      write: this.write.read(snapshot, portion),
+    };
+  }
+
+  /** Scans until it needs another page. Returns whether the scan has ended. */
+  step(pages: Pages): boolean {
+    this.default.fill(pages.default);
+    this.write.fill(pages.write);
+    this.versioned ||= this.write.key !== undefined;
+    while (!this.stopped && (this.default.unread ?? this.write.unread) === undefined) {
       const cursor = this.next();
       if (cursor === undefined) return true;
       this.onEntry(cursor);
       cursor.next();
     }
-    return this.stopped || this.next() === undefined;
+    return this.stopped;
   }
 
   result(): ScanResult {
@@ -261,8 +269,6 @@ export class SplitScan {
   }
 
   close(): void {
-    this.default.close();
-    this.write.close();
     this.snapshot.close();
   }
 

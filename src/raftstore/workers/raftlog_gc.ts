@@ -7,9 +7,10 @@
  * whose applied and truncated index cover it.
  * Source: tikv raftstore/store/fsm/peer.rs on_raft_gc_log_tick, store/worker/raftlog_gc.rs.
  */
-import { assert, type Timers } from "../../base/index.js";
+import { assert } from "../../base/index.js";
 import { parseRaftLogKey, raftLogKey, raftLogRange } from "../../codec/index.js";
 import type { WriteBatch } from "../../engine/index.js";
+import type { JobScheduler, Portion } from "../../pace/index.js";
 import { BUSY_RETRY_MS, takeSnapshot } from "../snapshot/delete_range.js";
 import type { EnginePort } from "../types/engine_port.js";
 import type { ReplicationOptions } from "../types/options.js";
@@ -66,9 +67,6 @@ export function compactIndexOf(view: RaftLogView, options: RaftLogGcOptions): nu
   return index < firstIndex ? undefined : index;
 }
 
-/** Most entries deleted by one batch. */
-const SLICE_ENTRIES = 1024;
-
 interface GcTask {
   readonly regionId: number;
   /** Entries below this index are deleted. */
@@ -83,12 +81,12 @@ export class RaftLogGc {
   private readonly firstOnDisk = new Map<number, number>();
   private running = false;
   private isClosed = false;
-  private cancelTimer = (): void => {};
+  private cancelStep = (): void => {};
   deletedEntries = 0;
 
   constructor(
     private readonly port: EnginePort,
-    private readonly timers: Timers,
+    private readonly scheduler: JobScheduler,
   ) {}
 
   /** Number of regions with entries to delete. */
@@ -119,7 +117,7 @@ export class RaftLogGc {
   /** Stops all deletions, so that the engine can be closed. */
   close(): void {
     this.isClosed = true;
-    this.cancelTimer();
+    this.cancelStep();
   }
 
   /**
@@ -150,10 +148,14 @@ export class RaftLogGc {
   private schedule(delayMs = 0): void {
     if (this.isClosed || this.running || this.tasks.size === 0) return;
     this.running = true;
-    this.cancelTimer = this.timers.after(delayMs, () => this.slice());
+    this.cancelStep = this.scheduler.schedule(
+      "raft_log_gc",
+      (portion) => this.slice(portion),
+      delayMs,
+    );
   }
 
-  private slice(): void {
+  private slice({ items }: Portion): void {
     this.running = false;
     const task = this.tasks.values().next().value;
     if (task === undefined) return;
@@ -163,7 +165,7 @@ export class RaftLogGc {
       this.schedule(BUSY_RETRY_MS);
       return;
     }
-    const to = Math.min(endIndex, from + SLICE_ENTRIES);
+    const to = Math.min(endIndex, from + items);
     if (to === endIndex) this.tasks.delete(regionId);
     this.firstOnDisk.set(regionId, Math.max(from, to));
     if (from >= to) {

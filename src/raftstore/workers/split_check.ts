@@ -1,16 +1,17 @@
 /**
- * Checks whether and where to split regions: one at a time, in slices between which other work
- * runs. A region is not scanned if its size is below the thresholds, both by the engine's estimate
+ * Checks whether and where to split regions: one at a time, as a job of the
+ * scheduler. A region is not scanned if its size is below the thresholds, both by the engine's estimate
  * and by its leader's count, unless deletes have outdated that count. Results are sent as messages
  * to the peer. Source: tikv raftstore/store/worker/split_check.rs.
  *
  * Bounded: each region has at most one size check under way (split/controller.ts); above
  * HALVE_REQUESTS_MAX waiting requests to halve a region, a new one is answered ServerIsBusy.
  */
-import { err, type MetricsRegistry, MIB, type Timers, totalOf } from "../../base/index.js";
+import { err, type MetricsRegistry, MIB, totalOf } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
+import type { JobScheduler } from "../../pace/index.js";
 import { CLOSING, type Region, refusal, serverIsBusy } from "../../region/index.js";
-import { type Approximate, approximate, type Estimate } from "../split/approximate.js";
+import { type Approximate, approximateIn, type Estimate, SAMPLE } from "../split/approximate.js";
 import { type ScanResult, type SplitOptions, SplitScan } from "../split/check.js";
 import type { SizeBasis } from "../split/controller.js";
 import type { SplitRequest } from "../types/commands.js";
@@ -18,7 +19,7 @@ import type { Notify } from "../types/messages.js";
 
 export interface SplitCheckDeps {
   readonly engine: Engine;
-  readonly timers: Timers;
+  readonly scheduler: JobScheduler;
   readonly notify: Notify;
 }
 
@@ -31,10 +32,13 @@ interface Task {
   readonly request: SplitRequest | undefined;
 }
 
+interface Running {
+  readonly task: Task;
+  readonly scan: SplitScan;
+  cancel: () => void;
+}
+
 const HALVE_REQUESTS_MAX = 1024;
-/** Bounds of one slice. A guess: a few milliseconds, whether values are small or large. */
-const SLICE_ENTRIES = 2048;
-const SLICE_BYTES = 4 << 20;
 /** Below this estimate a region is counted once: it may lie in the memtable, which no estimate sees. */
 const ESTIMATE_BYTES_MIN = 4 * MIB;
 
@@ -59,9 +63,7 @@ export class SplitCheckWorker {
   private queue: Task[] = [];
   private halveRequests = 0;
   private isStopped = false;
-  private running:
-    | { readonly task: Task; readonly scan: SplitScan; cancel: () => void }
-    | undefined;
+  private running: Running | undefined;
 
   constructor(options: SplitOptions, deps: SplitCheckDeps) {
     this.options = options;
@@ -109,56 +111,68 @@ export class SplitCheckWorker {
       return;
     }
     this.queue.push(task);
-    if (this.running === undefined && this.queue.length === 1) this.later(() => this.start());
+    if (this.running === undefined && this.queue.length === 1) this.startSoon();
   }
 
-  private later(run: () => void): () => void {
-    return this.deps.timers.after(0, run);
+  private startSoon(): void {
+    this.deps.scheduler.schedule("split_check", () => this.start());
   }
 
   private start(): void {
     if (this.running !== undefined) return;
     const task = this.queue.shift();
     if (task === undefined) return;
-    const skipped = task.request === undefined ? this.skipped(task) : undefined;
-    if (skipped !== undefined) {
-      this.counts.ignored++;
-      this.finish(task, { ...skipped, splitKeys: [] });
-      return;
-    }
-    this.counts.all++;
-    const policy = task.request === undefined ? "size" : "half";
-    const scan = new SplitScan(this.deps.engine.snapshot(), task.region, policy, this.options);
-    this.running = { task, scan, cancel: () => {} };
-    this.slice();
+    const { engine, scheduler } = this.deps;
+    const { region, request } = task;
+    const snapshot = engine.snapshot();
+    const scan = new SplitScan(
+      snapshot,
+      region,
+      request === undefined ? "size" : "half",
+      this.options,
+    );
+    const read = (): Estimate | undefined =>
+      request === undefined
+        ? this.skipped(task, approximateIn(engine, snapshot, region))
+        : undefined;
+    const use = (skipped: Estimate | undefined): void => {
+      this.counts[skipped === undefined ? "all" : "ignored"]++;
+      if (skipped === undefined) this.scanOn(running);
+      else this.finish(running, { ...skipped, splitKeys: [] });
+    };
+    const step = { snapshot, read, use, ahead: () => SAMPLE.items };
+    const running = { task, scan, cancel: scheduler.scheduleRead("split_check", step) };
+    this.running = running;
   }
 
   /** Returns the region's sizes if they are known well enough, and too small to need a scan. */
-  private skipped({ basis, counted, region }: Task): Estimate | undefined {
-    const estimate = approximate(this.deps.engine, region);
+  private skipped({ basis, counted }: Task, estimate: Estimate): Estimate | undefined {
     const known = estimate.isExact ? estimate : judge(estimate, counted, basis);
     if (known === undefined) return undefined;
     const { regionMaxSizeBytes, regionMaxKeys } = this.options;
     return known.sizeBytes < regionMaxSizeBytes && known.keys < regionMaxKeys ? known : undefined;
   }
 
-  private slice(): void {
-    const running = this.running;
-    if (running === undefined) return;
-    if (!running.scan.step(SLICE_ENTRIES, SLICE_BYTES)) {
-      running.cancel = this.later(() => this.slice());
-      return;
-    }
-    const result = running.scan.result();
-    running.scan.close();
-    this.running = undefined;
-    if (result.splitKeys.length > 0) this.counts.success++;
-    this.finish(running.task, { ...result, isExact: result.splitKeys.length === 0 });
+  private scanOn(running: Running): void {
+    const { scan } = running;
+    running.cancel = this.deps.scheduler.scheduleRead("split_check", {
+      snapshot: scan.snapshot,
+      read: (portion) => scan.read(portion),
+      use: (pages) => (scan.step(pages) ? this.onScanned(running) : this.scanOn(running)),
+    });
   }
 
-  private finish({ region, request }: Task, found: ScanResult & Estimate): void {
+  private onScanned(running: Running): void {
+    const result = running.scan.result();
+    if (result.splitKeys.length > 0) this.counts.success++;
+    this.finish(running, { ...result, isExact: result.splitKeys.length === 0 });
+  }
+
+  private finish({ scan, task: { region, request } }: Running, found: ScanResult & Estimate): void {
+    scan.close();
+    this.running = undefined;
     const { splitKeys } = found;
-    if (this.queue.length > 0) this.later(() => this.start());
+    if (this.queue.length > 0) this.startSoon();
     const regionId = region.id;
     if (request === undefined) {
       const result = { version: region.version, ...found };

@@ -27,14 +27,15 @@ import {
 } from "../../base/index.js";
 import { API_VERSION } from "../../codec/index.js";
 import { belowSafePoint } from "../../mvcc/index.js";
+import { type JobScheduler, RateLimiter } from "../../pace/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import { STALE, serverIsBusy } from "../../region/index.js";
-import type { FileMetrics } from "../file_threads/metrics.js";
-import { FileThreads, type RunJob } from "../file_threads/pool.js";
-import { RateLimit } from "../file_threads/rate_limit.js";
 import type { BackupOptions } from "../options/backup.js";
 import type { KvEngine, RegionSnapshot } from "../region/kv_engine.js";
 import type { Caller, TxnStorageError } from "../request.js";
+import type { FileMetrics } from "../threads/file_metrics.js";
+import { FileThreads, type RunJob } from "../threads/files.js";
+import type { ThreadPool } from "../threads/pool.js";
 import { failed, fromFailure, invalidRequest, txnRegionFailure } from "../txn/errors.js";
 import type { Readers } from "../txn/readers.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
@@ -65,6 +66,8 @@ export interface BackupDeps {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly fileMetrics: FileMetrics;
+  readonly scheduler: JobScheduler;
+  readonly threads: ThreadPool;
   readonly readers: Readers;
   /** Takes the snapshot for a transactional read of encoded keys. */
   readonly snapshotAt: (
@@ -78,7 +81,7 @@ export interface BackupDeps {
 interface Call {
   readonly request: Omit<BackupRequest, "ranges">;
   readonly isEncoded: boolean;
-  readonly limit: RateLimit;
+  readonly limit: RateLimiter;
   readonly report: BackupReport;
   /** What is left to do, the first task last. */
   readonly tasks: BackupTask[];
@@ -95,7 +98,7 @@ export class BackupEndpoint {
     private readonly options: BackupOptions,
     private readonly deps: BackupDeps,
   ) {
-    this.threads = new FileThreads(() => options.threads, options.allowed);
+    this.threads = new FileThreads(deps.threads, () => options.threads, options.allowed);
   }
 
   /** Resolves with false if the store has stopped before it was finished. */
@@ -107,7 +110,7 @@ export class BackupEndpoint {
     const { selection } = request;
     const isEncoded = selection.kind === "txn" || selection.storeVersion === API_VERSION.V2;
     const tasks = ranges.flatMap((range) => this.plan(range, isEncoded)).reverse();
-    const limit = new RateLimit(request.rateLimit, this.deps);
+    const limit = new RateLimiter(request.rateLimit, this.deps);
     const call: Call = { request, isEncoded, limit, report, tasks, caller };
     const lanes = Math.min(tasks.length, this.options.threads);
     const working = Promise.all(Array.from({ length: lanes }, () => this.workOff(call)));
@@ -176,7 +179,7 @@ export class BackupEndpoint {
 
   private async backUp(call: Call, task: BackupTask, run: RunJob): Promise<TxnReply<void>> {
     if (this.hasMoved(call, task)) return txnRegionFailure(STALE);
-    const { clock, fileMetrics, router } = this.deps;
+    const { clock, fileMetrics, router, scheduler } = this.deps;
     const { end, peer, start } = task;
     const startedMs = clock.monotonicMs();
     const backup: RangeBackup = {
@@ -190,6 +193,7 @@ export class BackupEndpoint {
     const opened = await this.snapshotOf(peer, call.request, backup.storedRange);
     if (!opened.ok) return opened;
     const snapshot = opened.value;
+    let reading: Promise<unknown> | undefined;
     try {
       const view = new TxnSnapshot(snapshot, false);
       const refused = tooOld(view, backup.selection);
@@ -198,7 +202,15 @@ export class BackupEndpoint {
         { kind: "backup", backup, region: snapshot.lend() },
         {
           pace: (bytes) => call.limit.take(bytes, () => this.isOver(call)),
-          readEntries: async (cf, range) => readEntries(view, cf, range),
+          readEntries: (cf, range) => {
+            const block = scheduler.read("backup", {
+              snapshot,
+              read: (portion) => readEntries(view, cf, range, portion),
+              use: (entries) => entries,
+            });
+            reading = block.catch(() => {});
+            return block;
+          },
           onPiece: (piece) => {
             task.start = piece.end;
             for (const { cf, size } of piece.files) fileMetrics.onBackupFile(cf, size);
@@ -210,6 +222,8 @@ export class BackupEndpoint {
       if (!outcome.ok) return invalidRequest(outcome.error);
       return outcome.value === undefined ? ok(undefined) : failed(outcome.value);
     } finally {
+      // A job that was aborted may have left a step behind.
+      await reading;
       snapshot.close();
     }
   }

@@ -4,8 +4,7 @@
  * store's safe point. Names: tikv src/server/debug.rs get_region_properties.
  */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
-import { EMPTY_BYTES, type KeyRange, MIB, TikvError } from "../../base/index.js";
+import { EMPTY_BYTES, type KeyRange, TikvError } from "../../base/index.js";
 import {
   API_VERSION,
   hasExpired,
@@ -18,11 +17,10 @@ import {
   WRITE_TYPE,
 } from "../../codec/index.js";
 import type { Snapshot } from "../../engine/index.js";
+import { type JobScheduler, type Page, type Portion, readPage } from "../../pace/index.js";
 import { DATA_CFS, readGcSafePoint, readStoreIdent, xxh64 } from "../../raftstore/index.js";
 
 export type Properties = Readonly<Record<string, number | bigint | string>>;
-
-const SLICE_ENTRIES = 512;
 
 type DataCf = (typeof DATA_CFS)[number];
 
@@ -128,37 +126,24 @@ class Census {
   }
 }
 
-/** Calls `visit` for each entry of a range, in slices between which the store serves its clients. */
-async function walk(
-  snapshot: Snapshot,
-  cf: DataCf,
-  { start: lower, end: upper }: KeyRange,
-  signal: AbortSignal,
-  visit: (key: Uint8Array, value: Uint8Array) => void,
-): Promise<void> {
-  const iter = snapshot.iterate(cf, { lower, upper, fillCache: false });
-  try {
-    iter.seekToFirst();
-    while (iter.valid) {
-      const { keys, values } = iter.take(SLICE_ENTRIES, MIB);
-      for (const [at, key] of keys.entries()) visit(key, values[at] as Uint8Array);
-      await nextTurn();
-      signal.throwIfAborted();
-    }
-  } finally {
-    iter.close();
-  }
-}
-
 /** Reads a range of engine keys whole. Rejects with the reason of `signal`. */
 export async function propertiesOf(
   snapshot: Snapshot,
   range: KeyRange,
   signal: AbortSignal,
+  scheduler: JobScheduler,
 ): Promise<Properties> {
   const census = new Census(snapshot);
   for (const cf of DATA_CFS) {
-    await walk(snapshot, cf, range, signal, (key, value) => census.add(cf, key, value));
+    const use = ({ keys, rest, values }: Page): KeyRange | undefined => {
+      for (const [at, key] of keys.entries()) census.add(cf, key, values[at] as Uint8Array);
+      return rest;
+    };
+    for (let rest: KeyRange | undefined = range; rest !== undefined; signal.throwIfAborted()) {
+      const unread: KeyRange = rest;
+      const read = (portion: Portion): Page => readPage(snapshot, cf, unread, portion);
+      rest = await scheduler.read("region_properties", { snapshot, read, use });
+    }
   }
   return census.properties();
 }

@@ -5,6 +5,7 @@
 import { type KeyRange, toHex } from "../../base/index.js";
 import { applyStateKey, dataRange, raftStateKey, regionStateKey } from "../../codec/index.js";
 import type { CfName, Engine, Snapshot } from "../../engine/index.js";
+import type { JobScheduler } from "../../pace/index.js";
 import { appliedIndexOf, type RegionRouter, readRegionLocalState } from "../../raftstore/index.js";
 import { type MvccPage, mvccPage } from "./mvcc_scan.js";
 import { type Properties, propertiesOf } from "./properties.js";
@@ -25,6 +26,7 @@ export class StoreDebug {
   constructor(
     private readonly engine: Engine,
     private readonly router: RegionRouter,
+    private readonly scheduler: JobScheduler,
   ) {}
 
   /** Whether a further request for properties must be refused. */
@@ -59,7 +61,9 @@ export class StoreDebug {
   }
 
   rangeProperties(range: KeyRange, abort: AbortController): Promise<Properties> {
-    return this.walk(abort, (snapshot) => propertiesOf(snapshot, range, abort.signal));
+    return this.walk(abort, (snapshot) =>
+      propertiesOf(snapshot, range, abort.signal, this.scheduler),
+    );
   }
 
   /** Returns the properties at one applied index; undefined if the region's data is not whole here. */
@@ -73,7 +77,12 @@ export class StoreDebug {
         "region.start_key": toHex(region.startKey),
         "region.end_key": toHex(region.endKey),
         "region.applied_index": applied,
-        ...(await propertiesOf(snapshot, dataRange(region.startKey, region.endKey), abort.signal)),
+        ...(await propertiesOf(
+          snapshot,
+          dataRange(region.startKey, region.endKey),
+          abort.signal,
+          this.scheduler,
+        )),
       };
     });
   }

@@ -22,6 +22,7 @@ import {
   textSpanOf,
 } from "../../cdc/index.js";
 import { API_VERSION, type ApiVersion } from "../../codec/index.js";
+import type { JobScheduler } from "../../pace/index.js";
 import type { ReadDelegate, RegionRouter, RequestHeader } from "../../raftstore/index.js";
 import {
   notLeader,
@@ -48,6 +49,7 @@ export interface ChangeFeedDeps
   readonly router: RegionRouter;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly scheduler: JobScheduler;
   readonly logger: Logger;
   readonly registry: MetricsRegistry;
 }

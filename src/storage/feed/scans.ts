@@ -20,6 +20,7 @@ import {
   LockLoad,
   type ScanStep,
 } from "../../cdc/index.js";
+import { type JobScheduler, type Portion, RateLimiter } from "../../pace/index.js";
 import { type RegionError, refusal, serverIsBusy } from "../../region/index.js";
 import type { FeedOptions } from "../options/feed.js";
 import type { CausalTs } from "../raw/causal_ts.js";
@@ -31,7 +32,6 @@ import type { Feed, WatchedRegion } from "./state.js";
 
 /** A scan waits while its stream has this many bytes queued, or its share of the quota. */
 const QUEUED_BYTES_MAX = 4 * MIB;
-const STEP_BYTES_MAX = MIB / 4;
 /** A scan that has waited so long for its client gives its place to others that need one, ms. */
 const BLOCKED_MAX_MS = 5000;
 
@@ -43,7 +43,7 @@ export interface FeedScansDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly metrics: FeedMetrics;
-  nextTurn(next: () => void): void;
+  readonly scheduler: JobScheduler;
   /** Has the writes of a region passed to its delegate, and calls back when none can be missed. */
   tap(region: WatchedRegion, done: () => void): void;
   finish(feed: Feed, end: FeedEnd): void;
@@ -58,6 +58,8 @@ export interface FeedScansDeps {
 interface Reading {
   readonly snapshot: RegionSnapshot;
   readonly scan: FeedScan;
+  /** Cancels the step that is under way, if there is one. */
+  cancel: (() => void) | undefined;
 }
 
 /** A subscription that has a place. */
@@ -77,8 +79,8 @@ export class FeedScans {
   /** The locks that are being loaded. Any job of the region carries that on. */
   private readonly loads = new Map<WatchedRegion, Reading>();
   private readonly queuedBytesMax: number;
-  /** Before this time of the monotonic clock, the limits of speed allow no step. */
-  private allowedMs = 0;
+  private readonly readLimit: RateLimiter;
+  private readonly sendLimit: RateLimiter;
   private isScheduled = false;
 
   constructor(
@@ -87,6 +89,8 @@ export class FeedScans {
   ) {
     const share = options.memoryQuotaBytes / (4 * options.scanConcurrency);
     this.queuedBytesMax = Math.min(QUEUED_BYTES_MAX, share);
+    this.readLimit = new RateLimiter(options.scanBytesPerSecond, deps);
+    this.sendLimit = new RateLimiter(options.fetchBytesPerSecond, deps);
   }
 
   get counts(): { readonly waiting: number; readonly running: number } {
@@ -112,7 +116,7 @@ export class FeedScans {
     if (![...this.running.keys()].some((other) => other.region === region)) this.dropLoad(region);
   }
 
-  /** Lets the scans go on in the next turn. */
+  /** Lets the scans go on, when the limits of speed allow it. */
   wake(): void {
     if (this.isScheduled || this.waiting.size + this.running.size === 0) return;
     this.isScheduled = true;
@@ -120,9 +124,11 @@ export class FeedScans {
       this.isScheduled = false;
       this.pump();
     };
-    const delayMs = this.allowedMs - this.deps.clock.monotonicMs();
-    if (delayMs >= 1) this.deps.timers.after(Math.ceil(delayMs), run);
-    else this.deps.nextTurn(run);
+    this.deps.scheduler.schedule(
+      "feed_scan",
+      run,
+      Math.max(this.readLimit.waitMs, this.sendLimit.waitMs),
+    );
   }
 
   /** Ends the scans whose clients do not read, if others need their places. */
@@ -172,12 +178,11 @@ export class FeedScans {
     job.blockedMs = undefined;
     job.reading ??= this.begin(feed);
     if (job.reading === undefined) return;
-    if (this.step(job.reading).isComplete) {
+    this.step(feed.region, job.reading, () => {
       this.deps.metrics.onScanned(this.deps.clock.monotonicMs() - job.startedMs);
       this.release(feed);
       this.deps.onInitialized(feed);
-    }
-    this.deps.relieve();
+    });
   }
 
   /** Takes a region one step further, and returns whether it was ready before. */
@@ -191,12 +196,11 @@ export class FeedScans {
       });
     } else if (region.stage === "tapped") {
       const load = this.loads.get(region) ?? this.beginLoad(region);
-      if (this.step(load).isComplete) {
+      this.step(region, load, () => {
         region.stage = "ready";
         this.loads.delete(region);
         close(load);
-      }
-      this.deps.relieve();
+      });
     }
     return false;
   }
@@ -269,25 +273,33 @@ export class FeedScans {
   private open({ peer }: WatchedRegion, scanOf: (snapshot: RegionSnapshot) => FeedScan): Reading {
     const snapshot = this.deps.kv.snapshot(peer);
     try {
-      return { snapshot, scan: scanOf(snapshot) };
+      return { snapshot, scan: scanOf(snapshot), cancel: undefined };
     } catch (error) {
       snapshot.close();
       throw error;
     }
   }
 
-  private step({ scan }: Reading): ScanStep {
-    const { fetchBytesPerSecond, scanBytesPerSecond } = this.options;
-    const { clock, metrics } = this.deps;
-    const startedMs = clock.monotonicMs();
-    const step = scan.step(Math.min(STEP_BYTES_MAX, this.queuedBytesMax));
-    const { readBytes, sentBytes } = step;
-    metrics.scanReadBytes += readBytes;
-    metrics.scanSentBytes += sentBytes;
-    const seconds = Math.max(readBytes / scanBytesPerSecond, sentBytes / fetchBytesPerSecond);
-    this.allowedMs = Math.max(this.allowedMs, startedMs) + 1000 * seconds;
-    this.wake();
-    return step;
+  /** Begins a step of a scan, unless one is under way. */
+  private step(region: WatchedRegion, reading: Reading, onComplete: () => void): void {
+    const { fail, metrics, relieve, scheduler } = this.deps;
+    const { scan, snapshot } = reading;
+    const read = ({ bytes, items }: Portion): ScanStep =>
+      scan.read(items, Math.min(bytes, this.queuedBytesMax));
+    const use = ({ apply, isComplete, readBytes, sentBytes }: ScanStep): void => {
+      reading.cancel = undefined;
+      metrics.scanReadBytes += readBytes;
+      metrics.scanSentBytes += sentBytes;
+      this.readLimit.spend(readBytes);
+      this.sendLimit.spend(sentBytes);
+      apply();
+      if (isComplete) onComplete();
+      this.wake();
+      relieve();
+    };
+    reading.cancel ??= scheduler.scheduleRead("feed_scan", { snapshot, read, use }, (error) =>
+      fail(region, error),
+    );
   }
 
   private release(feed: Feed): void {
@@ -298,7 +310,7 @@ export class FeedScans {
   }
 }
 
-function close({ scan, snapshot }: Reading): void {
-  scan.close();
+function close({ cancel, snapshot }: Reading): void {
+  cancel?.();
   snapshot.close();
 }

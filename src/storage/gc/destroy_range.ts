@@ -3,8 +3,9 @@
  * engine, without Raft. The range may hold most of the store. A binding without range deletes takes it
  * in slices, because one batch would hold up all other writes until its last key is gone.
  */
-import { ok, type Timers } from "../../base/index.js";
+import { ok } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
+import type { JobScheduler } from "../../pace/index.js";
 import { deleteSpan, type RegionRouter } from "../../raftstore/index.js";
 import { type KeySpan, spansOverlap } from "../../region/index.js";
 import { closingFailure } from "../errors.js";
@@ -12,33 +13,27 @@ import type { Reply } from "../request.js";
 
 export interface DestroyRangeDeps {
   readonly engine: Engine;
-  readonly timers: Timers;
-  readonly nextTurn?: (next: () => void) => void;
+  readonly scheduler: JobScheduler;
   readonly router: Pick<RegionRouter, "delegates" | "send">;
 }
 
-/** Resolves when the deletion is durable, or after the slice during which the store began to stop. */
+/** Resolves when the deletion is durable, or when `signal` says that the store stops. */
 export async function destroyRange(
   span: KeySpan,
-  { engine, nextTurn = setImmediate, router, timers }: DestroyRangeDeps,
-  isClosed: () => boolean,
+  { engine, router, scheduler }: DestroyRangeDeps,
+  signal: AbortSignal,
 ): Promise<Reply<void>> {
+  let giveUp = (): void => {};
   const isWhole = await new Promise<boolean>((resolve, reject) => {
-    const proceed = (step: () => void): void => {
-      if (isClosed()) resolve(false);
-      else Promise.resolve().then(step).catch(reject);
-    };
+    giveUp = () => resolve(false);
+    signal.addEventListener("abort", giveUp);
     const write = (bytes: Uint8Array, sync: boolean, done: () => void): void => {
-      engine.writeBytes(bytes, { sync }).then(() => proceed(done), reject);
+      engine.writeBytes(bytes, { sync }).then(done, reject);
     };
-    // A timer does not keep the process alive for the caller, so slices follow each other by turns.
-    const after: Timers["after"] = (delayMs, step) => {
-      if (delayMs > 0) return timers.after(delayMs, () => proceed(step));
-      nextTurn(() => proceed(step));
-      return () => {};
-    };
-    deleteSpan({ port: { engine, write }, timers: { after } }, span, () => resolve(true));
-  });
+    deleteSpan({ port: { engine, write }, scheduler, signal, onUnreadable: reject }, span, () =>
+      resolve(true),
+    );
+  }).finally(() => signal.removeEventListener("abort", giveUp));
   if (!isWhole) return closingFailure();
   await engine.sync();
   for (const { region, regionId } of router.delegates()) {

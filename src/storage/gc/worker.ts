@@ -3,14 +3,14 @@
  * read at or above it can see, in every region with a replica here. Each replica does this by
  * itself: the deletes are writes to the engine, not proposals.
  *
- * Why this is safe while log entries are applied: a slice reads and hands its deletes to the engine
- * in one turn, so they take effect before every write that is submitted later. Writes that were
- * submitted earlier and are not in the snapshot yet come from later log entries. Those add no
+ * Why this is safe while log entries are applied: the writes that are not in a slice's snapshot come
+ * from later log entries. Those add no
  * version that is already hidden (locks below the safe point were resolved before PD published it)
  * and rewrite none without a fence (gc_fence).
  *
  * Why while a snapshot is applied: a region whose data is being replaced is skipped, and the peer
- * says so before the new data is submitted.
+ * says so before the new data is submitted. A slice hands its deletes to the engine only if its peer
+ * still has the region as it was at the snapshot, since a Raft snapshot may bring old versions back.
  *
  * Why while clients read: the store's safe point (raftstore/shared/gc_safe_point.ts) is raised
  * before the first delete of a pass, and reads below it are refused.
@@ -26,26 +26,26 @@
 
 import { type Clock, errorMessage, type Logger, type Timers } from "../../base/index.js";
 import { dataKey, TS_MAX } from "../../codec/index.js";
-import type { Engine } from "../../engine/index.js";
+import type { Engine, MayBeCold } from "../../engine/index.js";
 import {
   type GcSkim,
   GcSkimmer,
   type GcSlice,
   gcSlice,
   type MvccSnapshot,
-  type ReadSource,
+  Statistics,
 } from "../../mvcc/index.js";
+import type { JobScheduler, Portion } from "../../pace/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import type { PdReply } from "../../region/index.js";
 import { RoundInterval } from "../interval.js";
 import type { GcMetrics } from "./metrics.js";
 
-export const GC_SLICE_KEYS = 256;
-const GC_SLICE_BYTES = 256 * 1024;
-const REGIONS_PER_TURN = 32;
+/** Skimming so many entries takes about as long as collecting one key. */
+const SKIMMED_PER_KEY = 4;
 
 /** A snapshot of one region, limited to the region's keys. */
-export interface GcView {
+export interface GcView extends MayBeCold {
   readonly snapshot: MvccSnapshot;
   close(): void;
 }
@@ -60,6 +60,7 @@ export interface GcWorkerDeps {
   readonly newestTs: () => bigint | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly scheduler: JobScheduler;
   readonly logger: Logger;
   readonly metrics: GcMetrics;
 }
@@ -69,6 +70,23 @@ interface Settled {
   readonly version: number;
   readonly applied: number;
   readonly dueTs: bigint;
+}
+
+/** How far a pass has come in one region. */
+interface Sweep {
+  readonly safePoint: bigint;
+  readonly skimmer: GcSkimmer;
+  from: Uint8Array | undefined;
+  fromTs: bigint | undefined;
+  dueTs: bigint;
+}
+
+/** What one step has read. */
+interface Found {
+  readonly skim: GcSkim;
+  readonly slice: GcSlice | undefined;
+  readonly statistics: Statistics;
+  readonly startedMs: number;
 }
 
 export class GcWorker {
@@ -161,8 +179,6 @@ export class GcWorker {
       for (const { region, regionId } of fresh) {
         if (this.stopped) return;
         seen.add(regionId);
-        // Small regions end in their first slice, without a pause of their own.
-        if (seen.size % REGIONS_PER_TURN === 0) await this.turn();
         try {
           await this.collectRegion(region.id, safePoint, skimmer);
         } catch (error) {
@@ -179,10 +195,6 @@ export class GcWorker {
     logger.info("gc is complete", { safe_point: safePoint, regions: seen.size, seconds });
   }
 
-  private turn(): Promise<void> {
-    return new Promise((resolve) => void this.deps.timers.after(0, resolve));
-  }
-
   private async collectRegion(
     regionId: number,
     safePoint: bigint,
@@ -190,11 +202,9 @@ export class GcWorker {
   ): Promise<void> {
     const { clock, metrics, router } = this.deps;
     const started = clock.monotonicMs();
+    const sweep: Sweep = { safePoint, skimmer, from: undefined, fromTs: undefined, dueTs: TS_MAX };
     /** The peer's state before the first read: the engine holds at least that. */
     let first: { readonly peer: ReadDelegate; version: number; applied: number } | undefined;
-    let from: Uint8Array | undefined;
-    let fromTs: bigint | undefined;
-    let dueTs = TS_MAX;
     while (!this.stopped) {
       const peer = router.delegate(regionId);
       if (peer === undefined || !peer.dataReady) {
@@ -203,37 +213,68 @@ export class GcWorker {
       }
       if (first === undefined && this.isSettled(peer, safePoint)) break;
       first ??= { peer, version: peer.region.version, applied: peer.applied };
-      const bounds = { from: from ?? peer.region.startKey, upper: peer.region.endKey, safePoint };
-      const sliceStarted = clock.monotonicMs();
-      // A skim would begin at the newest version of a key that is half collected.
-      const skim: GcSkim =
-        fromTs === undefined
-          ? this.read(peer, bounds.from, (source) => skimmer.skim(source, bounds))
-          : { nextKey: from, isDue: true, dueTs };
-      if (skim.dueTs < dueTs) dueTs = skim.dueTs;
-      from = skim.nextKey;
-      if (from !== undefined && skim.isDue) {
-        // What a slice leaves is not known, so the next pass looks again.
-        dueTs = 0n;
-        const request = {
-          ...bounds,
-          from,
-          fromTs,
-          maxKeys: GC_SLICE_KEYS,
-          maxBytes: GC_SLICE_BYTES,
-        };
-        const slice = this.read(peer, from, (source) => gcSlice(source, request));
-        await this.deleteVersions(regionId, slice, sliceStarted);
-        from = slice.nextKey;
-        fromTs = slice.nextTs;
-      }
-      if (from === undefined) {
-        this.settled.set(first.peer, { version: first.version, applied: first.applied, dueTs });
+      if (await this.step(peer, sweep)) {
+        this.settled.set(first.peer, {
+          version: first.version,
+          applied: first.applied,
+          dueTs: sweep.dueTs,
+        });
         break;
       }
-      await this.turn();
     }
     metrics.onRegion("collected", clock.monotonicMs() - started);
+  }
+
+  /** Takes a sweep one slice further, and returns whether it has ended. An error names the key. */
+  private async step(peer: ReadDelegate, sweep: Sweep): Promise<boolean> {
+    const { metrics, router, scheduler } = this.deps;
+    const { region, regionId } = peer;
+    const from = sweep.from ?? region.startKey;
+    const view = this.deps.view(peer);
+    const use = async ({ skim, slice, startedMs, statistics }: Found): Promise<boolean> => {
+      metrics.scanned.add(statistics);
+      if (router.delegate(regionId) !== peer || !peer.dataReady || peer.region !== region)
+        return false;
+      // What a slice leaves is not known, so the next pass looks again.
+      if (slice !== undefined) sweep.dueTs = 0n;
+      else if (skim.dueTs < sweep.dueTs) sweep.dueTs = skim.dueTs;
+      sweep.from = (slice ?? skim).nextKey;
+      sweep.fromTs = slice?.nextTs;
+      if (slice !== undefined) await this.deleteVersions(regionId, slice, startedMs);
+      return sweep.from === undefined;
+    };
+    try {
+      return await scheduler.read("gc", {
+        snapshot: view,
+        read: (portion) => this.find(view, { ...sweep, from, upper: region.endKey }, portion),
+        ahead: ({ items }) => items * SKIMMED_PER_KEY,
+        use,
+      });
+    } catch (error) {
+      throw new Error(`gc at ${Buffer.from(from).toString("hex")}: ${errorMessage(error)}`, {
+        cause: error,
+      });
+    } finally {
+      view.close();
+    }
+  }
+
+  private find(
+    { snapshot }: GcView,
+    at: Sweep & { readonly from: Uint8Array; readonly upper: Uint8Array },
+    { bytes, items }: Portion,
+  ): Found {
+    const startedMs = this.deps.clock.monotonicMs();
+    const statistics = new Statistics();
+    const source = { snapshot, statistics };
+    // A skim would begin at the newest version of a key that is half collected.
+    const skim: GcSkim =
+      at.fromTs === undefined
+        ? at.skimmer.skim(source, at, items * SKIMMED_PER_KEY)
+        : { nextKey: at.from, isDue: true, dueTs: TS_MAX };
+    const from = skim.isDue ? skim.nextKey : undefined;
+    const slice = from && gcSlice(source, { ...at, from, maxKeys: items, maxBytes: bytes });
+    return { skim, slice, statistics, startedMs };
   }
 
   private isSettled(peer: ReadDelegate, safePoint: bigint): boolean {
@@ -242,7 +283,7 @@ export class GcWorker {
     return settled.applied === peer.applied && settled.version === peer.region.version;
   }
 
-  /** Must be called in the turn that read the slice: nothing can be submitted between the two. */
+  /** Must be called in the step that has checked the peer: nothing can be submitted between the two. */
   private async deleteVersions(regionId: number, slice: GcSlice, startedMs: number): Promise<void> {
     const { clock, engine, metrics, router } = this.deps;
     const batch = engine.newWriteBatch();
@@ -252,19 +293,5 @@ export class GcWorker {
     if (written === undefined) return;
     await written;
     router.send(regionId, { kind: "deleted", deleted: { keys: slice.deletes.length } });
-  }
-
-  /** Reads a region from the key `from` on, and names that key in an error. */
-  private read<T>(peer: ReadDelegate, from: Uint8Array, use: (source: ReadSource) => T): T {
-    const { close, snapshot } = this.deps.view(peer);
-    try {
-      return use({ snapshot, statistics: this.deps.metrics.scanned });
-    } catch (error) {
-      throw new Error(`gc at ${Buffer.from(from).toString("hex")}: ${errorMessage(error)}`, {
-        cause: error,
-      });
-    } finally {
-      close();
-    }
   }
 }

@@ -18,17 +18,18 @@ import {
   toHex,
 } from "../../base/index.js";
 import { API_VERSION } from "../../codec/index.js";
+import { RateLimiter } from "../../pace/index.js";
 import type { ReadDelegate, RegionRouter, RequestHeader } from "../../raftstore/index.js";
 import { apiVersionName } from "../../raw/index.js";
 import { epochNotMatch, type RegionEpoch, regionNotFound, STALE } from "../../region/index.js";
 import { busyFailure, type Failure, keyFailure, regionFailure } from "../errors.js";
-import type { JobHost } from "../file_threads/jobs.js";
-import type { FileMetrics } from "../file_threads/metrics.js";
-import { FileThreads } from "../file_threads/pool.js";
-import { RateLimit } from "../file_threads/rate_limit.js";
 import type { StorageOptions } from "../options.js";
 import { keysFailure } from "../region/key_check.js";
 import type { Caller, Reply } from "../request.js";
+import type { JobHost } from "../threads/file_jobs.js";
+import type { FileMetrics } from "../threads/file_metrics.js";
+import { FileThreads } from "../threads/files.js";
+import type { ThreadPool } from "../threads/pool.js";
 import { acquireExpiry } from "./expiry.js";
 import { type LoadDeps, loadBatchBytes, passRawTs, writeLoad } from "./load_writer.js";
 
@@ -46,6 +47,7 @@ export interface DownloadsDeps extends LoadDeps {
   readonly router: RegionRouter;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly threads: ThreadPool;
   readonly fileMetrics: FileMetrics;
 }
 
@@ -80,20 +82,24 @@ export class Downloads {
   /** Oldest first. */
   private readonly kept = new Map<string, Kept>();
   private readonly threads: FileThreads;
-  private limit: RateLimit;
+  private limit: RateLimiter;
   private limitEndsMs = Number.POSITIVE_INFINITY;
 
   constructor(
     private readonly options: StorageOptions,
     private readonly deps: DownloadsDeps,
   ) {
-    this.threads = new FileThreads(() => options.backup.importThreads, options.backup.allowed);
-    this.limit = new RateLimit(0, deps);
+    this.threads = new FileThreads(
+      deps.threads,
+      () => options.backup.importThreads,
+      options.backup.allowed,
+    );
+    this.limit = new RateLimiter(0, deps);
   }
 
   /** Limits the bytes that this store reads from backups in a second. In both arguments, 0 is no limit. */
   setSpeedLimit(bytesPerSecond: number, ttlMs: number): void {
-    this.limit = new RateLimit(bytesPerSecond, this.deps);
+    this.limit = new RateLimiter(bytesPerSecond, this.deps);
     this.limitEndsMs =
       ttlMs === 0 ? Number.POSITIVE_INFINITY : this.deps.clock.monotonicMs() + ttlMs;
   }

@@ -9,7 +9,7 @@
  * needs no such care: a version is never overwritten. But in V2 the long values of transactions lie
  * in the same column family, so the pass keeps to the raw keys.
  *
- * Bounded: one slice of keys at a time, then the event loop gets its turn.
+ * Bounded: one slice of keys at a time, as a step of the scheduler.
  * Source of the config and metrics: tikv src/server/ttl/ttl_checker.rs (which compacts files).
  */
 import {
@@ -25,17 +25,17 @@ import {
 } from "../../base/index.js";
 import { dataKey, keyModeOf } from "../../codec/index.js";
 import type { WriteBatch } from "../../engine/index.js";
+import type { JobScheduler, Portion } from "../../pace/index.js";
 import type { ReadDelegate, RequestHeader } from "../../raftstore/index.js";
 import { type RawFormat, removable, removableUpTo, sameUserKey } from "../../raw/index.js";
 import { RoundInterval } from "../interval.js";
 import type { StorageMetrics } from "../metrics.js";
+import type { RegionSnapshot } from "../region/kv_engine.js";
 import type { RaftKv } from "../region/raft_kv.js";
 import type { Reply } from "../request.js";
 import type { LatchQueue } from "../txn/latches.js";
 import { nowSeconds } from "./context.js";
 
-const SLICE_KEYS = 256;
-const SLICE_BYTES = 256 * 1024;
 /** In V2, raw keys are those that begin with "r". */
 const V2_RAW_START = Uint8Array.of(0x72);
 const V2_RAW_END = Uint8Array.of(0x73);
@@ -46,8 +46,7 @@ export interface TtlCheckerDeps {
   readonly latches: LatchQueue;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** Calls back in a later turn of the event loop. */
-  readonly nextTurn: (next: () => void) => void;
+  readonly scheduler: JobScheduler;
   readonly logger: Logger;
   readonly metrics: StorageMetrics;
   peers(): readonly ReadDelegate[];
@@ -56,6 +55,12 @@ export interface TtlCheckerDeps {
 interface Found {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
+}
+
+interface Slice {
+  readonly dead: readonly Found[];
+  readonly last: Uint8Array | undefined;
+  readonly ended: boolean;
 }
 
 export class TtlChecker {
@@ -126,12 +131,16 @@ export class TtlChecker {
     let from: Uint8Array | undefined;
     let before: Uint8Array | undefined;
     while (!this.stopped) {
-      const read = await this.deps.kv.read(
-        { ...header, replicaRead: false, staleRead: false },
-        (peer) => ok(this.readSlice(peer, from ?? peer.region.startKey, before)),
+      const { kv, scheduler } = this.deps;
+      const opened = await kv.read({ ...header, replicaRead: false, staleRead: false }, (peer) =>
+        ok({ snapshot: kv.snapshot(peer), start: from ?? peer.region.startKey }),
       );
-      if (!read.ok) return;
-      const { dead, last, ended } = read.value;
+      if (!opened.ok) return;
+      const { snapshot, start } = opened.value;
+      const read = (portion: Portion): Slice => this.readSlice(snapshot, start, before, portion);
+      const { dead, last, ended } = await scheduler
+        .read("ttl_check", { snapshot, read, use: (slice) => slice })
+        .finally(() => snapshot.close());
       if (dead.length > 0) {
         const removed = this.deps.format.versioned
           ? await this.removeVersions(header, dead)
@@ -139,7 +148,6 @@ export class TtlChecker {
         if (!removed.ok) return;
       }
       if (ended || last === undefined) return;
-      await new Promise<void>((resolve) => this.deps.nextTurn(resolve));
       assert(before === undefined || compareBytes(before, last) < 0, "each slice gets further");
       before = last;
       from = nextKey(last);
@@ -147,18 +155,18 @@ export class TtlChecker {
   }
 
   private readSlice(
-    peer: ReadDelegate,
+    snapshot: RegionSnapshot,
     from: Uint8Array,
     before: Uint8Array | undefined,
-  ): { dead: Found[]; last: Uint8Array | undefined; ended: boolean } {
+    { bytes, items }: Portion,
+  ): Slice {
     const { clock, format, kv } = this.deps;
     const lower = format.versioned && compareBytes(from, V2_RAW_START) < 0 ? V2_RAW_START : from;
     const upper = format.versioned ? V2_RAW_END : EMPTY_BYTES;
-    const snapshot = kv.snapshot(peer);
     const cursor = snapshot.cursor("default", lower, upper, false);
     try {
       cursor.seekToFirst();
-      const taken = cursor.take(SLICE_KEYS, SLICE_BYTES);
+      const taken = cursor.take(items, bytes);
       const ended = !cursor.valid;
       // The last key's versions may continue in the next slice. That slice then starts with the
       // first of them, unless they fill this one.
@@ -182,7 +190,6 @@ export class TtlChecker {
       return { dead, last: slice.keys[cut - 1], ended };
     } finally {
       cursor.close();
-      snapshot.close();
     }
   }
 

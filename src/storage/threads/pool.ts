@@ -1,117 +1,134 @@
 /**
- * Threads for long reads. They start with the first one, and end when nothing was asked for a while.
- * Each has one task at a time. No task waits here: without a free thread, a read stays on the event loop.
+ * The worker threads of a store. They start when they are needed, and end when they have been idle for a
+ * while. Each has one task at a time. The users of the pool bound how many they take (reads.ts, files.ts).
  */
-import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
-import { assert } from "../../base/index.js";
-import type { Caller } from "../request.js";
-import { LOADED, type ReadAnswer, type ReadTask } from "./task.js";
+import { assert, errorMessage } from "../../base/index.js";
+import { LOADED } from "./task.js";
 
-const THREADS_MAX = 8;
 const IDLE_MS = 30_000;
-/** How often a running task looks whether its client is still there. */
-const WATCH_MS = 10;
+/** Tasks make many objects of a short life. A small young generation keeps the memory of a thread low. */
+const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 16 };
+
+/** Whoever has taken a thread. */
+export interface ThreadUser<Message> {
+  /** Work in the background lowers the priority of its thread for good, so no read gets that afterwards. */
+  readonly isBackground: boolean;
+  onMessage(message: Message): void;
+  /** The thread has died. */
+  onEnd(cause: string): void;
+}
+
+export interface TakenThread {
+  post(message: unknown, transfer?: readonly ArrayBuffer[]): void;
+  /** Tells a task that reads no messages to end. */
+  interrupt(): void;
+  /** Gives the thread back, after it has ended its task or has died. */
+  release(): void;
+}
 
 interface Thread {
   readonly worker: Worker;
   /** 1 when the thread must end its task. */
   readonly stop: Int32Array;
   isLoaded: boolean;
-  /** Takes the answer of its task; undefined while the thread is free. */
-  resolve: ((answer: ReadAnswer) => void) | undefined;
-  /** Watches the client of its task, or ends the idle thread. */
-  timer: NodeJS.Timeout | undefined;
+  isBackground: boolean;
+  user: ThreadUser<unknown> | undefined;
+  idleTimer: NodeJS.Timeout | undefined;
 }
 
-/** Returns one for each further core: the event loop has a core of its own. */
-export function spareThreads(): number {
-  return Math.min(THREADS_MAX, availableParallelism() - 1);
-}
-
-export class ReadThreads {
+export class ThreadPool {
   private readonly threads = new Set<Thread>();
+  private isBroken_ = false;
 
-  /** With 0 threads, all reads run on the event loop. */
-  constructor(private threadsMax: number) {}
-
-  get canRun(): boolean {
-    return this.threadsMax > 0;
+  /** Whether the last thread has died before it had loaded its program. */
+  get isBroken(): boolean {
+    return this.isBroken_;
   }
 
-  /**
-   * Returns whether a thread is free, and starts a further one where it may. A thread that still loads
-   * its program counts only with `mayWait`.
-   */
-  prepare(mayWait: boolean): boolean {
-    const free = this.free() ?? (this.threads.size < this.threadsMax ? this.start() : undefined);
-    return free !== undefined && (free.isLoaded || mayWait);
+  /** Makes sure that a thread is free for a read, and returns whether it has loaded its program. */
+  prepare(): boolean {
+    return this.free(false).isLoaded;
   }
 
-  /** Resolves only when the thread no longer reads for the task. If the thread ends, it has found nothing. */
-  run(task: ReadTask, caller: Caller): Promise<ReadAnswer> {
-    const thread = this.free();
-    assert(thread !== undefined, "a task follows a `prepare` that found a thread");
-    const { stop, worker } = thread;
-    Atomics.store(stop, 0, 0);
-    worker.postMessage(task);
-    clearTimeout(thread.timer);
-    const watch = (): void => {
-      if (caller.cancelled) Atomics.store(stop, 0, 1);
+  /** Returns a free thread, or a new one. It does not keep the process alive. */
+  take<Message>(user: ThreadUser<Message>): TakenThread {
+    const thread = this.free(user.isBackground);
+    clearTimeout(thread.idleTimer);
+    thread.user = user;
+    thread.isBackground = user.isBackground;
+    Atomics.store(thread.stop, 0, 0);
+    return {
+      post: (message, transfer) => thread.worker.postMessage(message, transfer),
+      interrupt: () => void Atomics.store(thread.stop, 0, 1),
+      release: () => this.release(thread),
     };
-    // It also keeps the process alive while the thread works.
-    thread.timer = setInterval(watch, WATCH_MS);
-    return new Promise((resolve) => {
-      thread.resolve = resolve;
-    });
   }
 
-  /** Ends the threads. */
+  /** Ends the threads, all of which must have been released. */
   async close(): Promise<void> {
-    this.threadsMax = 0;
     await Promise.all([...this.threads].map((thread) => this.end(thread)));
   }
 
-  private free(): Thread | undefined {
-    const free = [...this.threads].filter(({ resolve }) => resolve === undefined);
-    return free.find(({ isLoaded }) => isLoaded) ?? free[0];
+  private free(isBackground: boolean): Thread {
+    const free = [...this.threads].filter(({ user }) => user === undefined);
+    const alike = free.filter((thread) => thread.isBackground === isBackground);
+    const fitting = isBackground ? [...alike, ...free] : alike;
+    return fitting.find(({ isLoaded }) => isLoaded) ?? fitting[0] ?? this.start();
   }
 
   private start(): Thread {
     const stop = new Int32Array(new SharedArrayBuffer(4));
     const program = new URL("./thread.js", import.meta.url);
     // Not the flags of a program that embeds the store: some, such as --input-type, stop a thread.
-    const worker = new Worker(program, { workerData: stop, execArgv: [] });
-    const thread: Thread = { worker, stop, isLoaded: false, resolve: undefined, timer: undefined };
-    this.threads.add(thread);
-    worker.on("message", (answer: ReadAnswer | typeof LOADED) => {
-      thread.isLoaded = true;
-      if (answer !== LOADED) this.settle(thread, answer);
-      if (thread.resolve !== undefined) return;
-      thread.timer = setTimeout(() => void this.end(thread), IDLE_MS).unref();
+    const worker = new Worker(program, {
+      workerData: stop,
+      execArgv: [],
+      resourceLimits: RESOURCE_LIMITS,
     });
-    // The read goes on on the event loop, which meets and reports the same fault if the data is its cause.
-    worker.on("error", () => this.threads.delete(thread));
+    const thread: Thread = {
+      worker,
+      stop,
+      isLoaded: false,
+      isBackground: false,
+      user: undefined,
+      idleTimer: undefined,
+    };
+    let cause = "it has ended";
+    worker.on("message", (message: unknown) => {
+      thread.isLoaded = true;
+      this.isBroken_ = false;
+      if (message !== LOADED) thread.user?.onMessage(message);
+    });
+    worker.on("error", (error) => {
+      cause = errorMessage(error);
+      this.isBroken_ = !thread.isLoaded;
+      this.forget(thread);
+    });
     worker.on("exit", () => {
-      // A program that does not load will not load the next time either.
-      if (!thread.isLoaded) this.threadsMax = 0;
-      this.threads.delete(thread);
-      this.settle(thread, { bytes: 0 });
+      this.forget(thread);
+      thread.user?.onEnd(cause);
     });
     worker.unref();
+    this.threads.add(thread);
+    this.release(thread);
     return thread;
   }
 
-  private settle(thread: Thread, answer: ReadAnswer): void {
-    const { resolve } = thread;
-    clearTimeout(thread.timer);
-    thread.resolve = undefined;
-    resolve?.(answer);
+  private release(thread: Thread): void {
+    thread.user = undefined;
+    if (!this.threads.has(thread)) return;
+    thread.idleTimer = setTimeout(() => void this.end(thread), IDLE_MS).unref();
+  }
+
+  private forget(thread: Thread): void {
+    clearTimeout(thread.idleTimer);
+    this.threads.delete(thread);
   }
 
   private end(thread: Thread): Promise<number> {
-    assert(thread.resolve === undefined, "a thread ends only while it reads no lent data");
-    this.threads.delete(thread);
+    assert(thread.user === undefined, "a thread ends only while it reads no lent data");
+    this.forget(thread);
     return thread.worker.terminate();
   }
 }

@@ -29,7 +29,7 @@ import { PromMetrics } from "../../../src/node/metrics/registry.js";
 import { coprocessor, fromBigInt, kvrpcpb, toBigInt } from "../../../src/pb/index.js";
 import { tipb } from "../../../src/pb/tipb/index.js";
 import { STORAGE_DEFAULTS, spareThreads } from "../../../src/storage/index.js";
-import { ReadThreads } from "../../../src/storage/threads/pool.js";
+import { ReadThreads } from "../../../src/storage/threads/reads.js";
 import {
   clusteredKey,
   indexEntry,

@@ -14,7 +14,7 @@ import { TYPE } from "../../../src/copr/field_type.js";
 import { type coprocessor, kvrpcpb } from "../../../src/pb/index.js";
 import { tipb } from "../../../src/pb/tipb/index.js";
 import { REQUEST, type StorageOptions, spareThreads } from "../../../src/storage/index.js";
-import { ReadThreads } from "../../../src/storage/threads/pool.js";
+import { ReadThreads } from "../../../src/storage/threads/reads.js";
 import { TYPES } from "../../support/copr/calls.js";
 import { columnExpr } from "../../support/copr/expressions.js";
 import { intRow, rowKey, tableScan } from "../../support/copr/plans.js";

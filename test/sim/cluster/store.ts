@@ -15,6 +15,7 @@ import { TIKV_RPCS } from "../../../src/server/tikv_service.js";
 import { TXN_RPCS } from "../../../src/server/txn/service.js";
 import type { LeaderInfo } from "../../../src/storage/index.js";
 import { RaftStorage } from "../../../src/storage/storage.js";
+import { testScheduler } from "../../support/time/scheduler.js";
 import type { SimOptions } from "../options.js";
 import type { KvReply, KvRequest } from "../workload/kv.js";
 import { serveKv } from "../workload/service.js";
@@ -25,6 +26,8 @@ import type { StoreEnv, StoreProcess } from "./process.js";
 import { simServerOptions, simStorageOptions, storeOptions } from "./store_options.js";
 import type { AppliedState, PeerView } from "./view.js";
 
+/** Simulated Regions are small. With such steps, faults still fall into the middle of their jobs. */
+const STEP_ITEMS = 16;
 const RPCS: ReadonlyMap<string, Rpc> = new Map(
   [...TIKV_RPCS, ...TXN_RPCS].map((entry) => [entry.method, entry]),
 );
@@ -123,7 +126,9 @@ export class SimStoreProcess implements StoreProcess {
     const { env } = this;
     const { host, engine, pd, disk, prng, runner, snapDisk, logger, onFatal } = env;
     const port = enginePort(engine, onFatal);
+    const scheduler = testScheduler(host, host, STEP_ITEMS);
     const store = await openStore(this.options(), {
+      scheduler,
       port,
       pd,
       clock: host,
@@ -150,6 +155,7 @@ export class SimStoreProcess implements StoreProcess {
     this.storage = new RaftStorage(simStorageOptions(env.options), {
       engine,
       router: store,
+      scheduler,
       disk: store.disk,
       pd,
       checkLeader: env.checkLeader,

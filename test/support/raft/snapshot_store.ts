@@ -1,16 +1,19 @@
 /** Snapshot managers on virtual time, in-memory disks that crash, and data for them. */
 import {
+  type Clock,
   EMPTY_BYTES,
   keyInRange,
   NULL_LOGGER,
   Prng,
   type TikvError,
+  type Timers,
   toHex,
   utf8,
   utf8Decode,
 } from "../../../src/base/index.js";
 import { dataKey } from "../../../src/codec/index.js";
 import { type Engine, MemoryDisk, openMemoryEngine } from "../../../src/engine/index.js";
+import type { JobScheduler } from "../../../src/pace/index.js";
 import { MessageType } from "../../../src/raft/index.js";
 import {
   enginePort,
@@ -26,6 +29,7 @@ import {
 import { DATA_CFS, type DataCf } from "../../../src/raftstore/types/snapshot.js";
 import type { Region } from "../../../src/region/index.js";
 import { SimLoop } from "../../sim/machine/loop.js";
+import { testScheduler } from "../time/scheduler.js";
 
 export const SNAPSHOT_OPTIONS: SnapshotOptions = {
   concurrentSendSnapLimit: 4,
@@ -123,10 +127,17 @@ export class SnapshotStore {
       timers,
       logger: NULL_LOGGER,
       onFatal: (error) => this.fatal.push(error),
+      scheduler: stepwise(timers, clock),
       ownerOf: () => this.owner,
     });
     return [engine, snapshots, gcSafePoint];
   }
+}
+
+/** Returns a scheduler whose steps each fill a slice, so that a crash can fall between any two. */
+function stepwise(timers: Timers, clock: Clock): JobScheduler {
+  let spentMs = 0;
+  return testScheduler(timers, { ...clock, monotonicMs: () => (spentMs += 2) });
 }
 
 /** Returns all data of an engine as sorted lines "cf key=hash-or-text". */

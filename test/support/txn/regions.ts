@@ -32,6 +32,7 @@ import { type FakePeer, FakeRegions } from "../raft/fake_regions.js";
 import { memoryEngine } from "../store/fixture.js";
 import { FakeClock } from "../time/fake_clock.js";
 import { FakeTimers } from "../time/fake_timers.js";
+import { testScheduler } from "../time/scheduler.js";
 import { acquireRequest, encode, prewriteRequest, put as putMutation } from "./requests.js";
 
 const KERNELS = loadKernels({ memoryBytes: MIB });
@@ -81,6 +82,7 @@ export async function withTxnRegions(
     { ...STORAGE_DEFAULTS, ...options },
     {
       engine,
+      scheduler: testScheduler(),
       router: regions,
       disk: { refuses: () => false },
       pd,

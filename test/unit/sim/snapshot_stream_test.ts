@@ -23,6 +23,7 @@ import {
   SNAPSHOT_OPTIONS,
   snapshotMessage,
 } from "../../support/raft/snapshot_store.js";
+import { testScheduler } from "../../support/time/scheduler.js";
 
 const REGION = regionOf(7, "b", "m");
 const KEY = { regionId: 7, term: 6, index: 42 };
@@ -52,6 +53,7 @@ class End implements SnapshotEnd {
       timers: this.host,
       logger: NULL_LOGGER,
       onFatal: fail,
+      scheduler: testScheduler(this.host, this.host),
       ownerOf: () => undefined,
     });
   }

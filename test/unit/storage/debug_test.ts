@@ -21,6 +21,7 @@ import {
 import { type CfName, openMemoryEngine } from "../../../src/engine/index.js";
 import { StoreDebug } from "../../../src/storage/debug/store.js";
 import { FakeRegions } from "../../support/raft/fake_regions.js";
+import { testScheduler } from "../../support/time/scheduler.js";
 
 type Entry = readonly [CfName, Uint8Array, Uint8Array];
 
@@ -58,7 +59,7 @@ async function storeOf(records: readonly Entry[][]): Promise<StoreDebug> {
   batch.put("raft", GC_SAFE_POINT_KEY, encodeU64(100n));
   for (const entry of records.flat()) batch.put(...entry);
   await engine.write(batch, { sync: false });
-  return new StoreDebug(engine, new FakeRegions(engine));
+  return new StoreDebug(engine, new FakeRegions(engine), testScheduler());
 }
 
 const propertiesOf = async (records: readonly Entry[][]) =>

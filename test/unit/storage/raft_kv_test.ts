@@ -25,6 +25,7 @@ import { type FakePeer, FakeRegions } from "../../support/raft/fake_regions.js";
 import { memoryEngine } from "../../support/store/fixture.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
 import { FakeTimers } from "../../support/time/fake_timers.js";
+import { testScheduler } from "../../support/time/scheduler.js";
 
 const KERNELS = loadKernels({ memoryBytes: MIB });
 const KEY = utf8("k");
@@ -64,6 +65,7 @@ async function withRegions(
     { ...STORAGE_DEFAULTS, ...options },
     {
       engine,
+      scheduler: testScheduler(),
       router: regions,
       disk: { refuses: () => false },
       pd: new FakePd(),
@@ -321,26 +323,23 @@ test("without cheap range deletes, other writes pass between the slices of a lar
 });
 
 test("a snapshot keeps the bounds that its region had", async () => {
-  await withRegions(
-    async ({ storage, left, ctx }) => {
-      const pairs = Array.from({ length: 600 }, (_, i) => pair(`k${1000 + i}`, "v"));
-      await storage.raw.batchPut(ctx, "", pairs, false);
-      const scan = storage.raw.batchScan(
-        ctx,
-        "",
-        [
-          { startKey: utf8("k"), endKey: utf8("k1400") },
-          { startKey: utf8("k1400"), endKey: utf8("l") },
-        ],
-        1000,
-        { keyOnly: true, reverse: false },
-      );
-      left.region = { ...left.region, version: 2, endKey: utf8("k1200") };
-      const reply = await scan;
-      assert.is(reply.ok && reply.value.length, 600);
-    },
-    { readSliceMs: 0.01 },
-  );
+  await withRegions(async ({ storage, left, ctx }) => {
+    const pairs = Array.from({ length: 600 }, (_, i) => pair(`k${1000 + i}`, "v"));
+    await storage.raw.batchPut(ctx, "", pairs, false);
+    const scan = storage.raw.batchScan(
+      ctx,
+      "",
+      [
+        { startKey: utf8("k"), endKey: utf8("k1400") },
+        { startKey: utf8("k1400"), endKey: utf8("l") },
+      ],
+      1000,
+      { keyOnly: true, reverse: false },
+    );
+    left.region = { ...left.region, version: 2, endKey: utf8("k1200") };
+    const reply = await scan;
+    assert.is(reply.ok && reply.value.length, 600);
+  }, {});
 });
 
 test("the TTL pass: the leader deletes through the log, beside writes of other regions", async () => {
@@ -355,6 +354,8 @@ test("the TTL pass: the leader deletes through the log, beside writes of other r
       const writes = regions.sent.length;
       const early = storage.raw.put(ctx, "", pair("b", "1"), false);
       const pass = storage.ttlChecker.runOnce();
+      await turn();
+      // Its read is a step of the next turn.
       await turn();
       // The pass waits for the write of its region; a later one waits for the pass.
       const late = storage.raw.put(ctx, "", pair("a", "new"), false);

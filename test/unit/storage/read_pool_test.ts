@@ -4,14 +4,20 @@ import * as assert from "uvu/assert";
 import { ok } from "../../../src/base/index.js";
 import { ReadPool, type ReadPoolOptions, type SlicedRead } from "../../../src/storage/read_pool.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
+import { testScheduler } from "../../support/time/scheduler.js";
 
 const OPTIONS: ReadPoolOptions = {
   activeMax: 2,
   tasksMax: 3,
-  sliceMs: 2,
   responseMaxBytes: 1000,
   memoryMaxBytes: 1200,
 };
+
+const SLICE_MS = 2;
+
+function poolOf(options: ReadPoolOptions, clock: FakeClock): ReadPool {
+  return new ReadPool(options, { clock, scheduler: testScheduler(undefined, clock) });
+}
 
 /** A read of `steps` steps that costs `stepMs` each and notes what happens. */
 class Fake implements SlicedRead<string> {
@@ -53,7 +59,7 @@ const reason = (reply: unknown): string | undefined =>
   (reply as { error?: { error?: { reason?: string }; message?: string } }).error?.error?.reason;
 
 test("a short read finishes in the turn of its request", () => {
-  const pool = new ReadPool(OPTIONS, new FakeClock());
+  const pool = poolOf(OPTIONS, new FakeClock());
   const read = new Fake("a", 1, []);
   void pool.run(read.open);
   assert.is(read.closed, 1);
@@ -62,7 +68,7 @@ test("a short read finishes in the turn of its request", () => {
 
 test("a long read gives the event loop its turn after the slice's milliseconds", async () => {
   const clock = new FakeClock();
-  const pool = new ReadPool(OPTIONS, clock);
+  const pool = poolOf(OPTIONS, clock);
   const log: string[] = [];
   const done = pool.run(new Fake("a", 9, log, { clock }).open);
   // Two steps of a millisecond fill the slice; the rest needs four more turns.
@@ -78,7 +84,7 @@ test("a long read gives the event loop its turn after the slice's milliseconds",
 
 test("reads take turns; those beyond the active ones open later", async () => {
   const clock = new FakeClock();
-  const pool = new ReadPool(OPTIONS, clock);
+  const pool = poolOf(OPTIONS, clock);
   const log: string[] = [];
   const reads = ["a", "b", "c"].map((name) => new Fake(name, 4, log, { clock }));
   const all = reads.map((read) => pool.run(read.open));
@@ -95,7 +101,7 @@ test("reads take turns; those beyond the active ones open later", async () => {
 
 test("more than may wait are refused as busy", async () => {
   const clock = new FakeClock();
-  const pool = new ReadPool(OPTIONS, clock);
+  const pool = poolOf(OPTIONS, clock);
   const replies = Array.from({ length: 7 }, (_, i) =>
     pool.run(new Fake(String(i), 4, [], { clock }).open),
   );
@@ -109,7 +115,7 @@ test("more than may wait are refused as busy", async () => {
 
 test("a result that never fits is an error, because a busy answer would be retried", async () => {
   const options = { ...OPTIONS, responseMaxBytes: Number.POSITIVE_INFINITY };
-  const pool = new ReadPool(options, new FakeClock());
+  const pool = poolOf(options, new FakeClock());
   const reply = await pool.run(new Fake("a", 9, [], { stepBytes: 400 }).open);
   const text = "scan result exceeds 1200 bytes, use a smaller limit";
   assert.is(!reply.ok && reply.error.type === "key" && reply.error.message, text);
@@ -117,7 +123,7 @@ test("a result that never fits is an error, because a busy answer would be retri
 
 test("a result over the limit is refused, and so is one that exceeds the common memory", async () => {
   const clock = new FakeClock();
-  const pool = new ReadPool(OPTIONS, clock);
+  const pool = poolOf(OPTIONS, clock);
   const single = await pool.run(new Fake("a", 9, [], { clock, stepBytes: 400 }).open);
   assert.is(
     !single.ok && single.error.type === "key" && single.error.message,
@@ -136,7 +142,7 @@ test("a result over the limit is refused, and so is one that exceeds the common 
 });
 
 test("a read that throws is closed, and the next ones go on", async () => {
-  const pool = new ReadPool(OPTIONS, new FakeClock());
+  const pool = poolOf(OPTIONS, new FakeClock());
   const bad = new Fake("a", 9, []);
   bad.step = () => {
     throw new Error("damaged block");
@@ -149,7 +155,7 @@ test("a read that throws is closed, and the next ones go on", async () => {
 
 test("a stopped pool lets reads finish and refuses what waits", async () => {
   const clock = new FakeClock();
-  const pool = new ReadPool(OPTIONS, clock);
+  const pool = poolOf(OPTIONS, clock);
   const replies = ["a", "b", "c"].map((name) => pool.run(new Fake(name, 20, [], { clock }).open));
   await new Promise((resolve) => setImmediate(resolve));
   await pool.stop();
@@ -164,7 +170,7 @@ test("a stopped pool lets reads finish and refuses what waits", async () => {
 test("whatever steps cost, a turn spends its slice and at most one step more", async () => {
   const clock = new FakeClock();
   const stepMs = 0.3;
-  const pool = new ReadPool({ ...OPTIONS, tasksMax: 100 }, clock);
+  const pool = poolOf({ ...OPTIONS, tasksMax: 100 }, clock);
   const reads = Array.from({ length: 8 }, () => {
     const read = new Fake("x", 25, []);
     const step = read.step.bind(read);
@@ -183,7 +189,7 @@ test("whatever steps cost, a turn spends its slice and at most one step more", a
   await Promise.all(reads);
   assert.ok(turns.length > 10, `${turns.length} turns`);
   const longest = Math.max(...turns);
-  assert.ok(longest < OPTIONS.sliceMs + stepMs, `longest turn ${longest} ms`);
+  assert.ok(longest < SLICE_MS + stepMs, `longest turn ${longest} ms`);
 });
 
 test.run();

@@ -114,7 +114,7 @@ test("a batch scan limits each range and follows open ends", async () => {
 });
 
 test("a long scan yields, and does not see what is written while it runs", async () => {
-  const fixture = await startFixture({ storage: { readSliceMs: 0.01 } });
+  const fixture = await startFixture();
   const { raw } = fixture.store.storage;
   const pairs = Array.from({ length: COUNT }, (_, i) => ({
     key: keyOf(i),

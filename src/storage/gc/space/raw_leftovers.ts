@@ -11,7 +11,7 @@ import {
   originKey,
   TS_SUFFIX_BYTES,
 } from "../../../codec/index.js";
-import type { Engine, TableSample } from "../../../engine/index.js";
+import type { Engine, Snapshot, TableSample } from "../../../engine/index.js";
 import type { ReadDelegate } from "../../../raftstore/index.js";
 import { nowSeconds } from "../../raw/context.js";
 import type { TtlChecker, TtlCheckerDeps } from "../../raw/ttl_checker.js";
@@ -34,13 +34,14 @@ export class RawLeftovers {
   ) {}
 
   /** Returns the time from which no read shows a stored entry, seconds since 1970. */
-  hiddenFrom({ cf, key }: TableSample, value: Uint8Array): number {
+  hiddenFrom({ cf, key }: TableSample, value: Uint8Array, snapshot: Snapshot): number {
     const { clock, format } = this.deps;
     if (!format.ttlEnabled || cf !== "default" || !isDataKey(key)) return NEVER;
     if (keyModeOf(format.version, originKey(key)) !== "raw") return NEVER;
     const now = nowSeconds(clock);
     const secondsLeft = format.remainingTtl(value, now);
-    if (secondsLeft === undefined || (format.versioned && this.hasNewerVersion(key))) return now;
+    if (secondsLeft === undefined || (format.versioned && this.hasNewerVersion(snapshot, key)))
+      return now;
     return secondsLeft === 0n ? NEVER : now + Number(secondsLeft);
   }
 
@@ -73,9 +74,8 @@ export class RawLeftovers {
   }
 
   /** Versions of a key differ in their timestamp suffix, and the newest comes first. */
-  private hasNewerVersion(key: Uint8Array): boolean {
+  private hasNewerVersion(snapshot: Snapshot, key: Uint8Array): boolean {
     const lower = key.subarray(0, key.length - TS_SUFFIX_BYTES);
-    const snapshot = this.engine.snapshot();
     const iter = snapshot.iterate("default", {
       lower,
       upper: key,
@@ -86,7 +86,6 @@ export class RawLeftovers {
       return iter.seekToFirst();
     } finally {
       iter.close();
-      snapshot.close();
     }
   }
 }

@@ -19,6 +19,7 @@ import {
   type Timers,
 } from "../../../base/index.js";
 import type { Engine, TableFiles, TableSample } from "../../../engine/index.js";
+import type { JobScheduler } from "../../../pace/index.js";
 import type { RegionRouter } from "../../../raftstore/index.js";
 import { effortOf, planCompaction, roomFor } from "./plan.js";
 import type { RawLeftovers } from "./raw_leftovers.js";
@@ -49,13 +50,11 @@ const IDLE_FLOW_MAX = 64 * 1024;
 const SETTLE_INTERVALS = 5;
 const NEW_DEAD_BYTES_MIN = MIB;
 const FLUSH_BYTES_MIN = 8 * MIB;
-/** How long a survey may hold the event loop in one turn. */
-const SLICE_MS = 2;
 /** A flush involves the first file of each level, with the npm binding. */
 const FLUSH_SPAN = { first: Uint8Array.of(0), last: Uint8Array.of(1) };
 
 export interface ReclaimerDeps {
-  readonly engine: Pick<Engine, "get" | "stats">;
+  readonly engine: Pick<Engine, "snapshot" | "stats">;
   readonly tables: TableFiles;
   readonly router: Pick<RegionRouter, "delegates" | "send">;
   readonly leftovers: Pick<RawLeftovers, "hiddenFrom" | "remove" | "stop">;
@@ -63,6 +62,7 @@ export interface ReclaimerDeps {
   readonly roomBytes: () => number;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly scheduler: JobScheduler;
   readonly logger: Logger;
   readonly metrics: MetricsRegistry;
 }
@@ -82,7 +82,6 @@ export class SpaceReclaimer {
   /** After a pass over raw leftovers, the survey is out of date until it is refreshed. */
   private passAwaitsSurvey = false;
   private passDueMs = 0;
-  private sliceEndMs = 0;
 
   constructor(
     /** The time between two rounds that find nothing to do, ms. */
@@ -93,9 +92,8 @@ export class SpaceReclaimer {
     this.lastRound = { written: 0, atMs: clock.monotonicMs() };
     this.survey = new TableSurvey({
       ...deps,
-      hiddenFrom: (sample, value) => leftovers.hiddenFrom(sample, value),
+      hiddenFrom: (...stored) => leftovers.hiddenFrom(...stored),
       onDead: (samples) => this.tellRegions(samples),
-      proceed: () => this.proceed(),
     });
     const actions = metrics.counter({
       name: "rutile_space_reclaim_total",
@@ -122,7 +120,7 @@ export class SpaceReclaimer {
   async stop(): Promise<void> {
     this.stopped = true;
     this.cancelTimer();
-    await this.deps.leftovers.stop();
+    await Promise.all([this.survey.stop(), this.deps.leftovers.stop()]);
     await this.pass.catch(() => {});
   }
 
@@ -229,14 +227,5 @@ export class SpaceReclaimer {
     for (const [{ regionId }, bytes] of sumByRegion(router.delegates(), samples, "rawBytes")) {
       router.send(regionId, { kind: "deleted", deleted: { bytes } });
     }
-  }
-
-  private async proceed(): Promise<boolean> {
-    const { clock, timers } = this.deps;
-    if (clock.monotonicMs() >= this.sliceEndMs) {
-      await new Promise<void>((resolve) => void timers.after(0, resolve));
-      this.sliceEndMs = clock.monotonicMs() + SLICE_MS;
-    }
-    return !this.stopped;
   }
 }

@@ -10,10 +10,12 @@ import {
   cfKey,
   type Engine,
   isStillStored,
+  type Snapshot,
   type TableFile,
   type TableFiles,
   type TableSample,
 } from "../../../engine/index.js";
+import type { JobScheduler } from "../../../pace/index.js";
 import { DEAD_SHARE_MIN, type JudgedTable } from "./plan.js";
 
 /** A sample of data that the engine still holds. */
@@ -24,15 +26,14 @@ export interface LiveSample {
 }
 
 export interface SurveyDeps {
-  readonly engine: Pick<Engine, "get">;
+  readonly engine: Pick<Engine, "snapshot">;
+  readonly scheduler: JobScheduler;
   readonly tables: Pick<TableFiles, "list" | "sample">;
   readonly logger: Logger;
   /** Returns the time from which no read shows a stored entry; Infinity if that is not foreseen. */
-  hiddenFrom(sample: TableSample, value: Uint8Array): number;
+  hiddenFrom(sample: TableSample, value: Uint8Array, snapshot: Snapshot): number;
   /** Called once with the sampled values of a file that have been deleted or overwritten. */
   onDead(samples: readonly TableSample[]): void;
-  /** Called between reads; lets other work run. Resolves to false when the survey must end. */
-  proceed(): Promise<boolean>;
 }
 
 /** Whether an error says nothing about the file: snapshots or file descriptors have run out. */
@@ -68,8 +69,16 @@ class SurveyedTable {
 
 export class TableSurvey {
   private tables = new Map<number, SurveyedTable>();
+  private isStopped = false;
+  private reading: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly deps: SurveyDeps) {}
+
+  /** Resolves when the survey holds no snapshot, and will take none. */
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    await this.reading.catch(() => {});
+  }
 
   /** Brings the list of files up to date, and samples the new ones that were seen by `seenByMs`. */
   async addNew(nowMs: number, seenByMs: number): Promise<void> {
@@ -121,22 +130,37 @@ export class TableSurvey {
     if (table !== undefined) table.triedAtBytes = table.deadBytes;
   }
 
+  /** Resolves with undefined if the engine no longer holds a sampled value. */
+  private lookUp(sample: TableSample): Promise<LiveSample | undefined> {
+    const { engine, hiddenFrom, scheduler } = this.deps;
+    const snapshot = engine.snapshot();
+    const read = (): LiveSample | undefined => {
+      const value = snapshot.get(sample.cf, sample.key);
+      if (value === undefined || !isStillStored(sample, value)) return undefined;
+      return { sample, hiddenFromSeconds: hiddenFrom(sample, value, snapshot) };
+    };
+    const found = scheduler
+      .read("space_survey", { snapshot, read, ahead: () => 0, use: (live) => live })
+      .finally(() => snapshot.close());
+    this.reading = found;
+    return found;
+  }
+
   /** Sorts samples of a file into live and dead ones. Returns whether the survey may go on. */
   private async judge(
     table: SurveyedTable,
-    samples: Iterable<TableSample>,
+    samples: Iterable<TableSample> | AsyncIterable<TableSample>,
     nowMs: number,
   ): Promise<boolean> {
-    const { engine, hiddenFrom, logger, onDead, proceed } = this.deps;
+    const { logger, onDead } = this.deps;
     const live: LiveSample[] = [];
     const dead: TableSample[] = [];
     try {
-      for (const sample of samples) {
-        const isValue = sample.fingerprint !== undefined;
-        const value = isValue ? engine.get(sample.cf, sample.key) : undefined;
-        if (value === undefined || !isStillStored(sample, value)) dead.push(sample);
-        else live.push({ sample, hiddenFromSeconds: hiddenFrom(sample, value) });
-        if (!(await proceed())) return false;
+      for await (const sample of samples) {
+        if (this.isStopped) return false;
+        const found = sample.fingerprint === undefined ? undefined : await this.lookUp(sample);
+        if (found === undefined) dead.push(sample);
+        else live.push(found);
       }
     } catch (error) {
       if (isPassing(error)) throw error;

@@ -19,6 +19,7 @@ import { memoryEngine } from "../../../support/store/fixture.js";
 import { BatchClient, unary } from "../../../support/store/tikv_server.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 import { FakeTimers } from "../../../support/time/fake_timers.js";
+import { testScheduler } from "../../../support/time/scheduler.js";
 
 interface Setup {
   readonly regions: FakeRegions;
@@ -45,7 +46,14 @@ async function withServer(
   const common = { clock, timers, logger: NULL_LOGGER, metrics: NULL_METRICS, kernels };
   const storage = new RaftStorage(
     { ...STORAGE_DEFAULTS, ...options },
-    { ...common, engine, router: regions, disk: { refuses: () => false }, pd: new FakePd() },
+    {
+      ...common,
+      engine,
+      scheduler: testScheduler(),
+      router: regions,
+      disk: { refuses: () => false },
+      pd: new FakePd(),
+    },
   );
   const server = await startTikvServer({ ...SERVER_DEFAULTS, port: 0 }, { ...common, storage });
   const client = new Client(server.address, credentials.createInsecure());

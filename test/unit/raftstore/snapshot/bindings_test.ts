@@ -23,6 +23,7 @@ import { harnessOfEnvironment } from "../../../support/engine/harness.js";
 import { eventually } from "../../../support/eventually.js";
 import { dataOf, regionOf, snapshotMessage } from "../../../support/raft/snapshot_store.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
+import { testScheduler } from "../../../support/time/scheduler.js";
 import { tmpDir } from "../../../support/tmp.js";
 
 const harness = harnessOfEnvironment();
@@ -59,6 +60,7 @@ async function open(): Promise<Store> {
     timers,
     logger: NULL_LOGGER,
     onFatal,
+    scheduler: testScheduler(timers, REAL_CLOCK),
     ownerOf: () => undefined,
   });
   return { engine, snapshots, folder };
@@ -175,7 +177,7 @@ if (harness === undefined) {
       source?.next();
       sources.push(source);
     }
-    assert.is(handles(from.engine), 2 * limit, "each has an iterator now");
+    assert.is(handles(from.engine), limit, "no iterator outlives its chunk");
     for (const [i, source] of sources.entries()) {
       if (i % 2 === 0) source?.close();
       else while (source?.next() !== undefined);

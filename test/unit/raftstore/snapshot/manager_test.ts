@@ -158,7 +158,7 @@ test("a newer snapshot for a peer replaces the one that nobody opened", async ()
   stream?.next();
   stream?.next();
   assert.ok(generate(store, { ...KEY, index: 60 }, REGION));
-  assert.is(handlesOf(store), 3, "the stream goes on, with its iterator");
+  assert.is(handlesOf(store), 2, "the stream goes on");
   assert.ok(stream?.next() !== undefined);
   stream?.close();
   assert.is(handlesOf(store), 1);

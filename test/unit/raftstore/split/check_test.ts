@@ -18,6 +18,7 @@ import type { PeerMsg } from "../../../../src/raftstore/types/messages.js";
 import { SplitCheckWorker } from "../../../../src/raftstore/workers/split_check.js";
 import { testRegion } from "../../../support/raft/apply_harness.js";
 import { FakeTimers } from "../../../support/time/fake_timers.js";
+import { testScheduler } from "../../../support/time/scheduler.js";
 
 const OPTIONS: SplitOptions = {
   regionSplitSizeBytes: 100,
@@ -55,7 +56,7 @@ function scan(
   sliceBytes = 1e9,
 ): ScanResult {
   const walk = new SplitScan(engine.snapshot(), region, policy, { ...OPTIONS, ...options });
-  for (let i = 0; i < 100_000 && !walk.step(slice, sliceBytes); i++);
+  for (let i = 0; i < 100_000 && !walk.step(walk.read({ items: slice, bytes: sliceBytes })); i++);
   const result = walk.result();
   walk.close();
   return result;
@@ -166,11 +167,11 @@ test("slices of any length find the same", async () => {
 test("a slice ends with the entry that reaches its bytes", async () => {
   const engine = await rawEngine([60, 60, 60, 60]);
   const walk = new SplitScan(engine.snapshot(), testRegion(), "size", OPTIONS);
-  assert.not(walk.step(1000, 100));
+  assert.not(walk.step(walk.read({ items: 1000, bytes: 100 })));
   assert.is(walk.result().sizeBytes, 120);
-  assert.not(walk.step(1, 1000));
+  assert.not(walk.step(walk.read({ items: 1, bytes: 1000 })));
   assert.is(walk.result().sizeBytes, 180);
-  assert.ok(walk.step(1000, 1000));
+  assert.ok(walk.step(walk.read({ items: 1000, bytes: 1000 })));
   walk.close();
   await engine.close();
 });
@@ -280,7 +281,10 @@ function workerOn(engine: Engine, options: Partial<SplitOptions> = {}): WorkerTe
   const notify = (_: number, message: PeerMsg): void => {
     sent.push(message);
   };
-  const worker = new SplitCheckWorker({ ...OPTIONS, ...options }, { engine, timers, notify });
+  const worker = new SplitCheckWorker(
+    { ...OPTIONS, ...options },
+    { engine, scheduler: testScheduler(timers, undefined, 256), notify },
+  );
   return { worker, timers, sent };
 }
 

@@ -12,6 +12,7 @@ import {
 } from "../../../../src/raftstore/workers/raftlog_gc.js";
 import { SimLoop } from "../../../sim/machine/loop.js";
 import { testPrng } from "../../../support/seeds.js";
+import { testScheduler } from "../../../support/time/scheduler.js";
 
 /** A healthy log of 100 entries that all peers have. */
 const VIEW: RaftLogView = {
@@ -156,7 +157,7 @@ async function logs(count: number): Promise<{
   };
   const gc = new RaftLogGc(
     enginePort(engine, (error) => loop.fail(error)),
-    timers,
+    testScheduler(timers),
   );
   const left = (regionId: number): number[] => {
     const range = raftLogRange(regionId, 0n, 1_000_000n);

@@ -23,6 +23,7 @@ import { TxnSnapshot } from "../../../../src/storage/txn/snapshot.js";
 import type { GroupedCommand } from "../../../../src/storage/txn/types.js";
 import type { CheckTxnStatusRequest, PrewriteRequest } from "../../../../src/txn/index.js";
 import { dumpEngine } from "../../../support/store/fixture.js";
+import { testScheduler } from "../../../support/time/scheduler.js";
 import {
   commitOf,
   enc,
@@ -53,6 +54,7 @@ function workerOf({ clock, engine, regions }: TxnSetup): GcWorker {
   return new GcWorker(10_000, {
     engine,
     router: regions,
+    scheduler: testScheduler(),
     newestTs: () => undefined,
     getGcSafePoint: async () => ok(0n),
     view: (peer) => {

@@ -14,6 +14,7 @@ import {
 import {
   type EngineStats,
   NO_PRESSURE,
+  type Snapshot,
   type TableFile,
   type TableFiles,
   type TableSample,
@@ -22,6 +23,7 @@ import {
 import { ManualCompaction } from "../../../../src/storage/gc/space/manual.js";
 import { SpaceReclaimer } from "../../../../src/storage/gc/space/reclaimer.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
+import { testScheduler } from "../../../support/time/scheduler.js";
 
 const INTERVAL_MS = 5000;
 
@@ -41,8 +43,12 @@ class Rig implements TableFiles {
   failure: Error | undefined;
   roomBytes = 100 * GIB;
   private readonly reclaimer = new SpaceReclaimer(INTERVAL_MS, {
-    engine: { get: () => void this.gets++, stats: () => this.stats as EngineStats },
+    engine: {
+      snapshot: () => ({ get: () => void this.gets++, close: () => {} }) as unknown as Snapshot,
+      stats: () => this.stats as EngineStats,
+    },
     tables: this,
+    scheduler: testScheduler(),
     router: { delegates: () => [], send: () => "sent" },
     leftovers: { hiddenFrom: () => 0, remove: async () => false, stop: async () => {} },
     roomBytes: () => this.roomBytes,
@@ -70,7 +76,7 @@ class Rig implements TableFiles {
     return 0;
   }
 
-  *sample({ first, number, sizeBytes }: TableFile): Iterable<TableSample> {
+  async *sample({ first, number, sizeBytes }: TableFile): AsyncIterable<TableSample> {
     this.sampled.push(number);
     if (this.failure !== undefined) throw this.failure;
     const key = first.subarray(1);

@@ -19,6 +19,7 @@ import {
   WRITE_TYPE,
 } from "../../../../src/codec/index.js";
 import type { Engine } from "../../../../src/engine/index.js";
+import { type ColdReads, Miss } from "../../../../src/engine/index.js";
 import {
   gcSlice,
   type Modify,
@@ -30,7 +31,7 @@ import {
 import type { ReadDelegate } from "../../../../src/raftstore/index.js";
 import type { PdReply } from "../../../../src/region/index.js";
 import { GcMetrics } from "../../../../src/storage/gc/metrics.js";
-import { GC_SLICE_KEYS, GcWorker } from "../../../../src/storage/gc/worker.js";
+import { GcWorker } from "../../../../src/storage/gc/worker.js";
 import { BoundedSnapshot } from "../../../../src/storage/region/kv_engine.js";
 import { TxnSnapshot } from "../../../../src/storage/txn/snapshot.js";
 import { LogLines } from "../../../support/log_lines.js";
@@ -38,6 +39,7 @@ import { FakeRegions } from "../../../support/raft/fake_regions.js";
 import { testPrng } from "../../../support/seeds.js";
 import { dumpEngine, memoryEngine } from "../../../support/store/fixture.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
+import { testScheduler } from "../../../support/time/scheduler.js";
 import {
   HISTORY_KEYS,
   modifiesOf,
@@ -48,6 +50,7 @@ import {
  * Real ones, which keep the process alive. No delay means the next turn: after a stall, Node runs a
  * timeout of 0 ms in the turn that set it, and a count of turns would depend on the machine.
  */
+const GC_SLICE_KEYS = 256;
 const TIMERS: Timers = {
   after: (ms, callback) => {
     if (ms === 0) {
@@ -97,6 +100,7 @@ async function withStore(use: (store: Store) => Promise<void>): Promise<void> {
       view: (peer) => store.view(peer),
       clock: REAL_CLOCK,
       timers: TIMERS,
+      scheduler: testScheduler(undefined, undefined, GC_SLICE_KEYS),
       logger: logs,
       metrics,
     }),
@@ -298,20 +302,29 @@ test("the slices of one key do not begin above what is deleted, which RocksDB wo
     assert.is(readsOfNewest, 6, "a skim and a slice's two seeks, at the start and at the end");
   }));
 
-test("a deleted key stays deleted if its versions come back between slices, as by a snapshot", () =>
-  withStore(async (store) => {
-    const txn = new MvccTxn(0n);
-    const gone = newWrite({ type: WRITE_TYPE.delete, startTs: 99_999n });
-    txn.putWrite(keyFromRaw(utf8("k00000")), 100_000n, gone);
-    const all = [...puts(1, MANY_COMMITS.slice(0, 20_000)), ...txn.modifies];
-    await write(store.engine, all);
-    store.regions.add(1, EMPTY_BYTES, EMPTY_BYTES);
-    const pass = store.worker.collect(1_000_000n);
-    assert.is(store.metrics.slices, 1);
-    await write(store.engine, all);
-    await pass;
-    assert.is(countOf(store.engine, "write"), 0);
-  }));
+for (const during of [2, 3, 4]) {
+  test(`a deleted key stays deleted if a snapshot brings its versions back while slice ${during} waits`, () =>
+    withStore(async (store) => {
+      const txn = new MvccTxn(0n);
+      const gone = newWrite({ type: WRITE_TYPE.delete, startTs: 99_999n });
+      txn.putWrite(keyFromRaw(utf8("k00000")), 100_000n, gone);
+      const all = [...puts(1, MANY_COMMITS.slice(0, 6000)), ...txn.modifies];
+      await write(store.engine, all);
+      const peer = store.regions.add(1, EMPTY_BYTES, EMPTY_BYTES);
+      const { view } = store;
+      let views = 0;
+      store.view = () => {
+        const made = view(peer);
+        if (++views !== during) return made;
+        peer.region = { ...peer.region };
+        const misses = [new Miss(() => write(store.engine, all))];
+        return { ...made, cold: { attempt: (read) => misses.pop() ?? read() } as ColdReads };
+      };
+      await store.worker.collect(1_000_000n);
+      assert.ok(views > during, `${views} slices`);
+      assert.is(countOf(store.engine, "write"), 0);
+    }));
+}
 
 test("a follower collects too; a region whose data is being replaced is left alone", () =>
   withStore(async (store) => {

@@ -25,6 +25,7 @@ import { testPrng } from "../../../support/seeds.js";
 import { dumpEngine, memoryEngine } from "../../../support/store/fixture.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 import { FakeTimers } from "../../../support/time/fake_timers.js";
+import { testScheduler } from "../../../support/time/scheduler.js";
 import { settle, turn } from "../../../support/txn/regions.js";
 
 const KERNELS = loadKernels({ memoryBytes: MIB });
@@ -71,7 +72,15 @@ function openStore(engine: Engine, pd: FakePd) {
   const storage = new RaftStorage(
     { ...STORAGE_DEFAULTS, apiVersion: 2 },
     {
-      ...{ engine, pd, clock, router: regions, timers, kernels: KERNELS },
+      ...{
+        engine,
+        pd,
+        clock,
+        scheduler: testScheduler(),
+        router: regions,
+        timers,
+        kernels: KERNELS,
+      },
       ...{ disk: { refuses: () => false }, logger: NULL_LOGGER, metrics: NULL_METRICS },
     },
   );

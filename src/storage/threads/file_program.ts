@@ -1,5 +1,5 @@
 /**
- * A file thread. It backs up ranges and reads downloads, one job at a time. It knows nothing of leaders,
+ * A thread's side of jobs with files. It backs up ranges and reads downloads. It knows nothing of leaders,
  * locks in memory or the log: the store checks those before, and replicates what the thread has read.
  */
 import { parentPort } from "node:worker_threads";
@@ -13,17 +13,17 @@ import {
 import { assert, err, errorMessage, ok } from "../../base/index.js";
 import { WriteBatchBuilder } from "../../engine/index.js";
 import { type ExternalStorage, openStorage } from "../../external_storage/index.js";
-import { type Kernels, loadKernels } from "../../kernel/index.js";
+import type { Kernels } from "../../kernel/index.js";
 import type { ReadError } from "../../mvcc/index.js";
+import { lowerOwnPriority } from "../../pace/index.js";
 import { checksumWith } from "../raw/checksum.js";
 import { openLentRegion } from "../region/kv_engine.js";
 import { addModifies } from "../region/modifies.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
-import type { BackupJob, DownloadJob, FromThread, JobHost, ToThread } from "./jobs.js";
+import type { BackupJob, DownloadJob, FromThread, JobHost, ToThread } from "./file_jobs.js";
 
 assert(parentPort !== null, "this program is a thread");
 const port = parentPort;
-let kernels: Kernels | undefined;
 let aborter = new AbortController();
 let waiter: { resolve(value: unknown): void; reject(reason: unknown): void } | undefined;
 
@@ -45,7 +45,11 @@ async function ask<M extends keyof JobHost>(
 
 const pace = (bytes: number): Promise<void> => ask("pace", bytes);
 
-async function backUp(job: BackupJob, storage: ExternalStorage): Promise<ReadError | undefined> {
+async function backUp(
+  job: BackupJob,
+  storage: ExternalStorage,
+  kernels: Kernels,
+): Promise<ReadError | undefined> {
   const region = job.region && openLentRegion(job.region);
   const read: ReadEntries = async (cf, range) => {
     if (region === undefined) return ask("readEntries", cf, range);
@@ -55,7 +59,6 @@ async function backUp(job: BackupJob, storage: ExternalStorage): Promise<ReadErr
     return readEntries(new TxnSnapshot(region, false), cf, range);
   };
   try {
-    kernels ??= loadKernels();
     const deps = { storage, read, pace, crc64Pairs: checksumWith(kernels) };
     return await backUpRange(job.backup, { onPiece: (piece) => ask("onPiece", piece), ...deps });
   } finally {
@@ -89,22 +92,27 @@ async function download(job: DownloadJob, storage: ExternalStorage): Promise<Dow
   return found;
 }
 
-async function run({ allowed, job }: Extract<ToThread, { kind: "run" }>): Promise<unknown> {
+async function run(
+  { allowed, job }: Extract<ToThread, { kind: "run" }>,
+  kernels: Kernels,
+): Promise<unknown> {
+  lowerOwnPriority();
   aborter = new AbortController();
   const { location } = job.kind === "backup" ? job.backup : job.download;
   const storage = await openStorage(location, allowed, aborter.signal);
-  return job.kind === "backup" ? backUp(job, storage) : download(job, storage);
+  return job.kind === "backup" ? backUp(job, storage, kernels) : download(job, storage);
 }
 
-port.on("message", (message: ToThread) => {
+/** Takes a message of the store. */
+export function onFileMessage(message: ToThread, kernels: Kernels): void {
   if (message.kind === "answer") waiter?.resolve(message.value);
   else if (message.kind === "abort") {
     aborter.abort();
     waiter?.reject(aborter.signal.reason);
   } else {
-    run(message).then(
+    run(message, kernels).then(
       (result) => send({ kind: "done", outcome: ok(result) }),
       (error: unknown) => send({ kind: "done", outcome: err(errorMessage(error)) }),
     );
   }
-});
+}

@@ -1,21 +1,17 @@
 /**
- * Threads that write and read the files of backups, so that compression, hashes and requests to a storage
- * never hold the event loop. They start with the first job, and end when they have been idle for a while.
- * Each runs one job at a time; further jobs wait in the order of their arrival.
+ * Jobs that write and read the files of backups. They run in the pool's threads, so that compression, hashes
+ * and requests to a storage never hold the event loop. Beyond their share of threads, they wait in order.
  */
-import { Worker } from "node:worker_threads";
 import { assert, err, errorMessage, type Result } from "../../base/index.js";
 import type { AllowedStorage } from "../../external_storage/index.js";
 import type { Caller } from "../request.js";
-import type { FromThread, Job, JobHost, JobResult, ToThread } from "./jobs.js";
+import type { FromThread, Job, JobHost, JobResult, ToThread } from "./file_jobs.js";
+import type { ThreadPool } from "./pool.js";
 
-const IDLE_MS = 30_000;
 /** How often a running job looks whether its caller is still there. */
 const WATCH_MS = 50;
 /** BR has 128 downloads under way by default. */
 const WAITING_MAX = 4096;
-/** Jobs make many objects of a short life. A small young generation keeps the memory of a thread low. */
-const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 16 };
 
 /** Runs a job. The error is a message for the caller. */
 export type RunJob = <J extends Job>(
@@ -26,14 +22,13 @@ export type RunJob = <J extends Job>(
 type Method = (...args: readonly unknown[]) => Promise<unknown>;
 
 export class FileThreads {
-  /** Free threads, each with the timer that ends it. */
-  private readonly idle = new Map<Worker, NodeJS.Timeout>();
   private readonly waiting: (() => void)[] = [];
   private readonly working = new Set<Promise<unknown>>();
   private taken = 0;
   private _isClosed = false;
 
   constructor(
+    private readonly pool: ThreadPool,
     private readonly threadsMax: () => number,
     private readonly allowed: AllowedStorage,
   ) {}
@@ -75,7 +70,6 @@ export class FileThreads {
   async stop(): Promise<void> {
     this.close();
     await Promise.allSettled(this.working);
-    await Promise.all([...this.idle.keys()].map((worker) => this.end(worker)));
   }
 
   private admit(): void {
@@ -94,11 +88,19 @@ export class FileThreads {
     host: Partial<JobHost>,
     isOver: () => boolean,
   ): Promise<Result<JobResult<J>, string>> {
-    const worker = this.takeThread();
+    let settle = (_outcome: Result<unknown, string>): void => {};
+    const thread = this.pool.take<FromThread>({
+      isBackground: true,
+      onMessage: (message) => {
+        if (message.kind === "ask") void answer(message.method, message.args);
+        else settle(message.outcome);
+      },
+      onEnd: (cause) => settle(err(`the thread for the files has failed: ${cause}`)),
+    });
     let isAborted = false;
     let hostProblem: string | undefined;
     const send = (message: ToThread, memory?: ArrayBuffer): void => {
-      if (!isAborted) worker.postMessage(message, memory === undefined ? [] : [memory]);
+      if (!isAborted) thread.post(message, memory === undefined ? [] : [memory]);
       isAborted ||= message.kind === "abort";
     };
     const answer = async (method: keyof JobHost, args: readonly unknown[]): Promise<void> => {
@@ -115,47 +117,13 @@ export class FileThreads {
     };
     const watch = setInterval(() => isOver() && send({ kind: "abort" }), WATCH_MS);
     const outcome = await new Promise<Result<unknown, string>>((resolve) => {
-      let cause = "it has ended";
-      worker.on("message", (message: FromThread) => {
-        if (message.kind === "ask") void answer(message.method, message.args);
-        else resolve(message.outcome);
-      });
-      worker.on("error", (error) => {
-        cause = errorMessage(error);
-      });
-      worker.on("exit", () => resolve(err(`the thread for the files has failed: ${cause}`)));
+      settle = resolve;
       send({ kind: "run", job, allowed: this.allowed });
     });
     clearInterval(watch);
     // An answer that comes late must not reach the thread's next job.
     isAborted = true;
-    this.release(worker);
+    thread.release();
     return hostProblem === undefined ? (outcome as Result<JobResult<J>, string>) : err(hostProblem);
-  }
-
-  private takeThread(): Worker {
-    const [free] = this.idle.keys();
-    if (free !== undefined) return this.forget(free);
-    const program = new URL("./thread.js", import.meta.url);
-    // Not the flags of a program that embeds the store: some, such as --input-type, stop a thread.
-    return new Worker(program, { execArgv: [], resourceLimits: RESOURCE_LIMITS });
-  }
-
-  private release(worker: Worker): void {
-    for (const event of ["message", "error", "exit"]) worker.removeAllListeners(event);
-    // A thread that has ended has no id.
-    if (worker.threadId < 0) return;
-    worker.on("error", () => this.forget(worker)).unref();
-    this.idle.set(worker, setTimeout(() => void this.end(worker), IDLE_MS).unref());
-  }
-
-  private forget(worker: Worker): Worker {
-    clearTimeout(this.idle.get(worker));
-    this.idle.delete(worker);
-    return worker;
-  }
-
-  private end(worker: Worker): Promise<number> {
-    return this.forget(worker).terminate();
   }
 }

@@ -1,82 +1,15 @@
-/** The token bucket that streams share, and the order of work on ranges. */
+/** The order of work on ranges. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../../src/base/index.js";
 import { RangeJobs } from "../../../../src/raftstore/snapshot/range_jobs.js";
-import { Throttle } from "../../../../src/raftstore/snapshot/throttle.js";
 import {
   gapsBetween,
   type KeySpan,
   mergeSpans,
   spansOverlap,
 } from "../../../../src/region/index.js";
-import { SimLoop } from "../../../sim/machine/loop.js";
 import { testPrng } from "../../../support/seeds.js";
-
-function throttle(bytesPerSecond: number): { readonly loop: SimLoop; readonly limit: Throttle } {
-  const loop = new SimLoop();
-  const clock = { nowMs: () => 0, monotonicMs: () => loop.nowUs / 1000 };
-  const timers = {
-    after: (delayMs: number, callback: () => void) => {
-      const event = loop.after(delayMs * 1000, callback);
-      return () => event.cancel();
-    },
-  };
-  return { loop, limit: new Throttle(bytesPerSecond, clock, timers) };
-}
-
-/** Sends `chunks` chunks of `bytes`; counts the turns in `log`. */
-function stream(limit: Throttle, name: string, chunks: number, bytes: number, log: string[]): void {
-  if (chunks === 0) return;
-  limit.ready(() => {
-    limit.spend(bytes);
-    log.push(name);
-    stream(limit, name, chunks - 1, bytes, log);
-  });
-}
-
-test("streams share the rate and take turns", async () => {
-  const { loop, limit } = throttle(1_000_000);
-  const log: string[] = [];
-  for (const name of ["a", "b", "c"]) stream(limit, name, 100, 10_000, log);
-  await loop.run(60_000_000, () => {
-    if (log.length === 300) loop.stop();
-  });
-  assert.is(log.length, 300);
-  const seconds = loop.nowUs / 1e6;
-  assert.ok(seconds > 2.7 && seconds < 3.1, `3 MB at 1 MB/s took ${seconds} s`);
-  assert.is(log.slice(0, 9).join(""), "abcabcabc");
-  assert.is(log.slice(-9).join(""), "abcabcabc");
-});
-
-test("no limit is still one chunk of each stream a turn", async () => {
-  const { loop, limit } = throttle(0);
-  const log: string[] = [];
-  for (const name of ["a", "b"]) stream(limit, name, 50, 1_000_000, log);
-  let turns = 0;
-  await loop.run(1_000_000, () => turns++);
-  assert.is(log.join(""), "ab".repeat(50));
-  assert.is(turns, 50);
-});
-
-test("a pause does not save up for a burst", async () => {
-  const { loop, limit } = throttle(1_000_000);
-  await loop.run(60_000_000, () => {});
-  const log: string[] = [];
-  stream(limit, "a", 100, 10_000, log);
-  await loop.run(60_050_000, () => {});
-  assert.ok(log.length >= 10 && log.length <= 17, `${log.length} chunks in 50 ms`);
-});
-
-test("a chunk above the whole rate goes, and is paid for", async () => {
-  const { loop, limit } = throttle(1000);
-  const log: string[] = [];
-  stream(limit, "a", 3, 5000, log);
-  await loop.run(4_000_000, () => {});
-  assert.is(log.length, 1);
-  await loop.run(11_000_000, () => {});
-  assert.is(log.length, 3);
-});
 
 function span(startKey: string, endKey: string): KeySpan {
   return { startKey: utf8(startKey), endKey: utf8(endKey) };
