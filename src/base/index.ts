@@ -18,5 +18,6 @@ export * from "./result.js";
 export * from "./secrets.js";
 export * from "./size.js";
 export * from "./sorted.js";
+export { SpareBuffers } from "./spare_buffers.js";
 export * from "./u64.js";
 export * from "./version.js";

@@ -15,8 +15,8 @@ import { CF_PREFIX, cfUpperBound } from "./cf.js";
 import type { CfName, WriteBatch } from "./types.js";
 
 const CAPACITY_INITIAL = 512;
-/** `clear` frees larger buffers, bytes. A guess: a few times a usual apply round. */
-const CAPACITY_KEPT = 1 << 20;
+/** `clear` frees larger buffers, bytes. A round of large values fits. */
+const CAPACITY_KEPT = 8 << 20;
 /**
  * RocksDB counts records and lengths in u32; even a batch far below that limit is a caller's bug.
  */

@@ -9,13 +9,14 @@
  * Not here: retries. A failed write or sync leaves the log in an unknown state, so the first error
  * is final. Hot path.
  */
-import { assert, errorMessage, MIB, TikvError } from "../base/index.js";
+import { assert, errorMessage, MIB, SpareBuffers, TikvError } from "../base/index.js";
 import type { WriteOptions } from "./types.js";
 
 /** Bytes before the records of a representation: u64 sequence, u32 count. */
 const HEADER_BYTES = 12;
 const COUNT_OFFSET = 8;
 const GROUP_CAPACITY_MIN = 64 * 1024;
+const SPARE_BYTES_MAX = 32 * MIB;
 
 export interface WriteQueueLimits {
   /**
@@ -62,8 +63,11 @@ class WriteGroup {
   resolve: () => void = unset;
   reject: (error: Error) => void = unset;
 
-  constructor(buffer: Uint8Array) {
-    this.buffer = buffer;
+  constructor(
+    private readonly spares: SpareBuffers,
+    length: number,
+  ) {
+    this.buffer = spares.take(Math.max(GROUP_CAPACITY_MIN, length));
     this.settled = new Promise((resolve, reject) => {
       this.resolve = resolve;
       this.reject = reject;
@@ -86,9 +90,9 @@ class WriteGroup {
     this.batches++;
   }
 
-  /** Returns the buffer for reuse; the group must be settled. */
-  release(): Uint8Array {
-    return this.buffer;
+  /** Gives the buffer back; the group must be settled. */
+  release(): void {
+    this.spares.giveBack(this.buffer);
   }
 
   bytes(): Uint8Array {
@@ -97,8 +101,9 @@ class WriteGroup {
   }
 
   private grow(needed: number): void {
-    const larger = new Uint8Array(Math.max(needed, this.buffer.length * 2));
+    const larger = this.spares.take(needed);
     larger.set(this.buffer.subarray(0, this.used));
+    this.spares.giveBack(this.buffer);
     this.buffer = larger;
   }
 }
@@ -116,8 +121,7 @@ export class WriteQueue {
   /** Waiting groups, oldest first; new batches join the last one. */
   private readonly waiting: WriteGroup[] = [];
   private pendingBytes = 0;
-  /** The buffer of the last settled group. */
-  private spare: Uint8Array | undefined;
+  private readonly spares = new SpareBuffers(SPARE_BYTES_MAX);
   /** Whether a write was applied after the last sync. */
   private dirty = false;
   private fatal: Error | undefined;
@@ -230,13 +234,7 @@ export class WriteQueue {
   private groupFor(length: number): WriteGroup {
     const last = this.waiting[this.waiting.length - 1];
     if (last !== undefined && last.sizeBytes + length <= this.limits.groupBytesMax) return last;
-    const spare = this.spare;
-    this.spare = undefined;
-    const group = new WriteGroup(
-      spare !== undefined && spare.length >= length
-        ? spare
-        : new Uint8Array(Math.max(GROUP_CAPACITY_MIN, length)),
-    );
+    const group = new WriteGroup(this.spares, length);
     this.waiting.push(group);
     return group;
   }
@@ -268,8 +266,7 @@ export class WriteQueue {
     this.dirty = group.sync ? false : this.dirty || group.count > 0;
     this.bytesWritten += group.sizeBytes;
     group.resolve();
-    const buffer = group.release();
-    if (buffer.length <= this.limits.groupBytesMax) this.spare = buffer;
+    group.release();
     this.start();
   }
 }

@@ -3,11 +3,11 @@
  * buffer costs both threads several times as much as a copy and a message with a number. The area holds
  * one write, because an engine has one native write under way at a time. Hot path.
  */
-import { KIB } from "../../base/index.js";
+import { MIB } from "../../base/index.js";
 import type { ToWorker, WriteRequest } from "./protocol.js";
 
-/** A larger write travels in a message, whose fixed cost is then small beside its own. */
-const BYTES_MAX = 256 * KIB;
+/** A larger write travels in a message. Pages that no write has reached take no memory. */
+const BYTES_MAX = 8 * MIB;
 const HEAD_WORDS = 4;
 const HEAD_BYTES = 4 * HEAD_WORDS;
 

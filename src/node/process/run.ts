@@ -3,7 +3,7 @@
  * shares with them.
  */
 import { resolve } from "node:path";
-import { type Loaded, type LogOptions, logOptions } from "../../config/index.js";
+import { type Loaded, type LogOptions, logOptions, usableMemoryBytes } from "../../config/index.js";
 import { speedHint } from "../../engine/index.js";
 import { checkPdDir, checkStoreDir } from "../layout.js";
 import { type PdNode, startPdNode } from "../pd_node.js";
@@ -15,6 +15,7 @@ import {
   type ProcessEnvironment,
   type RunOptions,
 } from "./environment.js";
+import { keepHeapRoom } from "./heap_room.js";
 import { clearReadyFile, type ReadyInfo, writeReadyFile } from "./ready_file.js";
 import { isRemoval, leave } from "./removal.js";
 
@@ -45,6 +46,7 @@ export async function startAndAnnounce(
     if (env.shutdown.isRunning) return;
     throw error;
   }
+  if (info.store !== null) keepHeapRoom(usableMemoryBytes());
   if (!env.shutdown.isRunning) announce(info, env);
 }
 

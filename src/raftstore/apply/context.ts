@@ -7,7 +7,7 @@
  * nothing can fail any more.
  */
 import { assert, MIB } from "../../base/index.js";
-import { mergeRepresentations, type WriteBatch, WriteBatchBuilder } from "../../engine/index.js";
+import { type WriteBatch, WriteBatchBuilder } from "../../engine/index.js";
 import type { ApplyRes, ProposalDone } from "../types/messages.js";
 import type { ApplyMetrics } from "./metrics.js";
 import { type ApplyWriter, type Completion, newCompletion, type ProposalResult } from "./writer.js";
@@ -29,8 +29,8 @@ export class ApplyContext {
    */
   readonly states = new WriteBatchBuilder();
   private readonly writer: ApplyWriter;
-  /** Write batch representations, views into entries. */
-  private data: Uint8Array[] = [];
+  /** The records of the applied writes. The writer copies them, so it serves every round. */
+  private readonly data = new WriteBatchBuilder();
   private dataBytes = 0;
   /** Delegates that have applied entries since the last flush. */
   private readonly touched = new Set<AppliedRegion>();
@@ -46,9 +46,9 @@ export class ApplyContext {
     return this.dataBytes + this.states.sizeBytes;
   }
 
-  /** Appends the records of a write. The bytes are read at the flush. */
+  /** Appends the records of a write. */
   appendData(representation: Uint8Array): void {
-    this.data.push(representation);
+    this.data.addAll(representation);
     this.dataBytes += representation.length;
   }
 
@@ -75,7 +75,7 @@ export class ApplyContext {
     this.completion = newCompletion();
     if (this.touched.size === 0) {
       assert(
-        this.data.length === 0 && this.states.count === 0,
+        this.dataBytes === 0 && this.states.count === 0,
         "an entry's changes are written with its applied index",
       );
       this.writer.follow(completion);
@@ -86,15 +86,10 @@ export class ApplyContext {
       completion.results.push(delegate.takeResult());
     }
     this.touched.clear();
-    const data = this.data;
-    this.data = [];
     this.dataBytes = 0;
-    if (data.length === 0) {
-      this.writer.submit(this.states.bytes(), completion);
-    } else {
-      data.push(this.states.bytes());
-      this.writer.submit(mergeRepresentations(data), completion);
-    }
+    this.data.addAll(this.states.bytes());
+    this.writer.submit(this.data.bytes(), completion);
+    this.data.clear();
     this.states.clear();
   }
 }

@@ -2,12 +2,12 @@
  * Encodes and decodes Raft messages, single (raft_serverpb.RaftMessage) or in frames
  * (tikvpb.BatchRaftMessage), by one handwritten codec. The ready kernel groups the messages of a
  * round by target, and the raft_entry kernels encode and decode their entries (entries.ts). Each
- * frame is written in one pass into an array of its exact size.
+ * frame is written in one pass.
  *
  * Not here: connections and queues (server/raft/client.ts), what a store does with a message. The
  * specification is test/support/raft/wire.ts, which uses protobufjs.
  */
-import { assert } from "../../base/index.js";
+import { assert, KIB, MIB, SpareBuffers } from "../../base/index.js";
 import { type Kernels, readyGroup } from "../../kernel/index.js";
 import { MalformedWire, varintSize, WireReader, WireWriter } from "../../pb/index.js";
 import type { Entry } from "../../raft/index.js";
@@ -38,6 +38,9 @@ const FRAME_MESSAGES_MAX = 100_000;
 const GROUP_MAX = 4096;
 /** Tag of BatchRaftMessage.msgs. */
 const MSGS = 0x0a;
+/** Frames from this size on are written into buffers that `recycle` has got. */
+const RECYCLED_MIN_BYTES = 16 * KIB;
+const SPARE_BYTES_MAX = 16 * MIB;
 const NO_ENTRIES: readonly Entry[] = [];
 
 /** Returns the bytes of one raft_serverpb.RaftMessage. */
@@ -86,6 +89,7 @@ function parsed<T>(read: () => T): T | "malformed" {
 /** Encodes and decodes frames. Must not be called while the thread's arena is in use. */
 export class MessageCodec {
   private readonly slabs = new ByteSlabs();
+  private readonly spares = new SpareBuffers(SPARE_BYTES_MAX);
 
   constructor(private readonly kernels: Kernels) {}
 
@@ -114,13 +118,21 @@ export class MessageCodec {
             order + (arena.u32[offsets + target] as number),
             order + (arena.u32[offsets + target + 1] as number),
           );
-          if (places.length > 0) cut(frames, target, places, part, entries, limits);
+          if (places.length === 0) continue;
+          cut(places, part, entries, limits, (sizedMessages, bytes) => {
+            frames.push(this.frameOf(target, sizedMessages, bytes));
+          });
         }
       } finally {
         arena.leave();
       }
     }
     return frames;
+  }
+
+  /** Takes back a frame whose bytes nobody reads any more. */
+  recycle({ bytes }: Frame): void {
+    if (bytes.length >= RECYCLED_MIN_BYTES) this.spares.giveBack(bytes);
   }
 
   /** Decodes the messages of each frame. Their byte fields are copies. */
@@ -150,6 +162,19 @@ export class MessageCodec {
     return { offsets: offsets >>> 2, order: order >>> 2 };
   }
 
+  /** Encodes one frame, whose size is `bytes`. */
+  private frameOf(target: number, messages: readonly SizedMessage[], bytes: number): Frame {
+    const isShort = bytes < RECYCLED_MIN_BYTES;
+    const out = new WireWriter(
+      isShort ? new Uint8Array(bytes) : this.spares.take(bytes).subarray(0, bytes),
+    );
+    for (const message of messages) {
+      out.open(MSGS, message.whole);
+      writeMessage(out, message);
+    }
+    return { target, bytes: out.finish(), messages: messages.map(({ message }) => message) };
+  }
+
   private decode(frame: Uint8Array): DecodedFrame {
     const reader = new WireReader(frame);
     const messages = new MessageReader(frame, reader, this.slabs);
@@ -175,12 +200,11 @@ export class MessageCodec {
  * `encodedEntries`.
  */
 function cut(
-  frames: Frame[],
-  target: number,
   places: Uint32Array,
   all: readonly RaftMessage[],
   encodedEntries: readonly (Uint8Array | undefined)[],
   limits: FrameLimits,
+  onFrame: (messages: readonly SizedMessage[], bytes: number) => void,
 ): void {
   let messages: SizedMessage[] = [];
   let bytes = 0;
@@ -190,22 +214,12 @@ function cut(
     const field = 1 + varintSize(message.whole) + message.whole;
     const isFull = messages.length === limits.messagesMax || bytes + field > limits.bytesMax;
     if (isFull && messages.length > 0) {
-      frames.push(frameOf(target, messages, bytes));
+      onFrame(messages, bytes);
       messages = [];
       bytes = 0;
     }
     messages.push(message);
     bytes += field;
   }
-  frames.push(frameOf(target, messages, bytes));
-}
-
-/** Encodes one frame, whose size is `bytes`. */
-function frameOf(target: number, messages: readonly SizedMessage[], bytes: number): Frame {
-  const out = new WireWriter(new Uint8Array(bytes));
-  for (const message of messages) {
-    out.open(MSGS, message.whole);
-    writeMessage(out, message);
-  }
-  return { target, bytes: out.finish(), messages: messages.map(({ message }) => message) };
+  onFrame(messages, bytes);
 }

@@ -32,7 +32,7 @@ export interface StreamEnd {
 
 /** Events of a stream. They never occur during a call of one of the stream's methods. */
 export interface StreamListener {
-  /** The oldest written message has left this process, so there is a connection. */
+  /** The oldest written message has left this process, so there is a connection, and its bytes are free. */
   onSent(): void;
   /** The stream takes messages again. */
   onDrain(): void;

@@ -55,7 +55,7 @@ export class RaftConn {
   private frames: Frame[] = [];
   private backlog: RaftMessage[] = [];
   /** Messages that were handed to the stream but not sent yet, grouped by gRPC message. */
-  private inFlight: (readonly RaftMessage[])[] = [];
+  private inFlight: (Frame | Pick<Frame, "messages">)[] = [];
   /** Waiting messages in all three places, and their bytes; without those handed to the stream. */
   private waiting = 0;
   private waitingBytes = 0;
@@ -194,7 +194,8 @@ export class RaftConn {
   }
 
   private onSent(): void {
-    this.inFlight.shift();
+    const sent = this.inFlight.shift();
+    if (sent !== undefined && "bytes" in sent) this.deps.codec.recycle(sent);
     this.markUp();
   }
 
@@ -209,7 +210,7 @@ export class RaftConn {
   private pump(): void {
     while (this.state === "open" && !this.isCongested) {
       const frame = this.frames.shift();
-      if (frame !== undefined) this.write(frame.bytes, frame.messages);
+      if (frame !== undefined) this.write(frame.bytes, frame);
       else if (this.backlog.length === 0) return;
       else if (this.isSingle) this.writeSingle();
       else this.encodeBacklog();
@@ -228,15 +229,16 @@ export class RaftConn {
 
   private writeSingle(): void {
     const message = this.backlog.shift() as RaftMessage;
-    this.write(encodeRaftMessage(message), [message]);
+    this.write(encodeRaftMessage(message), { messages: [message] });
   }
 
-  private write(bytes: Uint8Array, messages: readonly RaftMessage[]): void {
+  private write(bytes: Uint8Array, sending: Pick<Frame, "messages">): void {
     const { counters } = this.deps;
+    const { messages } = sending;
     counters.frames++;
     counters.sent += messages.length;
     this.forget(messages);
-    this.inFlight.push(messages);
+    this.inFlight.push(sending);
     this.isCongested = this.stream?.write(bytes) === false;
   }
 
@@ -296,7 +298,7 @@ export class RaftConn {
   /** Removes and returns all messages that have not been sent, oldest first. */
   private takeQueue(): RaftMessage[] {
     const waiting = [...this.frames.flatMap((frame) => frame.messages), ...this.backlog];
-    const messages = [...this.inFlight.flat(), ...waiting];
+    const messages = [...this.inFlight.flatMap((sending) => sending.messages), ...waiting];
     this.forget(waiting);
     this.inFlight = [];
     this.frames = [];
