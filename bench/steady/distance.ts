@@ -1,10 +1,11 @@
 /** The rows of members that are far from each other: writes beside etcd, and a new replica. */
 import { MIB, utf8 } from "../../src/base/index.js";
 import type { GoalOptions } from "../goals/options.js";
-import type { Line, Load, Metric, Rows, Sample } from "../goals/rows.js";
+import type { Line, Load, Metric, Rows } from "../goals/rows.js";
 import { type Mode, randomBytes, seededU32 } from "../harness.js";
 import { FarLinks } from "./support/far_links.js";
 import { type FarMembers, FarStores, farEtcd } from "./support/far_members.js";
+import { sampleOf } from "./support/sample.js";
 
 const VALUE_BYTES = 32_000;
 const WRITERS = 64;
@@ -33,18 +34,6 @@ async function write(
   };
   await Promise.all(Array.from({ length: writers }, writer));
   return count;
-}
-
-/** `work` returns its number of operations. The client's time includes that of the links. */
-async function sampleOf(members: FarMembers, work: () => Promise<number>): Promise<Sample> {
-  const [serverUs, own, startMs] = [await members.cpuUs(), process.cpuUsage(), performance.now()];
-  const count = await work();
-  const { system, user } = process.cpuUsage(own);
-  return {
-    perSecond: (1000 * count) / (performance.now() - startMs),
-    serverUs: ((await members.cpuUs()) - serverUs) / count,
-    clientUs: (system + user) / count,
-  };
 }
 
 function writesLine(roundTripMs: number, { seconds, threads = WRITERS }: GoalOptions): Line {

@@ -22,7 +22,7 @@ export class MemberProcesses {
     const member = new Rutile([...args, "--data-dir", join(this.directory, name)], {
       ...options,
       main: programOf(this.side.build),
-      nodeFlags: profilerFlags(),
+      nodeFlags: [...profilerFlags(), ...(options.nodeFlags ?? [])],
       env: { RUTILE_ENGINE_BINDING: BINDINGS[this.side.name], ...options.env },
     });
     this.running.add(member);

@@ -104,6 +104,21 @@ test("messages that come before there is a connection go out with it", async () 
   assert.is(pd.asked, 1);
 });
 
+test("the buffer of a large frame is used again, but only after it was sent", async () => {
+  const { client, net } = await connected();
+  const send = (index: number): Uint8Array => {
+    client.send(appendTo(1, index, 1, 50_000 - index));
+    client.flush();
+    return net.last.written.at(-1) as Uint8Array;
+  };
+  const frames = [send(10), send(11)];
+  assert.equal(received(frames), [[10], [11]]);
+  net.last.sent();
+  const third = send(12);
+  assert.ok(frames.some(({ buffer }) => buffer === third.buffer));
+  assert.equal(received([third]), [[12]]);
+});
+
 test("frames are cut at the number of messages and at the bytes", async () => {
   const { client, net, frames } = await connected({ raftMsgMaxBatchSize: 4 });
   for (let i = 0; i < 10; i++) client.send(appendTo(1, 10 + i, 1, 10));
