@@ -51,6 +51,12 @@ export function compareParts(
   return longer === 0 ? 0 : longer < 0 ? -common - 1 : common + 1;
 }
 
+/** Returns what two ranges share; its start is not below its end if that is nothing. Both ends must be keys. */
+export function overlap(a: KeyRange, b: KeyRange): KeyRange {
+  const start = compareBytes(a.start, b.start) > 0 ? a.start : b.start;
+  return { start, end: compareBytes(a.end, b.end) < 0 ? a.end : b.end };
+}
+
 /** Returns whether a and b hold the same bytes. */
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && compareBytes(a, b) === 0;

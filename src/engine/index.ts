@@ -25,6 +25,7 @@ export {
   mergeRepresentations,
   noDataChanges,
   representationCount,
+  visitRecords,
   WriteBatchBuilder,
   type WriteRecord,
   writeRecords,

@@ -2,7 +2,7 @@
  * The writing methods that all engines share: batches are built in memory and submitted to the
  * engine's write queue. Not here: the native write, and reads. Hot path.
  */
-import type { WriteBatch, WriteOptions } from "./types.js";
+import type { WriteBatch, WriteObserver, WriteOptions } from "./types.js";
 import { WriteBatchBuilder } from "./write_batch.js";
 import type { WriteQueue } from "./write_queue.js";
 
@@ -20,6 +20,10 @@ export abstract class QueuedEngine {
 
   writeBytes(representation: Uint8Array, options: WriteOptions): Promise<void> {
     return this.queue.submit(representation, options);
+  }
+
+  observeWrites(observer: WriteObserver): () => void {
+    return this.queue.observe(observer);
   }
 
   sync(): Promise<void> {

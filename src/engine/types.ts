@@ -41,6 +41,8 @@ export interface IterOptions {
    * iterator may then pass over it. It may also ask about a key that only a later write has added.
    */
   readonly ignores?: Ignores | undefined;
+  /** Many deleted entries may lie before the bound at which the caller begins, so no cache should read there. */
+  readonly followsDeleted?: boolean;
 }
 
 export type Ignores = (bytes: Uint8Array, keyEnd: number) => boolean;
@@ -306,6 +308,14 @@ export interface TableFiles {
   flush(): Promise<void>;
 }
 
+/** Is told of every native write. They run one at a time. */
+export interface WriteObserver {
+  /** No read shows the write yet. Its bytes stay as they are until `afterWrite`. */
+  beforeWrite(representation: Uint8Array): void;
+  /** Every later snapshot shows the write, and its caller does not know that yet. Not called if it fails. */
+  afterWrite(): void;
+}
+
 export interface Engine {
   readonly binding: EngineBinding;
   /** The implementation, for display: "memory", "rocksdb 6.17.3 (npm)", "librocksdb 7.8.3". */
@@ -336,6 +346,8 @@ export interface Engine {
   writeBytes(representation: Uint8Array, options: WriteOptions): Promise<void>;
   /** Resolves when all writes submitted so far are applied and synced. */
   sync(): Promise<void>;
+  /** Tells `observer` of the write that is running, and of all later ones. Returns what ends that. */
+  observeWrites(observer: WriteObserver): () => void;
 
   stats(): EngineStats;
   /** Returns the bytes of all keys and values. Only where there are no `tables`, and all is in memory. */

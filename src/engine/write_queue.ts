@@ -10,7 +10,7 @@
  * is final. Hot path.
  */
 import { assert, errorMessage, MIB, SpareBuffers, TikvError } from "../base/index.js";
-import type { WriteOptions } from "./types.js";
+import type { WriteObserver, WriteOptions } from "./types.js";
 
 /** Bytes before the records of a representation: u64 sequence, u32 count. */
 const HEADER_BYTES = 12;
@@ -117,6 +117,7 @@ export class WriteQueue {
   private readonly port: WritePort;
   private readonly onFatal: (error: Error) => void;
   private readonly limits: WriteQueueLimits;
+  private observers: readonly WriteObserver[] = [];
   private inFlight: WriteGroup | undefined;
   /** Waiting groups, oldest first; new batches join the last one. */
   private readonly waiting: WriteGroup[] = [];
@@ -193,6 +194,15 @@ export class WriteQueue {
     while (this.inFlight !== undefined) await this.inFlight.settled.catch(() => {});
   }
 
+  /** See Engine.observeWrites. */
+  observe(observer: WriteObserver): () => void {
+    this.observers = [...this.observers, observer];
+    if (this.inFlight !== undefined) observer.beforeWrite(this.inFlight.bytes());
+    return () => {
+      this.observers = this.observers.filter((other) => other !== observer);
+    };
+  }
+
   get hasFailed(): boolean {
     return this.fatal !== undefined;
   }
@@ -244,9 +254,11 @@ export class WriteQueue {
     const group = this.waiting.shift();
     if (group === undefined) return;
     this.inFlight = group;
+    const bytes = group.bytes();
+    for (const observer of this.observers) observer.beforeWrite(bytes);
     const call =
       group.count > 0
-        ? this.port.apply(group.bytes(), group.sync)
+        ? this.port.apply(bytes, group.sync)
         : group.sync
           ? this.port.syncLog()
           : Promise.resolve();
@@ -265,6 +277,7 @@ export class WriteQueue {
     if (group.sync) this.syncs++;
     this.dirty = group.sync ? false : this.dirty || group.count > 0;
     this.bytesWritten += group.sizeBytes;
+    for (const observer of this.observers) observer.afterWrite();
     group.resolve();
     group.release();
     this.start();

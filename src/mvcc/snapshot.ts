@@ -23,6 +23,11 @@ export interface CursorRange {
   readonly keysOnly?: boolean;
   /** As in the engine's IterOptions. */
   readonly ignores?: Ignores | undefined;
+  /**
+   * For the write CF. The cursor may leave out all versions of a key that has no value at the timestamp `time`,
+   * and no record above it. `reverse` is the direction of the scan.
+   */
+  readonly live?: { readonly time: bigint; readonly reverse: boolean };
 }
 
 /** A cursor over one CF. It starts invalid; `key()` and `value()` are copies, valid cursors only. */

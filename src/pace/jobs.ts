@@ -11,6 +11,7 @@ import {
 export const LANES = {
   long_read: "foreground",
   feed_resolve: "foreground",
+  dead_spans: "foreground",
   backup: "background",
   delete_range: "background",
   feed_scan: "background",

@@ -72,7 +72,7 @@ export class RawRangesScan {
     const upper = last === undefined || !limits.reverse ? end : last;
     // Only without TTLs is an entry known to be alive without its value.
     const keysOnly = limits.keyOnly && !format.ttlEnabled;
-    const cursor = this.reader.cursor(this.cf, lower, upper, keysOnly, true);
+    const cursor = this.reader.cursor(this.cf, lower, upper, keysOnly, true, limits);
     return { scan: new RawScan(format, cursor, limits, this.pairs, resumed), cursor };
   }
 }

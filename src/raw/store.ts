@@ -27,13 +27,17 @@ export interface RawPointReader {
 
 /** `[lower, upper)` in region keys, empty upper = end of the region. */
 export interface RawReader extends RawPointReader {
-  /** `fillCache`: a client's get or scan. Passes over all data must not displace what those read. */
+  /**
+   * `fillCache`: a client's get or scan. Passes over all data must not displace what those read.
+   * With `live`, the cursor may leave out all entries of a key that is dead at that time.
+   */
   cursor(
     cf: CfName,
     lower: Uint8Array,
     upper: Uint8Array,
     keysOnly: boolean,
     fillCache?: boolean,
+    live?: Pick<RawScanLimits, "nowSeconds" | "reverse">,
   ): RawCursor;
 }
 

@@ -1,6 +1,8 @@
 /** Options of storage: TiKV's [storage], [raftstore] and [readpool] keys that raw commands need. */
+
 import { GIB, LIMITS, MIB } from "../base/index.js";
 import { API_VERSION, type ApiVersion } from "../codec/index.js";
+import { DEAD_SPAN_DEFAULTS, type DeadSpanOptions } from "./dead/dead_spans.js";
 import type { FlowControlOptions } from "./flow/controller.js";
 import { BACKUP_DEFAULTS, type BackupOptions } from "./options/backup.js";
 import { FEED_DEFAULTS, type FeedOptions } from "./options/feed.js";
@@ -42,6 +44,8 @@ export interface StorageOptions {
    * the versions of each key are walked.
    */
   readonly enableRequestBatch: boolean;
+  /** No key sets them. */
+  readonly deadSpans: DeadSpanOptions;
   readonly txn: TxnOptions;
   readonly feed: FeedOptions;
   readonly backup: BackupOptions;
@@ -74,6 +78,7 @@ export const STORAGE_DEFAULTS: StorageOptions = {
   readThreadAfterMs: 20,
   consistencyCheckIntervalMs: 0,
   enableRequestBatch: true,
+  deadSpans: DEAD_SPAN_DEFAULTS,
   txn: TXN_DEFAULTS,
   feed: FEED_DEFAULTS,
   backup: BACKUP_DEFAULTS,

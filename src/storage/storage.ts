@@ -12,6 +12,7 @@ import type { JobScheduler } from "../pace/index.js";
 import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
 import { rawFormat } from "../raw/index.js";
 import { BackupEndpoint } from "./backup/endpoint.js";
+import { DeadSpans } from "./dead/dead_spans.js";
 import { ConsistencyCheck } from "./debug/consistency.js";
 import { StoreDebug } from "./debug/store.js";
 import { closingFailure, keyFailure } from "./errors.js";
@@ -222,6 +223,7 @@ export class RaftStorage implements Storage, BatchPath {
   /** Absent when GC is off or PD cannot be asked. */
   readonly gcWorker: GcWorker | undefined;
   private readonly reclaimer: SpaceReclaimer | undefined;
+  private readonly deadSpans: DeadSpans;
   private readonly kv: RaftKv;
   private readonly causalTs: CausalTs;
   private readonly pool: ReadPool;
@@ -254,9 +256,11 @@ export class RaftStorage implements Storage, BatchPath {
     this.flow = flowLimiter(options, deps);
     const { flow, metrics, quota } = this;
     const nextTurn = deps.nextTurn ?? setImmediate;
-    this.kv = new RaftKv(options, { engine, router, disk, quota, flow, metrics });
-    this.pool = readPool(options, deps, this.threads);
     const format = rawFormat(options.apiVersion);
+    const deadSpans = new DeadSpans(options.deadSpans, { format, ...deps });
+    this.deadSpans = deadSpans;
+    this.kv = new RaftKv(options, { deadSpans, engine, router, disk, quota, flow, metrics });
+    this.pool = readPool(options, deps, this.threads);
     const latches = new LatchQueue();
     const { slow } = this;
     const raw: RawDeps = { format, options, kv: this.kv, clock, metrics, slow };
@@ -506,6 +510,7 @@ export class RaftStorage implements Storage, BatchPath {
     await this.backup.stop();
     await this.importer.downloads.stop();
     await this.pool.stop();
+    await this.deadSpans.stop();
     await this.threads.close();
     while (this.running > 0) await new Promise<void>((resolve) => setImmediate(resolve));
   }

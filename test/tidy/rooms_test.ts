@@ -52,7 +52,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
       "slow_commands.ts",
       "scan_details.ts",
     ],
-    ["flow", "lock", "options", "debug", "resolved_ts"],
+    ["dead", "flow", "lock", "options", "debug", "resolved_ts"],
     ["options.ts", "metrics.ts"],
     ["region"],
     ["txn"],

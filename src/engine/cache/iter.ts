@@ -53,7 +53,7 @@ export class CachedIter implements Iter {
     this.lower = cfKey(cf, options.lower);
     this.upper = cfUpperBound(cf, options.upper);
     this.keysOnly = options.keysOnly === true;
-    const bounds = { start: this.lower, end: this.upper };
+    const bounds = { start: this.lower, end: this.upper, followsDeleted: options.followsDeleted };
     this.walk = new Walk(reader, bounds, options.fillCache !== false, options.ignores);
   }
 

@@ -2,7 +2,7 @@
  * Finds the pages that may answer for one state of the engine, and decides when a miss loads a
  * page. Hot path.
  */
-import { compareBytes, type KeyRange } from "../../base/index.js";
+import { type KeyRange, overlap } from "../../base/index.js";
 import { cfOfPrefix, wholeCf } from "../cf.js";
 import type { Snapshot } from "../types.js";
 import type { RangeCacheLimits } from "./limits.js";
@@ -25,6 +25,12 @@ export interface ReaderHost {
   beginLoad(state: number): boolean;
   /** Adds a page that was loaded in this turn, where there is none. */
   add(page: CachePage): void;
+}
+
+/** The bounds of an iterator, with the CF prefix byte. */
+export interface Bounds extends KeyRange {
+  /** As in IterOptions. */
+  readonly followsDeleted?: boolean | undefined;
 }
 
 /** Whether a miss may load a page: never, at a place that was sought, or as a scan goes on. */
@@ -58,7 +64,7 @@ export class CacheReader {
     at: number,
     end: number,
     loading: Loading,
-    bounds?: KeyRange,
+    bounds?: Bounds,
   ): CachePage | undefined {
     const { pages } = this.host;
     const page = pages.holding(bytes, at, end);
@@ -69,7 +75,7 @@ export class CacheReader {
   }
 
   /** Returns the page that holds the keys directly below `key` and serves this state. */
-  below(key: Uint8Array, loading: Loading, bounds: KeyRange): CachePage | undefined {
+  below(key: Uint8Array, loading: Loading, bounds: Bounds): CachePage | undefined {
     const { pages } = this.host;
     const page = pages.below(key);
     if (page !== undefined) return this.use(page, loading);
@@ -105,7 +111,7 @@ export class CacheReader {
   }
 
   /** `bounds`: those of an iterator; a get has none. */
-  private load(key: Uint8Array, reverse: boolean, bounds: KeyRange | undefined): void {
+  private load(key: Uint8Array, reverse: boolean, bounds: Bounds | undefined): void {
     const { host, source, state } = this;
     const cf = cfOfPrefix((reverse ? bounds?.start : key)?.[0]);
     if (cf === undefined || source === undefined) return;
@@ -122,10 +128,14 @@ export class CacheReader {
   /** Returns a page around the key; a narrower one if that would mean passing many deleted entries. */
   private around(
     place: Omit<LoadRequest, "gap" | "skipMax">,
-    bounds: KeyRange | undefined,
+    bounds: Bounds | undefined,
   ): CachePage | undefined {
     const { cf, key, reverse } = place;
-    const gap = this.host.pages.gapAt(key, reverse, wholeCf(cf));
+    let within = wholeCf(cf);
+    if (bounds?.followsDeleted === true) {
+      within = reverse ? { ...within, end: bounds.end } : { ...within, start: bounds.start };
+    }
+    const gap = this.host.pages.gapAt(key, reverse, within);
     const page = this.tryLoad({ gap, skipMax: SKIP_MAX, ...place });
     if (page !== undefined) return page;
     // The newer versions of a key begin like it, up to the timestamp.
@@ -144,9 +154,4 @@ export class CacheReader {
       return undefined;
     }
   }
-}
-
-function overlap(a: KeyRange, b: KeyRange): KeyRange {
-  const start = compareBytes(a.start, b.start) > 0 ? a.start : b.start;
-  return { start, end: compareBytes(a.end, b.end) < 0 ? a.end : b.end };
 }

@@ -45,10 +45,11 @@ export class CachedSnapshot implements Snapshot {
 
   iterate(cf: CfName, options: IterOptions): Iter {
     this.mustBeOpen();
-    if (cf === "raft" || this.isWithoutLocks(cf, options)) return this.inner.iterate(cf, options);
+    const paged = cf === "lock" ? this.aroundLocks(options) : options;
+    if (cf === "raft" || paged === undefined) return this.inner.iterate(cf, options);
     this.iterators++;
     this.handles.iterators++;
-    return new CachedIter(this.reader, this.inner, cf, options, () => {
+    return new CachedIter(this.reader, this.inner, cf, paged, () => {
       this.iterators--;
       this.handles.iterators--;
     });
@@ -70,10 +71,13 @@ export class CachedSnapshot implements Snapshot {
     this.closed = true;
   }
 
-  /** The keys of locks in memory answer at once where pages would step over every deleted lock. */
-  private isWithoutLocks(cf: CfName, { lower, upper }: IterOptions): boolean {
+  /**
+   * Narrows the bounds to the locks within them, because pages would step over every deleted lock before
+   * the first. Returns undefined if there are none.
+   */
+  private aroundLocks(options: IterOptions): IterOptions | undefined {
     const { inner } = this;
-    return cf === "lock" && inner instanceof LockSnapshot && inner.provenEmpty(cf, lower, upper);
+    return inner instanceof LockSnapshot ? inner.narrowed(options) : options;
   }
 
   private mustBeOpen(): void {

@@ -2,16 +2,10 @@
  * Walks over the pages to the next entry of one state, within bounds. It stops where the cache does
  * not know that state: at a range without a page, or at a key that was changed later. Hot path.
  */
-import {
-  compareBytes,
-  compareParts,
-  EMPTY_BYTES,
-  type KeyRange,
-  nextKey,
-} from "../../base/index.js";
+import { compareBytes, compareParts, EMPTY_BYTES, nextKey } from "../../base/index.js";
 import type { Ignores } from "../types.js";
 import { type CachePage, DELETED, TIMESTAMP_BYTES } from "./page.js";
-import type { CacheReader, Loading } from "./reader.js";
+import type { Bounds, CacheReader, Loading } from "./reader.js";
 
 /** The walk is at an entry; no entry follows within the bounds; or only the engine can tell. */
 export type Outcome = "found" | "end" | "unknown";
@@ -33,7 +27,7 @@ export class Walk {
   /** `bounds` carry the CF prefix byte. */
   constructor(
     private readonly reader: CacheReader,
-    private readonly bounds: KeyRange,
+    private readonly bounds: Bounds,
     fillCache: boolean,
     private readonly ignores?: Ignores,
   ) {

@@ -2,10 +2,10 @@
  * A snapshot that reads the lock CF with the help of the keys in memory (keys.ts): it asks the
  * engine only for keys in the tree, since all others have no lock. Hot path.
  */
-import { assert } from "../../base/index.js";
+import { assert, compareBytes, nextKey } from "../../base/index.js";
 import { ARENA_ROW_BYTES, arenaGetByLookup } from "../arena_get.js";
 import { CF_PREFIX, cfKey, cfUpperBound } from "../cf.js";
-import { type TreeNode, treeGet, treeIsEmpty } from "../memory/tree.js";
+import { TreeCursor, type TreeNode, treeGet, treeIsEmpty } from "../memory/tree.js";
 import type { OpenHandles } from "../open_handles.js";
 import type {
   ArenaGet,
@@ -73,6 +73,17 @@ export class LockSnapshot implements Snapshot {
     if (cf !== "lock") return this.inner.provenEmpty(cf, start, end);
     this.mustBeOpen();
     return treeIsEmpty(this.keys, cfKey(cf, start), cfUpperBound(cf, end));
+  }
+
+  /** Returns `options` with the narrowest bounds that hold the same locks; undefined if they hold none. */
+  narrowed(options: IterOptions): IterOptions | undefined {
+    const end = cfUpperBound("lock", options.upper);
+    const cursor = new TreeCursor(this.keys);
+    if (!cursor.seek(cfKey("lock", options.lower)) || compareBytes(cursor.key, end) >= 0)
+      return undefined;
+    const lower = cursor.key.subarray(1);
+    cursor.seekBefore(end);
+    return { ...options, lower, upper: nextKey(cursor.key.subarray(1)) };
   }
 
   /** The borrower reads locks from the engine, without the keys in memory. */

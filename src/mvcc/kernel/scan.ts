@@ -127,8 +127,14 @@ class KernelVersionScan implements VersionScan {
     private readonly point: ReadPoint,
   ) {
     this.needed = new NeededVersions(point);
-    const { lower, upper } = range;
-    this.writes = source.snapshot.cursor("write", { lower, upper, ignores: this.needed.ignores });
+    const { lower, reverse, upper } = range;
+    const live = { time: point.ts, reverse };
+    this.writes = source.snapshot.cursor("write", {
+      lower,
+      upper,
+      live,
+      ignores: this.needed.ignores,
+    });
     if (point.isolation !== "rc") this.locks = source.snapshot.cursor("lock", range);
     this.finder = new VersionFinder(source, point);
   }

@@ -6,7 +6,10 @@ import type { RawCursor } from "../../raw/index.js";
 
 /** A cursor over engine keys that shows region keys. */
 export class RegionCursor implements MvccCursor, RawCursor {
-  constructor(private readonly iter: Iter) {}
+  constructor(
+    private readonly iter: Iter,
+    private readonly onClose?: () => void,
+  ) {}
 
   get valid(): boolean {
     return this.iter.valid;
@@ -59,5 +62,6 @@ export class RegionCursor implements MvccCursor, RawCursor {
 
   close(): void {
     this.iter.close();
+    this.onClose?.();
   }
 }

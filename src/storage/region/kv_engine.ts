@@ -18,9 +18,10 @@ import {
   type WriteBatch,
 } from "../../engine/index.js";
 import { appliedIndexOf, type ReadDelegate, type RequestHeader } from "../../raftstore/index.js";
-import type { RawCursor, RawPointReader, RawReader } from "../../raw/index.js";
+import type { RawCursor, RawPointReader, RawReader, RawScanLimits } from "../../raw/index.js";
 import type { Region } from "../../region/index.js";
 import type { LockInfo } from "../../txn/index.js";
+import type { DeadView, LiveScan } from "../dead/dead_spans.js";
 import type { Reply } from "../request.js";
 import { RegionCursor } from "./cursor.js";
 import type { ReadCheck } from "./read_check.js";
@@ -34,18 +35,23 @@ export interface ReadHeader extends RequestHeader {
   readonly staleRead: boolean;
 }
 
+type CursorOptions = Pick<IterOptions, "keysOnly" | "fillCache" | "ignores">;
+
 /** A consistent view of one region, bounded by it. Close it. */
 export interface RegionSnapshot extends RawReader, MayBeCold {
   readonly peer: ReadDelegate;
   /** See MvccSnapshot.gcSafePoint. */
   readonly gcSafePoint: bigint;
   /** An engine cursor over `[lower, upper)` within the region; its keys carry the data prefix. */
-  iterate(
+  iterate(cf: CfName, lower: Uint8Array, upper: Uint8Array, options: CursorOptions): Iter;
+  /** As `iterate`, for a scan that may pass over dead keys (storage/dead). */
+  scan(
     cf: CfName,
     lower: Uint8Array,
     upper: Uint8Array,
-    options: Pick<IterOptions, "keysOnly" | "fillCache" | "ignores">,
-  ): Iter;
+    options: CursorOptions,
+    live: LiveScan,
+  ): RegionCursor;
   /** As Engine.multiGetArena; the caller has checked the keys, which are the engine's. */
   multiGetArena(request: ArenaGet): ArenaGetResult;
   /** As engine Snapshot.provenEmpty, within the region. */
@@ -143,6 +149,8 @@ export class BoundedSnapshot implements RegionSnapshot {
     private readonly inner: Snapshot,
     /** Of the turn in which the snapshot was taken. */
     readonly gcSafePoint: bigint,
+    /** Of that turn too. Absent: scans step over every entry. */
+    private readonly dead?: DeadView,
   ) {
     this.region = peer.region;
   }
@@ -165,25 +173,39 @@ export class BoundedSnapshot implements RegionSnapshot {
     upper: Uint8Array,
     keysOnly: boolean,
     fillCache = false,
+    live?: Pick<RawScanLimits, "nowSeconds" | "reverse">,
   ): RawCursor {
-    return new RegionCursor(this.iterate(cf, lower, upper, { keysOnly, fillCache }));
+    const options = { keysOnly, fillCache };
+    if (live === undefined || cf !== "default")
+      return new RegionCursor(this.iterate(cf, lower, upper, options));
+    return this.scan(cf, lower, upper, options, {
+      time: BigInt(live.nowSeconds),
+      reverse: live.reverse,
+    });
   }
 
-  iterate(
+  scan(
     cf: CfName,
     lower: Uint8Array,
     upper: Uint8Array,
-    options: Pick<IterOptions, "keysOnly" | "fillCache" | "ignores">,
-  ): Iter {
+    options: CursorOptions,
+    live: LiveScan,
+  ): RegionCursor {
+    const { dead, inner } = this;
+    const bounded = this.iterOptions(lower, upper, options);
+    if (dead === undefined) return new RegionCursor(inner.iterate(cf, bounded));
+    const { iter, onClose } = dead.spans.open(inner, dead.findings, cf, bounded, live);
+    return new RegionCursor(iter, onClose);
+  }
+
+  iterate(cf: CfName, lower: Uint8Array, upper: Uint8Array, options: CursorOptions): Iter {
+    return this.inner.iterate(cf, this.iterOptions(lower, upper, options));
+  }
+
+  private iterOptions(lower: Uint8Array, upper: Uint8Array, options: CursorOptions): IterOptions {
     const { keysOnly = false, fillCache = true, ignores } = options;
     const bounds = clip(lower, upper, this.region);
-    return this.inner.iterate(cf, {
-      lower: bounds.lower,
-      upper: bounds.upper,
-      keysOnly,
-      fillCache,
-      ignores,
-    });
+    return { lower: bounds.lower, upper: bounds.upper, keysOnly, fillCache, ignores };
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {

@@ -26,6 +26,7 @@ import {
   type RegionError,
   raftEntryTooLarge,
 } from "../../region/index.js";
+import type { DeadSpans } from "../dead/dead_spans.js";
 import {
   busyFailure,
   closingFailure,
@@ -63,6 +64,8 @@ export interface RaftKvDeps {
   readonly router: RegionRouter;
   /** Whether a write must be refused because the disk is full; see raftstore/workers/disk.ts. */
   readonly disk: { refuses(frees: boolean): boolean };
+  /** Absent: scans step over every entry. */
+  readonly deadSpans?: DeadSpans;
   readonly quota: WriteQuota;
   readonly flow: FlowLimiter;
   readonly metrics: StorageMetrics;
@@ -156,8 +159,13 @@ export class RaftKv implements KvEngine {
   }
 
   snapshot(peer: ReadDelegate): RegionSnapshot {
-    const { engine, router } = this.deps;
-    return new BoundedSnapshot(peer, engine.snapshot(), router.gcSafePoint.value);
+    const { deadSpans, engine, router } = this.deps;
+    return new BoundedSnapshot(
+      peer,
+      engine.snapshot(),
+      router.gcSafePoint.value,
+      deadSpans?.view(),
+    );
   }
 
   get isRangeDeleteCheap(): boolean {

@@ -1,4 +1,5 @@
 /** A region snapshot as MVCC code reads it: region keys without the data prefix, three CFs. */
+import { TS_MAX } from "../../codec/index.js";
 import type { ArenaGet, ArenaGetResult } from "../../engine/index.js";
 import type {
   CursorRange,
@@ -45,8 +46,11 @@ export class TxnSnapshot implements MvccSnapshot {
     return this.inner.provenEmpty(cf, lower, upper);
   }
 
-  cursor(cf: MvccCf, { lower, upper, keysOnly = false, ignores }: CursorRange): MvccCursor {
+  cursor(cf: MvccCf, { lower, upper, keysOnly = false, ignores, live }: CursorRange): MvccCursor {
     const options = { keysOnly, fillCache: this.fillCache, ignores };
+    // A read at the largest timestamp must meet the values that expire, to ask for the present time.
+    if (live !== undefined && live.time !== TS_MAX)
+      return this.inner.scan(cf, lower, upper, options, live);
     return new RegionCursor(this.inner.iterate(cf, lower, upper, options));
   }
 }

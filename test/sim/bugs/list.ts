@@ -3,6 +3,7 @@
 import { APPLY_BUGS } from "./apply.js";
 import type { Bug } from "./bug.js";
 import { CLIENT_BUGS } from "./client.js";
+import { DEAD_SPAN_BUGS } from "./dead_spans.js";
 import { EXPIRY_BUGS } from "./expiry.js";
 import { FEED_BUGS } from "./feed.js";
 import { HIBERNATE_BUGS } from "./hibernate.js";
@@ -27,6 +28,7 @@ export const BUGS: readonly Bug[] = [
   ...TXN_BUGS,
   ...SERIAL_BUGS,
   ...EXPIRY_BUGS,
+  ...DEAD_SPAN_BUGS,
   ...OPERATION_BUGS,
   ...CLIENT_BUGS,
   ...FEED_BUGS,

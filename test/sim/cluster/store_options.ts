@@ -84,6 +84,12 @@ export function simStorageOptions({ drawn, feed, hasGc }: SimOptions): StorageOp
     ...options,
     feed: feed ?? options.feed,
     gcPollIntervalMs: hasGc ? options.gcPollIntervalMs : 0,
+    // Every scan is surveyed, and one dead key makes a span. The plain cluster keeps the events of its seeds.
+    deadSpans: {
+      spansMax: 16,
+      weightMin: 1,
+      sampleMs: drawn === undefined ? Number.POSITIVE_INFINITY : 0,
+    },
     // Threads run in real time.
     readThreadAfterMs: Number.POSITIVE_INFINITY,
     // Simulated disks have no compactions.
