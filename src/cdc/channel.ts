@@ -24,10 +24,10 @@ export class FeedQuota {
   }
 }
 
-/** The subscription that an event belongs to. */
+/** Whoever wants to know when its event is sent. */
 export interface EventOwner {
   /** Called when one of its events leaves the queue to be sent. */
-  onTaken(event: FeedEvent): void;
+  onTaken(): void;
 }
 
 interface Queued {
@@ -89,7 +89,7 @@ export class FeedChannel {
       events.push(event);
       this.count(-bytes);
       if (event.type === "end") this._queuedEnds--;
-      owner?.onTaken(event);
+      owner?.onTaken();
     }
     if (2 * this.head >= this.queue.length) {
       this.queue = this.queue.slice(this.head);

@@ -118,7 +118,7 @@ export class FeedDelegate {
     }
     this.txnSubscriptions.add(subscription);
     for (const [, { startTs }] of this.locks.within(subscription.span)) {
-      subscription.countLock(startTs, 1);
+      subscription.resolution.countLocks(startTs, 1);
     }
   }
 
@@ -187,7 +187,7 @@ export class FeedDelegate {
     this.locks.set(text, trackedLock(lock, isOwn));
     let row: FeedRow | undefined;
     for (const subscription of this.txnSubscriptions.holding(text)) {
-      if (!isOwn) subscription.countLock(lock.startTs, 1);
+      if (!isOwn) subscription.resolution.countLocks(lock.startTs, 1);
       if (!getsSteps(subscription, entry) || !subscription.wantsSource(lock.txnSource)) continue;
       row ??= entry.reader.prewrite(changeLock, entry.longValue(key, lock.startTs));
       entry.add(subscription, row);
@@ -270,7 +270,7 @@ export class FeedDelegate {
     if (lock?.startTs !== startTs) return undefined;
     this.locks.set(text, undefined);
     for (const subscription of subscriptions) {
-      subscription.countLock(startTs, -1);
+      subscription.resolution.countLocks(startTs, -1);
       entry.touch(subscription);
     }
     return lock;

@@ -5,32 +5,33 @@
  */
 import { assert, type KeyRange, KIB } from "../base/index.js";
 import type { Region } from "../region/index.js";
-import type { EventOwner, FeedChannel } from "./channel.js";
+import type { FeedChannel } from "./channel.js";
 import { encodedPartIn, type TextSpan, textSpanOf } from "./key_span.js";
+import { Resolution } from "./resolution.js";
 import { rowBytes } from "./rows.js";
-import type { FeedEnd, FeedEvent, FeedRequest, FeedRow } from "./types.js";
+import type { FeedEnd, FeedRequest, FeedRow } from "./types.js";
 
 /** The rows of one event take about this many bytes, unless a single row is larger. */
 const EVENT_BYTES = 32 * KIB;
 
-export class Subscription implements EventOwner {
+export class Subscription {
   /** The encoded keys that it covers. */
   readonly keys: KeyRange;
   readonly span: TextSpan;
+  /** It is resolved only while the subscription is live. */
+  readonly resolution: Resolution;
   /** The scan has the entries up to this index; live rows come from those above it. */
   scannedIndex = Number.POSITIVE_INFINITY;
   private _state: "waiting" | "scanning" | "live" | "ended" = "waiting";
-  private _resolvedTs = 0n;
   private _newestTs: bigint;
-  /** How many locks each transaction has in the span, by start_ts. */
-  private readonly lockCounts = new Map<bigint, number>();
-  private queuedResolved = 0;
 
   constructor(
     readonly request: FeedRequest,
     region: Region,
     readonly channel: FeedChannel,
+    ofWatch?: Resolution,
   ) {
+    this.resolution = new Resolution(request, channel, ofWatch);
     this.keys = encodedPartIn(request.range, region);
     this.span = textSpanOf(this.keys);
     this._newestTs = request.checkpointTs;
@@ -42,24 +43,12 @@ export class Subscription implements EventOwner {
 
   /** Every commit at or below it has been queued; 0n before the first. */
   get resolvedTs(): bigint {
-    return this._resolvedTs;
+    return this.resolution.ts;
   }
 
   /** The greatest commit_ts of its rows, or its checkpoint if it has had none. */
   get newestTs(): bigint {
     return this._newestTs;
-  }
-
-  /** The least start_ts of the locks in its span. */
-  get oldestLockTs(): bigint | undefined {
-    let oldest: bigint | undefined;
-    for (const ts of this.lockCounts.keys()) if (oldest === undefined || ts < oldest) oldest = ts;
-    return oldest;
-  }
-
-  /** Whether the client has yet to take the last resolved timestamp. */
-  get hasResolvedQueued(): boolean {
-    return this.queuedResolved > 0;
   }
 
   /** Returns whether the rows of a transaction with this txn_source are sent. */
@@ -87,13 +76,6 @@ export class Subscription implements EventOwner {
     this.scannedIndex = appliedIndex;
   }
 
-  countLock(startTs: bigint, change: 1 | -1): void {
-    const count = (this.lockCounts.get(startTs) ?? 0) + change;
-    assert(count >= 0, "a lock is released once");
-    if (count === 0) this.lockCounts.delete(startTs);
-    else this.lockCounts.set(startTs, count);
-  }
-
   /** Queues rows; `index` is that of FeedEvent. */
   send(rows: readonly FeedRow[], index = 0): void {
     assert(this._state === "scanning" || this._state === "live", "rows follow the snapshot");
@@ -117,35 +99,12 @@ export class Subscription implements EventOwner {
     this.channel.push({ type: "initialized", requestId, regionId });
   }
 
-  /**
-   * Raises the resolved timestamp to `ts`, or as far as its locks allow, and queues it if it has moved
-   * or `isRepeated`. The caller promises that whatever commits at or below `ts` has been queued or
-   * has a lock that is counted here.
-   */
-  resolve(ts: bigint, isRepeated: boolean): void {
-    assert(this._state === "live", "no resolved timestamp precedes the end of the scan");
-    const lockTs = this.oldestLockTs;
-    const isHeldByLock = lockTs !== undefined && lockTs < ts;
-    const reached = isHeldByLock ? lockTs : ts;
-    if (reached > this._resolvedTs) this._resolvedTs = reached;
-    else if (!isRepeated) return;
-    const { regionId, requestId } = this.request;
-    this.queuedResolved++;
-    this.channel.push(
-      { type: "resolved", requestId, regionId, ts: this._resolvedTs, isHeldByLock },
-      this,
-    );
-  }
-
   /** Ends it; without `end`, the client is not told, because it has gone. */
   finish(end: FeedEnd | undefined): void {
     assert(this._state !== "ended", "a subscription ends once");
     this._state = "ended";
+    this.resolution.close();
     const { regionId, requestId } = this.request;
     if (end !== undefined) this.channel.push({ type: "end", requestId, regionId, end });
-  }
-
-  onTaken(event: FeedEvent): void {
-    if (event.type === "resolved") this.queuedResolved--;
   }
 }

@@ -28,6 +28,8 @@ export interface FeedRequest {
    * expire. It then also gets the commits at or below the checkpoint that come after its snapshot.
    */
   readonly standing?: "expiring" | "all" | undefined;
+  /** Whether the client takes a resolved timestamp of region 0 for all subscriptions of its watch. */
+  readonly resolvesJointly?: boolean;
   /** The scan leaves out the commits and the expiries above this timestamp. */
   readonly untilTs?: bigint | undefined;
 }

@@ -153,6 +153,7 @@ export async function startTikvNode(
       transport: (hooks) => raft.start(hooks).transport,
       checkLeader: {
         send: (...leaders) => raft.running?.checkLeader.send(...leaders),
+        viewStampOf: async (storeId) => raft.running?.checkLeader.viewStampOf(storeId),
         ask: async (...leaders) => raft.running?.checkLeader.ask(...leaders) ?? [],
       },
       deadlockTransport: raft.deadlockTransport,

@@ -175,7 +175,7 @@ export class JobScheduler {
   }
 
   /** Runs a step of the foreground inside this call, if this turn has time left. Returns whether it did. */
-  runNow(job: JobName, run: () => void): boolean {
+  runNow(job: JobName, run: (portion: Portion) => void): boolean {
     const lane = this.lanes.foreground;
     if (LANES[job] !== "foreground" || lane.spentMs >= lane.sliceMs) return false;
     // The next turn makes the slice whole again.

@@ -109,12 +109,13 @@ export class Store implements RegionRouter {
   readonly capabilities: StoreCapabilities;
   readonly markReports: MarkReports;
   readonly snapshots: RegionSnapshots;
+  viewStamp: bigint;
   readonly meta = new StoreMeta();
   private readonly raftMetrics = new RaftMetrics();
   readonly router = new RaftRouter(this.raftMetrics);
   private readonly storage: StorageHooks = {
     beforeHandover: () => undefined,
-    onViewChanged: () => {},
+    onViewChanged: () => void this.viewStamp++,
     judgeRead: () => EMPTY_BYTES,
   };
   private readonly peers = new StorePeers(this.router, this.storage);
@@ -142,6 +143,7 @@ export class Store implements RegionRouter {
     const { dataDir, replication, reserveSpaceBytes: reserveBytes } = options;
     const { notify } = this.router;
     this.disk = new DiskMonitor({ dataDir, reserveBytes }, { clock, statFs, logger });
+    this.viewStamp = (BigInt(deps.prng.below(2 ** 31)) << 31n) + BigInt(deps.prng.below(2 ** 31));
     this.gcSafePoint = new GcSafePoint(port);
     const capabilities = new StoreCapabilities(
       { storeId: ident.storeId, intervalMs: options.pdStoreHeartbeatTickIntervalMs },

@@ -5,7 +5,7 @@
  * src/server/service/kv.rs check_leader, components/resolved_ts/src/advance.rs.
  */
 import type { Client } from "@grpc/grpc-js";
-import type { Logger } from "../base/index.js";
+import { type Logger, U64_MAX } from "../base/index.js";
 import { fromBigInt, type kvrpcpb, methodInfo, toBigInt, toNumber } from "../pb/index.js";
 import { callUnary, openUploadChannel } from "../pd_client/index.js";
 import { idFromPb } from "../region/index.js";
@@ -16,6 +16,8 @@ import type { Resolved } from "./raft/resolve.js";
 /** Regions of one call; the rest follows in the next call. */
 const REGIONS_PER_CALL = 4096;
 const TIMEOUT_MS = 5000;
+/** A store returns the `ts` of a request. For this one it returns its view stamp, unless it is older. */
+const ASKS_FOR_STAMP = U64_MAX;
 
 function leaderInfo(info: kvrpcpb.LeaderInfo): LeaderInfo {
   const { regionId, peerId, term, regionEpoch, readState } = info;
@@ -37,7 +39,8 @@ export function checkLeader(
   storage: Storage,
   { regions, ts }: kvrpcpb.CheckLeaderRequest,
 ): kvrpcpb.ICheckLeaderResponse {
-  return { ts, regions: storage.applyLeaderInfos(regions.map(leaderInfo)) };
+  const told = toBigInt(ts) === ASKS_FOR_STAMP ? fromBigInt(storage.viewStamp) : ts;
+  return { ts: told, regions: storage.applyLeaderInfos(regions.map(leaderInfo)) };
 }
 
 function toProto(info: LeaderInfo): kvrpcpb.ILeaderInfo {
@@ -90,12 +93,25 @@ export class CheckLeaderClient implements CheckLeaderPort {
     const following: number[] = [];
     try {
       for (let from = 0; from < regions.length; from += REGIONS_PER_CALL) {
-        following.push(...(await this.call(storeId, regions.slice(from, from + REGIONS_PER_CALL))));
+        const part = regions.slice(from, from + REGIONS_PER_CALL).map(toProto);
+        const answer = await this.call(storeId, { regions: part });
+        for (const id of answer?.regions ?? []) following.push(idFromPb(id));
       }
     } catch (error) {
       this.failed(storeId, error);
     }
     return following;
+  }
+
+  async viewStampOf(storeId: number): Promise<bigint | undefined> {
+    try {
+      const answer = await this.call(storeId, { ts: fromBigInt(ASKS_FOR_STAMP) });
+      const stamp = answer && toBigInt(answer.ts);
+      return stamp === ASKS_FOR_STAMP ? undefined : stamp;
+    } catch (error) {
+      this.failed(storeId, error);
+      return undefined;
+    }
   }
 
   close(): void {
@@ -114,13 +130,16 @@ export class CheckLeaderClient implements CheckLeaderPort {
     }
   }
 
-  private async call(storeId: number, regions: readonly LeaderInfo[]): Promise<number[]> {
+  private async call(
+    storeId: number,
+    request: kvrpcpb.ICheckLeaderRequest,
+  ): Promise<kvrpcpb.CheckLeaderResponse | undefined> {
     const resolved = await this.deps.resolver.resolve(storeId);
-    if (this.isClosed || resolved === "removed" || resolved === "failed") return [];
+    if (this.isClosed || resolved === "removed" || resolved === "failed") return undefined;
     const channel = this.channelTo(storeId, resolved.address);
     const method = methodInfo("tikvpb.Tikv", "CheckLeader");
-    const reply = await callUnary(channel, method, { regions: regions.map(toProto) }, TIMEOUT_MS);
-    if (reply.ok) return reply.value.regions.map((id) => idFromPb(id));
+    const reply = await callUnary(channel, method, request, TIMEOUT_MS);
+    if (reply.ok) return reply.value;
     this.deps.resolver.forget(storeId);
     throw new Error(reply.error.message);
   }

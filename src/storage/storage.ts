@@ -42,19 +42,22 @@ import { RawWrites } from "./raw/write.js";
 import { guardingExpiry } from "./raw_expiry.js";
 import { ReadPool } from "./read_pool.js";
 import { regionAdmin } from "./region/admin.js";
+import { isStillLeader, wakeLeader } from "./region/own_reads.js";
 import { RaftKv } from "./region/raft_kv.js";
 import { RegionViews } from "./region/views.js";
 import type { WritePlace } from "./region/write_order.js";
 import type { Reply } from "./request.js";
-import { type AdvanceDeps, AdvanceTsWorker } from "./resolved_ts/advance.js";
 import {
   type CheckLeaderPort,
   type LeaderInfo,
+  NO_STORES,
   safeTsOfRange,
   takeLeaders,
 } from "./resolved_ts/leaders.js";
 import { ResolvedTsMetrics, resolvedTsView } from "./resolved_ts/metrics.js";
 import { ReadProgress } from "./resolved_ts/progress.js";
+import { TsResolver } from "./resolved_ts/resolver.js";
+import { AdvanceTsWorker } from "./resolved_ts/stale_reads.js";
 import { SlowCommands } from "./slow_commands.js";
 import { FileMetrics } from "./threads/file_metrics.js";
 import { ThreadPool } from "./threads/pool.js";
@@ -294,8 +297,9 @@ export class RaftStorage implements Storage, BatchPath {
       readers: this.txn.readers,
       snapshotAt: (ctx, ts, range) => this.txn.snapshotAt(ctx, ts, range),
     });
+    const resolver = this.newResolver();
     this.feed = new ChangeFeed(options.feed, {
-      ...{ ...deps, ...this.advancePorts(), causalTs, nextTurn },
+      ...{ ...deps, resolver, causalTs, nextTurn },
       apiVersion: options.apiVersion,
       kv: this.kv,
       registry: deps.metrics,
@@ -318,7 +322,7 @@ export class RaftStorage implements Storage, BatchPath {
     this.compaction = new ManualCompaction({ tables: engine.tables, roomBytes });
     const leftovers = new RawLeftovers(engine, this.ttlChecker, ttlDeps);
     this.reclaimer = spaceReclaimer(options, leftovers, { ...deps, roomBytes });
-    this.advance = this.newAdvance(options.advanceTsIntervalMs);
+    this.advance = this.newAdvance(options.advanceTsIntervalMs, resolver);
     this.gcWorker = gcWorker(options, this.kv, this.txn.maxTs, deps);
     bindStorageMetrics(deps.metrics, metrics, () => ({
       writingBytes: this.quota.usedBytes,
@@ -327,27 +331,30 @@ export class RaftStorage implements Storage, BatchPath {
     }));
   }
 
-  private newAdvance(intervalMs: number): AdvanceTsWorker {
-    const { clock, engine, logger, router, timers } = this.deps;
+  private newAdvance(intervalMs: number, resolver: TsResolver): AdvanceTsWorker {
+    const { checkLeader: port = NO_STORES, clock, router } = this.deps;
     const { progress } = this;
     const peers = (): readonly ReadDelegate[] => router.delegates();
     return new AdvanceTsWorker(intervalMs, {
-      ...{ clock, engine, logger, timers, progress, peers, ...this.advancePorts() },
+      ...{ ...this.deps, progress, peers, port, resolver },
       metrics: new ResolvedTsMetrics(this.deps.metrics, { progress, clock, peers }),
     });
   }
 
   /** Returns what both stale reads and the change feed need for their resolved timestamps. */
-  private advancePorts(): Pick<AdvanceDeps, "concurrencyManager" | "port" | "tso"> {
-    const { checkLeader, pd } = this.deps;
-    return {
+  private newResolver(): TsResolver {
+    const { checkLeader: port = NO_STORES, clock, pd, router, timers } = this.deps;
+    return new TsResolver({
+      ...{ clock, port, timers },
       concurrencyManager: this.txn.concurrencyManager,
-      port: checkLeader ?? { send: () => undefined, ask: async () => [] },
+      viewStamp: () => router.viewStamp,
+      wake: (peer) => wakeLeader(router, peer),
+      askLog: (peer) => isStillLeader(this.kv, peer),
       tso: async () => {
         const reply = await pd.getTimestamps(1);
         return reply.ok ? reply.value : undefined;
       },
-    };
+    });
   }
 
   /** Returns the state of the transactions on this store, as JSON for people. */
@@ -375,6 +382,10 @@ export class RaftStorage implements Storage, BatchPath {
 
   get storeId(): number {
     return this.deps.router.storeId;
+  }
+
+  get viewStamp(): bigint {
+    return this.deps.router.viewStamp;
   }
 
   applyLeaderInfos(regions: readonly LeaderInfo[]): number[] {
@@ -487,7 +498,7 @@ export class RaftStorage implements Storage, BatchPath {
     this.kv.close();
     this.refusals.close();
     this.txn.close();
-    this.advance.stop();
+    void this.advance.stop();
     this.consistency.stop();
     this.compaction.stop();
   }
@@ -503,6 +514,7 @@ export class RaftStorage implements Storage, BatchPath {
    */
   async stop(): Promise<void> {
     this.close();
+    await this.advance.stop();
     await this.ttlChecker.stop();
     await this.gcWorker?.stop();
     await this.reclaimer?.stop();

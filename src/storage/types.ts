@@ -140,4 +140,6 @@ export interface Storage {
    * regions for which this store knows the same leader, term and epoch.
    */
   applyLeaderInfos(regions: readonly LeaderInfo[]): number[];
+  /** While it stays the same, `applyLeaderInfos` returns the same ids. */
+  readonly viewStamp: bigint;
 }

@@ -22,6 +22,7 @@ import { WatchTooOldError, watchUnsupported } from "./errors.js";
 import type {
   FeedStreams,
   StoreSubscription,
+  StoreWatch,
   SubscribeRequest,
   SubscriptionEnd,
 } from "./streams.js";
@@ -83,6 +84,15 @@ function spanOf(range: WireRange, failures = 0): Span {
   return { range, subscription: undefined, failures, ...progress };
 }
 
+/** Returns the watch whose resolved timestamps hold for a span. */
+function watchOf({ isInitialized, subscription }: Span): StoreWatch | undefined {
+  return isInitialized ? subscription?.watch : undefined;
+}
+
+function raisedBy(watch: StoreWatch | undefined, ts: bigint): bigint {
+  return watch !== undefined && watch.resolvedTs > ts ? watch.resolvedTs : ts;
+}
+
 export class RangeFeed {
   readonly #deps: FeedDeps;
   readonly #owner: FeedOwner;
@@ -92,6 +102,8 @@ export class RangeFeed {
   /** The owner waits for all spans to be resolved this far. */
   #wantedTs: bigint;
   #isResolvingLocks = false;
+  /** What #leastByStore has found. Invariant: it is dropped when a span changes. */
+  #summary: Map<StoreWatch | undefined, bigint> | undefined;
 
   /** Subscribes. The owner is called in later turns only. */
   constructor(range: WireRange, wantedTs: bigint, deps: FeedDeps, owner: FeedOwner) {
@@ -106,20 +118,26 @@ export class RangeFeed {
   /** All commits in the range at or below this timestamp have arrived. */
   get resolvedTs(): bigint {
     let least = TS_MAX;
-    for (const { resolvedTs } of this.#spans) if (resolvedTs < least) least = resolvedTs;
+    for (const [watch, own] of this.#leastByStore()) {
+      const resolvedTs = raisedBy(watch, own);
+      if (resolvedTs < least) least = resolvedTs;
+    }
     return least;
   }
 
   /** Whether every span is subscribed and has sent what was there before. */
   get isInitialized(): boolean {
-    for (const span of this.#spans) if (!span.isInitialized) return false;
-    return true;
+    return !this.#leastByStore().has(undefined);
   }
 
   /** Looks for a span that a lock has held back since the last tick. */
   tick(): void {
-    const stuck = [...this.#spans].filter((it) => it.isHeldByLock && it.resolvedTs === it.tickedTs);
-    for (const span of this.#spans) span.tickedTs = span.resolvedTs;
+    const stuck: Span[] = [];
+    for (const span of this.#spans) {
+      const ts = raisedBy(watchOf(span), span.resolvedTs);
+      if (span.isHeldByLock && ts === span.tickedTs) stuck.push(span);
+      span.tickedTs = ts;
+    }
     if (stuck.length === 0 || this.#isResolvingLocks) return;
     this.#isResolvingLocks = true;
     // A failure does no harm, because the next tick tries again.
@@ -134,7 +152,23 @@ export class RangeFeed {
     for (const { subscription } of this.#spans) subscription?.cancel();
   }
 
+  /**
+   * Returns the least timestamp that the spans of each store have got by themselves. Those that are not
+   * initialized stand under undefined. So a timestamp for a whole store needs no look at its spans.
+   */
+  #leastByStore(): ReadonlyMap<StoreWatch | undefined, bigint> {
+    if (this.#summary !== undefined) return this.#summary;
+    this.#summary = new Map();
+    for (const span of this.#spans) {
+      const watch = watchOf(span);
+      if (span.resolvedTs <= (this.#summary.get(watch) ?? TS_MAX))
+        this.#summary.set(watch, span.resolvedTs);
+    }
+    return this.#summary;
+  }
+
   #add(span: Span): void {
+    this.#summary = undefined;
     this.#spans.add(span);
     this.#keepTrying(span).catch((error: unknown) => this.#fail(error));
   }
@@ -187,10 +221,12 @@ export class RangeFeed {
         onInitialized: () => {
           span.isInitialized = true;
           span.failures = 0;
+          this.#summary = undefined;
         },
         onResolved: (ts, isHeldByLock) => {
           span.resolvedTs = ts;
           span.isHeldByLock = isHeldByLock;
+          this.#summary = undefined;
         },
         onEnd: (why) => this.#onEnd(span, why, address, window.checkpointTs),
         afterMessage: this.#afterMessage,
@@ -226,8 +262,8 @@ export class RangeFeed {
   /** A store resolves its own changes at once. The other stores have to be told of them. */
   readonly #afterMessage = (): void => {
     if (this.#stopping.signal.aborted) return;
-    for (const { isInitialized, resolvedTs, subscription } of this.#spans) {
-      if (isInitialized && resolvedTs < this.#wantedTs) subscription?.advance(this.#wantedTs);
+    for (const [watch, own] of this.#leastByStore()) {
+      if (raisedBy(watch, own) < this.#wantedTs) watch?.advance(this.#wantedTs);
     }
     this.#owner.onProgress();
   };
@@ -246,7 +282,7 @@ export class RangeFeed {
   }
 
   /** Finishes the transactions of dead writers in a span, as a writer would that met their locks. */
-  async #resolveLocks({ range, resolvedTs }: Span): Promise<void> {
+  async #resolveLocks({ range, tickedTs: resolvedTs }: Span): Promise<void> {
     const { context, resolver } = this.#deps;
     const newOp = (): Backoffer => context.newOp({ signal: this.#stopping.signal });
     for await (const page of lockPages(context, range, await context.timestamp(newOp()))) {

@@ -41,14 +41,24 @@ export interface SubscriptionListener {
   readonly afterMessage: () => void;
 }
 
-export interface StoreSubscription {
-  /** Asks the store to resolve it up to `ts` soon, unless the store knows that already. */
+/** The subscriptions of a watch at one store. */
+export interface StoreWatch {
+  /** All of them that are initialized are resolved at least this far. */
+  readonly resolvedTs: bigint;
+  /** Asks the store to resolve them up to `ts` soon, unless the store knows that already. */
   advance(ts: bigint): void;
+}
+
+export interface StoreSubscription {
+  readonly watch: StoreWatch;
   cancel(): void;
 }
 
 /** The subscriptions of one watch id on one stream. */
-interface Group {
+interface Group extends StoreWatch {
+  resolvedTs: bigint;
+  /** That of its listeners, which all belong to one watch. */
+  readonly afterMessage: () => void;
   /** By region. One that is cancelled has no listener, and stays until the store has ended it. */
   readonly listeners: Map<number, SubscriptionListener | undefined>;
   /** The store will resolve the group this far without being asked. */
@@ -61,6 +71,18 @@ interface Stream {
   readonly groups: Map<number, Group>;
   /** The number of subscriptions that have a listener. */
   count: number;
+}
+
+const ALL_REGIONS = 0;
+
+function newGroup(stream: Stream, watchId: number, { afterMessage }: SubscriptionListener): Group {
+  const advance = (ts: bigint): void => {
+    if (ts <= group.askedTs) return;
+    group.askedTs = ts;
+    send(stream, { watchId, advance: { ts: fromBigInt(ts) } });
+  };
+  const group: Group = { listeners: new Map(), askedTs: 0n, resolvedTs: 0n, afterMessage, advance };
+  return group;
 }
 
 /** Copies the bytes, because a view would keep the whole message in memory. */
@@ -116,7 +138,7 @@ export class FeedStreams {
     // After a merge, two parts of a watch lie in one region. A store tells them apart by their ids.
     const isTaken = stream.groups.get(request.watchId)?.listeners.has(regionId) === true;
     const watchId = isTaken ? this.newWatchId() : request.watchId;
-    const group: Group = stream.groups.get(watchId) ?? { listeners: new Map(), askedTs: 0n };
+    const group: Group = stream.groups.get(watchId) ?? newGroup(stream, watchId, listener);
     stream.groups.set(watchId, group);
     group.listeners.set(regionId, listener);
     // The store forgets what a group has asked for when its last subscription ends.
@@ -125,11 +147,7 @@ export class FeedStreams {
     send(stream, { watchId, subscribe: this.#subscribeOf(request) });
     const isActive = (): boolean => group.listeners.get(regionId) === listener;
     return {
-      advance: (ts) => {
-        if (ts <= group.askedTs || !isActive()) return;
-        group.askedTs = ts;
-        send(stream, { watchId, advance: { ts: fromBigInt(ts) } });
-      },
+      watch: group,
       cancel: () => {
         if (!isActive()) return;
         group.listeners.set(regionId, undefined);
@@ -150,6 +168,7 @@ export class FeedStreams {
       startKey: range.start,
       endKey: range.end,
       isRaw,
+      resolvesJointly: true,
       standing: standing === "all" ? Standing.ALL : Standing.EXPIRING,
       untilTs: untilTs === TS_MAX ? null : fromBigInt(untilTs),
     };
@@ -188,10 +207,19 @@ export class FeedStreams {
   }
 
   /** Passes an event to its listener, and returns that. */
-  #dispatch(stream: Stream, event: rutilepb.WatchEvent): SubscriptionListener | undefined {
+  #dispatch(
+    stream: Stream,
+    event: rutilepb.WatchEvent,
+  ): Pick<SubscriptionListener, "afterMessage"> | undefined {
     const [watchId, regionId] = [toNearestNumber(event.watchId), toNearestNumber(event.regionId)];
     const group = stream.groups.get(watchId);
     if (group === undefined) return undefined;
+    if (regionId === ALL_REGIONS) {
+      group.resolvedTs = toBigInt(event.resolvedTs);
+      return group;
+    }
+    // What the store has said of all subscriptions does not hold for a new one.
+    if (event.isInitialized) group.resolvedTs = 0n;
     const listener = group.listeners.get(regionId);
     if (event.end) {
       group.listeners.delete(regionId);

@@ -26,7 +26,7 @@ export class PeerLease {
   private newestRound = 0;
   private confirmed = 0;
   private servedTerm = 0;
-  private untilMs = Number.NEGATIVE_INFINITY;
+  private untilMs_ = Number.NEGATIVE_INFINITY;
 
   /** `maxMs`: raft-store-max-leader-lease, below the election timeout by a tick or more. */
   constructor(maxMs: number) {
@@ -59,7 +59,7 @@ export class PeerLease {
     // An emptied array keeps its room, in each of many idle regions.
     if (this.starts.length === 0) this.starts = [];
     if (startMs === undefined || !renews) return;
-    this.untilMs = Math.max(this.untilMs, startMs + this.maxMs);
+    this.untilMs_ = Math.max(this.untilMs_, startMs + this.maxMs);
   }
 
   /** Returns true once in each term: the leader then starts the round that gives it its first lease. */
@@ -74,11 +74,15 @@ export class PeerLease {
     this.starts = [];
     this.newestRound = 0;
     this.confirmed = 0;
-    this.untilMs = Number.NEGATIVE_INFINITY;
+    this.untilMs_ = Number.NEGATIVE_INFINITY;
+  }
+
+  get untilMs(): number {
+    return this.untilMs_;
   }
 
   /** Returns whether the lease holds at `nowMs`. */
   isValid(nowMs: number): boolean {
-    return nowMs < this.untilMs;
+    return nowMs < this.untilMs_;
   }
 }

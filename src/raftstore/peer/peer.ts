@@ -81,6 +81,8 @@ export class Peer implements ReadDelegate {
   private _term = 0n;
   private _leader: PeerInfo | undefined;
   private _isLeader = false;
+  /** As last published. Whoever relies on `leaseUntilMs` must learn when the lease stops counting. */
+  private isLeaseBarred = false;
   private _hasServed = false;
 
   constructor(
@@ -197,6 +199,10 @@ export class Peer implements ReadDelegate {
     return this.isActive && this.storage.isInitialized && this.snapshot.incoming === undefined;
   }
 
+  get leaseUntilMs(): number {
+    return this.lease.untilMs;
+  }
+
   canReadLocally(): boolean {
     return this.region.isInFlashback !== true && this.servesAlone();
   }
@@ -295,11 +301,14 @@ export class Peer implements ReadDelegate {
     const { term, role, leader } = this.rawNode;
     const isLeader = role === Role.Leader && this.isActive && !this.recovery.isFrozen;
     const known = leader === 0 || (leader === this.peerId && !isLeader) ? 0 : leader;
+    const isLeaseBarred = isLeader && (this.rawNode.leaseSuspect || this.isHandingOver);
     const changed =
+      this.isLeaseBarred !== isLeaseBarred ||
       Number(this._term) !== term ||
       this._isLeader !== isLeader ||
       (this._leader?.id ?? 0) !== known;
     if (!changed) return false;
+    this.isLeaseBarred = isLeaseBarred;
     this._term = BigInt(term);
     this._isLeader = isLeader;
     this._leader = known === 0 ? undefined : this.addressOf(known);

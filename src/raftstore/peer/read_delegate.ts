@@ -27,6 +27,8 @@ export interface ReadDelegate extends PeerView {
    * in no flashback and no merge.
    */
   canReadLocally(): boolean;
+  /** When the lease ends on the monotonic clock, unless the store's view stamp changes before. */
+  readonly leaseUntilMs: number;
   /** Whether the peer gets no ticks; as a leader it lets its lease end. */
   readonly isHibernating: boolean;
   /**
@@ -48,6 +50,11 @@ export interface RegionRouter {
   readonly clusterId: bigint;
   /** The GC safe point of this store's data. */
   readonly gcSafePoint: GcSafePoint;
+  /**
+   * Changes when a peer is created or destroyed, gets another term, leader or region, or may no longer use
+   * its lease. It begins at random, so it does not repeat after a restart.
+   */
+  readonly viewStamp: bigint;
   /** What the other members understand. Absent where there are none. */
   readonly capabilities?: Pick<StoreCapabilities, "allows" | "acquire" | "isInUse">;
   /**
@@ -69,7 +76,7 @@ export interface RegionRouter {
   beforeHandover?(write: (peer: ReadDelegate) => WriteCommand | undefined): void;
   /**
    * Adds a callback that runs in a peer's poll round when the peer was created or destroyed, or its
-   * term, role or region changed.
+   * term, role or region changed, or whether it may use its lease.
    */
   watch?(listener: (peer: ReadDelegate) => void): void;
   /**

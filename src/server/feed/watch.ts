@@ -90,6 +90,7 @@ export class WatchProtocol implements FeedProtocol<rutilepb.WatchRequest, rutile
         isRaw: subscribe.isRaw,
         ignoredSources: 0n,
         isWatch: true,
+        resolvesJointly: subscribe.resolvesJointly,
         standing: STANDING[subscribe.standing],
         untilTs: toBigInt(subscribe.untilTs) || undefined,
       });

@@ -1,41 +1,32 @@
 /**
- * Gives subscriptions their resolved timestamps: all of them at each interval, and those of a watch
- * also as soon as it has a change or asks for one.
+ * Decides when subscriptions get resolved timestamps: all of them at each interval, and those of a watch
+ * also as soon as it has a change or asks for one. A watch of several regions gets one timestamp for all of
+ * them where it can, so that a change costs the same however many they are.
  *
- * The argument is that of ../resolved_ts/advance.ts, with the delegate in place of a snapshot. Take T
- * from PD and raise max_ts to it. At any later moment at which this store certainly leads the region,
- * whatever commits at or below T has passed the delegate, or has a lock in its table or in memory. That
- * needs one more fact: the delegate gets a write in the turn in which the write is answered, and so
- * before its client goes on and before its lock in memory is released. A T stays good for ever, so a
- * watch asks PD only for a change above the last one.
+ * ../resolved_ts/resolver.ts has the argument; here the applied locks are those of the delegate. That needs
+ * one more fact: the delegate gets a write in the turn in which the write is answered, and so before its
+ * client goes on and before its lock in memory is released.
  *
  * Raw writes of API V2 take their timestamps from the store's own batch. They are complete up to the
  * oldest one under way, and a later leader takes a newer batch (../raw/causal_ts.ts).
  * Source: tikv components/cdc/src/endpoint.rs register_min_ts_event.
  */
-import type { Logger, Timers } from "../../base/index.js";
-import type { ReadDelegate } from "../../raftstore/index.js";
-import type { ConcurrencyManager } from "../../txn/index.js";
+import type { KeyRange, Logger, Timers } from "../../base/index.js";
+import type { Resolution } from "../../cdc/index.js";
+import type { JobScheduler, Portion } from "../../pace/index.js";
 import type { CausalTs } from "../raw/causal_ts.js";
-import { confirmLeaders } from "../resolved_ts/confirm.js";
-import type { CheckLeaderPort } from "../resolved_ts/leaders.js";
+import type { Leads, TsResolver } from "../resolved_ts/resolver.js";
+import { jointOf } from "./joint.js";
 import type { FeedMetrics } from "./metrics.js";
-import type { Feed, FeedGroup, WatchedRegion } from "./state.js";
+import type { Feed, FeedGroup, Joint, WatchedRegion } from "./state.js";
 
 export interface FeedAdvanceDeps {
-  readonly concurrencyManager: ConcurrencyManager;
+  readonly resolver: TsResolver;
   readonly causalTs: Pick<CausalTs, "passedTs" | "refresh" | "settledTs">;
-  readonly port: CheckLeaderPort;
+  readonly scheduler: JobScheduler;
   readonly timers: Timers;
   readonly logger: Logger;
   readonly metrics: FeedMetrics;
-  /** A timestamp of PD's; undefined when PD does not answer. */
-  tso(): Promise<bigint | undefined>;
-  nextTurn(next: () => void): void;
-  /** Makes a leader that hibernates ask its followers through Raft. */
-  wake(peer: ReadDelegate): void;
-  /** Calls `use` if the log confirms the leader in its present term and epoch, as for a read. */
-  asLeader(peer: ReadDelegate, use: () => void): Promise<void>;
 }
 
 /** Timestamps that were safe to promise when they were read, for the two kinds of keys. */
@@ -44,42 +35,30 @@ interface Limits {
   readonly raw: bigint;
 }
 
-/** The subscriptions that a round resolves, by region. True stands for one whose interval is over. */
-type Due = Map<WatchedRegion, Map<Feed, boolean>>;
+/** What waits to be resolved. True stands for one whose interval is over. */
+type Due<T> = Map<T, boolean>;
 
-const FEEDS_PER_TURN = 2048;
-/**
- * A missing lease usually comes with the next heartbeat, or its leader steps down. But after a failed
- * transfer a leader has none for the rest of its term, so after this time the log has to confirm it.
- */
-const LEASE_PATIENCE_MS = 2000;
-
-function addDue(due: Due, feed: Feed, isPeriodic: boolean): void {
-  const feeds = due.get(feed.region) ?? new Map<Feed, boolean>();
-  due.set(feed.region, feeds.set(feed, isPeriodic || feeds.get(feed) === true));
+/** What one resolved timestamp is about: a subscription, or all of a watch. */
+interface Target {
+  readonly resolution: Resolution;
+  readonly keys: KeyRange;
+  readonly request: { readonly isRaw: boolean };
 }
 
-/** Returns whether a subscription is short of what its watch wants, and no lock is the reason. */
-function lags({ group, subscription }: Feed): boolean {
-  if (subscription.state !== "live" || subscription.resolvedTs >= group.wantedTs) return false;
-  return (subscription.oldestLockTs ?? group.wantedTs) > subscription.resolvedTs;
+function addDue<T>(due: Due<T>, item: T, isPeriodic: boolean): void {
+  due.set(item, isPeriodic || due.get(item) === true);
 }
 
 export class FeedAdvance {
-  /** The newest timestamp of PD. Invariant: max_ts has been raised to it. */
-  private pdTs = 0n;
-  private periodic: Iterable<WatchedRegion> | undefined;
-  private urgent = new Set<FeedGroup>();
+  private due: Due<FeedGroup> = new Map();
   private isRunning = false;
   /** Watches that a round could not satisfy. They are tried again, ever more rarely. */
   private readonly lagging = new Set<FeedGroup>();
   private retryMs = 1;
   private cancelRetry: (() => void) | undefined;
-  /** Regions that hibernate and wait for the next question to their followers. */
-  private unconfirmed: Due = new Map();
+  /** Subscriptions whose leaders have no lease, and wait for the next confirmation. */
+  private unconfirmed: Due<Feed> = new Map();
   private isConfirming = false;
-  /** Regions without a lease that wait for their log. */
-  private readonly askingLog = new Set<WatchedRegion>();
   private isStopped = false;
 
   constructor(
@@ -87,20 +66,24 @@ export class FeedAdvance {
     private readonly deps: FeedAdvanceDeps,
   ) {}
 
-  /** Resolves all subscriptions of these regions, also those that cannot move. */
-  advanceAll(regions: Iterable<WatchedRegion>): void {
-    // A store that does not answer must not hold up the regions that have a majority without it.
-    for (const { peer } of this.unconfirmed.keys()) this.deps.wake(peer);
-    this.periodic = regions;
-    this.schedule();
+  /** Resolves all subscriptions, also those that cannot move. */
+  advanceAll(regions: Iterable<WatchedRegion>, groups: Iterable<FeedGroup>): void {
+    this.wake(this.unconfirmed.keys());
+    for (const { peer } of regions) this.deps.resolver.onInterval(peer, this.intervalMs);
+    for (const group of groups) {
+      const question = group.joint?.question;
+      group.isApart = question?.isOld === true;
+      if (question !== undefined) question.isOld = true;
+      if (group.isApart) this.wake(group.feeds.values());
+      this.schedule(group, true);
+    }
   }
 
   /** Resolves the subscriptions of a watch up to `ts` as soon as that is safe. */
   hurry(group: FeedGroup, ts: bigint): void {
     if (ts > group.wantedTs) group.wantedTs = ts;
-    this.urgent.add(group);
     this.retryMs = 1;
-    this.schedule();
+    this.schedule(group, false);
   }
 
   stop(): void {
@@ -108,139 +91,174 @@ export class FeedAdvance {
     this.cancelRetry?.();
   }
 
-  /** Runs one round at a time. It begins in a later turn, when answered writes have left memory. */
-  private schedule(): void {
-    if (this.isRunning || this.isStopped) return;
-    if (this.periodic === undefined && this.urgent.size === 0) return;
-    this.isRunning = true;
-    this.deps.nextTurn(() => {
-      this.round()
-        .catch((error: unknown) => this.deps.logger.error("advance the change feed", {}, error))
-        .finally(() => {
-          this.isRunning = false;
-          this.schedule();
-        });
-    });
+  /** A store that does not answer must not hold up the regions that have a majority without it. */
+  private wake(feeds: Iterable<Feed>): void {
+    for (const { region } of feeds) this.deps.resolver.deps.wake(region.peer);
   }
 
+  private schedule(group: FeedGroup, isPeriodic: boolean): void {
+    addDue(this.due, group, isPeriodic);
+    this.run();
+  }
+
+  /** Runs one round at a time. It begins in a later step, when answered writes have left memory. */
+  private run(): void {
+    if (this.isRunning || this.isStopped || this.due.size === 0) return;
+    this.isRunning = true;
+    this.deps.scheduler
+      .step("feed_resolve", () => this.round())
+      .catch(this.report)
+      .finally(() => {
+        this.isRunning = false;
+        this.run();
+      });
+  }
+
+  private readonly report = (error: unknown): void =>
+    this.deps.logger.error("advance the change feed", {}, error);
+
   private async round(): Promise<void> {
-    const { periodic = [], urgent } = this;
-    this.periodic = undefined;
-    this.urgent = new Set();
-    const due: Due = new Map();
-    for (const { feeds } of periodic) for (const feed of feeds) addDue(due, feed, true);
-    for (const region of due.keys()) region.leaselessMs += this.intervalMs;
-    for (const { feeds } of urgent) {
-      for (const feed of feeds.values()) if (lags(feed)) addDue(due, feed, false);
-    }
+    const { due } = this;
+    this.due = new Map();
     await this.renewTimestamps(due);
-    const limits = this.limits();
-    let count = 0;
-    for (const [region, feeds] of due) {
-      if (count >= FEEDS_PER_TURN) {
-        await new Promise<void>((resolve) => this.deps.nextTurn(resolve));
-        count = 0;
-      }
-      count += feeds.size;
-      const hasLease = region.peer.canReadLocally();
-      if (hasLease || region.peer.isHibernating) region.leaselessMs = 0;
-      if (hasLease) this.resolve(region, feeds, limits);
-      else if (region.leaselessMs >= LEASE_PATIENCE_MS) this.askLog(region, feeds, limits);
-      else if (!region.peer.isHibernating) this.postpone(feeds);
-      else for (const [feed, isPeriodic] of feeds) addDue(this.unconfirmed, feed, isPeriodic);
-    }
+    await this.inSteps(this.resolveGroups(due, this.limits()));
     this.confirm();
   }
 
+  /** Runs work that yields after each subscription. A watch waits for it, so it begins at once. */
+  private async inSteps(work: Iterator<void>): Promise<void> {
+    const { scheduler } = this.deps;
+    let isDone = false;
+    const step = ({ items }: Portion): void => {
+      for (let left = items; left > 0 && !isDone; left--) isDone = work.next().done === true;
+    };
+    scheduler.runNow("feed_resolve", step);
+    while (!isDone) await scheduler.step("feed_resolve", step);
+  }
+
   /** Asks PD, if a subscription needs more than the timestamps that the store has. */
-  private async renewTimestamps(due: Due): Promise<void> {
-    const { causalTs, concurrencyManager, metrics, tso } = this.deps;
-    const known = { txn: this.pdTs, raw: causalTs.passedTs };
+  private async renewTimestamps(due: Due<FeedGroup>): Promise<void> {
+    const { causalTs, metrics, resolver } = this.deps;
+    const known = { txn: resolver.ts, raw: causalTs.passedTs };
     const needs = { txn: false, raw: false };
-    for (const feeds of due.values()) {
-      for (const [{ group, subscription }, isPeriodic] of feeds) {
-        const kind = subscription.request.isRaw ? "raw" : "txn";
-        needs[kind] ||= isPeriodic || group.wantedTs > known[kind];
-      }
+    for (const [{ kinds, wantedTs }, isPeriodic] of due) {
+      for (const kind of kinds) needs[kind] ||= isPeriodic || wantedTs > known[kind];
     }
-    const [ts, isRenewed] = await Promise.all([
-      needs.txn ? tso() : this.pdTs,
+    const renewed = await Promise.all([
+      !needs.txn || resolver.renew(),
       !needs.raw || causalTs.refresh(),
     ]);
-    if (ts === undefined || !isRenewed) metrics.advanceFailures.tso++;
-    if (ts === undefined || ts <= this.pdTs) return;
-    concurrencyManager.updateMaxTs(ts);
-    this.pdTs = ts;
+    if (renewed.includes(false)) metrics.advanceFailures.tso++;
   }
 
   private limits(): Limits {
-    return { txn: this.pdTs, raw: this.deps.causalTs.settledTs };
+    return { txn: this.deps.resolver.ts, raw: this.deps.causalTs.settledTs };
   }
 
-  /** The caller has made sure, after it read `limits`, that this store leads the region. */
-  private resolve(region: WatchedRegion, feeds: Map<Feed, boolean>, limits: Limits): void {
-    const { startKey, endKey } = region.peer.region;
-    let txnTs = limits.txn;
-    this.deps.concurrencyManager.readRangeCheck(startKey, endKey, (_, { startTs }) => {
-      if (startTs < txnTs) txnTs = startTs;
-      return undefined;
-    });
-    for (const [feed, isPeriodic] of feeds) {
-      const { subscription } = feed;
-      const ts = subscription.request.isRaw ? limits.raw : txnTs;
-      if (subscription.state !== "live" || ts === 0n) continue;
-      // A client that does not read gets one at a time, so that they do not pile up.
-      const isWanted = lags(feed) || (isPeriodic && !subscription.hasResolvedQueued);
-      if (isWanted) subscription.resolve(ts, isPeriodic);
-      if (lags(feed)) this.retry(feed.group);
+  private *resolveGroups(due: Due<FeedGroup>, limits: Limits): Generator<void> {
+    for (const [group, isPeriodic] of due) {
+      if (this.resolveJointly(group, isPeriodic, limits)) yield;
+      else
+        for (const feed of group.feeds.values()) yield this.resolveFeed(feed, isPeriodic, limits);
     }
+  }
+
+  private resolveFeed(feed: Feed, isPeriodic: boolean, limits: Limits): void {
+    const { group, region, subscription } = feed;
+    if (
+      subscription.state !== "live" ||
+      !(isPeriodic || subscription.resolution.lags(group.wantedTs))
+    )
+      return;
+    if (region.peer.canReadLocally()) this.resolve(group, subscription, isPeriodic, limits);
+    else if (this.deps.resolver.needsConfirming(region.peer))
+      addDue(this.unconfirmed, feed, isPeriodic);
+    else this.postpone(feed);
+  }
+
+  /** Returns false if the subscriptions of the watch must be resolved one by one. */
+  private resolveJointly(group: FeedGroup, isPeriodic: boolean, limits: Limits): boolean {
+    // The client ends dead writers, and must learn in which regions their locks are.
+    if (group.isApart || (isPeriodic && group.resolution.oldestLockTs !== undefined)) return false;
+    group.joint ??= jointOf(group, this.deps.resolver);
+    const { joint } = group;
+    if (joint === undefined) return false;
+    if (joint.question !== undefined || !(isPeriodic || joint.resolution.lags(group.wantedTs)))
+      return true;
+    const allLead = joint.leaders.allLead();
+    if (allLead === true) this.resolve(group, joint, isPeriodic, limits);
+    else if (allLead !== false)
+      this.awaitLeaders(group, joint, allLead, { isPeriodic, limits }).catch(this.report);
+    return allLead !== false;
+  }
+
+  private async awaitLeaders(
+    group: FeedGroup,
+    joint: Joint,
+    answer: Promise<boolean>,
+    { isPeriodic, limits }: { readonly isPeriodic: boolean; readonly limits: Limits },
+  ): Promise<void> {
+    const { wantedTs } = group;
+    joint.question = { isOld: false };
+    const allLead = await answer.finally(() => {
+      joint.question = undefined;
+    });
+    if (!allLead) group.isApart = true;
+    if (!allLead || group.joint !== joint) {
+      this.schedule(group, isPeriodic);
+      return;
+    }
+    this.resolve(group, joint, isPeriodic, limits);
+    if (group.wantedTs > wantedTs) this.schedule(group, false);
+  }
+
+  /** The caller has made sure, after it read `limits`, that this store leads the regions. */
+  private resolve(
+    group: FeedGroup,
+    { keys, request, resolution }: Target,
+    isPeriodic: boolean,
+    limits: Limits,
+  ): void {
+    const ts = request.isRaw ? limits.raw : this.deps.resolver.belowMemoryLocks(keys, limits.txn);
+    if (ts === 0n) return;
+    // A client that does not read gets one at a time, so that they do not pile up.
+    const isWanted = resolution.lags(group.wantedTs) || (isPeriodic && !resolution.isQueued);
+    if (isWanted) resolution.resolve(ts, isPeriodic);
+    if (resolution.lags(group.wantedTs)) this.retry(group);
   }
 
   /** The leader has no lease at the moment. */
-  private postpone(feeds: Map<Feed, boolean>): void {
+  private postpone({ group, subscription }: Feed): void {
     this.deps.metrics.advanceFailures.lease++;
-    for (const feed of feeds.keys()) if (lags(feed)) this.retry(feed.group);
+    if (subscription.resolution.lags(group.wantedTs)) this.retry(group);
   }
 
-  /** Resolves a region once its log has confirmed the leader. It asks one question at a time. */
-  private askLog(region: WatchedRegion, feeds: Map<Feed, boolean>, limits: Limits): void {
-    if (this.askingLog.has(region)) {
-      this.postpone(feeds);
-      return;
-    }
-    this.askingLog.add(region);
-    this.deps
-      .asLeader(region.peer, () => this.resolve(region, feeds, limits))
-      .catch((error: unknown) => this.deps.logger.error("confirm the leader of a feed", {}, error))
-      .finally(() => this.askingLog.delete(region));
-  }
-
-  /** Asks the followers of the regions that hibernate, which wakes none of them. */
+  /** Has the leaders without a lease confirmed, one batch at a time. */
   private confirm(): void {
     if (this.isConfirming || this.unconfirmed.size === 0 || this.isStopped) return;
     const asked = this.unconfirmed;
     this.isConfirming = true;
     this.unconfirmed = new Map();
     const limits = this.limits();
-    const leaders = [...asked.keys()].map(({ peer }) => peer);
-    confirmLeaders(leaders, this.deps.port)
-      .then((isConfirmed) => {
-        for (const [region, feeds] of asked) {
-          const { peer } = region;
-          if (isConfirmed(peer) || peer.canReadLocally()) this.resolve(region, feeds, limits);
-          else {
-            // A leader that is cut off steps down only when it is awake. That ends its feeds, which
-            // would otherwise fall silent for ever.
-            this.deps.wake(peer);
-            this.postpone(feeds);
-          }
-        }
-      })
-      .catch((error: unknown) => this.deps.logger.error("confirm leaders of feeds", {}, error))
+    const leaders = new Set([...asked.keys()].map(({ region }) => region.peer));
+    this.deps.resolver
+      .confirm([...leaders])
+      .then((leads) => this.inSteps(this.resolveConfirmed(asked, leads, limits)))
+      .catch(this.report)
       .finally(() => {
         this.isConfirming = false;
         this.confirm();
       });
+  }
+
+  private *resolveConfirmed(asked: Due<Feed>, leads: Leads, limits: Limits): Generator<void> {
+    for (const [feed, isPeriodic] of asked) {
+      const { group, region, subscription } = feed;
+      if (subscription.state !== "live") continue;
+      if (leads(region.peer)) this.resolve(group, subscription, isPeriodic, limits);
+      else this.postpone(feed);
+      yield;
+    }
   }
 
   /** What has held a watch back, a write under way or a missing lease, ends without a notice. */
@@ -250,9 +268,8 @@ export class FeedAdvance {
     this.cancelRetry ??= this.deps.timers.after(this.retryMs, () => {
       this.cancelRetry = undefined;
       this.retryMs *= 2;
-      for (const lagging of this.lagging) this.urgent.add(lagging);
+      for (const lagging of this.lagging) this.schedule(lagging, false);
       this.lagging.clear();
-      this.schedule();
     });
   }
 }

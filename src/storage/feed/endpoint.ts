@@ -11,19 +11,19 @@ import {
   type Logger,
   type MetricsRegistry,
   MIB,
-  ok,
   type Timers,
 } from "../../base/index.js";
 import {
   type FeedEnd,
   FeedQuota,
   type FeedRequest,
+  Resolution,
   Subscription,
   textSpanOf,
 } from "../../cdc/index.js";
 import { API_VERSION, type ApiVersion } from "../../codec/index.js";
 import type { JobScheduler } from "../../pace/index.js";
-import type { ReadDelegate, RegionRouter, RequestHeader } from "../../raftstore/index.js";
+import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import {
   notLeader,
   type RegionError,
@@ -33,7 +33,7 @@ import {
 } from "../../region/index.js";
 import type { FeedOptions } from "../options/feed.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
-import { readAsLeader } from "../region/leader_read.js";
+import { ownHeader } from "../region/own_reads.js";
 import type { RaftKv } from "../region/raft_kv.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import { FeedAdvance, type FeedAdvanceDeps } from "./advance.js";
@@ -42,10 +42,10 @@ import { FeedScans } from "./scans.js";
 import type { Feed, FeedGroup, WatchedRegion } from "./state.js";
 import { type FeedSink, FeedStream, type StreamOwner } from "./stream.js";
 
-export interface ChangeFeedDeps
-  extends Pick<FeedAdvanceDeps, "causalTs" | "concurrencyManager" | "nextTurn" | "port" | "tso"> {
+export interface ChangeFeedDeps extends Pick<FeedAdvanceDeps, "causalTs" | "resolver"> {
+  nextTurn(next: () => void): void;
   readonly apiVersion: ApiVersion;
-  readonly kv: Pick<RaftKv, "rawHistory" | "check" | "read" | "snapshot">;
+  readonly kv: Pick<RaftKv, "rawHistory" | "check" | "snapshot">;
   readonly router: RegionRouter;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -108,8 +108,6 @@ export class ChangeFeed {
     this.advance = new FeedAdvance(options.minTsIntervalMs, {
       ...deps,
       metrics,
-      wake: (peer) => this.wake(peer),
-      asLeader: (peer, use) => this.asLeader(peer, use),
     });
     this.scans = this.newScans();
     this.owner = this.newOwner();
@@ -193,18 +191,21 @@ export class ChangeFeed {
     const peer = this.deps.router.delegate(regionId) as ReadDelegate;
     const region = this.regions.get(regionId) ?? {
       ...{ peer, term: peer.term, version },
-      ...{ feeds: new Set(), leaselessMs: 0, stage: "untapped", delegate: undefined },
+      ...{ feeds: new Set(), stage: "untapped", delegate: undefined },
     };
-    const group: FeedGroup = stream.groups.get(requestId) ?? { feeds: new Map(), wantedTs: 0n };
+    const group: FeedGroup = stream.groups.get(requestId) ?? newGroup(requestId, stream);
     const unlist = (): void => {
+      group.joint = undefined;
       group.feeds.delete(regionId);
       if (group.feeds.size === 0) stream.groups.delete(requestId);
     };
-    const subscription = new Subscription(request, peer.region, stream.channel);
+    const subscription = new Subscription(request, peer.region, stream.channel, group.resolution);
     const feed: Feed = { subscription, region, group, unlist };
     this.regions.set(regionId, region);
     region.feeds.add(feed);
     stream.groups.set(requestId, group);
+    group.kinds.add(request.isRaw ? "raw" : "txn");
+    group.joint = undefined;
     group.feeds.set(regionId, feed);
     this.feeds.set(subscription, feed);
     this.subscriptionsBytes += subscriptionBytes(request);
@@ -230,7 +231,7 @@ export class ChangeFeed {
   private regionError(regionId: number, version: number): RegionError | undefined {
     const peer = this.deps.router.delegate(regionId);
     if (peer === undefined) return regionNotFound(regionId);
-    const checked = this.deps.kv.check({ ...headerOf(peer), version });
+    const checked = this.deps.kv.check({ ...ownHeader(peer), version });
     if (checked.ok) return undefined;
     return checked.error.type === "region" ? checked.error.error : regionNotFound(regionId);
   }
@@ -326,26 +327,20 @@ export class ChangeFeed {
       }
       this.relieve();
       this.scans.evictBlocked();
-      this.advance.advanceAll(this.regions.values());
+      const groups = [...this.streams].flatMap((stream) => [...stream.groups.values()]);
+      this.advance.advanceAll(this.regions.values(), groups);
     });
-  }
-
-  private async asLeader(peer: ReadDelegate, use: () => void): Promise<void> {
-    const header = { ...headerOf(peer), replicaRead: false, staleRead: false };
-    await readAsLeader(this.deps.kv, header, () => ok(use()));
-  }
-
-  /** Any read wakes a leader. Its answer is of no interest. */
-  private wake(peer: ReadDelegate): void {
-    if (!peer.isLeader || !peer.isHibernating) return;
-    const command = { header: headerOf(peer), replicaRead: false, done: (): void => {} };
-    this.deps.router.send(peer.regionId, { kind: "read", command });
   }
 }
 
-/** Returns a header that a peer accepts as it is. A feed goes on during a flashback. */
-function headerOf({ region, self }: ReadDelegate): RequestHeader {
-  const { id, confVer, version } = region;
-  const { id: peerId, storeId } = self;
-  return { regionId: id, confVer, version, peerId, storeId, term: 0n, inFlashback: true };
+function newGroup(requestId: bigint, { channel }: FeedStream): FeedGroup {
+  const resolution = new Resolution({ requestId, regionId: 0 }, channel);
+  return {
+    feeds: new Map(),
+    wantedTs: 0n,
+    kinds: new Set(),
+    resolution,
+    joint: undefined,
+    isApart: false,
+  };
 }

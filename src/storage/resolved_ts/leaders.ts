@@ -17,7 +17,16 @@ export interface CheckLeaderPort {
   send(storeId: number, regions: readonly LeaderInfo[]): void;
   /** Resolves with the regions whose replica there follows that leader; none without an answer. */
   ask(storeId: number, regions: readonly LeaderInfo[]): Promise<readonly number[]>;
+  /** Resolves with RegionRouter.viewStamp of that store; undefined if it does not tell. */
+  viewStampOf(storeId: number): Promise<bigint | undefined>;
 }
+
+/** The port of a store that reaches no other. */
+export const NO_STORES: CheckLeaderPort = {
+  send: () => {},
+  ask: async () => [],
+  viewStampOf: async () => undefined,
+};
 
 /** What the leaders here have to say to each other store. */
 export class LeaderInfos {

@@ -78,7 +78,7 @@ export class ResolvedTsMetrics {
   constructor(registry: MetricsRegistry, deps: ResolvedTsDeps) {
     this.scan = registry.histogram({
       name: "tikv_resolved_ts_scan_duration_seconds",
-      help: "Time to scan the locks of the regions of one turn.",
+      help: "Time to scan the locks of the regions that share a snapshot.",
       buckets: exponentialBuckets(0.0001, 2, 20),
     });
     this.itemCount = registry.histogram({

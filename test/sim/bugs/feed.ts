@@ -5,19 +5,19 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
   {
     name: "feed_passes_locks",
     what: "the resolved timestamp of a feed passes a lock in its range",
-    file: "src/cdc/subscription.ts",
+    file: "src/cdc/resolution.ts",
     edits: [{ find: "isHeldByLock ? lockTs : ts", replace: "ts" }],
   },
   {
     name: "feed_passes_memory_locks",
     what: "the resolved timestamp of a feed passes a commit in one phase that is being written",
-    file: "src/storage/feed/advance.ts",
-    edits: [{ find: "if (startTs < txnTs)", replace: "if (false)" }],
+    file: "src/storage/resolved_ts/resolver.ts",
+    edits: [{ find: "if (startTs < least)", replace: "if (false)" }],
   },
   {
     name: "feed_leaves_max_ts",
     what: "a feed is resolved without raising max_ts, so an async commit lands below it",
-    file: "src/storage/feed/advance.ts",
+    file: "src/storage/resolved_ts/resolver.ts",
     edits: [{ find: "concurrencyManager.updateMaxTs(ts);", replace: "" }],
   },
   {

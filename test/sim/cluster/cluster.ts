@@ -177,19 +177,23 @@ export class SimStore implements FaultStore, StoreView {
     );
   }
 
-  /** Asks another store which of these leaders it follows. */
-  private ask(storeId: number, regions: readonly LeaderInfo[]): Promise<readonly number[]> {
+  /** Asks another store about the leaders that it follows; undefined without an answer. */
+  private ask<T>(
+    storeId: number,
+    text: string,
+    question: (process: StoreProcess) => T,
+  ): Promise<T | undefined> {
     const target = this.cluster.byId(storeId);
-    if (target === undefined) return Promise.resolve([]);
+    if (target === undefined) return Promise.resolve(undefined);
     return new Promise((resolve) => {
-      callOver<readonly number[]>(this.cluster.network, {
+      callOver<T | undefined>(this.cluster.network, {
         from: this.host,
         to: target.host,
         kind: "confirmLeader",
-        text: regions.map(({ regionId }) => regionId).join(),
+        text,
         timeoutUs: this.cluster.deps.options.requestTimeoutUs,
-        work: (answer) => answer(target.process?.applyLeaderInfos(regions) ?? []),
-        done: (following) => resolve(following ?? []),
+        work: (answer) => answer(target.process && question(target.process)),
+        done: resolve,
       });
     });
   }
@@ -256,7 +260,11 @@ export class SimStore implements FaultStore, StoreView {
       pd: this.pdPort,
       checkLeader: {
         send: (storeId, regions) => this.tell(storeId, regions),
-        ask: (storeId, regions) => this.ask(storeId, regions),
+        ask: async (storeId, regions) => {
+          const text = regions.map(({ regionId }) => regionId).join();
+          return (await this.ask(storeId, text, (it) => it.applyLeaderInfos(regions))) ?? [];
+        },
+        viewStampOf: (storeId) => this.ask(storeId, "stamp", (it) => it.viewStamp()),
       },
       transport: this.cluster.transport(this),
       newBatchCounters: () => this.cluster.newBatchCounters(),

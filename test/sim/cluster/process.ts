@@ -65,6 +65,8 @@ export interface StoreProcess {
   recall(told: Marks | undefined, answer: (memory: StoreMemory) => void): void;
   /** Takes the read states from leaders on other stores. */
   applyLeaderInfos(regions: readonly LeaderInfo[]): readonly number[];
+  /** Undefined while the store starts. */
+  viewStamp(): bigint | undefined;
   peers(): readonly PeerView[];
   appliedState(regionId: number): AppliedState | undefined;
   /** Returns one line per peer. */

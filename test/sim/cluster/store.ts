@@ -104,6 +104,10 @@ export class SimStoreProcess implements StoreProcess {
     return this.storage?.applyLeaderInfos(regions) ?? [];
   }
 
+  viewStamp(): bigint | undefined {
+    return this.storage?.viewStamp;
+  }
+
   peers(): readonly PeerView[] {
     return this.store === undefined ? [] : probePeers(this.store.allPeers(), this.env.host);
   }

@@ -25,6 +25,7 @@ export class FakePeer implements ReadDelegate {
   leader: PeerInfo | undefined;
   term = 6n;
   hasLease = true;
+  leaseUntilMs = Number.POSITIVE_INFINITY;
   isHibernating = false;
   dataReady = true;
   applied = 10;
@@ -59,6 +60,7 @@ const LEADER_ELSEWHERE: PeerInfo = { id: 900, storeId: 9, role: 0 };
 
 export class FakeRegions implements RegionRouter {
   readonly storeId = 1;
+  viewStamp = 1n;
   readonly clusterId = 7_000_000_000_000_000_001n;
   readonly refused: RegionError[] = [];
   /** Every message that was sent. */

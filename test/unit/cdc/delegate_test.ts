@@ -84,7 +84,7 @@ test("one key may be prewritten, committed and written again in one entry", () =
     "committed k 3",
     "prewrite k 5",
   ]);
-  assert.is(subscription.oldestLockTs, 5n);
+  assert.is(subscription.resolution.oldestLockTs, 5n);
 });
 
 test("an entry that a snapshot holds already makes no row for it, but its locks count", () => {
@@ -93,9 +93,9 @@ test("an entry that a snapshot holds already makes no row for it, but its locks 
   const [early, late] = [region.subscribe(10), region.subscribe(11)];
   region.apply(11, new Entry().prewrite("a", 1n).commit("b", 2n, 3n));
   assert.equal([rowsOf(early), rowsOf(late)], [["prewrite a 1", "committed b 2"], []]);
-  assert.is(late.oldestLockTs, 1n);
+  assert.is(late.resolution.oldestLockTs, 1n);
   region.apply(12, new Entry().commit("a", 1n, 4n));
-  assert.equal([rowsOf(late), late.oldestLockTs], [["commit a 1"], undefined]);
+  assert.equal([rowsOf(late), late.resolution.oldestLockTs], [["commit a 1"], undefined]);
 });
 
 test("locks that entries change while the table is loaded keep their newer state", () => {
@@ -121,9 +121,9 @@ test("locks that entries change while the table is loaded keep their newer state
     load(key, startTs);
   locks.finishLoading();
   const subscription = region.subscribe(11);
-  assert.is(subscription.oldestLockTs, 10n);
+  assert.is(subscription.resolution.oldestLockTs, 10n);
   region.apply(12, new Entry().commit("c", 10n, 12n));
-  assert.is(subscription.oldestLockTs, 11n);
+  assert.is(subscription.resolution.oldestLockTs, 11n);
   region.apply(13, new Entry().commit("d", 11n, 12n));
   assert.equal(rowsOf(subscription), ["commit c 10", "commit d 11"]);
   assert.is(region.quota.usedBytes, 0);

@@ -1,4 +1,5 @@
 /** What a leader promises: everything at or below it is in the snapshot, or the promise is lower. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, NULL_LOGGER, NULL_METRICS, utf8 } from "../../../../src/base/index.js";
@@ -17,14 +18,17 @@ import {
   encodeRaftApplyState,
   initialApplyState,
 } from "../../../../src/raftstore/types/local_state.js";
-import { AdvanceTsWorker } from "../../../../src/storage/resolved_ts/advance.js";
+import { LeaderSet } from "../../../../src/storage/resolved_ts/leader_set.js";
 import type { LeaderInfo } from "../../../../src/storage/resolved_ts/leaders.js";
 import { ResolvedTsMetrics } from "../../../../src/storage/resolved_ts/metrics.js";
 import { ReadProgress } from "../../../../src/storage/resolved_ts/progress.js";
+import { TsResolver } from "../../../../src/storage/resolved_ts/resolver.js";
+import { AdvanceTsWorker } from "../../../../src/storage/resolved_ts/stale_reads.js";
 import { ConcurrencyManager } from "../../../../src/txn/index.js";
 import { type FakePeer, FakeRegions } from "../../../support/raft/fake_regions.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 import { FakeTimers } from "../../../support/time/fake_timers.js";
+import { testScheduler } from "../../../support/time/scheduler.js";
 
 const key = (text: string): Uint8Array => keyFromRaw(utf8(text));
 
@@ -36,6 +40,12 @@ interface Parts {
   readonly progress: ReadProgress;
   readonly told: [number, readonly LeaderInfo[]][];
   readonly worker: AdvanceTsWorker;
+  readonly resolver: TsResolver;
+  readonly regions: FakeRegions;
+  readonly timers: FakeTimers;
+  /** Of the other store. */
+  stamp: bigint | undefined;
+  askLog: () => Promise<boolean>;
   ts: bigint | undefined;
   onTso: () => void;
   onAsked: (infos: readonly LeaderInfo[]) => number[];
@@ -57,30 +67,40 @@ async function parts(): Promise<Parts> {
   const manager = new ConcurrencyManager(1n);
   const progress = new ReadProgress();
   const told: [number, readonly LeaderInfo[]][] = [];
-  const made: Omit<Parts, "worker"> = {
-    ...{ engine, left, right, manager, progress, told },
+  const clock = new FakeClock();
+  const timers = new FakeTimers(clock);
+  const made: Omit<Parts, "worker" | "resolver"> = {
+    stamp: 1n,
+    askLog: async () => false,
+    ...{ engine, left, right, manager, progress, told, regions, timers },
     ts: 1000n,
     onTso: () => undefined,
     onAsked: () => [],
   };
-  const clock = new FakeClock();
   const peers = (): readonly ReadDelegate[] => regions.delegates();
-  const worker = new AdvanceTsWorker(1000, {
-    ...{ engine, progress, logger: NULL_LOGGER, timers: new FakeTimers() },
+  const resolver = new TsResolver({
+    ...{ clock, timers },
     concurrencyManager: manager,
-    clock,
-    metrics: new ResolvedTsMetrics(NULL_METRICS, { progress, clock, peers }),
+    viewStamp: () => regions.viewStamp,
+    wake: () => {},
+    askLog: () => made.askLog(),
     port: {
       send: (storeId, infos) => told.push([storeId, infos]),
       ask: async (_, infos) => made.onAsked(infos),
+      viewStampOf: async () => made.stamp,
     },
-    peers,
     tso: async () => {
       made.onTso();
       return made.ts;
     },
   });
-  return Object.assign(made, { worker });
+  const worker = new AdvanceTsWorker(1000, {
+    ...{ engine, progress, clock, timers, peers, resolver, logger: NULL_LOGGER },
+    scheduler: testScheduler(),
+    metrics: new ResolvedTsMetrics(NULL_METRICS, { progress, clock, peers }),
+    port: resolver.deps.port,
+  });
+  return Object.assign(made, { resolver, worker });
 }
 
 async function lock(engine: Engine, text: string, type: LockType, startTs: bigint): Promise<void> {
@@ -120,16 +140,17 @@ test("a lock that may commit below holds its region back, and no other", async (
   assert.is(progress.safeTs({ regionId: 3, applied: 30 }), 1000n);
 });
 
-test("a lock in memory holds all regions back", async () => {
+test("a lock in memory holds its region back, and no other", async () => {
   const { worker, progress, manager } = await parts();
   const guard = manager.lockKey(key("a"));
   const fields = { type: LOCK_TYPE.put, primary: utf8("a"), startTs: 700n, ttl: 1n };
   guard.publish(newLock({ ...fields, minCommitTs: 701n }));
   await worker.runOnce();
-  assert.is(progress.safeTs({ regionId: 3, applied: 30 }), 699n);
+  assert.is(progress.safeTs({ regionId: 2, applied: 20 }), 700n);
+  assert.is(progress.safeTs({ regionId: 3, applied: 30 }), 1000n);
   guard.release();
   await worker.runOnce();
-  assert.is(progress.safeTs({ regionId: 3, applied: 30 }), 1000n);
+  assert.is(progress.safeTs({ regionId: 2, applied: 30 }), 1000n);
 });
 
 test("a store that does not lead, or whose lease ended meanwhile, promises nothing", async () => {
@@ -189,6 +210,102 @@ test("without PD nothing is promised", async () => {
   made.ts = undefined;
   await made.worker.runOnce();
   assert.is(made.progress.safeTs({ regionId: 2, applied: 20 }), 0n);
+});
+
+test("a leader that stays without a lease promises once its log confirms it", async () => {
+  const made = await parts();
+  made.left.hasLease = false;
+  const safeAt = async (ts: bigint, askLog: () => Promise<boolean>): Promise<bigint> => {
+    Object.assign(made, { ts, askLog });
+    await made.worker.runOnce();
+    return made.progress.safeTs({ regionId: 2, applied: 20 });
+  };
+  assert.is(await safeAt(1000n, async () => true), 0n, "a heartbeat may yet bring the lease");
+  assert.is(await safeAt(2000n, async () => false), 0n);
+  assert.is(await safeAt(3000n, async () => true), 3000n);
+  assert.is(await safeAt(4000n, async () => ++made.left.term > 0n), 3000n, "another term");
+});
+
+test("a log that does not answer is asked once, and other regions go on", async () => {
+  const made = await parts();
+  made.left.hasLease = false;
+  let questions = 0;
+  made.askLog = () => {
+    questions++;
+    setImmediate(() => made.timers.advance(1000));
+    return new Promise(() => {});
+  };
+  for (made.ts = 1n; made.ts <= 4n; made.ts++) await made.worker.runOnce();
+  assert.equal(
+    [2, 3].map((regionId) => made.progress.safeTs({ regionId, applied: 30 })),
+    [0n, 4n],
+  );
+  assert.is(questions, 1);
+});
+
+test("60,000 locks are read in many turns, as they were at the first; a stop ends that", async () => {
+  const { engine, progress, worker } = await parts();
+  const batch = engine.newWriteBatch();
+  const record = encodeLock(
+    newLock({ type: LOCK_TYPE.put, primary: utf8("a"), startTs: 900n, ttl: 1n }),
+  );
+  for (let i = 0; i < 60_000; i++) batch.put("lock", dataKey(key(`a${i}`)), record);
+  await engine.write(batch, { sync: false });
+  await lock(engine, "last", LOCK_TYPE.put, 500n);
+  const safeTs = (): bigint => progress.safeTs({ regionId: 2, applied: 20 });
+  const round = worker.runOnce();
+  for (let turn = 0; turn < 25; turn++) await nextTurn();
+  assert.is(safeTs(), 0n);
+  await lock(engine, "last", LOCK_TYPE.put, 800n);
+  await round;
+  assert.is(safeTs(), 499n);
+  const stopped = worker.runOnce();
+  for (let turn = 0; turn < 5; turn++) await nextTurn();
+  await worker.stop();
+  assert.is(engine.stats().snapshotsOpen, 0);
+  await stopped;
+  assert.is(safeTs(), 499n);
+});
+
+test("a set of leaders relies on their leases until the first ends, or a view changes", async () => {
+  const { left, regions, resolver, right, timers } = await parts();
+  const leaders = new LeaderSet([left, right], resolver);
+  for (const end of [() => timers.advance(1), () => regions.viewStamp++]) {
+    Object.assign(left, { hasLease: true, leaseUntilMs: resolver.deps.clock.monotonicMs() + 100 });
+    assert.is(leaders.allLead(), true);
+    left.hasLease = false;
+    timers.advance(99);
+    assert.is(leaders.allLead(), true, "it does not look at each again");
+    end();
+    assert.is(leaders.allLead(), false);
+  }
+});
+
+test("a set of sleeping leaders asks about each only when a follower's store has changed", async () => {
+  const made = await parts();
+  const { left, resolver, right } = made;
+  for (const peer of [left, right]) Object.assign(peer, { hasLease: false, isHibernating: true });
+  const leaders = new LeaderSet([left, right], resolver);
+  const ask = async (
+    stamp: bigint | undefined,
+    following: number[],
+  ): Promise<[allLead: boolean, asked: number]> => {
+    let asked = 0;
+    made.stamp = stamp;
+    made.onAsked = (infos) => {
+      asked += infos.length;
+      return following;
+    };
+    return [await leaders.allLead(), asked];
+  };
+  assert.equal(await ask(1n, [2, 3]), [true, 2]);
+  assert.equal(await ask(1n, [2, 3]), [true, 0]);
+  assert.equal(await ask(2n, [2]), [false, 2]);
+  assert.equal(await ask(2n, [3]), [false, 2]);
+  assert.equal(await ask(3n, [2, 3]), [true, 2]);
+  assert.equal(await ask(undefined, []), [false, 2], "the store does not answer");
+  assert.equal(await ask(undefined, [2, 3]), [true, 2], "the store is of an older version");
+  assert.equal(await ask(undefined, [2]), [false, 2]);
 });
 
 test.run();
