@@ -68,10 +68,10 @@ class Cluster {
   }
 
   /** Creates `count` more regions by splits. */
-  async grow(from: number, count: number): Promise<void> {
+  async grow(from: number, count: number, encode = (key: Uint8Array) => key): Promise<void> {
     for (let start = from; start < from + count; start += SPLIT_KEYS) {
       const size = Math.min(SPLIT_KEYS, from + count - start);
-      const keys = Array.from({ length: size }, (_, i) => keyOf(start + i));
+      const keys = Array.from({ length: size }, (_, i) => encode(keyOf(start + i)));
       const last = keys.at(-1) as Uint8Array;
       const region = await this.regionOf(last);
       if (region === undefined) throw new Error("PD has no region");
@@ -81,8 +81,12 @@ class Cluster {
   }
 }
 
-/** Splits the only region of a new store. */
-export async function growRegions({ pd, store }: Ready, regions: number): Promise<void> {
+/** Splits the only region of a new store. Transactions need encoded bounds. */
+export async function growRegions(
+  { pd, store }: Ready,
+  regions: number,
+  encode?: (key: Uint8Array) => Uint8Array,
+): Promise<void> {
   const [client, channel] = [
     new PdClient({ endpoints: [pd as string] }),
     openChannel(store as string),
@@ -90,7 +94,7 @@ export async function growRegions({ pd, store }: Ready, regions: number): Promis
   const cluster = new Cluster(client, channel);
   try {
     await cluster.known(new Uint8Array());
-    await cluster.grow(0, regions);
+    await cluster.grow(0, regions, encode);
   } finally {
     client.close();
     channel.close();

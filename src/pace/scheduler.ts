@@ -220,7 +220,7 @@ export class JobScheduler {
     lane.sliceMs = Math.max(shareMs, isBusy ? SHORT_SLICE_MS : SLICE_MS);
     this.runSlice(lane);
     const endedMs = clock.monotonicMs();
-    const owedMs = Math.max(0, this.restUntilMs - Math.max(startedMs, dueMs));
+    const owedMs = Math.max(0, this.restUntilMs - dueMs);
     // The wait for this slice has been a rest already.
     const restMs = owedMs + REST_PER_WORK * (endedMs - startedMs - Math.max(0, shareMs));
     this.restUntilMs = endedMs + (isBusy ? Math.min(REST_MAX_MS, restMs) : 0);

@@ -4,10 +4,12 @@
  * @cluster
  * @seconds 12
  */
+import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { LOGICAL_BITS } from "../../../src/base/index.js";
 import { connect, open, WatchTooOldError } from "../../../src/open/index.js";
+import { CheckLeaderClient } from "../../../src/server/check_leader.js";
 import { NO_DEADLINES, PATIENT, rejection, withCluster } from "../../support/client/cluster.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";
@@ -67,6 +69,37 @@ test("transactions stay whole and in order through splits, a merge, new leaders 
     }
   } finally {
     isWriting = false;
+    await db.close();
+    await stop();
+  }
+});
+
+test("a change asks nobody about each sleeping region, and a leader that is cut off hides none", async () => {
+  const { cluster, stop } = await startTxnCluster({ stores: 3, shortTicks: true });
+  const db = (await open(cluster.pdEndpoints, OPTIONS)).text;
+  const asks = mock.method(CheckLeaderClient.prototype, "ask").mock;
+  const stamps = mock.method(CheckLeaderClient.prototype, "viewStampOf").mock;
+  try {
+    for (const key of ["k/b", "k/c", "k/d"]) await splitAt(cluster, key);
+    for (const { id } of await cluster.regions()) await cluster.transferLeader(id, 0);
+    const watch = db.watch({ prefix: "k/" });
+    const change = async (key: string): Promise<void> => {
+      await db.put(key, "");
+      assert.is((await watch.next()).value?.key, key);
+    };
+    await eventually("stamps alone confirm the leaders", async () => {
+      const [asked, stamped] = [asks.callCount(), stamps.callCount()];
+      await change("k/a");
+      return asks.callCount() === asked && stamps.callCount() > stamped;
+    });
+    for (const other of [1, 2]) cluster.cut({ from: 0, to: other });
+    await eventually(
+      "another store leads",
+      async () => (await cluster.leaderOf("k/z").catch(() => 0)) !== 0,
+    );
+    await change("k/z");
+  } finally {
+    mock.restoreAll();
     await db.close();
     await stop();
   }

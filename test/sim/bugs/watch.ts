@@ -11,6 +11,12 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     ],
   },
   {
+    name: "joint_watch_passes_locks",
+    what: "the resolved timestamp for all regions of a watch passes a lock in one of them",
+    file: "src/cdc/resolution.ts",
+    edits: [{ find: "this.whole?.countLocks(startTs, change);", replace: "" }],
+  },
+  {
     name: "watch_keeps_ended_changes",
     what: "what an ended subscription has sent is kept, and arrives a second time",
     file: "src/client/watch/range_feed.ts",

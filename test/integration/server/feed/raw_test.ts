@@ -121,7 +121,7 @@ test("a watch of raw keys is resolved promptly, without a question to PD", () =>
   }));
 
 test("a leader that gets no lease any more, as after a failed transfer, still resolves", () =>
-  withRig({ storage }, async (rig) => {
+  withRig({ storage: { ...storage, advanceTsIntervalMs: 50 } }, async (rig) => {
     const watches = [rig.watch(rig.ts(), { isRaw: true }), rig.watch(rig.ts())];
     for (const watch of watches) await watch.scanned();
     const { canReadLocally } = Peer.prototype;
@@ -129,6 +129,11 @@ test("a leader that gets no lease any more, as after a failed transfer, still re
     try {
       const ts = rig.ts();
       for (const watch of watches) await watch.reaches(ts);
+      await eventually(
+        "stale reads advance too",
+        async () =>
+          toBigInt((await unary(rig.client, "GetStoreSafeTS", { keyRange: {} })).safeTs) >= ts,
+      );
     } finally {
       Peer.prototype.canReadLocally = canReadLocally;
     }

@@ -66,6 +66,41 @@ test("a change resolves all regions of its watch, and an advance those of anothe
     await other.reaches(commitTs);
   }));
 
+test("a client that asks for it gets one timestamp for all regions, which any lock holds back", () =>
+  withRig({ feed }, async (rig) => {
+    for (const key of ["b", "c", "d"]) await rig.split(key);
+    const watch = rig.watch(1n, { ...rig.watchOf(1n, "a"), resolvesJointly: true });
+    const join = (key: string): void =>
+      watch.subscribe(1, { ...rig.watchOf(1n, key), resolvesJointly: true });
+    const early = await rig.prewrite({ d: "early" });
+    for (const key of ["b", "c"]) join(key);
+    await eventually(
+      "all have begun",
+      () => watch.events.filter((it) => it.isInitialized).length === 3,
+    );
+    await watch.reaches((await rig.put({ a: "0" })).commitTs, 0);
+    const from = watch.resolved.length;
+    const since = (): [number, bigint][] =>
+      watch.resolved.slice(from).map(({ regionId, ts }) => [regionId, ts]);
+    const { startTs } = await rig.prewrite({ c: "locked" });
+    const { commitTs } = await rig.put({ b: "1" });
+    await watch.reaches(startTs, 0);
+    assert.equal(since(), [[0, startTs]]);
+    await rig.rollBack(startTs, ["c"]);
+    await watch.reaches(commitTs, 0);
+    assert.equal(
+      since().map(([regionId]) => regionId),
+      [0, 0],
+    );
+
+    join("d");
+    await eventually("a further region begins anew", () =>
+      since().some(([id, ts]) => id === 0 && ts === early.startTs),
+    );
+    watch.stream.write({ watchId: 1, unsubscribe: { regionId: rig.regionOf("d").id } });
+    await watch.reaches((await rig.put({ a: "its locks have left with it" })).commitTs, 0);
+  }));
+
 test("a watch goes on by itself when PD answers again", () =>
   withRig({ feed }, async (rig) => {
     const watch = rig.watch(rig.ts());

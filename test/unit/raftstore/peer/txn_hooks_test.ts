@@ -73,6 +73,27 @@ test("a write that is refused was not proposed", async () => {
   cluster.shutdown();
 });
 
+test("view stamps stay through writes, and change as soon as a transfer voids the lease", async () => {
+  const cluster = await RaftCluster.open();
+  await cluster.mustPut("a", "1");
+  const leader = await cluster.mustLead();
+  const stamps = (): bigint[] => cluster.stores.map(({ live }) => live.viewStamp);
+  await cluster.mustPut("a", "2");
+  const before = stamps();
+  await cluster.mustPut("a", "3");
+  assert.equal(stamps(), before);
+  const seen: boolean[][] = [];
+  leader.live.watch((peer) => void seen.push([peer.isLeader, peer.canReadLocally()]));
+  const target = leader.peer(2)?.region.peers.find(({ storeId }) => storeId !== leader.id);
+  assert.ok(target !== undefined);
+  cluster.admin(leader, 2, { kind: "transferLeader", peer: target });
+  await cluster.until("all stamps change", () =>
+    stamps().every((stamp) => !before.includes(stamp)),
+  );
+  assert.equal(seen[0], [true, false], "it still leads, but without its lease");
+  cluster.shutdown();
+});
+
 test("before a transfer and a split the leader writes what storage kept, and it is not lost", async () => {
   const cluster = await RaftCluster.open();
   await cluster.mustPut("a", "1");
