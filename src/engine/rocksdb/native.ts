@@ -63,6 +63,7 @@ interface Native {
   batch_init(db: NativeHandle): NativeHandle;
   batch_put(batch: NativeHandle, key: Bytes, value: Bytes | number): void;
   batch_del(batch: NativeHandle, key: Bytes): void;
+  batch_clear(batch: NativeHandle): void;
   batch_write(batch: NativeHandle, options: { readonly sync: boolean }, done: Done): void;
 }
 
@@ -113,8 +114,12 @@ export class NativeIterator {
   }
 }
 
+/** A batch that has held more is not used again, because it keeps its memory. */
+const SPARE_BATCH_BYTES_MAX = 16 << 20;
+
 export class NativeBatch {
   records = 0;
+  bytes = 0;
   readonly handle: NativeHandle;
 
   constructor(handle: NativeHandle) {
@@ -123,11 +128,13 @@ export class NativeBatch {
 
   put(key: Bytes, value: Bytes): void {
     this.records++;
+    this.bytes += key.length + value.length;
     native.batch_put(this.handle, key, value.length === 0 ? 0 : value);
   }
 
   delete(key: Bytes): void {
     this.records++;
+    this.bytes += key.length;
     native.batch_del(this.handle, key);
   }
 }
@@ -135,6 +142,8 @@ export class NativeBatch {
 export class NativeDb {
   private readonly handle = native.db_init();
   private path = "";
+  /** An empty batch. Only a collection frees one, and V8 does not know how large they are. */
+  private spareBatch: NativeHandle | undefined;
 
   open(path: string, options: NativeOpenOptions): Promise<void> {
     this.path = path;
@@ -161,12 +170,18 @@ export class NativeDb {
   }
 
   batch(): NativeBatch {
-    return new NativeBatch(native.batch_init(this.handle));
+    const handle = this.spareBatch ?? native.batch_init(this.handle);
+    this.spareBatch = undefined;
+    return new NativeBatch(handle);
   }
 
-  /** One write at a time. */
+  /** One write at a time. Nothing may be added to the batch afterwards. */
   async write(batch: NativeBatch, sync: boolean): Promise<void> {
     await promised((done) => native.batch_write(batch.handle, { sync }, done));
+    if (batch.bytes <= SPARE_BATCH_BYTES_MAX) {
+      native.batch_clear(batch.handle);
+      this.spareBatch = batch.handle;
+    }
     if (!sync) return;
     // Each log has its own memtable, so a batch that is alone in that is the first of its log.
     if (Number(this.property("rocksdb.num-entries-active-mem-table")) > batch.records) return;
