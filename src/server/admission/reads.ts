@@ -17,7 +17,7 @@ const BUDGETED: ReadonlySet<Rpc["method"]> = new Set([
   "Coprocessor",
 ] as const);
 
-const BUSY = serverIsBusy("waiting reads exceed limits.read-budget-size", "scheduler is busy");
+const BUSY = serverIsBusy("waiting reads ask for too many bytes", "scheduler is busy");
 
 interface Refusable {
   encode(message: { regionError: errorpb.IError }): { finish(): Uint8Array };
