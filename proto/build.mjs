@@ -83,6 +83,19 @@ function removeUnreached(root) {
   }
 }
 
+const LAZY_TYPE = `
+function $lazy(space, name, make) {
+  const get = () => Object.defineProperty(space, name, { value: make(), writable: true })[name];
+  Object.defineProperty(space, name, { get, enumerable: true, configurable: true });
+}`;
+
+/** Lets each type of a package be built at its first use. A process uses few, and building all takes 50 ms. */
+function withLazyTypes(code) {
+  const type = /^ {4}(\w+)\.(\w+) = \(function\(\) \{$(.*?)^ {4}\}\)\(\);$/gms;
+  if (code.search(type) < 0) throw new Error("protobufjs-cli has changed the layout of its code");
+  return code.replace(type, (_, space, name, body) => `$lazy(${space}, "${name}", () => {${body}});`) + LAZY_TYPE;
+}
+
 /** Returns static code for everything in `root`. 64-bit fields are always Long. */
 function staticCode(root, rootName) {
   const options = {
@@ -106,7 +119,7 @@ function staticCode(root, rootName) {
     output = text;
   });
   // Every process parses all of it, and nobody reads it.
-  return transformSync(output, { minify: true, target: "node20", lineLimit: 1000 }).code;
+  return transformSync(withLazyTypes(output), { minify: true, target: "node20", lineLimit: 1000 }).code;
 }
 
 function generate(files) {

@@ -124,7 +124,8 @@ export function serviceModule(root, wirePath) {
       lines.push(
         `    ${method.name}: { service: "${nameOf(service)}", method: "${method.name}", path: "${path}", ` +
           `requestStream: ${Boolean(method.requestStream)}, responseStream: ${Boolean(method.responseStream)}, ` +
-          `request: wire.${nameOf(method.resolvedRequestType)}, response: wire.${nameOf(method.resolvedResponseType)} },`,
+          `get request() { return wire.${nameOf(method.resolvedRequestType)}; }, ` +
+          `get response() { return wire.${nameOf(method.resolvedResponseType)}; } },`,
       );
     }
     lines.push("  },");

@@ -11,6 +11,7 @@ import { mkdir, readdir, readFile, rm, utimes, writeFile } from "node:fs/promise
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { LAZY_FILES, LAZY_IMPORTS } from "./build_lazy.mjs";
 
 const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 const MODULES = join(ROOT, "build/js");
@@ -85,12 +86,13 @@ const joined = await build({
   packages: "external",
   // Modules of build/app/pb, which package.json names so.
   external: ["#pb/*"],
-  plugins: [OWN_URL],
+  plugins: [LAZY_IMPORTS, OWN_URL],
   logLevel: "warning",
 });
 
 const outputFiles = [
   ...joined.outputFiles,
+  ...Object.entries(LAZY_FILES).map(([name, text]) => ({ path: join(OUT, name), contents: Buffer.from(text) })),
   ...(await pageFiles(join(MODULES, "src/page/web"), /\.js$/)),
   ...(await pageFiles(join(ROOT, "src/page/web"), /\.(css|html|svg)$/)),
 ];

@@ -39,6 +39,8 @@ export interface Shared {
   readonly admitTransactions: () => void;
   readonly apiVersion: ApiVersionName;
   readonly pd: PdClient;
+  /** Sets whether the idle client keeps the process alive. */
+  readonly hold: (isHeld: boolean) => void;
   /** Ends all operations and closes all connections. */
   readonly close: () => Promise<void>;
 }
@@ -138,8 +140,20 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
     return this.#shared.transactions.timestamp(options);
   }
 
+  /** Lets the process end without close(), whenever no call and no watch is open. Returns this client. */
+  unref(): this {
+    this.#shared.hold(false);
+    return this;
+  }
+
+  /** Undoes unref(). Returns this client. */
+  ref(): this {
+    this.#shared.hold(true);
+    return this;
+  }
+
   /**
-   * Closes the client and all its views: ends its watches, and waits for what commits have left to do, at most
+   * Closes the client and all its views: ends its watches, and waits for the commits that have begun, at most
    * closeTimeoutMs; then pending operations throw.
    */
   close(): Promise<void> {

@@ -91,7 +91,7 @@ export function assembleParts(
 }
 
 /** What all parts of a client share: PD, connections to stores, and their cached answers. */
-export interface Connection extends Omit<ClientPorts, "mode" | "pd"> {
+export interface Connection extends Omit<ClientPorts, "mode" | "pd">, Linked {
   readonly pd: PdClient;
   readonly spans: Spans | undefined;
   readonly apiVersion: ApiVersionName;
@@ -102,6 +102,8 @@ export interface Connection extends Omit<ClientPorts, "mode" | "pd"> {
 export interface Linked {
   /** Leads to PD and its only store, in place of every address. The connection closes it. */
   readonly link?: Link | undefined;
+  /** See OwnStore. */
+  readonly stampsWrites?: boolean;
 }
 
 /**
@@ -134,7 +136,7 @@ export async function openConnection(
     }
     const keyspaceId = apiVersion === "V2" ? await keyspaceIdOf(keyspace, pd, op) : 0;
     const spans = await Spans.ofApplication();
-    return { pd, rpc, time: REAL_TIME, clusterId, spans, apiVersion, keyspaceId };
+    return { link, pd, rpc, time: REAL_TIME, clusterId, spans, apiVersion, keyspaceId };
   };
   try {
     return await beforeEnd(op, time, open());

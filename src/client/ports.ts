@@ -51,6 +51,18 @@ export interface StoreRpc {
     signal?: AbortSignal,
     mostMs?: number,
   ): Promise<SendReply>;
+  /**
+   * As send(), to a store beside PD, which gives the request a new timestamp. Returns undefined if it
+   * does not for this command.
+   */
+  sendNow?(
+    command: CommandName,
+    request: object,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<SendReply> | undefined;
+  /** Ends the streams on which no request waits. */
+  endIdleStreams?(): void;
   /** Opens a stream of the change feed to a store. Without it, the client has no watches. */
   openFeed?(address: string, listener: FeedListener): FeedCall;
   /** Closes all connections; pending requests fail. */
@@ -68,4 +80,7 @@ export interface BackoffDeps {
 }
 
 /** Monotonic time, timers and random numbers. */
-export interface ClientTime extends BackoffDeps, Timers {}
+export interface ClientTime extends BackoffDeps, Timers {
+  /** A timer that `isUpkeep` does not keep the process alive. */
+  after(delayMs: number, callback: () => void, isUpkeep?: boolean): () => void;
+}

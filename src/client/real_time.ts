@@ -5,8 +5,9 @@ import type { ClientTime } from "./ports.js";
 export const REAL_TIME: ClientTime = {
   nowMs: () => monotonicMs(),
   random: Math.random,
-  after: (delayMs, callback) => {
+  after: (delayMs, callback, isUpkeep) => {
     const timer = startTimer(callback, delayMs);
+    if (isUpkeep) timer.unref();
     return () => timer.stop();
   },
   sleep: (ms, signals) =>

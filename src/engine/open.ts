@@ -2,6 +2,8 @@
  * Opens the engine that the configuration names; the only place that chooses a binding. A binding's
  * library is loaded only when the binding is chosen: a process that loads both RocksDBs aborts.
  */
+
+import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { assert, errorMessage, TikvError } from "../base/index.js";
 import { lockedError, lockHolder } from "./directory/holder.js";
@@ -22,6 +24,7 @@ let loadedBinding: EngineBinding | undefined;
  * Errs with TikvError: RUTILE:Engine:Locked, Corruption, Format, Unavailable or Io.
  */
 export async function openEngine(options: EngineOptions): Promise<Engine> {
+  if (options.binding !== "memory") loadedBinding ??= mappedBinding();
   const binding = chooseBinding(options);
   if (binding === "memory") return openMemoryEngine(options.onFatal);
   assert(options.path !== "", "an engine on disk has a directory");
@@ -33,7 +36,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
   let lock: DirectoryLock | undefined;
   try {
     prepareDirectory(options.path);
-    // When a worker thread ends, the npm binding closes its databases. Those of librocksdb run on.
+    // When a worker thread ends, the npm binding closes its databases. Those of librocksdb may run on.
     lock = lockDirectory(options.path, binding === "librocksdb");
     prepareMarker(options.path);
     return await (binding === "librocksdb"
@@ -47,6 +50,17 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       throw lockedError(options.path, error);
     }
     throw noSpaceError(options.path, error) ?? typed(options.path, error);
+  }
+}
+
+/** Returns the binding that another thread has loaded, where the system shows it. */
+function mappedBinding(): EngineBinding | undefined {
+  try {
+    const maps = readFileSync("/proc/self/maps", "latin1");
+    if (/\/rocksdb-[^/\n]*\.node/.test(maps)) return "rocksdb";
+    return maps.includes("/librocksdb.so") ? "librocksdb" : undefined;
+  } catch {
+    return undefined;
   }
 }
 

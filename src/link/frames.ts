@@ -12,13 +12,15 @@ export const FRAME = {
   call: 1,
   /** To the server: the start of a stream, labelled likewise. */
   open: 2,
-  /** The answer to a call, or a message of a stream. */
+  /** The answer to a call, or a message of a stream. The label WANTS_TAKEN asks for `taken`. */
   message: 3,
-  /** To the server: the client has taken a message of a stream. */
+  /** To the server: the client has taken a message. */
   taken: 4,
   /** To the server: nobody waits any more. To the client: a status of gRPC as the label, and its text. */
   end: 5,
 } as const;
+
+export const WANTS_TAKEN = "t";
 
 export interface LinkFrame {
   readonly kind: number;

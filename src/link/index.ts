@@ -1,10 +1,12 @@
 export { LINK_ENDPOINTS, Link, type LinkFailure, type LinkStream } from "./link.js";
-export type { Pipe, PipeListener } from "./pipe.js";
+export { type Pipe, type PipeListener, pipePair } from "./pipe.js";
 export { PortPipe } from "./port_pipe.js";
 export { type CallRoute, type LinkAnswer, type Routes, routesOf } from "./routes.js";
 export { LinkServer } from "./server.js";
 export {
   leadingU64,
+  nowPath,
+  nowRoute,
   TIMESTAMPS_PATH,
   type TimestampSource,
   timestampRoutes,

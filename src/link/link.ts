@@ -12,7 +12,7 @@ import {
   startDeadline,
   type Timer,
 } from "../timers/index.js";
-import { FRAME, FrameSender, framesOf, type LinkFrame } from "./frames.js";
+import { FRAME, FrameSender, framesOf, type LinkFrame, WANTS_TAKEN } from "./frames.js";
 import type { Pipe } from "./pipe.js";
 
 /** For the options of a client, which must name an address. No host has this one (RFC 2606). */
@@ -178,8 +178,8 @@ export class Link {
       this.take(id)?.onEnd({ status: Number(label), message: utf8Decode(body), sent: true });
     } else if (kind === FRAME.message) {
       const pending = this.pending.get(id);
-      if (pending?.isStream) this.out?.write(FRAME.taken, id);
-      else this.take(id);
+      if (label === WANTS_TAKEN) this.out?.write(FRAME.taken, id);
+      if (!pending?.isStream) this.take(id);
       pending?.onMessage(body);
     }
   }

@@ -11,10 +11,18 @@ export interface LinkStatus {
 
 export type LinkAnswer = Uint8Array | LinkStatus;
 
-/** `caller.cancelled` becomes true when nobody waits for the answer any more. */
+export interface LinkCaller {
+  /** Whether nobody waits for the answer any more. */
+  cancelled: boolean;
+  /** The same for all calls of a client. It fires when that has gone. */
+  readonly gone: AbortSignal;
+  /** A route may set it before it answers. Called when the answer is taken or dropped, until `gone`. */
+  onTaken: (() => void) | undefined;
+}
+
 export type CallRoute = (
   request: Uint8Array,
-  caller: { readonly cancelled: boolean },
+  caller: LinkCaller,
 ) => LinkAnswer | Promise<LinkAnswer>;
 
 type Method = MethodInfo<object, object, object, object>;
@@ -33,11 +41,11 @@ type UnaryHandler = (
   respond: (failure: LinkStatus | null, response: object) => void,
 ) => void;
 
-function callRoute({ request, response }: Method, handler: UnaryHandler): CallRoute {
+function callRoute(method: Method, handler: UnaryHandler): CallRoute {
   return (bytes) =>
     new Promise((resolve) => {
-      handler({ request: request.decode(bytes) }, (failure, answer) =>
-        resolve(failure ?? response.encode(answer).finish()),
+      handler({ request: method.request.decode(bytes) }, (failure, answer) =>
+        resolve(failure ?? method.response.encode(answer).finish()),
       );
     });
 }

@@ -1,10 +1,17 @@
 /** The server's end of any number of links: passes each frame to the method that it names. */
 import { status } from "@grpc/grpc-js";
 import { errorMessage, utf8 } from "../base/index.js";
-import { FRAME, FrameSender, framesOf, type LinkFrame } from "./frames.js";
+import { FRAME, FrameSender, framesOf, type LinkFrame, WANTS_TAKEN } from "./frames.js";
 import { Link } from "./link.js";
 import { type Pipe, pipePair } from "./pipe.js";
-import type { CallRoute, LinkAnswer, LinkStatus, Routes, StreamRoute } from "./routes.js";
+import type {
+  CallRoute,
+  LinkAnswer,
+  LinkCaller,
+  LinkStatus,
+  Routes,
+  StreamRoute,
+} from "./routes.js";
 import { ServedStream } from "./served_stream.js";
 
 type RouteTable = ReadonlyMap<string, CallRoute | StreamRoute>;
@@ -19,8 +26,10 @@ function thrown(error: unknown): LinkStatus {
 
 class ServedLink {
   private readonly out: FrameSender;
-  /** Both by id, and bounded by the client, which is our own. */
-  private readonly calls = new Map<number, { cancelled: boolean }>();
+  private readonly gone = new AbortController();
+  /** All by id, and bounded by the client, which is our own. */
+  private readonly calls = new Map<number, LinkCaller>();
+  private readonly untaken = new Map<number, LinkCaller>();
   private readonly streams = new Map<number, ServedStream>();
 
   constructor(
@@ -34,6 +43,7 @@ class ServedLink {
 
   close(): void {
     for (const id of [...this.calls.keys(), ...this.streams.keys()]) this.forget(id);
+    this.gone.abort();
     this.out.close();
     this.onClosed();
   }
@@ -49,13 +59,13 @@ class ServedLink {
     if (kind === FRAME.call) this.call(frame);
     else if (kind === FRAME.open) this.open(frame);
     else if (kind === FRAME.message) this.streams.get(id)?.onMessage(body);
-    else if (kind === FRAME.taken) this.streams.get(id)?.onTaken();
+    else if (kind === FRAME.taken) this.onTaken(id);
     else if (kind === FRAME.end) this.forget(id);
   }
 
   private call({ body, id, label }: LinkFrame): void {
     const route = this.routes.get(label);
-    const caller = { cancelled: false };
+    const caller: LinkCaller = { cancelled: false, gone: this.gone.signal, onTaken: undefined };
     let answer: ReturnType<CallRoute>;
     try {
       answer = typeof route === "function" ? route(body, caller) : unimplemented(label);
@@ -63,12 +73,13 @@ class ServedLink {
       answer = thrown(error);
     }
     if (!(answer instanceof Promise)) {
-      this.send(id, answer);
+      this.answer(id, caller, answer);
       return;
     }
     this.calls.set(id, caller);
     const finish = (later: LinkAnswer): void => {
-      if (this.calls.delete(id)) this.send(id, later);
+      if (this.calls.delete(id)) this.answer(id, caller, later);
+      else caller.onTaken?.();
     };
     answer.then(finish, (error: unknown) => finish(thrown(error)));
   }
@@ -83,13 +94,28 @@ class ServedLink {
       if (this.streams.has(id)) this.send(id, end);
       this.forget(id);
     };
-    const stream = new ServedStream(route.method, (message) => this.send(id, message), finish);
+    const stream = new ServedStream(
+      route.method,
+      (message) => this.send(id, message, WANTS_TAKEN),
+      finish,
+    );
     this.streams.set(id, stream);
     route.handler(stream);
   }
 
-  private send(id: number, answer: LinkAnswer): void {
-    if (answer instanceof Uint8Array) this.out.write(FRAME.message, id, "", answer);
+  private answer(id: number, caller: LinkCaller, answer: LinkAnswer): void {
+    if (caller.onTaken !== undefined) this.untaken.set(id, caller);
+    this.send(id, answer, caller.onTaken === undefined ? "" : WANTS_TAKEN);
+  }
+
+  private onTaken(id: number): void {
+    this.streams.get(id)?.onTaken();
+    this.untaken.get(id)?.onTaken?.();
+    this.untaken.delete(id);
+  }
+
+  private send(id: number, answer: LinkAnswer, label = ""): void {
+    if (answer instanceof Uint8Array) this.out.write(FRAME.message, id, label, answer);
     else this.out.write(FRAME.end, id, String(answer.code), utf8(answer.details));
   }
 

@@ -31,3 +31,21 @@ function withTimestamp(
 export function timestampRoutes(source: TimestampSource): Routes {
   return [[TIMESTAMPS_PATH, (count) => withTimestamp(source(Number(leadingU64(count))), u64Bytes)]];
 }
+
+/** Returns the path under which a method runs at a timestamp that the server takes. */
+export function nowPath(path: string): string {
+  return `${path}/now`;
+}
+
+/**
+ * Returns such a method. `fieldOf` encodes a request that has only the timestamp: protobuf merges
+ * messages that follow each other.
+ */
+export function nowRoute(
+  route: CallRoute,
+  source: TimestampSource,
+  fieldOf: (ts: bigint) => Uint8Array,
+): CallRoute {
+  return (request, caller) =>
+    withTimestamp(source(1), (ts) => route(Buffer.concat([request, fieldOf(ts)]), caller));
+}

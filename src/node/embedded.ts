@@ -22,6 +22,7 @@ import { startPdNode } from "./pd_node.js";
 import { type Environment, memberEnvironment } from "./process/environment.js";
 import { checkDataDir } from "./process/startup_checks.js";
 import { ENGINE_DIR, startTikvNode, type TikvNode } from "./tikv_node.js";
+import { serverOptions } from "./tikv_options.js";
 
 export interface EmbeddedNode {
   readonly keyMode: TikvNode["keyMode"];
@@ -138,8 +139,8 @@ async function startRoles(
       ...{ config: values, given: config.given, dataDir: dirs.store, pdEndpoints: [pd.address] },
       openPd: (options) => new PdClient({ ...options, link: links.connect() }),
       serve: ({ recallMarks, storage }) => {
-        const context = { storage, logger: env.logger, clock: env.clock };
-        const withdraw = links.add(storeRoutes(context, recallMarks));
+        const deps = { ...env, storage, recallMarks, timestamps: pd.timestamps };
+        const withdraw = links.add(storeRoutes(serverOptions(values), deps));
         env.shutdown.add("routes of the store", async () => withdraw());
       },
     },

@@ -116,7 +116,7 @@ export async function startTikvNode(
   const live = await openLiveConfig(config, given, dataDir, env);
   const cores = { name: "tikv_server_cpu_cores_quota", help: "Cores that this process may use." };
   metrics.gauge(cores).set(cpuCoresQuota());
-  const kernels = loadKernels();
+  const kernels = serve === undefined ? loadKernels() : sharedKernels();
   const running: { store?: RunningStore } = {};
   const bind = (): Promise<TikvListener> => bindStore(config, { dataDir, kernels, tls }, env);
   const listener = serve === undefined ? await bind() : undefined;
@@ -256,6 +256,14 @@ function raftTransport(
     },
   };
   return starter;
+}
+
+let kernelsOfThread: Kernels | undefined;
+
+/** For the stores of a program, which may open many: each new linear memory makes V8 collect its whole heap. */
+function sharedKernels(): Kernels {
+  kernelsOfThread ??= loadKernels();
+  return kernelsOfThread;
 }
 
 function randomPrng(): Prng {

@@ -300,6 +300,11 @@ export class PdClient {
     return gc.advanceGcSafePoint(this.caller, target);
   }
 
+  /** Ends the stream of timestamps, which keeps the process alive, unless a caller waits for one. */
+  endIdleStreams(): void {
+    this.tso.endIdleStream();
+  }
+
   /** Ends all streams and calls. The client cannot be used again. */
   close(): void {
     this.tso.close();

@@ -86,6 +86,14 @@ export class TsoClient {
     });
   }
 
+  /** Ends the stream, unless somebody waits. */
+  endIdleStream(): void {
+    if (this.waiting.length > 0 || this.inFlight.length > 0) return;
+    const { stream } = this;
+    this.stream = undefined;
+    stream?.cancel();
+  }
+
   /** Fails all waiting callers. */
   close(): void {
     this.closed = true;

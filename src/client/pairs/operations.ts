@@ -241,8 +241,9 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   ): AsyncGenerator<KvPair<unknown, F["value"]>, void> {
     const call = toCall();
     const pairOf = pairReader(this.#coding, this.#pairs.mode, call);
-    const pairs = this.#pairs.scan(call.plan, call.options, call.reverse);
-    for await (const { key, value } of pairs) yield pairOf(key, value);
+    for await (const page of this.#pairs.scan(call.plan, call.options, call.reverse)) {
+      for (const { key, value } of page) yield pairOf(key, value);
+    }
   }
 
   #key(key: KeyLike, options: OperationOptions): Uint8Array {

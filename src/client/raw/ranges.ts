@@ -10,6 +10,7 @@ import { isDefaultCf } from "../option_rules.js";
 import type { RawChecksum } from "../pairs/types.js";
 import type { Keyed } from "../region/chunks.js";
 import { RELOAD } from "../region/request.js";
+import { pairsOf } from "../region/scan.js";
 import type { OperationOptions } from "../types.js";
 import type { RawRequests } from "./requests.js";
 import { deleteAll } from "./writes.js";
@@ -37,7 +38,7 @@ async function* firstKeys(
     const most = Math.min(left, KEYS_AT_ONCE);
     const plan = { range: { start, end: range.end }, limit: most, pageSize: most, keyOnly: true };
     const keys: Keyed[] = [];
-    for await (const { key } of requests.scan(plan, step(), false)) keys.push({ key });
+    for await (const { key } of pairsOf(requests.scan(plan, step(), false))) keys.push({ key });
     const last = keys.at(-1);
     if (last === undefined) return;
     yield keys;

@@ -10,6 +10,7 @@ import { connectParts } from "../connect.js";
 import { clientOptions } from "../option_kinds.js";
 import { RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../options.js";
 import type { PagePair } from "../region/scan.js";
+import { pairsOf } from "../region/scan.js";
 import type { KeyRange } from "../types.js";
 import type { RawClientConfig } from "./client.js";
 import { RawRequests } from "./requests.js";
@@ -43,7 +44,7 @@ export async function connectTtlScanner(config: RawClientConfig): Promise<TtlSca
   return {
     async *scan(range, pageSize) {
       const plan = { range: toWireRange(mode, range), limit: Infinity, pageSize, keyOnly: false };
-      for await (const pair of requests.scan(plan, {}, false, WITH_TTL_SOURCE))
+      for await (const pair of pairsOf(requests.scan(plan, {}, false, WITH_TTL_SOURCE)))
         yield { key: mode.fromWire(pair.key), value: pair.value, ttlSeconds: ttlOf(pair) };
     },
     close() {

@@ -14,7 +14,7 @@ import type { PeerInfo } from "../../region/index.js";
 import { refusal } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
 import type { StoreRpc } from "../ports.js";
-import type { SendFailure } from "../rpc/batch_conn.js";
+import type { SendFailure, SendReply } from "../rpc/batch_conn.js";
 import type { AnyResponse, CommandName, RequestOf, ResponseOf } from "../rpc/commands.js";
 import { endsUndetermined, isRepeatable } from "../rpc/commands.js";
 import type { Backoffer } from "./backoff.js";
@@ -130,6 +130,18 @@ export class RegionSender {
       const response = await this.send(region, command, body, op, attempts);
       if (response !== RELOAD) return response;
     }
+  }
+
+  /** Sends a request once, to the known leader; see StoreRpc.sendNow(). */
+  sendNow<C extends CommandName>(
+    region: CachedRegion,
+    command: C,
+    body: RequestOf<C>,
+    op: Backoffer,
+  ): Promise<SendReply> | undefined {
+    if (region.leader === undefined) return undefined;
+    const request = { context: this.#context(region, region.leader), ...body };
+    return this.#deps.rpc.sendNow?.(command, request, op.leftMs(), op.signal);
   }
 
   /** Returns the address of the store that has last served a region; undefined if that is gone. */

@@ -47,8 +47,24 @@ function isEmptyRange({ end, start }: WireRange): boolean {
   return end.length > 0 && compareBytes(start, end) >= 0;
 }
 
+/** A step of a generator costs more than reading a pair, so the layers of a scan pass on whole pages. */
+export type Pages = AsyncGenerator<readonly PagePair[], void>;
+
+export async function* pairsOf(pages: Pages): AsyncGenerator<PagePair, void> {
+  for await (const page of pages) yield* page;
+}
+
 /** Yields the pairs of a range from its start, at most `limit`. */
-export async function* scanForward(plan: ScanPlan, deps: ScanDeps): AsyncGenerator<PagePair, void> {
+export function scanForward(plan: ScanPlan, deps: ScanDeps): AsyncGenerator<PagePair, void> {
+  return pairsOf(pagesForward(plan, deps));
+}
+
+/** Yields the same in pages; with `reverse` from the end of the range. */
+export function scanPages(plan: ScanPlan, deps: ScanDeps, reverse: boolean): Pages {
+  return reverse ? pagesBackward(plan, deps) : pagesForward(plan, deps);
+}
+
+async function* pagesForward(plan: ScanPlan, deps: ScanDeps): Pages {
   const { end } = plan.range;
   let { start } = plan.range;
   let left = plan.limit;
@@ -60,7 +76,7 @@ export async function* scanForward(plan: ScanPlan, deps: ScanDeps): AsyncGenerat
     const page = await pageOf(part, Math.min(left, plan.pageSize), region, op, deps);
     if (page === RELOAD) continue;
     op = undefined;
-    yield* page.pairs;
+    yield page.pairs;
     left -= page.pairs.length;
     if (page.lastKey !== undefined) start = nextKey(page.lastKey);
     else if (part.end.length === 0) return;
@@ -68,11 +84,7 @@ export async function* scanForward(plan: ScanPlan, deps: ScanDeps): AsyncGenerat
   }
 }
 
-/** Yields the pairs of a range from its end, at most `limit`. */
-export async function* scanBackward(
-  plan: ScanPlan,
-  deps: ScanDeps,
-): AsyncGenerator<PagePair, void> {
+async function* pagesBackward(plan: ScanPlan, deps: ScanDeps): Pages {
   const { start } = plan.range;
   let { end } = plan.range;
   let left = plan.limit;
@@ -85,7 +97,7 @@ export async function* scanBackward(
     const page = await pageOf(part, Math.min(left, plan.pageSize), region, op, deps);
     if (page === RELOAD) continue;
     op = undefined;
-    yield* page.pairs;
+    yield page.pairs;
     left -= page.pairs.length;
     if (page.lastKey !== undefined) end = Uint8Array.from(page.lastKey);
     else if (!after || part.start.length === 0) return;

@@ -1,30 +1,59 @@
 /** Requests to the one store that a link leads to, whatever address PD names for it. */
 import { status } from "@grpc/grpc-js";
 import { err, ok } from "../../base/index.js";
-import type { Link } from "../../link/index.js";
+import { type Link, nowPath } from "../../link/index.js";
 import { pendingLimitText, type SendReply, type Waiting } from "./batch_conn.js";
 import { type CommandName, unaryMethod } from "./commands.js";
 import { type FeedCall, type FeedListener, openLinkFeed } from "./feed_call.js";
 import { type RpcPoolOptions, sendFailure, sizeFailure } from "./pool.js";
 import { requestBytes } from "./request_bytes.js";
 
+interface LinkRpcOptions extends RpcPoolOptions {
+  readonly stampsWrites?: boolean;
+}
+
+const READ_NOW = nowPath(unaryMethod("BatchGet").path);
+const WRITE_NOW = nowPath(unaryMethod("Prewrite").path);
+
 export class LinkRpc {
   readonly #link: Link;
-  readonly #options: RpcPoolOptions;
+  readonly #options: LinkRpcOptions;
   readonly #waiting: Waiting = { count: 0, bytes: 0 };
 
-  constructor(link: Link, options: RpcPoolOptions) {
+  constructor(link: Link, options: LinkRpcOptions) {
     this.#link = link;
     this.#options = options;
   }
 
   /** See StoreRpc.send(). */
-  async send(
+  send(
     _address: string,
     command: CommandName,
     request: object,
     timeoutMs: number,
     signal?: AbortSignal,
+  ): Promise<SendReply> {
+    return this.#send(undefined, command, request, timeoutMs, signal);
+  }
+
+  /** See StoreRpc.sendNow(). */
+  sendNow(
+    command: CommandName,
+    request: object,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<SendReply> | undefined {
+    const isWrite = command === "Prewrite" && this.#options.stampsWrites;
+    if (!isWrite && command !== "BatchGet") return undefined;
+    return this.#send(isWrite ? WRITE_NOW : READ_NOW, command, request, timeoutMs, signal);
+  }
+
+  async #send(
+    path: string | undefined,
+    command: CommandName,
+    request: object,
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
   ): Promise<SendReply> {
     const waiting = this.#waiting;
     const bytes = requestBytes(request);
@@ -36,7 +65,7 @@ export class LinkRpc {
     const encoded = method.request.encode(request).finish();
     waiting.count++;
     waiting.bytes += bytes;
-    const reply = await this.#link.call(method.path, encoded, timeoutMs, signal);
+    const reply = await this.#link.call(path ?? method.path, encoded, timeoutMs, signal);
     waiting.count--;
     waiting.bytes -= bytes;
     if (reply.ok) return ok(method.response.decode(reply.value));

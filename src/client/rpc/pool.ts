@@ -141,6 +141,14 @@ export class RpcPool {
     return openFeedCall(this.#store(address).main.channel, listener);
   }
 
+  /** See StoreRpc.endIdleStreams(). */
+  endIdleStreams(): void {
+    for (const { batched, main, upload } of this.#stores.values()) {
+      if (batched.count > 0) continue;
+      for (const connection of [main, upload]) connection?.batch.close("the stream was idle");
+    }
+  }
+
   /** Closes all connections; pending requests fail. */
   close(): void {
     this.#isClosed = true;

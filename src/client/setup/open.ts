@@ -35,6 +35,7 @@ import { rawPairsUnwatchable, watchUnsupported } from "../watch/errors.js";
 import { Watches } from "../watch/watches.js";
 import { Contact } from "./contact.js";
 import { KeyKinds } from "./key_kinds.js";
+import { processHold } from "./process_hold.js";
 
 /**
  * Connects to a cluster and returns a client, which keeps the process alive until close(). The
@@ -103,7 +104,8 @@ export async function connectInside(
     tls: undefined,
   });
   const limits = { ...TXN_CLIENT_DEFAULTS, signal: options.signal };
-  return transactionalOn(await openConnection({ link, ...txn }, limits), txn, store);
+  const linked = { link, stampsWrites: store.stampsWrites, ...txn };
+  return transactionalOn(await openConnection(linked, limits), txn, store);
 }
 
 interface Reached {
@@ -172,6 +174,7 @@ function clientOn(
   closing = new AbortController(),
 ): Client {
   const { apiVersion, rpc, spans } = connection;
+  const hold = processHold(connection);
   const pd = patientPd(connection.pd, raw);
   const kinds = new KeyKinds(apiVersion);
   setMaxListeners(0, closing.signal);
@@ -200,6 +203,7 @@ function clientOn(
     watches.close();
     await transactions.close();
     closing.abort();
+    hold(true);
     rpc.close();
     pd.close();
   };
@@ -209,7 +213,7 @@ function clientOn(
     kinds.admit("transactions");
   };
   return new Client(
-    { pairs, transactions, watches, admitTransactions, apiVersion, pd, close },
+    { pairs, transactions, watches, admitTransactions, apiVersion, pd, hold, close },
     BYTES,
   );
 }
@@ -230,8 +234,10 @@ function transactionalOn(
   backups = store?.backups,
 ): Client {
   const { apiVersion, rpc, spans } = connection;
+  const hold = processHold(connection);
   const pd = patientPd(connection.pd, txn);
   const disconnect = (): void => {
+    hold(true);
     rpc.close();
     pd.close();
   };
@@ -261,7 +267,7 @@ function transactionalOn(
   const close = (): Promise<void> => (closed ??= finish());
   const admitTransactions = (): void => {};
   return new Client(
-    { pairs, transactions, watches, backups, admitTransactions, apiVersion, pd, close },
+{ pairs, transactions, watches, backups, admitTransactions, apiVersion, pd, hold, close },
     BYTES,
   );
 }

@@ -12,6 +12,7 @@ import type { Attempts, RELOAD } from "../region/request.js";
 import type { OperationOptions } from "../types.js";
 import { Background } from "./commit/background.js";
 import { ExpirySupport } from "./commit/expiry_support.js";
+import { RunningCommits } from "./commit/running.js";
 import { GcHold } from "./gc_hold.js";
 import { CallWindow } from "./order/window.js";
 
@@ -35,6 +36,7 @@ export class TxnClientContext {
   readonly parts: ClientParts;
   readonly options: TxnClientOptions;
   readonly background: Background;
+  readonly commits = new RunningCommits();
   readonly window: CallWindow;
   readonly gcHold: GcHold;
   readonly expirySupport: ExpirySupport;
@@ -64,6 +66,11 @@ export class TxnClientContext {
   /** Returns the retries of background work. */
   backgroundOp(): Backoffer {
     return this.newOp({ timeoutMs: this.options.backgroundTimeoutMs });
+  }
+
+  /** Whether new timestamps wait for one of leadingTimestamp(). */
+  get holdsTimestamps(): boolean {
+    return this.#gate.opening() !== undefined;
   }
 
   /** Returns a new timestamp. */

@@ -127,12 +127,13 @@ export class GcHold {
 
   #schedule(): void {
     if (this.#cancel !== undefined || this.#isClosed) return;
-    this.#cancel = this.#deps.time.after(HOLD_AFTER_MS, () => {
+    const check = (): void => {
       void this.#ask().then(() => {
         this.#cancel = undefined;
         if (this.#readers.size > 0 || this.#held !== undefined) this.#schedule();
       });
-    });
+    };
+    this.#cancel = this.#deps.time.after(HOLD_AFTER_MS, check, true);
   }
 
   #ask(): Promise<void> {

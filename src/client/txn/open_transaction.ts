@@ -234,6 +234,7 @@ export class OpenTransaction {
    */
   async commit(options: CommitOptions, isSingleCall = false): Promise<bigint | undefined> {
     const op = this.#beginCall(options);
+    this.#context.commits.begin();
     this.#state = "committing";
     this.#committed = this.#commit(options, isSingleCall, op);
     return this.#committed;
@@ -273,6 +274,7 @@ export class OpenTransaction {
     } finally {
       this.#heartbeat.stop();
       this.#releaseGc();
+      this.#context.commits.end();
     }
   }
 

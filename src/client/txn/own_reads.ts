@@ -6,7 +6,7 @@ import { mapKey, type ScanCall } from "../arguments.js";
 import { type Coding, type Form, pairReader } from "../coding.js";
 import type { KeyMode } from "../key_mode.js";
 import type { Backoffer } from "../region/backoff.js";
-import { scanBackward, scanForward } from "../region/scan.js";
+import { pairsOf, scanPages } from "../region/scan.js";
 import type { KvPair, OperationOptions } from "../types.js";
 import type { Entry } from "./expiry.js";
 import type { ReadSet } from "./isolation/read_set.js";
@@ -100,7 +100,7 @@ export async function* readRange<F extends Form>(
   };
   const reader = await view.reader(op);
   const deps = reader.scanDeps(keyOnly, reverse, view.newOp);
-  const stored = reverse ? scanBackward(plan, deps) : scanForward(plan, deps);
+  const stored = pairsOf(scanPages(plan, deps, reverse));
   const pairOf = pairReader(coding, view.mode, call);
   let left = limit;
   try {

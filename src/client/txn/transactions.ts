@@ -132,7 +132,7 @@ export class Transactions {
   }
 
   /**
-   * Waits for the background work of earlier commits, at most closeTimeoutMs; then pending
+   * Waits for running commits and their background work, at most closeTimeoutMs; then pending
    * operations throw. Connections stay open.
    */
   close(): Promise<void> {
@@ -141,8 +141,10 @@ export class Transactions {
   }
 
   async #finish(): Promise<void> {
-    const { background, gcHold, options } = this.#context;
-    await background.drain(options.closeTimeoutMs);
+    const { background, commits, gcHold, options, parts } = this.#context;
+    const untilMs = parts.time.nowMs() + options.closeTimeoutMs;
+    await commits.close(options.closeTimeoutMs, parts.time);
+    await background.drain(Math.max(0, untilMs - parts.time.nowMs()));
     await gcHold.close();
     this.#closing.abort();
   }

@@ -22,6 +22,8 @@ export interface Descriptor {
   readonly fd: number;
   /** False where the system has no way to lock it. */
   readonly isLocked: boolean;
+  /** True if Node does not close it at the end of the thread. */
+  readonly outlivesThread?: boolean;
   close(): void;
 }
 
@@ -65,7 +67,7 @@ function openByNode(path: string, moreFlags = 0): Descriptor {
 function openByLibc(libc: Libc, path: string): Descriptor {
   const fd = libc.open(path, OPEN_FLAGS | LINUX_O_CLOEXEC);
   if (fd < 0) throw new Error(`${getSystemErrorName(-libc.errno())}: open '${path}'`);
-  return { fd, isLocked: false, close: () => void libc.close(fd) };
+  return { fd, isLocked: false, outlivesThread: true, close: () => void libc.close(fd) };
 }
 
 function lockByLibc(libc: Libc, fd: number): Attempt {

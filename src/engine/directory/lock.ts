@@ -14,6 +14,8 @@ export interface DirectoryLock {
    * taken the place of its own. On Windows it is short and in ASCII.
    */
   readonly pinnedPath: string;
+  /** The descriptor of a lock that outlives its thread. Closing it releases the lock. */
+  readonly lastingFd?: number | undefined;
   /** Idempotent. RocksDB must have closed: `pinnedPath` may lead elsewhere afterwards. */
   release(): void;
 }
@@ -31,6 +33,7 @@ export function lockDirectory(path: string, outlivesThread: boolean): DirectoryL
   let descriptor: Descriptor | undefined = openLocked(path, outlivesThread);
   if (descriptor === undefined) throw lockedError(path);
   const { fd, isLocked } = descriptor;
+  const lastingFd = descriptor.outlivesThread ? fd : undefined;
   const release = (): void => {
     descriptor?.close();
     descriptor = undefined;
@@ -41,7 +44,7 @@ export function lockDirectory(path: string, outlivesThread: boolean): DirectoryL
     throw lockedError(path);
   }
   const pinned = `/proc/self/fd/${fd}`;
-  return { pinnedPath: existsSync(`${pinned}/.`) ? pinned : path, release };
+  return { pinnedPath: existsSync(`${pinned}/.`) ? pinned : path, lastingFd, release };
 }
 
 /** Returns a message of RocksDB with the directory's `path` in place of its pinned path. */

@@ -40,6 +40,7 @@ import { MultiGet } from "./multi_get.js";
 import { loadU64, NativeDatabase, statusError, storeU64, takeText } from "./native.js";
 import { withNativeOptions } from "./options.js";
 import { LibrocksdbSnapshot } from "./snapshot.js";
+import { threadEndOf } from "./thread_end.js";
 
 /**
  * Opens a locked directory; `close` releases the lock. Errs with TikvError RUTILE:Engine:Unavailable,
@@ -56,8 +57,13 @@ export async function openLibrocksdbEngine(
     openNative(api, native, options.path, lock),
   );
   const engine = new LibrocksdbEngine(new NativeDatabase(api, options.path, db), options, lock);
-  engine.note.update();
-  await engine.locks.load();
+  try {
+    engine.note.update();
+    await engine.locks.load();
+  } catch (error) {
+    await engine.close();
+    throw error;
+  }
   return engine;
 }
 
@@ -137,6 +143,9 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   private readonly compactor: Compactor;
   private readonly flushesAtClose: () => boolean;
   readonly tables: TableFiles;
+  /** They cancel what the end of this thread would do. */
+  private readonly keepLocked: (() => void) | undefined;
+  private readonly keepOpen: () => void;
 
   constructor(
     database: NativeDatabase,
@@ -145,6 +154,10 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   ) {
     super();
     const { api } = database;
+    const atThreadEnd = threadEndOf(api.file);
+    this.keepLocked =
+      lock.lastingFd === undefined ? undefined : atThreadEnd("close", lock.lastingFd);
+    this.keepOpen = atThreadEnd("rocksdb_close", database.db);
     this.database = database;
     this.path = database.path;
     this.note = new ManifestNote(lock.pinnedPath);
@@ -248,10 +261,12 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     api.rocksdb_writeoptions_destroy(this.writeOptionsSync);
     api.rocksdb_writeoptions_destroy(this.writeOptionsInline);
     openDatabases.delete(this.database);
+    this.keepOpen();
     await new Promise<void>((resolve, reject) => {
       api.rocksdb_close.async(db, (error) => (error === null ? resolve() : reject(error)));
     });
     this.note.update();
+    this.keepLocked?.();
     this.lock.release();
   }
 

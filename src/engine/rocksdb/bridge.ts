@@ -18,7 +18,6 @@ import {
 } from "../../base/index.js";
 import { AwakeTimeouts } from "../../timers/index.js";
 import type { ClosingWork } from "../tables/closing.js";
-import { bindingFile, loadBinding } from "./binary.js";
 import {
   CONTROL_BYTES,
   CONTROL_WORDS,
@@ -38,6 +37,7 @@ import {
   type WorkerStart,
   WRITE,
 } from "./protocol.js";
+import { holdBinding } from "./reload.js";
 import { WriteArea } from "./write_area.js";
 
 export interface BridgeOptions {
@@ -84,11 +84,7 @@ export class RocksdbBridge {
    * binding has no build for this platform.
    */
   constructor(workerUrl: URL, options: BridgeOptions) {
-    const binding = bindingFile();
-    // Loaded on this thread too, although nothing uses it here. The binding registers itself when
-    // the library is first mapped, and Node forgets that when the last thread that loaded it ends.
-    // Without this a process could open a directory only once.
-    loadBinding(binding);
+    const binding = holdBinding();
     this.options = options;
     const shared = new SharedArrayBuffer(CONTROL_BYTES + options.areaBytes);
     this.control = new Int32Array(shared, 0, CONTROL_WORDS);

@@ -40,11 +40,12 @@ export class Heartbeat {
   readonly #onClosing = (): void => this.stop();
 
   #schedule(ms: number): void {
-    this.#cancel = this.#context.parts.time.after(ms, () => {
+    const beat = (): void => {
       const primary = this.#primary;
       if (primary === undefined) return;
       void this.#context.background.run("heartbeat", () => this.#send(primary));
-    });
+    };
+    this.#cancel = this.#context.parts.time.after(ms, beat, true);
   }
 
   async #send(primary: Uint8Array): Promise<void> {

@@ -27,6 +27,10 @@ export interface GcLocksResult {
 /** Also in API V2: one safe point governs GC in all keyspaces, and for TiDB's keys beside them. */
 const EVERYTHING: WireRange = { start: EMPTY_BYTES, end: EMPTY_BYTES };
 
+function expired(lock: LockView): LockView {
+  return { ...lock, ttlMs: 0n };
+}
+
 export class GcLocks {
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
@@ -39,15 +43,18 @@ export class GcLocks {
     this.#safePoint = safePoint;
   }
 
-  /** Resolves the locks in all regions. Rejects with ClientError when a lock cannot be resolved. */
-  async resolve(): Promise<GcLocksResult> {
+  /**
+   * Resolves the locks in all regions. Rejects with ClientError when a lock cannot be resolved.
+   * With `areDead`, no transaction counts as running.
+   */
+  async resolve(areDead = false): Promise<GcLocksResult> {
     let [regions, resolvedLocks] = [0, 0];
     let oldestAlive: bigint | undefined;
     const pages = lockPages(this.#context, EVERYTHING, this.#safePoint);
     for await (const { endsRegion, locks } of pages) {
       for (const startTs of new Set(locks.map((lock) => lock.startTs))) {
         const group = locks.filter((lock) => lock.startTs === startTs);
-        if (await this.#settle(group)) resolvedLocks += group.length;
+        if (await this.#settle(areDead ? group.map(expired) : group)) resolvedLocks += group.length;
         else if (oldestAlive === undefined || startTs < oldestAlive) oldestAlive = startTs;
       }
       if (endsRegion) regions++;

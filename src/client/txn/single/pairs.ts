@@ -4,6 +4,7 @@
  */
 import { nextKey } from "../../../base/index.js";
 import { crc64 } from "../../../kernel/index.js";
+import { mapKey } from "../../arguments.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
 import type { OptionRule } from "../../option_rules.js";
 import type { PairAccess, Swap } from "../../pairs/access.js";
@@ -11,7 +12,7 @@ import type { WirePair } from "../../pairs/arguments.js";
 import type { CasResult, RawChecksum } from "../../pairs/types.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { Keyed } from "../../region/chunks.js";
-import { type PagePair, type ScanPlan, scanBackward, scanForward } from "../../region/scan.js";
+import { type PagePair, type Pages, pairsOf, type ScanPlan, scanPages } from "../../region/scan.js";
 import { traced } from "../../spans.js";
 import type { OperationOptions, PutOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
@@ -19,10 +20,12 @@ import { expiryAfter } from "../expiry.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { TxnCounters } from "./counters.js";
-import { type Commit, SingleWriter, type WriteWork } from "./writer.js";
+import { OneTrip } from "./one_trip.js";
+import { type Commit, type Shortcut, SingleWriter, type WriteWork } from "./writer.js";
 
 /** Keys of a range that one request asks for, and that one transaction deletes. */
 const KEYS_AT_ONCE = 1024;
+const WRITTEN = { result: undefined, isChanged: true };
 
 export class TxnPairs implements PairAccess {
   readonly mode: KeyMode;
@@ -32,6 +35,7 @@ export class TxnPairs implements PairAccess {
   readonly #resolver: LockResolver;
   readonly #writer: SingleWriter;
   readonly #counters: TxnCounters;
+  readonly #oneTrip: OneTrip | undefined;
 
   constructor(context: TxnClientContext, resolver: LockResolver) {
     this.mode = context.parts.mode;
@@ -39,6 +43,10 @@ export class TxnPairs implements PairAccess {
     this.#resolver = resolver;
     this.#writer = new SingleWriter(context, resolver);
     this.#counters = new TxnCounters(this.#writer);
+    if (context.parts.rpc.sendNow === undefined || !context.options.batchCommands) return;
+    this.#oneTrip = new OneTrip(context, (key, op) =>
+      context.window.run(op, () => this.#atSnapshot(op, (reader) => reader.get(key, op))),
+    );
   }
 
   /**
@@ -46,14 +54,23 @@ export class TxnPairs implements PairAccess {
    * it has missed could still get a timestamp below that of an earlier snapshot.
    */
   get(key: Uint8Array, options: OperationOptions): Promise<Uint8Array | undefined> {
-    return this.#read("Get", options, (reader, op) => reader.get(key, op));
+    const trip = this.#oneTrip;
+    if (trip === undefined) return this.#read("Get", options, (reader, op) => reader.get(key, op));
+    // The gets of a group end together.
+    const isPlain = !options.signal && options.timeoutMs === undefined;
+    return this.#traced(
+      "Get",
+      () =>
+        (isPlain && trip.get(key)) ||
+        this.#getAll([key], options).then((found) => found.get(mapKey(key))),
+    );
   }
 
   batchGet(
     keys: readonly Uint8Array[],
     options: OperationOptions,
   ): Promise<ReadonlyMap<string, Uint8Array>> {
-    return this.#read("BatchGet", options, (reader, op) => reader.batchGet(keys, op));
+    return this.#traced("BatchGet", () => this.#getAll(keys, options));
   }
 
   put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void> {
@@ -96,14 +113,10 @@ export class TxnPairs implements PairAccess {
     });
   }
 
-  scan(
-    plan: ScanPlan,
-    options: OperationOptions,
-    reverse: boolean,
-  ): AsyncGenerator<PagePair, void> {
+  scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): Pages {
     const { spans } = this.#context.parts;
-    const pairs = this.#scan(plan, reverse, () => this.#context.newOp(options));
-    return spans === undefined ? pairs : spans.over("Scan", pairs);
+    const pages = this.#scan(plan, reverse, () => this.#context.newOp(options));
+    return spans === undefined ? pages : spans.over("Scan", pages);
   }
 
   /** Deletes the keys that it finds, in one transaction for each KEYS_AT_ONCE of them. */
@@ -171,22 +184,32 @@ export class TxnPairs implements PairAccess {
   ): Promise<T> {
     return this.#traced(operation, async () => {
       const op = this.#context.newOp(options);
-      return this.#context.window.run(op, async () => {
-        const { reader, release } = await this.#snapshot(op);
-        return read(reader, op).finally(release);
-      });
+      return this.#context.window.run(op, () => this.#atSnapshot(op, (reader) => read(reader, op)));
     });
   }
 
-  async *#scan(
-    plan: ScanPlan,
-    reverse: boolean,
-    newOp: () => Backoffer,
-  ): AsyncGenerator<PagePair, void> {
+  async #atSnapshot<T>(op: Backoffer, read: (reader: SnapshotReader) => Promise<T>): Promise<T> {
+    const { reader, release } = await this.#snapshot(op);
+    return read(reader).finally(release);
+  }
+
+  async #getAll(
+    keys: readonly Uint8Array[],
+    options: OperationOptions,
+  ): Promise<ReadonlyMap<string, Uint8Array>> {
+    const op = this.#context.newOp(options);
+    const complete = () => this.#atSnapshot(op, (reader) => reader.batchGet(keys, op));
+    return this.#context.window.run(
+      op,
+      () => this.#oneTrip?.read(keys, op).then((found) => found ?? complete()) ?? complete(),
+    );
+  }
+
+  async *#scan(plan: ScanPlan, reverse: boolean, newOp: () => Backoffer): Pages {
     const { reader, release } = await this.#snapshot(newOp());
     try {
       const deps = reader.scanDeps(plan.keyOnly, reverse, newOp);
-      yield* reverse ? scanBackward(plan, deps) : scanForward(plan, deps);
+      yield* scanPages(plan, deps, reverse);
     } finally {
       release();
     }
@@ -199,7 +222,8 @@ export class TxnPairs implements PairAccess {
     keyOnly: boolean,
     op: Backoffer,
   ): AsyncGenerator<PagePair, void> {
-    return this.#scan({ range, limit, keyOnly, pageSize: KEYS_AT_ONCE }, false, () => op.fork());
+    const plan = { range, limit, keyOnly, pageSize: KEYS_AT_ONCE };
+    return pairsOf(this.#scan(plan, false, () => op.fork()));
   }
 
   #write<T>(
@@ -207,9 +231,10 @@ export class TxnPairs implements PairAccess {
     keys: readonly Uint8Array[],
     options: OperationOptions,
     work: WriteWork<T>,
+    shortcut?: Shortcut<T>,
   ): Promise<T> {
     for (const key of keys) this.#counters.endRound(key);
-    return this.#traced(operation, () => this.#writer.run(keys, options, work));
+    return this.#traced(operation, () => this.#writer.run(keys, options, work, shortcut));
   }
 
   async #writeAll(
@@ -220,8 +245,14 @@ export class TxnPairs implements PairAccess {
   ): Promise<void> {
     const keys = [...puts, ...deletes].map(({ key }) => key);
     if (keys.length === 0) return this.#context.newOp(options).check();
-    const work = writing(puts, keys.slice(puts.length), options.ttlSeconds);
-    return this.#write(operation, keys, options, work);
+    const deleted = keys.slice(puts.length);
+    const work = writing(puts, deleted, options.ttlSeconds);
+    const trip = this.#oneTrip;
+    if (trip === undefined || options.ttlSeconds)
+      return this.#write(operation, keys, options, work);
+    return this.#write(operation, keys, options, work, async (own, op) =>
+      (await trip.write(puts, deleted, own, op)) ? WRITTEN : undefined,
+    );
   }
 }
 
@@ -236,6 +267,6 @@ function writing(
       await txn.put(key, value, {}, expiryAfter(ttl ?? ttlSeconds));
     }
     for (const key of deletes) await txn.delete(key, {});
-    return { result: undefined, isChanged: true };
+    return WRITTEN;
   };
 }

@@ -30,7 +30,14 @@ export interface Worked<T> {
 export type WriteWork<T> = (txn: OpenTransaction) => Promise<Worked<T>>;
 
 /** Runs `work`, which writes no other keys than `keys`, and commits it. */
-export type Commit = <T>(keys: readonly Uint8Array[], work: WriteWork<T>) => Promise<T>;
+export type Commit = <T>(
+  keys: readonly Uint8Array[],
+  work: WriteWork<T>,
+  shortcut?: Shortcut<T>,
+) => Promise<T>;
+
+/** Has the effect of a work and its commit, without a transaction in the client. */
+export type Shortcut<T> = (options: BeginOptions, op: Backoffer) => Promise<Worked<T> | undefined>;
 
 export class SingleWriter {
   readonly #context: TxnClientContext;
@@ -44,9 +51,14 @@ export class SingleWriter {
     this.#turns = new KeyTurns(context.options.pendingMax);
   }
 
-  /** Runs a write of one commit. */
-  run<T>(keys: readonly Uint8Array[], options: BeginOptions, work: WriteWork<T>): Promise<T> {
-    return this.inTurn(keys, options, (commit) => commit(keys, work));
+  /** Runs a write of one commit. `shortcut` is tried first, and returns undefined if it has written nothing. */
+  run<T>(
+    keys: readonly Uint8Array[],
+    options: BeginOptions,
+    work: WriteWork<T>,
+    shortcut?: Shortcut<T>,
+  ): Promise<T> {
+    return this.inTurn(keys, options, (commit) => commit(keys, work, shortcut));
   }
 
   /** Runs a write of any number of commits within `span`; no other write of this client comes between them. */
@@ -59,8 +71,13 @@ export class SingleWriter {
     const options = { ...given };
     const op = this.#context.newOp(options);
     this.admit(0);
-    const commit: Commit = (keys, work) =>
-      this.#context.window.run(op, () => this.#commit(keys, options, work, op.fork()));
+    const commit: Commit = (keys, work, shortcut) =>
+      this.#context.window.run(op, () => {
+        const complete = () => this.#commit(keys, options, work, op.fork());
+        return (
+          shortcut?.(options, op).then((done) => (done ? done.result : complete())) ?? complete()
+        );
+      });
     return this.#turns.run(
       span,
       () => write(commit, op),

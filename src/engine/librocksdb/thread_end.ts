@@ -1,0 +1,45 @@
+/**
+ * Closes a database when its worker thread is terminated, or the process exits under that thread. No
+ * JavaScript runs then, so Node calls the C functions itself, as it does for an addon: after the threads
+ * that this one has started are gone, and after its native calls have returned.
+ */
+import { isMainThread } from "node:worker_threads";
+import { LIBC_NAME, loadKoffi } from "../koffi.js";
+
+const RTLD_NOW = 2;
+/** v8::Isolate::GetCurrent, node::AddEnvironmentCleanupHook and node::RemoveEnvironmentCleanupHook. */
+const CURRENT_ISOLATE = "_ZN2v87Isolate10GetCurrentEv";
+const ADD_HOOK = "_ZN4node25AddEnvironmentCleanupHookEPN2v87IsolateEPFvPvES3_";
+const REMOVE_HOOK = "_ZN4node28RemoveEnvironmentCleanupHookEPN2v87IsolateEPFvPvES3_";
+const WORD = "uintptr_t";
+
+/**
+ * Arranges that `name(argument)` is called at the end of this thread, before the calls that were arranged
+ * earlier. Returns a function that cancels the call.
+ */
+export type AtThreadEnd = (name: "close" | "rocksdb_close", argument: number) => () => void;
+
+const NEVER: AtThreadEnd = () => () => {};
+
+/** `library` stays loaded from here on. Without effect on the main thread, and on hosts other than Node. */
+export function threadEndOf(library: string): AtThreadEnd {
+  if (isMainThread || "bun" in process.versions || "deno" in process.versions) return NEVER;
+  try {
+    const koffi = loadKoffi();
+    const [libc, node] = [koffi.load(LIBC_NAME), koffi.load(null)];
+    const handle = libc.func("dlopen", WORD, ["const char *", "int"])(library, RTLD_NOW);
+    const addressOf = libc.func("dlsym", WORD, [WORD, "const char *"]);
+    const isolate = node.func(CURRENT_ISOLATE, WORD, [])();
+    const add = node.func(ADD_HOOK, "void", [WORD, WORD, WORD]);
+    const remove = node.func(REMOVE_HOOK, "void", [WORD, WORD, WORD]);
+    if (handle === 0) return NEVER;
+    return (name, argument) => {
+      const address = addressOf(handle, name);
+      add(isolate, address, argument);
+      return () => remove(isolate, address, argument);
+    };
+  } catch {
+    // This build of Node hides its symbols. The directory stays locked until the process ends.
+    return NEVER;
+  }
+}
