@@ -50,7 +50,7 @@ export const LAZY_IMPORTS = {
   setup({ onLoad, onResolve }) {
     const filter = new RegExp(`^(stand-in|${Object.keys(LAZY).join("|")})$`);
     onResolve({ filter }, ({ path }) => ({ path, namespace: "lazy" }));
-    onResolve({ filter: /^#lazy$/ }, ({ path }) => ({ path, external: true }));
+    onResolve({ filter: /^/, namespace: "lazy" }, ({ path }) => ({ path, external: true }));
     onLoad({ filter: /^/, namespace: "lazy" }, ({ path }) => ({ contents: path in LAZY ? moduleOf(path) : STAND_IN }));
   },
 };

@@ -3,7 +3,7 @@
  * on the same directory, but they have no port and leave the process alone: no signal handlers, no
  * output, no exit.
  */
-import { setMaxListeners } from "node:events";
+import { once, setMaxListeners } from "node:events";
 import { existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { assert, errorMessage, type Logger, TikvError } from "../base/index.js";
@@ -14,6 +14,7 @@ import { LINK_ENDPOINTS, LinkServer, type Pipe } from "../link/index.js";
 import { type LinkedPd, onlyStoreAt, startLinkedPd } from "../pd/index.js";
 import { PdClient } from "../pd_client/index.js";
 import { storeRoutes } from "../server/index.js";
+import { startAwakeTimer } from "../timers/index.js";
 import { newPortlessAddresses } from "../tls/index.js";
 import { openNodeDoor } from "./door.js";
 import { nodeDirs } from "./layout.js";
@@ -104,7 +105,12 @@ export async function startEmbedded(
   const stop = async (): Promise<void> => void (await env.shutdown.run());
   try {
     const isInMemory = dir === "" || config.values["engine.binding"] === "memory";
-    const started = await startRoles(isInMemory ? "" : dir, config, env, makeWay);
+    // The part that has failed may never end its start.
+    const failed = once(failure.signal, "abort").then(() => Promise.reject(failure.signal.reason));
+    const started = await Promise.race([
+      startRoles(isInMemory ? "" : dir, config, env, makeWay),
+      failed,
+    ]);
     return { ...started, failed: failure.signal, stop };
   } catch (error) {
     await stop();
@@ -134,10 +140,14 @@ async function startRoles(
   env.shutdown.add("links", async () => links.close());
   const pd = await startOwnPd(values, dirs.pd, links, env);
   if (dir !== "") await checkAlone(dir, dirs.store, links);
+  let limit: ReturnType<typeof limitStart> | undefined;
   const store = await startTikvNode(
     {
       ...{ config: values, given: config.given, dataDir: dirs.store, pdEndpoints: [pd.address] },
-      openPd: (options) => new PdClient({ ...options, link: links.connect() }),
+      openPd: (options) => {
+        limit = limitStart(env);
+        return new PdClient({ ...options, link: links.connect() });
+      },
       serve: ({ recallMarks, storage }) => {
         const deps = { ...env, storage, recallMarks, timestamps: pd.timestamps };
         const withdraw = links.add(storeRoutes(serverOptions(values), deps));
@@ -145,7 +155,7 @@ async function startRoles(
       },
     },
     env,
-  );
+  ).finally(() => limit?.stop());
   if (store.warning !== undefined) env.logger.warn(store.warning);
   const engineDirs = dir === "" ? [] : [dirs.pd, join(dirs.store, ENGINE_DIR)];
   const places = engineDirs.map((path) => new DirectoryPlace(path));
@@ -156,6 +166,18 @@ async function startRoles(
   const node = { keyMode: store.keyMode, checkPlace, serve: (pipe: Pipe) => links.serve(pipe) };
   const listen = async (): Promise<void> => void (await Promise.all([pd.listen(), store.listen()]));
   return { ...node, pass: await openNodeDoor({ ...node, dir, addresses, makeWay, listen }, env) };
+}
+
+/** Counts from when the engines are open, which takes as long as their logs are. */
+const START_MAX_SECONDS = 120;
+
+/** A server waits for its PD without end, because somebody may bring that back. Here nobody would. */
+function limitStart({ fatal }: Environment): { stop(): void } {
+  const text = `the store has not started within ${START_MAX_SECONDS} s; the option log shows what it waits for`;
+  return startAwakeTimer(
+    () => fatal(new TikvError("RUTILE:Client:Timeout", text)),
+    START_MAX_SECONDS * 1000,
+  );
 }
 
 async function startOwnPd(

@@ -89,9 +89,15 @@ class NodePort {
     this.channel.port1.on("close", () => this.isOver || this.worker.ref());
   }
 
-  ask(path: string, keys: LeaseRequest["keys"]): void {
+  ask(path: string, keys: LeaseRequest["keys"], isTakeover: boolean): void {
     const port = this.channel.port2;
-    const request: LeaseRequest = { port, path, keys, wantsLog: this.log !== NULL_LOGGER };
+    const request: LeaseRequest = {
+      port,
+      path,
+      keys,
+      isTakeover,
+      wantsLog: this.log !== NULL_LOGGER,
+    };
     try {
       this.worker.postMessage(request, [port]);
     } catch (error) {
@@ -160,13 +166,13 @@ export async function leaseNode(
   path: string,
   keys: LeaseRequest["keys"],
   log: Logger,
-  signal?: AbortSignal,
+  { isTakeover = false, signal }: { isTakeover?: boolean; signal?: AbortSignal | undefined },
 ): Promise<Lease> {
   const absolute = path === IN_MEMORY ? "" : resolve(path);
   const port = new NodePort(log);
   const abort = (): void =>
     port.end(new TikvError("RUTILE:Client:Aborted", "aborted", { cause: signal?.reason }));
-  port.ask(absolute, keys);
+  port.ask(absolute, keys, isTakeover);
   if (signal) onAbort(signal, abort);
   return port.opened.finally(() => signal && offAbort(signal, abort));
 }

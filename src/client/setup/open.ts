@@ -267,7 +267,7 @@ function transactionalOn(
   const close = (): Promise<void> => (closed ??= finish());
   const admitTransactions = (): void => {};
   return new Client(
-{ pairs, transactions, watches, backups, admitTransactions, apiVersion, pd, hold, close },
+    { pairs, transactions, watches, backups, admitTransactions, apiVersion, pd, hold, close },
     BYTES,
   );
 }

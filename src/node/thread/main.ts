@@ -6,7 +6,7 @@ import type { FromNode, LeaseRequest, ToNode } from "./protocol.js";
 import { sentError } from "./sent_log.js";
 
 /** Serves one client, from its request until it has left. */
-async function serveClient({ keys, path, port, wantsLog }: LeaseRequest): Promise<void> {
+async function serveClient({ port, wantsLog, ...wanted }: LeaseRequest): Promise<void> {
   const post = (message: FromNode): void => void port.postMessage(message);
   const fail = (error: unknown): void => post({ kind: "failed", error: sentError(error) });
   let leave = (): void => {};
@@ -18,7 +18,7 @@ async function serveClient({ keys, path, port, wantsLog }: LeaseRequest): Promis
   };
   const pipe = new PortPipe<ToNode>(port, ({ kind }) => (kind === "pass" ? sendPass() : leave()));
   port.on("close", leave);
-  const lease = await joinNode({ keys, path, log: wantsLog ? post : undefined }).catch(fail);
+  const lease = await joinNode({ ...wanted, log: wantsLog ? post : undefined }).catch(fail);
   const node = await lease?.starting.catch(fail);
   if (node) {
     const onFailure = (): void => fail(node.failed.reason);

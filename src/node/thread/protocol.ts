@@ -12,6 +12,8 @@ export interface LeaseRequest {
   /** Absolute; "" is in memory. */
   readonly path: string;
   readonly keys: ProgramKeys;
+  /** Whether clients of the former owner live on, so that the locks in the directory may be theirs. */
+  readonly isTakeover: boolean;
   readonly wantsLog: boolean;
 }
 

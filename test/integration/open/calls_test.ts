@@ -61,7 +61,14 @@ async function onWire(
   try {
     await body(
       new Client(
-        { ...shared, watches: new Watches(transactions), apiVersion: "V2", pd, hold: () => {}, close },
+        {
+          ...shared,
+          watches: new Watches(transactions),
+          apiVersion: "V2",
+          pd,
+          hold: () => {},
+          close,
+        },
         BYTES,
       ),
       wire,
