@@ -2,7 +2,7 @@
  * One RPC as a table entry: decodes the request, calls the handler, encodes the response. The same
  * entry serves unary calls and the slow path of BatchCommands.
  */
-import { type Clock, errorMessage, type Logger } from "../base/index.js";
+import { type Clock, errorMessage, type Logger, TikvError } from "../base/index.js";
 import {
   type kvrpcpb,
   MalformedWire,
@@ -24,6 +24,8 @@ export interface RpcContext {
   readonly storage: Storage;
   readonly logger: Logger;
   readonly clock: Clock;
+  /** Whether clients learn the code and text of what a handler throws: those of open() have no other log. */
+  readonly tellsCauses?: boolean;
 }
 
 export interface Rpc {
@@ -100,6 +102,7 @@ function undecodable(error: unknown): GrpcStatus {
 export function onThrown(context: RpcContext, path: string, error: unknown): GrpcStatus {
   if (error instanceof MalformedWire) return invalidArgument(error.message);
   context.logger.error("request handler failed", { path }, error);
+  if (context.tellsCauses) return internal(error instanceof TikvError ? `${error.code} ${error.message}` : errorMessage(error));
   return internal("internal error, see the log of the store");
 }
 

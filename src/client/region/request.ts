@@ -192,7 +192,7 @@ export class RegionSender {
     if (isUnknown && failure.kind === "timeout") throw op.error("RUTILE:Client:Undetermined", text);
     op.check();
     if (failure.kind === "tooMany") throw op.error("RUTILE:Client:TooManyPending", text);
-    if (failure.kind === "protocol") throw op.error("RUTILE:Client:Protocol", text);
+    if (failure.kind === "protocol") throw op.error(failure.code ?? "RUTILE:Client:Protocol", text);
     if (isUnknown) throw op.error("RUTILE:Client:Undetermined", text);
     this.#deps.stores.forget(peer.storeId);
     await op.wait("tikvRpc", text);

@@ -5,7 +5,7 @@
  * opens a new stream.
  */
 import { type Client, type ClientDuplexStream, Metadata, status } from "@grpc/grpc-js";
-import { assert, err, ok, type Result } from "../../base/index.js";
+import { assert, type ErrorCode, err, ok, type Result } from "../../base/index.js";
 import { deserializer, methodInfo, serializer, type tikvpb, toSafeNumber } from "../../pb/index.js";
 import {
   monotonicMs,
@@ -29,6 +29,8 @@ export interface SendFailure {
   readonly kind: "unreachable" | "timeout" | "aborted" | "tooMany" | "tooLarge" | "protocol";
   readonly message: string;
   readonly sent: boolean;
+  /** With "protocol": the code of the error in the store, if that has named one. */
+  readonly code?: ErrorCode;
 }
 
 export type SendReply = Result<AnyResponse, SendFailure>;

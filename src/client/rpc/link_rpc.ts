@@ -1,8 +1,8 @@
 /** Requests to the one store that a link leads to, whatever address PD names for it. */
 import { status } from "@grpc/grpc-js";
-import { err, ok } from "../../base/index.js";
+import { ERROR_CODES, type ErrorCode, err, ok } from "../../base/index.js";
 import { type Link, nowPath } from "../../link/index.js";
-import { pendingLimitText, type SendReply, type Waiting } from "./batch_conn.js";
+import { pendingLimitText, type SendFailure, type SendReply, type Waiting } from "./batch_conn.js";
 import { type CommandName, unaryMethod } from "./commands.js";
 import { type FeedCall, type FeedListener, openLinkFeed } from "./feed_call.js";
 import { type RpcPoolOptions, sendFailure, sizeFailure } from "./pool.js";
@@ -14,6 +14,13 @@ interface LinkRpcOptions extends RpcPoolOptions {
 
 const READ_NOW = nowPath(unaryMethod("BatchGet").path);
 const WRITE_NOW = nowPath(unaryMethod("Prewrite").path);
+
+/** No connection has broken: the store's handler has thrown, as at a damaged table, and would do so again. */
+function thrownInStore(text: string): SendFailure {
+  const [code = ""] = text.split(" ", 1);
+  if (!Object.hasOwn(ERROR_CODES, code)) return { kind: "protocol", message: text, sent: true };
+  return { kind: "protocol", code: code as ErrorCode, message: text.slice(code.length + 1), sent: true };
+}
 
 export class LinkRpc {
   readonly #link: Link;
@@ -70,8 +77,7 @@ export class LinkRpc {
     waiting.bytes -= bytes;
     if (reply.ok) return ok(method.response.decode(reply.value));
     const { message, sent, status: code } = reply.error;
-    // No connection has broken: the store's handler has thrown, and would do so again.
-    if (code === status.INTERNAL) return err({ kind: "protocol", message, sent });
+    if (code === status.INTERNAL) return err(thrownInStore(message));
     return err({ ...sendFailure(reply.error), sent });
   }
 

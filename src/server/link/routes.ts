@@ -61,7 +61,7 @@ function admitting(context: RpcContext, budget: ReadBudget): (rpc: Rpc) => CallR
 
 export function storeRoutes(options: ServerOptions, deps: StoreRouteDeps): Routes {
   const { metrics, recallMarks, storage, timestamps } = deps;
-  const routeOf = admitting(deps, new ReadBudget(options, metrics));
+  const routeOf = admitting({ tellsCauses: true, ...deps }, new ReadBudget(options, metrics));
   const commands = TXN_RPCS.flatMap((rpc): Routes => {
     const [path, route, field] = [
       `/tikvpb.Tikv/${rpc.method}`,
