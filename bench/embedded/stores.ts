@@ -3,7 +3,9 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
-export const PEERS_FOLDER = fileURLToPath(new URL("../../../../bench/embedded/peers", import.meta.url));
+export const PEERS_FOLDER = fileURLToPath(
+  new URL("../../../../bench/embedded/peers", import.meta.url),
+);
 export const PREFIX = "user/";
 const END = "user0";
 
@@ -25,7 +27,11 @@ function peer<T>(name: string): T {
 }
 
 /** `build` is a built checkout. */
-export async function openRutile(dir: string, build: string, binding: string): Promise<ComparedStore> {
+export async function openRutile(
+  dir: string,
+  build: string,
+  binding: string,
+): Promise<ComparedStore> {
   const main = pathToFileURL(join(build, "build/app/src/open/index.js")).href;
   const { open } = (await import(main)) as typeof import("../../src/open/index.js");
   const db = (await open(dir, { config: { "engine.binding": binding } })).text;
@@ -56,8 +62,14 @@ interface Level extends Pick<ComparedStore, "get" | "close"> {
 }
 
 function openLevel(dir: string): ComparedStore {
-  const db = new (peer<{ ClassicLevel: new (dir: string) => Level }>("classic-level").ClassicLevel)(dir);
-  const batch = (pairs: readonly Pair[]) => db.batch(pairs.map((pair) => ({ type: "put", ...pair })), { sync: true });
+  const db = new (peer<{ ClassicLevel: new (dir: string) => Level }>("classic-level").ClassicLevel)(
+    dir,
+  );
+  const batch = (pairs: readonly Pair[]) =>
+    db.batch(
+      pairs.map((pair) => ({ type: "put", ...pair })),
+      { sync: true },
+    );
   return {
     get: (key) => db.get(key),
     put: (key, value) => db.put(key, value, { sync: true }),
@@ -70,7 +82,10 @@ function openLevel(dir: string): ComparedStore {
     // It has no transactions: a read and an atomic batch, without isolation.
     async swap(a, b) {
       const [x, y] = await db.getMany([a, b]);
-      await batch([{ key: a, value: y }, { key: b, value: x }]);
+      await batch([
+        { key: a, value: y },
+        { key: b, value: x },
+      ]);
     },
     close: () => db.close(),
   };
@@ -108,7 +123,9 @@ function overSynchronous(db: Synchronous): ComparedStore {
 
 function openLmdb(path: string): ComparedStore {
   const { open } = peer<{ open(options: object): Synchronous }>("lmdb");
-  return overSynchronous(open({ path, noSubdir: false, encoding: "string", overlappingSync: false }));
+  return overSynchronous(
+    open({ path, noSubdir: false, encoding: "string", overlappingSync: false }),
+  );
 }
 
 interface Sqlite {
@@ -138,4 +155,8 @@ function openSqlite(dir: string): ComparedStore {
   });
 }
 
-export const PEER_STORES = { "classic-level": openLevel, lmdb: openLmdb, "better-sqlite3": openSqlite };
+export const PEER_STORES = {
+  "classic-level": openLevel,
+  lmdb: openLmdb,
+  "better-sqlite3": openSqlite,
+};

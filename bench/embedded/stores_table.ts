@@ -5,6 +5,7 @@
 import { execFile } from "node:child_process";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { tmpDir } from "../../test/support/tmp.js";
@@ -13,7 +14,6 @@ import { labelOf, shown } from "../goals/rows.js";
 import type { BenchContext, Report } from "../harness.js";
 import type { StoreFigures, StoreTask } from "./program.js";
 import { PEER_STORES, PEERS_FOLDER } from "./stores.js";
-import { setTimeout as sleep } from "node:timers/promises";
 
 const PROGRAM = fileURLToPath(new URL("./program.js", import.meta.url));
 /** Time enough for a store to open. */
@@ -47,7 +47,10 @@ interface Column extends Omit<StoreTask, "part"> {
 const isOurs = ({ store }: Column): boolean => typeof store !== "string";
 
 async function measure({ figures, ...task }: Column, part: StoreTask["part"]): Promise<void> {
-  const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM, JSON.stringify({ part, ...task })]);
+  const { stdout } = await promisify(execFile)(process.execPath, [
+    PROGRAM,
+    JSON.stringify({ part, ...task }),
+  ]);
   Object.assign(figures, JSON.parse(stdout));
 }
 
@@ -85,7 +88,10 @@ export async function run(context: BenchContext): Promise<Report[]> {
   const options = goalOptions(context);
   const scale = context.mode === "smoke" ? 0.002 : context.flags?.quick ? 0.3 : 1;
   const ours = options.bindings.flatMap((name) =>
-    options.builds.map((build) => ({ label: labelOf({ name, build }, options), store: { build, binding: BINDINGS[name] } })),
+    options.builds.map((build) => ({
+      label: labelOf({ name, build }, options),
+      store: { build, binding: BINDINGS[name] },
+    })),
   );
   const peers = options.hasPeers ? (Object.keys(PEER_STORES) as (keyof typeof PEER_STORES)[]) : [];
   const columns: Column[] = [];
@@ -107,7 +113,19 @@ export async function run(context: BenchContext): Promise<Report[]> {
     columns.flatMap(({ figures, label: series }): Report[] => {
       const median = figures[figure];
       if (median === undefined) return [];
-      return [{ name, params: {}, series, unit, better: "lower", median, p99: median, samples: 1, hash: "-" }];
+      return [
+        {
+          name,
+          params: {},
+          series,
+          unit,
+          better: "lower",
+          median,
+          p99: median,
+          samples: 1,
+          hash: "-",
+        },
+      ];
     }),
   );
 }

@@ -3,7 +3,6 @@
  * library is loaded only when the binding is chosen: a process that loads both RocksDBs aborts.
  */
 
-import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { assert, errorMessage, TikvError } from "../base/index.js";
 import { lockedError, lockHolder } from "./directory/holder.js";
@@ -24,7 +23,6 @@ let loadedBinding: EngineBinding | undefined;
  * Errs with TikvError: RUTILE:Engine:Locked, Corruption, Format, Unavailable or Io.
  */
 export async function openEngine(options: EngineOptions): Promise<Engine> {
-  if (options.binding !== "memory") loadedBinding ??= mappedBinding();
   const binding = chooseBinding(options);
   if (binding === "memory") return openMemoryEngine(options.onFatal);
   assert(options.path !== "", "an engine on disk has a directory");
@@ -50,17 +48,6 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       throw lockedError(options.path, error);
     }
     throw noSpaceError(options.path, error) ?? typed(options.path, error);
-  }
-}
-
-/** Returns the binding that another thread has loaded, where the system shows it. */
-function mappedBinding(): EngineBinding | undefined {
-  try {
-    const maps = readFileSync("/proc/self/maps", "latin1");
-    if (/\/rocksdb-[^/\n]*\.node/.test(maps)) return "rocksdb";
-    return maps.includes("/librocksdb.so") ? "librocksdb" : undefined;
-  } catch {
-    return undefined;
   }
 }
 

@@ -102,7 +102,10 @@ function undecodable(error: unknown): GrpcStatus {
 export function onThrown(context: RpcContext, path: string, error: unknown): GrpcStatus {
   if (error instanceof MalformedWire) return invalidArgument(error.message);
   context.logger.error("request handler failed", { path }, error);
-  if (context.tellsCauses) return internal(error instanceof TikvError ? `${error.code} ${error.message}` : errorMessage(error));
+  if (context.tellsCauses)
+    return internal(
+      error instanceof TikvError ? `${error.code} ${error.message}` : errorMessage(error),
+    );
   return internal("internal error, see the log of the store");
 }
 

@@ -5,7 +5,7 @@
 import type { KeyMode, WireRange } from "../key_mode.js";
 import type { OptionRule } from "../option_rules.js";
 import type { Keyed } from "../region/chunks.js";
-import type { Pages, ScanPlan } from "../region/scan.js";
+import type { ScanPages, ScanPlan } from "../region/scan.js";
 import type { OperationOptions, PutOptions } from "../types.js";
 import type { WirePair } from "./arguments.js";
 import type { CasResult, RawChecksum } from "./types.js";
@@ -40,7 +40,7 @@ export interface PairAccess {
   ttl(key: Uint8Array, options: OperationOptions): Promise<number | undefined>;
   /** Lets a key expire after `seconds`, or with 0 never. Returns whether there is such a key. */
   expire(key: Uint8Array, seconds: number, options: OperationOptions): Promise<boolean>;
-  scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): Pages;
+  scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): ScanPages;
   /** These three use the first `limit` keys of the range. */
   deleteRange(range: WireRange, limit: number, options: OperationOptions): Promise<void>;
   count(range: WireRange, limit: number, options: OperationOptions): Promise<number>;

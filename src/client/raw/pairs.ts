@@ -17,7 +17,7 @@ import type { CasResult, RawChecksum } from "../pairs/types.js";
 import type { Keyed } from "../region/chunks.js";
 import { Gate } from "../region/gate.js";
 import { RELOAD } from "../region/request.js";
-import type { Pages, ScanPlan } from "../region/scan.js";
+import type { ScanPages, ScanPlan } from "../region/scan.js";
 import type { OperationOptions, PutOptions } from "../types.js";
 import { Counters } from "./counters.js";
 import { countRange, deleteRange, sumRange } from "./ranges.js";
@@ -171,7 +171,7 @@ export class RawPairs implements PairAccess {
     return false;
   }
 
-  scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): Pages {
+  scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): ScanPages {
     return this.#requests.scan(plan, options, reverse);
   }
 

@@ -48,9 +48,9 @@ function isEmptyRange({ end, start }: WireRange): boolean {
 }
 
 /** A step of a generator costs more than reading a pair, so the layers of a scan pass on whole pages. */
-export type Pages = AsyncGenerator<readonly PagePair[], void>;
+export type ScanPages = AsyncGenerator<readonly PagePair[], void>;
 
-export async function* pairsOf(pages: Pages): AsyncGenerator<PagePair, void> {
+export async function* pairsOf(pages: ScanPages): AsyncGenerator<PagePair, void> {
   for await (const page of pages) yield* page;
 }
 
@@ -60,11 +60,11 @@ export function scanForward(plan: ScanPlan, deps: ScanDeps): AsyncGenerator<Page
 }
 
 /** Yields the same in pages; with `reverse` from the end of the range. */
-export function scanPages(plan: ScanPlan, deps: ScanDeps, reverse: boolean): Pages {
+export function scanPages(plan: ScanPlan, deps: ScanDeps, reverse: boolean): ScanPages {
   return reverse ? pagesBackward(plan, deps) : pagesForward(plan, deps);
 }
 
-async function* pagesForward(plan: ScanPlan, deps: ScanDeps): Pages {
+async function* pagesForward(plan: ScanPlan, deps: ScanDeps): ScanPages {
   const { end } = plan.range;
   let { start } = plan.range;
   let left = plan.limit;
@@ -84,7 +84,7 @@ async function* pagesForward(plan: ScanPlan, deps: ScanDeps): Pages {
   }
 }
 
-async function* pagesBackward(plan: ScanPlan, deps: ScanDeps): Pages {
+async function* pagesBackward(plan: ScanPlan, deps: ScanDeps): ScanPages {
   const { start } = plan.range;
   let { end } = plan.range;
   let left = plan.limit;

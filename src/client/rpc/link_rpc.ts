@@ -19,7 +19,12 @@ const WRITE_NOW = nowPath(unaryMethod("Prewrite").path);
 function thrownInStore(text: string): SendFailure {
   const [code = ""] = text.split(" ", 1);
   if (!Object.hasOwn(ERROR_CODES, code)) return { kind: "protocol", message: text, sent: true };
-  return { kind: "protocol", code: code as ErrorCode, message: text.slice(code.length + 1), sent: true };
+  return {
+    kind: "protocol",
+    code: code as ErrorCode,
+    message: text.slice(code.length + 1),
+    sent: true,
+  };
 }
 
 export class LinkRpc {

@@ -47,11 +47,6 @@ export function correctIterators(bytes: Buffer): boolean {
   return false;
 }
 
-/** Returns whether `bytes` are a corrected binary, which verifies every block that it reads. */
-export function hasCorrectIterators(bytes: Buffer): boolean {
-  return BUILDS.some((edits) => edits.every(([, to]) => bytes.includes(to, 0, "hex")));
-}
-
 function occursOnce(bytes: Buffer, part: Buffer): boolean {
   const first = bytes.indexOf(part);
   return first >= 0 && bytes.indexOf(part, first + 1) < 0;

@@ -4,7 +4,6 @@
  * asynchronous, so a read is served while a write waits for its fsync. Hot path.
  */
 import { randomBytes } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
 import {
   assert,
@@ -20,7 +19,7 @@ import { withPath } from "../directory/lock.js";
 import type { ClosingWork } from "../tables/closing.js";
 import { ALL_KEYS } from "../tables/files.js";
 import { Applier } from "./apply.js";
-import { hasCorrectIterators } from "./edits.js";
+import { isCorrected } from "./binary.js";
 import { NativeDb } from "./native.js";
 import { type Cursor, Pins } from "./pins.js";
 import {
@@ -312,7 +311,7 @@ async function flushByOpening(): Promise<void> {
 async function open(path: string, pinnedPath: string, options: NativeOpenOptions): Promise<void> {
   directory = path;
   opened = { pinnedPath, options };
-  recoverDirectory(path, { tables: !hasCorrectIterators(readFileSync(binding)) });
+  recoverDirectory(path, { tables: !isCorrected(binding) });
   await db.open(pinnedPath, options);
   await applier.mark();
   note = new ManifestNote(pinnedPath);

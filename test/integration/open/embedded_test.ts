@@ -153,4 +153,18 @@ test("a close during a read throws nothing that the program cannot catch", async
   }
 });
 
+test("close() lets the commits end that have begun, and refuses later ones", async () => {
+  const dir = tmpDir("open");
+  const db = await open(dir, { closeTimeoutMs: 600_000 });
+  const modes = [{}, { onePc: false }, { onePc: false, asyncCommit: false }, { pessimistic: true }];
+  const txns = await Promise.all(modes.map((mode) => db.begin(mode)));
+  const late = await db.begin();
+  for (const [i, txn] of [...txns, late].entries()) await txn.put(`${i}`, "v");
+  await Promise.all([...txns.map((txn) => txn.commit()), db.close()]);
+  assert.match(await rejection(late.commit()), /^RUTILE:Client:Closed/);
+  const again = await open(dir);
+  const found = await again.text.batchGet([..."01234"]).finally(() => again.close());
+  assert.equal(found, ["v", "v", "v", "v", undefined]);
+});
+
 test.run();

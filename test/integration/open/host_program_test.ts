@@ -21,7 +21,10 @@ const binding = bindingOfEnvironment();
 const each = bindingPresent(binding) ? test : test.skip;
 /** For what does not depend on the binding. */
 const once = binding === "rocksdb" ? test : () => {};
-const options = { config: { "engine.binding": binding, "pessimistic-txn.in-memory": false }, managedTtlMs: 3_600_000 };
+const options = {
+  config: { "engine.binding": binding, "pessimistic-txn.in-memory": false },
+  managedTtlMs: 3_600_000,
+};
 const OPEN = `const db = await open(args[0], ${JSON.stringify(options)});`;
 /** Keeps writes and long reads under way. */
 const LOAD = `

@@ -12,7 +12,7 @@ import type { WirePair } from "../../pairs/arguments.js";
 import type { CasResult, RawChecksum } from "../../pairs/types.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { Keyed } from "../../region/chunks.js";
-import { type PagePair, type Pages, pairsOf, type ScanPlan, scanPages } from "../../region/scan.js";
+import { type PagePair, type ScanPages, pairsOf, type ScanPlan, scanPages } from "../../region/scan.js";
 import { traced } from "../../spans.js";
 import type { OperationOptions, PutOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
@@ -113,7 +113,7 @@ export class TxnPairs implements PairAccess {
     });
   }
 
-  scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): Pages {
+  scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): ScanPages {
     const { spans } = this.#context.parts;
     const pages = this.#scan(plan, reverse, () => this.#context.newOp(options));
     return spans === undefined ? pages : spans.over("Scan", pages);
@@ -205,7 +205,7 @@ export class TxnPairs implements PairAccess {
     );
   }
 
-  async *#scan(plan: ScanPlan, reverse: boolean, newOp: () => Backoffer): Pages {
+  async *#scan(plan: ScanPlan, reverse: boolean, newOp: () => Backoffer): ScanPages {
     const { reader, release } = await this.#snapshot(newOp());
     try {
       const deps = reader.scanDeps(plan.keyOnly, reverse, newOp);
