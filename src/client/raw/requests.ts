@@ -12,7 +12,13 @@ import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, type SendChunk, sendChunks } from "../region/chunks.js";
 import { earlierEnd } from "../region/locator.js";
 import { RELOAD } from "../region/request.js";
-import { lastOfFull, type ScanPages, type ScanPlan, scanBounds, scanPages } from "../region/scan.js";
+import {
+  lastOfFull,
+  type ScanPages,
+  type ScanPlan,
+  scanBounds,
+  scanPages,
+} from "../region/scan.js";
 import type { CommandName, RequestOf, ResponseOf } from "../rpc/commands.js";
 import { traced } from "../spans.js";
 import type { OperationOptions } from "../types.js";
@@ -101,7 +107,12 @@ export class RawRequests {
    * Yields the pairs of a range; their bytes are those of answers, not copies. `requestSource`
    * replaces that of the client.
    */
-  scan(plan: ScanPlan, options: OperationOptions, reverse: boolean, requestSource?: string): ScanPages {
+  scan(
+    plan: ScanPlan,
+    options: OperationOptions,
+    reverse: boolean,
+    requestSource?: string,
+  ): ScanPages {
     const { keyOnly } = plan;
     const { locator, sender, sizes, spans } = this.parts;
     const { cf } = this.options;

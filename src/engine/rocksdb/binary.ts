@@ -118,11 +118,18 @@ function installedFile(): string | undefined {
   }
 }
 
+const RTLD_LAZY = 1;
+/**
+ * Node unloads a library with the last thread that has loaded it, but the threads of libuv's pool call
+ * into this one when they end. Windows ignores the flags.
+ */
+const RTLD_NODELETE = process.platform === "darwin" ? 0x80 : 0x1000;
+
 /** Loads `file` into this thread and returns its exports. Throws RUTILE:Engine:Unavailable. */
 export function loadBinding(file: string): unknown {
   const module: { exports: unknown } = { exports: {} };
   try {
-    process.dlopen(module, toNamespacedPath(file));
+    process.dlopen(module, toNamespacedPath(file), RTLD_LAZY | RTLD_NODELETE);
   } catch (error) {
     throw unavailable(error);
   }

@@ -12,7 +12,13 @@ import type { WirePair } from "../../pairs/arguments.js";
 import type { CasResult, RawChecksum } from "../../pairs/types.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { Keyed } from "../../region/chunks.js";
-import { type PagePair, type ScanPages, pairsOf, type ScanPlan, scanPages } from "../../region/scan.js";
+import {
+  type PagePair,
+  pairsOf,
+  type ScanPages,
+  type ScanPlan,
+  scanPages,
+} from "../../region/scan.js";
 import { traced } from "../../spans.js";
 import type { OperationOptions, PutOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
