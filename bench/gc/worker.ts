@@ -24,7 +24,7 @@ import type { BenchContext, Report } from "../harness.js";
 import { putVersion } from "../server/support/versions.js";
 
 const VERSIONS = 8;
-const SAFE_POINT = 1_000_000n;
+const SAFE_POINT = 1_000_000_000n;
 const BATCH_KEYS = 1000;
 
 const TIMERS: Timers = {
@@ -34,13 +34,13 @@ const TIMERS: Timers = {
   },
 };
 
-async function fill(engine: Engine, keys: number): Promise<void> {
+async function fill(engine: Engine, keys: number, versions: number): Promise<void> {
   const shortValue = new Uint8Array(100).fill(7);
   for (let from = 0; from < keys; from += BATCH_KEYS) {
     const batch = engine.newWriteBatch();
     for (let i = from; i < Math.min(keys, from + BATCH_KEYS); i++) {
       const key = utf8(`key${String(i).padStart(12, "0")}`);
-      for (let version = 1; version <= VERSIONS; version++) {
+      for (let version = 1; version <= versions; version++) {
         const start = BigInt(version * 10);
         putVersion(batch, key, shortValue, { start, commit: start + 1n });
       }
@@ -49,7 +49,12 @@ async function fill(engine: Engine, keys: number): Promise<void> {
   }
 }
 
-async function measured(binding: EngineBinding, keys: number): Promise<Report[]> {
+/** Fills a new engine, and runs one pass of GC over it. */
+export async function collectGarbage(
+  binding: EngineBinding,
+  keys: number,
+  versions: number,
+): Promise<{ metrics: GcMetrics; seconds: number; cpuUs: number }> {
   const dir = binding === "memory" ? "" : mkdtempSync(join(tmpdir(), "rutile-gc-"));
   const engine = await openEngine({
     path: dir === "" ? "" : join(dir, "db"),
@@ -61,7 +66,7 @@ async function measured(binding: EngineBinding, keys: number): Promise<Report[]>
     },
   });
   try {
-    await fill(engine, keys);
+    await fill(engine, keys, versions);
     const regions = new FakeRegions(engine);
     regions.add(1, new Uint8Array(0), new Uint8Array(0));
     const metrics = new GcMetrics(NULL_METRICS);
@@ -80,27 +85,34 @@ async function measured(binding: EngineBinding, keys: number): Promise<Report[]>
       logger: NULL_LOGGER,
       metrics,
     });
+    const cpu = process.cpuUsage();
     const started = performance.now();
     await worker.poll();
     const seconds = (performance.now() - started) / 1000;
-    const found = `${metrics.versions} ${metrics.deleted.write} ${metrics.deleted.default}`;
-    const hash = createHash("sha256").update(found).digest("hex").slice(0, 12);
-    const shared = { params: { keys, versions: VERSIONS }, series: binding, hash };
-    const { longestSliceMs, slices } = metrics;
-    return [
-      {
-        ...{ name: "gc keys/s", unit: "keys/s", better: "higher", samples: 1, ...shared },
-        ...{ median: keys / seconds, p99: keys / seconds },
-      },
-      {
-        ...{ name: "gc longest slice", unit: "ms", better: "lower", samples: slices, ...shared },
-        ...{ median: longestSliceMs, p99: longestSliceMs },
-      },
-    ];
+    const { system, user } = process.cpuUsage(cpu);
+    return { metrics, seconds, cpuUs: system + user };
   } finally {
     await engine.close();
     if (dir !== "") rmSync(dir, { recursive: true, force: true });
   }
+}
+
+async function measured(binding: EngineBinding, keys: number): Promise<Report[]> {
+  const { metrics, seconds } = await collectGarbage(binding, keys, VERSIONS);
+  const found = `${metrics.versions} ${metrics.deleted.write} ${metrics.deleted.default}`;
+  const hash = createHash("sha256").update(found).digest("hex").slice(0, 12);
+  const shared = { params: { keys, versions: VERSIONS }, series: binding, hash };
+  const { longestSliceMs, slices } = metrics;
+  return [
+    {
+      ...{ name: "gc keys/s", unit: "keys/s", better: "higher", samples: 1, ...shared },
+      ...{ median: keys / seconds, p99: keys / seconds },
+    },
+    {
+      ...{ name: "gc longest slice", unit: "ms", better: "lower", samples: slices, ...shared },
+      ...{ median: longestSliceMs, p99: longestSliceMs },
+    },
+  ];
 }
 
 /** Measures librocksdb, if present, and memory; both delete the same versions. */

@@ -9,12 +9,14 @@ import { printGoals } from "../goals/table.js";
 import type { BenchContext, Mode, Report } from "../harness.js";
 import { distanceRows } from "./distance.js";
 import { jobRows } from "./jobs.js";
+import { historyRows } from "./history.js";
 import { largeValueRows } from "./large_values.js";
 import { sizeRows } from "./size.js";
 
 const SUBJECTS: readonly ((options: GoalOptions, mode: Mode) => Rows)[] = [
   distanceRows,
   jobRows,
+  historyRows,
   largeValueRows,
   sizeRows,
 ];
