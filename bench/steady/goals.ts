@@ -8,8 +8,8 @@ import { chosenLines, measureLines, type Rows } from "../goals/rows.js";
 import { printGoals } from "../goals/table.js";
 import type { BenchContext, Mode, Report } from "../harness.js";
 import { distanceRows } from "./distance.js";
-import { jobRows } from "./jobs.js";
 import { historyRows } from "./history.js";
+import { jobRows } from "./jobs.js";
 import { largeValueRows } from "./large_values.js";
 import { sizeRows } from "./size.js";
 

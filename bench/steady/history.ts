@@ -23,8 +23,8 @@ const BATCH_JOBS = 1000;
 const READERS_PER_QUEUE = 4;
 const ONE_KEY = fileURLToPath(new URL("support/one_key.js", import.meta.url));
 
-const NO_CACHES = {
-  RUTILE_IN_MEMORY_ENGINE_ENABLE: "false",
+const TINY_CACHES = {
+  RUTILE_IN_MEMORY_ENGINE_CAPACITY: "1MiB",
   RUTILE_STORAGE_BLOCK_CACHE_CAPACITY: "1MiB",
 };
 const KINDS = {
@@ -35,10 +35,10 @@ const KINDS = {
     isRaw: true,
     env: { RUTILE_STORAGE_API_VERSION: "2" },
   },
-  uncached_queue: {
-    title: "a raw queue with TTL, uncached",
+  small_cache_queue: {
+    title: "a raw queue with TTL and caches of 1 MiB",
     isRaw: true,
-    env: { RUTILE_STORAGE_ENABLE_TTL: "true", ...NO_CACHES },
+    env: { RUTILE_STORAGE_ENABLE_TTL: "true", ...TINY_CACHES },
   },
 } satisfies Record<string, QueueKind>;
 

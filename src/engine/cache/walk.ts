@@ -10,6 +10,9 @@ import type { Bounds, CacheReader, Loading } from "./reader.js";
 /** The walk is at an entry; no entry follows within the bounds; or only the engine can tell. */
 export type Outcome = "found" | "end" | "unknown";
 
+/** Next to many deleted entries, a full cache loads a page after this many misses. */
+const MISSES_PER_LOAD_AT_DELETED = 4;
+
 export class Walk {
   /** After "found": the entry. */
   page: CachePage | undefined;
@@ -128,8 +131,15 @@ export class Walk {
 
   /** Counts the outcome of a seek, or of a move that the cache could not answer. */
   count(outcome: Outcome): void {
-    if (outcome === "unknown") this.reader.onMiss(this.sought);
-    else this.reader.host.hits++;
+    const { host } = this.reader;
+    if (outcome !== "unknown") {
+      host.hits++;
+      return;
+    }
+    this.reader.onMiss(this.sought);
+    // The npm binding reads past any bound, so without a page each read would step over the deleted entries.
+    if (this.bounds.followsDeleted === true)
+      host.earn(host.limits.missesPerLoad / MISSES_PER_LOAD_AT_DELETED);
   }
 
   /** The reader need not know the state of a key that it ignores. */

@@ -7,6 +7,7 @@ import { existsSync, readdirSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { damaged } from "../../sst/index.js";
 import { syncPath } from "../directory/sync.js";
+import { tablePath } from "../tables/files.js";
 import { currentManifest, type Manifest, readManifest } from "./manifest_check.js";
 import { checkSeen, SEEN_FILE } from "./manifest_seen.js";
 import { checkTable } from "./table_check.js";
@@ -76,7 +77,7 @@ function refuseWithoutCurrent(directory: string, names: readonly string[]): void
 
 function checkTables(directory: string, manifest: Manifest, options: DirectoryCheckOptions): void {
   for (const [number, sizeBytes] of manifest.tables) {
-    const file = join(directory, `${String(number).padStart(6, "0")}.sst`);
+    const file = tablePath(directory, number);
     if (!existsSync(file)) throw damaged(file, undefined, "the MANIFEST lists it, it is missing");
     const found = statSync(file).size;
     if (found !== sizeBytes) {

@@ -16,6 +16,7 @@ import { lockedError } from "../directory/holder.js";
 import type { DirectoryLock } from "../directory/lock.js";
 import { DirectoryPlace, inPlaceOnly } from "../directory/place.js";
 import { LockKeys } from "../locks/keys.js";
+import { isNotedUnlocked, noteUnlocked } from "../locks/unlocked_note.js";
 import { OpenHandles } from "../open_handles.js";
 import { pressureOf } from "../pressure.js";
 import { QueuedEngine } from "../queued_engine.js";
@@ -53,13 +54,14 @@ export async function openLibrocksdbEngine(
   const api = loadLibrocksdb();
   // RocksDB verifies each block that it reads, but it does not detect gaps and lost ends.
   recoverDirectory(options.path, { tables: false });
+  const isUnlocked = isNotedUnlocked(options.path);
   const db = await withNativeOptions(api, options, (native) =>
     openNative(api, native, options.path, lock),
   );
   const engine = new LibrocksdbEngine(new NativeDatabase(api, options.path, db), options, lock);
   try {
     engine.note.update();
-    await engine.locks.load();
+    await engine.locks.load(isUnlocked);
   } catch (error) {
     await engine.close();
     throw error;
@@ -266,6 +268,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
       api.rocksdb_close.async(db, (error) => (error === null ? resolve() : reject(error)));
     });
     this.note.update();
+    if (this.flushesAtClose() && this.locks.count === 0) noteUnlocked(this.path);
     this.keepLocked?.();
     this.lock.release();
   }

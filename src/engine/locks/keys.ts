@@ -91,13 +91,13 @@ export class LockKeys {
    * Loads the stored keys, in slices. Must be called between writes. Each slice reads the newest
    * state, and writes that run meanwhile update the tree as always.
    */
-  async load(): Promise<void> {
+  async load(isKnownEmpty = false): Promise<void> {
     assert(!this.isWriting, "a load begins between writes");
     const tree = new MemoryTree();
     this.tree = tree;
     this.loaded = false;
     try {
-      let from: Uint8Array | undefined = EMPTY_BYTES;
+      let from: Uint8Array | undefined = isKnownEmpty ? undefined : EMPTY_BYTES;
       while (from !== undefined && this.tree === tree) {
         from = this.loadSlice(tree, from);
         if (from !== undefined) await nextTurn();

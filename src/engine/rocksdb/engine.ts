@@ -12,6 +12,7 @@ import { lockedError } from "../directory/holder.js";
 import type { DirectoryLock } from "../directory/lock.js";
 import { DirectoryPlace, inPlaceOnly } from "../directory/place.js";
 import { LockKeys } from "../locks/keys.js";
+import { isNotedUnlocked, noteUnlocked } from "../locks/unlocked_note.js";
 import { OpenHandles } from "../open_handles.js";
 import { pressureOf } from "../pressure.js";
 import { QueuedEngine } from "../queued_engine.js";
@@ -70,6 +71,7 @@ export async function openRocksdbEngine(
   lock: DirectoryLock,
   tuning: RocksdbTuning = ROCKSDB_TUNING,
 ): Promise<Engine> {
+  const isUnlocked = isNotedUnlocked(options.path);
   const engine = new RocksdbEngine(options, lock, tuning);
   await engine.open({
     createIfMissing: true,
@@ -77,7 +79,7 @@ export async function openRocksdbEngine(
     writeBufferSize: Math.min(options.writeBufferBytes, NATIVE_SIZE_MAX),
     maxOpenFiles: options.openTablesMax ?? OPEN_TABLES_MAX,
   });
-  await engine.locks.load();
+  await engine.locks.load(isUnlocked);
   return engine;
 }
 
@@ -213,11 +215,16 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     this.handles.markClosed();
     this.cache.stop();
     await this.queue.close();
-    const work =
-      this.flushAtClose && this.place?.loss() === undefined
-        ? closingWork(this.path, this.queue, (name) => Number(this.property(name)))
-        : "nothing";
-    await this.bridge.close(work).finally(() => this.lock.release());
+    const flushes = this.flushAtClose && this.place?.loss() === undefined;
+    const work = flushes
+      ? closingWork(this.path, this.queue, (name) => Number(this.property(name)))
+      : "nothing";
+    try {
+      await this.bridge.close(work);
+      if (flushes && this.locks.count === 0) noteUnlocked(this.path);
+    } finally {
+      this.lock.release();
+    }
   }
 
   private async apply(representation: Uint8Array, sync: boolean): Promise<void> {

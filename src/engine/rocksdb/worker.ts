@@ -13,6 +13,7 @@ import {
   utf8,
   utf8Decode,
 } from "../../base/index.js";
+import { DamageWatch } from "../check/damage_watch.js";
 import { recoverDirectory } from "../check/directory_check.js";
 import { ManifestNote } from "../check/manifest_seen.js";
 import { withPath } from "../directory/lock.js";
@@ -70,6 +71,7 @@ const pins = new Pins(db);
 const applier = new Applier(db, randomBytes(8).readBigUInt64LE());
 
 let directory = "";
+let damageWatch: DamageWatch | undefined;
 let note: ManifestNote | undefined;
 let opened: { readonly pinnedPath: string; readonly options: NativeOpenOptions } | undefined;
 let isWriting = false;
@@ -273,6 +275,7 @@ async function act(message: Exclude<ToWorker, { kind: "unpin" }>): Promise<void>
       return open(message.path, message.pinnedPath, message.options);
     case "write":
       if (message.pin !== PIN_NONE) openPin(message.pin);
+      damageWatch?.check();
       if (message.representation.length === 0) return applier.syncLog();
       isWriting = true;
       await applier.apply(message.representation, message.sync);
@@ -314,6 +317,7 @@ async function open(path: string, pinnedPath: string, options: NativeOpenOptions
   recoverDirectory(path, { tables: !isCorrected(binding) });
   await db.open(pinnedPath, options);
   await applier.mark();
+  damageWatch = new DamageWatch(path, (name) => db.property(name));
   note = new ManifestNote(pinnedPath);
   note.update();
 }

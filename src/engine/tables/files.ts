@@ -23,8 +23,12 @@ const LEVEL_LINE = /^--- level (\d+) /;
 /** For example: ` 17:123[1 .. 124]['647A61' seq:1, type:1 .. '647A64' seq:124, type:1](0)`. */
 const FILE_LINE = /^ (\d+):(\d+)\[.*?'([0-9A-F]*)'.*?'([0-9A-F]*)'/;
 
+export function tablePath(directory: string, number: number): string {
+  return join(directory, `${String(number).padStart(6, "0")}.sst`);
+}
+
 /** Parses the property rocksdb.sstables. */
-function parseTableList(text: string): TableFile[] {
+export function parseTableList(text: string): TableFile[] {
   const tables: TableFile[] = [];
   const keyOf = (hex = ""): Uint8Array => new Uint8Array(Buffer.from(hex, "hex"));
   let level = 0;
@@ -56,7 +60,7 @@ export class RocksdbTables implements TableFiles {
   }
 
   sample({ number, sizeBytes }: TableFile): AsyncIterable<TableSample> {
-    return sampleTable(join(this.engine.path, `${String(number).padStart(6, "0")}.sst`), sizeBytes);
+    return sampleTable(tablePath(this.engine.path, number), sizeBytes);
   }
 
   compact(span: TableSpan, rewrite: boolean): Promise<void> {

@@ -1,18 +1,26 @@
 /**
  * What a clean close leaves for the next start: no log to replay, and table files that it need not read.
+ * @full
+ * @seconds 15
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  */
+import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { equalBytes, KIB, MIB, TikvError, utf8 } from "../../../src/base/index.js";
-import { type Engine, openEngine } from "../../../src/engine/index.js";
+import { equalBytes, KIB, MIB, TikvError, utf8, utf8Decode } from "../../../src/base/index.js";
+import { type Engine, type EngineOptions, openEngine } from "../../../src/engine/index.js";
+import { isNotedUnlocked } from "../../../src/engine/locks/unlocked_note.js";
 import { chooseClosingWork } from "../../../src/engine/tables/closing.js";
 import { open } from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
 import { bindingOfEnvironment, bindingPresent } from "../../support/engine/harness.js";
+import { eventually } from "../../support/eventually.js";
 import { tmpDirInMemory } from "../../support/tmp.js";
 
 const binding = bindingOfEnvironment();
@@ -30,10 +38,21 @@ function bytesIn(path: string, ending: string): number {
   return filesIn(path, ending).reduce((sum, file) => sum + statSync(file).size, 0);
 }
 
-async function using(path: string, work: (engine: Engine) => unknown): Promise<void> {
+async function using(
+  path: string,
+  work: (engine: Engine) => unknown,
+  options: Partial<EngineOptions> = {},
+): Promise<void> {
   const sizes = { blockCacheBytes: MIB, writeBufferBytes: 8 * MIB };
   const onFatal = (error: Error): void => assert.unreachable(error.message);
-  const engine = await openEngine({ path, binding, flushAtClose: true, onFatal, ...sizes });
+  const engine = await openEngine({
+    path,
+    binding,
+    flushAtClose: true,
+    onFatal,
+    ...sizes,
+    ...options,
+  });
   try {
     await work(engine);
   } finally {
@@ -61,20 +80,91 @@ each("a close empties the log, and rewrites no large table for a small write", a
   await using(path, (engine) => assert.ok(values.every((_, i) => has(engine, i))));
 });
 
-each("a start reads no block of data, and a read of a damaged one says so", async () => {
+const isCorruption = (error: unknown): boolean =>
+  error instanceof TikvError && error.code === "RUTILE:Engine:Corruption";
+
+/** Returns a directory in which the block of key 1000 is damaged. */
+async function damagedDirectory(): Promise<string> {
   const path = tmpDirInMemory("closing");
   await using(path, (engine) => put(engine, 0, values.length));
   const [file = ""] = filesIn(path, ".sst");
   const bytes = readFileSync(file);
   const at = bytes.indexOf(values[1000] as Uint8Array);
   writeFileSync(file, bytes.fill(0, at, at + 16));
-  await using(path, (engine) => {
-    assert.ok(has(engine, 500));
-    assert.throws(
-      () => has(engine, 1000),
-      (error: unknown) => error instanceof TikvError && error.code === "RUTILE:Engine:Corruption",
+  return path;
+}
+
+each(
+  "a start reads no block of data, and the merge of a close does not hide a damaged one",
+  async () => {
+    const path = await damagedDirectory();
+    await using(path, (engine) => put(engine, 0, 900));
+    await using(path, (engine) => {
+      assert.ok(has(engine, 500) && has(engine, 1500));
+      assert.throws(() => has(engine, 1000), isCorruption);
+    });
+  },
+);
+
+each("a compaction that meets damage ends the writes, and says why", async () => {
+  const failures: Error[] = [];
+  const work = (engine: Engine) =>
+    eventually("a write fails", () =>
+      put(engine, 0, 20).then(
+        () => sleep(200, false),
+        () => true,
+      ),
     );
+  // Small memtables soon make RocksDB compact by itself.
+  await using(await damagedDirectory(), work, {
+    writeBufferBytes: 64 * KIB,
+    onFatal: (error) => failures.push(error),
   });
+  assert.equal(failures.map(isCorruption), [true]);
+  assert.match(String(failures[0]), ".sst");
+});
+
+each("a kill during a close loses nothing", async () => {
+  const path = tmpDirInMemory("closing");
+  await using(path, (engine) => put(engine, 0, values.length));
+  const program = fileURLToPath(new URL("../../support/engine/closer.js", import.meta.url));
+  for (const delayMs of [0, 2, 5, 10, 20, 40]) {
+    const child = spawn(process.execPath, [program, path], {
+      stdio: ["ignore", "pipe", "inherit"],
+    });
+    let lines = "";
+    child.stdout.on("data", (chunk) => {
+      lines += chunk;
+      setTimeout(() => child.kill("SIGKILL"), delayMs);
+    });
+    assert.equal(await once(child, "close"), [null, "SIGKILL"]);
+    await using(path, (engine) => {
+      const count = Number(utf8Decode(engine.get("default", utf8("count")) ?? utf8("0")));
+      assert.ok(count >= Number(lines.trim().split("\n").at(-1)) && has(engine, 1000));
+    });
+  }
+});
+
+each("the note that there are no locks is void after any write", async () => {
+  for (const isCompacted of [false, true]) {
+    const path = tmpDirInMemory("closing");
+    await using(path, (engine) => put(engine, 0, 1));
+    assert.match(
+      readFileSync(join(path, "RUTILE_UNLOCKED"), "utf8"),
+      /^MANIFEST-\d{6} \d+ [0-9a-f]{1,8}\n$/,
+    );
+    assert.ok(isNotedUnlocked(path));
+    const lock = async (engine: Engine): Promise<void> => {
+      const batch = engine.newWriteBatch();
+      batch.put("lock", keyOf(0), utf8("lock"));
+      await engine.write(batch, { sync: false });
+      if (isCompacted) await engine.compact();
+    };
+    // An older version leaves the note as it is.
+    await using(path, lock, { flushAtClose: false });
+    for (let start = 0; start < 2; start++)
+      await using(path, (engine) => assert.is(engine.stats().lockKeys, 1));
+  }
 });
 
 for (const writeBuffer of ["128MiB", "1MiB"]) {

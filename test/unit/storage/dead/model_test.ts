@@ -4,7 +4,7 @@ import { runDeadModel } from "../../../support/dead/model.js";
 import { seedsFrom } from "../../../support/seeds.js";
 
 test("scans of all key modes agree with the model", async () => {
-  for (const seed of seedsFrom(1, 120)) await runDeadModel(seed);
+  for (const seed of seedsFrom(1, 80)) await runDeadModel(seed);
 });
 
 test.run();

@@ -1,4 +1,8 @@
-/** The head of a queue costs the same after ten times the jobs. The cost is counted, and it is the clock too. */
+/**
+ * The head of a queue costs the same after ten times the jobs. The cost is counted, and it is the clock too.
+ * @full
+ * @seconds 5
+ */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Iter, openMemoryEngine, type Snapshot } from "../../../../src/engine/index.js";
