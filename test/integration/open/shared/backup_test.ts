@@ -50,7 +50,7 @@ async function assertRoundTrip(
     [expected.length, []],
   );
   const { code, error } = await restore(dir, backup);
-  assert.equal([code, error], [0, ""]);
+  assert.equal([code, error], [0, leftOut.map((what) => `left out: ${what}`).join("\n")]);
   const restored = await open(dir);
   try {
     assert.is(restored.apiVersion, db.apiVersion);
