@@ -63,6 +63,10 @@ export class Door {
     }
   }
 
+  get hasVisitors(): boolean {
+    return this.visitors.size > 0;
+  }
+
   /** Ends all connections. To be called while the lock of the directory is still held. */
   close(): void {
     const { dir } = this.options;

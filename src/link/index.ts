@@ -1,3 +1,4 @@
+export { framesOf } from "./frames.js";
 export { LINK_ENDPOINTS, Link, type LinkFailure, type LinkStream } from "./link.js";
 export { type Pipe, type PipeListener, pipePair } from "./pipe.js";
 export { PortPipe } from "./port_pipe.js";

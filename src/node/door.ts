@@ -25,6 +25,12 @@ export interface NodeBehindDoor {
   listen(): Promise<void>;
 }
 
+export interface NodeDoor {
+  /** Returns what lets a tool through the node's door, behind which it finds gRPC and HTTP. */
+  pass(): Promise<Pass>;
+  hasVisitors(): Promise<boolean>;
+}
+
 /** The door closes as soon as the stop begins, so that no visitor holds the stop up. */
 async function openDoor(options: DoorOptions, { signal }: Environment): Promise<Door> {
   const door = await Door.open(options).catch((cause: unknown) => {
@@ -49,13 +55,10 @@ export async function openServerDoor(
 }
 
 /**
- * Opens the door of an embedded node, and returns a function that gives its pass. A store in memory has no
- * door until then. A store works without one, as in a sandbox that allows no sockets.
+ * Opens the door of an embedded node. A store in memory has none until somebody asks for its pass.
+ * A store works without one, as in a sandbox that allows no sockets.
  */
-export async function openNodeDoor(
-  node: NodeBehindDoor,
-  env: Environment,
-): Promise<() => Promise<Pass>> {
+export async function openNodeDoor(node: NodeBehindDoor, env: Environment): Promise<NodeDoor> {
   const { addresses, checkPlace, dir, keyMode, makeWay } = node;
   const owner = { kind: makeWay ? "tool" : "program", pdAddress: addresses.pd, keyMode };
   const options = { dir, owner, services: servicesOf(node), onVisit: checkPlace };
@@ -73,7 +76,10 @@ export async function openNodeDoor(
   env.signal.addEventListener("abort", removeRoute);
   if (dir !== "")
     await pass().catch((error: unknown) => env.logger.warn(errorMessage(error), { dir }));
-  return pass;
+  return {
+    pass,
+    hasVisitors: async () => (await door?.catch(() => undefined))?.hasVisitors === true,
+  };
 }
 
 function servicesOf(node: NodeBehindDoor): DoorOptions["services"] {

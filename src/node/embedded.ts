@@ -8,7 +8,7 @@ import { existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { assert, errorMessage, type Logger, TikvError } from "../base/index.js";
 import { type Loaded, loadProgramKeys, startDirs } from "../config/index.js";
-import { holderIn, type Pass } from "../door/index.js";
+import { holderIn } from "../door/index.js";
 import { DirectoryPlace } from "../engine/index.js";
 import { LINK_ENDPOINTS, LinkServer, type Pipe } from "../link/index.js";
 import { type LinkedPd, onlyStoreAt, startLinkedPd } from "../pd/index.js";
@@ -16,16 +16,17 @@ import { PdClient } from "../pd_client/index.js";
 import { storeRoutes } from "../server/index.js";
 import { startAwakeTimer } from "../timers/index.js";
 import { newPortlessAddresses } from "../tls/index.js";
-import { openNodeDoor } from "./door.js";
+import { type NodeDoor, openNodeDoor } from "./door.js";
 import { nodeDirs } from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
+import { OldLocks } from "./old_locks.js";
 import { startPdNode } from "./pd_node.js";
 import { type Environment, memberEnvironment } from "./process/environment.js";
 import { checkDataDir } from "./process/startup_checks.js";
 import { ENGINE_DIR, startTikvNode, type TikvNode } from "./tikv_node.js";
 import { serverOptions } from "./tikv_options.js";
 
-export interface EmbeddedNode {
+export interface EmbeddedNode extends NodeDoor {
   readonly keyMode: TikvNode["keyMode"];
   /** Fires with the cause when the node has failed, as after an error of the disk. It stops then. */
   readonly failed: AbortSignal;
@@ -33,8 +34,6 @@ export interface EmbeddedNode {
   checkPlace(): void;
   /** Serves the client at the other end of a pipe, until one of them closes. */
   serve(pipe: Pipe): void;
-  /** Returns what lets a tool through the node's door, behind which it finds gRPC and HTTP. */
-  pass(): Promise<Pass>;
   /** Resolves when the directory is free again. Idempotent. */
   stop(): Promise<void>;
 }
@@ -165,7 +164,14 @@ async function startRoles(
   };
   const node = { keyMode: store.keyMode, checkPlace, serve: (pipe: Pipe) => links.serve(pipe) };
   const listen = async (): Promise<void> => void (await Promise.all([pd.listen(), store.listen()]));
-  return { ...node, pass: await openNodeDoor({ ...node, dir, addresses, makeWay, listen }, env) };
+  const oldLocks = new OldLocks(links, store.keyMode, env);
+  // Before the door opens: no new transaction may be taken for an old one.
+  if (dir !== "") await oldLocks.resolve(() => true);
+  const serve = (pipe: Pipe): void => links.serve(oldLocks.following(pipe));
+  return {
+    ...node,
+    ...(await openNodeDoor({ ...node, dir, addresses, makeWay, listen, serve }, env)),
+  };
 }
 
 /** Counts from when the engines are open, which takes as long as their logs are. */

@@ -34,10 +34,10 @@ export async function holdStore(
   { connectTimeoutMs, signal }: ConnectOptions,
 ): Promise<Hold> {
   const { keys, log, path, shared } = wanted;
-  if (path === IN_MEMORY) return asOwner(await leaseNode(path, keys, log, { signal }));
+  if (path === IN_MEMORY) return asOwner(await leaseNode(path, keys, log, signal));
   const dir = resolve(path);
   const patienceMs = connectTimeoutMs ?? PATIENCE_MS;
-  const sharing = { dir, patienceMs, lease: () => leaseNode(dir, keys, log, { signal }) };
+  const sharing = { dir, patienceMs, lease: () => leaseNode(dir, keys, log, signal) };
   if (!shared) return asOwner(await leaseAlone(sharing, signal));
   if (keys["engine.binding"] === "memory") {
     throw invalidArgument(
@@ -80,10 +80,10 @@ function checkKeyMode({ keys, path }: Wanted, keyMode: Lease["keyMode"]): void {
 /** If another client of this process has taken over first, its keys hold, as those of any owner do. */
 async function leaseAtTakeover(dir: string, { keys, log }: Wanted): Promise<Lease> {
   try {
-    return await leaseNode(dir, keys, log, { isTakeover: true });
+    return await leaseNode(dir, keys, log);
   } catch (error) {
     const isRefused = error instanceof TikvError && error.code === "RUTILE:Client:InvalidArgument";
-    if (isRefused) return leaseNode(dir, {}, log, { isTakeover: true });
+    if (isRefused) return leaseNode(dir, {}, log);
     throw error;
   }
 }

@@ -89,13 +89,12 @@ class NodePort {
     this.channel.port1.on("close", () => this.isOver || this.worker.ref());
   }
 
-  ask(path: string, keys: LeaseRequest["keys"], isTakeover: boolean): void {
+  ask(path: string, keys: LeaseRequest["keys"]): void {
     const port = this.channel.port2;
     const request: LeaseRequest = {
       port,
       path,
       keys,
-      isTakeover,
       wantsLog: this.log !== NULL_LOGGER,
     };
     try {
@@ -166,13 +165,13 @@ export async function leaseNode(
   path: string,
   keys: LeaseRequest["keys"],
   log: Logger,
-  { isTakeover = false, signal }: { isTakeover?: boolean; signal?: AbortSignal | undefined },
+  signal?: AbortSignal,
 ): Promise<Lease> {
   const absolute = path === IN_MEMORY ? "" : resolve(path);
   const port = new NodePort(log);
   const abort = (): void =>
     port.end(new TikvError("RUTILE:Client:Aborted", "aborted", { cause: signal?.reason }));
-  port.ask(absolute, keys, isTakeover);
+  port.ask(absolute, keys);
   if (signal) onAbort(signal, abort);
   return port.opened.finally(() => signal && offAbort(signal, abort));
 }

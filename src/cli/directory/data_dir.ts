@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { NULL_LOGGER, TikvError } from "../../base/index.js";
 import { type Entry, type Service, Visitor, visitOrOwn } from "../../door/index.js";
 import type { EmbeddedNode } from "../../node/index.js";
+import { sleep } from "../../timers/index.js";
 import { OwnerRoutes } from "./routes.js";
 
 /** Keys of the configuration file. */
@@ -14,6 +15,9 @@ export type ConfigKeys = Readonly<Record<string, number | boolean>>;
 
 /** How long the directory is left to a program that has asked for it, ms. */
 const MAKE_WAY_MS = 3000;
+/** Other commands that have come meanwhile get 3 s to finish, because the short ones repeat no request. */
+const LINGER_POLLS = 300;
+const POLL_MS = 10;
 const ADVICE = "stop it, raise --timeout, or name a server by --pd";
 
 /** The program's gc.life-time is not known here, and may keep more versions than the default. */
@@ -51,6 +55,9 @@ export class DataDir {
   async close(): Promise<void> {
     this.closing.abort();
     this.routes.close();
+    const node = await this.node?.catch(() => undefined);
+    for (let left = LINGER_POLLS; left > 0 && (await node?.hasVisitors()); left--)
+      await sleep(POLL_MS);
     await this.stopNode();
   }
 

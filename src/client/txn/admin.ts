@@ -23,8 +23,8 @@ export interface TxnAdmin {
    * with ClientError when a lock cannot be resolved; see GcLocks.
    */
   resolve(safePoint: bigint): Promise<GcLocksResult>;
-  /** Resolves all locks without waiting for them to expire: their clients are known to be dead. */
-  endAll(): Promise<GcLocksResult>;
+  /** Resolves the locks of all transactions whose clients are dead, without waiting for them to expire. */
+  endAll(isDead: (startTs: bigint) => boolean): Promise<GcLocksResult>;
   /**
    * Yields the locks of transactions that began at or before `maxTs`, with user keys, in key order.
    */
@@ -61,8 +61,8 @@ function adminOf(parts: ClientParts, options: TxnClientOptions): TxnAdmin {
   const { mode, sender } = parts;
   return {
     resolve: (safePoint) => new GcLocks(context, resolver, safePoint).resolve(),
-    endAll: async () =>
-      new GcLocks(context, resolver, await context.timestamp(context.newOp())).resolve(true),
+    endAll: async (isDead) =>
+      new GcLocks(context, resolver, await context.timestamp(context.newOp())).resolve(isDead),
     async *locks(start, end, maxTs) {
       for await (const { locks } of lockPages(context, mode.range(start, end), maxTs)) {
         for (const lock of locks) {

@@ -12,11 +12,10 @@ import {
   type ProgramKeys,
   startEmbedded,
 } from "../embedded.js";
-import { resolveOldLocks } from "./old_locks.js";
 import type { LeaseRequest } from "./protocol.js";
 import { type LineSink, sendingLogger } from "./sent_log.js";
 
-export interface NodeClient extends Pick<LeaseRequest, "isTakeover" | "keys" | "path"> {
+export interface NodeClient extends Pick<LeaseRequest, "keys" | "path"> {
   /** The oldest client that has one gets the node's log. */
   readonly log: LineSink | undefined;
 }
@@ -43,16 +42,10 @@ class SharedNode {
     readonly dir: string,
     readonly keys: ProgramKeys,
     config: ReturnType<typeof embeddedConfig>,
-    isTakeover: boolean,
   ) {
     const logger = sendingLogger(() => [...this.clients].find(({ log }) => log)?.log);
     nodes.add(this);
-    this.starting = startEmbedded(dir, config, logger, { failure: this.failure }).then(
-      async (node) => {
-        if (dir !== "" && !isTakeover) await resolveOldLocks(node, logger);
-        return node;
-      },
-    );
+    this.starting = startEmbedded(dir, config, logger, { failure: this.failure });
     this.starting.then(
       (node) => {
         this.started = node;
@@ -93,7 +86,7 @@ export async function joinNode(client: NodeClient): Promise<NodeLease> {
   const dir = path === "" ? "" : embeddedDir(path);
   if (dir !== "") await Promise.all([...nodes].map((node) => node.stopIfDisplaced()));
   while (nodeOn(dir)?.stopping !== undefined) await nodeOn(dir)?.stopping;
-  const node = nodeOn(dir) ?? new SharedNode(dir, keys, config, client.isTakeover);
+  const node = nodeOn(dir) ?? new SharedNode(dir, keys, config);
   if (Object.keys(keys).length > 0 && !isDeepStrictEqual(keys, node.keys)) {
     const what = `${dir} is open in this process with another config or apiVersion`;
     const text = `${what}; give the same or none, or close the other clients first`;

@@ -12,8 +12,6 @@ export interface LeaseRequest {
   /** Absolute; "" is in memory. */
   readonly path: string;
   readonly keys: ProgramKeys;
-  /** Whether clients of the former owner live on, so that the locks in the directory may be theirs. */
-  readonly isTakeover: boolean;
   readonly wantsLog: boolean;
 }
 

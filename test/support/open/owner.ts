@@ -2,7 +2,7 @@
 import type { OpenOptions } from "../../../src/open/index.js";
 import { UserProgram } from "./program.js";
 
-/** Without the file that reserves space, a directory is copied quickly. */
+/** For a small disk, where the default would refuse writes. */
 export const SMALL = { "storage.reserve-space": "0B" } as const;
 
 const started: UserProgram[] = [];

@@ -115,13 +115,15 @@ async function makeDataDir(context: CtlContext, backup: string): Promise<Manifes
   const path = context.dataPath();
   if (path === undefined) return undefined;
   const { holdsData } = await import("../../directory/data_dir.js");
-  if (holdsData(path)) return undefined;
-  // A file system of its own is not empty.
-  if (existsSync(path) && readdirSync(path).some((name) => name !== "lost+found")) {
+  // An interrupted restore may have left a PD alone, and a file system of its own is not empty.
+  const isUsed =
+    existsSync(path) && readdirSync(path).some((name) => name !== "pd" && name !== "lost+found");
+  if (isUsed && holdsData(path)) return undefined;
+  if (isUsed) {
     throw new CtlError(`--data-dir: ${path} holds other files; name a new or empty directory`);
   }
   const manifest = await verifiedBackup(backup);
-  await preparePd(join(path, "pd"), manifest);
+  if (!holdsData(path)) await preparePd(join(path, "pd"), manifest);
   await context.endpoints(MODE_KEYS[manifest.mode]);
   return manifest;
 }

@@ -45,16 +45,17 @@ export class GcLocks {
 
   /**
    * Resolves the locks in all regions. Rejects with ClientError when a lock cannot be resolved.
-   * With `areDead`, no transaction counts as running.
+   * A transaction that `isDead` does not count as running.
    */
-  async resolve(areDead = false): Promise<GcLocksResult> {
+  async resolve(isDead = (_startTs: bigint): boolean => false): Promise<GcLocksResult> {
     let [regions, resolvedLocks] = [0, 0];
     let oldestAlive: bigint | undefined;
     const pages = lockPages(this.#context, EVERYTHING, this.#safePoint);
     for await (const { endsRegion, locks } of pages) {
       for (const startTs of new Set(locks.map((lock) => lock.startTs))) {
         const group = locks.filter((lock) => lock.startTs === startTs);
-        if (await this.#settle(areDead ? group.map(expired) : group)) resolvedLocks += group.length;
+        if (await this.#settle(isDead(startTs) ? group.map(expired) : group))
+          resolvedLocks += group.length;
         else if (oldestAlive === undefined || startTs < oldestAlive) oldestAlive = startTs;
       }
       if (endsRegion) regions++;

@@ -113,6 +113,27 @@ for (const how of ["closes", "is killed"]) {
   });
 }
 
+test("the locks of a killed guest end with it, and those of a living one stay", async () => {
+  const dir = tmpDir("shared");
+  const db = await share(dir, { config: SMALL });
+  const code = `const db = await open(args[0], { shared: true, managedTtlMs: 3_600_000 });
+    const txn = await db.begin({ pessimistic: true });
+    await txn.getForUpdate(args[1]);
+    await txn.put(args[1], "10");
+    process.stdin.resume().on("end", () => txn.commit().then(() => db.close()));
+    console.log("locked");`;
+  const [killed, living] = [new UserProgram(code, dir, "a"), new UserProgram(code, dir, "b")];
+  await Promise.all([killed.printed("locked"), living.printed("locked")]);
+  killed.child.kill("SIGKILL");
+  try {
+    assert.is(await db.increment("a"), 1);
+    assert.match(await rejection(db.increment("b", 1, { timeoutMs: 200 })), /Timeout|Undetermined/);
+  } finally {
+    await closeOwner(living);
+  }
+  assert.is(await db.increment("b"), 11);
+});
+
 test("an open directory has no port and can be copied, and a copy is a store of its own", async () => {
   const dir = tmpDir("shared");
   const owner = await startOwner(dir, { shared: true });

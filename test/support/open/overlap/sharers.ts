@@ -89,10 +89,8 @@ async function checkCounters(
 /** In each round one process ends, mostly the owner and mostly by a kill, and another starts. */
 export async function runSharers(rounds: number, given: OpenOptions, prng: Prng): Promise<void> {
   const dir = tmpDirInMemory("sharers");
-  // The others wait for the locks of a killed guest until these expire.
   const options = {
     ...given,
-    managedTtlMs: 2000,
     config: { "storage.reserve-space": "0B", ...given.config },
   };
   const all: Sharer[] = [];
