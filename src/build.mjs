@@ -21,6 +21,7 @@ const ENTRIES = [
   "cli/main.js",
   "client/index.js",
   "engine/rocksdb/worker.js",
+  "engine/librocksdb/reader_thread.js",
   "node/diagnostics/thread.js",
   "node/thread/main.js",
   "open/index.js",

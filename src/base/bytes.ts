@@ -141,3 +141,8 @@ export function fromHex(text: string): Uint8Array {
 export function parseBytes(text: string): Uint8Array {
   return text.startsWith("0x") ? fromHex(text.slice(2)) : utf8(text);
 }
+
+/** Returns a character for each byte, so that bytes can be the key of a Map. */
+export function latin1(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
+}

@@ -7,6 +7,9 @@ import type { ArenaGet, ArenaGetResult } from "./types.js";
 
 /** Length in the value table that means "no such key". */
 export const ARENA_NOT_FOUND = 0xffff_ffff;
+/** The length, and the value, by which a read from memory alone says that only the disk can tell. */
+export const ARENA_UNKNOWN = 0xffff_fffe;
+export const UNKNOWN = new Uint8Array(0);
 /** Bytes of one row of the key and value tables: u32 pointer, u32 length. */
 export const ARENA_ROW_BYTES = 8;
 /** Minimum scratch bytes per item. */

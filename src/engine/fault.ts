@@ -3,7 +3,9 @@
  * behaves like the wrapped engine, which the conformance suite checks.
  * Not here: losing unsynced writes, which MemoryDisk.crash does.
  */
+
 import type { KeyRange } from "../base/index.js";
+import type { ColdReads } from "./cold/attempt.js";
 import { QueuedEngine } from "./queued_engine.js";
 import type {
   ArenaGet,
@@ -151,6 +153,10 @@ class FaultSnapshot implements Snapshot {
   constructor(inner: Snapshot, faults: EngineFaults) {
     this.inner = inner;
     this.faults = faults;
+  }
+
+  get cold(): ColdReads | undefined {
+    return this.inner.cold;
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {

@@ -43,6 +43,14 @@ export interface IterOptions {
   readonly ignores?: Ignores | undefined;
   /** Many deleted entries may lie before the bound at which the caller begins, so no cache should read there. */
   readonly followsDeleted?: boolean;
+  /** Returns how much the caller reads after a seek in a direction, so that one fetch brings it (cold/). */
+  readonly ahead?: (reverse: boolean) => ReadAhead;
+}
+
+/** The limits of Iter.take. */
+export interface ReadAhead {
+  readonly items: number;
+  readonly bytes: number;
 }
 
 export type Ignores = (bytes: Uint8Array, keyEnd: number) => boolean;
@@ -331,6 +339,11 @@ export interface Engine {
   /** Reads many keys of the newest applied state, without copies into JS objects. */
   multiGetArena(request: ArenaGet): ArenaGetResult;
   snapshot(): Snapshot;
+  /**
+   * Returns a snapshot for attempts at point reads, which costs less than `snapshot` and is never
+   * refused. Absent where all data is in memory.
+   */
+  snapshotForGets?(): Snapshot;
 
   newWriteBatch(): WriteBatch;
   /**

@@ -122,7 +122,11 @@ export class EntryCursor {
 
   /** Walks to `target` through this block, and the next while few entries were passed. */
   private walk(target: Uint8Array): boolean {
-    const mayFetch = this.farTargets < FAR_TARGETS_MAX || this.farTargets % WALK_RETRY === 0;
+    // On cold data the end may be made up, and a walk would need entries that no seek has fetched.
+    const { cold } = this.cursor;
+    const isCold = cold !== undefined && (cold.hasMissed || cold.isRerun);
+    const mayFetch =
+      !isCold && (this.farTargets < FAR_TARGETS_MAX || this.farTargets % WALK_RETRY === 0);
     let passed = 0;
     while (this.valid) {
       const { at, keys } = this;
@@ -136,7 +140,7 @@ export class EntryCursor {
       if (passed > SEEK_BOUND || !mayFetch) return false;
       this.fetch();
     }
-    return true;
+    return cold?.hasMissed !== true;
   }
 
   /** Whether the first entry at or after `target` is the current entry or a later one. */

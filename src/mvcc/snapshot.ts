@@ -12,6 +12,7 @@ import type {
   ArenaTakeResult,
   Entries,
   Ignores,
+  MayBeCold,
 } from "../engine/index.js";
 
 export type MvccCf = "default" | "lock" | "write";
@@ -31,7 +32,7 @@ export interface CursorRange {
 }
 
 /** A cursor over one CF. It starts invalid; `key()` and `value()` are copies, valid cursors only. */
-export interface MvccCursor {
+export interface MvccCursor extends MayBeCold {
   readonly valid: boolean;
   seekToFirst(): boolean;
   seekToLast(): boolean;
@@ -55,7 +56,7 @@ export interface MvccCursor {
   close(): void;
 }
 
-export interface MvccSnapshot {
+export interface MvccSnapshot extends MayBeCold {
   /**
    * Below this timestamp versions may be missing: it was the GC safe point when the snapshot was
    * taken. Reads at a timestamp and commands that begin transactions compare first; see

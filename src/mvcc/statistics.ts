@@ -49,6 +49,20 @@ export class Statistics {
     return get + next + prev + seek + seekForPrev;
   }
 
+  copy(): Statistics {
+    const copy = new Statistics();
+    copy.add(this);
+    return copy;
+  }
+
+  /** Forgets what was counted since `earlier` was copied. */
+  resetTo(earlier: Statistics): void {
+    Object.assign(this.lock, earlier.lock);
+    Object.assign(this.write, earlier.write);
+    Object.assign(this.default, earlier.default);
+    this.processedSize = earlier.processedSize;
+  }
+
   add(other: Pick<Statistics, MvccCf | "processedSize">): void {
     addTo(this.lock, other.lock);
     addTo(this.write, other.write);

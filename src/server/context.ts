@@ -2,7 +2,13 @@
  * Converts kvrpcpb.Context into what storage checks. The cluster id is checked here. An id or epoch
  * from 2^53 on is rounded: it differs from all that this store has, and is refused as any other.
  */
-import { isZero, type kvrpcpb, toBigInt, toNearestNumber } from "../pb/index.js";
+import {
+  isZero,
+  type kvrpcpb,
+  toBigInt,
+  toNearestNumber,
+  toNumberSaturating,
+} from "../pb/index.js";
 import type { Caller, RequestContext } from "../storage/index.js";
 
 const NO_CONTEXT: RequestContext = {
@@ -33,6 +39,7 @@ export function requestContext(context: kvrpcpb.Context | null, caller?: Caller)
     keyspaceId: context.keyspaceId ?? 0,
     replicaRead: context.replicaRead,
     staleRead: context.staleRead,
+    maxExecutionMs: toNumberSaturating(context.maxExecutionDurationMs),
     caller,
   };
 }

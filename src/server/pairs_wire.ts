@@ -30,8 +30,12 @@ export class EncodedRows implements RowsEncoder {
     return view !== undefined;
   }
 
-  clear(): void {
-    this.parts = [];
+  get length(): number {
+    return this.parts.length;
+  }
+
+  clear(kept = 0): void {
+    this.parts.length = kept;
   }
 }
 

@@ -30,6 +30,7 @@ export class StorageMetrics {
   ttlProcessedRegions = 0;
   private readonly duration: Histogram;
   private readonly latchWait: Histogram;
+  private readonly diskWait: Histogram;
   private readonly keysRead: Histogram;
 
   constructor(
@@ -50,6 +51,11 @@ export class StorageMetrics {
       name: "tikv_scheduler_latch_wait_duration_seconds",
       help: "Time a command waited for its latches.",
       labelNames: ["type"],
+      buckets: COMMAND_SECONDS,
+    });
+    this.diskWait = registry.histogram({
+      name: "rutile_storage_disk_wait_duration_seconds",
+      help: "Time a request, or a group of requests, was set aside for one fetch from the disk.",
       buckets: COMMAND_SECONDS,
     });
     this.keysRead = registry.histogram({
@@ -103,6 +109,10 @@ export class StorageMetrics {
   }
 
   /** `count`: how many commands waited this long. */
+  observeDiskWait(ms: number): void {
+    this.diskWait.observe(ms / 1000);
+  }
+
   observeLatchWait(type: CommandTag, ms: number, count = 1): void {
     this.latchWait.observe(ms / 1000, { type }, count);
   }

@@ -27,6 +27,8 @@ export interface RequestContext {
   /** See RequestHeader of raftstore. */
   readonly inFlashback?: true;
   readonly readTs?: bigint;
+  /** The time after which the client no longer waits; 0 or absent = it has not said. */
+  readonly maxExecutionMs?: number;
   /** A long read ends when it has gone. */
   readonly caller?: Caller | undefined;
 }
@@ -42,5 +44,5 @@ export type TxnStorageError =
   | { readonly type: "txn"; readonly error: TxnError };
 
 export type Reply<T> = Result<T, StorageError>;
-/** A promise only when the log must confirm the read. */
+/** A promise only when the log must confirm the read, or the read waits for the disk. */
 export type ReadReply<T> = Reply<T> | Promise<Reply<T>>;

@@ -5,7 +5,7 @@
 import { setMaxListeners } from "node:events";
 import { assert, type Clock, type MetricsRegistry, ok, type Timers } from "../base/index.js";
 import { API_VERSION, keyFromRaw, keyToRawVersioned } from "../codec/index.js";
-import type { ArenaGet, ArenaGetResult, Engine } from "../engine/index.js";
+import type { ArenaGet, Engine } from "../engine/index.js";
 import { CF_PREFIX, representationCount } from "../engine/index.js";
 import { type Kernels, SLICE_BYTES } from "../kernel/index.js";
 import type { JobScheduler } from "../pace/index.js";
@@ -35,7 +35,7 @@ import type { StorageOptions } from "./options.js";
 import { CausalTs } from "./raw/causal_ts.js";
 import { checksumWith } from "./raw/checksum.js";
 import { nowSeconds, type RawDeps } from "./raw/context.js";
-import { newestVersions } from "./raw/newest_versions.js";
+import { GroupedGets, type GroupedGetsResult } from "./raw/grouped_gets.js";
 import { RawReads } from "./raw/read.js";
 import { TtlChecker, type TtlCheckerDeps } from "./raw/ttl_checker.js";
 import { RawWrites } from "./raw/write.js";
@@ -234,6 +234,7 @@ export class RaftStorage implements Storage, BatchPath {
   private readonly flow: FlowLimiter;
   private readonly metrics: StorageMetrics;
   private readonly refusals: RefusalLog;
+  private readonly gets: GroupedGets;
   private readonly views: RegionViews;
   private readonly progress = new ReadProgress();
   private readonly advance: AdvanceTsWorker;
@@ -262,11 +263,12 @@ export class RaftStorage implements Storage, BatchPath {
     const format = rawFormat(options.apiVersion);
     const deadSpans = new DeadSpans(options.deadSpans, { format, ...deps });
     this.deadSpans = deadSpans;
-    this.kv = new RaftKv(options, { deadSpans, engine, router, disk, quota, flow, metrics });
+    this.kv = new RaftKv(options, { ...deps, deadSpans, quota, flow, metrics });
     this.pool = readPool(options, deps, this.threads);
     const latches = new LatchQueue();
     const { slow } = this;
     const raw: RawDeps = { format, options, kv: this.kv, clock, metrics, slow };
+    this.gets = new GroupedGets(engine, raw);
     const reads = new RawReads(raw, this.pool, checksumWith(deps.kernels));
     const causalTs = new CausalTs(deps);
     this.causalTs = causalTs;
@@ -404,11 +406,11 @@ export class RaftStorage implements Storage, BatchPath {
     return nowSeconds(this.deps.clock);
   }
 
-  multiGetArena(request: ArenaGet): ArenaGetResult {
-    const { clock, engine } = this.deps;
+  multiGetArena(request: ArenaGet): GroupedGetsResult {
+    const { clock } = this.deps;
     const started = clock.monotonicMs();
     const isVersioned = this.apiVersion === API_VERSION.V2;
-    const result = isVersioned ? newestVersions(engine, request) : engine.multiGetArena(request);
+    const result = this.gets.read(request);
     // TiKV's name for gets that were batched across requests.
     this.metrics.onBatch("raw_batch_get_command", result.done, clock.monotonicMs() - started);
     this.deps.keyLoad?.onRead(result.done, result.outUsedEnd - request.out, (index) =>
@@ -514,6 +516,7 @@ export class RaftStorage implements Storage, BatchPath {
    */
   async stop(): Promise<void> {
     this.close();
+    this.kv.waits.close();
     await this.advance.stop();
     await this.ttlChecker.stop();
     await this.gcWorker?.stop();

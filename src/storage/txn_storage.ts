@@ -19,7 +19,6 @@ import {
   openKernelScan,
   openVersionScan,
   type PointList,
-  type PointSink,
   type RowsEncoder,
 } from "../mvcc/index.js";
 import { DATA_CFS, type PdPort, type ReadDelegate, type RegionRouter } from "../raftstore/index.js";
@@ -68,6 +67,7 @@ import { COMMANDS_SHOWN, type TxnStatusSources } from "./txn/status.js";
 import type {
   ExecDetails,
   GetResult,
+  GroupSink,
   LockWait,
   OpenRangeJob,
   RangesRequest,
@@ -202,7 +202,12 @@ export class RaftTxnStorage implements TxnStorage {
     return this.reads.get(ctx, key, version, details);
   }
 
-  getMany(ctx: TxnContext, list: PointList, details: ExecDetails, sink: PointSink): boolean {
+  getMany(
+    ctx: TxnContext,
+    list: PointList,
+    details: ExecDetails,
+    sink: GroupSink,
+  ): boolean | Promise<boolean> {
     return this.points.getMany(ctx, list, details, sink);
   }
 

@@ -6,13 +6,14 @@
  */
 
 import type { ApiVersion } from "../codec/index.js";
-import type { ArenaGet, ArenaGetResult } from "../engine/index.js";
+import type { ArenaGet } from "../engine/index.js";
 import type { BackupEndpoint } from "./backup/endpoint.js";
 import type { ConsistencyCheck } from "./debug/consistency.js";
 import type { StoreDebug } from "./debug/store.js";
 import type { ChangeFeed } from "./feed/endpoint.js";
 import type { ManualCompaction } from "./gc/space/manual.js";
 import type { Importer } from "./import/importer.js";
+import type { GroupedGetsResult } from "./raw/grouped_gets.js";
 import type { ChecksumResult, KvPair, RawPair, RawScanOptions } from "./raw/types.js";
 import type { RegionAdmin } from "./region/admin.js";
 import type { RegionView } from "./region/views.js";
@@ -101,7 +102,7 @@ export interface BatchPath {
    * Reads keys whose regions were checked in this turn; the caller counts the flow of each region.
    * In API V2 each key ends with the greatest timestamp, and gets the value of its newest version.
    */
-  multiGetArena(request: ArenaGet): ArenaGetResult;
+  multiGetArena(request: ArenaGet): GroupedGetsResult;
   /**
    * Replicates the representation of a WriteBatch for a region that was checked in this turn; the
    * bytes are copied. They count against the write quota; above it the answer is ServerIsBusy.

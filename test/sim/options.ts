@@ -77,8 +77,10 @@ export interface SimOptions {
   readonly livenessMaxUs: number;
   readonly network: NetworkWeights;
   readonly disk: DiskWeights;
-  /** Of the stores' engines; absent: they have none. It changes no event of a run. */
+  /** Of the stores' engines; absent: they have none. Without `cold` it changes no event of a run. */
   readonly rangeCache?: RangeCacheLimits | undefined;
+  /** Absent: reads never miss. */
+  readonly cold?: ColdWeights | undefined;
   /** Mean time between faults. */
   readonly faultMeanUs: number;
   /** Relative weights; 0 = never in this seed. */
@@ -199,6 +201,28 @@ function faultsOf(prng: Prng): Record<FaultKind, number> {
   return weights as Record<FaultKind, number>;
 }
 
+/** How the reads of a store miss; see ColdDiskOptions. */
+export interface ColdWeights {
+  readonly hitPercent: number;
+  readonly cutsShort: boolean;
+  readonly readMeanUs: number;
+  /** Of the few fetches that take long enough for a lease to end, or a Region to split. */
+  readonly stallMeanUs: number;
+}
+
+/** Two seeds in eight have a cold disk, an odd and an even one. */
+function coldOf(seed: bigint): ColdWeights | undefined {
+  if (seed % 8n !== 5n && seed % 8n !== 6n) return undefined;
+  const prng = stream(seed, 41n);
+  prng.nextU32();
+  return {
+    hitPercent: prng.pick([0, 50, 90]),
+    cutsShort: prng.ratio(1, 2),
+    readMeanUs: prng.pick([100, 1000, 4000]),
+    stallMeanUs: prng.pick([20_000, 200_000]),
+  };
+}
+
 /** Two seeds in three have a range cache, most of them one that splits and evicts all the time. */
 function rangeCacheOf(prng: Prng): RangeCacheLimits | undefined {
   // The first number hardly depends on a small seed.
@@ -236,6 +260,7 @@ export function optionsOf(seed: bigint): SimOptions {
       reorderPerMille: calm ? 0 : prng.pick([0, 0, 100, 500]),
     },
     disk: { writeMeanUs: prng.range(20, 500), syncMeanUs: prng.range(200, 6_000) },
+    cold: coldOf(seed),
     rangeCache: rangeCacheOf(stream(seed, 40n)),
     faultMeanUs: prng.pick([600_000, 1_000_000, 2_000_000]),
     faults: {

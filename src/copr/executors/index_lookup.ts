@@ -34,6 +34,8 @@ export interface LookUpOptions {
 export class IndexLookUp implements Executor {
   private readonly scan: Executor;
   private found = new PairBlock();
+  /** Entries whose rows come in the next step. */
+  private waiting: Batch | undefined;
 
   constructor(
     private readonly index: Executor,
@@ -48,15 +50,22 @@ export class IndexLookUp implements Executor {
 
   next(count: number): Batch {
     const { handBack, place } = this.options;
-    const entries = this.index.next(place === undefined ? count : Math.min(count, ENTRIES_MAX));
+    const entries =
+      this.waiting ?? this.index.next(place === undefined ? count : Math.min(count, ENTRIES_MAX));
     this.found = new PairBlock();
     const isAsked = place !== undefined && entries.rows.length > 0;
-    handBack(isAsked ? { ...entries, rows: this.lookUp(entries, place) } : entries);
+    const rows = isAsked ? this.lookUp(entries, place) : entries.rows;
+    this.waiting = rows === "later" ? entries : undefined;
+    if (rows === "later") return { ...this.scan.next(0), state: "more" };
+    handBack({ ...entries, rows });
     return { ...this.scan.next(this.found.length), state: entries.state };
   }
 
   /** Reads rows into `found`, and returns the entries that got none. */
-  private lookUp({ columns, rows }: Batch, { handleOffset, read, tableId }: RowPlace): number[] {
+  private lookUp(
+    { columns, rows }: Batch,
+    { handleOffset, read, tableId }: RowPlace,
+  ): number[] | "later" {
     const handles = columns[handleOffset] as Column;
     const wanted = rows.map((row) => {
       const handle = handles.at(row) as Int | null;
@@ -66,6 +75,7 @@ export class IndexLookUp implements Executor {
     // Neighbours share blocks of the engine, and Regions.
     wanted.sort((a, b) => (a.handle < b.handle ? -1 : 1));
     const pairs = read(wanted.map(({ handle }) => rowKeyOf(tableId, handle)));
+    if (pairs === "later") return pairs;
     const left: number[] = [];
     wanted.forEach(({ row }, i) => {
       const pair = pairs[i];

@@ -22,6 +22,8 @@ export interface PairSourceOptions {
 export interface RowDecoder {
   /** `rows`: address of `count` rows with values (assembly/mvcc_abi.ts). Returns false to get pairs. */
   decode(kernels: Kernels, rows: number, count: number): boolean;
+  /** Removes and returns the rows that it has taken. */
+  take(): unknown;
 }
 
 /**
@@ -50,9 +52,9 @@ export interface LocalRow {
 
 /**
  * Reads keys of any Region at the request's timestamp; undefined where there is no row, or this store
- * cannot tell at once. Locks and damage are thrown.
+ * cannot tell at once. Locks and damage are thrown. "later": ask for the same keys in the next step.
  */
-export type ReadLocalRows = (keys: readonly Uint8Array[]) => (LocalRow | undefined)[];
+export type ReadLocalRows = (keys: readonly Uint8Array[]) => (LocalRow | undefined)[] | "later";
 
 /** Returns the key of a pair from its table on: without the keyspace, if it has one. */
 export function tableKeyAt(pairs: PairBlock, row: number): Uint8Array {

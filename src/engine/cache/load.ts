@@ -2,7 +2,7 @@
 import { compareBytes, EMPTY_BYTES, type KeyRange, nextKey } from "../../base/index.js";
 import { ARENA_ENTRY_BYTES } from "../arena_take.js";
 import { CF_PREFIX, cfKey } from "../cf.js";
-import type { CfName, Iter, Snapshot } from "../types.js";
+import type { CfName, Iter, ReadAhead, Snapshot } from "../types.js";
 import { CachePage, NEVER_KNOWN } from "./page.js";
 
 /** A page has at most one entry for this many of its usual bytes. */
@@ -57,10 +57,18 @@ export class PageLoader {
     const lower = gap.start.subarray(1);
     // The end of the CF is the next prefix byte alone, which leaves the empty key: no bound.
     const upper = gap.end.subarray(1);
-    const iter = source.iterate(cf, { lower, upper, skipMax });
+    const hasBehind = compareBytes(key, reverse ? gap.end : gap.start) !== 0;
+    const behind = hasBehind ? BEHIND_SHARE : 0;
+    // A side also reads the entry that bounds it, and the lower one may have to pass the key itself.
+    const ahead = (isBelow: boolean): ReadAhead => {
+      const share = isBelow === reverse ? 1 - behind : behind;
+      return {
+        items: Math.ceil(this.rowsMax * share) + 2,
+        bytes: Math.ceil(this.pageBytes * (share + 1 / 16)),
+      };
+    };
+    const iter = source.iterate(cf, { lower, upper, skipMax, ahead });
     try {
-      const hasBehind = compareBytes(key, reverse ? gap.end : gap.start) !== 0;
-      const behind = hasBehind ? BEHIND_SHARE : 0;
       const hasBelow = compareBytes(gap.start, key) < 0 && seekBelow(iter, cf, key);
       const below = this.side(iter, hasBelow, cf, true, reverse ? 1 - behind : behind, gap.start);
       const hasAbove = compareBytes(key, gap.end) < 0 && iter.seek(key.subarray(1));

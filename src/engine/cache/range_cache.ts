@@ -3,7 +3,9 @@
  * engine's writes, passes them to the pages and admits new pages. README.md has the invariants and
  * the argument why every answer equals the engine's. Hot path.
  */
+
 import { assert, type KeyRange, TikvError } from "../../base/index.js";
+import type { ColdReads } from "../cold/attempt.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { ArenaGet, ArenaGetResult, PointReads, RangeCacheStats, Snapshot } from "../types.js";
 import { visitRecords } from "../write_batch.js";
@@ -18,8 +20,8 @@ import { CacheReader, type ReaderHost } from "./reader.js";
 import { CachedSnapshot } from "./snapshot.js";
 import { PageUpdate } from "./update.js";
 
-/** No page is loaded during a larger write, because each load has to go through its records. */
-const RUNNING_BYTES_MAX = 1 << 20;
+/** No page is loaded behind more bytes of writes, because each load has to go through their records. */
+const LATER_BYTES_MAX = 1 << 20;
 /** A full cache saves up for at most this many loads. */
 const SAVED_LOADS_MAX = 4;
 
@@ -78,6 +80,12 @@ export class RangeCache implements ReaderHost {
     return new CachedSnapshot(new CacheReader(this, this.ended, inner), inner, this.handles);
   }
 
+  /** Like `snapshot`, for reads that use pages and load none. */
+  passing(inner: Snapshot): Snapshot {
+    if (this.pages.count === 0) return inner;
+    return new CachedSnapshot(new CacheReader(this, this.ended, undefined), inner, this.handles);
+  }
+
   /** Returns `engine`'s reads of the newest state, with the cache in front. For this turn only. */
   newest(engine: PointReads): PointReads {
     if (this.pages.count === 0) return engine;
@@ -124,26 +132,40 @@ export class RangeCache implements ReaderHost {
     this.credit = Math.min(this.credit + misses, SAVED_LOADS_MAX * this.limits.missesPerLoad);
   }
 
-  beginLoad(state: number): boolean {
+  writesAfter(state: number, cold: ColdReads | undefined): readonly Uint8Array[] | undefined {
+    if (this.isStopped) return undefined;
+    const running = this.running === undefined ? [] : [this.running];
+    const writes =
+      state === this.ended ? running : cold?.laterWrites()?.map((write) => write.representation);
     // An older snapshot may lack writes whose records are gone.
-    if (this.isStopped || state !== this.ended) return false;
-    if ((this.running?.length ?? 0) > RUNNING_BYTES_MAX) return false;
-    const { capacityBytes, missesPerLoad, pageBytes } = this.limits;
-    if (this.pages.sizeBytes + 4 * pageBytes <= capacityBytes) return true;
-    if (this.credit < missesPerLoad) return false;
-    this.credit -= missesPerLoad;
-    return true;
+    if (writes?.length !== this.started - state) return undefined;
+    return writes.reduce((sum, { length }) => sum + length, 0) > LATER_BYTES_MAX
+      ? undefined
+      : writes;
   }
 
-  add(page: CachePage): void {
-    assert(page.since === this.ended, "a page is loaded from the newest state");
+  canAffordLoad(): boolean {
+    return this.hasRoom || this.credit >= this.limits.missesPerLoad;
+  }
+
+  chargeLoad(): void {
+    if (!this.hasRoom) this.credit -= this.limits.missesPerLoad;
+  }
+
+  add(page: CachePage, writes: readonly Uint8Array[]): void {
+    const { since } = page;
+    assert(since + writes.length === this.started, "a new page gets every write after its state");
     // Room is made first, so that the reader finds the page that it has loaded.
     const room = this.limits.capacityBytes - page.sizeBytes;
     if (room < 0) return;
     this.pages.shrinkTo(room);
     this.pages.replace([], [page]);
     this.loads++;
-    if (this.running !== undefined) this.update(this.running, page);
+    for (const [i, write] of writes.entries()) this.update(write, since + 1 + i, page);
+  }
+
+  private get hasRoom(): boolean {
+    return this.pages.sizeBytes + 4 * this.limits.pageBytes <= this.limits.capacityBytes;
   }
 
   private beforeWrite(representation: Uint8Array): void {
@@ -151,7 +173,7 @@ export class RangeCache implements ReaderHost {
     if (this.isStopped) return;
     assert(this.started === this.ended + 1, "one native write at a time");
     this.running = representation;
-    this.update(representation);
+    this.update(representation, this.started);
   }
 
   private afterWrite(): void {
@@ -159,9 +181,9 @@ export class RangeCache implements ReaderHost {
     this.running = undefined;
   }
 
-  private update(representation: Uint8Array, only?: KeyRange): void {
+  private update(representation: Uint8Array, stamp: number, only?: KeyRange): void {
     const { limits, pages } = this;
-    const update = new PageUpdate(pages, limits, representation, this.started, only);
+    const update = new PageUpdate(pages, limits, representation, stamp, only);
     try {
       visitRecords(representation, update);
       pages.shrinkTo(limits.capacityBytes);

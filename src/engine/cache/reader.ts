@@ -2,8 +2,9 @@
  * Finds the pages that may answer for one state of the engine, and decides when a miss loads a
  * page. Hot path.
  */
-import { type KeyRange, overlap } from "../../base/index.js";
+import { compareParts, type KeyRange, overlap } from "../../base/index.js";
 import { cfOfPrefix, wholeCf } from "../cf.js";
+import type { ColdReads } from "../cold/attempt.js";
 import type { Snapshot } from "../types.js";
 import type { RangeCacheLimits } from "./limits.js";
 import { type LoadRequest, type PageLoader, pageOfKey } from "./load.js";
@@ -21,10 +22,13 @@ export interface ReaderHost {
   misses: number;
   /** Counts misses towards the next load of a full cache. */
   earn(misses: number): void;
-  /** Returns whether a reader of `state` may load a page now, and charges for it. */
-  beginLoad(state: number): boolean;
-  /** Adds a page that was loaded in this turn, where there is none. */
-  add(page: CachePage): void;
+  /** Returns the writes that have started after `state`; undefined if a page of that state cannot catch up. */
+  writesAfter(state: number, cold: ColdReads | undefined): readonly Uint8Array[] | undefined;
+  /** Returns whether there is room or credit for a page. */
+  canAffordLoad(): boolean;
+  chargeLoad(): void;
+  /** Adds a page that was loaded in this turn, where there is none, and enters `writes` into it. */
+  add(page: CachePage, writes: readonly Uint8Array[]): void;
 }
 
 /** The bounds of an iterator, with the CF prefix byte. */
@@ -47,6 +51,8 @@ const HEAT_MAX = 3;
 export class CacheReader {
   private soughtLoads = 0;
   private loads = 0;
+  /** The keys of the loads that are paid for and wait for the disk. The reader's next run finishes them. */
+  private waiting: Uint8Array[] | undefined;
 
   /**
    * `state`: the number of native writes that had ended when the read began. `source`: the snapshot
@@ -69,7 +75,7 @@ export class CacheReader {
     const { pages } = this.host;
     const page = pages.holding(bytes, at, end);
     if (page !== undefined) return this.use(page, loading);
-    if (!this.mayLoad(loading)) return undefined;
+    if (!this.resumesLoad(bytes, at, end) && !this.mayLoad(loading)) return undefined;
     this.load(new Uint8Array(bytes.subarray(at, end)), false, bounds);
     return this.use(pages.holding(bytes, at, end), "never");
   }
@@ -79,13 +85,14 @@ export class CacheReader {
     const { pages } = this.host;
     const page = pages.below(key);
     if (page !== undefined) return this.use(page, loading);
-    if (!this.mayLoad(loading)) return undefined;
+    if (!this.resumesLoad(key, 0, key.length) && !this.mayLoad(loading)) return undefined;
     this.load(key, true, bounds);
     return this.use(pages.below(key), "never");
   }
 
-  /** Counts a read that the engine has to answer. */
+  /** Counts a read that the engine has to answer, unless its first run has counted it. */
   onMiss(loading: Loading): void {
+    if (this.source?.cold?.isRerun === true) return;
     this.host.misses++;
     if (loading !== "never" && this.source !== undefined) this.host.earn(1);
   }
@@ -99,12 +106,24 @@ export class CacheReader {
     return page;
   }
 
+  private resumesLoad(bytes: Uint8Array, at: number, end: number): boolean {
+    const { waiting } = this;
+    if (waiting === undefined) return false;
+    const index = waiting.findIndex(
+      (key) => compareParts(bytes, at, end, key, 0, key.length, 0) === 0,
+    );
+    if (index >= 0) waiting.splice(index, 1);
+    return index >= 0;
+  }
+
   private mayLoad(loading: Loading): boolean {
     if (loading === "never" || this.source === undefined) return false;
     if (loading === "sought" && this.soughtLoads >= SOUGHT_LOADS_MAX) return false;
     const { capacityBytes, pageBytes } = this.host.limits;
     if (this.loads * pageBytes > capacityBytes * CAPACITY_SHARE_MAX) return false;
-    if (!this.host.beginLoad(this.state)) return false;
+    if (!this.host.canAffordLoad()) return false;
+    if (this.host.writesAfter(this.state, this.source.cold) === undefined) return false;
+    this.host.chargeLoad();
     if (loading === "sought") this.soughtLoads++;
     this.loads++;
     return true;
@@ -115,14 +134,17 @@ export class CacheReader {
     const { host, source, state } = this;
     const cf = cfOfPrefix((reverse ? bounds?.start : key)?.[0]);
     if (cf === undefined || source === undefined) return;
+    const { cold } = source;
+    const writes = host.writesAfter(state, cold);
+    if (writes === undefined) return;
+    const missesBefore = cold?.missCount;
     // The neighbours of a Region's state are log entries, which nobody reads twice.
-    const page =
-      cf === "raft" ? undefined : this.around({ source, state, cf, key, reverse }, bounds);
-    if (page !== undefined) host.add(page);
-    else if (bounds === undefined) {
-      const value = source.get(cf, key.subarray(1));
-      host.add(pageOfKey(key, value, state, host.limits.pageBytes));
+    let page = cf === "raft" ? undefined : this.around({ source, state, cf, key, reverse }, bounds);
+    if (page === undefined && bounds === undefined) {
+      page = pageOfKey(key, source.get(cf, key.subarray(1)), state, host.limits.pageBytes);
     }
+    if (cold?.missCount !== missesBefore) this.waiting = [key, ...(this.waiting ?? [])];
+    else if (page !== undefined) host.add(page, writes);
   }
 
   /** Returns a page around the key; a narrower one if that would mean passing many deleted entries. */

@@ -1,5 +1,7 @@
 /** A snapshot of the engine with the range cache in front of it. Hot path. */
+
 import { assert } from "../../base/index.js";
+import type { ColdReads } from "../cold/attempt.js";
 import { LockSnapshot } from "../locks/snapshot.js";
 import type { OpenHandles } from "../open_handles.js";
 import type {
@@ -26,6 +28,10 @@ export class CachedSnapshot implements Snapshot {
     private readonly handles: OpenHandles,
   ) {
     this.points = new CachedPoints(reader, inner);
+  }
+
+  get cold(): ColdReads | undefined {
+    return this.inner.cold;
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {

@@ -11,10 +11,12 @@ export class Miss {
 
 /** The part of a snapshot that keeps its reads off the disk. */
 export interface ColdReads {
-  /** Whether an attempt is running. */
-  readonly isAttempting: boolean;
   /** Whether the running attempt has got an answer that was made up. */
   readonly hasMissed: boolean;
+  /** How many such answers it has got. */
+  readonly missCount: number;
+  /** Whether the attempt before this one has missed. */
+  readonly isRerun: boolean;
   attempt<T>(read: () => T, ahead?: number): T | Miss;
   /** Returns the native writes that had not ended when the snapshot was taken; undefined if some are forgotten. */
   laterWrites(): readonly { readonly representation: Uint8Array }[] | undefined;

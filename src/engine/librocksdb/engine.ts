@@ -12,6 +12,8 @@ import { cfKey, cfUpperBound } from "../cf.js";
 import { recoverDirectory } from "../check/directory_check.js";
 import { ManifestNote } from "../check/manifest_seen.js";
 import { UnsyncedRecords } from "../check/unsynced.js";
+import { Fetcher } from "../cold/fetcher.js";
+import { ColdSnapshot } from "../cold/snapshot.js";
 import { lockedError } from "../directory/holder.js";
 import type { DirectoryLock } from "../directory/lock.js";
 import { DirectoryPlace, inPlaceOnly } from "../directory/place.js";
@@ -40,6 +42,7 @@ import { Compactor } from "./compactor.js";
 import { MultiGet } from "./multi_get.js";
 import { loadU64, NativeDatabase, statusError, storeU64, takeText } from "./native.js";
 import { withNativeOptions } from "./options.js";
+import { DiskReaders } from "./readers.js";
 import { LibrocksdbSnapshot } from "./snapshot.js";
 import { threadEndOf } from "./thread_end.js";
 
@@ -128,6 +131,8 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   protected override readonly queue: WriteQueue;
   private readonly handles = new OpenHandles();
   readonly locks = new LockKeys(this.handles, () => this.engineSnapshot());
+  private readonly readers: DiskReaders;
+  private readonly fetcher: Fetcher<LibrocksdbSnapshot>;
   private readonly cache: RangeCache;
   /** Reads of the newest state that pass the cache by. */
   private readonly uncached: PointReads = {
@@ -175,8 +180,13 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     const native = { apply: this.apply.bind(this), syncLog: this.syncLog.bind(this) };
     const port = inPlaceOnly(native, () => place.loss());
     this.flushesAtClose = () => flushAtClose === true && place.loss() === undefined;
+    this.readers = new DiskReaders({ library: api.file, db: database.db, path: database.path });
+    this.fetcher = new Fetcher(this.readers, this.handles);
     this.cache = new RangeCache(this.handles, rangeCache);
-    this.queue = new WriteQueue(this.cache.watch(this.locks.watch(port)), onFatal);
+    this.queue = new WriteQueue(
+      this.cache.watch(this.fetcher.writes.watch(this.locks.watch(port))),
+      onFatal,
+    );
     this.compactor = new Compactor(database, this.note);
     this.tables = new RocksdbTables(this, this.handles, {
       property: (name) => database.propertyText(name),
@@ -205,9 +215,16 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     return this.cache.snapshot(this.locks.snapshot());
   }
 
+  snapshotForGets(): Snapshot {
+    return this.cache.passing(this.engineSnapshot());
+  }
+
   private engineSnapshot(): Snapshot {
     this.handles.mustBeOpen();
-    return new LibrocksdbSnapshot(this.database, this.multi, this.handles);
+    return new ColdSnapshot(
+      this.fetcher,
+      new LibrocksdbSnapshot(this.database, this.multi, this.handles),
+    );
   }
 
   stats(): EngineStats {
@@ -251,10 +268,13 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   }
 
   async close(): Promise<void> {
+    // A job keeps the snapshot that it reads open.
+    if (this.fetcher.isBusy) await this.fetcher.settled();
     if (this.handles.closed) return;
     this.handles.markClosed();
     this.cache.stop();
     await this.queue.close();
+    await this.readers.close();
     if (this.flushesAtClose()) await this.emptyLog();
     await this.compactor.stop();
     const { api, db } = this.database;

@@ -15,7 +15,9 @@ import {
   ARENA_NOT_FOUND,
   ARENA_ROW_BYTES,
   ARENA_SCRATCH_ITEM_BYTES,
+  ARENA_UNKNOWN,
   checkArenaGet,
+  UNKNOWN,
 } from "../arena_get.js";
 import { CF_PREFIX } from "../cf.js";
 import type { ArenaGet, ArenaGetResult, CfName } from "../types.js";
@@ -32,9 +34,22 @@ import {
 /** Serves the batched reads of one database. */
 export class MultiGet {
   private readonly database: NativeDatabase;
+  /** The bytes of a value in the last native call, on average. */
+  private valueBytes = 0;
+  private _peeking: MultiGet | undefined;
 
-  constructor(database: NativeDatabase) {
+  /** `isPeek`: the read options exclude the disk, so values may be unknown. */
+  constructor(
+    database: NativeDatabase,
+    private readonly isPeek = false,
+  ) {
     this.database = database;
+  }
+
+  /** The same reads for options that exclude the disk. */
+  get peeking(): MultiGet {
+    this._peeking ??= new MultiGet(this.database, true);
+    return this._peeking;
   }
 
   /** Like Engine.multiGetArena, with the read options of the newest state or of a snapshot. */
@@ -42,8 +57,7 @@ export class MultiGet {
     checkArenaGet(request);
     if (request.count === 0) return { done: 0, outUsedEnd: request.out };
     const { words, address } = this.database.placeMemory(request.memory);
-    this.fetch(request, words, address, readOptions);
-    return this.gather(request, words, address);
+    return this.read(request, words, address, readOptions);
   }
 
   /** Like Snapshot.multiGet. Reads as many keys at a time as fit into the scratch block. */
@@ -52,7 +66,7 @@ export class MultiGet {
     while (found.length < keys.length) {
       if (this.listPart(readOptions, cf, keys, found) > 0) continue;
       // The key or its value does not fit into the scratch block beside the tables.
-      found.push(this.database.get(readOptions, cf, keys[found.length] as Uint8Array));
+      found.push(this.database.get(readOptions, cf, keys[found.length] as Uint8Array, this.isPeek));
     }
     return found;
   }
@@ -94,8 +108,7 @@ export class MultiGet {
       scratch,
       scratchEnd,
     };
-    this.fetch(request, words, address, readOptions);
-    const { done, outUsedEnd } = this.gather(request, words, address);
+    const { done, outUsedEnd } = this.read(request, words, address, readOptions);
     // Small results share one copy; large values get their own, so that keeping one value does not
     // keep all of them alive.
     const together = outUsedEnd - end <= SHARED_BYTES_MAX;
@@ -105,10 +118,39 @@ export class MultiGet {
       const at = words[row] as number;
       const length = words[row + 1] as number;
       if (length === ARENA_NOT_FOUND) found.push(undefined);
+      else if (length === ARENA_UNKNOWN) found.push(UNKNOWN);
       else if (together) found.push(copy.subarray(at - end, at - end + length));
       else found.push(copy.slice(at, at + length));
     }
     return done;
+  }
+
+  /** Reads in portions that are likely to fit: RocksDB copies every value of a call, also those left over. */
+  private read(
+    request: ArenaGet,
+    words: Uint32Array,
+    address: number,
+    readOptions: number,
+  ): ArenaGetResult {
+    for (let rest = request; ; ) {
+      const count = Math.min(
+        rest.count,
+        1 + Math.floor((rest.outEnd - rest.out) / (this.valueBytes + 1)),
+      );
+      const portion = count === rest.count ? rest : { ...rest, count };
+      this.fetch(portion, words, address, readOptions);
+      const { done, outUsedEnd } = this.gather(portion, words, address, readOptions);
+      if (done < count || portion === rest)
+        return { done: request.count - rest.count + done, outUsedEnd };
+      const rows = done * ARENA_ROW_BYTES;
+      rest = {
+        ...rest,
+        count: rest.count - done,
+        keyTable: rest.keyTable + rows,
+        valueTable: rest.valueTable + rows,
+        out: outUsedEnd,
+      };
+    }
   }
 
   /** Builds the pointer arrays and calls RocksDB. */
@@ -138,7 +180,12 @@ export class MultiGet {
   }
 
   /** Copies values until the out area is full, and frees all of RocksDB's buffers. */
-  private gather(request: ArenaGet, words: Uint32Array, address: number): ArenaGetResult {
+  private gather(
+    request: ArenaGet,
+    words: Uint32Array,
+    address: number,
+    readOptions: number,
+  ): ArenaGetResult {
     const { count, outEnd } = request;
     const { api } = this.database;
     const column = count * 8;
@@ -148,6 +195,7 @@ export class MultiGet {
     let done = 0;
     let full = false;
     let failure = 0;
+    let bytes = 0;
     for (let item = 0, at = values; item < count; item++, at += 8) {
       const error = loadU64(words, at + 2 * column);
       if (error !== 0) {
@@ -156,18 +204,32 @@ export class MultiGet {
       }
       const value = loadU64(words, at);
       const length = value === 0 ? 0 : loadU64(words, at + column);
+      bytes += length;
       full ||= end + length > outEnd;
       if (!full) {
         if (length > 0) api.memcpy(address + end, value, length);
         words[row] = end;
         words[row + 1] = value === 0 ? ARENA_NOT_FOUND : length;
+        if (this.isPeek && length === 0 && error + value !== 0) {
+          const isKnown =
+            error === 0 &&
+            this.database.isKnownEmpty(
+              readOptions,
+              loadU64(words, at - 2 * column),
+              loadU64(words, at - column),
+            );
+          if (!isKnown) words[row + 1] = ARENA_UNKNOWN;
+        }
         row += 2;
         end += length;
         done++;
       }
       if (value !== 0) api.rocksdb_free(value);
     }
-    if (failure !== 0) throw statusError(this.database.path, takeText(api, failure));
+    this.valueBytes = bytes / count;
+    // Whatever has failed in memory is read from the disk, and that read reports a real error.
+    if (failure !== 0 && this.isPeek) api.rocksdb_free(failure);
+    else if (failure !== 0) throw statusError(this.database.path, takeText(api, failure));
     return { done, outUsedEnd: end };
   }
 }

@@ -7,7 +7,9 @@
  *   offset    0 err  8 len  16 u64 24 async err 64 …                 BLOCK_BYTES
  *                                               keys, values, pointer arrays
  */
+
 import { assert, TikvError, TWO_32, utf8Decode } from "../../base/index.js";
+import { UNKNOWN } from "../arena_get.js";
 import { CF_PREFIX } from "../cf.js";
 import { withPath } from "../directory/lock.js";
 import type { CfName } from "../types.js";
@@ -15,7 +17,9 @@ import { addressOf, allocateFixed, type FixedBlock, type Librocksdb } from "./ap
 
 const ERROR_AT = 0;
 const LENGTH_AT = 8;
+const VALUE_AT = 16;
 const ASYNC_ERROR_AT = 24;
+const FLAG_AT = 32;
 /** First byte that calls may use. */
 export const SCRATCH_AT = 64;
 export const BLOCK_BYTES = 1 << 20;
@@ -169,8 +173,8 @@ export class NativeDatabase {
     return out;
   }
 
-  /** Reads one key with the given read options. */
-  get(readOptions: number, cf: CfName, key: Uint8Array): Uint8Array | undefined {
+  /** Reads one key with the given read options. `isPeek`: they exclude the disk, so the value may be UNKNOWN. */
+  get(readOptions: number, cf: CfName, key: Uint8Array, isPeek = false): Uint8Array | undefined {
     const { address, length } = this.placeKey(cf, key);
     const { errorAddress, lengthAddress } = this;
     const value = this.api.rocksdb_get(
@@ -181,11 +185,43 @@ export class NativeDatabase {
       lengthAddress,
       errorAddress,
     );
+    const failure = isPeek ? loadU64(this.block.words, ERROR_AT) : 0;
+    if (failure !== 0) {
+      this.api.rocksdb_free(failure);
+      storeU64(this.block.words, ERROR_AT, 0);
+      return UNKNOWN;
+    }
     this.check();
     if (value === 0) return undefined;
     const out = this.copyOut(value, this.lengthFound);
     this.api.rocksdb_free(value);
-    return out;
+    return isPeek && out.length === 0 && !this.isKnownEmpty(readOptions, address, length)
+      ? UNKNOWN
+      : out;
+  }
+
+  /**
+   * Returns whether memtables or the block cache show that the value of a key is empty. A get from
+   * them alone cannot tell: it also returns one for a key in a table that is not open.
+   */
+  isKnownEmpty(readOptions: number, address: number, length: number): boolean {
+    const { api, block, db, lengthAddress } = this;
+    const [valueAt, flagAt] = [block.address + VALUE_AT, block.address + FLAG_AT];
+    storeU64(block.words, VALUE_AT, 0);
+    block.bytes[FLAG_AT] = 0;
+    const mayExist = api.rocksdb_key_may_exist(
+      db,
+      readOptions,
+      address,
+      length,
+      valueAt,
+      lengthAddress,
+      0,
+      0,
+      flagAt,
+    );
+    api.rocksdb_free(loadU64(block.words, VALUE_AT));
+    return mayExist !== 0 && block.bytes[FLAG_AT] !== 0 && this.lengthFound === 0;
   }
 
   /** Returns a numeric property, 0 if RocksDB does not know it. */

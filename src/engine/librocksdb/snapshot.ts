@@ -2,7 +2,9 @@
  * Snapshots of librocksdb: native handles. RocksDB's reads may run on any thread, so a thread can lend
  * its snapshot to another one of the process. Hot path.
  */
+
 import { assert } from "../../base/index.js";
+import type { DiskSnapshot } from "../cold/fetcher.js";
 import { OpenHandles } from "../open_handles.js";
 import type {
   ArenaGet,
@@ -11,6 +13,7 @@ import type {
   Iter,
   IterOptions,
   LentSnapshot,
+  PointReads,
   Snapshot,
 } from "../types.js";
 import { loadLibrocksdb } from "./api.js";
@@ -21,14 +24,46 @@ import { NativeDatabase } from "./native.js";
 /** Most deleted entries that `provenEmpty` skips; that costs as much as a few point reads. */
 const EMPTY_SKIP_MAX = 64;
 
+/** RocksDB's kBlockCacheTier. */
+const READ_TIER_MEMORY = 1;
+
+/** See DiskSnapshot.peek. It has no iterators; ../cold/README.md says why. */
+class Peek implements PointReads {
+  readonly options: number;
+
+  constructor(
+    private readonly database: NativeDatabase,
+    private readonly multi: MultiGet,
+    snapshot: number,
+  ) {
+    const { api } = database;
+    this.options = api.rocksdb_readoptions_create();
+    api.rocksdb_readoptions_set_snapshot(this.options, snapshot);
+    api.rocksdb_readoptions_set_read_tier(this.options, READ_TIER_MEMORY);
+  }
+
+  get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
+    return this.database.get(this.options, cf, key, true);
+  }
+
+  multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
+    return this.multi.list(this.options, cf, keys);
+  }
+
+  multiGetArena(request: ArenaGet): ArenaGetResult {
+    return this.multi.arena(request, this.options);
+  }
+}
+
 /** A native snapshot handle. */
-export class LibrocksdbSnapshot implements Snapshot {
+export class LibrocksdbSnapshot implements DiskSnapshot {
   private readonly database: NativeDatabase;
   private readonly multi: MultiGet;
   private readonly handles: OpenHandles;
-  private readonly handle: number;
+  readonly handle: number;
   /** Native read options for this snapshot; 0 before the first point read. */
   private options = 0;
+  private _peek: Peek | undefined;
   private iterators = 0;
   private closed = false;
 
@@ -44,6 +79,11 @@ export class LibrocksdbSnapshot implements Snapshot {
     this.handles = handles;
     this.handle = lent ?? database.api.rocksdb_create_snapshot(database.db);
     handles.snapshots++;
+  }
+
+  get peek(): PointReads {
+    this._peek ??= new Peek(this.database, this.multi.peeking, this.handle);
+    return this._peek;
   }
 
   lend(): LentSnapshot {
@@ -92,6 +132,7 @@ export class LibrocksdbSnapshot implements Snapshot {
     this.closed = true;
     const { api, db } = this.database;
     if (this.options !== 0) api.rocksdb_readoptions_destroy(this.options);
+    if (this._peek !== undefined) api.rocksdb_readoptions_destroy(this._peek.options);
     if (this.lent === undefined) api.rocksdb_release_snapshot(db, this.handle);
     this.handles.snapshots--;
   }

@@ -36,6 +36,7 @@ export class LockIter implements Iter {
   private at = 0;
   private reverse = false;
   private blockKeys = BLOCK_FIRST;
+  private passedKeys = 0;
 
   /** `keys` must hold at least the keys of all locks of `source` within the bounds. */
   constructor(
@@ -152,8 +153,14 @@ export class LockIter implements Iter {
     this.values = [];
     while (this.keys.length === 0 && this.candidates.valid) {
       const { keys } = this.candidates.take(this.blockKeys, NO_LIMIT, this.reverse);
+      this.passedKeys += keys.length;
       this.blockKeys = Math.min(this.blockKeys * BLOCK_GROWTH, BLOCK_MAX);
+      const missesBefore = this.source.cold?.missCount;
       const values = this.source.multiGet("lock", keys);
+      if (this.source.cold?.missCount !== missesBefore) {
+        this.askAhead();
+        return false;
+      }
       for (const [i, value] of values.entries()) {
         if (value === undefined) continue;
         this.keys.push(keys[i] as Uint8Array);
@@ -161,6 +168,12 @@ export class LockIter implements Iter {
       }
     }
     return this.valid;
+  }
+
+  /** Lets the fetch of a block that has missed bring more, so that a long scan runs again only a few times. */
+  private askAhead(): void {
+    const count = Math.max(BLOCK_MAX, this.passedKeys);
+    this.source.multiGet("lock", this.candidates.take(count, NO_LIMIT, this.reverse).keys);
   }
 
   private mustBeOpen(): void {

@@ -5,6 +5,7 @@
 import { assert, compareBytes, nextKey } from "../../base/index.js";
 import { ARENA_ROW_BYTES, arenaGetByLookup } from "../arena_get.js";
 import { CF_PREFIX, cfKey, cfUpperBound } from "../cf.js";
+import type { ColdReads } from "../cold/attempt.js";
 import { TreeCursor, type TreeNode, treeGet, treeIsEmpty } from "../memory/tree.js";
 import type { OpenHandles } from "../open_handles.js";
 import type {
@@ -30,6 +31,10 @@ export class LockSnapshot implements Snapshot {
     this.inner = inner;
     this.keys = keys;
     this.handles = handles;
+  }
+
+  get cold(): ColdReads | undefined {
+    return this.inner.cold;
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {

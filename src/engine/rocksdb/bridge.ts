@@ -7,16 +7,11 @@
  * shared area is then in an unknown state, so every later call fails with the first error. Hot
  * path.
  */
+
 import { Worker } from "node:worker_threads";
-import {
-  assert,
-  ERROR_CODES,
-  type ErrorCode,
-  errorMessage,
-  TikvError,
-  utf8Decode,
-} from "../../base/index.js";
+import { assert, errorMessage, TikvError, utf8Decode } from "../../base/index.js";
 import { AwakeTimeouts } from "../../timers/index.js";
+import { knownCode } from "../cold/need.js";
 import type { ClosingWork } from "../tables/closing.js";
 import {
   CONTROL_BYTES,
@@ -52,11 +47,11 @@ export interface BridgeOptions {
 }
 
 interface Waiter {
-  readonly resolve: () => void;
+  readonly resolve: (answers?: Uint8Array) => void;
   readonly reject: (error: Error) => void;
 }
 
-type Awaited = Exclude<ToWorker, { kind: "write" | "unpin" }>;
+type Awaited = Exclude<ToWorker, { kind: "write" | "fetch" | "pin" | "unpin" }>;
 /** A message without its id, which the bridge adds. */
 export type Call = Awaited extends infer M
   ? M extends { id: number }
@@ -142,8 +137,15 @@ export class RocksdbBridge {
     });
   }
 
+  /** Sends a job of fetch_port.ts and resolves with its answers, however long the disk takes. */
+  fetch(needs: Uint8Array): Promise<Uint8Array> {
+    return this.answerTo((id) =>
+      this.worker.postMessage({ kind: "fetch", id, needs } satisfies ToWorker),
+    );
+  }
+
   /** Sends a message that has no answer. */
-  post(message: Extract<ToWorker, { kind: "unpin" }>): void {
+  post(message: Extract<ToWorker, { kind: "pin" | "unpin" }>): void {
     if (this.fatal === undefined && !this.closed) this.worker.postMessage(message);
   }
 
@@ -211,14 +213,14 @@ export class RocksdbBridge {
     }
   }
 
-  private answerTo(send: (id: number) => void): Promise<void> {
+  private answerTo<T>(send: (id: number) => void): Promise<T> {
     if (this.fatal !== undefined) return Promise.reject(this.fatal);
     const id = this.nextId;
     this.nextId = (id + 1) >>> 0;
     return new Promise((resolve, reject) => {
       send(id);
       if (this.waiters.size === 0) this.worker.ref();
-      this.waiters.set(id, { resolve, reject });
+      this.waiters.set(id, { resolve: resolve as Waiter["resolve"], reject });
     });
   }
 
@@ -233,6 +235,7 @@ export class RocksdbBridge {
       this.lateWrites.cancel(id);
     }
     if (typeof answer === "number") waiter.resolve();
+    else if ("answers" in answer) waiter.resolve(answer.answers);
     else waiter.reject(new TikvError(knownCode(answer.error.code), answer.error.message));
   }
 
@@ -273,8 +276,4 @@ function decodeError(frame: Uint8Array): TikvError {
   const text = utf8Decode(frame.slice());
   const end = text.indexOf("\n");
   return new TikvError(knownCode(text.slice(0, end)), text.slice(end + 1));
-}
-
-function knownCode(code: string): ErrorCode {
-  return code in ERROR_CODES ? (code as ErrorCode) : "KV:Engine:Engine";
 }

@@ -5,9 +5,12 @@
  * Not here: the marker of the directory (format.ts). Its checks (check/) run in the worker. Hot
  * path.
  */
+
 import { compareBytes, type KeyRange, MIB, TikvError } from "../../base/index.js";
 import { RangeCache } from "../cache/range_cache.js";
 import { cfKey, cfUpperBound } from "../cf.js";
+import { Fetcher } from "../cold/fetcher.js";
+import { ColdSnapshot } from "../cold/snapshot.js";
 import { lockedError } from "../directory/holder.js";
 import type { DirectoryLock } from "../directory/lock.js";
 import { DirectoryPlace, inPlaceOnly } from "../directory/place.js";
@@ -35,9 +38,10 @@ import { OPEN_TABLES_MAX } from "../types.js";
 import { WriteQueue } from "../write_queue.js";
 import { bindingFile, bindingWarning } from "./binary.js";
 import { RocksdbBridge } from "./bridge.js";
+import { FetchPort } from "./fetch_port.js";
 import { MARKER_KEY } from "./pins.js";
 import { type NativeOpenOptions, OP_APPROXIMATE_SIZE, OP_PROPERTY, PIN_NONE } from "./protocol.js";
-import { readMany, readManyArena, Snapshots } from "./snapshot.js";
+import { type RocksdbSnapshot, readMany, readManyArena, Snapshots } from "./snapshot.js";
 
 const DESCRIPTION = "rocksdb 6.17.3 (npm)";
 /** The binding takes sizes as u32. */
@@ -93,6 +97,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   private readonly handles = new OpenHandles();
   readonly locks = new LockKeys(this.handles, () => this.engineSnapshot());
   private readonly snapshots: Snapshots;
+  private readonly fetcher: Fetcher<RocksdbSnapshot>;
   private readonly cache: RangeCache;
   /** Reads of the newest state that pass the cache by. */
   private readonly uncached: PointReads = {
@@ -123,12 +128,16 @@ class RocksdbEngine extends QueuedEngine implements Engine {
       },
     });
     this.snapshots = new Snapshots(this.bridge, this.handles, tuning.snapshotsMax);
+    const fetches = new FetchPort(this.bridge, (state) => this.fetcher.writes.after(state));
+    this.fetcher = new Fetcher(fetches, this.handles);
     const native = {
       apply: (representation: Uint8Array, sync: boolean) => this.apply(representation, sync),
       syncLog: () => this.bridge.write(new Uint8Array(0), true, PIN_NONE),
     };
     const port = inPlaceOnly(native, () => this.place?.loss());
-    const watched = this.cache.watch(this.locks.watch(port), () => this.engineSnapshot());
+    const watched = this.cache.watch(this.fetcher.writes.watch(this.locks.watch(port)), () =>
+      this.engineSnapshot(),
+    );
     this.queue = new WriteQueue(watched, options.onFatal);
     this.tables = new RocksdbTables(this, this.handles, {
       property: (name) => this.property(name),
@@ -172,9 +181,17 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     return this.cache.snapshot(this.locks.snapshot());
   }
 
+  /** Its gets load pages, because a miss is a trip to the worker. */
+  snapshotForGets(): Snapshot {
+    this.handles.mustBeOpen();
+    return this.cache.snapshot(
+      new ColdSnapshot(this.fetcher, this.snapshots.take(this.handles.snapshots)),
+    );
+  }
+
   private engineSnapshot(): Snapshot {
     this.handles.mustBeOpen();
-    return this.snapshots.take();
+    return new ColdSnapshot(this.fetcher, this.snapshots.take(this.fetcher.orders));
   }
 
   stats(): EngineStats {
@@ -211,6 +228,8 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   }
 
   async close(): Promise<void> {
+    // A job keeps the snapshot that it reads open.
+    if (this.fetcher.isBusy) await this.fetcher.settled();
     if (this.handles.closed) return;
     this.handles.markClosed();
     this.cache.stop();

@@ -7,6 +7,7 @@
 import { assert, compareBytes, EMPTY_BYTES, U32_MAX } from "../../base/index.js";
 import { ARENA_ENTRY_BYTES, checkArenaSeek, checkArenaTake } from "../arena_take.js";
 import { cfKey, cfUpperBound } from "../cf.js";
+import { FrameReader, type FrameWriter } from "../frame.js";
 import type { OpenHandles } from "../open_handles.js";
 import type {
   ArenaSeek,
@@ -19,8 +20,6 @@ import type {
 } from "../types.js";
 import type { RocksdbBridge } from "./bridge.js";
 import {
-  FrameReader,
-  type FrameWriter,
   OP_SCAN,
   OP_SEEK_MANY,
   SCAN_AT_END,

@@ -15,7 +15,9 @@
  * - a synced write that makes RocksDB begin a new log does not sync the name of that log;
  * - an empty value passed as a Buffer leaks its copy; a number stands for an empty value and does not.
  */
+
 import { workerData } from "node:worker_threads";
+import type { Need } from "../cold/need.js";
 import { syncDirectory } from "../directory/sync.js";
 import { loadBinding } from "./binary.js";
 import type { NativeOpenOptions, WorkerStart } from "./protocol.js";
@@ -32,6 +34,9 @@ interface IteratorOptions {
   readonly reverse: boolean;
   readonly fillCache: false;
   readonly highWaterMark: number;
+  readonly gte?: Bytes;
+  readonly lt?: Bytes;
+  readonly limit?: number;
 }
 
 /** The functions as the binding exports them. */
@@ -166,6 +171,18 @@ export class NativeDb {
 
   iterator(reverse: boolean): NativeIterator {
     const options = { reverse, fillCache: false, highWaterMark: ITERATOR_CHUNK_BYTES } as const;
+    return new NativeIterator(native.iterator_init(this.handle, options));
+  }
+
+  /**
+   * Returns an iterator over the newest state whose first `next` seeks, in the thread pool. In reverse
+   * it does not end at the bound.
+   */
+  iteratorFor({ bound, bytes: highWaterMark, items: limit, key, kind }: Need): NativeIterator {
+    const options: IteratorOptions =
+      kind === "reverse"
+        ? { reverse: true, fillCache: false, highWaterMark, limit, lt: key }
+        : { reverse: false, fillCache: false, highWaterMark, limit, lt: bound, gte: key };
     return new NativeIterator(native.iterator_init(this.handle, options));
   }
 

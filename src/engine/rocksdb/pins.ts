@@ -107,12 +107,14 @@ export class Cursor {
     const chunk = await this.native.next();
     this.pairs = chunk.reversedPairs;
     this.finished = chunk.finished;
-    if (this.sought && this.pairs.length === 0) {
-      const text = "a seek met neither an entry nor the end: a block of a table cannot be read";
-      throw new TikvError("RUTILE:Engine:Corruption", text);
-    }
+    if (this.sought && this.pairs.length === 0) throw unreadableBlock();
     this.sought = false;
   }
+}
+
+export function unreadableBlock(): TikvError {
+  const text = "a seek met neither an entry nor the end: a block of a table cannot be read";
+  return new TikvError("RUTILE:Engine:Corruption", text);
 }
 
 export interface Pin {
@@ -130,6 +132,8 @@ export interface PinnedDb extends Pick<NativeDb, "getMany"> {
 export class Pins {
   private readonly db: PinnedDb;
   private readonly open = new Map<number, Pin>();
+  /** For each pin that is in use: resolves when its last user is done. */
+  private readonly turns = new Map<number, Promise<void>>();
 
   constructor(db: PinnedDb) {
     this.db = db;
@@ -158,9 +162,21 @@ export class Pins {
     throw new TikvError("KV:Engine:Engine", "writes fell between the iterators of every snapshot");
   }
 
+  /** Calls `use` when the earlier users of a pin are done, because they share its cursors. */
+  inTurn<T>(id: number, use: () => Promise<T>): Promise<T> {
+    const result = this.turns.get(id)?.then(use) ?? use();
+    const leave = (): void => {
+      if (this.turns.get(id) === turn) this.turns.delete(id);
+    };
+    const turn = result.then(leave, leave);
+    this.turns.set(id, turn);
+    return result;
+  }
+
   get(id: number): Pin {
     const pin = this.open.get(id);
-    assert(pin !== undefined, "the pin of a read is open");
+    if (pin === undefined)
+      throw new TikvError("KV:Engine:Engine", "the snapshot could not be opened");
     return pin;
   }
 
@@ -179,9 +195,9 @@ export class Pins {
   }
 
   async unpin(id: number): Promise<void> {
-    const pin = this.get(id);
+    const pin = this.open.get(id);
     this.open.delete(id);
-    await endPin(pin);
+    if (pin !== undefined) await endPin(pin);
   }
 
   private take(marker: Uint8Array | undefined): Pin {

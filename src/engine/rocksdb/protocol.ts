@@ -84,7 +84,8 @@ export type ToWorker =
       readonly options: NativeOpenOptions;
     }
   | ({ readonly kind: "write"; readonly id: number } & WriteRequest)
-  | { readonly kind: "unpin"; readonly pin: number }
+  | { readonly kind: "pin" | "unpin"; readonly pin: number }
+  | { readonly kind: "fetch"; readonly id: number; readonly needs: Uint8Array }
   | {
       readonly kind: "compact";
       readonly id: number;
@@ -99,9 +100,10 @@ export const WAKE = 1;
 /** Tells the worker of a write in its own shared area (write_area.ts). */
 export const WRITE = 2;
 
-/** The answer to a message that carries an id: the id alone, unless the work has failed. */
+/** The answer to a message that carries an id: the id alone, unless the work has a result or has failed. */
 export type FromWorker =
   | number
+  | { readonly id: number; readonly answers: Uint8Array }
   | { readonly id: number; readonly error: { readonly code: string; readonly message: string } };
 
 /** The worker's start data. */
@@ -119,120 +121,4 @@ export interface NativeOpenOptions {
   readonly cacheSize: number;
   readonly writeBufferSize: number;
   readonly maxOpenFiles: number;
-}
-
-/**
- * Writes u32s and byte strings into a growable buffer; a frame is a view, valid until the next use.
- */
-export class FrameWriter {
-  private buffer = new Uint8Array(64 * 1024);
-  private view = new DataView(this.buffer.buffer);
-  private end = 0;
-
-  start(): this {
-    this.end = 0;
-    return this;
-  }
-
-  u32(value: number): this {
-    this.reserve(4);
-    this.view.setUint32(this.end, value, true);
-    this.end += 4;
-    return this;
-  }
-
-  /** Appends u32 length and the bytes. */
-  sized(bytes: Uint8Array): this {
-    this.reserve(4 + bytes.length);
-    this.view.setUint32(this.end, bytes.length, true);
-    this.buffer.set(bytes, this.end + 4);
-    this.end += 4 + bytes.length;
-    return this;
-  }
-
-  /** Appends u32 length + 1, the byte `prefix` and the bytes. */
-  prefixed(prefix: number, bytes: Uint8Array): this {
-    this.reserve(5 + bytes.length);
-    this.view.setUint32(this.end, bytes.length + 1, true);
-    this.buffer[this.end + 4] = prefix;
-    this.buffer.set(bytes, this.end + 5);
-    this.end += 5 + bytes.length;
-    return this;
-  }
-
-  raw(bytes: Uint8Array): this {
-    this.reserve(bytes.length);
-    this.buffer.set(bytes, this.end);
-    this.end += bytes.length;
-    return this;
-  }
-
-  /** Overwrites a u32 written before. */
-  patch(offset: number, value: number): this {
-    this.view.setUint32(offset, value, true);
-    return this;
-  }
-
-  frame(): Uint8Array {
-    return this.buffer.subarray(0, this.end);
-  }
-
-  /** Frees a very large buffer. Call it when the frame is no longer needed. */
-  trim(): void {
-    if (this.buffer.length <= FRAME_KEPT_BYTES) return;
-    this.buffer = new Uint8Array(64 * 1024);
-    this.view = new DataView(this.buffer.buffer);
-    this.end = 0;
-  }
-
-  private reserve(bytes: number): void {
-    const needed = this.end + bytes;
-    if (needed <= this.buffer.length) return;
-    const larger = new Uint8Array(Math.max(needed, this.buffer.length * 2));
-    larger.set(this.buffer.subarray(0, this.end));
-    this.buffer = larger;
-    this.view = new DataView(larger.buffer);
-  }
-}
-
-/** Larger frame buffers are not kept. A guess: a few times a usual batch. */
-const FRAME_KEPT_BYTES = 8 * 1024 * 1024;
-
-/** Reads u32s and byte strings in the order in which they were written. */
-export class FrameReader {
-  private readonly bytes: Uint8Array;
-  private readonly view: DataView;
-  private at = 0;
-
-  /** `bytes` still belongs to the caller; `slice` copies from it, `viewOf` does not. */
-  constructor(bytes: Uint8Array) {
-    this.bytes = bytes;
-    this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  }
-
-  u32(): number {
-    const value = this.view.getUint32(this.at, true);
-    this.at += 4;
-    return value;
-  }
-
-  /** Returns a copy of the next `length` bytes; a copy of shared memory is not shared. */
-  slice(length: number): Uint8Array {
-    const start = this.at;
-    this.at += length;
-    return this.bytes.slice(start, this.at);
-  }
-
-  /** Returns a view of the next `length` bytes. */
-  viewOf(length: number): Uint8Array {
-    const start = this.at;
-    this.at += length;
-    return this.bytes.subarray(start, this.at);
-  }
-
-  /** Skips `length` bytes and returns their offset. */
-  skip(length: number): number {
-    this.at += length;
-    return this.at - length;
-  }
 }

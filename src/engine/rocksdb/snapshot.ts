@@ -12,11 +12,12 @@
 import { assert, TikvError } from "../../base/index.js";
 import { ARENA_NOT_FOUND, ARENA_ROW_BYTES, checkArenaGet } from "../arena_get.js";
 import { CF_PREFIX } from "../cf.js";
+import { FrameReader, FrameWriter } from "../frame.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { ArenaGet, ArenaGetResult, CfName, Iter, IterOptions, Snapshot } from "../types.js";
 import type { RocksdbBridge } from "./bridge.js";
 import { type PinOwner, type PinRef, RocksdbIter } from "./iter.js";
-import { FrameReader, FrameWriter, NOT_FOUND, OP_GET_MANY, OP_PIN, PIN_NONE } from "./protocol.js";
+import { NOT_FOUND, OP_GET_MANY, OP_PIN, PIN_NONE } from "./protocol.js";
 
 /** Returns the values of `keys` in the state of `pin`; PIN_NONE: in the newest state. */
 export function readMany(
@@ -97,8 +98,9 @@ export class Snapshots implements PinOwner {
     this.snapshotsMax = snapshotsMax;
   }
 
-  take(): Snapshot {
-    if (this.handles.snapshots >= this.snapshotsMax) {
+  /** `exempt`: how many of the open snapshots do not count against the limit. */
+  take(exempt = 0): RocksdbSnapshot {
+    if (this.handles.snapshots - exempt >= this.snapshotsMax) {
       const text = `${this.handles.snapshots} snapshots are open, at most ${this.snapshotsMax} may be`;
       throw new TikvError("RUTILE:Engine:Busy", text);
     }
@@ -111,7 +113,19 @@ export class Snapshots implements PinOwner {
   beforeRead(pin: PinRef): void {
     if (!this.isWriting || pin.opened) return;
     this.bridge.read(this.frame.start().u32(OP_PIN).u32(pin.id).frame());
+    this.onOpened(pin);
+  }
+
+  /** Opens a pin without waiting. The worker lets its reads, and the next write, wait for that. */
+  open(pin: PinRef): void {
+    if (pin.opened) return;
+    this.bridge.post({ kind: "pin", pin: pin.id });
+    this.onOpened(pin);
+  }
+
+  private onOpened(pin: PinRef): void {
     pin.opened = true;
+    if (!this.isWriting) return;
     pin.newest = false;
     // A later snapshot must not share the pin: by then a read may have seen the write.
     this.current = undefined;
@@ -148,7 +162,7 @@ export class Snapshots implements PinOwner {
   }
 }
 
-class RocksdbSnapshot implements Snapshot {
+export class RocksdbSnapshot implements Snapshot {
   private readonly owner: Snapshots;
   private readonly pin: PinRef;
   private iterators = 0;
@@ -178,6 +192,12 @@ class RocksdbSnapshot implements Snapshot {
     return new RocksdbIter(this.owner, this.pin, cf, options, () => {
       this.iterators--;
     });
+  }
+
+  /** Returns the number by which the worker knows its state. */
+  openPin(): number {
+    this.owner.open(this.pin);
+    return this.pin.id;
   }
 
   /** Never proven: an iterator needs a pin and may step over any number of deleted entries. */

@@ -3,6 +3,7 @@
  * shared memory (protocol.ts). It never blocks: every native call that uses the disk is
  * asynchronous, so a read is served while a write waits for its fsync. Hot path.
  */
+
 import { randomBytes } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
 import {
@@ -17,17 +18,17 @@ import { DamageWatch } from "../check/damage_watch.js";
 import { recoverDirectory } from "../check/directory_check.js";
 import { ManifestNote } from "../check/manifest_seen.js";
 import { withPath } from "../directory/lock.js";
+import { FrameReader, FrameWriter } from "../frame.js";
 import type { ClosingWork } from "../tables/closing.js";
 import { ALL_KEYS } from "../tables/files.js";
 import { Applier } from "./apply.js";
 import { isCorrected } from "./binary.js";
+import { FetchJobs } from "./fetch_job.js";
 import { NativeDb } from "./native.js";
 import { type Cursor, Pins } from "./pins.js";
 import {
   CONTROL_BYTES,
   CONTROL_WORDS,
-  FrameReader,
-  FrameWriter,
   type FromWorker,
   type NativeOpenOptions,
   NOT_FOUND,
@@ -68,6 +69,7 @@ const answer = new FrameWriter();
 
 const db = new NativeDb();
 const pins = new Pins(db);
+const fetchJobs = new FetchJobs(db, pins, described);
 const applier = new Applier(db, randomBytes(8).readBigUInt64LE());
 
 let directory = "";
@@ -75,6 +77,8 @@ let damageWatch: DamageWatch | undefined;
 let note: ManifestNote | undefined;
 let opened: { readonly pinnedPath: string; readonly options: NativeOpenOptions } | undefined;
 let isWriting = false;
+/** Pins that are being opened during a write. The next write waits, or they could show it. */
+const opening = new Set<Promise<void>>();
 
 /** Frames that are being received or sent in pieces. */
 let incoming: { readonly whole: Uint8Array; received: number } | undefined;
@@ -147,11 +151,11 @@ async function answerTo(request: FrameReader): Promise<void> {
   const op = request.u32();
   switch (op) {
     case OP_GET_MANY:
-      return getMany(request);
+      return onPin(request, getMany);
     case OP_SCAN:
-      return scan(request);
+      return onPin(request, scan);
     case OP_SEEK_MANY:
-      return seekMany(request);
+      return onPin(request, seekMany);
     case OP_PIN:
       // The write that the main thread waits for has often ended here.
       return isWriting ? pins.pinDuringWrite(request.u32()) : openPin(request.u32());
@@ -169,8 +173,15 @@ async function answerTo(request: FrameReader): Promise<void> {
   }
 }
 
-async function getMany(request: FrameReader): Promise<void> {
+function onPin(
+  request: FrameReader,
+  read: (pin: number, request: FrameReader) => Promise<void>,
+): Promise<void> {
   const pin = request.u32();
+  return pins.inTurn(pin, () => read(pin, request));
+}
+
+async function getMany(pin: number, request: FrameReader): Promise<void> {
   const count = request.u32();
   const keys = new Array<Uint8Array>(count);
   for (let i = 0; i < count; i++) keys[i] = request.viewOf(request.u32());
@@ -192,8 +203,7 @@ function openPin(id: number): void {
  * entries from `start` on in the direction of the flags, up to the bound, which is exclusive
  * forward and inclusive in reverse.
  */
-async function scan(request: FrameReader): Promise<void> {
-  const pinId = request.u32();
+async function scan(pinId: number, request: FrameReader): Promise<void> {
   const flags = request.u32();
   if ((flags & SCAN_OPEN_PIN) !== 0) openPin(pinId);
   const pin = pins.get(pinId);
@@ -236,8 +246,7 @@ async function scan(request: FrameReader): Promise<void> {
  * count, count × (sized key, sized value): for each key the first entry at or after it and below
  * the bound, or an empty key if there is none; fewer if the next entry would exceed `maxBytes`.
  */
-async function seekMany(request: FrameReader): Promise<void> {
-  const pinId = request.u32();
+async function seekMany(pinId: number, request: FrameReader): Promise<void> {
   const flags = request.u32();
   if ((flags & SCAN_OPEN_PIN) !== 0) openPin(pinId);
   const { forward } = pins.get(pinId);
@@ -269,7 +278,20 @@ function isOutside(key: Uint8Array, bound: Uint8Array, reverse: boolean): boolea
   return reverse ? order < 0 : order >= 0;
 }
 
-async function act(message: Exclude<ToWorker, { kind: "unpin" }>): Promise<void> {
+/** Opens a pin at any time. If that fails, its reads report it. */
+function openPinSoon(id: number): void {
+  if (!isWriting) {
+    openPin(id);
+    return;
+  }
+  const forget = (): void => void opening.delete(opened);
+  const opened: Promise<void> = pins.inTurn(id, () => pins.pinDuringWrite(id)).then(forget, forget);
+  opening.add(opened);
+}
+
+type Action = Exclude<ToWorker, { kind: "fetch" | "pin" | "unpin" }>;
+
+async function act(message: Action): Promise<void> {
   switch (message.kind) {
     case "open":
       return open(message.path, message.pinnedPath, message.options);
@@ -278,6 +300,7 @@ async function act(message: Exclude<ToWorker, { kind: "unpin" }>): Promise<void>
       damageWatch?.check();
       if (message.representation.length === 0) return applier.syncLog();
       isWriting = true;
+      if (opening.size > 0) await Promise.all(opening);
       await applier.apply(message.representation, message.sync);
       isWriting = false;
       note?.wrote(message.representation.length);
@@ -334,7 +357,7 @@ function described(error: unknown): { code: string; message: string } {
 assert(parentPort !== null, "this program runs in a worker thread");
 const port = parentPort;
 
-function actAndAnswer(message: Exclude<ToWorker, { kind: "unpin" }>): void {
+function actAndAnswer(message: Action): void {
   const { id } = message;
   act(message).then(
     () => port.postMessage(id satisfies FromWorker),
@@ -342,11 +365,20 @@ function actAndAnswer(message: Exclude<ToWorker, { kind: "unpin" }>): void {
   );
 }
 
+function fetchAndAnswer(id: number, needs: Uint8Array): void {
+  fetchJobs.answer(needs).then(
+    (answers) => port.postMessage({ id, answers } satisfies FromWorker, [answers.buffer]),
+    (error: unknown) => port.postMessage({ id, error: described(error) } satisfies FromWorker),
+  );
+}
+
 port.on("message", (message: ToWorker | number) => {
   if (message === WRITE) actAndAnswer(writeArea.take());
   else if (typeof message === "number") onWake();
-  else if (message.kind === "unpin") void pins.unpin(message.pin);
-  else actAndAnswer(message);
+  else if (message.kind === "fetch") fetchAndAnswer(message.id, message.needs);
+  else if ("id" in message) actAndAnswer(message);
+  else if (message.kind === "pin") openPinSoon(message.pin);
+  else void pins.inTurn(message.pin, () => pins.unpin(message.pin));
 });
 
 /** Ends a blocking read of the main thread with an error, because no answer will come. */

@@ -35,8 +35,10 @@ export interface ScannerOptions extends ScanRange {
 export interface RowsEncoder {
   /** As RowSink.pushRows. */
   encode(kernels: Kernels, rows: number, count: number): boolean;
-  /** Forgets all rows: the scan was repeated. */
-  clear(): void;
+  /** The calls of `encode` that have taken rows. */
+  readonly length: number;
+  /** Forgets the rows of all but the first `kept` calls: the scan reads them again. */
+  clear(kept?: number): void;
 }
 
 /** Rows of one step at most; bounds what is loaded from the default CF at once. */

@@ -2,6 +2,7 @@
  * The raw reads of a turn: one call of the engine for all their keys, whose values the kernels turn
  * into responses where they lie. Hot path.
  */
+
 import { U32_MAX } from "../../base/index.js";
 import {
   BATCH_COMMAND_CONTEXT,
@@ -16,13 +17,23 @@ import {
   SLICE_ABSENT,
   SLICE_BYTES,
 } from "../../kernel/index.js";
-import { API_VERSION } from "../../storage/index.js";
+import type { ReadDelegate } from "../../raftstore/index.js";
+import { API_VERSION, type GroupedGetsResult, type ReadLater } from "../../storage/index.js";
 import { sendResponses } from "./answers.js";
+import { ColdGets } from "./cold_gets.js";
 import type { ContextChecker } from "./contexts.js";
 import type { TurnDeps } from "./deps.js";
 import { TurnKeys } from "./keys.js";
 import type { SlowRequest } from "./slow_path.js";
 import type { TurnTables } from "./tables.js";
+
+/** The gets `[from, end)`, of which memory lacks some. */
+interface MissedRead {
+  readonly keyTable: number;
+  readonly from: number;
+  readonly end: number;
+  readonly readLater: ReadLater;
+}
 
 export class GroupedRawReads {
   constructor(
@@ -35,8 +46,8 @@ export class GroupedRawReads {
    * values are too large or damaged go to `alone`, and so do those of a client that has used up its share.
    */
   serve(tables: TurnTables, prefix: KeyPrefix, alone: SlowRequest[]): void {
-    const { kernels, counters, logger } = this.deps;
-    const { params, restCommands } = tables.layout;
+    const { counters, logger } = this.deps;
+    const { restCommands } = tables.layout;
     const count = tables.get(BATCH_PARAM_GET_COUNT);
     if (count === 0) return;
     counters.gets += count;
@@ -48,9 +59,9 @@ export class GroupedRawReads {
         from = leaveAlone(tables, from, alone);
         continue;
       }
-      let done: number;
+      let rows: GroupedGetsResult;
       try {
-        done = this.read(tables, keyTable, from, end - from);
+        rows = this.read(tables, keyTable, from, end - from);
       } catch (error) {
         // The slow path finds the damaged key and reports it; the others are still answered.
         logger.error("read of a batch failed", { gets: count - from }, error);
@@ -58,9 +69,11 @@ export class GroupedRawReads {
         break;
       }
       const before = tables.get(BATCH_PARAM_RESPONSE_COUNT);
-      tables.set(BATCH_PARAM_GET_FROM, from);
-      tables.set(BATCH_PARAM_GET_DONE, from + done);
-      const next = batchCommandsCollect(kernels, params);
+      const { done, readLater } = rows;
+      const next =
+        readLater === undefined
+          ? this.collect(tables, from, from + done)
+          : this.collectKnown(tables, { keyTable, from, end: from + done, readLater }, alone);
       const isTooLarge = next === from && before === 0;
       from = isTooLarge ? leaveAlone(tables, from, alone) : next;
       sendResponses(this.deps, tables);
@@ -68,6 +81,47 @@ export class GroupedRawReads {
     const damaged = tables.get(BATCH_PARAM_REST_COUNT);
     for (let i = 0; i < damaged; i++)
       alone.push(tables.requestOf(tables.commandIn(restCommands, i)));
+  }
+
+  /** Turns the values of the gets `[from, end)` into responses, as many as fit. Returns the first get left. */
+  private collect(tables: TurnTables, from: number, end: number): number {
+    tables.set(BATCH_PARAM_GET_FROM, from);
+    tables.set(BATCH_PARAM_GET_DONE, end);
+    return batchCommandsCollect(this.deps.kernels, tables.layout.params);
+  }
+
+  /** Like `collect`, after a read that has missed. Commands with a row that is no answer are set aside. */
+  private collectKnown(
+    tables: TurnTables,
+    { end, from, keyTable, readLater }: MissedRead,
+    alone: SlowRequest[],
+  ): number {
+    const cold = new ColdGets(this.deps);
+    const aloneBefore = alone.length;
+    let get = from;
+    while (get < end) {
+      const command = tables.commandIn(tables.layout.getCommands, get);
+      const next = get + Math.max(1, tables.word(command + BATCH_COMMAND_SUB_COUNT));
+      if (next > end) break;
+      if (haveBytes(tables, get, next)) {
+        if (this.collect(tables, get, next) < next) break;
+      } else if (
+        !cold.take(tables, command, keyTable + get * SLICE_BYTES, this.peerOf(tables, get))
+      ) {
+        leaveAlone(tables, get, alone);
+      }
+      get = next;
+    }
+    void cold.serve(readLater, get === end && alone.length === aloneBefore);
+    return get;
+  }
+
+  private peerOf(tables: TurnTables, get: number): ReadDelegate | undefined {
+    const { regions, slots } = this.checker;
+    const context = tables.word(
+      tables.commandIn(tables.layout.getCommands, get) + BATCH_COMMAND_CONTEXT,
+    );
+    return regions[slots[context] as number]?.peer;
   }
 
   /** Returns the table of keys for the engine. In API V2 each sorts before all versions of its key. */
@@ -80,10 +134,15 @@ export class GroupedRawReads {
     return keys.versioned(prefix);
   }
 
-  /** Reads `count` keys from get `from` on; returns how many values fit. */
-  private read(tables: TurnTables, keyTable: number, from: number, count: number): number {
+  /** Reads `count` keys from get `from` on, or as many as fit. */
+  private read(
+    tables: TurnTables,
+    keyTable: number,
+    from: number,
+    count: number,
+  ): GroupedGetsResult {
     const { arena, layout } = tables;
-    const { done, outUsedEnd } = this.deps.storage.batch.multiGetArena({
+    const rows = this.deps.storage.batch.multiGetArena({
       memory: arena.u8,
       count,
       keyTable: keyTable + from * SLICE_BYTES,
@@ -93,17 +152,17 @@ export class GroupedRawReads {
       scratch: layout.engineScratch,
       scratchEnd: layout.engineScratchEnd,
     });
-    const { regions, slots } = this.checker;
+    const { done, outUsedEnd } = rows;
+    const { regions } = this.checker;
     if (regions.length === 1) {
       regions[0]?.peer.onRead(done, outUsedEnd - layout.values);
-      return done;
+      return rows;
     }
     for (let i = from; i < from + done; i++) {
-      const context = tables.word(tables.commandIn(layout.getCommands, i) + BATCH_COMMAND_CONTEXT);
       const length = tables.word(layout.valueTable + i * SLICE_BYTES + 4);
-      regions[slots[context] as number]?.peer.onRead(1, length === SLICE_ABSENT ? 0 : length);
+      this.peerOf(tables, i)?.onRead(1, length === SLICE_ABSENT ? 0 : length);
     }
-    return done;
+    return rows;
   }
 }
 
@@ -120,4 +179,13 @@ function leaveAlone(tables: TurnTables, from: number, alone: SlowRequest[]): num
   const command = tables.commandIn(tables.layout.getCommands, from);
   alone.push(tables.requestOf(command));
   return from + Math.max(1, tables.word(command + BATCH_COMMAND_SUB_COUNT));
+}
+
+/** Returns whether each of the gets `[from, end)` has a value that is not empty. */
+function haveBytes(tables: TurnTables, from: number, end: number): boolean {
+  for (let get = from; get < end; get++) {
+    const length = tables.word(tables.layout.valueTable + get * SLICE_BYTES + 4);
+    if (length === 0 || length === SLICE_ABSENT) return false;
+  }
+  return true;
 }

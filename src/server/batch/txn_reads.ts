@@ -1,13 +1,16 @@
 /**
  * The KvGets of a turn. Those of one context share its check, a snapshot and a call of the mvccPoint
- * kernel. A get that must wait, or that meets a lock, goes on alone. Hot path.
+ * kernel. They also wait for the disk together, for a short time. A get that must wait longer or for
+ * something else, or that meets a lock, goes on alone. Hot path.
  */
+
 import { EMPTY_BYTES, MIB } from "../../base/index.js";
 import { keyToRaw } from "../../codec/index.js";
 import { BATCH_COMMAND_KEY, CMD_KV_GET, SLICE_BYTES } from "../../kernel/index.js";
-import { PointList, type PointSink, type ReadPair } from "../../mvcc/index.js";
+import { PointList, type ReadPair } from "../../mvcc/index.js";
 import { bytesSize, fromBigInt, kvrpcpb, WireWriter } from "../../pb/index.js";
-import { newExecDetails, type TxnContext } from "../../storage/index.js";
+import { type GroupSink, newExecDetails, type TxnContext } from "../../storage/index.js";
+import type { ReadLane } from "../admission/lane.js";
 import { readDetailsToProto } from "../txn/exec_details.js";
 import type { TurnDeps } from "./deps.js";
 import { TurnKeys } from "./keys.js";
@@ -61,7 +64,7 @@ export class GroupedTxnReads {
 }
 
 /** Gets of one context. Their responses are written while the values lie in the arena. */
-class GetGroup implements PointSink {
+class GetGroup implements GroupSink {
   readonly list: PointList;
   readonly origins: Origin[] = [];
   private readonly bodies: (Uint8Array | undefined)[] = [];
@@ -71,6 +74,8 @@ class GetGroup implements PointSink {
   private startMs = 0;
   private totalMs = 0;
   private bytes = 0;
+  /** The reservations of the first items, while the group waits for the disk. */
+  private readonly lanes: ReadLane[] = [];
 
   constructor(
     private readonly deps: TurnDeps,
@@ -82,9 +87,29 @@ class GetGroup implements PointSink {
   }
 
   serve(): void {
+    const isRead = this.read();
+    if (isRead instanceof Promise)
+      void isRead.catch(() => false).then((later) => this.answer(later));
+    else this.answer(isRead);
+  }
+
+  onMiss(): boolean {
+    const { lanes, origins } = this;
+    this.bodies.length = 0;
+    this.bytes = 0;
+    for (const { cmd, stream } of origins.slice(lanes.length)) {
+      const lane = stream.account.lane(cmd);
+      if (!lane.tryBegin()) return false;
+      lanes.push(lane);
+    }
+    return true;
+  }
+
+  private answer(isRead: boolean): void {
     const { counters, slowPath } = this.deps;
     const { list, origins } = this;
-    const bodies = this.read() ? this.bodies : [];
+    const bodies = isRead ? this.bodies : [];
+    for (const [item, lane] of this.lanes.entries()) lane.end(bodies[item]?.length);
     let answered = 0;
     for (const [item, origin] of origins.entries()) {
       const body = bodies[item];
@@ -137,7 +162,7 @@ class GetGroup implements PointSink {
   }
 
   /** Returns false if each get must go on alone. */
-  private read(): boolean {
+  private read(): boolean | Promise<boolean> {
     const { clock, storage } = this.deps.slowPath.context;
     // An earlier group of the turn may have used up a share.
     if (!this.origins.every(({ stream }) => stream.account.takesAnswers)) return false;

@@ -204,11 +204,9 @@ export class Importer {
       const outside = scanStartFailure(request.startKey, peer);
       if (outside !== undefined) return outside;
       const snapshot = kv.snapshot(peer);
-      try {
-        return ok(findDuplicates(new TxnSnapshot(snapshot, false), request));
-      } finally {
-        snapshot.close();
-      }
+      return kv.waits.read(snapshot, kv.waits.deadlineOf(ctx), () =>
+        ok(findDuplicates(new TxnSnapshot(snapshot, false), request)),
+      );
     });
   }
 }

@@ -9,7 +9,7 @@
  * written stays visible until the write is applied: otherwise it would be missed while its
  * replacement is in the log and not yet in the engine.
  */
-import { assert, compareBytes, equalBytes } from "../../base/index.js";
+import { assert, compareBytes, equalBytes, latin1 } from "../../base/index.js";
 import { LOCK_TYPE, type Lock, parseLock } from "../../codec/index.js";
 import type { MemoryLocks, Modify } from "../../mvcc/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
@@ -51,9 +51,6 @@ interface Handover {
 
 /** Approximate bytes of an entry without its key and primary. */
 const ENTRY_OVERHEAD_BYTES = 200;
-const latin1 = (key: Uint8Array): string =>
-  Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString("latin1");
-
 /** Locks in memory that a write replaces. */
 export interface ReplacedLocks {
   /** The write is in the log. */

@@ -2,13 +2,15 @@
  * RawBatchGet of many keys, in slices on one snapshot (storage/read_pool.ts): 4 to 10 us a key.
  * Each slice checks its keys first; the first key outside the region ends the read.
  */
+
 import { ok } from "../../base/index.js";
-import type { CfName } from "../../engine/index.js";
+import { attempt, type CfName, Miss } from "../../engine/index.js";
 import { checkKeysInRegion } from "../../raftstore/index.js";
 import { getStored, type RawFormat } from "../../raw/index.js";
 import type { Region } from "../../region/index.js";
 import { regionFailure } from "../errors.js";
 import type { SlicedRead } from "../read_pool.js";
+import type { DiskWait } from "../region/disk_waits.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
 import type { Reply } from "../request.js";
 import type { KvPair } from "./types.js";
@@ -64,21 +66,26 @@ export class RawBatchGetRead implements SlicedRead<Reply<KvPair[]>> {
     private readonly keys: readonly Uint8Array[],
     nowSeconds: number,
     private readonly onRead: (bytes: number) => void,
+    private readonly wait: (miss: Miss) => DiskWait,
   ) {
     this.region = snapshot.peer.region;
     this.found = new FoundPairs(format, nowSeconds);
   }
 
-  step(maxItems: number): boolean {
+  step(maxItems: number): boolean | DiskWait {
     const keys = this.keys.slice(this.next, this.next + maxItems);
-    this.next += keys.length;
     const encoded = keys.map(this.format.encodeKey);
     const outside = checkKeysInRegion(encoded, this.region);
     if (outside !== undefined) {
       this.failure = regionFailure(outside);
       return true;
     }
-    this.found.add(keys, storedOn(this.format, this.snapshot, this.cf, encoded));
+    const stored = attempt(this.snapshot, () =>
+      storedOn(this.format, this.snapshot, this.cf, encoded),
+    );
+    if (stored instanceof Miss) return this.wait(stored);
+    this.next += keys.length;
+    this.found.add(keys, stored);
     return this.next >= this.keys.length;
   }
 

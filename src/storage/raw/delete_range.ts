@@ -3,12 +3,12 @@
  * writes of the store wait meanwhile. So there a large range is deleted in slices, one proposal after
  * the other. The slices do not overlap: each key is deleted at one moment of the request.
  */
-import type { KeyRange } from "../../base/index.js";
+import { type KeyRange, ok } from "../../base/index.js";
 import { dataEndKey, dataKey } from "../../codec/index.js";
 import type { CfName } from "../../engine/index.js";
 import type { ReadDelegate, RequestHeader } from "../../raftstore/index.js";
 import type { KvEngine } from "../region/kv_engine.js";
-import type { Reply } from "../request.js";
+import type { ReadReply, Reply } from "../request.js";
 
 /** Most keys of a slice, and most bytes of them; below the npm binding's limits for one batch. */
 const SLICE_KEYS = 2048;
@@ -24,7 +24,12 @@ export async function writeRangeDelete(
   for (let from = start; ; ) {
     const peer = kv.check(header);
     if (!peer.ok) return peer;
-    const next = kv.isRangeDeleteCheap ? undefined : nextSlice(kv, peer.value, cf, from, end);
+    const reading = kv.isRangeDeleteCheap
+      ? ok(undefined)
+      : nextSlice(kv, peer.value, cf, from, end);
+    const slice = reading instanceof Promise ? await reading : reading;
+    if (!slice.ok) return slice;
+    const next = slice.value;
     const batch = kv.newBatch();
     batch.deleteRange(cf, dataKey(from), dataEndKey(next ?? end));
     const reply = await kv.write(peer.value, header, batch, { frees: true });
@@ -40,15 +45,17 @@ function nextSlice(
   cf: CfName,
   from: Uint8Array,
   end: Uint8Array,
-): Uint8Array | undefined {
+): ReadReply<Uint8Array | undefined> {
   const snapshot = kv.snapshot(peer);
-  const cursor = snapshot.cursor(cf, from, end, true);
-  try {
-    cursor.seekToFirst();
-    cursor.take(SLICE_KEYS, SLICE_KEY_BYTES);
-    return cursor.take(1, 1).keys[0];
-  } finally {
-    cursor.close();
-    snapshot.close();
-  }
+  const read = (): Reply<Uint8Array | undefined> => {
+    const cursor = snapshot.cursor(cf, from, end, true);
+    try {
+      cursor.seekToFirst();
+      cursor.take(SLICE_KEYS, SLICE_KEY_BYTES);
+      return ok(cursor.take(1, 1).keys[0]);
+    } finally {
+      cursor.close();
+    }
+  };
+  return kv.waits.read(snapshot, Number.POSITIVE_INFINITY, read, SLICE_KEYS + 2);
 }

@@ -1,6 +1,6 @@
 /** Point reads of API V2 in linear memory: the newest version of many keys by one call of the engine. Hot path. */
-import { dataKey, TS_SUFFIX_BYTES } from "../../codec/index.js";
-import type { ArenaGet, ArenaGetResult, Engine } from "../../engine/index.js";
+import { dataKey, isVersionOf, TS_SUFFIX_BYTES } from "../../codec/index.js";
+import type { ArenaGet, ArenaGetResult, Snapshot } from "../../engine/index.js";
 import { ENTRY_ROW_BYTES, SLICE_ABSENT, SLICE_BYTES } from "../../kernel/index.js";
 
 /** All raw keys start with "r". */
@@ -10,19 +10,14 @@ const RAW_KEYS = { lower: dataKey(Uint8Array.of(0x72)), upper: dataKey(Uint8Arra
  * As `Engine.multiGetArena`, for keys that end with the greatest timestamp: each gets the stored value
  * of its newest version, dead or alive.
  */
-export function newestVersions(engine: Engine, request: ArenaGet): ArenaGetResult {
+export function newestVersions(snapshot: Snapshot, request: ArenaGet): ArenaGetResult {
   const { count, keyTable, memory, out, outEnd, scratch: table, valueTable } = request;
-  const snapshot = engine.snapshot();
+  const iter = snapshot.iterate("default", RAW_KEYS);
   let sought: { readonly items: number; readonly outUsedEnd: number };
   try {
-    const iter = snapshot.iterate("default", RAW_KEYS);
-    try {
-      sought = iter.seekArena({ memory, count, keyTable, table, out, outEnd });
-    } finally {
-      iter.close();
-    }
+    sought = iter.seekArena({ memory, count, keyTable, table, out, outEnd });
   } finally {
-    snapshot.close();
+    iter.close();
   }
   const u32 = new Uint32Array(memory.buffer, memory.byteOffset, memory.length >>> 2);
   for (let i = 0; i < sought.items; i++) {
@@ -37,6 +32,23 @@ export function newestVersions(engine: Engine, request: ArenaGet): ArenaGetResul
     u32[value + 1] = isVersion ? (u32[entry + 3] as number) : SLICE_ABSENT;
   }
   return { done: sought.items, outUsedEnd: sought.outUsedEnd };
+}
+
+/** Like `newestVersions`, for keys outside linear memory and without their CF prefix byte. */
+export function newestValues(
+  snapshot: Snapshot,
+  keys: readonly Uint8Array[],
+): (Uint8Array | undefined)[] {
+  const iter = snapshot.iterate("default", RAW_KEYS);
+  try {
+    return keys.map((key) =>
+      iter.seek(key) && isVersionOf(iter.key(), key.subarray(0, -TS_SUFFIX_BYTES))
+        ? iter.value()
+        : undefined,
+    );
+  } finally {
+    iter.close();
+  }
 }
 
 /** Compares from the end: neighbours differ there. */

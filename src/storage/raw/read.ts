@@ -1,11 +1,11 @@
 /**
- * Raw reads. Point reads answer in the turn of the request unless the log must confirm them;
+ * Raw reads. Point reads answer in the turn of the request unless they wait for the log or the disk;
  * scans and checksums are sliced (storage/read_pool.ts). Order of checks: API version, context, CF, keys.
  * Source: tikv src/storage/mod.rs raw_get … raw_checksum.
  */
 
 import { assert, type KeyRange, ok } from "../../base/index.js";
-import type { CfName } from "../../engine/index.js";
+import { attempt, type CfName, Miss } from "../../engine/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import {
   type Crc64Pairs,
@@ -13,8 +13,10 @@ import {
   endOfRange,
   GET_TTL_ON_NON_TTL_STORE,
   INVALID_KEY_RANGES,
+  type RawChecksumPosition,
   RawChecksumScan,
   type RawCommand,
+  type RawRangesPosition,
   RawRangesScan,
   type RawScanLimits,
   type RawSums,
@@ -24,10 +26,11 @@ import {
 import type { KeySpan } from "../../region/index.js";
 import { keyFailure } from "../errors.js";
 import { type ReadPool, type SlicedRead, type ThreadRead, TURN_KEYS_MAX } from "../read_pool.js";
+import type { DiskWait } from "../region/disk_waits.js";
 import { keysFailure, scanStartFailure } from "../region/key_check.js";
 import { EMPTY_RANGE, type LentRegion, type RegionSnapshot } from "../region/kv_engine.js";
 import type { ReadReply, Reply, RequestContext } from "../request.js";
-import { FoundPairs, RawBatchGetRead, storedOn } from "./batch_get.js";
+import { FoundPairs, RawBatchGetRead } from "./batch_get.js";
 import {
   nowSeconds,
   observeCommand,
@@ -35,14 +38,8 @@ import {
   rangeVersionFailure,
   versionFailure,
 } from "./context.js";
+import { type PointRead, withStored } from "./stored.js";
 import type { ChecksumResult, KvPair, RawScanOptions } from "./types.js";
-
-/** A checked point read: where to read and which encoded keys. */
-interface PointRead {
-  readonly peer: ReadDelegate;
-  readonly cf: CfName;
-  readonly keys: readonly Uint8Array[];
-}
 
 /** A range of a scan in region keys, bounded for the cursor. */
 interface ScanRange extends KeyRange {
@@ -59,9 +56,7 @@ export class RawReads {
 
   get(ctx: RequestContext, cf: string, key: Uint8Array): ReadReply<Uint8Array | undefined> {
     const command = "raw_get";
-    return this.point(command, ctx, cf, [key], (read) => {
-      const stored = this.storedValues(read)[0];
-      const now = nowSeconds(this.deps.clock);
+    return this.point(command, ctx, cf, [key], (read, [stored], now) => {
       const value = stored === undefined ? undefined : this.deps.format.liveValue(stored, now);
       this.count(command, read.peer, 1, key.length + (value?.length ?? 0), [key]);
       return ok(value);
@@ -71,9 +66,9 @@ export class RawReads {
   batchGet(ctx: RequestContext, cf: string, keys: readonly Uint8Array[]): ReadReply<KvPair[]> {
     if (keys.length > TURN_KEYS_MAX) return this.longBatchGet(ctx, cf, keys);
     const command = "raw_batch_get";
-    return this.point(command, ctx, cf, keys, (read) => {
-      const found = new FoundPairs(this.deps.format, nowSeconds(this.deps.clock));
-      found.add(keys, this.storedValues(read));
+    return this.point(command, ctx, cf, keys, (read, stored, now) => {
+      const found = new FoundPairs(this.deps.format, now);
+      found.add(keys, stored);
       this.count(command, read.peer, keys.length, found.bytes, keys);
       return ok(found.pairs);
     });
@@ -91,25 +86,26 @@ export class RawReads {
     if (refused !== undefined) return refused;
     const started = deps.clock.monotonicMs();
     const now = nowSeconds(deps.clock);
-    const reply = await this.pool.run<Reply<KvPair[]>>(() =>
-      this.open(ctx, cfText, [], ({ snapshot, cf }) => {
-        const onRead = (bytes: number) =>
-          this.count(command, snapshot.peer, keys.length, bytes, keys);
-        return ok(new RawBatchGetRead(deps.format, snapshot, cf, keys, now, onRead));
-      }),
+    const reply = await this.pool.run<Reply<KvPair[]>>(
+      () =>
+        this.open(ctx, cfText, [], ({ snapshot, cf, wait }) => {
+          const onRead = (bytes: number) =>
+            this.count(command, snapshot.peer, keys.length, bytes, keys);
+          return ok(new RawBatchGetRead(deps.format, snapshot, cf, keys, now, onRead, wait));
+        }),
+      ctx.caller,
     );
     return this.timed(command, keys, started, reply.ok ? reply.value : reply);
   }
 
   getKeyTtl(ctx: RequestContext, cf: string, key: Uint8Array): ReadReply<bigint | undefined> {
     const command = "raw_get_key_ttl";
-    return this.point(command, ctx, cf, [key], (read) => {
-      const { format, clock } = this.deps;
+    return this.point(command, ctx, cf, [key], (read, [stored], now) => {
+      const { format } = this.deps;
       if (!format.ttlEnabled) return keyFailure(GET_TTL_ON_NON_TTL_STORE);
-      const stored = this.storedValues(read)[0];
       this.count(command, read.peer, 1, key.length, [key]);
       if (stored === undefined) return ok(undefined);
-      return ok(format.remainingTtl(stored, nowSeconds(clock)));
+      return ok(format.remainingTtl(stored, now));
     });
   }
 
@@ -166,14 +162,23 @@ export class RawReads {
     const { apiVersion } = this.deps.options;
     const { snapshot, cf, ranges } = open;
     const now = nowSeconds(clock);
-    const sum = new RawChecksumScan(format, snapshot, cf, ranges, now, this.crc64Pairs);
+    const sumFrom = (from?: RawChecksumPosition) =>
+      new RawChecksumScan(format, snapshot, cf, ranges, now, this.crc64Pairs, from);
+    let sum = sumFrom();
     const resultOf = ({ checksum, totalKvs, totalBytes }: RawSums): ChecksumResult => {
       this.count(command, snapshot.peer, totalKvs, totalBytes, starts);
       return { checksum, totalKvs: BigInt(totalKvs), totalBytes: BigInt(totalBytes) };
     };
     return {
       bytes: 0,
-      step: (items: number, bytes: number) => sum.step(items, bytes),
+      step: (items: number, bytes: number) => {
+        const { position } = sum;
+        const finished = attempt(snapshot, () => sum.step(items, bytes), 4 * items);
+        if (!(finished instanceof Miss)) return finished;
+        sum.close();
+        sum = sumFrom(position);
+        return open.wait(finished);
+      },
       result: () => resultOf(sum.sums),
       close: () => {
         sum.close();
@@ -187,13 +192,13 @@ export class RawReads {
     };
   }
 
-  /** Checks a point read and calls `use` when it may read. */
+  /** Checks a point read and calls `use` with what is stored. */
   private point<T>(
     command: RawCommand,
     ctx: RequestContext,
     cfText: string,
     userKeys: readonly Uint8Array[],
-    use: (read: PointRead) => Reply<T>,
+    use: (read: PointRead, stored: (Uint8Array | undefined)[], nowSeconds: number) => Reply<T>,
   ): ReadReply<T> {
     const { deps } = this;
     deps.metrics.onCommand(command);
@@ -203,23 +208,11 @@ export class RawReads {
       const cf = rawCf(cfText, deps.options.apiVersion);
       if ("error" in cf) return keyFailure(cf.error);
       const keys = userKeys.map(deps.format.encodeKey);
-      return keysFailure(keys, peer) ?? use({ peer, cf: cf.cf, keys });
+      const read = { ctx, peer, cf: cf.cf, keys };
+      // The time of the snapshot: a value that expires during a wait may have been renewed meanwhile.
+      const now = nowSeconds(deps.clock);
+      return keysFailure(keys, peer) ?? withStored(deps, read, (stored) => use(read, stored, now));
     });
-  }
-
-  private storedValues({ peer, cf, keys }: PointRead): (Uint8Array | undefined)[] {
-    const { format, kv } = this.deps;
-    if (!format.versioned) {
-      const [first] = keys;
-      if (keys.length === 1 && first !== undefined) return [kv.latest().get(cf, first)];
-      return kv.latest().multiGet(cf, keys);
-    }
-    const snapshot = kv.snapshot(peer);
-    try {
-      return storedOn(format, snapshot, cf, keys);
-    } finally {
-      snapshot.close();
-    }
   }
 
   private async scanRanges(
@@ -284,6 +277,8 @@ export class RawReads {
     start: (open: OpenScan) => Reply<SlicedRead<T>>,
   ): ReadReply<SlicedRead<T>> {
     const { kv, options } = this.deps;
+    const deadlineMs = kv.waits.deadlineOf(ctx);
+    const wait = (miss: Miss): DiskWait => kv.waits.wait(miss, deadlineMs);
     return kv.read(ctx, (peer) => {
       const cf = rawCf(cfText, options.apiVersion);
       if ("error" in cf) return keyFailure(cf.error);
@@ -291,7 +286,7 @@ export class RawReads {
         const outside = scanStartFailure(seek, peer);
         if (outside !== undefined) return outside;
       }
-      return start({ snapshot: kv.snapshot(peer), cf: cf.cf, ranges });
+      return start({ snapshot: kv.snapshot(peer), cf: cf.cf, ranges, wait });
     });
   }
 
@@ -325,10 +320,17 @@ interface OpenScan {
   readonly snapshot: RegionSnapshot;
   readonly cf: CfName;
   readonly ranges: readonly ScanRange[];
+  readonly wait: (miss: Miss) => DiskWait;
 }
 
 class RawScanRead implements SlicedRead<KvPair[]> {
-  private readonly scan: RawRangesScan;
+  bytes = 0;
+  /** Of the steps that have missed nothing. */
+  private pairs: KvPair[] = [];
+  private scan: RawRangesScan;
+  /** The entries that the next step probably needs. Once the scan has missed, it reads no more than these. */
+  private likely: number;
+  private hasMissed = false;
 
   constructor(
     private readonly deps: RawDeps,
@@ -336,18 +338,38 @@ class RawScanRead implements SlicedRead<KvPair[]> {
     private readonly limits: RawScanLimits,
     private readonly onRead: (keys: number, bytes: number) => void,
   ) {
-    this.scan = new RawRangesScan(deps.format, open.snapshot, open.cf, open.ranges, limits);
+    this.scan = this.scanFrom(undefined);
+    this.likely = Math.max(1, limits.limit) * (deps.format.versioned ? 2 : 1);
   }
 
-  get bytes(): number {
-    return this.scan.bytes;
+  step(maxItems: number, maxBytes: number): boolean | DiskWait {
+    const { likely, open, scan } = this;
+    const { bytes, position } = scan;
+    const items = this.hasMissed ? Math.min(maxItems, likely) : maxItems;
+    const finished = attempt(
+      open.snapshot,
+      () => scan.step(items, maxBytes),
+      Math.min(4 * maxItems, likely) + 1,
+    );
+    if (finished instanceof Miss) {
+      scan.close();
+      this.scan = this.scanFrom(position);
+      this.hasMissed = true;
+      return open.wait(finished);
+    }
+    this.bytes += scan.bytes - bytes;
+    if (this.pairs.length === 0) this.pairs = scan.pairs.splice(0);
+    else this.pairs.push(...scan.pairs.splice(0));
+    if (!finished && scan.position.range === position.range) this.likely *= 2;
+    return finished;
   }
 
-  step(maxItems: number, maxBytes: number): boolean {
-    return this.scan.step(maxItems, maxBytes);
+  private scanFrom(position: RawRangesPosition | undefined): RawRangesScan {
+    const { cf, ranges, snapshot } = this.open;
+    return new RawRangesScan(this.deps.format, snapshot, cf, ranges, this.limits, position);
   }
 
-  result(pairs = this.scan.pairs, bytes = this.bytes): KvPair[] {
+  result(pairs = this.pairs, bytes = this.bytes): KvPair[] {
     this.onRead(pairs.length, bytes);
     if (this.limits.asStored !== true) return pairs;
     const now = this.limits.nowSeconds;
@@ -373,7 +395,7 @@ class RawScanRead implements SlicedRead<KvPair[]> {
     const { apiVersion } = this.deps.options;
     return {
       read: { kind: "rawScan", apiVersion, cf, ranges, limits, from: scan.position },
-      result: (pairs, _findings, bytes) => this.result(scan.pairs.concat(pairs as KvPair[]), bytes),
+      result: (pairs, _findings, bytes) => this.result(this.pairs.concat(pairs as KvPair[]), bytes),
     };
   }
 }

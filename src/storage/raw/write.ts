@@ -3,16 +3,16 @@
  * the write is submitted. Writes marked for CAS, and CAS itself, run under latches.
  * Source: tikv src/storage/mod.rs raw_put … raw_compare_and_swap_atomic.
  */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { assert, ok } from "../../base/index.js";
 import { dataKey, decodeRawValue, keyAppendTs } from "../../codec/index.js";
 import type { CfName, WriteBatch } from "../../engine/index.js";
-import type { ReadDelegate, RequestHeader } from "../../raftstore/index.js";
+import type { RequestHeader } from "../../raftstore/index.js";
 import {
   type CasRequest,
   checkKeySize,
   decideCas,
-  getStored,
   type RawCommand,
   rawCf,
   swappedValue,
@@ -34,6 +34,7 @@ import {
   versionFailure,
 } from "./context.js";
 import { writeRangeDelete } from "./delete_range.js";
+import { withStored } from "./stored.js";
 import type { RawPair } from "./types.js";
 
 /** One change of an encoded key; `value` undefined = delete. */
@@ -196,8 +197,8 @@ export class RawWrites {
       const outside = keysFailure(keys, peer);
       if (outside !== undefined) return outside;
       assert(peer.isLeader, "a swap writes in the term in which its store led and read");
-      const stored = this.readStored(peer, cf, keys[0] as Uint8Array);
-      return ok({ stored, term: peer.term });
+      const { term } = peer;
+      return withStored(this.deps, { ctx, peer, cf, keys }, ([stored]) => ok({ stored, term }));
     });
   }
 
@@ -297,17 +298,6 @@ export class RawWrites {
       }
     }
     return kv.write(peer.value, header, batch, { frees, place: stamp?.place });
-  }
-
-  private readStored(peer: ReadDelegate, cf: CfName, key: Uint8Array): Uint8Array | undefined {
-    const { format, kv } = this.deps;
-    if (!format.versioned) return kv.latest().get(cf, key);
-    const snapshot = kv.snapshot(peer);
-    try {
-      return getStored(format, snapshot, cf, key);
-    } finally {
-      snapshot.close();
-    }
   }
 
   private async timed<T>(

@@ -1,7 +1,10 @@
 /** KvBufferBatchGet: reads what a pipelined transaction has flushed, in slices. */
+
 import { ok } from "../../base/index.js";
+import { Miss } from "../../engine/index.js";
 import { flushedPairs } from "../../mvcc/index.js";
 import type { SlicedRead } from "../read_pool.js";
+import type { DiskWait } from "../region/disk_waits.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
 import { deadlineFailure } from "../txn/errors.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
@@ -25,15 +28,17 @@ export class FlushedRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
     return this.run.details.statistics.processedSize;
   }
 
-  step(maxItems: number): boolean {
+  step(maxItems: number): boolean | DiskWait {
     const { ctx, details, isLate } = this.run;
     this.isLate = isLate;
     if (isLate) return true;
     const keys = this.keys.slice(this.next, this.next + maxItems);
-    this.next += keys.length;
     const snapshot = new TxnSnapshot(this.inner, ctx.fillCache);
     const source = { snapshot, statistics: details.statistics };
-    this.pairs.push(...flushedPairs(source, keys, this.startTs));
+    const pairs = this.run.attempt(this.inner, () => flushedPairs(source, keys, this.startTs));
+    if (pairs instanceof Miss) return this.run.wait(pairs);
+    this.next += keys.length;
+    this.pairs.push(...pairs);
     return this.next >= this.keys.length;
   }
 

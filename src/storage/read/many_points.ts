@@ -4,8 +4,10 @@
  * their timestamps, memory locks are checked, the snapshot is taken. Gets that need more than a
  * leader with a lease go to `get`, one by one. Hot path.
  */
+
 import { ok } from "../../base/index.js";
 import { keyToRaw } from "../../codec/index.js";
+import { Miss } from "../../engine/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import {
   KernelPoints,
@@ -19,13 +21,15 @@ import {
 import { checkKeysInRegion } from "../../raftstore/index.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
-import type { ExecDetails, TxnContext } from "../txn/types.js";
+import type { ExecDetails, GroupSink, TxnContext } from "../txn/types.js";
 import { memoryConflict, type ReadPreparerDeps, readPointOf, refuseRead } from "./prepare.js";
 import { ReadRun } from "./run.js";
 
 const TAG = "get";
 /** Fewest keys of a batch get that the kernel reads. */
 const KEYS_MIN = 2;
+/** After this time each get of a group goes on alone, so that those in memory wait no longer for the others. */
+const GROUP_WAIT = { maxExecutionMs: 50 };
 
 export class TxnPoints {
   private readonly lockProbe = new LockProbe();
@@ -36,8 +40,13 @@ export class TxnPoints {
   ) {}
 
   /** See TxnStorage.getMany. */
-  getMany(ctx: TxnContext, list: PointList, details: ExecDetails, sink: PointSink): boolean {
-    const { kv, metrics } = this.deps;
+  getMany(
+    ctx: TxnContext,
+    list: PointList,
+    details: ExecDetails,
+    sink: GroupSink,
+  ): boolean | Promise<boolean> {
+    const { kv } = this.deps;
     const { isolation } = ctx;
     if (ctx.staleRead || ctx.replicaRead || isolation === "rcCheckTs") return false;
     if (refuseRead(this.deps, TAG, ctx, list) !== undefined) return false;
@@ -50,16 +59,23 @@ export class TxnPoints {
     const blocked = this.blocked(ctx, list);
     const run = new ReadRun(this.deps, TAG, ctx, [], details);
     let isLate = false;
-    const reply = kv.read<void>(ctx, (peer) => {
-      if (isLate) return ok(undefined);
-      const snapshot = kv.snapshot(peer);
-      run.onSnapshot(snapshot.peer);
-      this.read(ctx, list, details, snapshot, blocked ? withBlocked(sink, blocked) : sink);
-      return ok(undefined);
-    });
+    const opened = kv.read(ctx, (peer) => ok(isLate ? undefined : kv.snapshot(peer)));
     // The lease may have ended since it was checked.
     isLate = true;
-    if (reply instanceof Promise || !reply.ok) return false;
+    if (opened instanceof Promise || !opened.ok || opened.value === undefined) return false;
+    const snapshot = opened.value;
+    run.onSnapshot(snapshot.peer);
+    const read = () =>
+      this.read(ctx, list, details, snapshot, blocked ? withBlocked(sink, blocked) : sink);
+    const isRead = kv.waits.repeat(snapshot, kv.waits.deadlineOf(GROUP_WAIT), () => {
+      const outcome = run.attempt(snapshot, read);
+      return outcome instanceof Miss ? sink.onMiss() && outcome : this.end(run, list);
+    });
+    return isRead instanceof Promise ? isRead.then((later) => later === true) : isRead;
+  }
+
+  private end(run: ReadRun, list: PointList): boolean {
+    const { metrics } = this.deps;
     metrics.onCommands(TAG, list.length - 1);
     run.end(ok(undefined), { length: list.length, 0: list.key(0) }, (index) =>
       keyToRaw(list.key(index % list.length)),
@@ -123,7 +139,6 @@ export class TxnPoints {
       points.readInto(list, sink);
     } finally {
       points.close();
-      snapshot.close();
     }
   }
 }

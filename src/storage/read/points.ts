@@ -1,6 +1,6 @@
 /**
- * Point reads of transactions; synchronous while the leader holds its lease. The steps before the
- * data are in prepare.ts, ranges in scan.ts.
+ * Point reads of transactions; synchronous while the leader holds its lease and memory has the data.
+ * The steps before the data are in prepare.ts, ranges in scan.ts.
  * Source: tikv src/storage/mod.rs get, batch_get.
  */
 
@@ -15,7 +15,6 @@ import {
 import type { MvccInfo } from "../../txn/index.js";
 import { TURN_KEYS_MAX } from "../read_pool.js";
 import { keysFailure } from "../region/key_check.js";
-import type { RegionSnapshot } from "../region/kv_engine.js";
 import { failed } from "../txn/errors.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import type { ExecDetails, GetResult, TxnContext, TxnPair, TxnReply } from "../txn/types.js";
@@ -91,13 +90,14 @@ export class TxnReads {
         const problem = keysFailure([key], peer);
         if (problem !== undefined) return problem;
         const snapshot = kv.snapshot(peer);
-        const reader = new MvccReader(new TxnSnapshot(snapshot), new Statistics());
-        try {
-          return answered<MvccInfo>(ok(reader.mvccInfo(key)));
-        } finally {
-          reader.close();
-          snapshot.close();
-        }
+        return kv.waits.read(snapshot, kv.waits.deadlineOf(ctx), () => {
+          const reader = new MvccReader(new TxnSnapshot(snapshot), new Statistics());
+          try {
+            return answered<MvccInfo>(ok(reader.mvccInfo(key)));
+          } finally {
+            reader.close();
+          }
+        });
       }),
     );
   }
@@ -131,7 +131,7 @@ export class TxnReads {
             const getter = new PointGetter(view, run.details.statistics, point);
             const { refused } = getter;
             const read = () => (refused === undefined ? use(getter, view, point) : failed(refused));
-            return answered(readWith(getter, snapshot, read));
+            return run.read(snapshot, () => answered(readWith(getter, read)));
           },
         },
       );
@@ -140,16 +140,11 @@ export class TxnReads {
   }
 }
 
-/** Reads, and closes what was opened for it. */
-function readWith<T>(
-  getter: PointGetter,
-  snapshot: RegionSnapshot,
-  use: () => TxnReply<T>,
-): TxnReply<T> {
+/** Reads, and closes the cursor that the getter has opened. */
+function readWith<T>(getter: PointGetter, use: () => TxnReply<T>): TxnReply<T> {
   try {
     return use();
   } finally {
     getter.close();
-    snapshot.close();
   }
 }

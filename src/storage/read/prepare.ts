@@ -40,7 +40,7 @@ export interface SnapshotCallbacks<T> {
   /** Returns the error if the place is not in the peer's region. */
   readonly outside: (peer: ReadDelegate) => Failure | undefined;
   /** Reads. The snapshot belongs to the callee, which must close it. */
-  readonly use: (snapshot: RegionSnapshot) => Reply<T>;
+  readonly use: (snapshot: RegionSnapshot) => ReadReply<T>;
   /** Answers a replica read that a memory lock of the leader blocks. */
   readonly onBlocked: (lock: LockInfo) => Reply<T>;
 }
@@ -112,7 +112,7 @@ export class ReadPreparer {
     reader: SnapshotCallbacks<T>,
   ): ReadReply<T> {
     const { kv } = this.deps;
-    const read = (peer: ReadDelegate): Reply<T> => {
+    const read = (peer: ReadDelegate): ReadReply<T> => {
       const refused = reader.outside(peer) ?? this.notSafe(ctx, ts, peer);
       if (refused !== undefined) return refused;
       const snapshot = kv.snapshot(peer);

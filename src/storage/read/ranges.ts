@@ -6,6 +6,7 @@
 import { assert, type KeyRange, nextKey, startsWith } from "../../base/index.js";
 import { keyFromRaw, keyspaceBytesOf, keyToRaw } from "../../codec/index.js";
 import type { PairSource, PairSourceOptions } from "../../copr/index.js";
+import { Miss } from "../../engine/index.js";
 import {
   type Kernels,
   MVCC_ROW_BYTES,
@@ -28,6 +29,7 @@ import {
   type VersionScan,
 } from "../../mvcc/index.js";
 import type { RangesPosition } from "../threads/task.js";
+import { attemptCounted } from "../txn/snapshot.js";
 import type { RangesRead } from "../txn/types.js";
 
 /** Entries of the engine that one step of a scan reads, about. */
@@ -60,9 +62,15 @@ function isPoint({ start, end }: KeyRange, { hasIntHandles }: PairSourceOptions)
   return true;
 }
 
+/** Returns the entries that a scan for so many rows will probably read: its first block, and old versions. */
+export function aheadOf(rows: number): number {
+  return Math.min(2 * rows, 2 * ENTRIES_PER_STEP) + 16;
+}
+
 export class RangePairs implements PairSource, RangesRead {
   /** Pairs read of each range, in the order of the request. */
   readonly counts: number[];
+  private miss: Miss | undefined;
   private readonly order: readonly number[];
   private place = 0;
   private scan: VersionScan | undefined;
@@ -87,7 +95,10 @@ export class RangePairs implements PairSource, RangesRead {
     this.counts = ranges.map((_, i) => from?.counts[i] ?? 0);
     const order = ranges.map((_, i) => i);
     this.order = options.desc ? order.reverse() : order;
-    if (from === undefined) return;
+    if (from !== undefined) this.goTo(from);
+  }
+
+  private goTo(from: RangesPosition): void {
     this.place = from.place;
     this.remaining = from.remaining;
     this.sawNewest = from.isNewest;
@@ -119,6 +130,32 @@ export class RangePairs implements PairSource, RangesRead {
   }
 
   next(count: number): PairBlock {
+    const { snapshot, statistics } = this.source;
+    if (snapshot.cold === undefined || this.isDrained) return this.read(count);
+    const { counts, order, position } = this;
+    const counted = counts[order[position.place] as number] as number;
+    const ahead = isPoint(this.rangeAt(this.place), this.options) ? undefined : aheadOf(count);
+    const pairs = attemptCounted(snapshot, statistics, () => this.read(count), ahead);
+    if (!(pairs instanceof Miss)) return pairs;
+    this.miss = pairs;
+    this.options.decoder?.take();
+    this.close();
+    this.scan = undefined;
+    this.getter = undefined;
+    for (const range of order.slice(position.place, this.place + 1)) counts[range] = 0;
+    this.count(position.place, counted);
+    this.goTo(position);
+    return new PairBlock();
+  }
+
+  /** Returns what to fetch if `next` has found nothing because it needs the disk. */
+  takeMiss(): Miss | undefined {
+    const { miss } = this;
+    this.miss = undefined;
+    return miss;
+  }
+
+  private read(count: number): PairBlock {
     // Not in the constructor: only the steps of a job turn this error into an answer.
     const refused = belowSafePoint(this.source.snapshot, this.point.ts);
     if (refused !== undefined) throw new RangeReadError(refused);

@@ -1,8 +1,13 @@
 /** One read of a transaction from its start to its answer: times, counters, the slow log. */
+
 import { ok } from "../../base/index.js";
+import type { Miss } from "../../engine/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
+import type { DiskFailure, DiskWait } from "../region/disk_waits.js";
+import type { RegionSnapshot } from "../region/kv_engine.js";
 import { deadlineOf, type TxnDeps } from "../txn/deps.js";
 import { logIfSlow } from "../txn/slow_log.js";
+import { attemptCounted } from "../txn/snapshot.js";
 import type { ExecDetails, TxnContext, TxnReply } from "../txn/types.js";
 
 const TAKEN = ok(undefined);
@@ -30,6 +35,20 @@ export class ReadRun {
   /** Whether the deadline of the request has passed. */
   get isLate(): boolean {
     return this.deps.clock.monotonicMs() >= this.deadlineMs;
+  }
+
+  /** Runs `read` once, without the disk. */
+  attempt<T>(snapshot: RegionSnapshot, read: () => T, ahead?: number): T | Miss {
+    return attemptCounted(snapshot, this.details.statistics, read, ahead);
+  }
+
+  wait(miss: Miss): DiskWait {
+    return this.deps.kv.waits.wait(miss, this.deadlineMs);
+  }
+
+  /** Attempts `read` until it misses nothing, then closes the snapshot. */
+  read<T>(snapshot: RegionSnapshot, read: () => T): T | Promise<T | DiskFailure> {
+    return this.deps.kv.waits.repeat(snapshot, this.deadlineMs, () => this.attempt(snapshot, read));
   }
 
   /** The read has its snapshot; the time until now counts as waiting. */

@@ -7,7 +7,7 @@
 
 import { assert, EMPTY_BYTES, ok } from "../../base/index.js";
 import { keyFromRaw, keyToRaw, type Lock } from "../../codec/index.js";
-import type { ReadLocalRows } from "../../copr/index.js";
+import { Miss } from "../../engine/index.js";
 import {
   holdersOf,
   MvccReader,
@@ -23,6 +23,7 @@ import type { ReadDelegate } from "../../raftstore/index.js";
 import type { LockInfo, MvccInfo } from "../../txn/index.js";
 import type { Failure } from "../errors.js";
 import type { ReadPool, SlicedRead, ThreadRead } from "../read_pool.js";
+import type { DiskWait } from "../region/disk_waits.js";
 import {
   keysFailure,
   rangesFailure,
@@ -47,7 +48,7 @@ import type {
   TxnScanRequest,
 } from "../txn/types.js";
 import { FlushedRead } from "./flushed.js";
-import { LocalRows } from "./local_rows.js";
+import { type LocalReader, LocalRows } from "./local_rows.js";
 import {
   type ReadPlace,
   type ReadPreparer,
@@ -58,7 +59,7 @@ import {
   unwrapSettled,
 } from "./prepare.js";
 import { atPresentIfNeeded, batchReply } from "./present.js";
-import { RangePairs, RangeReadError } from "./ranges.js";
+import { aheadOf, RangePairs, RangeReadError } from "./ranges.js";
 import { ReadRun } from "./run.js";
 
 /**
@@ -304,12 +305,17 @@ class BatchGetRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
     return this.getter.statistics.processedSize;
   }
 
-  step(maxItems: number): boolean {
+  step(maxItems: number): boolean | DiskWait {
     this.isLate = this.run.isLate;
     if (this.isLate || this.getter.refused !== undefined) return true;
     const keys = this.keys.slice(this.next, this.next + maxItems);
+    const pairs = this.run.attempt(this.snapshot, () => this.getter.getMany(keys));
+    if (pairs instanceof Miss) {
+      this.getter.close();
+      return this.run.wait(pairs);
+    }
     this.next += keys.length;
-    for (const pair of this.getter.getMany(keys)) if (pair !== undefined) this.pairs.push(pair);
+    for (const pair of pairs) if (pair !== undefined) this.pairs.push(pair);
     return this.next >= this.keys.length;
   }
 
@@ -327,40 +333,81 @@ class BatchGetRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
 
 /** KvScan. */
 class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
-  private readonly scanner: Scanner;
+  /** Opened by a step, and again after a step that has missed. */
+  private scanner: Scanner | undefined;
+  /** What earlier scanners have found. */
+  private readonly found: ReadPair[] = [];
   private isLate = false;
 
   constructor(
-    { openScan }: Pick<ReadPreparerDeps, "openScan">,
+    private readonly deps: Pick<ReadPreparerDeps, "openScan">,
     private readonly run: ReadRun,
     private readonly snapshot: RegionSnapshot,
     private readonly point: ReadPoint,
-    options: ScannerOptions,
-    encoder: RowsEncoder | undefined,
-  ) {
-    const view = new TxnSnapshot(snapshot, run.ctx.fillCache);
-    this.scanner = new Scanner(view, run.details.statistics, point, options, openScan, encoder);
-  }
+    private options: ScannerOptions,
+    private readonly encoder: RowsEncoder | undefined,
+  ) {}
 
   get bytes(): number {
-    return this.scanner.statistics.processedSize;
+    return this.run.details.statistics.processedSize;
   }
 
-  step(maxItems: number): boolean {
-    this.isLate = this.run.isLate;
+  step(maxItems: number): boolean | DiskWait {
+    const { encoder, run } = this;
+    this.isLate = run.isLate;
     if (this.isLate) return true;
+    const { remaining } = this;
+    const pairsBefore = this.scanner?.pairs.length ?? 0;
+    const encodedBefore = encoder?.length;
+    const isDone = run.attempt(
+      this.snapshot,
+      () => this.scanOn(maxItems),
+      aheadOf(remaining.limit),
+    );
+    if (!(isDone instanceof Miss)) return isDone;
+    for (const pair of this.scanner?.pairs.slice(0, pairsBefore) ?? []) this.found.push(pair);
+    encoder?.clear(encodedBefore);
+    this.scanner?.close();
+    this.scanner = undefined;
+    this.options = remaining;
+    return run.wait(isDone);
+  }
+
+  private get remaining(): ScannerOptions {
+    return this.scanner?.remaining() ?? this.options;
+  }
+
+  private get pairs(): ReadPair[] {
+    return this.found.concat(this.scanner?.pairs ?? []);
+  }
+
+  private scanOn(maxItems: number): boolean {
+    if (this.scanner === undefined) {
+      const { ctx, details } = this.run;
+      const view = new TxnSnapshot(this.snapshot, ctx.fillCache);
+      // Encoded rows come before all pairs in the response.
+      const encoder = this.found.length === 0 ? this.encoder : undefined;
+      this.scanner = new Scanner(
+        view,
+        details.statistics,
+        this.point,
+        this.options,
+        this.deps.openScan,
+        encoder,
+      );
+    }
     this.scanner.step(maxItems);
     return this.scanner.done;
   }
 
   result(): TxnReply<readonly TxnPair[]> {
     if (this.isLate) return deadlineFailure();
-    const { error, pairs } = this.scanner;
-    return error === undefined ? ok(pairs) : failed(error);
+    const error = this.scanner?.error;
+    return error === undefined ? ok(this.pairs) : failed(error);
   }
 
   close(): void {
-    this.scanner.close();
+    this.scanner?.close();
     this.snapshot.close();
   }
 
@@ -369,13 +416,13 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
   }
 
   rest(): ThreadRead<TxnReply<readonly TxnPair[]>> {
-    const { point, run, scanner } = this;
+    const { point, run } = this;
     return {
-      read: { kind: "scan", point, options: scanner.remaining(), fillCache: run.ctx.fillCache },
+      read: { kind: "scan", point, options: this.remaining, fillCache: run.ctx.fillCache },
       isLate: () => run.isLate,
       result: (pairs, { costs, error }) => {
         if (costs !== undefined) run.details.statistics.add(costs);
-        return error === undefined ? ok(scanner.pairs.concat(pairs as ReadPair[])) : failed(error);
+        return error === undefined ? ok(this.pairs.concat(pairs as ReadPair[])) : failed(error);
       },
     };
   }
@@ -387,52 +434,67 @@ interface RangesWork<T> {
   readonly point: ReadPoint;
   readonly ranges: RangesRequest["ranges"];
   readonly open: OpenRangeJob<T>;
-  readonly readLocal: ReadLocalRows | undefined;
+  readonly readLocal: LocalReader | undefined;
 }
 
 /** A job over ranges. */
 class RangesReading<T> implements SlicedRead<TxnReply<T>> {
-  private readonly job: RangeJob<T>;
+  /** A Miss while the version of the data, which opening may ask for, is on the disk. */
+  private opened: RangeJob<T> | Miss;
   private pairs: RangePairs | undefined;
   private refused: ReadError | undefined;
   private isLate = false;
 
   constructor(
-    { openScan }: Pick<ReadPreparerDeps, "openScan">,
+    private readonly deps: Pick<ReadPreparerDeps, "openScan">,
     private readonly run: ReadRun,
     private readonly snapshot: RegionSnapshot,
     private readonly work: RangesWork<T>,
   ) {
-    const { open, point, ranges, readLocal } = work;
-    const { ctx, details } = run;
-    const source = {
-      snapshot: new TxnSnapshot(snapshot, ctx.fillCache),
-      statistics: details.statistics,
-    };
     try {
-      this.job = open(
-        (options) => {
-          this.pairs = new RangePairs(source, point, ranges, options, openScan);
-          return this.pairs;
-        },
-        () => snapshot.appliedIndex(),
-        readLocal,
-      );
+      this.opened = run.attempt(snapshot, () => this.open());
     } catch (error) {
       this.close();
       throw error;
     }
   }
 
-  get bytes(): number {
-    return this.job.bytes;
+  private get job(): RangeJob<T> | undefined {
+    return this.opened instanceof Miss ? undefined : this.opened;
   }
 
-  step(): boolean {
+  private open(): RangeJob<T> {
+    const { run, snapshot } = this;
+    const { open, point, ranges, readLocal } = this.work;
+    const { ctx, details } = run;
+    const source = {
+      snapshot: new TxnSnapshot(snapshot, ctx.fillCache),
+      statistics: details.statistics,
+    };
+    return open(
+      (options) => {
+        this.pairs = new RangePairs(source, point, ranges, options, this.deps.openScan);
+        return this.pairs;
+      },
+      () => snapshot.appliedIndex(),
+      readLocal?.read,
+    );
+  }
+
+  get bytes(): number {
+    return this.job?.bytes ?? 0;
+  }
+
+  step(): boolean | DiskWait {
     this.isLate = this.run.isLate;
     if (this.isLate) return true;
+    if (this.opened instanceof Miss)
+      this.opened = this.run.attempt(this.snapshot, () => this.open());
+    if (this.opened instanceof Miss) return this.run.wait(this.opened);
     try {
-      return this.job.step();
+      if (this.opened.step()) return true;
+      const miss = this.pairs?.takeMiss();
+      return this.work.readLocal?.waiting ?? (miss !== undefined && this.run.wait(miss));
     } catch (error) {
       if (!(error instanceof RangeReadError)) throw error;
       this.refused = error.reason;
@@ -443,6 +505,7 @@ class RangesReading<T> implements SlicedRead<TxnReply<T>> {
   result(): TxnReply<T> {
     if (this.isLate) return deadlineFailure();
     if (this.refused !== undefined) return failed(this.refused);
+    assert(this.job !== undefined, "a job that has finished was opened");
     return ok(this.job.result(this.pairs ?? NOTHING_READ));
   }
 
@@ -452,17 +515,17 @@ class RangesReading<T> implements SlicedRead<TxnReply<T>> {
   }
 
   get isLong(): boolean {
-    return this.job.isLong === true;
+    return this.job?.isLong === true;
   }
 
   lend(): LentRegion | undefined {
-    return this.job.canSave === true ? this.snapshot.lend() : undefined;
+    return this.job?.canSave === true ? this.snapshot.lend() : undefined;
   }
 
   rest(): ThreadRead<TxnReply<T>> {
     const { pairs, run } = this;
     const { point, ranges } = this.work;
-    const job = this.job.save?.();
+    const job = this.job?.save?.();
     assert(job !== undefined && pairs !== undefined, "a job that can be saved reads data");
     const { fillCache } = run.ctx;
     return {
@@ -496,18 +559,27 @@ class LockScanRead implements SlicedRead<TxnReply<readonly LockInfo[]>> {
     this.from = request.startKey;
   }
 
-  step(maxItems: number): boolean {
+  step(maxItems: number): boolean | DiskWait {
     const { endKey, limit, maxVersion } = this.request;
     this.isLate = this.run.isLate;
     if (this.isLate) return true;
     const wanted = limit === 0 ? 0 : limit - this.locks.length;
-    const scanned = this.reader.scanLocks(
-      this.from,
-      endKey,
-      (_key, lock) => holdersOf(lock).some(({ startTs }) => startTs <= maxVersion),
-      wanted,
+    const scanned = this.run.attempt(
+      this.snapshot,
+      () =>
+        this.reader.scanLocks(
+          this.from,
+          endKey,
+          (_key, lock) => holdersOf(lock).some(({ startTs }) => startTs <= maxVersion),
+          wanted,
+          maxItems,
+        ),
       maxItems,
     );
+    if (scanned instanceof Miss) {
+      this.reader.close();
+      return this.run.wait(scanned);
+    }
     for (const found of scanned.locks) {
       const { key } = found;
       const lock = upTo(found.lock, maxVersion);
@@ -541,7 +613,7 @@ class StartTsRead
   readonly bytes = 0;
   private readonly reader: MvccReader;
   private from: Uint8Array = EMPTY_BYTES;
-  private key: Uint8Array | undefined;
+  private found: { readonly key: Uint8Array; readonly info: MvccInfo } | undefined;
   private isLate = false;
 
   constructor(
@@ -552,19 +624,27 @@ class StartTsRead
     this.reader = new MvccReader(new TxnSnapshot(snapshot, false), run.details.statistics);
   }
 
-  step(maxItems: number): boolean {
+  step(maxItems: number): boolean | DiskWait {
     this.isLate = this.run.isLate;
     if (this.isLate) return true;
-    const found = this.reader.seekTs(this.startTs, this.from, maxItems);
-    if (found.type === "found") this.key = found.key;
+    const { reader, run } = this;
+    const read = () => {
+      const place = reader.seekTs(this.startTs, this.from, maxItems);
+      return place.type === "found" ? { info: reader.mvccInfo(place.key), ...place } : place;
+    };
+    const found = run.attempt(this.snapshot, read, aheadOf(maxItems));
+    if (found instanceof Miss) {
+      reader.close();
+      return run.wait(found);
+    }
+    if (found.type === "found") this.found = { key: found.key, info: found.info };
     if (found.type === "more") this.from = found.nextKey;
     return found.type !== "more";
   }
 
   result(): TxnReply<{ readonly key: Uint8Array; readonly info: MvccInfo } | undefined> {
     if (this.isLate) return deadlineFailure();
-    const { key } = this;
-    return ok(key === undefined ? undefined : { key, info: this.reader.mvccInfo(key) });
+    return ok(this.found);
   }
 
   close(): void {

@@ -1,6 +1,13 @@
 /** Entries of a region without the data prefix, for raw commands and for MVCC. */
 import { dataKey } from "../../codec/index.js";
-import type { ArenaSeek, ArenaTake, ArenaTakeResult, Entries, Iter } from "../../engine/index.js";
+import type {
+  ArenaSeek,
+  ArenaTake,
+  ArenaTakeResult,
+  ColdReads,
+  Entries,
+  Iter,
+} from "../../engine/index.js";
 import type { MvccCursor } from "../../mvcc/index.js";
 import type { RawCursor } from "../../raw/index.js";
 
@@ -9,6 +16,7 @@ export class RegionCursor implements MvccCursor, RawCursor {
   constructor(
     private readonly iter: Iter,
     private readonly onClose?: () => void,
+    readonly cold?: ColdReads,
   ) {}
 
   get valid(): boolean {

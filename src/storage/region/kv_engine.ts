@@ -2,6 +2,7 @@
  * The storage of regions as commands see it, and the bounded views of a region's data that it hands
  * out. Not here: how reads are confirmed and writes replicated (raft_kv.ts).
  */
+
 import { assert } from "../../base/index.js";
 import { dataEndKey, dataKey } from "../../codec/index.js";
 import {
@@ -22,8 +23,9 @@ import type { RawCursor, RawPointReader, RawReader, RawScanLimits } from "../../
 import type { Region } from "../../region/index.js";
 import type { LockInfo } from "../../txn/index.js";
 import type { DeadView, LiveScan } from "../dead/dead_spans.js";
-import type { Reply } from "../request.js";
+import type { ReadReply, Reply } from "../request.js";
 import { RegionCursor } from "./cursor.js";
+import type { DiskWaits } from "./disk_waits.js";
 import type { ReadCheck } from "./read_check.js";
 import type { WritePlace } from "./write_order.js";
 
@@ -115,13 +117,16 @@ export interface KvEngine {
    */
   read<T>(
     header: ReadHeader,
-    use: (peer: ReadDelegate) => Reply<T>,
+    use: (peer: ReadDelegate) => ReadReply<T>,
     check?: LeaderCheck<T>,
   ): Reply<T> | Promise<Reply<T>>;
   /** Point reads of the newest state, for `use` of `read`; the caller has checked the keys. */
   latest(): RawPointReader;
   /** Takes a snapshot, for `use` of `read`. */
   snapshot(peer: ReadDelegate): RegionSnapshot;
+  /** As Engine.snapshotForGets; undefined: `latest` never waits for a disk. */
+  snapshotForGets(peer: ReadDelegate): RegionSnapshot | undefined;
+  readonly waits: DiskWaits;
   /** Whether the engine deletes a range of any size at a constant cost. */
   readonly isRangeDeleteCheap: boolean;
   newBatch(): WriteBatch;

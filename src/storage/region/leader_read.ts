@@ -2,7 +2,7 @@
 import type { ReadDelegate } from "../../raftstore/index.js";
 import { STALE } from "../../region/index.js";
 import { regionFailure } from "../errors.js";
-import type { ReadReply, Reply } from "../request.js";
+import type { ReadReply } from "../request.js";
 import type { KvEngine, ReadHeader } from "./kv_engine.js";
 
 /**
@@ -12,7 +12,7 @@ import type { KvEngine, ReadHeader } from "./kv_engine.js";
 export function readAsLeader<T>(
   kv: Pick<KvEngine, "check" | "read">,
   header: ReadHeader,
-  use: (peer: ReadDelegate) => Reply<T>,
+  use: (peer: ReadDelegate) => ReadReply<T>,
 ): ReadReply<T> {
   const found = kv.check(header);
   if (!found.ok) return found;

@@ -8,7 +8,8 @@
  * place keep the order of their places instead (write_order.ts).
  * Source: tikv src/server/raftkv/mod.rs, raftstore/store/worker/read.rs.
  */
-import { assert, ok } from "../../base/index.js";
+
+import { assert, type Clock, ok, type Timers } from "../../base/index.js";
 import { dataKey } from "../../codec/index.js";
 import { ENGINE_SUPPORTS, type Engine, type WriteBatch } from "../../engine/index.js";
 import {
@@ -37,7 +38,8 @@ import {
 import type { FlowLimiter } from "../flow/limiter.js";
 import type { WriteQuota } from "../flow/write_quota.js";
 import type { StorageMetrics } from "../metrics.js";
-import type { Reply } from "../request.js";
+import type { ReadReply, Reply } from "../request.js";
+import { DiskWaits } from "./disk_waits.js";
 import {
   BoundedSnapshot,
   type Changes,
@@ -66,6 +68,8 @@ export interface RaftKvDeps {
   readonly disk: { refuses(frees: boolean): boolean };
   /** Absent: scans step over every entry. */
   readonly deadSpans?: DeadSpans;
+  readonly clock: Clock;
+  readonly timers: Timers;
   readonly quota: WriteQuota;
   readonly flow: FlowLimiter;
   readonly metrics: StorageMetrics;
@@ -88,6 +92,7 @@ const DONE: Reply<void> = ok(undefined);
 
 export class RaftKv implements KvEngine {
   readonly rawHistory: RawHistory;
+  readonly waits: DiskWaits;
   private readonly barriers = new WriteBarriers();
   private readonly confirms: ReadConfirms;
   private readonly siblings: SiblingRegions;
@@ -99,6 +104,7 @@ export class RaftKv implements KvEngine {
     private readonly deps: RaftKvDeps,
   ) {
     this.rawHistory = new RawHistory(deps.router);
+    this.waits = new DiskWaits(deps);
     this.confirms = new ReadConfirms(deps.router);
     this.siblings = new SiblingRegions(deps.router, options.rightDeriveWhenSplit);
   }
@@ -109,7 +115,7 @@ export class RaftKv implements KvEngine {
 
   read<T>(
     header: ReadHeader,
-    use: (peer: ReadDelegate) => Reply<T>,
+    use: (peer: ReadDelegate) => ReadReply<T>,
     check?: LeaderCheck<T>,
   ): Reply<T> | Promise<Reply<T>> {
     const { staleRead } = header;
@@ -131,7 +137,7 @@ export class RaftKv implements KvEngine {
       return use(peer);
     }
     metrics.onReadIndex(peer.isLeader ? "lease_expire" : "no_lease");
-    const answer = (result: CommandResult<Confirmed>): Reply<T> => {
+    const answer = (result: CommandResult<Confirmed>): ReadReply<T> => {
       if (!result.ok) return this.refusal(result.error, header);
       const { blocked } = result.value;
       if (blocked !== undefined && check !== undefined) return check.onBlocked(blocked);
@@ -166,6 +172,12 @@ export class RaftKv implements KvEngine {
       router.gcSafePoint.value,
       deadSpans?.view(),
     );
+  }
+
+  snapshotForGets(peer: ReadDelegate): RegionSnapshot | undefined {
+    const { engine, router } = this.deps;
+    const snapshot = engine.snapshotForGets?.();
+    return snapshot && new BoundedSnapshot(peer, snapshot, router.gcSafePoint.value);
   }
 
   get isRangeDeleteCheap(): boolean {
@@ -243,7 +255,7 @@ export class RaftKv implements KvEngine {
 
   /** Writes and reads that wait for an answer. */
   get running(): number {
-    return this.inFlight + this.confirms.running + this.deps.flow.waiting;
+    return this.inFlight + this.confirms.running + this.waits.running + this.deps.flow.waiting;
   }
 
   private find(header: RequestHeader, by: ServedBy): Reply<ReadDelegate> {
@@ -263,8 +275,8 @@ export class RaftKv implements KvEngine {
   private useChecked<T>(
     header: RequestHeader,
     by: ServedBy,
-    use: (peer: ReadDelegate) => Reply<T>,
-  ): Reply<T> {
+    use: (peer: ReadDelegate) => ReadReply<T>,
+  ): ReadReply<T> {
     // A leader that was deposed meanwhile has applied all that the confirmation asks for.
     const role: ServedBy = by === "leader" ? "replica" : by;
     const found = this.find(header, role);

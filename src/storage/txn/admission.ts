@@ -133,6 +133,7 @@ export class TxnAdmission {
       answer,
       fail,
       isAnswered: false,
+      misses: 0,
     };
     this.admitted.add(task);
     return task;

@@ -27,6 +27,8 @@ export interface MemoryLockDeps {
 const HANDOVER_MS = 10_000;
 
 export class MemoryLockKeeper {
+  /** How often locks have left memory without their latches. A snapshot from before lacks them. */
+  handovers = 0;
   readonly counts = { kept: 0, written: 0 };
   private readonly tables: PessimisticLockTables;
   private seen: readonly ReadDelegate[] | undefined;
@@ -118,7 +120,10 @@ export class MemoryLockKeeper {
       data: batch.bytes(),
       frees: true,
       onProposed: replaced.onProposed,
-      done: (result) => replaced.onDone(result.ok),
+      done: (result) => {
+        this.handovers++;
+        replaced.onDone(result.ok);
+      },
     };
   }
 }

@@ -1,4 +1,5 @@
 /** Reads in one go what the rules of commands will read first of their keys. Hot path. */
+import { attempt, Miss } from "../../engine/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import { LockProbe, type PrefetchedKeys, prefetchKeys } from "../../mvcc/index.js";
 import type { TxnCommandKind } from "../../txn/index.js";
@@ -16,24 +17,33 @@ export class Prefetch {
 
   constructor(private readonly kernels: Kernels) {}
 
-  /** Gives the snapshot the records that its members will read first, and a way to ask for more. */
-  read<K extends TxnCommandKind>(snapshot: TxnSnapshot, members: readonly Member<K>[]): void {
+  /** Gives the snapshot the records that its members will read first, and a way to ask for more. Or misses. */
+  read<K extends TxnCommandKind>(
+    snapshot: TxnSnapshot,
+    members: readonly Member<K>[],
+  ): Miss | undefined {
     const sought: Uint8Array[] = [];
     const locked: Uint8Array[] = [];
     for (const { task } of members) {
       const seeks = task.command.seeksNewest?.(task.request) === true;
       for (const key of task.keys) (seeks ? sought : locked).push(key);
     }
-    if (sought.length === 0 && locked.length < LOCKS_MIN) return;
-    const newest = this.readKeys(snapshot, sought, true);
-    const locks = this.readKeys(snapshot, locked, false);
+    if (sought.length === 0 && locked.length < LOCKS_MIN) return undefined;
+    const found = attempt(snapshot, () => [
+      this.readKeys(snapshot, sought, true),
+      this.readKeys(snapshot, locked, false),
+    ]);
+    if (found instanceof Miss) return found;
+    const [newest, locks] = found;
     let asked: PrefetchedKeys | undefined;
     snapshot.prefetched = {
       of: (key) => asked?.of(key) ?? newest?.of(key) ?? locks?.of(key),
       readNewest: (keys) => {
         asked = this.readKeys(snapshot, keys, true);
+        if (snapshot.cold?.hasMissed === true) asked = undefined;
       },
     };
+    return undefined;
   }
 
   private readKeys(

@@ -19,12 +19,15 @@
  *   leader that is cut off answers earlier, but serves nothing until a new term has settled them.
  * - The snapshot of a group is taken when the latches of all its members are held.
  * - The answer may come earlier (`ResponsePolicy`); nothing else does.
+ * - Members whose rules need the disk keep their latches and their snapshot, and run again.
  * - A write carries the term of its snapshot.
  * - What happens to one command (refusal, conflict, a throw in its rules) does not concern the others;
  *   commands of one write share its outcome.
  */
+
 import { assert, ok } from "../../base/index.js";
 import { parseLock } from "../../codec/index.js";
+import { Miss } from "../../engine/index.js";
 import type { KeyedLock } from "../../mvcc/index.js";
 import type {
   CommandState,
@@ -38,11 +41,12 @@ import type {
 import { keysFailure } from "../region/key_check.js";
 import type { Reply } from "../request.js";
 import { type Running, TxnAdmission } from "./admission.js";
+import { attemptRules } from "./attempt_rules.js";
 import { type LeaderSnapshot, openOnLeader } from "./deps.js";
 import { deadlineFailure, fromFailure, type TxnFailure, txnFailure } from "./errors.js";
 import { LatchQueue } from "./latches.js";
 import { Prefetch } from "./prefetch.js";
-import { TxnSnapshot } from "./snapshot.js";
+import { attemptCounted, TxnSnapshot } from "./snapshot.js";
 import { TxnStatusCache } from "./status_cache.js";
 import {
   answerOnce,
@@ -206,26 +210,66 @@ export class TxnScheduler {
     const members = this.accept(asking, askedMs, opened);
     const [first] = members;
     if (!opened.ok || first === undefined) return;
-    const leader = opened.value;
     if (mustScan(first.task, first.state)) {
-      this.scan(leader, first);
+      this.scan(opened.value, first);
       return;
     }
     this.deps.txnMetrics.onStage(tagOf(members), "process", members.length);
+    this.runRules(opened.value, members);
+  }
+
+  private runRules<K extends TxnCommandKind>(
+    leader: LeaderSnapshot,
+    members: readonly Member<K>[],
+  ): void {
     const changing: Decided<K>[] = [];
     const ends: (() => void)[] = [];
-    this.readOver(leader, members, (snapshot) => {
-      this.prefetch.read(snapshot, members);
+    const cold: Member<K>[] = [];
+    const miss = this.readOver(leader, members, (snapshot) => {
+      let miss = this.prefetch.read(snapshot, members);
+      // In a group the rules still run, so that the members whose records are in memory do not wait.
+      if (miss !== undefined && members.length === 1) {
+        cold.push(...members);
+        return miss;
+      }
       const maxTsSynced = this.deps.maxTs.isSynced(leader);
       for (const member of members) {
         const decided = this.decide(leader, member, snapshot, maxTsSynced);
         if (typeof decided === "function") ends.push(decided);
-        else changing.push(decided);
+        else if (decided instanceof Miss) {
+          miss = decided;
+          cold.push(member);
+        } else changing.push(decided);
       }
+      return cold.length > 0 ? miss : undefined;
     });
+    if (miss !== undefined) this.setAside(leader, cold, miss, () => this.runRules(leader, cold));
     for (const data of writesOf(this.deps, leader, changing)) this.write(leader, data);
     // Last: an end can wake a waiter, which runs immediately.
     for (const end of ends) end();
+  }
+
+  /**
+   * Waits for the disk, then calls `again` for the same snapshot. The latches keep other commands from
+   * the members' keys. They do not stop another leader, a split or a handover of the locks in memory:
+   * after those the members begin again with a new snapshot.
+   */
+  private setAside<K extends TxnCommandKind>(
+    leader: LeaderSnapshot,
+    members: readonly Member<K>[],
+    miss: Miss,
+    again: () => void,
+  ): void {
+    const { kv, memoryLocks } = this.deps;
+    const { handovers } = memoryLocks;
+    const deadlineMs = Math.max(...members.map(({ task }) => task.deadlineMs));
+    void kv.waits.wait(miss, deadlineMs).then((failure) => {
+      const now = kv.check((members[0] as Member<K>).task.ctx);
+      const isLeading = now.ok && now.value === leader.peer && now.value.term === leader.term;
+      if (failure === undefined && isLeading && memoryLocks.handovers === handovers) return again();
+      leader.snapshot.close();
+      this.takeSnapshot(this.refuseSome(members, () => failure));
+    });
   }
 
   /**
@@ -263,21 +307,25 @@ export class TxnScheduler {
     const { state, task } = member;
     const { concurrencyManager } = this.deps;
     const { statistics } = task.details;
-    let found: ReturnType<NonNullable<typeof task.command.scan>> | undefined;
+    let found: ReturnType<NonNullable<typeof task.command.scan>> | Miss | undefined;
     try {
       found = this.readOver(leader, [member], (snapshot) =>
-        task.command.scan?.(state, { snapshot, statistics, concurrencyManager }),
+        attemptCounted(snapshot, statistics, () =>
+          task.command.scan?.(state, { snapshot, statistics, concurrencyManager }),
+        ),
       );
     } catch (error) {
       this.fail(member, error);
       return;
     }
-    if (found?.ok === false) this.end(task, txnFailure(found.error, task.ctx.regionId));
+    if (found instanceof Miss)
+      this.setAside(leader, [member], found, () => this.scan(leader, member));
+    else if (found?.ok === false) this.end(task, txnFailure(found.error, task.ctx.regionId));
     else if (found?.value !== undefined) this.takeLatches(task, found.value);
     else this.end(task, ok(undefined as ResultOf<K>));
   }
 
-  /** Calls `read` with the snapshot, closes it, and adds the time to the details of the members. */
+  /** Calls `read` with the snapshot, closes it unless `read` misses, and adds the time to the details. */
   private readOver<K extends TxnCommandKind, R>(
     leader: LeaderSnapshot,
     members: readonly Member<K>[],
@@ -285,10 +333,12 @@ export class TxnScheduler {
   ): R {
     const { clock, memoryLocks, txnMetrics } = this.deps;
     const startedMs = clock.monotonicMs();
+    let result: R | undefined;
     try {
-      return read(new TxnSnapshot(leader.snapshot, true, memoryLocks.viewOf(leader)));
+      result = read(new TxnSnapshot(leader.snapshot, true, memoryLocks.viewOf(leader)));
+      return result;
     } finally {
-      leader.snapshot.close();
+      if (!(result instanceof Miss)) leader.snapshot.close();
       const tookMs = (clock.monotonicMs() - startedMs) / members.length;
       for (const { task } of members) task.details.processMs += tookMs;
       txnMetrics.observeProcess(tagOf(members), tookMs, members.length);
@@ -304,7 +354,7 @@ export class TxnScheduler {
     member: Member<K>,
     snapshot: TxnSnapshot,
     maxTsSynced: boolean,
-  ): Decided<K> | (() => void) {
+  ): Decided<K> | Miss | (() => void) {
     const { release, state, task } = member;
     const { concurrencyManager, memoryLocks, txnMetrics } = this.deps;
     const { statistics } = task.details;
@@ -312,7 +362,8 @@ export class TxnScheduler {
     try {
       const context = { concurrencyManager, snapshot, statistics, maxTsSynced, committedTs };
       const heldBefore = concurrencyManager.size;
-      const result = task.command.processWrite(state, context);
+      const result = attemptRules(member, context);
+      if (result instanceof Miss) return result;
       const guards = result.ok && result.value.type === "write" ? result.value.guards.length : 0;
       assert(concurrencyManager.size === heldBefore + guards, "only a write holds memory locks");
       if (!result.ok) {

@@ -1,6 +1,7 @@
 /** A region snapshot as MVCC code reads it: region keys without the data prefix, three CFs. */
 import { TS_MAX } from "../../codec/index.js";
 import type { ArenaGet, ArenaGetResult } from "../../engine/index.js";
+import { attempt, type ColdReads, type MayBeCold, Miss } from "../../engine/index.js";
 import type {
   CursorRange,
   MemoryLocks,
@@ -8,6 +9,7 @@ import type {
   MvccCursor,
   MvccSnapshot,
   PrefetchedKeys,
+  Statistics,
 } from "../../mvcc/index.js";
 import { RegionCursor } from "../region/cursor.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
@@ -24,6 +26,10 @@ export class TxnSnapshot implements MvccSnapshot {
     memoryLocks?: MemoryLocks,
   ) {
     if (memoryLocks !== undefined) this.memoryLocks = memoryLocks;
+  }
+
+  get cold(): ColdReads | undefined {
+    return this.inner.cold;
   }
 
   get gcSafePoint(): bigint {
@@ -51,6 +57,20 @@ export class TxnSnapshot implements MvccSnapshot {
     // A read at the largest timestamp must meet the values that expire, to ask for the present time.
     if (live !== undefined && live.time !== TS_MAX)
       return this.inner.scan(cf, lower, upper, options, live);
-    return new RegionCursor(this.inner.iterate(cf, lower, upper, options));
+    return new RegionCursor(this.inner.iterate(cf, lower, upper, options), undefined, this.cold);
   }
+}
+
+/** Like `attempt` of the engine. A run that misses leaves nothing in `statistics`. */
+export function attemptCounted<T>(
+  snapshot: MayBeCold,
+  statistics: Statistics,
+  read: () => T,
+  ahead?: number,
+): T | Miss {
+  if (snapshot.cold === undefined) return read();
+  const before = statistics.copy();
+  const result = attempt(snapshot, read, ahead);
+  if (result instanceof Miss) statistics.resetTo(before);
+  return result;
 }

@@ -59,6 +59,8 @@ export interface Task<K extends TxnCommandKind> extends GroupedCommand<K> {
   /** Set for a lock request that has waited and was woken; see BlockedRequest. */
   readonly lockDeadlineMs: number | undefined;
   isAnswered: boolean;
+  /** The runs of its rules that have missed, since the last one that has not. */
+  misses: number;
 }
 
 /** A command that holds the latches of its next keys. */

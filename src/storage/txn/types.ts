@@ -198,7 +198,12 @@ export interface TxnStorage {
    * `sink` gets the results, `details` the sum of their costs. False: they cannot. Then ignore what
    * `sink` got, and call `get` for each. Enters the arena.
    */
-  getMany(ctx: TxnContext, list: PointList, details: ExecDetails, sink: PointSink): boolean;
+  getMany(
+    ctx: TxnContext,
+    list: PointList,
+    details: ExecDetails,
+    sink: GroupSink,
+  ): boolean | Promise<boolean>;
   /** Missing keys are left out, as in TiKV; a pair may hold the error of its key. */
   batchGet(
     ctx: TxnContext,
@@ -284,4 +289,10 @@ export interface TxnStorage {
   lockWaits(): readonly LockWait[];
   /** Serves a request of another store's deadlock detector, if this store leads detection. */
   detect(request: DeadlockRequest): Result<DeadlockFound | undefined, "notLeader">;
+}
+
+/** Takes the results of gets that are read together. */
+export interface GroupSink extends PointSink {
+  /** Forgets all results: memory lacks some. Returns whether the gets may wait for the disk together. */
+  onMiss(): boolean;
 }

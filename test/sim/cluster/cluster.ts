@@ -244,10 +244,18 @@ export class SimStore implements FaultStore, StoreView {
       host,
       options.drawn !== undefined,
     );
-    const { disk: weights, rangeCache } = options;
+    const { cold, disk: weights, rangeCache } = options;
     const aheadMax = options.drawn?.settings["raftstore.max-apply-unpersisted-log-limit"] ?? 0;
     const syncsFirst = aheadMax > 0;
-    const engine = new SimEngine(disk, { host, prng, weights, rangeCache, syncsFirst, onFatal });
+    const engine = new SimEngine(disk, {
+      host,
+      prng,
+      weights,
+      cold,
+      rangeCache,
+      syncsFirst,
+      onFatal,
+    });
     this.engine = engine;
     this.process = kind.start({
       number,

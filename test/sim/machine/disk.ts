@@ -3,9 +3,11 @@
  * write without sync is visible before it is durable. A crash keeps a prefix of the batches since the last sync,
  * including the one being written; each is whole or absent.
  *
- * Slow disk: writes and syncs take longer. Failing disk: the next sync fails, which is fatal for
+ * Cold disk: reads miss at random, and a fetch takes time.
+ * Slow disk: writes, syncs and fetches take longer. Failing disk: the next sync fails, which is fatal for
  * the store. Full disk: writes fail, and the free space that the store sees is below its reserve.
  */
+
 import { assert, type KeyRange, type Prng } from "../../../src/base/index.js";
 import type { RangeCacheLimits } from "../../../src/engine/cache/limits.js";
 import { RangeCache } from "../../../src/engine/cache/range_cache.js";
@@ -24,7 +26,8 @@ import { OpenHandles } from "../../../src/engine/open_handles.js";
 import { QueuedEngine } from "../../../src/engine/queued_engine.js";
 import { writeRecords } from "../../../src/engine/write_batch.js";
 import { WriteQueue } from "../../../src/engine/write_queue.js";
-import { type DiskWeights, exponential } from "../options.js";
+import { ColdDisk } from "../../support/engine/cold_disk.js";
+import { type ColdWeights, type DiskWeights, exponential } from "../options.js";
 import type { SimHost } from "./host.js";
 
 /** The data that survives the process. */
@@ -116,6 +119,7 @@ export interface SimEngineDeps {
   readonly host: SimHost;
   readonly prng: Prng;
   readonly weights: DiskWeights;
+  readonly cold?: ColdWeights | undefined;
   readonly rangeCache?: RangeCacheLimits | undefined;
   /**
    * Whether a synced write becomes visible only once it is durable, as in RocksDB. Only stores that
@@ -130,6 +134,8 @@ export class SimEngine extends QueuedEngine implements Engine {
   readonly binding = "memory";
   readonly description = "simulated";
   readonly path = "";
+  readonly snapshotForGets?: () => Snapshot;
+  private readonly cold: ColdDisk | undefined;
   protected override readonly queue: WriteQueue;
   private readonly reader: MemoryEngine;
   /** As in the engines on disk, so that the simulator tests it too. */
@@ -143,14 +149,23 @@ export class SimEngine extends QueuedEngine implements Engine {
     this.disk = disk;
     this.deps = deps;
     this.reader = new MemoryEngine(deps.onFatal, disk);
-    this.locks = new LockKeys(new OpenHandles(), () => this.reader.snapshot());
+    const { cold, prng } = deps;
+    if (cold !== undefined) {
+      const delay = () => this.wait(prng.ratio(1, 50) ? cold.stallMeanUs : cold.readMeanUs);
+      this.cold = new ColdDisk(this.reader, { prng, delay, ...cold });
+      this.snapshotForGets = () => this.snapshot();
+    }
+    this.locks = new LockKeys(new OpenHandles(), () => (this.cold ?? this.reader).snapshot());
     void this.locks.load();
     const port = {
       apply: (representation: Uint8Array, sync: boolean) => this.nativeWrite(representation, sync),
       syncLog: () => this.nativeSync(),
     };
     this.cache = new RangeCache(new OpenHandles(), deps.rangeCache);
-    this.queue = new WriteQueue(this.cache.watch(this.locks.watch(port)), deps.onFatal);
+    this.queue = new WriteQueue(
+      this.cache.watch(this.locks.watch(this.cold?.fetcher.writes.watch(port) ?? port)),
+      deps.onFatal,
+    );
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
@@ -182,6 +197,7 @@ export class SimEngine extends QueuedEngine implements Engine {
   }
 
   async close(): Promise<void> {
+    if (this.cold !== undefined) await this.cold.fetcher.settled();
     await this.queue.close();
     await this.reader.close();
   }

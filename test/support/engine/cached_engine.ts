@@ -1,5 +1,6 @@
 /** An engine with the range cache in front of another one, composed as the bindings on disk do it. */
-import type { KeyRange } from "../../../src/base/index.js";
+
+import { type KeyRange, Prng } from "../../../src/base/index.js";
 import type { RangeCacheLimits } from "../../../src/engine/cache/limits.js";
 import { RangeCache } from "../../../src/engine/cache/range_cache.js";
 import type {
@@ -10,15 +11,19 @@ import type {
   EngineStats,
   Snapshot,
 } from "../../../src/engine/index.js";
+import { openMemoryEngine } from "../../../src/engine/index.js";
 import { OpenHandles } from "../../../src/engine/open_handles.js";
 import { QueuedEngine } from "../../../src/engine/queued_engine.js";
 import { WriteQueue } from "../../../src/engine/write_queue.js";
+import { ColdDisk, type ColdDiskOptions } from "./cold_disk.js";
 
 export class CachedEngine extends QueuedEngine implements Engine {
   readonly binding = "memory";
   readonly description = "memory behind the range cache";
   readonly path = "";
   readonly cache: RangeCache;
+  readonly disk: ColdDisk | undefined;
+  readonly snapshotForGets?: () => Snapshot;
   /** Runs before a native write becomes visible, and again before it ends. */
   pause: () => Promise<void> = async () => {};
   protected override readonly queue: WriteQueue;
@@ -27,15 +32,21 @@ export class CachedEngine extends QueuedEngine implements Engine {
   constructor(
     readonly inner: Engine,
     limits: RangeCacheLimits,
+    cold?: ColdDiskOptions,
   ) {
     super();
+    this.disk = cold && new ColdDisk(inner, cold);
+    if (cold !== undefined) this.snapshotForGets = () => this.snapshot();
     this.cache = new RangeCache(this.handles, limits);
     const apply = async (representation: Uint8Array, sync: boolean): Promise<void> => {
       await this.pause();
       await inner.writeBytes(representation, { sync });
       await this.pause();
     };
-    const port = this.cache.watch({ apply, syncLog: () => inner.sync() }, () => inner.snapshot());
+    const native = { apply, syncLog: () => inner.sync() };
+    const port = this.cache.watch(this.disk?.fetcher.writes.watch(native) ?? native, () =>
+      inner.snapshot(),
+    );
     this.queue = new WriteQueue(port, () => {});
   }
 
@@ -52,7 +63,7 @@ export class CachedEngine extends QueuedEngine implements Engine {
   }
 
   snapshot(): Snapshot {
-    return this.cache.snapshot(this.inner.snapshot());
+    return this.cache.snapshot(this.disk?.snapshot() ?? this.inner.snapshot());
   }
 
   stats(): EngineStats {
@@ -70,6 +81,7 @@ export class CachedEngine extends QueuedEngine implements Engine {
   }
 
   async close(): Promise<void> {
+    await this.disk?.fetcher.settled();
     // With open snapshots `inner` refuses with an error that says why.
     if (this.inner.stats().snapshotsOpen === 0) {
       this.cache.stop();
@@ -77,4 +89,21 @@ export class CachedEngine extends QueuedEngine implements Engine {
     }
     await this.inner.close();
   }
+}
+
+/** Returns an engine in memory whose reads miss. By default it has a tiny cache, and a disk that answers at once. */
+export function coldEngine(
+  options: Partial<ColdDiskOptions> = {},
+  limits: RangeCacheLimits = { capacityBytes: 8192, pageBytes: 512, missesPerLoad: 8 },
+): CachedEngine {
+  const defaults = {
+    prng: new Prng(0x9e37_79b9_7f4an),
+    hitPercent: 50,
+    cutsShort: true,
+    delay: async () => {},
+  };
+  const inner = openMemoryEngine((error) => {
+    throw error;
+  });
+  return new CachedEngine(inner, limits, { ...defaults, ...options });
 }

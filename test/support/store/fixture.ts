@@ -1,4 +1,5 @@
 /** A store over a memory engine and a fake PD, for unit tests. */
+
 import type { Clock, Logger } from "../../../src/base/index.js";
 import { EMPTY_BYTES, MIB, NULL_LOGGER, NULL_METRICS, toHex } from "../../../src/base/index.js";
 import { CF_NAMES, type Engine, openEngine } from "../../../src/engine/index.js";
@@ -13,12 +14,14 @@ import {
   type StorageOptions,
   startStore,
 } from "../../../src/storage/index.js";
+import { coldEngine } from "../engine/cached_engine.js";
 import { FakePd } from "../pd/fake_pd.js";
 import { FakeClock } from "../time/fake_clock.js";
 import { loneParts } from "./parts.js";
 
-/** Opens an empty memory engine. */
+/** Opens an empty memory engine. With DISK=cold its reads miss at random. */
 export function memoryEngine(): Promise<Engine> {
+  if (process.env.DISK === "cold") return Promise.resolve(coldEngine());
   return openEngine({
     path: "",
     binding: "memory",

@@ -70,8 +70,9 @@ export async function withTxnRegions(
   options: Partial<StorageOptions> = {},
   logger: Logger = NULL_LOGGER,
   metrics: MetricsRegistry = NULL_METRICS,
+  given?: Engine,
 ): Promise<void> {
-  const engine = await memoryEngine();
+  const engine = given ?? (await memoryEngine());
   const regions = new FakeRegions(engine);
   const left = regions.add(2, EMPTY_BYTES, enc("m"));
   const right = regions.add(3, enc("m"), EMPTY_BYTES);

@@ -23,8 +23,18 @@ const BUGS: readonly Bug[] = [
     "length, this.stamp)",
     "length, this.stamp - 1)",
   ),
-  bug("an old snapshot loads pages", "range_cache", "state !== this.ended", "false"),
-  bug("a load ignores the running write", "range_cache", "this.update(this.running, page)", "{}"),
+  bug(
+    "an old snapshot loads pages",
+    "range_cache",
+    "writes?.length !== this.started - state)\n            return undefined",
+    "writes === undefined) return running",
+  ),
+  bug(
+    "a load ignores the running write",
+    "range_cache",
+    "this.update(write, since + 1 + i, page)",
+    "{}",
+  ),
   bug("a page serves snapshots before it", "reader", "page.since > this.state", "false"),
   bug(
     "a copy forgets when keys were deleted",

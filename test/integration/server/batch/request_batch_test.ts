@@ -2,6 +2,8 @@
  * Random commands go through BatchCommands to two stores, one with `server.enable-request-batch`, one
  * without, in every key mode and in frames of random shapes: they answer alike and hold the same data.
  * A failure names its seed, which SEED runs alone.
+ * @quick DISK=warm
+ * @variants DISK=warm,cold
  */
 import { inspect, isDeepStrictEqual } from "node:util";
 import { test } from "uvu";

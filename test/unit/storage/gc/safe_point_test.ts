@@ -143,7 +143,7 @@ test("gets of a turn: those below the safe point are errors, the others have the
         told[item] = "error" in pair ? pair.error.kind : utf8Decode(pair.value);
       },
     };
-    assert.ok(storage.txn.getMany(ctx, list, newDetails(), sink));
+    assert.ok(storage.txn.getMany(ctx, list, newDetails(), { onMiss: () => true, ...sink }));
     assert.equal(told, ["a0000@10", "gcTooEarly", "a0002@10", "none", "a0004@10"]);
   }));
 

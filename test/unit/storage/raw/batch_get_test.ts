@@ -21,7 +21,15 @@ test("the region may be split while it reads; a key that was outside before ends
   const open = (wanted: readonly Uint8Array[]): RawBatchGetRead => {
     const snapshot = new BoundedSnapshot(peer, engine.snapshot(), 0n);
     const format = rawFormat(API_VERSION.V1);
-    return new RawBatchGetRead(format, snapshot, "default", wanted, 0, (bytes) => read.push(bytes));
+    return new RawBatchGetRead(
+      format,
+      snapshot,
+      "default",
+      wanted,
+      0,
+      (bytes) => read.push(bytes),
+      async () => undefined,
+    );
   };
   const outside = open(keys);
   const inside = open(keys.slice(0, 4));

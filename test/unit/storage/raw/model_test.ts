@@ -1,4 +1,7 @@
-/** Random raw commands against a naive map, in every API version, with time that passes. */
+/**
+ * Random raw commands against a naive map, in every API version, with time that passes.
+ * @variants DISK=warm,cold
+ */
 import * as fc from "fast-check";
 import { test } from "uvu";
 import { API_VERSION } from "../../../../src/storage/index.js";

@@ -1,0 +1,111 @@
+/**
+ * What has been fetched for one snapshot: values of keys, and spans of entries. Nothing but the
+ * snapshot's own progress removes them, so a read that runs again finds them whatever the caches do.
+ */
+import { compareBytes, compareParts, type KeyRange, lowerBound, MIB } from "../../base/index.js";
+import { type Found, type Need, PLACES, rangeOf, sizeOf } from "./need.js";
+
+/** What a snapshot keeps of the reads that it has finished. */
+const KEPT_BYTES = MIB;
+/** The bytes of the objects of one answer, about. */
+const ANSWER_BYTES = 256;
+
+/** All entries of a range, numbered in the order of their keys from `first` up to `limit`. */
+export class FetchedSpan implements KeyRange {
+  readonly first: number;
+  readonly limit: number;
+  /** The last attempt that has read it. */
+  usedBy = 0;
+
+  constructor(
+    readonly start: Uint8Array,
+    readonly end: Uint8Array,
+    readonly need: Need,
+    readonly found: Found,
+    isPart: boolean,
+  ) {
+    this.first = isPart ? this.search(start) : 0;
+    this.limit = isPart ? this.search(end) : found.places.length / PLACES;
+  }
+
+  /** Returns one of the PLACES numbers of an entry. */
+  place(entry: number, which: number): number {
+    const { places } = this.found;
+    const at = this.need.kind === "reverse" ? places.length - PLACES * (entry + 1) : PLACES * entry;
+    return places[at + which] as number;
+  }
+
+  /** Returns the number of the first entry at or after `key`. */
+  search(key: Uint8Array): number {
+    const { bytes, places } = this.found;
+    let low = 0;
+    for (let high = places.length / PLACES; low < high; ) {
+      const middle = (low + high) >>> 1;
+      const order = compareParts(
+        bytes,
+        this.place(middle, 0),
+        this.place(middle, 1),
+        key,
+        0,
+        key.length,
+        0,
+      );
+      if (order < 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+export class Fetched {
+  /** The answers to points, and all errors, by the name of their need. */
+  readonly named = new Map<string, Found | Error>();
+  /** In order, and without overlap. */
+  private spans: FetchedSpan[] = [];
+  private keptBytes = KEPT_BYTES;
+  /** The bytes that were added since the last trim. */
+  bytes = 0;
+
+  add(name: string, need: Need, found: Found | Error): void {
+    this.bytes += ANSWER_BYTES + (found instanceof Error ? 0 : sizeOf(found));
+    if (found instanceof Error || need.kind === "point") this.named.set(name, found);
+    else this.addSpans(need, found);
+  }
+
+  /** Returns the span that holds `key`, or in reverse the keys directly below it. */
+  spanAt(key: Uint8Array, reverse: boolean): FetchedSpan | undefined {
+    const least = reverse ? 0 : 1;
+    const span = this.spans[lowerBound(this.spans, ({ end }) => compareBytes(end, key) < least)];
+    return span !== undefined && compareBytes(span.start, key) < least ? span : undefined;
+  }
+
+  /** Frees what a long read has left behind; call it when attempt number `attempt` has missed nothing. */
+  trim(attempt: number): void {
+    if (this.bytes <= this.keptBytes) return;
+    this.bytes = 0;
+    this.named.clear();
+    this.spans = this.spans.filter(({ usedBy }) => usedBy === attempt);
+  }
+
+  /** Makes `trim` wait for twice the bytes: the reader has come back to something that was freed. */
+  keepMore(): void {
+    this.keptBytes *= 2;
+  }
+
+  /** Fills the gaps between the spans that are there. */
+  private addSpans(need: Need, found: Found): void {
+    const { spans } = this;
+    const { start, end } = rangeOf(need, found);
+    let at = lowerBound(spans, (span) => compareBytes(span.end, start) <= 0);
+    for (let from = start; compareBytes(from, end) < 0; at++) {
+      const next = spans[at];
+      if (next !== undefined && compareBytes(next.start, from) <= 0) {
+        from = next.end;
+        continue;
+      }
+      const to = next !== undefined && compareBytes(next.start, end) < 0 ? next.start : end;
+      spans.splice(at, 0, new FetchedSpan(from, to, need, found, from !== start || to !== end));
+      from = to;
+    }
+  }
+}

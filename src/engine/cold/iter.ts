@@ -1,0 +1,214 @@
+/** An iterator over the spans that were fetched for a snapshot. Where none is, it misses and ends. Hot path. */
+import { assert, compareBytes, EMPTY_BYTES, nextKey } from "../../base/index.js";
+import { arenaSeekByMoves, arenaTakeByMoves } from "../arena_take.js";
+import { TIMESTAMP_BYTES } from "../cache/page.js";
+import { cfKey, cfUpperBound } from "../cf.js";
+import type {
+  ArenaSeek,
+  ArenaTake,
+  ArenaTakeResult,
+  CfName,
+  Entries,
+  Iter,
+  IterOptions,
+  ReadAhead,
+} from "../types.js";
+import type { FetchedSpan } from "./fetched.js";
+
+/** The place from which an iterator wants entries. */
+export interface Wanted {
+  readonly key: Uint8Array;
+  readonly reverse: boolean;
+  readonly bound: Uint8Array;
+  readonly skipMax: number;
+  /** How much it will read, if it knows. */
+  readonly ahead: ReadAhead | undefined;
+  /** The span whose end it has reached; undefined for a seek. */
+  readonly after: FetchedSpan | undefined;
+}
+
+/** What an iterator needs of its snapshot. */
+export interface SpanSource {
+  /** Returns undefined after it has noted the miss. Throws the error that a fetch has met there. */
+  span(wanted: Wanted): FetchedSpan | undefined;
+  use(span: FetchedSpan): void;
+  onIteratorClosed(): void;
+}
+
+const ONE_ENTRY: ReadAhead = { items: 1, bytes: 1 };
+
+/** See Iter in engine/types.ts. */
+export class ColdIter implements Iter {
+  private readonly lower: Uint8Array;
+  private readonly upper: Uint8Array;
+  private span: FetchedSpan | undefined;
+  private entry = 0;
+  /** The entries of the span that lie within the bounds. */
+  private first = 0;
+  private limit = 0;
+  private closed = false;
+
+  constructor(
+    private readonly source: SpanSource,
+    private readonly cf: CfName,
+    private readonly options: IterOptions,
+  ) {
+    this.lower = cfKey(cf, options.lower);
+    this.upper = cfUpperBound(cf, options.upper);
+  }
+
+  get valid(): boolean {
+    return this.span !== undefined;
+  }
+
+  seekToFirst(): boolean {
+    return this.go(this.lower, false);
+  }
+
+  seekToLast(): boolean {
+    return this.go(this.upper, true);
+  }
+
+  seek(target: Uint8Array): boolean {
+    return this.go(greater(cfKey(this.cf, target), this.lower), false);
+  }
+
+  seekForPrev(target: Uint8Array): boolean {
+    return this.go(smaller(nextKey(cfKey(this.cf, target)), this.upper), true);
+  }
+
+  next(): boolean {
+    return this.move(false);
+  }
+
+  prev(): boolean {
+    return this.move(true);
+  }
+
+  key(): Uint8Array {
+    return this.keyView().slice();
+  }
+
+  value(): Uint8Array {
+    return this.valueView().slice();
+  }
+
+  take(maxItems: number, maxBytes: number, reverse = false): Entries {
+    const keys: Uint8Array[] = [];
+    const values: Uint8Array[] = [];
+    let bytes = 0;
+    for (; this.valid && keys.length < maxItems && bytes < maxBytes; this.move(reverse)) {
+      const [key, value] = [this.keyView(), this.valueView()];
+      keys.push(key);
+      values.push(value);
+      bytes += key.length + value.length;
+    }
+    // The entries share one copy, because allocating an array costs more than filling it.
+    const copy = new Uint8Array(bytes);
+    let end = 0;
+    const copyOf = (view: Uint8Array): Uint8Array => {
+      copy.set(view, end);
+      end += view.length;
+      return copy.subarray(end - view.length, end);
+    };
+    return { keys: keys.map(copyOf), values: values.map(copyOf) };
+  }
+
+  takeArena(request: ArenaTake): ArenaTakeResult {
+    const views = {
+      valid: this.valid,
+      key: () => this.keyView(),
+      value: () => this.valueView(),
+      next: () => move(false),
+      prev: () => move(true),
+    };
+    const move = (reverse: boolean): boolean => {
+      views.valid = this.move(reverse);
+      return views.valid;
+    };
+    return arenaTakeByMoves(request, this.cf, views);
+  }
+
+  seekArena(request: ArenaSeek): ArenaTakeResult {
+    const seek = (target: Uint8Array): boolean => {
+      const key = cfKey(this.cf, target);
+      const upper =
+        request.versionsOnly === true ? smaller(afterVersions(key), this.upper) : this.upper;
+      return this.go(greater(key, this.lower), false, undefined, upper, ONE_ENTRY);
+    };
+    return arenaSeekByMoves(request, this.cf, {
+      seek,
+      key: () => this.keyView(),
+      value: () => this.valueView(),
+    });
+  }
+
+  close(): void {
+    if (this.closed) return;
+    this.closed = true;
+    this.span = undefined;
+    this.source.onIteratorClosed();
+  }
+
+  private keyView(): Uint8Array {
+    const { entry, span } = this;
+    assert(span !== undefined, "key() of a valid iterator");
+    return span.found.bytes.subarray(span.place(entry, 0) + 1, span.place(entry, 1));
+  }
+
+  private valueView(): Uint8Array {
+    const { entry, span } = this;
+    assert(span !== undefined, "value() of a valid iterator");
+    if (this.options.keysOnly === true) return EMPTY_BYTES;
+    return span.found.bytes.subarray(span.place(entry, 2), span.place(entry, 3));
+  }
+
+  private move(reverse: boolean): boolean {
+    const { span } = this;
+    if (span === undefined) return false;
+    this.source.use(span);
+    this.entry += reverse ? -1 : 1;
+    if (this.entry >= this.first && this.entry < this.limit) return true;
+    return this.go(reverse ? span.start : span.end, reverse, span);
+  }
+
+  /** Goes to the first entry at or after `from`, or in reverse to the last one below it. */
+  private go(
+    from: Uint8Array,
+    reverse: boolean,
+    after?: FetchedSpan,
+    upper = this.upper,
+    ahead = this.options.ahead?.(reverse),
+  ): boolean {
+    assert(!this.closed, "the iterator is open");
+    const { lower } = this;
+    const { skipMax = 0 } = this.options;
+    const bound = reverse ? lower : upper;
+    this.span = undefined;
+    for (let key = from; reverse ? compareBytes(key, lower) > 0 : compareBytes(key, upper) < 0; ) {
+      const span = this.source.span({ key, reverse, bound, skipMax, ahead, after });
+      if (span === undefined) return false;
+      this.first = compareBytes(lower, span.start) <= 0 ? span.first : span.search(lower);
+      this.limit = compareBytes(upper, span.end) >= 0 ? span.limit : span.search(upper);
+      this.entry = span.search(key) - (reverse ? 1 : 0);
+      if (this.entry >= this.first && this.entry < this.limit) {
+        this.span = span;
+        return true;
+      }
+      key = reverse ? span.start : span.end;
+    }
+    return false;
+  }
+}
+
+const smaller = (a: Uint8Array, b: Uint8Array): Uint8Array => (compareBytes(a, b) < 0 ? a : b);
+const greater = (a: Uint8Array, b: Uint8Array): Uint8Array => (compareBytes(a, b) > 0 ? a : b);
+
+/** Returns the first key after all that begin like `key`, up to its timestamp. */
+function afterVersions(key: Uint8Array): Uint8Array {
+  let length = Math.max(1, key.length - TIMESTAMP_BYTES);
+  while (key[length - 1] === 0xff) length--;
+  const end = key.slice(0, length);
+  end[length - 1] = (end[length - 1] as number) + 1;
+  return end;
+}

@@ -1,0 +1,194 @@
+/**
+ * What a read needs from the disk, what is found there, and the frames in which both cross between
+ * threads. Keys carry the CF prefix byte. Hot path.
+ */
+import {
+  EMPTY_BYTES,
+  ERROR_CODES,
+  type ErrorCode,
+  type KeyRange,
+  nextKey,
+  TikvError,
+  TWO_32,
+  utf8,
+  utf8Decode,
+} from "../../base/index.js";
+import { FrameReader, FrameWriter } from "../frame.js";
+
+const KINDS = ["point", "forward", "reverse"] as const;
+
+/** The value of `key`, the entries from `key` on, or those below `key`. */
+export interface Need {
+  readonly kind: (typeof KINDS)[number];
+  readonly key: Uint8Array;
+  /** Where the entries end: exclusive forward, inclusive in reverse. */
+  bound: Uint8Array;
+  /** The limits of Iter.take; both are above zero for entries. */
+  items: number;
+  bytes: number;
+  /** As in IterOptions; 0 = no limit. */
+  readonly skipMax: number;
+}
+
+/** A need in the thread that reads, with the binding's number for the snapshot. */
+export interface NeedAt extends Need {
+  readonly snapshot: number;
+}
+
+/** Numbers in `Found.places` for each entry. */
+export const PLACES = 4;
+
+/** Entries in the order in which they were read. A point has at most one, without a key. */
+export interface Found {
+  readonly bytes: Uint8Array;
+  /** For each entry: where its key begins and ends, and where its value does. */
+  readonly places: readonly number[];
+  /** Whether no further entry lies within the bound. If one does, there is at least one here. */
+  readonly isWhole: boolean;
+}
+
+/** The answers to a list of needs, in its order. */
+export interface JobAnswers {
+  readonly found: (Found | Error)[];
+  /** The time in the thread that has read. */
+  readonly tookMs: number;
+}
+
+const PART = 0;
+const WHOLE = 1;
+const FAILED = 2;
+
+export function pointNeed(key: Uint8Array): Need {
+  return { kind: "point", key, bound: EMPTY_BYTES, items: 0, bytes: 0, skipMax: 0 };
+}
+
+/** Returns the range of which `found` has all entries. */
+export function rangeOf({ bound, key, kind }: Need, { bytes, isWhole, places }: Found): KeyRange {
+  if (kind === "point") return { start: key, end: nextKey(key) };
+  const last = isWhole ? undefined : bytes.subarray(places.at(-4), places.at(-3));
+  if (kind === "reverse") return { start: last ?? bound, end: key };
+  return { start: key, end: last === undefined ? bound : nextKey(last) };
+}
+
+export function sizeOf({ places }: Found): number {
+  return (places.at(-1) ?? 0) - (places[0] ?? 0);
+}
+
+/** Frames are written in one go and copied out, so a thread needs one writer. */
+const frame = new FrameWriter();
+
+export function encodeNeeds<A extends { readonly need: Need }>(
+  job: readonly A[],
+  snapshotOf: (asked: A) => number,
+): Uint8Array<ArrayBuffer> {
+  frame.start().u32(job.length);
+  for (const asked of job) {
+    const { need } = asked;
+    const snapshot = snapshotOf(asked);
+    frame.u32(snapshot % TWO_32).u32(Math.floor(snapshot / TWO_32));
+    frame.u32(KINDS.indexOf(need.kind)).sized(need.key);
+    if (need.kind !== "point")
+      frame.sized(need.bound).u32(need.items).u32(need.bytes).u32(need.skipMax);
+  }
+  return frame.frame().slice();
+}
+
+export function decodeNeeds(bytes: Uint8Array): NeedAt[] {
+  const reader = new FrameReader(bytes);
+  const needs: NeedAt[] = [];
+  for (let left = reader.u32(); left > 0; left--) {
+    const snapshot = reader.u32() + reader.u32() * TWO_32;
+    const kind = KINDS[reader.u32()] as Need["kind"];
+    const key = reader.viewOf(reader.u32());
+    const need = { snapshot, kind, key, bound: EMPTY_BYTES, items: 0, bytes: 0, skipMax: 0 };
+    needs.push(need);
+    if (kind === "point") continue;
+    need.bound = reader.viewOf(reader.u32());
+    need.items = reader.u32();
+    need.bytes = reader.u32();
+    need.skipMax = reader.u32();
+  }
+  return needs;
+}
+
+/** Writes the answers to a list of needs. Use it without a pause, from its creation to `finish`. */
+export class AnswerWriter {
+  /** Where the answer that is being written begins, and its entries so far. */
+  private at = 0;
+  private count = 0;
+
+  constructor() {
+    frame.start().u32(0);
+    this.begin();
+  }
+
+  get hasEntries(): boolean {
+    return this.count > 0;
+  }
+
+  entry(key: Uint8Array, value: Uint8Array): void {
+    frame.sized(key).sized(value);
+    this.count++;
+  }
+
+  /** Ends an answer of entries. */
+  end(isWhole: boolean): void {
+    frame.patch(this.at, isWhole ? WHOLE : PART).patch(this.at + 4, this.count);
+    this.begin();
+  }
+
+  /** Answers a point. */
+  value(value: Uint8Array | undefined): void {
+    if (value !== undefined) this.entry(EMPTY_BYTES, value);
+    this.end(true);
+  }
+
+  /** Ends an answer with an error. After entries it is left out: the reader may not come that far. */
+  fail({ code, message }: { readonly code: string; readonly message: string }): void {
+    if (this.hasEntries) {
+      this.end(false);
+      return;
+    }
+    frame.patch(this.at, FAILED).sized(utf8(code)).sized(utf8(message));
+    this.begin();
+  }
+
+  finish(tookMs: number): Uint8Array<ArrayBuffer> {
+    const bytes = frame
+      .patch(0, Math.round(tookMs * 1000))
+      .frame()
+      .slice(0, this.at);
+    frame.trim();
+    return bytes;
+  }
+
+  private begin(): void {
+    this.at = frame.length;
+    this.count = 0;
+    frame.u32(PART).u32(0);
+  }
+}
+
+export function decodeAnswers(bytes: Uint8Array): JobAnswers {
+  const reader = new FrameReader(bytes);
+  const tookMs = reader.u32() / 1000;
+  const found: (Found | Error)[] = [];
+  const text = (): string => utf8Decode(reader.viewOf(reader.u32()));
+  while (reader.skip(0) < bytes.length) {
+    const status = reader.u32();
+    const places: number[] = [];
+    for (let parts = 2 * reader.u32(); parts > 0; parts--) {
+      const length = reader.u32();
+      const at = reader.skip(length);
+      places.push(at, at + length);
+    }
+    if (status === FAILED) found.push(new TikvError(knownCode(text()), text()));
+    else found.push({ bytes, places, isWhole: status === WHOLE });
+  }
+  return { found, tookMs };
+}
+
+/** Returns the code of an error that has come from another thread. */
+export function knownCode(code: string): ErrorCode {
+  return code in ERROR_CODES ? (code as ErrorCode) : "KV:Engine:Engine";
+}

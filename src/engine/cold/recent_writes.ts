@@ -1,0 +1,111 @@
+/**
+ * The last native writes, kept while reads wait for the disk. They tell whether the newest state
+ * still shows what a snapshot shows, and they bring a page that was read from a snapshot up to date.
+ */
+import { compareBytes, type KeyRange, lowerBound, MIB } from "../../base/index.js";
+import type { OpenHandles } from "../open_handles.js";
+import { visitRecords } from "../write_batch.js";
+import type { WritePort } from "../write_queue.js";
+
+/** Beyond these the oldest writes are forgotten. */
+const WRITES_MAX = 128;
+const BYTES_MAX = 2 * MIB;
+
+export class RecentWrite {
+  /** The keys in order, and the ranges that it deletes. */
+  private changes: { keys: Uint8Array[]; ranges: KeyRange[] } | undefined;
+
+  constructor(readonly representation: Uint8Array) {}
+
+  /** Returns whether it changes a key of the range; keys carry the CF prefix byte. */
+  touches({ start, end }: KeyRange): boolean {
+    this.changes ??= this.parse();
+    const { keys, ranges } = this.changes;
+    const key = keys[lowerBound(keys, (written) => compareBytes(written, start) < 0)];
+    if (key !== undefined && compareBytes(key, end) < 0) return true;
+    return ranges.some(
+      (range) => compareBytes(range.start, end) < 0 && compareBytes(start, range.end) < 0,
+    );
+  }
+
+  private parse(): { keys: Uint8Array[]; ranges: KeyRange[] } {
+    const bytes = this.representation;
+    const keys: Uint8Array[] = [];
+    const ranges: KeyRange[] = [];
+    const add = (at: number, end: number): void => void keys.push(bytes.subarray(at, end));
+    const deleteRange = (
+      startAt: number,
+      startEnd: number,
+      endAt: number,
+      endEnd: number,
+    ): void => {
+      ranges.push({ start: bytes.subarray(startAt, startEnd), end: bytes.subarray(endAt, endEnd) });
+    };
+    visitRecords(bytes, { put: add, delete: add, deleteRange });
+    return { keys: keys.sort(compareBytes), ranges };
+  }
+}
+
+export class RecentWrites {
+  /** The number of native writes that have ended. */
+  ended = 0;
+  private running: RecentWrite | undefined;
+  /** The last writes that have ended, without a gap. */
+  private readonly kept: RecentWrite[] = [];
+  private keptBytes = 0;
+  private keepsUntil = 0;
+
+  constructor(private readonly handles: Readonly<Pick<OpenHandles, "snapshots">>) {}
+
+  /** Returns a port that counts every write to `port`. All writes must pass it. */
+  watch(port: WritePort): WritePort {
+    return {
+      syncLog: () => port.syncLog(),
+      apply: (representation, sync) => {
+        this.running = new RecentWrite(representation);
+        const applied = port.apply(representation, sync);
+        // A write that fails stays the running one: it may have taken effect, and none follows it.
+        applied.then(
+          () => this.afterWrite(representation),
+          () => {},
+        );
+        return applied;
+      },
+    };
+  }
+
+  /** Keeps the next writes. An engine whose reads do not miss copies none. */
+  keep(): void {
+    this.keepsUntil = this.ended + WRITES_MAX;
+  }
+
+  /** Returns the writes that have started after state number `state`; undefined if some are forgotten. */
+  after(state: number): RecentWrite[] | undefined {
+    const { kept, running } = this;
+    const from = kept.length - (this.ended - state);
+    if (from < 0 || (running?.representation.length ?? 0) > BYTES_MAX) return undefined;
+    const writes = kept.slice(from);
+    if (running !== undefined) writes.push(running);
+    return writes;
+  }
+
+  private afterWrite(representation: Uint8Array): void {
+    const { kept } = this;
+    this.ended++;
+    this.running = undefined;
+    if (
+      this.ended > this.keepsUntil ||
+      this.handles.snapshots === 0 ||
+      representation.length > BYTES_MAX
+    ) {
+      kept.length = 0;
+      this.keptBytes = 0;
+      return;
+    }
+    kept.push(new RecentWrite(new Uint8Array(representation)));
+    this.keptBytes += representation.length;
+    while (kept.length > WRITES_MAX || this.keptBytes > BYTES_MAX) {
+      this.keptBytes -= (kept.shift() as RecentWrite).representation.length;
+    }
+  }
+}

@@ -1,0 +1,201 @@
+/**
+ * A snapshot of a binding that does not touch the disk while an attempt runs. At other times it
+ * passes all reads on. Hot path.
+ */
+import { assert, EMPTY_BYTES, latin1 } from "../../base/index.js";
+import {
+  ARENA_NOT_FOUND,
+  ARENA_ROW_BYTES,
+  ARENA_UNKNOWN,
+  arenaGetByLookup,
+  UNKNOWN,
+} from "../arena_get.js";
+import { CF_PREFIX, cfKey, cfOfPrefix } from "../cf.js";
+import type {
+  ArenaGet,
+  ArenaGetResult,
+  CfName,
+  Iter,
+  IterOptions,
+  LentSnapshot,
+  Snapshot,
+} from "../types.js";
+import { type ColdReads, Miss } from "./attempt.js";
+import type { FetchedSpan } from "./fetched.js";
+import type { DiskSnapshot, Fetcher, Order } from "./fetcher.js";
+import { ColdIter, type SpanSource, type Wanted } from "./iter.js";
+import { Misses } from "./misses.js";
+import type { RecentWrite } from "./recent_writes.js";
+
+/** A seek for one entry also reads the next, because taking an entry moves past it. */
+const AHEAD_DEFAULT = 2;
+
+export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads, SpanSource {
+  missCount = 0;
+  isRerun = false;
+  private isAttempting = false;
+  /** The number of native writes that had ended when it was taken. */
+  private readonly state: number;
+  private _misses: Misses | undefined;
+  private order: Order<S> | undefined;
+  private attempts = 0;
+  private ahead = AHEAD_DEFAULT;
+  private iterators = 0;
+  private closed = false;
+
+  constructor(
+    private readonly fetcher: Fetcher<S>,
+    private readonly source: S,
+  ) {
+    this.state = fetcher.writes.ended;
+  }
+
+  get cold(): ColdReads {
+    return this;
+  }
+
+  get hasMissed(): boolean {
+    return this.missCount > 0;
+  }
+
+  attempt<T>(read: () => T, ahead = AHEAD_DEFAULT): T | Miss {
+    assert(!this.isAttempting, "a snapshot runs one attempt at a time");
+    this.isAttempting = true;
+    this.attempts++;
+    this.ahead = ahead;
+    try {
+      const result = read();
+      if (!this.hasMissed) {
+        this._misses?.onComplete(this.attempts);
+        return result;
+      }
+    } catch (error) {
+      // JobAnswers that were made up can look like damage. A real error comes again in the last run.
+      if (!this.hasMissed) throw error;
+    } finally {
+      this.isAttempting = false;
+      this.isRerun = this.hasMissed;
+      this.missCount = 0;
+    }
+    return new Miss(() => this.fetch());
+  }
+
+  laterWrites(): readonly RecentWrite[] | undefined {
+    return this.fetcher.writes.after(this.state);
+  }
+
+  get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
+    if (!this.isAttempting) return this.source.get(cf, key);
+    const peek = this.firstPeek();
+    if (peek === undefined) return this.lookUp(cfKey(cf, key))?.slice();
+    const value = peek.get(cf, key);
+    return value === UNKNOWN ? this.miss(cfKey(cf, key)) : value;
+  }
+
+  multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
+    if (!this.isAttempting) return this.source.multiGet(cf, keys);
+    const peek = this.firstPeek();
+    if (peek === undefined) return keys.map((key) => this.get(cf, key));
+    return peek
+      .multiGet(cf, keys)
+      .map((value, i) => (value === UNKNOWN ? this.miss(cfKey(cf, keys[i] as Uint8Array)) : value));
+  }
+
+  multiGetArena(request: ArenaGet): ArenaGetResult {
+    if (!this.isAttempting) return this.source.multiGetArena(request);
+    const peek = this.firstPeek();
+    if (peek === undefined) return arenaGetByLookup(request, (key) => this.lookUp(key));
+    const result = peek.multiGetArena(request);
+    const { keyTable, memory, valueTable } = request;
+    const view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
+    for (let row = 0; row < result.done * ARENA_ROW_BYTES; row += ARENA_ROW_BYTES) {
+      if (view.getUint32(valueTable + row + 4, true) !== ARENA_UNKNOWN) continue;
+      const at = view.getUint32(keyTable + row, true);
+      const value = this.miss(memory.subarray(at, at + view.getUint32(keyTable + row + 4, true)));
+      view.setUint32(valueTable + row + 4, value === undefined ? ARENA_NOT_FOUND : 0, true);
+    }
+    return result;
+  }
+
+  iterate(cf: CfName, options: IterOptions): Iter {
+    if (!this.isAttempting) return this.source.iterate(cf, options);
+    assert(!this.closed, "the snapshot is open");
+    this.iterators++;
+    return new ColdIter(this, cf, options);
+  }
+
+  provenEmpty(cf: CfName, start: Uint8Array, end: Uint8Array): boolean {
+    return !this.isAttempting && this.source.provenEmpty(cf, start, end);
+  }
+
+  lend(): LentSnapshot | undefined {
+    return this.source.lend?.();
+  }
+
+  close(): void {
+    if (this.closed) return;
+    assert(this.iterators === 0, "the iterators of a snapshot are closed before it");
+    if (this.order === undefined) this.source.close();
+    else this.fetcher.release(this.order);
+    this.closed = true;
+  }
+
+  span(wanted: Wanted): FetchedSpan | undefined {
+    const span = this.misses.fetched.spanAt(wanted.key, wanted.reverse);
+    if (span !== undefined) {
+      this.use(span);
+      return span;
+    }
+    assert(this.isAttempting, "an iterator that an attempt has opened moves only in attempts");
+    this.misses.addEntries(wanted, this.ahead);
+    this.missCount++;
+    return undefined;
+  }
+
+  use(span: FetchedSpan): void {
+    span.usedBy = this.attempts;
+  }
+
+  onIteratorClosed(): void {
+    this.iterators--;
+  }
+
+  private get misses(): Misses {
+    this._misses ??= new Misses();
+    return this._misses;
+  }
+
+  /** Returns the binding's reads from memory, unless values that were fetched have to come first. */
+  private firstPeek(): S["peek"] {
+    assert(!this.closed, "the snapshot is open");
+    return (this._misses?.fetched.named.size ?? 0) === 0 ? this.source.peek : undefined;
+  }
+
+  /** Returns a view of the value of a key with its CF prefix byte. */
+  private lookUp(key: Uint8Array): Uint8Array | undefined {
+    const name = latin1(key);
+    const found = this.misses.fetched.named.get(name);
+    if (found instanceof Error) throw found;
+    if (found !== undefined) {
+      const { bytes, places } = found;
+      return places.length === 0 ? undefined : bytes.subarray(places[2], places[3]);
+    }
+    const { peek } = this.source;
+    const value =
+      peek === undefined ? UNKNOWN : peek.get(cfOfPrefix(key[0]) as CfName, key.subarray(1));
+    return value === UNKNOWN ? this.miss(key, name) : value;
+  }
+
+  /** Makes up the answer with which a read most likely goes on: a version has its value, and a key has no lock. */
+  private miss(key: Uint8Array, name = latin1(key)): Uint8Array | undefined {
+    this.misses.addPoint(name, key);
+    this.missCount++;
+    return key[0] === CF_PREFIX.default ? EMPTY_BYTES : undefined;
+  }
+
+  private fetch(): Promise<void> {
+    assert(!this.closed, "the snapshot is open");
+    this.order ??= this.fetcher.orderFor(this.source, this.state, this.misses.fetched);
+    return this.fetcher.fetch(this.order, this.misses.take());
+  }
+}

@@ -1,0 +1,55 @@
+/** The raw gets of a turn that memory cannot answer. They wait for the disk together, and the others do not. */
+import { BATCH_COMMAND_BODY_PTR, CMD_RAW_GET } from "../../kernel/index.js";
+import { kvrpcpb } from "../../pb/index.js";
+import type { ReadDelegate } from "../../raftstore/index.js";
+import type { ReadLater } from "../../storage/index.js";
+import type { TurnDeps } from "./deps.js";
+import type { SlowRequest } from "./slow_path.js";
+import type { TurnTables } from "./tables.js";
+
+export class ColdGets {
+  private readonly gets: (SlowRequest & { readonly peer: ReadDelegate | undefined })[] = [];
+  private readonly keys: Uint8Array[] = [];
+
+  constructor(private readonly deps: TurnDeps) {}
+
+  /**
+   * Takes a command, whose engine key is the slice at `keySlice`. Returns false if it must go on alone:
+   * it is a batch get, or its client has no room for another answer.
+   */
+  take(
+    tables: TurnTables,
+    command: number,
+    keySlice: number,
+    peer: ReadDelegate | undefined,
+  ): boolean {
+    const origin = tables.originOf(command);
+    if (origin.cmd !== CMD_RAW_GET || !origin.stream.account.lane(origin.cmd).tryBegin())
+      return false;
+    this.gets.push({ origin, body: tables.copyOf(command + BATCH_COMMAND_BODY_PTR), peer });
+    this.keys.push(tables.copyOf(keySlice));
+    return true;
+  }
+
+  /** `isAll`: every command that missed was taken. */
+  async serve(readLater: ReadLater, isAll: boolean): Promise<void> {
+    const { counters, slowPath } = this.deps;
+    const values = await readLater(this.keys, isAll);
+    this.gets.forEach((get, i) => {
+      const { origin, peer } = get;
+      const lane = origin.stream.account.lane(origin.cmd);
+      if (values === undefined) {
+        lane.end(undefined);
+        counters.cold++;
+        slowPath.dispatch(get);
+        return;
+      }
+      const value = values[i];
+      const response = value === undefined ? { notFound: true } : value.length > 0 ? { value } : {};
+      const body = kvrpcpb.RawGetResponse.encode(response).finish();
+      peer?.onRead(0, value?.length ?? 0);
+      origin.stream.complete({ origin, body });
+      lane.end(body.length);
+    });
+  }
+}

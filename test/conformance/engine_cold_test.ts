@@ -1,0 +1,217 @@
+/**
+ * Reads that do not wait for the disk (src/engine/cold) show exactly their snapshot, while writes, flushes
+ * and other readers go on. The model is a plain Map. The block cache holds nothing, or a little.
+ * @quick RUTILE_ENGINE=memory
+ * @variants RUTILE_ENGINE=memory,librocksdb,rocksdb
+ * @seconds 4
+ */
+
+import { deepStrictEqual, rejects } from "node:assert";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { EMPTY_BYTES, KIB, MIB, Prng, utf8, utf8Decode } from "../../src/base/index.js";
+import {
+  attempt,
+  type Engine,
+  Miss,
+  openEngine,
+  readThrough,
+  type Snapshot,
+} from "../../src/engine/index.js";
+import { coldEngine } from "../support/engine/cached_engine.js";
+import { bindingOfEnvironment, bindingPresent } from "../support/engine/harness.js";
+import { seedOf } from "../support/seeds.js";
+import { tmpDir } from "../support/tmp.js";
+
+const binding = bindingOfEnvironment();
+const check = bindingPresent(binding) ? test : test.skip;
+const SEED = seedOf(1);
+const KEYS = 600;
+const keyOf = (n: number): string => `k${100_000 + n}`;
+
+async function open(cacheBytes: number, cutsShort = false): Promise<Engine> {
+  const rangeCache = { capacityBytes: cacheBytes, pageBytes: 1024, missesPerLoad: 4 };
+  if (binding === "memory") return coldEngine({ delay: nextTurn, cutsShort }, rangeCache);
+  const sizes = { blockCacheBytes: cacheBytes + 1, writeBufferBytes: 8 * MIB, rangeCache };
+  return openEngine({
+    path: tmpDir("cold"),
+    binding,
+    onFatal: (error) => assert.unreachable(error.message),
+    ...sizes,
+  });
+}
+
+async function filled(keys: number, valueBytes: number): Promise<Engine> {
+  const engine = await open(0);
+  const batch = engine.newWriteBatch();
+  for (let n = 0; n < keys; n++) batch.put("default", utf8(keyOf(n)), new Uint8Array(valueBytes));
+  await engine.write(batch, { sync: false });
+  await engine.tables?.flush();
+  return engine;
+}
+
+function scan(
+  snapshot: Snapshot,
+  lower: string,
+  upper: string,
+  limit: number,
+  reverse: boolean,
+): string[] {
+  const iter = snapshot.iterate("default", { lower: utf8(lower), upper: utf8(upper) });
+  try {
+    if (reverse) iter.seekToLast();
+    else iter.seekToFirst();
+    const { keys, values } = iter.take(limit, Number.POSITIVE_INFINITY, reverse);
+    return keys.map((key, i) => `${utf8Decode(key)}=${utf8Decode(values[i] as Uint8Array)}`);
+  } finally {
+    iter.close();
+  }
+}
+
+type State = ReadonlyMap<string, string>;
+
+/** Returns a read, and what it finds in a state. */
+function drawRead(prng: Prng): [(snapshot: Snapshot) => unknown, (state: State) => unknown] {
+  if (prng.ratio(1, 2)) {
+    const keys = Array.from({ length: prng.pick([1, 5, 40]) }, () => keyOf(prng.below(KEYS)));
+    return [
+      (snapshot) =>
+        snapshot.multiGet("default", keys.map(utf8)).map((value) => value && utf8Decode(value)),
+      (state) => keys.map((key) => state.get(key)),
+    ];
+  }
+  const from = prng.below(KEYS);
+  const [lower, upper] = [keyOf(from), keyOf(from + prng.pick([0, 3, 50, KEYS]))];
+  const [limit, reverse] = [prng.pick([1, 10, 200]), prng.ratio(1, 2)];
+  const expected = (state: State): string[] => {
+    const keys = [...state.keys()].filter((key) => lower <= key && key < upper).sort();
+    return (reverse ? keys.reverse() : keys)
+      .slice(0, limit)
+      .map((key) => `${key}=${state.get(key)}`);
+  };
+  return [(snapshot) => scan(snapshot, lower, upper, limit, reverse), expected];
+}
+
+function drawWrite(prng: Prng, engine: Engine, state: Map<string, string>): Promise<void> {
+  const batch = engine.newWriteBatch();
+  for (let left = prng.pick([1, 5, 60]); left > 0; left--) {
+    const n = prng.below(KEYS);
+    if (prng.ratio(1, 60)) {
+      batch.deleteRange("default", utf8(keyOf(n)), utf8(keyOf(n + 20)));
+      for (let i = 0; i < 20; i++) state.delete(keyOf(n + i));
+      continue;
+    }
+    const value = `${prng.below(1000)}`.repeat(prng.pick([0, 1, 1, 30, 30, 500]));
+    batch.put("default", utf8(keyOf(n)), utf8(value));
+    state.set(keyOf(n), value);
+  }
+  return engine.write(batch, { sync: false });
+}
+
+for (const cacheBytes of [0, 32 * KIB, MIB]) {
+  check(`reads show their snapshot, with caches of ${cacheBytes} bytes`, async () => {
+    const prng = new Prng((BigInt(SEED) << 32n) + BigInt(cacheBytes));
+    const engine = await open(cacheBytes, true);
+    const read = async (
+      possible: readonly State[],
+      startsAfter?: Promise<unknown>,
+    ): Promise<void> => {
+      const snapshot = engine.snapshot();
+      if (startsAfter !== undefined) await startsAfter;
+      for (let states = possible, left = 4; left > 0; left--) {
+        const [run, expected] = drawRead(prng);
+        const found = await readThrough(snapshot, () => run(snapshot), prng.pick([1, 2, 20]));
+        const matching = states.filter(
+          (state) => JSON.stringify(expected(state)) === JSON.stringify(found),
+        );
+        if (matching.length === 0) deepStrictEqual(found, expected(states[0] as State));
+        states = matching;
+      }
+      snapshot.close();
+    };
+    let state: State = new Map();
+    for (let round = 0; round < 12; round++) {
+      const readers: Promise<void>[] = [];
+      for (let step = 0; step < 8; step++) {
+        readers.push(read([state], prng.ratio(1, 4) ? readers.at(-1) : undefined));
+        const next = new Map(state);
+        const written = drawWrite(prng, engine, next);
+        if (prng.ratio(1, 2)) await nextTurn();
+        // A snapshot that is taken during a write shows all of it or nothing.
+        readers.push(read([state, next]));
+        await written;
+        state = next;
+      }
+      await Promise.all([...readers, round % 3 === 0 && engine.tables?.flush()]);
+    }
+    assert.is((engine.stats().rangeCache?.loads ?? 0) > 0, cacheBytes > 0);
+    await engine.close();
+  });
+}
+
+check("a read that is larger than the caches needs few runs", async () => {
+  const engine = await filled(4000, 1000);
+  const runsOf = async (read: (snapshot: Snapshot) => unknown[]): Promise<number> => {
+    const snapshot = engine.snapshot();
+    let runs = 0;
+    const found = await readThrough(snapshot, () => {
+      runs++;
+      return read(snapshot);
+    });
+    snapshot.close();
+    assert.is(found.length, 4000);
+    return runs;
+  };
+  assert.ok((await runsOf((snapshot) => scan(snapshot, "", "", 5000, false))) <= 10);
+  const keys = Array.from({ length: 4000 }, (_, n) => keyOf(n));
+  assert.is(
+    await runsOf((snapshot) => keys.flatMap((key) => scan(snapshot, key, `${key}0`, 1, false))),
+    2,
+  );
+  await engine.close();
+});
+
+check("a snapshot that is read in slices frees what it has passed", async () => {
+  const engine = await filled(4000, 1000);
+  const snapshot = engine.snapshot();
+  const slice = (from: number) => () => scan(snapshot, keyOf(from), "", 100, false);
+  for (let from = 0; from < 4000; from += 100)
+    assert.is((await readThrough(snapshot, slice(from), 101)).length, 100);
+  assert.not.instance(attempt(snapshot, slice(3900)), Miss);
+  assert.instance(attempt(snapshot, slice(0)), Miss);
+  snapshot.close();
+  await engine.close();
+});
+
+check("snapshots and the engine can close while a fetch is running", async () => {
+  const engine = await filled(10, 0);
+  // More than the npm binding allows of snapshots that do not wait.
+  const readers = Array.from({ length: 300 }, () => {
+    const snapshot = engine.snapshot();
+    const reading = Promise.resolve(readThrough(snapshot, () => scan(snapshot, "", "", 5, false)));
+    return { snapshot, refused: rejects(reading, { code: "RUTILE:Engine:Closed" }) };
+  });
+  await undefined;
+  for (const { snapshot } of readers) snapshot.close();
+  await Promise.all([engine.close(), ...readers.map(({ refused }) => refused)]);
+});
+
+if (binding === "librocksdb") {
+  check("a get that the memtable answers does not wait, even for an empty value", async () => {
+    const engine = await open(0);
+    const batch = engine.newWriteBatch();
+    batch.put("default", utf8("a"), EMPTY_BYTES);
+    await engine.write(batch, { sync: false });
+    const snapshot = engine.snapshot();
+    const read = () => [
+      snapshot.get("default", utf8("a")),
+      ...snapshot.multiGet("default", ["a", "b"].map(utf8)),
+    ];
+    assert.equal(attempt(snapshot, read), [EMPTY_BYTES, EMPTY_BYTES, undefined]);
+    snapshot.close();
+    await engine.close();
+  });
+}
+
+test.run();
