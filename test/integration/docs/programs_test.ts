@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { blocksOf, PAGES, TOUR } from "../../support/docs/pages.js";
+import { blocksOf, fileNameOf, PAGES, TOUR } from "../../support/docs/pages.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 import { ROOT } from "../../tidy/sources.js";
 
@@ -25,7 +25,7 @@ interface Program {
 
 function programsOf(page: string): Program[] {
   const programs: Program[] = [];
-  for (const { line, text } of blocksOf(page, "js")) {
+  for (const { line, text } of blocksOf(page, "js").filter((block) => !fileNameOf(block))) {
     const last = programs.at(-1);
     if (BEGINS.test(text) || last === undefined) programs.push({ name: `${page}:${line}`, text });
     else last.text += text;

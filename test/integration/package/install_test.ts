@@ -101,8 +101,8 @@ function assertEmbeds(project: string, binding: string): void {
 function assertBundles(project: string): void {
   const folder = join(project, "bundled");
   mkdirSync(folder);
-  writeFileSync(join(folder, "app.js"), blocksOf("README.md", "js")[0]?.text ?? "");
-  const command = blocksOf("docs/client.md", "sh").find(({ text }) =>
+  writeFileSync(join(folder, "app.mjs"), blocksOf("README.md", "js")[0]?.text ?? "");
+  const command = blocksOf("docs/testing.md", "sh").find(({ text }) =>
     text.startsWith("npx esbuild "),
   );
   assert.ok(command, "the manual shows how to bundle");

@@ -31,6 +31,11 @@ export function blocksOf(page: string, language?: string): CodeBlock[] {
   return blocks.filter((block) => language === undefined || block.language === language);
 }
 
+/** Returns the name in a first line such as `// db.mjs`. Such a block is a file that test/hosts runs. */
+export function fileNameOf({ text }: CodeBlock): string | undefined {
+  return /^\/\/ (\S+\.[cm]?js)\n/.exec(text)?.[1];
+}
+
 /** Returns the text of a page below a second-level heading, up to the next one. */
 export function sectionOf(page: string, heading: string): string {
   const text = readFileSync(join(ROOT, page), "utf8");

@@ -1,0 +1,27 @@
+// serve.mjs COMMAND: runs a server in the shell, uses it with a client and with ctl, and stops it.
+import { deepEqual, equal } from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdtempSync, readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { setTimeout } from "node:timers/promises";
+import { open } from "rutile";
+
+const folder = resolve(mkdtempSync("served-"));
+const [data, readyFile, backup] = ["data", "ready.json", "backup"].map((name) => join(folder, name));
+const command = `${process.argv[2]} --data-dir "${data}" --ready-file "${readyFile}" --stop-with-stdin`;
+const server = spawn(command, { shell: true, stdio: ["pipe", "inherit", "inherit"] });
+while (!existsSync(readyFile)) {
+  equal(server.exitCode, null);
+  await setTimeout(50);
+}
+const { pd } = JSON.parse(readFileSync(readyFile, "utf8"));
+const db = await open(`rutile://${pd}`, { timeoutMs: 300_000 });
+await db.text.put("k", "value");
+equal(await db.text.get("k"), "value");
+await db.close();
+equal((await fetch(`http://${pd}/dashboard/views/regions.js`)).status, 200);
+const main = "node_modules/rutile/build/app/src/cli/main.js";
+execFileSync(process.execPath, [main, "ctl", "--pd-endpoints", pd, "backup", backup], { stdio: "inherit" });
+server.stdin.end();
+deepEqual(await once(server, "exit"), [0, null]);

@@ -1,0 +1,81 @@
+/**
+ * The packed package on Windows' Node under Wine, in the home of a user whose name is not ASCII.
+ * @full
+ * @registry
+ * @timeout 900
+ * @seconds 90
+ */
+import { execFileSync, spawnSync } from "node:child_process";
+import { cpSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { ANY_PORTS } from "../support/process/rutile.js";
+import { tmpDir } from "../support/tmp.js";
+import { ROOT } from "../tidy/sources.js";
+import { HOSTS, lazy, NPM_BINDING, Project, testWith } from "./project.js";
+
+const USER = "Jörg 李";
+const NODE_FOLDER = join(HOSTS, "windows/node");
+const env = {
+  USER,
+  LC_ALL: "C.UTF-8",
+  WINEPREFIX: tmpDir("wine"),
+  // The programs of a prefix find their server here.
+  TMPDIR: tmpDir("wineserver"),
+  WINEDEBUG: "-all",
+  WINEPATH: `Z:${NODE_FOLDER.replaceAll("/", "\\")}`,
+  // Wine would fetch .NET and a browser, and write menu entries.
+  WINEDLLOVERRIDES: "mscoree,mshtml,winemenubuilder.exe=",
+};
+const WINE = { line: ["wine", join(NODE_FOLDER, "node.exe")], env };
+const IN_PREFIX = { env: { ...process.env, ...env }, stdio: "ignore" } as const;
+
+const withWine = testWith("windows", "wine");
+const project = lazy(() => {
+  execFileSync("wine", ["winecfg", "-v", "win10"], IN_PREFIX);
+  return new Project(["--os=win32", "--cpu=x64"], join(env.WINEPREFIX, "drive_c/users", USER));
+});
+
+// Ends the processes of this prefix, and no others.
+test.after(() => void spawnSync("wineserver", ["-k"], IN_PREFIX));
+
+withWine("the project and the temporary folder have the user's name in their paths", async () => {
+  const output = await project().run(WINE, "-p", "[process.cwd(), os.tmpdir()].join()");
+  assert.match(output, new RegExp(`^C:.*${USER}.*,C:.*${USER}`), output);
+});
+
+withWine("a directory survives a kill", () =>
+  project().assertCycle(WINE, "./données", NPM_BINDING),
+);
+
+withWine("the library notices damage", () => project().assertNoticesDamage(WINE, "Z:"));
+
+withWine(
+  "workers share a directory, which is locked for others, and outlive its owner",
+  async () => {
+    assert.is(await project().run(WINE, "workers.mjs"), "1 2 3 4 5");
+  },
+);
+
+withWine("npm start serves, and stops in order", async () => {
+  // With this file the package has all that a built checkout needs for its script.
+  cpSync(join(ROOT, "exec.cmd"), join(project().folder, "node_modules/rutile/exec.cmd"));
+  // Wine's shell cannot run npm.cmd.
+  const npm = `node "Z:${NODE_FOLDER}/node_modules/npm/bin/npm-cli.js"`;
+  const command = `cd node_modules\\rutile && ${npm} start -- ${ANY_PORTS.join(" ")}`;
+  const output = await project().run(WINE, "serve.mjs", command);
+  assert.match(output, NPM_BINDING);
+  assert.not.match(output, /librocksdb|dll/i, output);
+});
+
+withWine("up serves, and stops its members in order", async () => {
+  const command = "node node_modules/rutile/build/app/src/cli/main.js up --base-port 0";
+  assert.match(await project().run(WINE, "serve.mjs", command), "store-3");
+});
+
+withWine("the test cluster kills, restarts, pauses and stops its stores", async () => {
+  assert.is(await project().run(WINE, "cluster.mjs"), "pd store-1 store-2 store-3");
+});
+
+test.run();
