@@ -28,6 +28,7 @@ import { serverOptions } from "./tikv_options.js";
 
 export interface EmbeddedNode extends NodeDoor {
   readonly keyMode: TikvNode["keyMode"];
+  readonly engineWarning: TikvNode["engineWarning"];
   /** Fires with the cause when the node has failed, as after an error of the disk. It stops then. */
   readonly failed: AbortSignal;
   /** Fails the node if its directory was removed, moved or replaced; else its next sync would. */
@@ -162,7 +163,8 @@ async function startRoles(
     const loss = places.map((place) => place.loss()).find((error) => error !== undefined);
     if (loss !== undefined) env.fatal(loss);
   };
-  const node = { keyMode: store.keyMode, checkPlace, serve: (pipe: Pipe) => links.serve(pipe) };
+  const { engineWarning, keyMode } = store;
+  const node = { engineWarning, keyMode, checkPlace, serve: (pipe: Pipe) => links.serve(pipe) };
   const listen = async (): Promise<void> => void (await Promise.all([pd.listen(), store.listen()]));
   const oldLocks = new OldLocks(links, store.keyMode, env);
   // Before the door opens: no new transaction may be taken for an old one.

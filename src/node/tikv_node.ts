@@ -92,6 +92,8 @@ export interface TikvNode {
   readonly keyMode: "V1" | "V1TTL" | "V2";
   /** Why the store refuses writes, if it does. */
   readonly warning: string | undefined;
+  /** `Engine.warning`, which is in the log already. */
+  readonly engineWarning: string | undefined;
   /** Opens the ports, unless they are open. */
   listen(): Promise<void>;
 }
@@ -188,6 +190,7 @@ export async function startTikvNode(
     engine: engine.description,
     keyMode: keyModeName(config),
     warning,
+    engineWarning: engine.warning,
     listen: () => (listening ??= openStatus().then(bind).then(serveOn)),
   };
 }

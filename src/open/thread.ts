@@ -61,6 +61,15 @@ function errorOf({ code, message, stack }: SentError): TikvError {
   return Object.assign(new TikvError(code ?? "RUTILE:Client:StoreUnavailable", message), { stack });
 }
 
+let hasWarned = false;
+
+/** A program without a log must hear too that its data is less safe than promised. */
+function warnOnce(warning: string | undefined): void {
+  if (warning === undefined || hasWarned) return;
+  hasWarned = true;
+  process.emitWarning(warning, "RutileWarning");
+}
+
 /** The conversation of one client with the thread. */
 class NodePort {
   readonly opened: Promise<Lease>;
@@ -138,6 +147,7 @@ class NodePort {
     const { failure, pass, pipe, release } = this;
     switch (message.kind) {
       case "opened":
+        if (this.log === NULL_LOGGER) warnOnce(message.engineWarning);
         this.onOpened({ pipe, keyMode: message.keyMode, failed: failure.signal, pass, release });
         return;
       case "failed":

@@ -19,6 +19,8 @@ export const PREBUILDS = {
 export type Prebuild = keyof typeof PREBUILDS;
 /** Higher qualities save a tenth of the size, and make each build many seconds longer. */
 const QUALITY = 9;
+const CALL = 0xe8;
+const CALL_BYTES = 5;
 
 /** Returns the build for a system such as "darwin-arm64"; undefined if there is none. */
 export function prebuildFor(system: string): Prebuild | undefined {
@@ -33,7 +35,26 @@ export function packedFile(build: Prebuild): string {
 
 /** Returns the library of `packedFile`. */
 export function packedLibrary(build: Prebuild): Buffer {
-  return brotliDecompressSync(readFileSync(packedFile(build)));
+  return shiftCalls(brotliDecompressSync(readFileSync(packedFile(build))), -1);
+}
+
+/**
+ * Makes the targets of x86's near calls absolute (1) or relative again (-1), in place, as xz's BCJ filter
+ * does: calls of one function then look alike, and pack better. Any bytes come back as they were, because
+ * both directions visit the same places, and a target of 25 bits stays one.
+ */
+function shiftCalls(bytes: Buffer, direction: 1 | -1): Buffer {
+  const near = (target: number): number => (target << 7) >> 7;
+  const last = bytes.length - CALL_BYTES;
+  for (
+    let at = bytes.indexOf(CALL);
+    at >= 0 && at <= last;
+    at = bytes.indexOf(CALL, at + CALL_BYTES)
+  ) {
+    const target = bytes.readInt32LE(at + 1);
+    if (near(target) === target) bytes.writeInt32LE(near(target + direction * at), at + 1);
+  }
+  return bytes;
 }
 
 /** Does not ask `process.report`, which waits for every thread, and which other runtimes only imitate. */
@@ -52,5 +73,5 @@ export function pack(library: Uint8Array): Buffer {
     [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS,
     [constants.BROTLI_PARAM_SIZE_HINT]: library.length,
   };
-  return brotliCompressSync(library, { params });
+  return brotliCompressSync(shiftCalls(Buffer.from(library), 1), { params });
 }

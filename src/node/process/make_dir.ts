@@ -2,16 +2,12 @@
 import { mkdirSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 
-function codeOf(error: unknown): string | undefined {
-  return error instanceof Error ? (error as NodeJS.ErrnoException).code : undefined;
-}
-
 /** Creates `path` and its missing parents; throws the operating system's error. */
 export function makeDir(path: string): void {
   try {
     mkdirSync(path);
   } catch (error) {
-    const code = codeOf(error);
+    const { code } = error as NodeJS.ErrnoException;
     if (code === "EEXIST" && statSync(path).isDirectory()) return;
     const parent = dirname(path);
     if (code !== "ENOENT" || parent === path) throw error;

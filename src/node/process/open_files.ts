@@ -24,6 +24,7 @@ export interface FileShares {
 
 /** Returns the soft limit of open files; Infinity where the system has none or does not show it. */
 function openFilesLimit(): number {
+  if (process.platform === "win32") return Number.POSITIVE_INFINITY;
   let soft: unknown;
   try {
     soft = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];

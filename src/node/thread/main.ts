@@ -25,7 +25,7 @@ async function serveClient({ port, wantsLog, ...wanted }: LeaseRequest): Promise
     node.failed.addEventListener("abort", onFailure);
     if (node.failed.aborted) onFailure();
     node.serve(pipe);
-    post({ kind: "opened", keyMode: node.keyMode });
+    post({ kind: "opened", keyMode: node.keyMode, engineWarning: node.engineWarning });
     await left;
     node.failed.removeEventListener("abort", onFailure);
   }

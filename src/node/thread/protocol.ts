@@ -33,7 +33,7 @@ export interface SentLine {
 export type ToNode = { readonly kind: "release" | "pass" };
 
 export type FromNode =
-  | { readonly kind: "opened"; readonly keyMode: EmbeddedNode["keyMode"] }
+  | ({ readonly kind: "opened" } & Pick<EmbeddedNode, "engineWarning" | "keyMode">)
   /** The node has not started, or has stopped. */
   | { readonly kind: "failed"; readonly error: SentError }
   | { readonly kind: "pass"; readonly answer: Pass | SentError }

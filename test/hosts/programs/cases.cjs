@@ -42,11 +42,14 @@ module.exports = ({ test, expect, timers, rutile, client, level, keyv, testing }
   test.each(["inProcess", "processes"])("a cluster runs in mode %s", async (mode) => {
     const cluster = new testing.Cluster({ stores: 1, mode });
     await cluster.start();
-    const db = await cluster.client();
-    await db.put("k", "v");
-    await cluster.kill(0);
-    await cluster.restart(0);
-    expect(await db.text.get("k")).toBe("v");
-    await cluster.stop();
+    try {
+      const db = await cluster.client();
+      await db.put("k", "v");
+      await cluster.kill(0);
+      await cluster.restart(0);
+      expect(await db.text.get("k")).toBe("v");
+    } finally {
+      await cluster.stop();
+    }
   });
 };
