@@ -135,6 +135,7 @@ export class MultiGet {
     for (let rest = request; ; ) {
       const count = Math.min(
         rest.count,
+        PORTION_KEYS_MAX,
         1 + Math.floor((rest.outEnd - rest.out) / (this.valueBytes + 1)),
       );
       const portion = count === rest.count ? rest : { ...rest, count };
@@ -234,7 +235,9 @@ export class MultiGet {
   }
 }
 
-/** Most keys in one native call of `list`; their tables take 256 KiB of the scratch block. */
+/** Bounds what RocksDB copies at once when large values follow small ones. */
+const PORTION_KEYS_MAX = 128;
+/** Most keys in one part of `list`; their tables take 256 KiB of the scratch block. */
 const LIST_KEYS_MAX = 4096;
 /** The values of one native call of `list` share a buffer up to this size. */
 const SHARED_BYTES_MAX = 64 * 1024;

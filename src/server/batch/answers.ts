@@ -2,7 +2,7 @@
  * The answers of a turn: rows for those that were computed since the last turn, then one set of
  * messages for each stream. Hot path.
  */
-import { assert, LIMITS, MIB } from "../../base/index.js";
+import { assert, LIMITS, MIB, SpareBuffers } from "../../base/index.js";
 import {
   BATCH_KIND_BYTES,
   BATCH_KIND_NONE,
@@ -33,6 +33,8 @@ import type { TurnTables } from "./tables.js";
 const MESSAGE_BYTES = MIB;
 /** Bytes above which an answer is not copied into the arena but becomes a message of its own. */
 const COMPLETION_INLINE_MAX = 256 * 1024;
+/** For such messages; a stream copies what it sends. */
+const SPARES = new SpareBuffers(16 * MIB);
 
 /** Tag of BatchCommandsResponse.responses. */
 const TAG_RESPONSES = 0x0a;
@@ -97,7 +99,9 @@ function addCompletion(
     return true;
   }
   if (body !== undefined && body.length > COMPLETION_INLINE_MAX) {
-    send(deps, stream, encodeAlone(origin, body), 1);
+    const message = encodeAlone(origin, body);
+    send(deps, stream, message, 1);
+    SPARES.giveBack(message);
     return true;
   }
   const { input, u32, u8 } = tables.arena;
@@ -130,19 +134,21 @@ function send(
   stream.send(message, responses);
 }
 
-/** Returns a BatchCommandsResponse with one answer; `body` is copied. Not hot. */
+/** Returns a BatchCommandsResponse with one answer, in a buffer of SPARES. */
 function encodeAlone({ cmd, idHigh, idLow }: Origin, body: Uint8Array): Buffer {
   const tag = (cmd << 3) | WIRE_BYTES;
   const headBytes = varintSize(tag) + varintSize(body.length);
   const responseBytes = headBytes + body.length;
-  const head = new WireWriter(new Uint8Array(1 + varintSize(responseBytes) + headBytes));
-  head.open(TAG_RESPONSES, responseBytes);
-  head.varint(tag);
-  head.varint(body.length);
   const requestIds = [fromBigInt((BigInt(idHigh) << 32n) | BigInt(idLow))];
-  return Buffer.concat([
-    head.finish(),
-    body,
-    tikvpb.BatchCommandsResponse.encode({ requestIds }).finish(),
-  ]);
+  const tail = tikvpb.BatchCommandsResponse.encode({ requestIds }).finish();
+  const length = 1 + varintSize(responseBytes) + responseBytes + tail.length;
+  const message = Buffer.from(SPARES.take(length).buffer, 0, length);
+  const out = new WireWriter(message);
+  out.open(TAG_RESPONSES, responseBytes);
+  out.varint(tag);
+  out.varint(body.length);
+  out.copy(body, 0, body.length);
+  out.copy(tail, 0, tail.length);
+  out.finish();
+  return message;
 }

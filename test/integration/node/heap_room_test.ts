@@ -1,4 +1,8 @@
-/** Large values do not cost a store a full collection every few calls. */
+/**
+ * Large values do not cost a store a full collection every few calls.
+ * @full
+ * @seconds 4
+ */
 import { randomBytes } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";

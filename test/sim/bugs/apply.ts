@@ -8,7 +8,7 @@ export const APPLY_BUGS: readonly Bug[] = [
     file: "src/raftstore/apply/context.ts",
     edits: [
       {
-        find: "data.push(this.states.bytes());",
+        find: "this.data.addAll(this.states.bytes());",
         replace: "this.writer.submit(this.states.bytes(), newCompletion());",
       },
     ],

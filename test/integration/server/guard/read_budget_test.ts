@@ -1,6 +1,8 @@
 /**
  * Every kind of read stays within the budget for bytes, in BatchCommands and as unary calls.
  * @variants REQUEST_BATCH=on,off
+ * @full
+ * @seconds 4
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -70,6 +72,22 @@ for (const mode of ["V1", "V2"] as const) {
     await served.stop();
   });
 }
+
+test("answers that get messages of their own keep their bytes apart", async () => {
+  const { client, context, served } = await start(256 * MIB);
+  const values = Array.from({ length: 12 }, (_, i) => Buffer.alloc(300 * KIB - i, i));
+  const batch = new BatchClient(client);
+  await batch.call(
+    ...values.map((value, i) => ({ RawPut: { context, key: utf8(`k${i}`), value } })),
+  );
+  const answers = await batch.call(
+    ...values.map((_, i) => ({ RawScan: { context, startKey: utf8(`k${i}`), limit: 1 } })),
+  );
+  assert.ok(
+    values.every((value, i) => value.equals(answers[i]?.RawScan?.kvs[0]?.value as Uint8Array)),
+  );
+  await served.stop();
+});
 
 test("beyond the budget reads get ServerIsBusy, and the stream goes on", async () => {
   const { client, context, emptied, metric, served } = await start(256 * KIB);
