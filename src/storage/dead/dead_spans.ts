@@ -34,8 +34,8 @@ export type LiveScan = Pick<Course, "reverse" | "time">;
 const HEAD_KEYS = 2;
 const DEEP_KEYS = 32;
 const DEEP_EVERY = 4;
-/** After a survey that has found nothing, none begins for so many times its duration. */
-const REST_PER_WORK = 100;
+/** After a survey, none begins for so many times its duration. A finding by time alone may be chance. */
+const REST_PER_WORK = { nothing: 100, timed: 2, counted: 0 };
 const REST_MAX_MS = 250;
 
 export class DeadSpans {
@@ -67,25 +67,25 @@ export class DeadSpans {
 
   /** Returns the view for a snapshot that is taken in this turn. */
   view(): DeadView {
-    return { spans: this, findings: this.table.findings };
+    return { spans: this, findings: this.table.findings, countedMs: undefined };
   }
 
   /** Opens the iterator of a transactional scan of CF write, or of a raw scan of CF default. */
   open(
     snapshot: Snapshot,
-    findings: number,
+    view: DeadView,
     cf: CfName,
     options: IterOptions,
     { reverse, time }: LiveScan,
   ): { readonly iter: Iter; readonly onClose: () => void } {
     const list = cf === "write" ? this.table.txn : this.table.raw;
     const range = { start: options.lower, end: options.upper };
-    const openedMs = this.deps.clock.monotonicMs();
+    view.countedMs ??= this.deps.clock.monotonicMs();
     const iter =
       this.isStopped || list.first(range, reverse) === undefined
         ? snapshot.iterate(cf, options)
-        : new SkippingIter(snapshot, list, { findings, time }, options);
-    return { iter, onClose: () => this.sample({ list, range, reverse, time }, openedMs) };
+        : new SkippingIter(snapshot, list, { findings: view.findings, time }, options);
+    return { iter, onClose: () => this.sample({ list, range, reverse, time }, view) };
   }
 
   /** Resolves when no survey holds a snapshot. */
@@ -95,11 +95,12 @@ export class DeadSpans {
     this.stopObserving();
   }
 
-  private sample(course: Course, openedMs: number): void {
-    if (this._surveying !== undefined || this.isStopped) return;
+  private sample(course: Course, view: DeadView): void {
     const nowMs = this.deps.clock.monotonicMs();
-    if (nowMs < this.restUntilMs) return;
-    this.unsampledMs += nowMs - openedMs;
+    const tookMs = nowMs - (view.countedMs ?? nowMs);
+    view.countedMs = nowMs;
+    if (this._surveying !== undefined || this.isStopped || nowMs < this.restUntilMs) return;
+    this.unsampledMs += tookMs;
     if (this.unsampledMs < this.options.sampleMs) return;
     this.unsampledMs = 0;
     this._surveying = this.survey(course).finally(() => {
@@ -119,8 +120,7 @@ export class DeadSpans {
       // No snapshot is free, or data is damaged. Scans that meet the same report it.
       if (!(error instanceof TikvError)) throw error;
     }
-    if (survey.foundWeight > 0) return;
-    const restMs = Math.min((REST_PER_WORK * survey.spentUs) / 1000, REST_MAX_MS);
+    const restMs = Math.min((REST_PER_WORK[survey.found] * survey.spentUs) / 1000, REST_MAX_MS);
     this.restUntilMs = clock.monotonicMs() + restMs;
   }
 }
@@ -129,4 +129,6 @@ export class DeadSpans {
 export interface DeadView {
   readonly findings: number;
   readonly spans: DeadSpans;
+  /** Up to when the time of its scans is counted. A scan has no iterator while it waits for the disk. */
+  countedMs: number | undefined;
 }

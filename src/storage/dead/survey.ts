@@ -12,12 +12,23 @@ export interface SurveyDeps {
   readonly weightMin: number;
 }
 
+interface TimedGap {
+  readonly gap: Gap;
+  readonly tookUs: number;
+  /** Whether it was read off the event loop. */
+  readonly hasWaited: boolean;
+}
+
 const BLOCK_ENTRIES_MAX = 1024;
+const CONFIRMING_READS = 4;
+/** What a read off the event loop may take without any deleted entry. */
+const WAIT_US = 250;
 
 export class GapSurvey {
-  /** The time that its reads took, and the weight of what it has added. */
+  /** The time that its reads took. */
   spentUs = 0;
-  foundWeight = 0;
+  /** The best evidence for what it has added. */
+  found: "nothing" | "timed" | "counted" = "nothing";
   private blockEntries: number;
 
   /** It ends at the `liveKeysLeft`-th live key. */
@@ -40,10 +51,16 @@ export class GapSurvey {
     if (isEmpty(stretch.range)) return;
     table.beginDraft(stretch);
     try {
-      const { gap, tookUs } = await this.read(stretch);
-      const weight = await this.weigh(stretch, gap, tookUs);
-      if (weight !== undefined && table.add(gap.range, gap.time, weight))
-        this.foundWeight += weight;
+      const first = await this.read(stretch);
+      const { gap } = first;
+      if (this.isWorthSpan(gap)) {
+        if (table.add(gap.range, gap.time, Math.max(gap.entries, first.tookUs)))
+          this.found = "counted";
+      } else {
+        const weight = await this.hiddenWeight(stretch, first);
+        const isAdded = weight > 0 && table.add(gap.range, gap.time, weight);
+        if (isAdded && this.found === "nothing") this.found = "timed";
+      }
       this.pass(gap);
     } finally {
       table.endDraft();
@@ -72,33 +89,49 @@ export class GapSurvey {
       next === "unread" ? Math.min(4 * this.blockEntries, BLOCK_ENTRIES_MAX) : this.deps.weightMin;
   }
 
-  /** Returns the weight of a gap; undefined if it is not worth a span. */
-  private async weigh(stretch: Course, gap: Gap, tookUs: number): Promise<number | undefined> {
-    const { weightMin } = this.deps;
-    const { list, range, reverse } = stretch;
-    if (isEmpty(gap.range)) return undefined;
-    const isLong = gap.entries >= weightMin || gap.next === "unread";
-    if (isLong || list.touching(gap.range).length > 0) return Math.max(gap.entries, tookUs);
-    if (tookUs < weightMin) return undefined;
-    // Only time tells of the entries that RocksDB has deleted and still steps over. A slow disk or a pause
-    // of the process does not slow a second read down, and a busy store slows a read without the gap too.
-    const again = await this.read(stretch);
-    const without = await this.read({ ...stretch, range: beyond(range, gap.range, reverse) });
-    const weight = Math.min(tookUs, again.tookUs) - 2 * without.tookUs;
-    return weight >= weightMin ? weight : undefined;
+  private isWorthSpan({ entries, next, range }: Gap): boolean {
+    return (
+      entries >= this.deps.weightMin ||
+      next === "unread" ||
+      this.course.list.touching(range).length > 0
+    );
   }
 
-  private async read(course: Course): Promise<{ gap: Gap; tookUs: number }> {
+  /**
+   * Returns the weight of the entries in a gap that RocksDB has deleted and still steps over; 0 if they are not
+   * worth a span. Only time tells of them. A slow disk or a pause does not slow every read down, and a busy
+   * store also slows down a read without the gap.
+   */
+  private async hiddenWeight(
+    stretch: Course,
+    { gap, hasWaited, tookUs }: TimedGap,
+  ): Promise<number> {
+    if (isEmpty(gap.range)) return 0;
+    const without = { ...stretch, range: beyond(stretch.range, gap.range, stretch.reverse) };
+    let [withUs, withoutUs] = [tookUs, hasWaited ? WAIT_US : 0];
+    for (let reads = 0; withUs - 2 * withoutUs >= this.deps.weightMin; reads++) {
+      if (reads === CONFIRMING_READS) return withUs - withoutUs;
+      if (reads % 2 === 0) withUs = Math.min(withUs, (await this.read(stretch)).tookUs);
+      else withoutUs = Math.max(withoutUs, (await this.read(without)).tookUs);
+    }
+    return 0;
+  }
+
+  private async read(course: Course): Promise<TimedGap> {
     const { clock, engine } = this.deps;
     const { blockEntries } = this;
     const snapshot = engine.snapshot();
     try {
       const startedMs = clock.monotonicMs();
+      let runs = 0;
       const timed = () => {
+        runs++;
         const gap = readGap(snapshot, course, blockEntries);
-        return { gap, tookUs: (clock.monotonicMs() - startedMs) * 1000 };
+        return { gap, hasWaited: runs > 1, tookUs: (clock.monotonicMs() - startedMs) * 1000 };
       };
-      const found = await readThrough(snapshot, timed, blockEntries + 1);
+      // Most gaps end at their first entry, and reading ahead would add the time of later ones.
+      const ahead = blockEntries > this.deps.weightMin ? blockEntries + 1 : 1;
+      const found = await readThrough(snapshot, timed, ahead);
       this.spentUs += found.tookUs;
       return found;
     } finally {

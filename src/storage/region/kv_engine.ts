@@ -199,7 +199,7 @@ export class BoundedSnapshot implements RegionSnapshot {
     const { dead, inner } = this;
     const bounded = this.iterOptions(lower, upper, options);
     if (dead === undefined) return new RegionCursor(inner.iterate(cf, bounded));
-    const { iter, onClose } = dead.spans.open(inner, dead.findings, cf, bounded, live);
+    const { iter, onClose } = dead.spans.open(inner, dead, cf, bounded, live);
     return new RegionCursor(iter, onClose);
   }
 

@@ -70,7 +70,7 @@ class DeadModel {
       },
       scheduler: { step: (_job, run) => this.pause().then(() => run({ items: 1, bytes: 1 })) },
       // Some reads seem slow, as if they had stepped over deleted entries.
-      monotonicMs: () => (this.clockMs += prng.pick([0, 300])),
+      monotonicMs: () => (this.clockMs += prng.pick([0, 300, 3000])),
     });
   }
 
