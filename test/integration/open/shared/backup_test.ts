@@ -1,7 +1,8 @@
 /**
  * `db.backup()`, and the directory that `rutile ctl --data-dir NEW restore` makes of it.
  *
- * @seconds 10
+ * @seconds 12
+ * @full
  */
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

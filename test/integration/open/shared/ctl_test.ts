@@ -1,7 +1,8 @@
 /**
  * `rutile ctl --data-dir`, on a directory that a program has, a server, or nobody.
  *
- * @seconds 8
+ * @seconds 12
+ * @full
  */
 import { existsSync, readdirSync } from "node:fs";
 import { get } from "node:http";
