@@ -156,7 +156,10 @@ export class ChangeFeed {
       gcSafePoint: deps.router.gcSafePoint,
       finish: (feed, end) => this.finish(feed, end),
       fail: (region, error) => this.fail(region, error),
-      onInitialized: (feed) => this.hurry(feed),
+      onInitialized: (feed) => {
+feed.group.awaited.delete(feed);
+this.hurry(feed);
+},
       relieve: () => this.relieve(),
     });
   }
@@ -204,6 +207,7 @@ export class ChangeFeed {
     this.regions.set(regionId, region);
     region.feeds.add(feed);
     stream.groups.set(requestId, group);
+if (request.resolvesJointly === true) group.awaited.add(feed);
     group.kinds.add(request.isRaw ? "raw" : "txn");
     group.joint = undefined;
     group.feeds.set(regionId, feed);
@@ -307,6 +311,7 @@ export class ChangeFeed {
     subscription.finish(end);
     if (end !== undefined) this.metrics.onEnded(end);
     feed.unlist();
+if (feed.group.awaited.delete(feed)) this.hurry(feed);
     region.feeds.delete(feed);
     this.feeds.delete(subscription);
     this.subscriptionsBytes -= subscriptionBytes(subscription.request);
@@ -338,7 +343,7 @@ function newGroup(requestId: bigint, { channel }: FeedStream): FeedGroup {
   return {
     feeds: new Map(),
     wantedTs: 0n,
-    kinds: new Set(),
+    kinds: new Set(), awaited: new Set(),
     resolution,
     joint: undefined,
     isApart: false,
