@@ -12,7 +12,7 @@ export interface Portion {
 
 /** Below these, the fixed cost of a step would outweigh its work. */
 const ITEMS_MIN = 32;
-const BYTES_MIN = 32 * KIB;
+const BYTES_MIN = 64 * KIB;
 const BYTES_PER_ITEM = 256;
 /** This is below the npm binding's limit for one atomic batch. */
 export const ITEMS_MAX = 2048;

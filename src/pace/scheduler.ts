@@ -40,7 +40,7 @@ export interface ReadStep<Found, Outcome = void> {
   readonly snapshot: MayBeCold;
   /** Opens its own iterators and changes nothing, because it runs again after a wait for the disk. */
   read(portion: Portion): Found;
-  /** The entries that it reads after a seek, if those are not the items of its portion. */
+  /** The entries to fetch after a seek that misses. Default: enough for further steps on this snapshot. */
   ahead?(portion: Portion): number;
   /** Runs once, in the step whose read has missed nothing. */
   use(found: Found): Outcome;
@@ -145,7 +145,7 @@ export class JobScheduler {
         found = attempt(
           step.snapshot,
           () => step.read(portion),
-          (step.ahead?.(portion) ?? portion.items) + 1,
+          (step.ahead?.(portion) ?? ITEMS_MAX) + 1,
         );
       } catch (error) {
         fail(error);

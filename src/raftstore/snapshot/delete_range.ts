@@ -78,11 +78,15 @@ class SlicedDeletion {
       release();
       this.delete(cf, page);
     };
-    const cancel = scheduler.scheduleRead("delete_range", { snapshot, read, use }, (error) => {
-      release();
-      if (onUnreadable === undefined) throw error;
-      onUnreadable(error);
-    });
+    const cancel = scheduler.scheduleRead(
+      "delete_range",
+      { snapshot, read, ahead: ({ items }) => items, use },
+      (error) => {
+        release();
+        if (onUnreadable === undefined) throw error;
+        onUnreadable(error);
+      },
+    );
     signal.addEventListener("abort", release);
   }
 

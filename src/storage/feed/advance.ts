@@ -97,8 +97,8 @@ export class FeedAdvance {
   }
 
   private schedule(group: FeedGroup, isPeriodic: boolean): void {
-// The client can use nothing before the last scan ends, and that hurries the watch again.
-if (!isPeriodic && group.awaited.size > 0) return;
+    // The client can use nothing before the last scan ends, and that hurries the watch again.
+    if (!isPeriodic && group.awaited.size > 0) return;
     addDue(this.due, group, isPeriodic);
     this.run();
   }

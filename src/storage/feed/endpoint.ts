@@ -157,9 +157,9 @@ export class ChangeFeed {
       finish: (feed, end) => this.finish(feed, end),
       fail: (region, error) => this.fail(region, error),
       onInitialized: (feed) => {
-feed.group.awaited.delete(feed);
-this.hurry(feed);
-},
+        feed.group.awaited.delete(feed);
+        this.hurry(feed);
+      },
       relieve: () => this.relieve(),
     });
   }
@@ -207,7 +207,7 @@ this.hurry(feed);
     this.regions.set(regionId, region);
     region.feeds.add(feed);
     stream.groups.set(requestId, group);
-if (request.resolvesJointly === true) group.awaited.add(feed);
+    if (request.resolvesJointly === true) group.awaited.add(feed);
     group.kinds.add(request.isRaw ? "raw" : "txn");
     group.joint = undefined;
     group.feeds.set(regionId, feed);
@@ -311,7 +311,7 @@ if (request.resolvesJointly === true) group.awaited.add(feed);
     subscription.finish(end);
     if (end !== undefined) this.metrics.onEnded(end);
     feed.unlist();
-if (feed.group.awaited.delete(feed)) this.hurry(feed);
+    if (feed.group.awaited.delete(feed)) this.hurry(feed);
     region.feeds.delete(feed);
     this.feeds.delete(subscription);
     this.subscriptionsBytes -= subscriptionBytes(subscription.request);
@@ -343,7 +343,8 @@ function newGroup(requestId: bigint, { channel }: FeedStream): FeedGroup {
   return {
     feeds: new Map(),
     wantedTs: 0n,
-    kinds: new Set(), awaited: new Set(),
+    kinds: new Set(),
+    awaited: new Set(),
     resolution,
     joint: undefined,
     isApart: false,

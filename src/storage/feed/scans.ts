@@ -297,8 +297,10 @@ export class FeedScans {
       this.wake();
       relieve();
     };
-    reading.cancel ??= scheduler.scheduleRead("feed_scan", { snapshot, read, use }, (error) =>
-      fail(region, error),
+    reading.cancel ??= scheduler.scheduleRead(
+      "feed_scan",
+      { snapshot, read, ahead: ({ items }) => items, use },
+      (error) => fail(region, error),
     );
   }
 

@@ -25,8 +25,8 @@ export interface FeedGroup {
   wantedTs: bigint;
   /** The kinds of keys that they have asked for. */
   readonly kinds: Set<"txn" | "raw">;
-/** Those whose scans hold up a timestamp for all. */
-readonly awaited: Set<Feed>;
+  /** Those whose scans hold up a timestamp for all. */
+  readonly awaited: Set<Feed>;
   /** Of all of them together. */
   readonly resolution: Resolution;
   /** Invariant: it is dropped when a subscription is added or ends. */

@@ -43,6 +43,8 @@ import type { GcMetrics } from "./metrics.js";
 
 /** Skimming so many entries takes about as long as collecting one key. */
 const SKIMMED_PER_KEY = 4;
+/** Bounds the versions of a slice. Their records are short, so the bytes of a portion would be too many. */
+const BYTES_PER_KEY = 256;
 
 /** A snapshot of one region, limited to the region's keys. */
 export interface GcView extends MayBeCold {
@@ -262,7 +264,7 @@ export class GcWorker {
   private find(
     { snapshot }: GcView,
     at: Sweep & { readonly from: Uint8Array; readonly upper: Uint8Array },
-    { bytes, items }: Portion,
+    { items }: Portion,
   ): Found {
     const startedMs = this.deps.clock.monotonicMs();
     const statistics = new Statistics();
@@ -273,7 +275,8 @@ export class GcWorker {
         ? at.skimmer.skim(source, at, items * SKIMMED_PER_KEY)
         : { nextKey: at.from, isDue: true, dueTs: TS_MAX };
     const from = skim.isDue ? skim.nextKey : undefined;
-    const slice = from && gcSlice(source, { ...at, from, maxKeys: items, maxBytes: bytes });
+    const slice =
+      from && gcSlice(source, { ...at, from, maxKeys: items, maxBytes: items * BYTES_PER_KEY });
     return { skim, slice, statistics, startedMs };
   }
 

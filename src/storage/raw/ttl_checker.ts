@@ -139,7 +139,7 @@ export class TtlChecker {
       const { snapshot, start } = opened.value;
       const read = (portion: Portion): Slice => this.readSlice(snapshot, start, before, portion);
       const { dead, last, ended } = await scheduler
-        .read("ttl_check", { snapshot, read, use: (slice) => slice })
+        .read("ttl_check", { snapshot, read, ahead: ({ items }) => items, use: (slice) => slice })
         .finally(() => snapshot.close());
       if (dead.length > 0) {
         const removed = this.deps.format.versioned
