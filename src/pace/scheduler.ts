@@ -22,7 +22,7 @@ const REST_MAX_MS = REST_PER_WORK * LONG_SLICE_MS;
 /** Timers cannot wait for less. A shorter rest is added to the next. */
 const REST_MIN_MS = 1;
 /** For so long after a request, another is expected. */
-const BUSY_MS = 50;
+const BUSY_MS = 100;
 /** A step counts as this long if the clock stands still, as in the simulator. */
 const UNMEASURED_STEP_MS = 0.5;
 
@@ -85,6 +85,7 @@ export class JobScheduler {
   private readonly nextTurn: (next: () => void) => void;
   private hasNewRequest = false;
   private busyUntilMs = Number.NEGATIVE_INFINITY;
+  private lastWaitMs = 0;
   private restUntilMs = Number.NEGATIVE_INFINITY;
 
   /** `itemsMax` bounds the portions. The simulator lowers it, so that its small jobs have many steps. */
@@ -135,8 +136,8 @@ export class JobScheduler {
     delayMs = 0,
   ): () => void {
     let isCancelled = false;
-    const resume = (next: () => void): void => {
-      if (!isCancelled) cancel = this.schedule(job, next);
+    const resume = (next: () => void, restMs = 0): void => {
+      if (!isCancelled) cancel = this.schedule(job, next, restMs);
     };
     const run = (portion: Portion): void => {
       let found: Found | Miss;
@@ -155,8 +156,9 @@ export class JobScheduler {
         step.use(found);
         return;
       }
+      const missedMs = this.deps.clock.monotonicMs();
       found.fetch().then(
-        () => resume(() => run(portion)),
+        () => resume(() => run(portion), this.restAfterFetch(missedMs)),
         (error: unknown) => resume(() => fail(error)),
       );
     };
@@ -182,6 +184,12 @@ export class JobScheduler {
     this.wake(lane);
     this.runStep(lane, { job, run });
     return true;
+  }
+
+  /** Requests need the disk and its threads too, so while they come a job rests for as long as it has fetched. */
+  private restAfterFetch(missedMs: number): number {
+    const nowMs = this.deps.clock.monotonicMs();
+    return nowMs < this.busyUntilMs ? Math.min(REST_MAX_MS, Math.floor(nowMs - missedMs)) : 0;
   }
 
   private wake(lane: Lane): void {
@@ -216,13 +224,16 @@ export class JobScheduler {
     this.hasNewRequest = false;
     const isBusy = startedMs < this.busyUntilMs;
     // When requests fill long turns, the slice grows with them. Otherwise GC would fall behind for ever.
-    const shareMs = Math.min(LONG_SLICE_MS, (startedMs - dueMs) / REST_PER_WORK);
+    // A single long wait is more likely a pause of the process.
+    const waitMs = Math.max(0, startedMs - dueMs);
+    const shareMs = Math.min(LONG_SLICE_MS, Math.min(waitMs, this.lastWaitMs) / REST_PER_WORK);
+    this.lastWaitMs = waitMs;
     lane.sliceMs = Math.max(shareMs, isBusy ? SHORT_SLICE_MS : SLICE_MS);
     this.runSlice(lane);
     const endedMs = clock.monotonicMs();
     const owedMs = Math.max(0, this.restUntilMs - dueMs);
     // The wait for this slice has been a rest already.
-    const restMs = owedMs + REST_PER_WORK * (endedMs - startedMs - Math.max(0, shareMs));
+    const restMs = owedMs + REST_PER_WORK * (endedMs - startedMs - shareMs);
     this.restUntilMs = endedMs + (isBusy ? Math.min(REST_MAX_MS, restMs) : 0);
     if (lane.steps.size > 0) this.wake(lane);
   }

@@ -132,7 +132,8 @@ class HalfCheck implements Checker {
       return false;
     }
     while (this.buckets.length >= HALF_BUCKETS_MAX) this.merge();
-    this.buckets.push({ key: dataKey, bytes });
+    // A view would keep its whole page in memory.
+    this.buckets.push({ key: new Uint8Array(dataKey), bytes });
     return false;
   }
 

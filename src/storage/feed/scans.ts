@@ -32,6 +32,8 @@ import type { Feed, WatchedRegion } from "./state.js";
 
 /** A scan waits while its stream has this many bytes queued, or its share of the quota. */
 const QUEUED_BYTES_MAX = 4 * MIB;
+/** A step that misses memory fetches the values of all its entries, whose sizes it does not know yet. */
+const STEP_ENTRIES_MAX = 128;
 /** A scan that has waited so long for its client gives its place to others that need one, ms. */
 const BLOCKED_MAX_MS = 5000;
 
@@ -285,7 +287,7 @@ export class FeedScans {
     const { fail, metrics, relieve, scheduler } = this.deps;
     const { scan, snapshot } = reading;
     const read = ({ bytes, items }: Portion): ScanStep =>
-      scan.read(items, Math.min(bytes, this.queuedBytesMax));
+      scan.read(Math.min(items, STEP_ENTRIES_MAX), Math.min(bytes, this.queuedBytesMax));
     const use = ({ apply, isComplete, readBytes, sentBytes }: ScanStep): void => {
       reading.cancel = undefined;
       metrics.scanReadBytes += readBytes;
@@ -299,7 +301,7 @@ export class FeedScans {
     };
     reading.cancel ??= scheduler.scheduleRead(
       "feed_scan",
-      { snapshot, read, ahead: ({ items }) => items, use },
+      { snapshot, read, ahead: () => STEP_ENTRIES_MAX, use },
       (error) => fail(region, error),
     );
   }

@@ -2,7 +2,7 @@
  * A watch while regions, leaders and stores change, writers die, and stores have no feed.
  *
  * @cluster
- * @seconds 12
+ * @seconds 16
  */
 import { mock } from "node:test";
 import { test } from "uvu";
