@@ -26,25 +26,26 @@ export interface Card {
 /** Node 20 fills a shorter name up with zeros and later versions do not, so they would not meet. */
 const ABSTRACT_NAME_BYTES = 108;
 
-/** Whether a socket is a file, which a killed owner leaves behind. */
-export const SOCKETS_ARE_FILES = process.platform !== "linux" && process.platform !== "win32";
-
 /**
- * Returns where the owner with this key listens. That is outside the directory: the path of a socket
- * has at most about 100 bytes, and programs that copy files refuse a socket.
+ * Returns where the owner with this key listens: under an abstract name if there is a `scope`, else at a path.
+ * That is outside the directory: the path of a socket has at most about 100 bytes, and programs that copy
+ * files refuse a socket.
  */
-export function socketPath(key: string): string {
+export function socketPath(key: string, scope: string): string {
   const name = `rutile-${createHash("sha256").update(key).digest("hex").slice(0, 32)}`;
+  if (scope !== "") return `\0${name}`.padEnd(ABSTRACT_NAME_BYTES, "-");
   // Not TMPDIR: it differs between users, and may be long.
-  if (SOCKETS_ARE_FILES) return `/tmp/${name}.sock`;
-  if (process.platform === "win32") return `\\\\.\\pipe\\${name}`;
-  return `\0${name}`.padEnd(ABSTRACT_NAME_BYTES, "-");
+  return process.platform === "win32" ? `\\\\.\\pipe\\${name}` : `/tmp/${name}.sock`;
 }
 
-/** Returns the network namespace, to which Linux confines the name of a socket; "" if there is none. */
+/**
+ * Returns the network namespace, to which Linux confines abstract names; "" where they cannot be used. Bun
+ * refuses those of the one length that Node 20 has.
+ */
 export function socketScope(): string {
+  if (process.platform !== "linux" || process.versions.bun !== undefined) return "";
   try {
-    return process.platform === "linux" ? readlinkSync("/proc/self/ns/net") : "";
+    return readlinkSync("/proc/self/ns/net");
   } catch {
     return "";
   }

@@ -2,10 +2,10 @@
 import { generateKeyPairSync, randomBytes, sign, timingSafeEqual } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readdirSync } from "node:fs";
-import { createServer, type Socket } from "node:net";
+import { createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import { errorMessage, VERSION } from "../base/index.js";
-import { CARD_FILE, readCard, SOCKETS_ARE_FILES, socketPath, tidyAway, writeCard } from "./card.js";
+import { CARD_FILE, readCard, socketPath, socketScope, tidyAway, writeCard } from "./card.js";
 import {
   fieldsOf,
   KNOCK_PREFIX,
@@ -35,6 +35,7 @@ export interface DoorOptions {
   readonly onVisit?: () => void;
 }
 
+const isFile = (path: string): boolean => path.startsWith("/");
 const secret = (): string => randomBytes(16).toString("hex");
 
 export class Door {
@@ -43,7 +44,7 @@ export class Door {
     key: this.keys.publicKey.export({ type: "spki", format: "der" }).toString("base64"),
     ticket: secret(),
   };
-  private readonly server = createServer((socket) => void this.onConnection(socket));
+  private readonly servers: Server[] = [];
   /** In the order of their arrival. */
   private readonly strangers = new Set<Socket>();
   private readonly visitors = new Set<Socket>();
@@ -54,7 +55,11 @@ export class Door {
   static async open(options: DoorOptions): Promise<Door> {
     const door = new Door(options);
     try {
-      await door.listen();
+      const [{ key }, scope] = [door.pass, socketScope()];
+      await door.listen(socketPath(key, scope));
+      // A tool should hear from a program under Bun too, but works without /tmp.
+      if (scope !== "" && options.owner.kind === "tool")
+        await door.listen(socketPath(key, "")).catch(() => {});
       if (options.dir !== "") door.announce();
       return door;
     } catch (error) {
@@ -71,23 +76,24 @@ export class Door {
   close(): void {
     const { dir } = this.options;
     if (dir !== "" && readCard(dir)?.key === this.pass.key) tidyAway(join(dir, CARD_FILE));
-    this.server.close();
+    for (const server of this.servers) server.close();
     for (const socket of [...this.strangers, ...this.visitors]) socket.destroy();
   }
 
-  private async listen(): Promise<void> {
+  private async listen(path: string): Promise<void> {
+    const server = createServer((socket) => void this.onConnection(socket));
+    this.servers.push(server);
     // Without `exclusive`, the primary of node:cluster would listen in place of its worker.
-    const path = socketPath(this.pass.key);
-    this.server.listen({ path, exclusive: true, writableAll: SOCKETS_ARE_FILES });
-    await once(this.server, "listening");
+    await once(server.listen({ path, exclusive: true, writableAll: isFile(path) }), "listening");
     // An error of accept, such as EMFILE, ends one connection, whose visitor comes again.
-    this.server.on("error", () => {});
+    server.on("error", () => {});
   }
 
   private announce(): void {
     const { dir } = this.options;
     const former = readCard(dir);
-    if (SOCKETS_ARE_FILES && former !== undefined) tidyAway(socketPath(former.key));
+    const left = former === undefined ? "" : socketPath(former.key, "");
+    if (isFile(left)) tidyAway(left);
     for (const name of readdirSync(dir)) {
       if (name.startsWith(KNOCK_PREFIX)) tidyAway(join(dir, name));
     }

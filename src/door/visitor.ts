@@ -5,7 +5,7 @@ import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { err, errorMessage, ok, type Result, TikvError, VERSION } from "../base/index.js";
 import { startAwakeTimer } from "../timers/index.js";
-import { readCard, socketPath, socketScope, tidyAway } from "./card.js";
+import { type Card, readCard, socketPath, socketScope, tidyAway } from "./card.js";
 import {
   fieldsOf,
   KNOCK_PREFIX,
@@ -31,8 +31,9 @@ const HANDSHAKE_MS = 5000;
 
 /** These complete "DIR is open in process N, which …". */
 const UNANNOUNCED =
-  "does not share it: it is still starting, or it is an older version of Rutile, or a server";
+  "does not share it: it is still starting, may not listen, or is a server or an older version";
 const ELSEWHERE = "runs in another container, out of the reach of a local socket";
+const ABSTRACT = "has a socket that only Node and Deno on Linux can reach";
 const SILENT = "does not answer: it is stopped, still starting, or on another machine";
 
 export class Visitor {
@@ -50,16 +51,17 @@ export class Visitor {
    * would not help: the versions do not fit, or this process may not write the directory.
    */
   async enter(service: Service, signal?: AbortSignal): Promise<Result<Entry, string>> {
-    const key = this.findKey();
-    if (!key.ok) return key;
+    const found = this.findOwner();
+    if (!found.ok) return found;
+    const { key, scope } = found.value;
     if (signal?.aborted) return err(SILENT);
-    const socket = connect({ path: socketPath(key.value) }).on("error", () => {});
+    const socket = connect({ path: socketPath(key, scope) }).on("error", () => {});
     const giveUp = (): void => void socket.destroy();
     const timer = startAwakeTimer(giveUp, HANDSHAKE_MS);
     signal?.addEventListener("abort", giveUp);
     let owner: Result<Owner, string> | undefined;
     try {
-      owner = await this.shakeHands(socket, key.value, service);
+      owner = await this.shakeHands(socket, key, service);
       return owner.ok ? ok({ socket, owner: owner.value }) : owner;
     } finally {
       timer.stop();
@@ -68,13 +70,14 @@ export class Visitor {
     }
   }
 
-  private findKey(): Result<string, string> {
-    if (this.dir === "" && this.pass !== undefined) return ok(this.pass.key);
+  private findOwner(): Result<Pick<Card, "key" | "scope">, string> {
+    const scope = socketScope();
+    if (this.dir === "" && this.pass !== undefined) return ok({ key: this.pass.key, scope });
     const card = readCard(this.dir);
     if (card === undefined) return err(UNANNOUNCED);
-    const scope = socketScope();
-    const isElsewhere = scope !== "" && card.scope !== "" && scope !== card.scope;
-    return isElsewhere ? err(ELSEWHERE) : ok(card.key);
+    if (card.scope === "" || card.scope === scope) return ok(card);
+    if (card.kind === "tool") return ok({ key: card.key, scope: "" });
+    return err(scope === "" ? ABSTRACT : ELSEWHERE);
   }
 
   private async shakeHands(

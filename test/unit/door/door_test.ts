@@ -1,7 +1,7 @@
 /** Who gets through the door of a directory, and whom a visitor takes for its owner. */
 import { generateKeyPairSync, sign } from "node:crypto";
 import { once } from "node:events";
-import { chmodSync, cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
@@ -33,7 +33,11 @@ async function openDoor(dir = tmpDir("door")) {
   const link = async () => (socket: Socket) => void socket.pipe(socket);
   const door = await Door.open({ dir, owner, services: { link } });
   opened.push(door);
-  return { dir, door, dial: () => connect(socketPath(door.pass.key)).on("error", () => {}) };
+  return {
+    dir,
+    door,
+    dial: () => connect(socketPath(door.pass.key, socketScope())).on("error", () => {}),
+  };
 }
 
 /** Returns "in" if the echo behind the door answers, else why not. */
@@ -66,7 +70,7 @@ async function scriptedOwner(protocols: string, hasKey = true) {
     socket.pipe(socket);
   });
   opened.push(server);
-  await once(server.listen(socketPath(key)), "listening");
+  await once(server.listen(socketPath(key, "")), "listening");
   const card = `{"pid":"1","kind":"program","key":"${key}","directory":"${directoryIdentity(dir)}","scope":""}`;
   writeFileSync(join(dir, "OWNER"), card);
   return { dir, heard };
@@ -87,8 +91,8 @@ test("a visitor gets in, and leaves no trace; neither does an owner, nor one tha
 });
 
 test("all versions of Rutile and of Node derive the same name from a key", () => {
-  assert.match(socketPath("abc"), "rutile-ba7816bf8f01cfea414140de5dae2223");
-  if (process.platform === "linux") assert.match(socketPath("abc"), /^\0[\w-]{39}-{68}$/);
+  assert.match(socketPath("abc", ""), "rutile-ba7816bf8f01cfea414140de5dae2223");
+  assert.match(socketPath("abc", "net:[1]"), /^\0[\w-]{39}-{68}$/);
 });
 
 test("without the file or the ticket, nobody gets in", async () => {
@@ -138,11 +142,21 @@ test("a later version is used if it speaks this protocol, and else named", async
 test("damaged cards, and that of another container", async () => {
   const { dir } = await openDoor();
   editCard(dir, { scope: "net:[1]" });
-  assert.match(await visit(dir), socketScope() === "" ? "in" : "another container");
+  assert.match(await visit(dir), socketScope() === "" ? "only Node" : "another container");
   for (const text of ["", "{", "null", "[]", '{"key":1}']) {
     writeFileSync(join(dir, CARD_FILE), text);
     assert.match(await visit(dir), "does not share it");
   }
+});
+
+test("a tool is reached without its abstract name too, and removes that socket", async () => {
+  const dir = tmpDir("door");
+  const door = await Door.open({ dir, owner: { ...owner, kind: "tool" }, services: {} });
+  editCard(dir, { scope: "net:[1]" });
+  const entry = await new Visitor(dir).enter("hello").finally(() => door.close());
+  assert.ok(entry.ok);
+  entry.value.socket.destroy();
+  assert.not(existsSync(socketPath(door.pass.key, "")));
 });
 
 test("garbage is refused, and silent connections lock nobody out", async () => {
