@@ -63,18 +63,29 @@ export class UndecodableError extends ClientError {
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
+/** Throws if the bytes are no UTF-8. Buffer's decoder is quicker, but puts U+FFFD in place of such bytes. */
+function decodeText(bytes: Uint8Array): string {
+  const text = Buffer.isBuffer(bytes) ? bytes.toString() : undefined;
+  return text === undefined || text.includes("\ufffd") ? UTF8.decode(bytes) : text;
+}
+
+/** Returns the user's part of a key, which may share its memory. */
+function userPart(wireKey: Uint8Array, mode: KeyMode): Uint8Array {
+  return mode.isPlain ? wireKey : mode.fromWire(wireKey);
+}
+
 function textOf(bytes: Uint8Array): string | undefined {
   try {
-    return UTF8.decode(bytes);
+    return decodeText(bytes);
   } catch {
     return undefined;
   }
 }
 
 function textKey(wireKey: Uint8Array, mode: KeyMode): string {
-  const key = mode.fromWire(wireKey);
-  const text = textOf(key);
+  const text = textOf(userPart(wireKey, mode));
   if (text !== undefined) return text;
+  const key = mode.fromWire(wireKey);
   throw new UndecodableError(`the key ${quoteKey(key)} is no UTF-8 text`, key, undefined);
 }
 
@@ -95,7 +106,7 @@ export function keyFor<F extends Form>(
   mode: KeyMode,
   givesArrays: boolean,
 ): F["key"] | KeyPart[] {
-  const parts = givesArrays ? decodeArrayKey(mode.fromWire(wireKey)) : undefined;
+  const parts = givesArrays ? decodeArrayKey(userPart(wireKey, mode)) : undefined;
   return parts ?? coding.key(wireKey, mode);
 }
 
@@ -121,7 +132,7 @@ export const BYTES: Coding<BytesForm> = {
 
 export const TEXT: Coding<TextForm> = {
   key: textKey,
-  value: (bytes, key, mode) => read("UTF-8 text", key, mode, () => UTF8.decode(bytes)),
+  value: (bytes, key, mode) => read("UTF-8 text", key, mode, () => decodeText(bytes)),
   noValue: "",
   bytes: toBytes,
   isSame: equalBytes,
@@ -140,7 +151,7 @@ function isSameJson(stored: Uint8Array, given: Uint8Array): boolean {
 export const JSON_TEXT: Coding<JsonForm> = {
   key: textKey,
   value: (bytes, key, mode) =>
-    read("JSON", key, mode, (): unknown => JSON.parse(UTF8.decode(bytes))),
+    read("JSON", key, mode, (): unknown => JSON.parse(decodeText(bytes))),
   noValue: undefined,
   bytes: (what, given) => toBytes(what, jsonText(what, given)),
   isSame: isSameJson,

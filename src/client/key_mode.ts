@@ -30,6 +30,8 @@ export interface KeyMode {
    * is not given in bytes. Without it, arrays are refused as keys.
    */
   readonly arrayKeys?: "asked" | "found";
+  /** True if requests carry keys as the user gives them. */
+  readonly isPlain?: boolean;
   toWire(key: Uint8Array): Uint8Array;
   /** Returns a copy of the user's part of a key. */
   fromWire(key: Uint8Array): Uint8Array;
@@ -47,6 +49,7 @@ const same = (key: Uint8Array): Uint8Array => key;
 const RAW_V1: KeyMode = {
   apiVersion: API_VERSION.V1,
   keyspaceId: KEYSPACE_ID_NULL,
+  isPlain: true,
   toWire: same,
   fromWire: (key) => new Uint8Array(key),
   range: (start, end) => ({ start, end }),

@@ -188,6 +188,9 @@ function limitStart({ fatal }: Environment): { stop(): void } {
   );
 }
 
+/** Each time that the thread wakes is a noticeable part of what an idle program costs. */
+const PD_REST_MS = 3000;
+
 async function startOwnPd(
   values: Loaded<"start">["values"],
   dir: string,
@@ -197,7 +200,8 @@ async function startOwnPd(
   const toStore = onlyStoreAt(values["server.addr"], links.connect());
   let pd: Promise<LinkedPd> | undefined;
   await startPdNode(values, dir, "the path", env, {
-    start: (options, deps) => (pd = startLinkedPd(options, { ...deps, ...toStore }, links)),
+    start: (options, deps) =>
+      (pd = startLinkedPd(options, { ...deps, ...toStore, tickAtRestMs: PD_REST_MS }, links)),
     connect: () => links.connect(),
   });
   assert(pd !== undefined, "an embedded PD keeps its own data");

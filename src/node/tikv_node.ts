@@ -173,8 +173,9 @@ export async function startTikvNode(
   live.watch(() => store.reconfigure());
   // The status port has taken changes during the start too.
   store.reconfigure();
-  const stopReports = startResolvedTsReports(store, pd);
-  shutdown.add("resolved ts reports", async () => stopReports());
+  // Only SQL nodes read these reports, and they need a port.
+  const stopReports = listener && startResolvedTsReports(store, pd);
+  shutdown.add("resolved ts reports", async () => stopReports?.());
   const serveOn = (port: TikvListener): void => {
     const server = port.serve(store.storage, raft.running?.service, store.recallMarks);
     const graceMs = config["server.graceful-shutdown-timeout"] * DRAIN_SHARE;

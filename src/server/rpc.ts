@@ -24,8 +24,11 @@ export interface RpcContext {
   readonly storage: Storage;
   readonly logger: Logger;
   readonly clock: Clock;
-  /** Whether clients learn the code and text of what a handler throws: those of open() have no other log. */
-  readonly tellsCauses?: boolean;
+  /**
+   * Whether the clients are those of open(), on a link. They learn the code and text of what a handler
+   * throws, because they may have no log, and they have no use for the costs of a request.
+   */
+  readonly isLinked?: boolean;
 }
 
 export interface Rpc {
@@ -102,7 +105,7 @@ function undecodable(error: unknown): GrpcStatus {
 export function onThrown(context: RpcContext, path: string, error: unknown): GrpcStatus {
   if (error instanceof MalformedWire) return invalidArgument(error.message);
   context.logger.error("request handler failed", { path }, error);
-  if (context.tellsCauses)
+  if (context.isLinked)
     return internal(
       error instanceof TikvError ? `${error.code} ${error.message}` : errorMessage(error),
     );

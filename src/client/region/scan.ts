@@ -13,6 +13,8 @@ export interface ScanPlan {
   readonly range: WireRange;
   readonly limit: number;
   readonly pageSize: number;
+  /** With it, each page is twice as long as the one before, up to this size. */
+  readonly pageSizeMax?: number;
   readonly keyOnly: boolean;
 }
 
@@ -68,16 +70,18 @@ async function* pagesForward(plan: ScanPlan, deps: ScanDeps): ScanPages {
   const { end } = plan.range;
   let { start } = plan.range;
   let left = plan.limit;
+  let size = plan.pageSize;
   let op: Backoffer | undefined;
   while (left > 0 && !isEmptyRange({ start, end })) {
     op ??= deps.newOp();
     const region = await deps.locator.locate(start, op);
     const part = { start, end: earlierEnd(region.endKey, end) };
-    const page = await pageOf(part, Math.min(left, plan.pageSize), region, op, deps);
+    const page = await pageOf(part, Math.min(left, size), region, op, deps);
     if (page === RELOAD) continue;
     op = undefined;
     yield page.pairs;
     left -= page.pairs.length;
+    size = Math.min(2 * size, plan.pageSizeMax ?? size);
     if (page.lastKey !== undefined) start = nextKey(page.lastKey);
     else if (part.end.length === 0) return;
     else start = part.end;
@@ -88,17 +92,19 @@ async function* pagesBackward(plan: ScanPlan, deps: ScanDeps): ScanPages {
   const { start } = plan.range;
   let { end } = plan.range;
   let left = plan.limit;
+  let size = plan.pageSize;
   let op: Backoffer | undefined;
   while (left > 0 && !isEmptyRange({ start, end })) {
     op ??= deps.newOp();
     const region = await deps.locator.locateBefore(end, op);
     const after = compareBytes(region.startKey, start) > 0;
     const part = { start: after ? region.startKey : start, end };
-    const page = await pageOf(part, Math.min(left, plan.pageSize), region, op, deps);
+    const page = await pageOf(part, Math.min(left, size), region, op, deps);
     if (page === RELOAD) continue;
     op = undefined;
     yield page.pairs;
     left -= page.pairs.length;
+    size = Math.min(2 * size, plan.pageSizeMax ?? size);
     if (page.lastKey !== undefined) end = Uint8Array.from(page.lastKey);
     else if (!after || part.start.length === 0) return;
     else end = part.start;

@@ -78,8 +78,15 @@ function unaryName(command: CommandName): string {
   return command === "PessimisticRollback" ? "KVPessimisticRollback" : `Kv${command}`;
 }
 
+type UnaryMethod = MethodInfo<object, unknown, never, AnyResponse>;
+
+const unaryMethods: Partial<Record<CommandName, UnaryMethod>> = {};
+
 /** Returns the unary method of a command. */
-export function unaryMethod(command: CommandName): MethodInfo<object, unknown, never, AnyResponse> {
-  const info = methodInfo("tikvpb.Tikv", unaryName(command) as TikvMethod);
-  return info as unknown as MethodInfo<object, unknown, never, AnyResponse>;
+export function unaryMethod(command: CommandName): UnaryMethod {
+  unaryMethods[command] ??= methodInfo(
+    "tikvpb.Tikv",
+    unaryName(command) as TikvMethod,
+  ) as unknown as UnaryMethod;
+  return unaryMethods[command];
 }

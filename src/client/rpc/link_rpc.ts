@@ -12,8 +12,8 @@ interface LinkRpcOptions extends RpcPoolOptions {
   readonly stampsWrites?: boolean;
 }
 
-const READ_NOW = nowPath(unaryMethod("BatchGet").path);
-const WRITE_NOW = nowPath(unaryMethod("Prewrite").path);
+const NOW_COMMANDS: readonly CommandName[] = ["Get", "BatchGet", "Prewrite"];
+const NOW_PATHS = new Map(NOW_COMMANDS.map((name) => [name, nowPath(unaryMethod(name).path)]));
 
 /** No connection has broken: the store's handler has thrown, as at a damaged table, and would do so again. */
 function thrownInStore(text: string): SendFailure {
@@ -55,9 +55,10 @@ export class LinkRpc {
     timeoutMs: number,
     signal?: AbortSignal,
   ): Promise<SendReply> | undefined {
-    const isWrite = command === "Prewrite" && this.#options.stampsWrites;
-    if (!isWrite && command !== "BatchGet") return undefined;
-    return this.#send(isWrite ? WRITE_NOW : READ_NOW, command, request, timeoutMs, signal);
+    const path = NOW_PATHS.get(command);
+    if (path === undefined || (command === "Prewrite" && !this.#options.stampsWrites))
+      return undefined;
+    return this.#send(path, command, request, timeoutMs, signal);
   }
 
   async #send(

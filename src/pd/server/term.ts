@@ -153,7 +153,7 @@ export async function startTerm(
   options: PdOptions,
   deps: PdDeps,
 ): Promise<Term> {
-  const { clock, logger, onFatal } = deps;
+  const { clock, logger, onFatal, tickAtRestMs = TICK_AT_REST_MS } = deps;
   const { limits } = options;
   const ids = new IdService(kv, clusterId);
   const metrics = pdMetrics(deps.metrics);
@@ -206,7 +206,7 @@ export async function startTerm(
   messenger.tell();
   for (const source of [ids, tso, keyspaces]) source.watch(() => messenger.tell());
   const tick = (): void => {
-    ticks = startTimer(tick, cluster.isAtRest && lessor.isEmpty ? TICK_AT_REST_MS : TICK_MS);
+    ticks = startTimer(tick, cluster.isAtRest && lessor.isEmpty ? tickAtRestMs : TICK_MS);
     cluster.tick();
     lessor.tick();
     if (!cluster.bootstrapped) return;

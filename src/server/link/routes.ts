@@ -30,6 +30,7 @@ const HELD_BYTES_MIN = 16 * KIB;
 
 /** The methods that can take their timestamps here, each with the field for that. */
 const NOW_FIELDS: Readonly<Partial<Record<Rpc["method"], (ts: bigint) => Uint8Array>>> = {
+  KvGet: (ts) => kvrpcpb.GetRequest.encode({ version: fromBigInt(ts) }).finish(),
   KvBatchGet: (ts) => kvrpcpb.BatchGetRequest.encode({ version: fromBigInt(ts) }).finish(),
   KvPrewrite: (ts) => kvrpcpb.PrewriteRequest.encode({ startVersion: fromBigInt(ts) }).finish(),
 };
@@ -61,7 +62,7 @@ function admitting(context: RpcContext, budget: ReadBudget): (rpc: Rpc) => CallR
 
 export function storeRoutes(options: ServerOptions, deps: StoreRouteDeps): Routes {
   const { metrics, recallMarks, storage, timestamps } = deps;
-  const routeOf = admitting({ tellsCauses: true, ...deps }, new ReadBudget(options, metrics));
+  const routeOf = admitting({ isLinked: true, ...deps }, new ReadBudget(options, metrics));
   const commands = TXN_RPCS.flatMap((rpc): Routes => {
     const [path, route, field] = [
       `/tikvpb.Tikv/${rpc.method}`,

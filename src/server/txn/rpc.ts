@@ -30,6 +30,7 @@ export class TxnCall {
     readonly storage: TxnStorage,
     private readonly clock: Clock,
     readonly caller?: Caller,
+    private readonly omitsCosts = false,
   ) {
     this.startMs = clock.monotonicMs();
   }
@@ -44,11 +45,13 @@ export class TxnCall {
 
   /** Returns the details of a read that is answered now. */
   readDetails(): kvrpcpb.IExecDetailsV2 {
+    if (this.omitsCosts) return {};
     return readDetailsToProto(this.details, this.clock.monotonicMs() - this.startMs);
   }
 
   /** Returns the details of a command that is answered now. */
   writeDetails(): kvrpcpb.IExecDetailsV2 {
+    if (this.omitsCosts) return {};
     return writeDetailsToProto(this.details, this.clock.monotonicMs() - this.startMs);
   }
 }
@@ -105,7 +108,7 @@ export function txnRpc<M extends MethodName<"tikvpb.Tikv">>(
   metric: string,
   handler: (call: TxnCall, request: RpcRequest<M>) => RpcAnswer<M> | Promise<RpcAnswer<M>>,
 ): Rpc {
-  return rpc(method, cmd, metric, (storage, request, { clock }, caller) =>
-    handler(new TxnCall(storage.txn, clock, caller), request),
+  return rpc(method, cmd, metric, (storage, request, { clock, isLinked }, caller) =>
+    handler(new TxnCall(storage.txn, clock, caller, isLinked), request),
   );
 }

@@ -12,6 +12,7 @@ import type { WirePair } from "../../pairs/arguments.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { CachedRegion } from "../../region/cache.js";
 import { regionErrorText } from "../../region/error.js";
+import type { SendReply } from "../../rpc/batch_conn.js";
 import { toMutations } from "../commit/plan.js";
 import type { TxnClientContext } from "../context.js";
 import { CommitUndeterminedError } from "../errors.js";
@@ -132,11 +133,31 @@ export class OneTrip {
   async #serve(region: CachedRegion, { answers, keys }: GetGroup, op: Backoffer): Promise<void> {
     await undefined;
     this.#groups.delete(region);
-    const found = await this.#read(region, keys, op).catch(() => undefined);
+    const values = await this.#values(region, keys, op).catch(() => undefined);
     this.#gets -= keys.length;
     for (const [i, key] of keys.entries()) {
-      answers[i]?.(found === undefined ? this.#getAlone(key, op.fork()) : found.get(mapKey(key)));
+      answers[i]?.(values === undefined ? this.#getAlone(key, op.fork()) : values[i]);
     }
+  }
+
+  async #values(
+    region: CachedRegion,
+    keys: readonly Uint8Array[],
+    op: Backoffer,
+  ): Promise<Value[] | undefined> {
+    if (keys.length > 1) {
+      const found = await this.#read(region, keys, op);
+      return found && keys.map((key) => found.get(mapKey(key)));
+    }
+    const reply = await this.#context.parts.sender.sendNow(
+      region,
+      "Get",
+      { key: keys[0] as Uint8Array },
+      op,
+    );
+    if (!isAnswered(reply)) return undefined;
+    const { notFound, value } = reply.value as kvrpcpb.GetResponse;
+    return [notFound ? undefined : value];
   }
 
   async #read(
@@ -146,8 +167,7 @@ export class OneTrip {
   ): Promise<Map<string, Uint8Array> | undefined> {
     const { sender, sizes } = this.#context.parts;
     const reply = await sender.sendNow(region, "BatchGet", { keys }, op);
-    if (reply?.ok !== true || reply.value.regionError !== null || reply.value.error)
-      return undefined;
+    if (!isAnswered(reply)) return undefined;
     const found = new Map<string, Uint8Array>();
     let bytes = 0;
     for (const { error, key, value } of (reply.value as kvrpcpb.BatchGetResponse).pairs) {
@@ -158,6 +178,10 @@ export class OneTrip {
     sizes.note(keys.length, bytes);
     return found;
   }
+}
+
+function isAnswered(reply: SendReply | undefined): reply is Extract<SendReply, { ok: true }> {
+  return reply?.ok === true && reply.value.regionError === null && !reply.value.error;
 }
 
 /** The error has 0 as its start_ts, which only the store knows. */

@@ -20,7 +20,7 @@ import {
   scanPages,
 } from "../../region/scan.js";
 import { traced } from "../../spans.js";
-import type { OperationOptions, PutOptions } from "../../types.js";
+import type { OperationOptions, PutOptions, ScanOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
 import { expiryAfter } from "../expiry.js";
 import type { LockResolver } from "../lock/resolver.js";
@@ -121,7 +121,9 @@ export class TxnPairs implements PairAccess {
 
   scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): ScanPages {
     const { spans } = this.#context.parts;
-    const pages = this.#scan(plan, reverse, () => this.#context.newOp(options));
+    const grows = this.#oneTrip !== undefined && (options as ScanOptions).pageSize === undefined;
+    const paged = grows ? { pageSizeMax: KEYS_AT_ONCE, ...plan } : plan;
+    const pages = this.#scan(paged, reverse, () => this.#context.newOp(options));
     return spans === undefined ? pages : spans.over("Scan", pages);
   }
 
