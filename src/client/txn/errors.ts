@@ -149,6 +149,7 @@ export class TxnNotFoundError extends ClientError {
 /** It is unknown whether the transaction was committed. Do not repeat it without a check. */
 export class CommitUndeterminedError extends ClientError {
   override readonly name = "CommitUndeterminedError";
+  /** 0n for a single write on a directory, whose timestamp only the store knows. */
   readonly startTs: bigint;
 
   constructor(startTs: bigint, cause: unknown) {

@@ -91,6 +91,16 @@ each("a directory goes from open() to rutile start and back, again and again", a
   assert.is(await count(dir), 5);
 });
 
+once("a program that opens a directory loads no gRPC", async () => {
+  const program = `import { createRequire } from "node:module";
+    ${OPEN} await db.put("k", "v"); await db.close();
+    await import(new URL("../node/thread/main.js", import.meta.resolve("rutile")));
+    console.log(Object.keys(createRequire(import.meta.url).cache).join());`;
+  const loaded = await new UserProgram(program, tmpDir("open")).output();
+  assert.match(loaded, "protobufjs");
+  assert.not.match(loaded, /node_modules.(@grpc|pino|re2js)/);
+});
+
 once("a program that opens only URLs loads no server code", async () => {
   const server = new Rutile(["start", ...ANY_PORTS, "--memory"]);
   try {
