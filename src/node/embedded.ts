@@ -24,7 +24,6 @@ import { startPdNode } from "./pd_node.js";
 import { type Environment, memberEnvironment } from "./process/environment.js";
 import { checkDataDir } from "./process/startup_checks.js";
 import { ENGINE_DIR, startTikvNode, type TikvNode } from "./tikv_node.js";
-import { serverOptions } from "./tikv_options.js";
 
 export interface EmbeddedNode extends NodeDoor {
   readonly keyMode: TikvNode["keyMode"];
@@ -148,9 +147,9 @@ async function startRoles(
         limit = limitStart(env);
         return new PdClient({ ...options, link: links.connect() });
       },
-      serve: ({ recallMarks, storage }) => {
-        const deps = { ...env, storage, recallMarks, timestamps: pd.timestamps };
-        const withdraw = links.add(storeRoutes(serverOptions(values), deps));
+      serve: ({ recallMarks, storage }, budget) => {
+        const deps = { ...env, budget, storage, recallMarks, timestamps: pd.timestamps };
+        const withdraw = links.add(storeRoutes(deps));
         env.shutdown.add("routes of the store", async () => withdraw());
       },
     },

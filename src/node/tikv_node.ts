@@ -30,9 +30,11 @@ import {
 } from "../raftstore/index.js";
 import {
   DeadlockClient,
+  type ListenDeps,
   listenTikvServer,
   type RaftSource,
   type RaftTransport,
+  ReadBudget,
   startRaftTransport,
   type TikvListener,
 } from "../server/index.js";
@@ -77,7 +79,7 @@ export interface TikvNodeOptions {
   /** Opens PD's client in place of the default; it gets this store's options. */
   readonly openPd?: (config: PdClientConfig) => PdClient;
   /** Serves the store in another way. Then it has no port until listen() is called. */
-  readonly serve?: (store: RunningStore) => void;
+  readonly serve?: (store: RunningStore, budget: ReadBudget) => void;
 }
 
 export interface TikvNode {
@@ -120,7 +122,9 @@ export async function startTikvNode(
   metrics.gauge(cores).set(cpuCoresQuota());
   const kernels = serve === undefined ? loadKernels() : sharedKernels();
   const running: { store?: RunningStore } = {};
-  const bind = (): Promise<TikvListener> => bindStore(config, { dataDir, kernels, tls }, env);
+  const budget = new ReadBudget(serverOptions(config), metrics);
+  const bind = (): Promise<TikvListener> =>
+    bindStore(config, { budget, dataDir, kernels, tls }, env);
   const listener = serve === undefined ? await bind() : undefined;
   const bound = { host: hostOf(config).host, port: (listener ?? hostOf(config)).port };
   const address = advertised(config["server.advertise-addr"], hostOf(config), bound);
@@ -182,7 +186,7 @@ export async function startTikvNode(
     shutdown.add("grpc server", () => server.stop(graceMs));
   };
   let listening = listener && Promise.resolve(serveOn(listener));
-  serve?.(store);
+  serve?.(store, budget);
   const warning = store.warning();
   return {
     address,
@@ -308,9 +312,12 @@ async function bindStore(
   config: TikvConfig,
   {
     dataDir,
-    kernels,
     tls,
-  }: { readonly dataDir: string; readonly kernels: Kernels; readonly tls: NodeTls | undefined },
+    ...shared
+  }: Pick<ListenDeps, "budget" | "kernels"> & {
+    readonly dataDir: string;
+    readonly tls: NodeTls | undefined;
+  },
   env: Environment,
 ): Promise<TikvListener> {
   const logger = env.logger.child({ component: "grpc" });
@@ -318,7 +325,7 @@ async function bindStore(
   const { clock, metrics } = env;
   const diagnostics = diagnosticsHandlers(dataDir, env);
   const deps = {
-    kernels,
+    ...shared,
     clock,
     metrics,
     logger,

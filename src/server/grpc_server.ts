@@ -53,6 +53,8 @@ export interface ListenDeps {
   readonly tls?: ServerTls | undefined;
   /** Without them, every client may do everything. */
   readonly access?: AccessRules | undefined;
+  /** Given for a store that serves links too. */
+  readonly budget?: ReadBudget | undefined;
   /** The handlers of diagnosticspb.Diagnostics, which tell of this process and its host. */
   readonly diagnostics?: UntypedServiceImplementation;
 }
@@ -166,7 +168,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   const observe = coprMetrics(deps.metrics);
   const copr = { observe, looksUpRows: deps.access === undefined, ...context };
   const rpcs = [...TIKV_RPCS, ...TXN_RPCS, ...coprRpcs(copr), health.feedbackRpc()];
-  const budget = new ReadBudget(options, deps.metrics);
+  const budget = deps.budget ?? new ReadBudget(options, deps.metrics);
   const batch = new BatchCommands(options, {
     budget,
     context,

@@ -1,3 +1,4 @@
+export { ReadBudget } from "./admission/budget.js";
 export { DeadlockClient, type DeadlockClientDeps } from "./deadlock/client.js";
 export {
   type ListenDeps,

@@ -1,6 +1,6 @@
 /** What a store serves over links: transactions and watches for open(), and PD's questions. */
 
-import { KIB, type MetricsRegistry } from "../../base/index.js";
+import { KIB } from "../../base/index.js";
 import {
   type CallRoute,
   nowPath,
@@ -11,16 +11,15 @@ import {
 } from "../../link/index.js";
 import { fromBigInt, kvrpcpb } from "../../pb/index.js";
 import type { ReadAccount } from "../admission/account.js";
-import { ReadBudget } from "../admission/budget.js";
+import type { ReadBudget } from "../admission/budget.js";
 import { watchHandlers } from "../feed/service.js";
 import { marksHandlers, type RecallMarks } from "../marks_service.js";
-import type { ServerOptions } from "../options.js";
 import { readersHandlers } from "../readers_service.js";
 import { isStatus, type Rpc, type RpcContext } from "../rpc.js";
 import { TXN_RPCS } from "../txn/service.js";
 
 export interface StoreRouteDeps extends RpcContext {
-  readonly metrics: MetricsRegistry;
+  readonly budget: ReadBudget;
   readonly recallMarks: RecallMarks;
   readonly timestamps: TimestampSource;
 }
@@ -60,9 +59,9 @@ function admitting(context: RpcContext, budget: ReadBudget): (rpc: Rpc) => CallR
     });
 }
 
-export function storeRoutes(options: ServerOptions, deps: StoreRouteDeps): Routes {
-  const { metrics, recallMarks, storage, timestamps } = deps;
-  const routeOf = admitting({ isLinked: true, ...deps }, new ReadBudget(options, metrics));
+export function storeRoutes(deps: StoreRouteDeps): Routes {
+  const { budget, recallMarks, storage, timestamps } = deps;
+  const routeOf = admitting({ isLinked: true, ...deps }, budget);
   const commands = TXN_RPCS.flatMap((rpc): Routes => {
     const [path, route, field] = [
       `/tikvpb.Tikv/${rpc.method}`,

@@ -167,4 +167,51 @@ test("close() lets the commits end that have begun, and refuses later ones", asy
   assert.equal(found, ["v", "v", "v", "v", undefined]);
 });
 
+test("the options of a client and the calls of its PD work without gRPC", async () => {
+  const lines: string[] = [];
+  const info = (line: string): void => void lines.push(line);
+  const db = await open(":memory:", {
+    ...{ apiVersion: "V2", keyspace: "DEFAULT", batchCommands: false, pdTimeoutMs: 600_000 },
+    log: { debug: info, info, warn: info, error: info },
+    tls: { ca: "ignored" },
+  } as OpenOptions);
+  try {
+    assert.is(await db.increment("n"), 1);
+    assert.ok(lines.includes("engine is open"));
+    const [{ pd }, key, ts] = [db, new Uint8Array(), await db.timestamp()];
+    const found = await pd.getRegion(key);
+    assert.ok(found.ok && found.value);
+    const [region, storeId] = [found.value, found.value.peers[0]?.storeId ?? 0];
+    for (const ask of [
+      () => pd.clusterId(),
+      () => pd.getMembers(),
+      () => pd.allocId(),
+      () => pd.isBootstrapped(),
+      () => pd.getClusterConfig(),
+      () => pd.agreeOnCapabilities([]),
+      () => pd.getStore(storeId),
+      () => pd.getAllStores(),
+      () => pd.getStoreAddress(storeId),
+      () => pd.getPrevRegion(key),
+      () => pd.getRegionById(region.id),
+      () => pd.locateRegionById(region.id),
+      () => pd.scanRegions(key, key, 9),
+      () => pd.loadKeyspace("DEFAULT"),
+      () => pd.getTimestamps(100),
+      () => pd.reportMinResolvedTs(storeId, ts),
+      () => pd.getGcSafePoint(),
+      () => pd.getGcState(),
+      () => pd.setGcBarrier("b", ts, undefined),
+      () => pd.deleteGcBarrier("b"),
+      () => pd.updateServiceGcSafePoint("s", 600, ts),
+      () => pd.advanceTxnSafePoint(ts),
+      () => pd.advanceGcSafePoint(ts),
+    ]) {
+      assert.ok((await ask()).ok, String(ask));
+    }
+  } finally {
+    await db.close();
+  }
+});
+
 test.run();

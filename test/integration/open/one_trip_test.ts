@@ -128,4 +128,12 @@ test("a write whose answer is lost is not sent again, and says that its outcome 
     assert.is(spy.mock.calls.filter((it) => it.arguments[0].includes("KvPrewrite")).length, 1);
   }));
 
+test("gets of one key that share a request return separate copies", async () => {
+  const db = await open(":memory:");
+  await db.put("k", Uint8Array.of(1));
+  const [a, b] = await Promise.all([db.get("k"), db.get("k")]).finally(() => db.close());
+  a?.fill(9);
+  assert.equal(b, Uint8Array.of(1));
+});
+
 test.run();
