@@ -1,6 +1,7 @@
 /** The files of the page, which src/build.mjs gathers in build/app/page. */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
+import { sep } from "node:path";
 
 const FOLDER = new URL("../../../app/page/", import.meta.url);
 
@@ -22,7 +23,7 @@ function fileOf(name: string): (readonly [string, PageFile])[] {
   if (type === undefined) return [];
   const body = readFileSync(new URL(name, FOLDER));
   const etag = `"${createHash("sha256").update(body).digest("base64url").slice(0, 16)}"`;
-  return [[name, { type, body, etag }]];
+  return [[name.replaceAll(sep, "/"), { type, body, etag }]];
 }
 
 /** Returns all files by name. */

@@ -35,6 +35,10 @@ for (const [name, host] of Object.entries(RUNTIMES)) {
     project().assertCycle(host, `./${name}`, LIBROCKSDB),
   );
 
+  withTools(`${name}: a guest, a backup and a second open`, async () => {
+    assert.is(await project().run(host, "visits.mjs"), "3 visits");
+  });
+
   withTools(`${name}: a server and its client`, async () => {
     const server = [
       ...host.line,

@@ -58,6 +58,10 @@ withWine(
   },
 );
 
+withWine("a guest, a backup and a second open", async () => {
+  assert.is(await project().run(WINE, "visits.mjs"), "3 visits");
+});
+
 withWine("npm start serves, and stops in order", async () => {
   // With this file the package has all that a built checkout needs for its script.
   cpSync(join(ROOT, "exec.cmd"), join(project().folder, "node_modules/rutile/exec.cmd"));

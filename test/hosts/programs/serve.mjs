@@ -3,6 +3,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync } from "node:fs";
+import { get } from "node:http";
 import { join, resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { open } from "rutile";
@@ -20,7 +21,9 @@ const db = await open(`rutile://${pd}`, { timeoutMs: 300_000 });
 await db.text.put("k", "value");
 equal(await db.text.get("k"), "value");
 await db.close();
-equal((await fetch(`http://${pd}/dashboard/views/regions.js`)).status, 200);
+// Under Wine, fetch cannot connect.
+const [answer] = await once(get(`http://${pd}/dashboard/views/regions.js`, { agent: false }), "response");
+equal(answer.resume().statusCode, 200);
 const main = "node_modules/rutile/build/app/src/cli/main.js";
 execFileSync(process.execPath, [main, "ctl", "--pd-endpoints", pd, "backup", backup], { stdio: "inherit" });
 server.stdin.end();

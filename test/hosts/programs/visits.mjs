@@ -1,0 +1,22 @@
+// A directory on the npm binding takes a guest, is backed up, and opens again in the same process.
+import { deepEqual } from "node:assert/strict";
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync } from "node:fs";
+import { open } from "rutile";
+
+const [, program, visited] = process.argv;
+const directory = visited ?? mkdtempSync("visited-");
+const options = { shared: true, config: { "engine.binding": "rocksdb" } };
+const db = await open(directory, options);
+await db.increment("visits");
+if (visited === undefined) {
+  deepEqual(await once(fork(program, [directory]), "exit"), [0, null]);
+  await db.backup(`${directory}-backup`);
+  await db.close();
+  const again = await open(directory, options);
+  console.log(`${await again.increment("visits")} visits`);
+  await again.close();
+} else {
+  await db.close();
+}
