@@ -50,6 +50,10 @@ for (const [name, host] of Object.entries(RUNTIMES)) {
   });
 }
 
+withTools("Bun: workers share a directory, and outlive its owner", async () => {
+  assert.is(await project().run(RUNTIMES.Bun as Host, "workers.mjs"), "1 2 3 4 5");
+});
+
 withTools("a build of the npm package that cannot be corrected works, and says so", async () => {
   const files = ["rocksdb/package.json", "node-gyp-build"].map((name) =>
     join("node_modules", name),
