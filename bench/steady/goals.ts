@@ -7,6 +7,7 @@ import { type GoalOptions, goalOptions } from "../goals/options.js";
 import { chosenLines, measureLines, type Rows } from "../goals/rows.js";
 import { printGoals } from "../goals/table.js";
 import type { BenchContext, Mode, Report } from "../harness.js";
+import { coldRows } from "./cold.js";
 import { distanceRows } from "./distance.js";
 import { historyRows } from "./history.js";
 import { jobRows } from "./jobs.js";
@@ -15,6 +16,7 @@ import { sizeRows } from "./size.js";
 
 const SUBJECTS: readonly ((options: GoalOptions, mode: Mode) => Rows)[] = [
   distanceRows,
+  coldRows,
   jobRows,
   historyRows,
   largeValueRows,

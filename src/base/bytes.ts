@@ -144,5 +144,7 @@ export function parseBytes(text: string): Uint8Array {
 
 /** Returns a character for each byte, so that bytes can be the key of a Map. */
 export function latin1(bytes: Uint8Array): string {
+  // For a short key this costs less than the view of a Buffer.
+  if (bytes.length <= 64) return Reflect.apply(String.fromCharCode, undefined, bytes);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }

@@ -3,7 +3,9 @@
  * knows no bounds: one that reads next to a deleted range runs through all its deleted entries, which
  * can take seconds. With these pages no iterator comes near them.
  */
+
 import { cfOfPrefix, wholeCf } from "../cf.js";
+import { readThrough } from "../cold/attempt.js";
 import type { Snapshot } from "../types.js";
 import { visitRecords } from "../write_batch.js";
 import { CacheReader, type ReaderHost } from "./reader.js";
@@ -11,35 +13,48 @@ import { CacheReader, type ReaderHost } from "./reader.js";
 /** Most ranges of one write whose flanks are loaded. */
 const RANGES_MAX = 8;
 
-/** Must be called between writes; `state` is the number of the last one. */
+/**
+ * Must be called between writes; `state` is the number of the last one. Returns a promise if the pages
+ * come from the disk, and the write must wait for it.
+ */
 export function loadFlanks(
   host: ReaderHost,
   state: number,
   takeSnapshot: () => Snapshot,
   representation: Uint8Array,
-): void {
-  let source: Snapshot | undefined;
-  let ranges = 0;
+): Promise<void> | undefined {
+  const loads: ((reader: CacheReader) => void)[] = [];
   const deleteRange = (startAt: number, startEnd: number, endAt: number, endEnd: number): void => {
     const prefix = representation[startAt];
     const cf = cfOfPrefix(prefix);
     // Locks are found by their keys in memory, and the log is never read through the cache.
-    if (cf !== "default" && cf !== "write") return;
-    if (++ranges > RANGES_MAX) return;
-    source ??= takeSnapshot();
-    const reader = new CacheReader(host, state, source);
-    host.earn(2 * host.limits.missesPerLoad);
-    const start = new Uint8Array(representation.subarray(startAt, startEnd));
-    if (start.length > 1) reader.below(start, "onward", wholeCf(cf));
-    if (representation[endAt] === prefix) reader.holding(representation, endAt, endEnd, "onward");
+    if ((cf !== "default" && cf !== "write") || loads.length >= RANGES_MAX) return;
+    loads.push((reader) => {
+      host.earn(2 * host.limits.missesPerLoad);
+      const start = new Uint8Array(representation.subarray(startAt, startEnd));
+      if (start.length > 1) reader.below(start, "onward", wholeCf(cf));
+      if (representation[endAt] === prefix) reader.holding(representation, endAt, endEnd, "onward");
+    });
   };
+  let source: Snapshot | undefined;
+  const close = (): void => source?.close();
   try {
     visitRecords(representation, { put: ignore, delete: ignore, deleteRange });
+    if (loads.length === 0) return undefined;
+    source = takeSnapshot();
+    const loading = readThrough(source, () => {
+      for (const load of loads) {
+        const reader = new CacheReader(host, state, source);
+        load(reader);
+        reader.close();
+      }
+    });
+    if (loading instanceof Promise) return loading.then(close, close);
   } catch {
     // No snapshot is free, or the records are damaged. The write does not depend on these pages.
-  } finally {
-    source?.close();
   }
+  close();
+  return undefined;
 }
 
 function ignore(): void {}

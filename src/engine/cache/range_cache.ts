@@ -30,6 +30,9 @@ export class RangeCache implements ReaderHost {
   started = 0;
   hits = 0;
   misses = 0;
+  waitingLoads = 0;
+  /** Set while a write waits for flanks.ts, which holds a snapshot meanwhile. */
+  flanks: Promise<void> | undefined;
   /** Invariant: `started` is this number, or one more while a write is running. */
   private ended = 0;
   /** The records of the write that is running. */
@@ -58,18 +61,22 @@ export class RangeCache implements ReaderHost {
    */
   watch(port: WritePort, takeSnapshot?: () => Snapshot): WritePort {
     if (this.isStopped) return port;
+    const apply: WritePort["apply"] = (representation, sync) => {
+      this.flanks = undefined;
+      this.beforeWrite(representation);
+      const applied = port.apply(representation, sync);
+      // These callbacks run before the caller's, so whoever learns of the write can read it here.
+      applied.then(
+        () => this.afterWrite(),
+        () => this.stop(),
+      );
+      return applied;
+    };
     return {
       syncLog: () => port.syncLog(),
       apply: (representation, sync) => {
-        if (takeSnapshot !== undefined) loadFlanks(this, this.ended, takeSnapshot, representation);
-        this.beforeWrite(representation);
-        const applied = port.apply(representation, sync);
-        // These callbacks run before the caller's, so whoever learns of the write can read it here.
-        applied.then(
-          () => this.afterWrite(),
-          () => this.stop(),
-        );
-        return applied;
+        this.flanks = takeSnapshot && loadFlanks(this, this.ended, takeSnapshot, representation);
+        return this.flanks?.then(() => apply(representation, sync)) ?? apply(representation, sync);
       },
     };
   }

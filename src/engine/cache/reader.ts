@@ -20,6 +20,8 @@ export interface ReaderHost {
   readonly started: number;
   hits: number;
   misses: number;
+  /** Loads of all readers that wait for the disk. */
+  waitingLoads: number;
   /** Counts misses towards the next load of a full cache. */
   earn(misses: number): void;
   /** Returns the writes that have started after `state`; undefined if a page of that state cannot catch up. */
@@ -42,6 +44,8 @@ export type Loading = "never" | "sought" | "onward";
 
 /** Most pages that one snapshot loads at places that it seeks; each load holds up the event loop. */
 const SOUGHT_LOADS_MAX = 4;
+/** While so many loads wait, a seek begins no other: readers that miss together often want the same page. */
+const WAITING_LOADS_MAX = 4;
 /** One snapshot loads at most this share of the capacity, so that one scan cannot fill the cache. */
 const CAPACITY_SHARE_MAX = 1 / 4;
 /** Most deleted entries that a load passes outside the reader's bounds, where the binding can tell. */
@@ -97,6 +101,12 @@ export class CacheReader {
     if (loading !== "never" && this.source !== undefined) this.host.earn(1);
   }
 
+  /** Gives up the loads that wait. */
+  close(): void {
+    this.host.waitingLoads -= this.waiting?.length ?? 0;
+    this.waiting = undefined;
+  }
+
   private use(page: CachePage | undefined, loading: Loading): CachePage | undefined {
     if (page === undefined || page.since > this.state) return undefined;
     if (loading !== "never") {
@@ -112,13 +122,16 @@ export class CacheReader {
     const index = waiting.findIndex(
       (key) => compareParts(bytes, at, end, key, 0, key.length, 0) === 0,
     );
-    if (index >= 0) waiting.splice(index, 1);
-    return index >= 0;
+    if (index < 0) return false;
+    waiting.splice(index, 1);
+    this.host.waitingLoads--;
+    return true;
   }
 
   private mayLoad(loading: Loading): boolean {
     if (loading === "never" || this.source === undefined) return false;
     if (loading === "sought" && this.soughtLoads >= SOUGHT_LOADS_MAX) return false;
+    if (loading === "sought" && this.host.waitingLoads >= WAITING_LOADS_MAX) return false;
     const { capacityBytes, pageBytes } = this.host.limits;
     if (this.loads * pageBytes > capacityBytes * CAPACITY_SHARE_MAX) return false;
     if (!this.host.canAffordLoad()) return false;
@@ -143,8 +156,10 @@ export class CacheReader {
     if (page === undefined && bounds === undefined) {
       page = pageOfKey(key, source.get(cf, key.subarray(1)), state, host.limits.pageBytes);
     }
-    if (cold?.missCount !== missesBefore) this.waiting = [key, ...(this.waiting ?? [])];
-    else if (page !== undefined) host.add(page, writes);
+    if (cold?.missCount !== missesBefore) {
+      this.waiting = [key, ...(this.waiting ?? [])];
+      host.waitingLoads++;
+    } else if (page !== undefined) host.add(page, writes);
   }
 
   /** Returns a page around the key; a narrower one if that would mean passing many deleted entries. */

@@ -74,6 +74,7 @@ export class CachedSnapshot implements Snapshot {
     if (this.closed) return;
     assert(this.iterators === 0, "the iterators of a snapshot are closed before it");
     this.inner.close();
+    this.reader.close();
     this.closed = true;
   }
 

@@ -48,7 +48,7 @@ const JOB_MS = 4;
 const JOB_NEEDS_MAX = 128;
 const JOB_BYTES = 2 * MIB;
 /** A disk that delivers a block sooner than this is the system's cache, where more jobs gain nothing. */
-const FAST_BLOCK_MS = 0.05;
+const FAST_BLOCK_MS = 0.1;
 const FAST_JOBS_MAX = 2;
 const BLOCK_BYTES = 4 * KIB;
 /** The weight that the past keeps with each job. */

@@ -70,7 +70,7 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
         return result;
       }
     } catch (error) {
-      // JobAnswers that were made up can look like damage. A real error comes again in the last run.
+      // Answers that were made up can look like damage. A real error comes again in the last run.
       if (!this.hasMissed) throw error;
     } finally {
       this.isAttempting = false;

@@ -230,6 +230,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   async close(): Promise<void> {
     // A job keeps the snapshot that it reads open.
     if (this.fetcher.isBusy) await this.fetcher.settled();
+    if (this.cache.flanks !== undefined) await this.cache.flanks;
     if (this.handles.closed) return;
     this.handles.markClosed();
     this.cache.stop();

@@ -9,7 +9,7 @@ import type { RawDeps } from "./context.js";
 
 /** A checked point read: where to read and which encoded keys. */
 export interface PointRead {
-  readonly ctx: RequestContext;
+  readonly ctx: Pick<RequestContext, "maxExecutionMs">;
   readonly peer: ReadDelegate;
   readonly cf: CfName;
   readonly keys: readonly Uint8Array[];
@@ -19,7 +19,7 @@ type Stored = (Uint8Array | undefined)[];
 
 /** Calls `use` with the values as they are at this call: in this turn, or after a wait for the disk. */
 export function withStored<T>(
-  { format, kv }: RawDeps,
+  { format, kv }: Pick<RawDeps, "format" | "kv">,
   { cf, ctx, keys, peer }: PointRead,
   use: (stored: Stored) => Reply<T>,
 ): ReadReply<T> {

@@ -35,10 +35,14 @@ import type { RaftKv } from "../region/raft_kv.js";
 import type { Reply } from "../request.js";
 import type { LatchQueue } from "../txn/latches.js";
 import { nowSeconds } from "./context.js";
+import { withStored } from "./stored.js";
 
 /** In V2, raw keys are those that begin with "r". */
 const V2_RAW_START = Uint8Array.of(0x72);
 const V2_RAW_END = Uint8Array.of(0x73);
+
+/** The writes of a Region wait while keys are read again. If that takes longer, the next pass removes them. */
+const SECTION_WAIT = { maxExecutionMs: 10_000 };
 
 export interface TtlCheckerDeps {
   readonly format: RawFormat;
@@ -200,21 +204,29 @@ export class TtlChecker {
   ): Promise<Reply<void>> {
     const { latches, kv, metrics } = this.deps;
     const keys = found.map(({ key }) => key);
-    return latches.with(keys, () =>
-      kv.exclusive(header, regionId, () => {
-        const batch = kv.newBatch();
-        const current = kv.latest().multiGet("default", keys);
-        current.forEach((value, i) => {
-          const { key, value: expected } = found[i] as Found;
-          if (value !== undefined && equalBytes(value, expected))
-            batch.delete("default", dataKey(key));
-        });
-        metrics.onTtlAction("changed", found.length - batch.count);
-        if (batch.count === 0) return undefined;
-        this.onSubmit(batch);
-        return batch;
-      }),
-    );
+    const deletesOf = (current: readonly (Uint8Array | undefined)[]): WriteBatch | undefined => {
+      const batch = kv.newBatch();
+      current.forEach((value, i) => {
+        const { key, value: expected } = found[i] as Found;
+        if (value !== undefined && equalBytes(value, expected))
+          batch.delete("default", dataKey(key));
+      });
+      metrics.onTtlAction("changed", found.length - batch.count);
+      if (batch.count === 0) return undefined;
+      this.onSubmit(batch);
+      return batch;
+    };
+    const section = (peer: ReadDelegate) => {
+      const read = withStored(
+        this.deps,
+        { ctx: SECTION_WAIT, peer, cf: "default", keys },
+        (current) => ok(deletesOf(current)),
+      );
+      const batchOf = (reply: Reply<WriteBatch | undefined>) =>
+        reply.ok ? reply.value : undefined;
+      return read instanceof Promise ? read.then(batchOf) : batchOf(read);
+    };
+    return latches.with(keys, () => kv.exclusive(header, regionId, section));
   }
 
   private async removeVersions(

@@ -25,6 +25,8 @@ type Closable = MayBeCold & { close(): void };
 const DISK_WAITS_MAX = 4096;
 /** The longest wait for one fetch, also of a request without a deadline. */
 const WAIT_MAX_MS = 60_000;
+/** A request that could be answered at once should not share a wait that is longer than this. */
+const SHORT_WAIT_MS = 20;
 
 const failure = (error: RegionError): DiskFailure => err({ type: "region", error });
 const TOO_MANY = failure(serverIsBusy("too many reads wait for the disk", "scheduler is busy"));
@@ -33,6 +35,8 @@ const TOO_SLOW = failure(
 );
 
 export class DiskWaits {
+  /** Whether the last wait was long. */
+  isSlow = false;
   /** The functions that end the waits. */
   private readonly waits = new Set<(failure: DiskFailure) => void>();
   private closed = false;
@@ -67,7 +71,9 @@ export class DiskWaits {
       const end = (failure?: DiskFailure): void => {
         if (!this.waits.delete(end)) return;
         cancel();
-        metrics.observeDiskWait(clock.monotonicMs() - startedMs);
+        const waitedMs = clock.monotonicMs() - startedMs;
+        this.isSlow = waitedMs > SHORT_WAIT_MS;
+        metrics.observeDiskWait(waitedMs);
         resolve(failure);
       };
       const cancel = timers.after(Math.ceil(Math.min(deadlineMs - startedMs, WAIT_MAX_MS)), () =>

@@ -88,6 +88,8 @@ interface Admitted {
   readonly resolve: (reply: Reply<void>) => void;
 }
 
+type ExclusiveChanges = WriteBatch | undefined;
+
 const DONE: Reply<void> = ok(undefined);
 
 export class RaftKv implements KvEngine {
@@ -222,7 +224,7 @@ export class RaftKv implements KvEngine {
   async exclusive(
     header: RequestHeader,
     regionId: number,
-    section: (peer: ReadDelegate) => WriteBatch | undefined,
+    section: (peer: ReadDelegate) => ExclusiveChanges | Promise<ExclusiveChanges>,
   ): Promise<Reply<void>> {
     await this.barriers.close(regionId);
     let written = Promise.resolve(DONE);
@@ -230,14 +232,22 @@ export class RaftKv implements KvEngine {
       const reply = await readAsLeader(
         this,
         { ...header, replicaRead: false, staleRead: false },
-        (peer): Reply<void> => {
+        (peer): ReadReply<void> => {
           assert(
             this.barriers.isDrained(regionId),
             "no write is under way in an exclusive section",
           );
-          const batch = section(peer);
-          if (batch !== undefined) written = this.writeExclusive(peer, header, batch);
-          return DONE;
+          assert(
+            peer.isLeader,
+            "an exclusive section writes in the term in which its store led and read",
+          );
+          const ofTerm = { ...header, term: peer.term };
+          const write = (batch: ExclusiveChanges): Reply<void> => {
+            if (batch !== undefined) written = this.writeExclusive(peer, ofTerm, batch);
+            return DONE;
+          };
+          const changes = section(peer);
+          return changes instanceof Promise ? changes.then(write) : write(changes);
         },
       );
       if (!reply.ok) return reply;
@@ -288,18 +298,13 @@ export class RaftKv implements KvEngine {
     header: RequestHeader,
     batch: WriteBatch,
   ): Promise<Reply<void>> {
-    assert(
-      peer.isLeader,
-      "an exclusive section writes in the term in which its store led and read",
-    );
     const kind = { frees: true };
     const refused = this.admit(peer, batch, kind);
     if (refused !== undefined) return Promise.resolve(refused);
     const { count } = batch;
-    const ofTerm = { ...header, term: peer.term };
     const [data, isExclusive] = [batch.bytes(), true];
     return new Promise((resolve) =>
-      this.propose({ peer, kind, header: ofTerm, data, count, isExclusive, resolve }),
+      this.propose({ peer, kind, header, data, count, isExclusive, resolve }),
     );
   }
 

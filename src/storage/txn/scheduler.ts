@@ -227,8 +227,8 @@ export class TxnScheduler {
     const cold: Member<K>[] = [];
     const miss = this.readOver(leader, members, (snapshot) => {
       let miss = this.prefetch.read(snapshot, members);
-      // In a group the rules still run, so that the members whose records are in memory do not wait.
-      if (miss !== undefined && members.length === 1) {
+      // On a slow disk the rules still run, so that the members whose records are in memory do not wait.
+      if (miss !== undefined && (members.length === 1 || !this.deps.kv.waits.isSlow)) {
         cold.push(...members);
         return miss;
       }

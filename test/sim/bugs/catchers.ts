@@ -91,6 +91,11 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     unowned_data_deleted: "a crash in a snapshot does not delete data",
     snapshot_overlaps: "a snapshot from before a split does not replace",
   }),
+  ...inFile("unit/storage/cold_reads", {
+    rules_rerun_after_handover: "a command that has waited sees the locks",
+    rules_rerun_in_another_term: "a command that has waited through a change of leader",
+    swap_takes_term_after_fetch: "a swap that has waited is refused",
+  }),
   ...inFile("unit/storage/raw/versions", {
     swap_reads_across_terms: "a swap is refused if the term changed",
     timestamps_outlive_the_second: "a write gets a timestamp of its own second",

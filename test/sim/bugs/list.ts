@@ -3,6 +3,7 @@
 import { APPLY_BUGS } from "./apply.js";
 import type { Bug } from "./bug.js";
 import { CLIENT_BUGS } from "./client.js";
+import { COLD_BUGS } from "./cold.js";
 import { DEAD_SPAN_BUGS } from "./dead_spans.js";
 import { EXPIRY_BUGS } from "./expiry.js";
 import { FEED_BUGS } from "./feed.js";
@@ -20,6 +21,7 @@ import { WATCH_BUGS } from "./watch.js";
 export const BUGS: readonly Bug[] = [
   ...RAFT_BUGS,
   ...RAW_BUGS,
+  ...COLD_BUGS,
   ...APPLY_BUGS,
   ...RAFTSTORE_BUGS,
   ...MERGE_BUGS,
