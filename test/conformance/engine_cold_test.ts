@@ -137,9 +137,12 @@ for (const cacheBytes of [0, 32 * KIB, MIB]) {
         readers.push(read([state], prng.ratio(1, 4) ? readers.at(-1) : undefined));
         const next = new Map(state);
         const written = drawWrite(prng, engine, next);
+        // A reader may fail before the round awaits it.
+        void Promise.allSettled(readers);
         if (prng.ratio(1, 2)) await nextTurn();
         // A snapshot that is taken during a write shows all of it or nothing.
         readers.push(read([state, next]));
+        void Promise.allSettled(readers);
         await written;
         state = next;
       }
@@ -195,6 +198,15 @@ check("snapshots and the engine can close while a fetch is running", async () =>
   await undefined;
   for (const { snapshot } of readers) snapshot.close();
   await Promise.all([engine.close(), ...readers.map(({ refused }) => refused)]);
+});
+
+check("the engine can close while a range delete waits for its flanks", async () => {
+  const engine = await open(MIB);
+  const batch = engine.newWriteBatch();
+  batch.deleteRange("default", utf8("a"), utf8("b"));
+  const written = engine.write(batch, { sync: false });
+  await undefined;
+  await Promise.all([written, engine.close()]);
 });
 
 if (binding === "librocksdb") {

@@ -91,7 +91,13 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     unowned_data_deleted: "a crash in a snapshot does not delete data",
     snapshot_overlaps: "a snapshot from before a split does not replace",
   }),
+  ...inFile("conformance/engine_cold", {
+    made_up_absence: "reads show their snapshot, with caches of 0 bytes",
+    page_lacks_later_writes: "reads show their snapshot, with caches of 1048576 bytes",
+  }),
   ...inFile("unit/storage/cold_reads", {
+    latches_free_during_fetch: "a command keeps its latches while it waits",
+    max_ts_after_fetch: "a read that has waited shows the data",
     rules_rerun_after_handover: "a command that has waited sees the locks",
     rules_rerun_in_another_term: "a command that has waited through a change of leader",
     swap_takes_term_after_fetch: "a swap that has waited is refused",

@@ -233,8 +233,9 @@ test("a read that has waited shows the data of the moment when the lease was che
     const { ctx, engine, left, regions, storage } = setup;
     await write(setup, ["a"], LONG, 10n);
     const release = hold();
-    const reply = storage.txn.get(ctx, enc("a"), 20n, newDetails());
-    assert.ok(storage.txn.concurrencyManager.maxTs >= 20n);
+    const ts = storage.txn.concurrencyManager.maxTs + 20n;
+    const reply = storage.txn.get(ctx, enc("a"), ts, newDetails());
+    assert.is(storage.txn.concurrencyManager.maxTs, ts);
     regions.depose(left);
     const removal = engine.newWriteBatch();
     for (const cf of ["default", "write"] as const)
@@ -265,6 +266,18 @@ test("a command that has waited sees the locks that were handed over meanwhile",
     await settle();
     release();
     assert.is(mustOk(await reply).locks[0]?.lock.startTs, 10n);
+  }));
+
+test("a command keeps its latches while it waits", () =>
+  withHeldDisk(async (setup, hold) => {
+    const release = hold();
+    const replies = [10n, 20n].map((ts) => run<"prewrite">(setup, prewriteOf(ts, [put("k", "v")])));
+    await settle();
+    release();
+    assert.equal(
+      (await Promise.all(replies)).map((reply) => mustOk(reply).locks.length),
+      [0, 1],
+    );
   }));
 
 test("a swap that has waited is refused if another store has led meanwhile", () =>
