@@ -13,6 +13,8 @@ import { busyResponse } from "./reads.js";
 const UNKNOWN_BYTES = 64 * KIB;
 /** The least that a read counts, which bounds their number. */
 const READ_MIN_BYTES = 4 * KIB;
+/** Answers up to this size gain much from a group. */
+const SMALL_BYTES = 16 * KIB;
 /** The weight of the newest answer in the mean. */
 const NEWEST_WEIGHT = 1 / 8;
 /** Reads of any size that may be under way together, so that they can wait for the disk together. */
@@ -73,12 +75,18 @@ export class ReadLane {
     return this.waiting.length > 0;
   }
 
-  /** Whether a read may run that is answered at once, and so needs no reservation. */
+  /**
+   * Whether a group may read. Small gets overtake those that wait while half of the share is left for
+   * these. Otherwise one burst would keep a busy client on the slow path for good.
+   */
   get isOpen(): boolean {
-    return !this.hasWaiting && this.owner.takesAnswers;
+    if (!this.hasWaiting) return this.owner.takesAnswers;
+    const { scale, shareBytes } = this.ledger;
+    const leftBytes = this.owner.freeBytes - this.heldBytes;
+    return this.expectedBytes <= SMALL_BYTES && 2 * leftBytes >= scale * shareBytes;
   }
 
-  /** Reserves room for a read, if there is any and no other read waits. `end` must follow. */
+  /** Reserves room for a read, if the lane is open and has any. `end` must follow. */
   tryBegin(): boolean {
     if (!this.isOpen || !this.hasRoom) return false;
     this.begin();
@@ -104,7 +112,7 @@ export class ReadLane {
   /** Runs a read, queues it, or refuses it. A lane with little in its queue refuses none. */
   admit(read: Read): void {
     const { ledger } = this;
-    if (this.tryBegin()) this.run(read);
+    if (!this.hasWaiting && this.tryBegin()) this.run(read);
     else if (ledger.isOverloaded && this.waitingBytes > ledger.scale * ledger.shareBytes) {
       ledger.counts.refused++;
       read.answer(busyResponse(read.rpc));

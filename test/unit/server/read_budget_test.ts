@@ -132,6 +132,23 @@ test("reads that do not end stop no other method, and their own only for a while
   assert.is(reader.begun.length, 129);
 });
 
+test("groups overtake reads that wait only if they are small and leave half of the share", () => {
+  const isOpen = (answerBytes: number, unsentBytes: number): boolean => {
+    const { reader } = setUp();
+    const { account } = reader;
+    const lane = account.lane(GET.cmd);
+    lane.tryBegin();
+    lane.end(answerBytes);
+    account.hold(5 * MIB);
+    reader.ask(1);
+    account.release(5 * MIB);
+    account.hold(unsentBytes);
+    assert.ok(lane.hasWaiting);
+    return lane.isOpen;
+  };
+  assert.equal([isOpen(100, 0), isOpen(100, 3 * MIB), isOpen(MIB, 0)], [true, false, false]);
+});
+
 test("the methods of a client take turns", async () => {
   const { reader } = setUp();
   await reader.ask(100).ask(2, QUERY).take();
