@@ -33,6 +33,8 @@ export interface SchedulerDeps {
   readonly metrics: MetricsRegistry;
   /** Calls back in the next turn of the event loop. Default: a timer without delay. */
   readonly nextTurn?: (next: () => void) => void;
+  /** Calls back after a short rest, and keeps the process alive for whoever awaits the step. Default: `timers`. */
+  readonly rest?: (next: () => void, ms: number) => void;
 }
 
 /** A step that reads the engine. */
@@ -83,6 +85,7 @@ export class JobScheduler {
   private readonly speeds = new Map<JobName, JobSpeed>();
   private readonly account: JobAccount;
   private readonly nextTurn: (next: () => void) => void;
+  private readonly rest: (next: () => void, ms: number) => void;
   private hasNewRequest = false;
   private busyUntilMs = Number.NEGATIVE_INFINITY;
   private lastWaitMs = 0;
@@ -94,6 +97,7 @@ export class JobScheduler {
     private readonly itemsMax = ITEMS_MAX,
   ) {
     this.account = new JobAccount(deps.metrics, deps.logger);
+    this.rest = deps.rest ?? ((next, ms) => void deps.timers.after(ms, next));
     this.nextTurn = deps.nextTurn ?? ((next) => void deps.timers.after(0, next));
   }
 
@@ -137,7 +141,8 @@ export class JobScheduler {
   ): () => void {
     let isCancelled = false;
     const resume = (next: () => void, restMs = 0): void => {
-      if (!isCancelled) cancel = this.schedule(job, next, restMs);
+      if (restMs > 0) this.rest(() => resume(next), restMs);
+      else if (!isCancelled) cancel = this.schedule(job, next);
     };
     const run = (portion: Portion): void => {
       let found: Found | Miss;
@@ -199,13 +204,12 @@ export class JobScheduler {
       this.nextTurn(() => this.runForeground());
       return;
     }
-    const { clock, timers } = this.deps;
-    const nowMs = clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     const restMs = this.restUntilMs - nowMs;
     if (restMs < REST_MIN_MS) this.nextTurn(() => this.runBackground(nowMs));
     else {
       // Timers fire before sockets are read, and the requests that wait there come first.
-      timers.after(restMs, () => this.nextTurn(() => this.runBackground(nowMs + restMs)));
+      this.rest(() => this.nextTurn(() => this.runBackground(nowMs + restMs)), restMs);
     }
   }
 

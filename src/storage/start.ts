@@ -29,6 +29,7 @@ import {
   type StoreDeps,
 } from "../raftstore/index.js";
 import type { Marks, Region, StoreMemory } from "../region/index.js";
+import { startTimer } from "../timers/index.js";
 import type { KeyLoad } from "./flow/key_load.js";
 import type { OpenDeadlockTransport } from "./lock/deadlock.js";
 import type { StorageOptions } from "./options.js";
@@ -125,7 +126,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
     onWriteFailed(asTikvError(error));
     deps.onFatal(asTikvError(error));
   });
-  const scheduler = new JobScheduler({ ...deps, nextTurn: setImmediate });
+  const scheduler = new JobScheduler({ ...deps, nextTurn: setImmediate, rest: startTimer });
   const opening = openStore(
     {
       ...options.raftstore,

@@ -8,8 +8,8 @@ export const RAFTSTORE_BUGS: readonly Bug[] = [
     file: "src/raftstore/peer/lease.ts",
     edits: [
       {
-        find: "return nowMs < this.untilMs;",
-        replace: "return this.untilMs > Number.NEGATIVE_INFINITY;",
+        find: "return nowMs < this.untilMs_;",
+        replace: "return this.untilMs_ > Number.NEGATIVE_INFINITY;",
       },
     ],
   },
