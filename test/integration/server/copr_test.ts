@@ -42,6 +42,7 @@ import {
   tableScan,
   WHOLE_INDEX,
 } from "../../support/copr/plans.js";
+import { coldEngine } from "../../support/engine/cached_engine.js";
 import { bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { eventually } from "../../support/eventually.js";
 import { LogLines } from "../../support/log_lines.js";
@@ -535,7 +536,11 @@ test("a lookup reads the rows of Regions that are led here, and leaves the other
 });
 
 test("in a keyspace, queries, lookups, statistics and checksums read its keys alone", async () => {
-  const served = await startServed({ storage: { apiVersion: API_VERSION.V2 } });
+  // On a disk that misses, so that each kind of request also has to run again.
+  const served = await startServed({
+    engine: coldEngine(),
+    storage: { apiVersion: API_VERSION.V2 },
+  });
   const context = { ...served.context, apiVersion: kvrpcpb.APIVersion.V2 };
   const within7 = (key: Uint8Array): Uint8Array => concatBytes(keyspacePrefix("txn", 7), key);
   const handles = numbers(1, 201);

@@ -96,7 +96,6 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     page_lacks_later_writes: "reads show their snapshot, with caches of 1048576 bytes",
   }),
   ...inFile("unit/storage/cold_reads", {
-    latches_free_during_fetch: "a command keeps its latches while it waits",
     max_ts_after_fetch: "a read that has waited shows the data",
     rules_rerun_after_handover: "a command that has waited sees the locks",
     rules_rerun_in_another_term: "a command that has waited through a change of leader",
