@@ -21,6 +21,7 @@ const QUEUES = [false, false, true, true, false].map((reverse, i) => ({
 }));
 const BATCH_JOBS = 1000;
 const READERS_PER_QUEUE = 4;
+const WARM_UP_READS = 1000;
 const ONE_KEY = fileURLToPath(new URL("support/one_key.js", import.meta.url));
 
 const TINY_CACHES = {
@@ -57,14 +58,14 @@ async function pass(server: QueueServer, from: number, to: number): Promise<void
   }
 }
 
-async function readHeads(server: QueueServer, seconds: number): Promise<Sample> {
+async function readHeads(server: QueueServer, seconds: number, readsMin = 0): Promise<Sample> {
   const [serverUs, startMs] = [await server.cpuUs(), performance.now()];
   let count = 0;
   const read = async ({ prefix, reverse }: (typeof QUEUES)[number]): Promise<void> => {
     do {
       if (!(await server.head(prefix, reverse))) throw new Error(`${prefix} has lost its job`);
       count++;
-    } while (performance.now() < startMs + 1000 * seconds);
+    } while (count < readsMin || performance.now() < startMs + 1000 * seconds);
   };
   await Promise.all(
     QUEUES.flatMap((queue) => Array.from({ length: READERS_PER_QUEUE }, () => read(queue))),
@@ -83,7 +84,7 @@ async function lifeOf(
   const server = await (side.build === undefined ? etcdQueues() : ownQueues(side, kind));
   const samples: Sample[] = [];
   const measure = async (): Promise<void> => {
-    await readHeads(server, seconds / 3);
+    await readHeads(server, seconds / 3, Math.min(jobs / 4, WARM_UP_READS));
     samples.push(await readHeads(server, seconds / 6));
   };
   try {

@@ -37,6 +37,9 @@ const DEEP_EVERY = 4;
 /** After a survey, none begins for so many times its duration. A finding by time alone may be chance. */
 const REST_PER_WORK = { nothing: 100, timed: 2, counted: 0 };
 const REST_MAX_MS = 250;
+/** After a long history was found, so many surveys follow without a rest: other queues are likely to have one. */
+const EAGER_SURVEYS = 16;
+const LONG_HISTORY_ENTRIES = 1024;
 
 export class DeadSpans {
   private readonly table: SpanTable;
@@ -44,6 +47,7 @@ export class DeadSpans {
   private unsampledMs = 0;
   private restUntilMs = Number.NEGATIVE_INFINITY;
   private surveys = 0;
+  private eagerUntil = 0;
   private _surveying: Promise<void> | undefined;
   private isStopped = false;
 
@@ -120,6 +124,8 @@ export class DeadSpans {
       // No snapshot is free, or data is damaged. Scans that meet the same report it.
       if (!(error instanceof TikvError)) throw error;
     }
+    if (survey.deadEntries >= LONG_HISTORY_ENTRIES) this.eagerUntil = this.surveys + EAGER_SURVEYS;
+    if (this.surveys < this.eagerUntil) return;
     const restMs = Math.min((REST_PER_WORK[survey.found] * survey.spentUs) / 1000, REST_MAX_MS);
     this.restUntilMs = clock.monotonicMs() + restMs;
   }

@@ -27,6 +27,7 @@ const WAIT_US = 250;
 export class GapSurvey {
   /** The time that its reads took. */
   spentUs = 0;
+  deadEntries = 0;
   /** The best evidence for what it has added. */
   found: "nothing" | "timed" | "counted" = "nothing";
   private blockEntries: number;
@@ -54,8 +55,10 @@ export class GapSurvey {
       const first = await this.read(stretch);
       const { gap } = first;
       if (this.isWorthSpan(gap)) {
-        if (table.add(gap.range, gap.time, Math.max(gap.entries, first.tookUs)))
+        if (table.add(gap.range, gap.time, Math.max(gap.entries, first.tookUs))) {
           this.found = "counted";
+          this.deadEntries += gap.entries;
+        }
       } else {
         const weight = await this.hiddenWeight(stretch, first);
         const isAdded = weight > 0 && table.add(gap.range, gap.time, weight);
