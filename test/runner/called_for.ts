@@ -42,7 +42,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   ],
   [/^src\/sst\//, ["integration/engine/"]],
   [/^test\/support\/backup\//, ["integration/backup/", "interop/tidb/backup", "interop/tidb/br"]],
-  [/^src\/open\//, ["integration/open/", "integration/watch/", "integration/docs/"]],
+  [/^src\/(door|link|open)\//, ["integration/open/", "integration/watch/", "integration/docs/"]],
   [/^src\/copr\//, ["integration/server/copr", "interop/expressions", "interop/tidb/"]],
   [
     /^src\/engine\//,
