@@ -71,6 +71,7 @@ import {
   groupOf,
   KEYS,
   kindOf,
+  placedTag,
   MUTATIONS,
   NUMBER,
   SECONDARIES,
@@ -264,7 +265,8 @@ function decodeCommand(params: usize, row: usize, entry: u64, end: usize): i32 {
   let status: i32 = BATCH_STATUS_OK;
   while (pos < end && status == BATCH_STATUS_OK) {
     if (!readTag(end)) return BATCH_STATUS_MALFORMED;
-    status = decodeField(params, row, low, kindOf(entry, low >>> 3), end);
+    const tag = placedTag(entry, low);
+    status = decodeField(params, row, tag, kindOf(entry, tag >>> 3), end);
   }
   if (status != BATCH_STATUS_OK && status != ALONE) return status;
   if (status == ALONE || load<u32>(row, BATCH_COMMAND_CONTEXT) == BATCH_NO_CONTEXT) {

@@ -51,8 +51,8 @@ export function entryOf(cmd: u32): u64 {
       return entry(BATCH_GROUP_RAW_WRITES, CONTEXT, BYTES, CF, UNSET);
     case CMD_RAW_BATCH_DELETE: // keys, cf, for_cas
       return entry(BATCH_GROUP_RAW_WRITES, CONTEXT, KEYS, CF, UNSET);
-    case CMD_KV_GET: // key, version, need_commit_ts
-      return entry(BATCH_GROUP_TXN_READS, CONTEXT, BYTES, NUMBER, UNSET);
+    case CMD_KV_GET: // key, version, need_commit_ts, need_expiry (see `placedTag`)
+      return entry(BATCH_GROUP_TXN_READS, CONTEXT, BYTES, NUMBER, UNSET, SMALL);
     case CMD_KV_COMMIT:
       // start_version, keys, commit_version, a reserved field, and three hints without effect
       return entry(BATCH_GROUP_TXN_WRITES, CONTEXT, NUMBER, KEYS, NUMBER, 0, SMALL, BYTES, SMALL);
@@ -84,6 +84,20 @@ export function entryOf(cmd: u32): u64 {
 @inline
 export function groupOf(entry: u64): u32 {
   return <u32>entry & 15;
+}
+
+/** A row has no place for field 1001 of a KvGet, so that changes places with the first unknown field. */
+const NEED_EXPIRY: u32 = 1001;
+const NEED_EXPIRY_PLACE: u32 = 5;
+
+// @ts-ignore: decorator
+@inline
+/** Returns a tag with the number under which the table and a row have its field. */
+export function placedTag(entry: u64, tag: u32): u32 {
+  const field = tag >>> 3;
+  if (groupOf(entry) != BATCH_GROUP_TXN_READS) return tag;
+  if (field != NEED_EXPIRY && field != NEED_EXPIRY_PLACE) return tag;
+  return tag ^ ((NEED_EXPIRY ^ NEED_EXPIRY_PLACE) << 3);
 }
 
 // @ts-ignore: decorator

@@ -184,7 +184,10 @@ function txnRequest(context: fc.Arbitrary<kvrpcpb.IContext | null>): fc.Arbitrar
     },
     some,
   );
-  const Get = fc.record({ context, key, version: wire64, needCommitTs: seldom }, some);
+  const Get = fc.record(
+    { context, key, version: wire64, needCommitTs: seldom, needExpiry: fc.boolean() },
+    some,
+  );
   return fc.oneof(
     fc.record({ Prewrite }),
     fc.record({ Commit }),
@@ -289,7 +292,7 @@ const GROUPED: Readonly<Record<string, readonly [group: number, names: string]>>
   RawBatchPut: [BATCH_GROUP_RAW_WRITES, ",,ttl"],
   RawDelete: [BATCH_GROUP_RAW_WRITES, "key"],
   RawBatchDelete: [BATCH_GROUP_RAW_WRITES, ""],
-  Get: [BATCH_GROUP_TXN_READS, "key,version"],
+  Get: [BATCH_GROUP_TXN_READS, "key,version,,needExpiry"],
   Commit: [
     BATCH_GROUP_TXN_WRITES,
     "startVersion,,commitVersion,,commitRole,primaryKey,useAsyncCommit",

@@ -20,6 +20,8 @@ import type { DecodedContext } from "./txn_contexts.js";
 
 /** Number of GetRequest.version. */
 const FIELD_VERSION = 3;
+/** The number under which the kernel keeps GetRequest.need_expiry. */
+const FIELD_NEED_EXPIRY = 5;
 /** Tags of GetResponse: value 3, not_found 4. */
 const TAG_VALUE = 0x1a;
 const TAG_NOT_FOUND = 0x20;
@@ -27,6 +29,10 @@ const TAG_NOT_FOUND = 0x20;
 const ABSENT = -1;
 /** Bytes of answers after which a group stops reading. Its other gets go on alone, within the budget. */
 const GROUP_BYTES_MAX = 4 * MIB;
+
+const expiryFields = (expiresTs: bigint): Uint8Array =>
+  kvrpcpb.GetResponse.encode({ keepsExpiry: true, expiresTs: fromBigInt(expiresTs) }).finish();
+const NEVER_EXPIRES = expiryFields(0n);
 
 export class GroupedTxnReads {
   private readonly taken: { readonly command: number; readonly context: DecodedContext }[] = [];
@@ -53,6 +59,7 @@ export class GroupedTxnReads {
       groups.set(context.ctx, group);
       group.list.addSeekKey(tables.arena, tables.word(slice), tables.word(slice + 4));
       group.origins.push(tables.originOf(command));
+      group.needExpiry.push(tables.word(tables.field(command, FIELD_NEED_EXPIRY)) !== 0);
       slice += SLICE_BYTES;
     }
   }
@@ -67,6 +74,7 @@ export class GroupedTxnReads {
 class GetGroup implements GroupSink {
   readonly list: PointList;
   readonly origins: Origin[] = [];
+  readonly needExpiry: boolean[] = [];
   private readonly bodies: (Uint8Array | undefined)[] = [];
   private readonly details = newExecDetails();
   /** The encoded field exec_details_v2, by bytes of key and value. */
@@ -120,9 +128,10 @@ class GetGroup implements GroupSink {
       }
       counters.cold++;
       const [key, version] = [keyToRaw(list.key(item)), fromBigInt(list.ts(item))];
+      const needExpiry = this.needExpiry[item] === true;
       slowPath.resume(
         origin,
-        new kvrpcpb.GetRequest({ context: this.context.message, key, version }),
+        new kvrpcpb.GetRequest({ context: this.context.message, key, version, needExpiry }),
       );
     }
     if (answered > 0) slowPath.observe(CMD_KV_GET, this.totalMs, answered);
@@ -138,18 +147,7 @@ class GetGroup implements GroupSink {
   }
 
   value(item: number, { u8 }: { readonly u8: Uint8Array }, at: number, length: number): void {
-    const details = this.detailsOf(length === ABSENT ? ABSENT : this.list.keyLength(item) + length);
-    const size = (length === ABSENT ? 2 : bytesSize(length)) + details.length;
-    // From Node's pool: the next turn sends it.
-    const writer = new WireWriter(Buffer.allocUnsafe(size));
-    if (length === ABSENT) writer.field(TAG_NOT_FOUND, 1);
-    else if (length > 0) {
-      writer.open(TAG_VALUE, length);
-      writer.copy(u8, at, length);
-    }
-    writer.copy(details, 0, details.length);
-    this.bodies[item] = writer.finish();
-    this.bytes += size;
+    this.respond(item, u8, at, length, NEVER_EXPIRES);
   }
 
   none(item: number): void {
@@ -158,7 +156,33 @@ class GetGroup implements GroupSink {
 
   /** An error is left out here: the get then goes on alone, which reports the error. */
   pair(item: number, pair: ReadPair): void {
-    if (!("error" in pair)) this.value(item, { u8: pair.value }, 0, pair.value.length);
+    if ("error" in pair) return;
+    const { expiresTs, value } = pair;
+    const isAsked = expiresTs !== undefined && this.needExpiry[item] === true;
+    this.respond(item, value, 0, value.length, isAsked ? expiryFields(expiresTs) : NEVER_EXPIRES);
+  }
+
+  private respond(
+    item: number,
+    u8: Uint8Array,
+    at: number,
+    length: number,
+    expiry: Uint8Array,
+  ): void {
+    const expiryBytes = this.needExpiry[item] === true ? expiry.length : 0;
+    const details = this.detailsOf(length === ABSENT ? ABSENT : this.list.keyLength(item) + length);
+    const size = (length === ABSENT ? 2 : bytesSize(length)) + details.length + expiryBytes;
+    // From Node's pool: the next turn sends it.
+    const writer = new WireWriter(Buffer.allocUnsafe(size));
+    if (length === ABSENT) writer.field(TAG_NOT_FOUND, 1);
+    else if (length > 0) {
+      writer.open(TAG_VALUE, length);
+      writer.copy(u8, at, length);
+    }
+    writer.copy(details, 0, details.length);
+    writer.copy(expiry, 0, expiryBytes);
+    this.bodies[item] = writer.finish();
+    this.bytes += size;
   }
 
   /** Returns false if each get must go on alone. */

@@ -122,6 +122,9 @@ const PREWRITE_FIELDS: readonly Kind[] = [
   "small",
 ];
 
+/** need_expiry changes places with the first unknown field. */
+const PLACES_OF_GET: Readonly<Record<number, number>> = { 5: 1001, 1001: 5 };
+
 const TABLE: Readonly<Record<number, Entry>> = {
   [CMD_RAW_GET]: [BATCH_GROUP_RAW_READS, "context", "bytes", "cf"],
   [CMD_RAW_BATCH_GET]: [BATCH_GROUP_RAW_READS, "context", "keys", "cf"],
@@ -129,7 +132,7 @@ const TABLE: Readonly<Record<number, Entry>> = {
   [CMD_RAW_BATCH_PUT]: [BATCH_GROUP_RAW_WRITES, "context", "pairs", "cf", "number", "unset"],
   [CMD_RAW_DELETE]: [BATCH_GROUP_RAW_WRITES, "context", "bytes", "cf", "unset"],
   [CMD_RAW_BATCH_DELETE]: [BATCH_GROUP_RAW_WRITES, "context", "keys", "cf", "unset"],
-  [CMD_KV_GET]: [BATCH_GROUP_TXN_READS, "context", "bytes", "number", "unset"],
+  [CMD_KV_GET]: [BATCH_GROUP_TXN_READS, "context", "bytes", "number", "unset", "small"],
   [CMD_KV_COMMIT]: [
     BATCH_GROUP_TXN_WRITES,
     "context",
@@ -310,7 +313,9 @@ function decodeCommand(params: number, row: number, entry: Entry, end: number): 
   let status: number = BATCH_STATUS_OK;
   while (pos < end && status === BATCH_STATUS_OK) {
     if (!readTag(end)) return BATCH_STATUS_MALFORMED;
-    status = decodeField(params, row, low, entry[low >>> 3] as Kind, end);
+    const place = entry[0] === BATCH_GROUP_TXN_READS ? PLACES_OF_GET[low >>> 3] : undefined;
+    const tag = place === undefined ? low : (place << 3) | (low & 7);
+    status = decodeField(params, row, tag, entry[tag >>> 3] as Kind, end);
   }
   if (status !== BATCH_STATUS_OK && status !== ALONE) return status;
   if (status === ALONE || word(row + BATCH_COMMAND_CONTEXT) === BATCH_NO_CONTEXT) {

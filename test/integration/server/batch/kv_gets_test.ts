@@ -2,6 +2,7 @@
  * KvGets that arrive in one message of BatchCommands are answered together: each as a unary call
  * would be, whatever the others ask, and whatever keeps it from being answered with them.
  */
+import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, U64_MAX, utf8, utf8Decode } from "../../../../src/base/index.js";
@@ -53,7 +54,7 @@ async function stage(): Promise<{ served: Served; batch: BatchClient; context: k
 
 /** What an answer says; details of time differ from call to call. */
 function comparable(response: kvrpcpb.IGetResponse | null | undefined) {
-  const { value, notFound, error, regionError, commitTs, execDetailsV2 } =
+  const { value, notFound, error, regionError, commitTs, expiresTs, keepsExpiry, execDetailsV2 } =
     response as kvrpcpb.GetResponse;
   const { processedVersions, processedVersionsSize } = execDetailsV2?.scanDetailV2 ?? {};
   const scan =
@@ -64,6 +65,8 @@ function comparable(response: kvrpcpb.IGetResponse | null | undefined) {
     error,
     regionError,
     commitTs,
+    expiresTs,
+    keepsExpiry,
     scan,
   });
 }
@@ -100,6 +103,36 @@ test("each get of a message is answered as alone", async () => {
   assert.ok(seen.filter((answer) => (answer?.value?.length ?? 0) > 0).length > 40);
   assert.ok(seen.some((answer) => answer?.error?.locked != null));
   assert.ok(seen.some((answer) => answer?.regionError != null));
+  await served.stop();
+});
+
+test("gets that ask for expiries are answered in their group, and as alone", async () => {
+  const { served, batch, context } = await stage();
+  const client = served.connect();
+  const mutations = [1, 300].map((length) => ({
+    op: kvrpcpb.Op.PutExpiring,
+    key: utf8(`e${length}`),
+    value: new Uint8Array(length),
+    expiresTs: 70,
+  }));
+  const prewrite = { context, mutations, primaryLock: utf8("e1"), startVersion: 30 };
+  assert.equal((await unary(client, "KvPrewrite", prewrite)).errors, []);
+  const keys = mutations.map(({ key }) => key);
+  await unary(client, "KvCommit", { context, keys, startVersion: 30, commitVersion: 31 });
+  const requests = ["e1", "e300", "k1", "k3", "k5", "none"].flatMap((key) =>
+    [60n, 70n].flatMap((ts) =>
+      [true, false].map((needExpiry) => get(context, key, ts, { needExpiry })),
+    ),
+  );
+  const { txn } = served.fixture.store.storage;
+  const getAlone = mock.method(txn, "get");
+  const together = await batch.call(...requests.map((Get): Batched => ({ Get })));
+  assert.is(getAlone.mock.callCount(), 4, "those of the locked key");
+  assert.is(`${together[0]?.Get?.expiresTs}`, "70");
+  for (const [i, request] of requests.entries()) {
+    const alone = await unary(client, "KvGet", request);
+    assert.is(comparable(together[i]?.Get), comparable(alone), `request ${i}`);
+  }
   await served.stop();
 });
 
