@@ -75,7 +75,7 @@ export class Guest {
   readonly link = new Link();
   private readonly failure = new AbortController();
   /** Fires with the cause when the directory is gone, or this process has it and its store fails. */
-  readonly failed = this.failure.signal;
+  readonly failed: AbortSignal = this.failure.signal;
   private readonly closing = new AbortController();
   private readonly identity: string | undefined;
   private next = this.attachNext();

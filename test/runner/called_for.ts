@@ -65,7 +65,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
     ],
   ],
   [
-    /^src\/(raw|storage)\//,
+    /^src\/(pace|raw|storage)\//,
     ["integration/server/", "integration/store/", ...TRANSACTIONS, ...HISTORIES, ...PLANTED_BUGS],
   ],
   [
