@@ -47,6 +47,11 @@ export interface DiskPort<S> {
 const JOB_MS = 4;
 const JOB_NEEDS_MAX = 128;
 const JOB_BYTES = 2 * MIB;
+/**
+ * If enough needs wait for all jobs, each takes so many, however slow the last ones were. On a busy
+ * machine the trip alone takes JOB_MS, and jobs would shrink until each need pays for a trip.
+ */
+const BACKLOG_NEEDS = 16;
 /** A disk that delivers a block sooner than this is the system's cache, where more jobs gain nothing. */
 const FAST_BLOCK_MS = 0.1;
 const FAST_JOBS_MAX = 2;
@@ -126,10 +131,19 @@ export class Fetcher<S extends DiskSnapshot> {
     const { bytes, ms, needs } = this.past;
     const isFast = ms / (needs + bytes / BLOCK_BYTES) < FAST_BLOCK_MS;
     const jobsMax = isFast ? Math.min(FAST_JOBS_MAX, this.port.jobsMax) : this.port.jobsMax;
-    const size = Math.ceil(
-      Math.min(JOB_NEEDS_MAX, (needs * JOB_MS) / ms, (needs * JOB_BYTES) / bytes),
-    );
+    const backlog = this.unsentUpTo(BACKLOG_NEEDS * jobsMax) / jobsMax;
+    const inTime = Math.max((needs * JOB_MS) / ms, backlog);
+    const size = Math.ceil(Math.min(JOB_NEEDS_MAX, inTime, (needs * JOB_BYTES) / bytes));
     while (this.queue.size > 0 && this.jobs.size < jobsMax) this.start(this.nextJob(size));
+  }
+
+  private unsentUpTo(most: number): number {
+    let count = 0;
+    for (const { unsent } of this.queue) {
+      count += unsent.length;
+      if (count >= most) return most;
+    }
+    return count;
   }
 
   private nextJob(size: number): Asked<S>[] {
