@@ -7,7 +7,7 @@
  * build/app/src/cli/main.js); what they share is in chunks beside them. Dependencies stay outside.
  * The files of the page are copied as they are. Other steps write pb, wasm, native, types and commonjs there.
  */
-import { mkdir, readdir, readFile, rm, utimes, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, readdir, readFile, rm, utimes, writeFile } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -106,6 +106,10 @@ if (outputFiles.some(({ contents }, i) => onDisk[i]?.equals(contents) !== true))
     await mkdir(dirname(path), { recursive: true });
     await writeFile(path, contents, { mode: text?.startsWith("#!") ? 0o777 : 0o666 });
   }
+}
+if (process.platform === "win32") {
+  // npm looks there for the commands of its scripts.
+  await copyFile(join(ROOT, "src/cli/exec.cmd"), join(ROOT, "node_modules/.bin/exec.cmd"));
 }
 // The runner of tests compares this time with that of the modules.
 await utimes(OUT, new Date(), new Date());

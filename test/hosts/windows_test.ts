@@ -64,7 +64,7 @@ withWine("a guest, a backup and a second open", async () => {
 
 withWine("npm start serves, and stops in order", async () => {
   // With this file the package has all that a built checkout needs for its script.
-  cpSync(join(ROOT, "exec.cmd"), join(project().folder, "node_modules/rutile/exec.cmd"));
+  cpSync(join(ROOT, "src/cli/exec.cmd"), join(project().folder, "node_modules/.bin/exec.cmd"));
   // Wine's shell cannot run npm.cmd.
   const npm = `node "Z:${NODE_FOLDER}/node_modules/npm/bin/npm-cli.js"`;
   const command = `cd node_modules\\rutile && ${npm} start -- ${ANY_PORTS.join(" ")}`;
