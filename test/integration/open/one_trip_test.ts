@@ -12,6 +12,7 @@ import { Link } from "../../../src/link/index.js";
 import { type Client, type OpenOptions, open } from "../../../src/open/index.js";
 import { rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
+import { seedOf } from "../../support/seeds.js";
 
 const { call } = Link.prototype;
 test.after.each(() => mock.restoreAll());
@@ -53,7 +54,7 @@ for (const apiVersion of ["V1", "V2"] as const) {
 }
 
 test("both paths give the same answers, and leave earlier snapshots alone", async () => {
-  const seed = BigInt(process.env.SEED ?? Date.now());
+  const seed = BigInt(seedOf(1));
   const history = (batchCommands: boolean) =>
     using({ batchCommands }, async (db) => {
       assert.is(await tripsOf(() => db.get("a")), batchCommands ? 1 : 2);

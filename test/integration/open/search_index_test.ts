@@ -4,6 +4,7 @@
  * @seconds 10
  */
 import { deepEqual, ok } from "node:assert/strict";
+import { type EventEmitter, once } from "node:events";
 import { test } from "uvu";
 import { RutileLevel } from "../../../src/open/level.js";
 import { testPrng } from "../../support/seeds.js";
@@ -17,6 +18,7 @@ interface Document {
 /** The package has no types. */
 interface Index {
   readonly INDEX: { readonly STORE: { close(): Promise<void> } };
+  readonly EVENTS: EventEmitter;
   readonly VERSION_VALIDATED: Promise<unknown>;
   PUT(documents: readonly Document[]): Promise<unknown>;
   DELETE(...ids: string[]): Promise<unknown>;
@@ -31,7 +33,8 @@ const DOCUMENTS = 2000;
 
 async function openIndex(options: object): Promise<Index> {
   const index = new SearchIndex(options);
-  await index.VERSION_VALIDATED;
+  // Until it is ready it has not scanned its fields, and finds nothing.
+  await Promise.all([index.VERSION_VALIDATED, once(index.EVENTS, "ready")]);
   return index;
 }
 

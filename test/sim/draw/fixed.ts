@@ -35,6 +35,7 @@ export const NOT_DRAWN: Readonly<Record<string, readonly string[]>> = {
     "limits.slow-reader-timeout",
     "limits.reset-burst",
     "limits.reset-rate",
+    "limits.read-budget-size",
     "server.grpc-concurrent-stream",
     "server.grpc-stream-initial-window-size",
     "server.grpc-keepalive-time",
@@ -51,6 +52,7 @@ export const NOT_DRAWN: Readonly<Record<string, readonly string[]>> = {
   ],
   "belongs to RocksDB or the file system, which the simulator replaces": [
     "engine.binding",
+    "engine.library",
     "rocksdb.defaultcf.write-buffer-size",
     "storage.block-cache.capacity",
     "in-memory-engine.enable",
