@@ -248,9 +248,9 @@ export class ReadPool {
       read.close();
       reject(error);
       return true;
-    } finally {
-      task.leftMs -= Math.min(this.deps.clock.monotonicMs() - started, STEP_MAX_MS);
     }
+    // A step that has missed does not count: a move after it would leave what it fetches unused.
+    task.leftMs -= Math.min(this.deps.clock.monotonicMs() - started, STEP_MAX_MS);
     if (reply === undefined) return false;
     this.release(read);
     resolve(reply);

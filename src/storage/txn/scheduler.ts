@@ -225,7 +225,7 @@ export class TxnScheduler {
     const changing: Decided<K>[] = [];
     const ends: (() => void)[] = [];
     const cold: Member<K>[] = [];
-    const miss = this.readOver(leader, members, (snapshot) => {
+    const miss = this.readOver(leader, members, cold, (snapshot) => {
       let miss = this.prefetch.read(snapshot, members);
       // On a slow disk the rules still run, so that the members whose records are in memory do not wait.
       if (miss !== undefined && (members.length === 1 || !this.deps.kv.waits.isSlow)) {
@@ -309,7 +309,7 @@ export class TxnScheduler {
     const { statistics } = task.details;
     let found: ReturnType<NonNullable<typeof task.command.scan>> | Miss | undefined;
     try {
-      found = this.readOver(leader, [member], (snapshot) =>
+      found = this.readOver(leader, [member], [member], (snapshot) =>
         attemptCounted(snapshot, statistics, () =>
           task.command.scan?.(state, { snapshot, statistics, concurrencyManager }),
         ),
@@ -325,10 +325,14 @@ export class TxnScheduler {
     else this.end(task, ok(undefined as ResultOf<K>));
   }
 
-  /** Calls `read` with the snapshot, closes it unless `read` misses, and adds the time to the details. */
+  /**
+   * Calls `read` with the snapshot, closes it unless `read` misses, and adds the time to the details.
+   * After a miss, the `cold` members count in the metrics when they run again.
+   */
   private readOver<K extends TxnCommandKind, R>(
     leader: LeaderSnapshot,
     members: readonly Member<K>[],
+    cold: readonly Member<K>[],
     read: (snapshot: TxnSnapshot) => R,
   ): R {
     const { clock, memoryLocks, txnMetrics } = this.deps;
@@ -341,7 +345,8 @@ export class TxnScheduler {
       if (!(result instanceof Miss)) leader.snapshot.close();
       const tookMs = (clock.monotonicMs() - startedMs) / members.length;
       for (const { task } of members) task.details.processMs += tookMs;
-      txnMetrics.observeProcess(tagOf(members), tookMs, members.length);
+      const ended = members.length - (result instanceof Miss ? cold.length : 0);
+      if (ended > 0) txnMetrics.observeProcess(tagOf(members), tookMs, ended);
     }
   }
 

@@ -164,7 +164,11 @@ async function compare(seed: bigint, mode: Mode): Promise<void> {
       FAST.filter((name) => calls[name] > 0),
     );
     // V1TTL refuses transactions, after their keys are encoded.
-    assert.equal(usedTogether, mode.apiVersion === API_VERSION.V1TTL ? FAST.slice(0, 5) : FAST);
+    const expected = mode.apiVersion === API_VERSION.V1TTL ? FAST.slice(0, 5) : FAST;
+    // A turn whose raw gets miss answers them without that kernel, and on a cold disk every turn may.
+    const isCertain = (name: KernelName) =>
+      process.env.DISK !== "cold" || name !== "batchCommandsCollect";
+    assert.equal(usedTogether?.filter(isCertain), expected.filter(isCertain));
     assert.equal(usedAlone, []);
   } finally {
     for (const { served } of sides) await served.stop();
