@@ -82,7 +82,7 @@ each("a refused opening neither frees the owner's lock nor keeps one", async () 
   await openAndClose(path);
 });
 
-each("a thread that is terminated holds the lock for as long as its RocksDB runs", async () => {
+each("a thread holds the lock until it is terminated", async () => {
   const path = newPath();
   const code = `const { parentPort, workerData } = require("node:worker_threads");
     parentPort.on("message", () => {});
@@ -92,8 +92,7 @@ each("a thread that is terminated holds the lock for as long as its RocksDB runs
   await once(worker, "message");
   assert.is(await codeOf(() => openAndClose(path)), LOCKED);
   await worker.terminate();
-  if (binding === "librocksdb") assert.is(await codeOf(() => openAndClose(path)), LOCKED);
-  else await openAndClose(path);
+  await openAndClose(path);
   await openAndClose(newPath());
 });
 
