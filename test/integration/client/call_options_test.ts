@@ -135,8 +135,18 @@ const TABLE = {
   },
 } satisfies Record<string, Rows>;
 
-/** Methods that take no options or are protected, and watch, whose options integration/watch checks. */
-const WITHOUT_OPTIONS = ["constructor", "close", "rollback", "readView", "readPairs", "watch"];
+/** Methods that take no options or are protected, and watch and backup, whose own tests check their options. */
+const WITHOUT_OPTIONS = [
+  "constructor",
+  "close",
+  "rollback",
+  "readView",
+  "readPairs",
+  "watch",
+  "backup",
+  "ref",
+  "unref",
+];
 
 function methodsOf(object: object): string[] {
   const prototype: object = Object.getPrototypeOf(object);
