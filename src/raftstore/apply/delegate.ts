@@ -88,6 +88,7 @@ export class ApplyDelegate {
   /** Entries of the current task; those from `next` on are not applied yet. */
   private entries: readonly Entry[] = [];
   private next = 0;
+  private compacts = false;
   private results: ExecResult[] = [];
   private writtenBytes = 0;
   private changes = noDataChanges();
@@ -160,6 +161,7 @@ export class ApplyDelegate {
     this._applyState.commitIndex = task.commitIndex;
     this._applyState.commitTerm = task.commitTerm;
     this.entries = task.entries;
+    this.compacts = task.compacts === true;
     this.next = 0;
   }
 
@@ -177,7 +179,9 @@ export class ApplyDelegate {
       this.next++;
       this.apply(entry, ctx);
       if (hasContext(entry, PROPOSAL_CONTEXT.Mark)) this.mark = entry;
-      if (this.mark !== undefined || this.writtenBytes - startBytes >= shareBytes) break;
+      if (this.mark !== undefined) break;
+      // To yield would save no time here: the round would write the other entries to the log instead.
+      if (!this.compacts && this.writtenBytes - startBytes >= shareBytes) break;
     }
     if (this.hasEntries && !this._removed) return false;
     this.entries = [];
@@ -253,6 +257,7 @@ export class ApplyDelegate {
     );
     this._applyState.appliedIndex = entry.index;
     this._appliedTerm = entry.term;
+    if (this.compacts) this.truncate(entry.index, entry.term);
     ctx.touch(this);
     ctx.metrics.entries++;
     const proposal = this.pending.take(entry.index, entry.term, (lost) => this.stale(lost, ctx));
@@ -342,9 +347,13 @@ export class ApplyDelegate {
 
   private onResult(result: ExecResult): void {
     this.results.push(result);
-    if (result.kind !== "compactLog") return;
-    this._applyState.truncatedIndex = result.truncatedIndex;
-    this._applyState.truncatedTerm = result.truncatedTerm;
+    if (result.kind === "compactLog") this.truncate(result.truncatedIndex, result.truncatedTerm);
+  }
+
+  private truncate(index: number, term: number): void {
+    assert(this.merge === undefined, "the source of a merge keeps its log");
+    this._applyState.truncatedIndex = index;
+    this._applyState.truncatedTerm = term;
   }
 
   private decode(bytes: Uint8Array): Command {

@@ -183,6 +183,7 @@ class ApplyPoller implements PollHandler<ApplyFsm, ApplyMsg, Fsm, never> {
       return;
     }
     fsm.delegate.take(task);
+    if (task.compacts === true) return;
     let bytes = 0;
     for (const entry of task.entries) bytes += entry.data.length;
     if (bytes >= LARGE_TASK_BYTES) fsm.priority = "low";
@@ -320,6 +321,15 @@ export class ApplySystem {
   /** Runs one poll round now, without waiting for the runner. */
   poll(): boolean {
     return this.system.poll();
+  }
+
+  /** As `poll`; returns the truncated indexes that the round has submitted, by region. */
+  pollAhead(): ReadonlyMap<number, number> {
+    const truncated = new Map<number, number>();
+    this.writer.truncated = truncated;
+    this.poll();
+    this.writer.truncated = undefined;
+    return truncated;
   }
 
   /**

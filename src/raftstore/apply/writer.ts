@@ -2,8 +2,8 @@
  * Submits the writes of both lanes' apply rounds to the engine. After each write it answers
  * proposals, then sends results to the peers, then runs the callbacks that wait for it. The writes
  * are not synced: after a crash the synced raft log replays what was lost, and the applied index is
- * in the same batch as its data. A write may end up in one batch with the log of its entries
- * (raftstore/fsm/apply_ahead.ts); in any case they are durable when it has ended.
+ * in the same batch as its data. A write may end up in the synced batch of a Raft round
+ * (raftstore/fsm/apply_ahead.ts); in any case its entries are durable when it has ended.
  *
  * Bounded: above APPLY_PENDING_BYTES_MAX, delegates stop applying entries until writes are done.
  */
@@ -49,6 +49,8 @@ export class ApplyWriter {
   private waiting = new Set<number>();
   private submitted = 0;
   private written = 0;
+  /** While it is set, it gets the truncated index of each region whose apply state is submitted. */
+  truncated: Map<number, number> | undefined;
 
   constructor(deps: ApplyWriterDeps) {
     this.deps = deps;
@@ -75,6 +77,9 @@ export class ApplyWriter {
     metrics.writtenBytes += bytes;
     metrics.writes++;
     metrics.regions += completion.results.length;
+    for (const { regionId, applyState } of completion.results) {
+      this.truncated?.set(regionId, applyState.truncatedIndex);
+    }
     this.last = completion;
     this.underWay.add(completion);
     const number = ++this.submitted;

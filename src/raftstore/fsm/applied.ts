@@ -41,7 +41,7 @@ export function onApplied(peer: Peer, ctx: PeerContext, result: ApplyRes): void 
   }
   const { appliedIndex } = result.applyState;
   peer.storage.onApplied(result.applyState, result.appliedTerm);
-  advanceApplied(peer);
+  advanceApplied(peer, ctx);
   peer.barrier.onApplied(appliedIndex);
   peer.split.onApplied(result);
   renewFirstLease(peer);
@@ -52,12 +52,17 @@ export function onApplied(peer: Peer, ctx: PeerContext, result: ApplyRes): void 
 }
 
 /**
- * Tells Raft how far the peer has applied, and drops the cached entries that nobody needs any more.
+ * Tells Raft how far the peer has applied, and drops the entries that nobody needs any more.
  * What was applied ahead counts only once Raft has handed it out, for which it reads the cache.
  */
-export function advanceApplied(peer: Peer): void {
+export function advanceApplied(peer: Peer, ctx: PeerContext): void {
   const index = Math.min(peer.applied, peer.ready.lastCommittedIndex);
   peer.rawNode.onApplied(index);
+  const { truncatedIndex } = peer.storage.applyState;
+  const compacted = Math.min(index, truncatedIndex);
+  if (compacted >= peer.storage.log.firstIndex) {
+    compactLog(peer, ctx, compacted, peer.storage.term(compacted) as number);
+  }
   peer.storage.log.trimCache(cacheLimit(peer, index));
 }
 
@@ -105,7 +110,7 @@ function onExecuted(peer: Peer, ctx: PeerContext, exec: ExecResult): void {
       onRegionChanged(peer, ctx, exec.region);
       break;
     case "compactLog":
-      onLogCompacted(peer, ctx, exec);
+      compactLog(peer, ctx, exec.truncatedIndex, exec.truncatedTerm);
       break;
     default:
       unreachable(exec);
@@ -176,16 +181,17 @@ function onSplit(
   for (const { id } of regions) ctx.heartbeats.regionChanged(id);
 }
 
-function onLogCompacted(
-  peer: Peer,
+function compactLog(
+  { regionId, storage }: Peer,
   ctx: PeerContext,
-  exec: Extract<ExecResult, { readonly kind: "compactLog" }>,
+  index: number,
+  term: number,
 ): void {
-  const { log } = peer.storage;
-  const { truncatedIndex, truncatedTerm } = exec;
-  if (truncatedIndex < log.firstIndex) return;
-  log.compact(truncatedIndex, truncatedTerm);
-  ctx.logGc.gc(peer.regionId, truncatedIndex + 1);
+  const { firstIndex, storedTo } = storage.log;
+  if (index < firstIndex) return;
+  storage.log.compact(index, term);
+  if (storedTo >= firstIndex) ctx.logGc.gc(regionId, Math.min(index, storedTo) + 1);
+  else ctx.logGc.skip(regionId, index + 1);
 }
 
 /** Restarts the delegate from a snapshot whose data is now in the engine. */

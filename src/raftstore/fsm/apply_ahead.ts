@@ -1,16 +1,20 @@
 /**
- * Applies the writes of a region with one replica in the same synced batch that appends them to its
- * log. Hot path.
+ * Applies the writes of a region with one replica in the synced batch of the round that proposes
+ * them, where they take the place of their log entries. Hot path.
  *
  * Normally an entry is written, then committed, then applied by a second write. A leader that is the
  * only replica needs nobody's answer, so its entry is committed at the moment it is durable. It may
  * therefore hand the entry to its delegate at once, ahead of Raft. That is safe for three reasons:
  *
- * 1. The delegate runs only after the round has submitted its log write, and the engine keeps the
- *    order of writes. So a crash never keeps the effects of an entry without the entry.
+ * 1. The delegate's write is part of the round's write or follows it, and the engine keeps the order
+ *    of writes. So a crash never keeps the effects of an entry without a Raft state that counts it.
  * 2. The engine shows a synced batch only when it is durable, and later batches only after it. So no
  *    read sees what a crash could take back.
  * 3. Proposals are answered when the delegate's write has ended, as always.
+ *
+ * Nobody will read such an entry again, since a replica that is added later begins with a snapshot. So
+ * the delegate compacts the log up to it, and the round writes no record for an entry that its own batch
+ * compacts. If the delegate is busy, the entry gets its record, which is deleted later.
  *
  * Raft commits the entry when it learns that the log write is durable, and the peer skips it then
  * (handle_ready.ts). Everything that is not an ordinary write takes the normal way, and so do the
@@ -66,6 +70,8 @@ export function entriesAhead(peer: Peer, { options }: PeerContext): readonly Ent
   const { lastApplyingIndex, lastCommittedIndex, unpersisted } = peer.ready;
   const ahead: Entry[] = [];
   if (unpersisted.length === 0 || !decidesAlone(peer)) return ahead;
+  // The target of a merge needs the log.
+  if (peer.isMerging) return ahead;
   const indexMax = lastCommittedIndex + options.maxApplyUnpersistedLogLimit;
   for (const { write } of unpersisted) {
     for (const entry of write?.entries ?? []) {

@@ -91,9 +91,9 @@ function persist(peer: Peer, ctx: PeerContext, ready: Ready): void {
 function applyCommitted(peer: Peer, ctx: PeerContext, committed: readonly Entry[]): void {
   ctx.metrics.ready.commit++;
   const entries = peer.ready.onCommitted(committed);
-  if (entries.length < committed.length) advanceApplied(peer);
+  if (entries.length < committed.length) advanceApplied(peer, ctx);
   if (entries.length === 0) return;
-  const task = taskOf(peer, entries);
+  const task = taskOf(peer, entries, false);
   notifyCommitted(task.proposals, entries);
   ctx.apply.send(peer.regionId, { kind: "apply", task });
 }
@@ -106,12 +106,12 @@ function applyAhead(peer: Peer, ctx: PeerContext): void {
   const entries = entriesAhead(peer, ctx);
   if (entries.length === 0) return;
   ctx.metrics.appliedAhead += entries.length;
-  ctx.apply.send(peer.regionId, { kind: "apply", task: taskOf(peer, entries) });
+  ctx.apply.send(peer.regionId, { kind: "apply", task: taskOf(peer, entries, true) });
   ctx.joiner.request();
 }
 
 /** Returns the task that applies the next entries, with the proposals whose outcome they decide. */
-function taskOf(peer: Peer, entries: readonly Entry[]): ApplyTask {
+function taskOf(peer: Peer, entries: readonly Entry[], compacts: boolean): ApplyTask {
   const { index, term } = entries[entries.length - 1] as Entry;
   assert(
     peer.snapshot.incoming === undefined,
@@ -122,7 +122,14 @@ function taskOf(peer: Peer, entries: readonly Entry[]): ApplyTask {
     if (hasContext(entry, PROPOSAL_CONTEXT.PrepareMerge)) peer.merge.preparedIndex = entry.index;
   }
   const proposals = peer.proposals.takeUpTo(term, index);
-  return { regionId: peer.regionId, entries, proposals, commitIndex: index, commitTerm: term };
+  return {
+    regionId: peer.regionId,
+    entries,
+    proposals,
+    commitIndex: index,
+    commitTerm: term,
+    compacts,
+  };
 }
 
 /**
@@ -151,13 +158,18 @@ function renewLease(peer: Peer): void {
  * Continues when the writes of the Readies up to `written` are durable: sends the messages that
  * waited for them and notifies Raft.
  */
-export function onPersisted(peer: Peer, ctx: PeerContext, written: number): void {
+export function onPersisted(
+  peer: Peer,
+  ctx: PeerContext,
+  written: number,
+  omittedTo: number,
+): void {
   const durable = takePersisted(peer.ready.unpersisted, written);
   const last = durable[durable.length - 1];
   if (last === undefined) return;
   for (const { write, messages } of durable) {
     if (write !== undefined) {
-      peer.storage.onPersisted(write.entries, write.snapshot);
+      peer.storage.onPersisted(write.entries, write.snapshot, omittedTo);
       if (write.snapshot !== null) startApplyingSnapshot(peer, ctx);
     }
     sendMessages(peer, ctx, messages);

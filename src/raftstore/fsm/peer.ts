@@ -13,6 +13,7 @@ import { destroyWhenApplied, onApplyDestroyed, onMerged } from "../peer/destroy.
 import type { Peer } from "../peer/peer.js";
 import { answerReads, askReads } from "../peer/reads.js";
 import { onRecoveryOrder } from "../recovery/orders.js";
+import { RAFT_INIT_LOG_INDEX } from "../types/local_state.js";
 import type { PeerMsg } from "../types/messages.js";
 import { onApplied, onSnapshotApplied, registrationOf } from "./applied.js";
 import { holdsWrites } from "./apply_ahead.js";
@@ -80,7 +81,7 @@ function handleMessage(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
       return;
     case "persisted":
       if (message.incarnation === peer.incarnation && peer.isActive)
-        onPersisted(peer, ctx, message.ready);
+        onPersisted(peer, ctx, message.ready, message.omittedTo);
       return;
     case "applyRes":
       onApplied(peer, ctx, message.result);
@@ -135,10 +136,13 @@ function handleMessage(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
 }
 
 /** A crash may have left entries of a compacted log, and an idle region compacts its log no more. */
-function resumeLogGc({ regionId, storage }: Peer, ctx: PeerContext): void {
+function resumeLogGc({ region, regionId, storage }: Peer, ctx: PeerContext): void {
   const { truncatedIndex } = storage.applyState;
-  const last = ctx.port.engine.get("raft", raftLogKey(regionId, BigInt(truncatedIndex)));
-  if (last !== undefined) ctx.logGc.gc(regionId, truncatedIndex + 1);
+  if (truncatedIndex === RAFT_INIT_LOG_INDEX) return;
+  // The last compacted entry is deleted last, but a sole replica may never have stored it.
+  const last = raftLogKey(regionId, BigInt(truncatedIndex));
+  const mayHaveRest = region.peers.length === 1 || ctx.port.engine.get("raft", last) !== undefined;
+  if (mayHaveRest) ctx.logGc.gc(regionId, truncatedIndex + 1);
 }
 
 function onStart(peer: Peer, ctx: PeerContext, campaign: boolean): void {

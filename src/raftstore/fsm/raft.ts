@@ -52,10 +52,11 @@ class RaftPoller implements PollHandler<PeerFsm, PeerMsg, StoreFsm, StoreMsg> {
       writer.submit();
       return;
     }
-    // Entries are applied ahead: their effects follow the log in the same batch.
+    // Entries are applied ahead: their effects take their place in the round's batch.
     joiner.join(() => {
-      writer.submit();
-      apply.poll();
+      // Delegates write the same kinds of states as a snapshot does, and the later decision must win.
+      if (writer.hasSnapshot) writer.submit();
+      writer.submit(apply.pollAhead());
     });
   }
 

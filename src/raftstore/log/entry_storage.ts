@@ -40,6 +40,9 @@ export class EntryStorage {
   private _lastIndex: number;
   private cache: Entry[] = [];
   private head = 0;
+  /** Entries up to this index may have no record, so they stay cached until they are compacted. */
+  private omittedTo = 0;
+  private _storedTo: number;
   private cacheBytes = 0;
   private borrowedBytes = 0;
   private runs: TermRun[] = [];
@@ -66,6 +69,7 @@ export class EntryStorage {
     this.truncatedIndex = log.truncatedIndex;
     this._truncatedTerm = log.truncatedTerm;
     this._lastIndex = log.lastIndex;
+    this._storedTo = log.lastIndex;
   }
 
   get firstIndex(): number {
@@ -74,6 +78,11 @@ export class EntryStorage {
 
   get lastIndex(): number {
     return this._lastIndex;
+  }
+
+  /** No entry of the log above this index has a record in the engine. */
+  get storedTo(): number {
+    return this._storedTo;
   }
 
   get truncatedTerm(): number {
@@ -95,9 +104,9 @@ export class EntryStorage {
 
   /**
    * Appends entries that are now durable; they replace everything from the index of the first one
-   * on.
+   * on. Of those up to `omittedTo`, the engine has only the effects.
    */
-  append(entries: readonly Entry[]): void {
+  append(entries: readonly Entry[], omittedTo = 0): void {
     const first = entries[0];
     if (first === undefined) return;
     assert(first.index > this.truncatedIndex, "compacted entries are not written again");
@@ -115,6 +124,9 @@ export class EntryStorage {
     this._lastIndex = (entries[entries.length - 1] as Entry).index;
     assert(this._lastIndex === first.index + entries.length - 1, "entries are consecutive");
     this.adjustLoan();
+    if (omittedTo < this._lastIndex) this._storedTo = this._lastIndex;
+    if (omittedTo >= first.index) this.omittedTo = omittedTo;
+    if (this.omittedTo > this.truncatedIndex) return;
     const bytesMax = ENTRY_CACHE_MAX_BYTES + this.borrowedBytes;
     while (this.cacheBytes > bytesMax && this.cachedCount > 0) this.dropFirst();
     this.shrink();

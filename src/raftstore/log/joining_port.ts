@@ -1,6 +1,6 @@
 /**
- * An engine port that can join several writes into one batch. A round uses it to write log entries
- * together with their own effects (fsm/apply_ahead.ts), which saves the second native write and its
+ * An engine port that can join several writes into one batch. A round uses it to write Raft's records
+ * together with the effects of new entries (fsm/apply_ahead.ts), which saves the second native write and its
  * trip to another thread. Hot path.
  */
 import { assert } from "../../base/index.js";
@@ -39,13 +39,17 @@ export class JoiningPort implements EnginePort {
       return;
     }
     this.batch.addAll(representation);
-    joined.callbacks.push(onDone);
+    if (sync) {
+      assert(!joined.sync, "a round has one log write");
+      joined.callbacks.unshift(onDone);
+    } else joined.callbacks.push(onDone);
     joined.sync ||= sync;
   }
 
   /**
-   * Submits all that `writes` writes to this port as one batch, which is synced if any part asks for
-   * it. The callbacks of the parts run in their order.
+   * Submits all that `writes` writes to this port as one batch, which is synced if one part asks for
+   * it. That part is called back first, so that Raft learns of an entry's end before its peer learns of
+   * the effects. The others follow in their order.
    */
   join(writes: () => void): void {
     assert(this.joined === undefined, "joined writes do not nest");

@@ -237,14 +237,14 @@ export class PeerStorage implements Storage {
   }
 
   /** Makes the writes of a Ready readable, once they are durable. */
-  onPersisted(entries: readonly Entry[], snapshot: Snapshot | null): void {
+  onPersisted(entries: readonly Entry[], snapshot: Snapshot | null, omittedTo = 0): void {
     if (snapshot !== null) {
       const { index, term } = snapshot.metadata;
       this.log.reset(index, term);
       this._applyState = applyStateOf(snapshot);
       this._appliedTerm = term;
     }
-    this.log.append(entries);
+    this.log.append(entries, omittedTo);
   }
 }
 

@@ -254,6 +254,19 @@ interface Notice {
   readonly ready: number;
 }
 
+type Truncated = ReadonlyMap<number, number>;
+
+const NONE_TRUNCATED: Truncated = new Map();
+
+function withoutTruncated(row: WriteRow, truncated: Truncated): WriteRow {
+  const truncatedIndex = truncated.get(row.regionId) ?? 0;
+  const first = row.entries[0];
+  if (first === undefined || first.index > truncatedIndex) return row;
+  const { regionId, cutFrom, cutTo, raftState, snapshot } = row;
+  const entries = row.entries.slice(truncatedIndex + 1 - first.index);
+  return { regionId, cutFrom, cutTo, entries, raftState, snapshot };
+}
+
 export interface RoundWriterDeps {
   readonly port: EnginePort;
   readonly kernels: Kernels;
@@ -297,17 +310,25 @@ export class RoundWriter {
     this.counters.readies++;
   }
 
-  /** Submits the rows added in this round, if any. */
-  submit(): void {
+  /** Whether a row of this round has the states of a snapshot. */
+  get hasSnapshot(): boolean {
+    return this.rows.some(({ snapshot }) => snapshot !== undefined);
+  }
+
+  /**
+   * Submits the rows added in this round, if any. `truncated` has the indexes, by region, up to which
+   * the same atomic write compacts logs: those entries get no record.
+   */
+  submit(truncated = NONE_TRUNCATED): void {
     if (this.rows.length === 0) return;
-    const rows = this.rows;
+    const rows = this.rows.map((row) => withoutTruncated(row, truncated));
     const readies = this.readies;
     this.rows = [];
     this.readies = [];
-    encodeRound(this.deps.kernels, rows, (bytes) => this.write(bytes, readies));
+    encodeRound(this.deps.kernels, rows, (bytes) => this.write(bytes, readies, truncated));
   }
 
-  private write(bytes: Uint8Array, readies: readonly Notice[]): void {
+  private write(bytes: Uint8Array, readies: readonly Notice[], truncated: Truncated): void {
     const { length } = bytes;
     const { clock, notify, port } = this.deps;
     const startMs = clock.monotonicMs();
@@ -320,7 +341,8 @@ export class RoundWriter {
       this.roundsInFlight--;
       this.bytesInFlight -= length;
       for (const { regionId, incarnation, ready } of readies) {
-        notify(regionId, { kind: "persisted", incarnation, ready });
+        const omittedTo = truncated.get(regionId) ?? 0;
+        notify(regionId, { kind: "persisted", incarnation, ready, omittedTo });
       }
       this.wake();
     });

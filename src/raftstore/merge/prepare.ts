@@ -74,9 +74,9 @@ export function minIndexOf(view: MergeLogView): Result<number, RegionError> {
   if (bytes > view.gapBytesMax) {
     return err(refusal("log gap size exceed entry size limit, skip merging"));
   }
-  return gap.every(isHarmless)
-    ? ok(matched + 1)
-    : err(refusal("log gap contains admin request, skip merging"));
+  if (!gap.every(isHarmless)) return err(refusal("log gap contains admin request, skip merging"));
+  // A sole replica lacks nothing, and it compacts the writes of the gap as it applies them.
+  return ok((progress.length === 1 ? lastIndex : matched) + 1);
 }
 
 /** Whether an entry changes data alone. */

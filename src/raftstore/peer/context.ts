@@ -82,9 +82,9 @@ export interface PeerContext {
   /** The port of `writer` and of the delegates, whose writes it can join. */
   readonly joiner: JoiningPort;
   /** The delegates, which apply committed entries. */
-  readonly apply: Pick<ApplySystem, "send" | "poll">;
+  readonly apply: Pick<ApplySystem, "send" | "pollAhead">;
   readonly snapshots: RegionSnapshots;
-  readonly logGc: Pick<RaftLogGc, "gc" | "forget">;
+  readonly logGc: Pick<RaftLogGc, "gc" | "skip" | "forget">;
   readonly splitCheck: Pick<SplitCheckWorker, "check" | "halve">;
   readonly pdTasks: Pick<PdTasks, "askSplit" | "reportSplit" | "validatePeer">;
   readonly heartbeats: Pick<Heartbeats, "regionChanged">;

@@ -41,7 +41,13 @@ export type PeerMsg =
    * The writes of the Readies up to `ready` are durable. Ignored if another `incarnation` of the
    * peer made them.
    */
-  | { readonly kind: "persisted"; readonly incarnation: number; readonly ready: number }
+  | {
+      readonly kind: "persisted";
+      readonly incarnation: number;
+      readonly ready: number;
+      /** The entries of that Ready up to this index have got no record, because its write compacted them. */
+      readonly omittedTo: number;
+    }
   | { readonly kind: "applyRes"; readonly result: ApplyRes }
   | { readonly kind: "unreachable"; readonly toPeerId: number }
   | { readonly kind: "snapshotSent"; readonly toPeerId: number; readonly failed: boolean }
@@ -156,6 +162,8 @@ export interface ApplyTask {
   /** The commit index, and its term, at the time these entries were handed out. */
   readonly commitIndex: number;
   readonly commitTerm: number;
+  /** Set for entries that are applied ahead: the write that applies one also compacts the log up to it. */
+  readonly compacts?: boolean;
 }
 
 /**

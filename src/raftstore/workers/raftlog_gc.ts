@@ -96,13 +96,18 @@ export class RaftLogGc {
 
   /**
    * Schedules the deletion of a region's entries below `endIndex`. Must be called after the write
-   * of an apply state with truncated index `endIndex - 1` was submitted.
+   * of an apply state whose truncated index covers them was submitted.
    */
   gc(regionId: number, endIndex: number): void {
     const task = this.tasks.get(regionId);
     if (task === undefined) this.tasks.set(regionId, { regionId, endIndex });
     else task.endIndex = Math.max(task.endIndex, endIndex);
     this.schedule();
+  }
+
+  /** Notes that the entries since the last `gc` and below `endIndex` have no records to delete. */
+  skip(regionId: number, endIndex: number): void {
+    if (!this.tasks.has(regionId)) this.firstOnDisk.set(regionId, endIndex);
   }
 
   /**

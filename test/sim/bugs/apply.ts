@@ -15,9 +15,33 @@ export const APPLY_BUGS: readonly Bug[] = [
   },
   {
     name: "joined_write_not_synced",
-    what: "the batch that holds both log entries and their effects is not synced",
+    what: "the batch that holds the effects of new entries is not synced",
     file: "src/raftstore/log/joining_port.ts",
-    edits: [{ find: "joined.sync ||= sync;", replace: "joined.sync = sync;" }],
+    edits: [{ find: "joined.sync ||= sync;", replace: "" }],
+  },
+  {
+    name: "unapplied_entry_omitted",
+    what: "a sole replica omits the record of an entry, but leaves the entry in its log",
+    file: "src/raftstore/apply/writer.ts",
+    edits: [{ find: "applyState.truncatedIndex", replace: "applyState.truncatedIndex + 1" }],
+  },
+  {
+    name: "effects_apart_from_round",
+    what: "the effects that take the place of a sole replica's entries follow the synced batch",
+    file: "src/raftstore/log/joining_port.ts",
+    edits: [
+      {
+        find: "this.batch.addAll(representation);",
+        replace:
+          "if (!sync) return void (joined.late ??= []).push([representation.slice(), false, onDone]); this.batch.addAll(representation);",
+      },
+      {
+        find: "this.batch.clear();",
+        replace:
+          "this.batch.clear(); for (const late of joined.late ?? []) this.port.write(...late);",
+      },
+      { find: "joined.callbacks.length === 0", replace: "false" },
+    ],
   },
   {
     name: "applied_ahead_of_quorum",

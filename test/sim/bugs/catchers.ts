@@ -41,6 +41,9 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
   ...inFile("integration/server/feed/watch", {
     watch_ignores_gc: "a checkpoint that GC has passed",
   }),
+  ...inFile("unit/raftstore/log/sole", {
+    unapplied_entry_omitted: "an entry that is not applied in its round",
+  }),
   ...inFile("unit/pd/old_copy", {
     last_replica_buried: "a store that the copy shows as empty",
     old_pd_trusts_its_ids: "one store that has heard of a later window",

@@ -52,7 +52,7 @@ async function restartFromEveryPrefix(maxApplyUnpersistedLogLimit: number): Prom
   }));
   for (let i = 0; i < 6; i++) await put(`k${i}`, "2");
   await cluster.mustAdmin(2, (peer: Peer) => {
-    const index = peer.applied - 2;
+    const index = peer.applied;
     return { kind: "compactLog", index, term: peer.rawNode.termAt(index) as number };
   });
   for (let i = 0; i < 6; i++) await put(`k${i}`, "3");

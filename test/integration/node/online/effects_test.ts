@@ -137,6 +137,8 @@ test("the truncation of Raft logs: its interval and each of its limits", () => {
   const rest = {
     "raftstore.raft-log-gc-tick-interval": "1d",
     "raftstore.raft-log-reserve-max-ticks": 1e9,
+    // Otherwise a sole replica compacts its log with each write.
+    "raftstore.max-apply-unpersisted-log-limit": 0,
   };
   return withLiveNode({ ...SHORT_TICK, ...never, ...rest }, async (node) => {
     type Meta = { raft_apply: { truncated_state: { index: number } } };

@@ -1,4 +1,4 @@
-/** A region with one replica writes log entry and data in one synced batch. */
+/** A region with one replica needs one synced batch for a write. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
@@ -27,6 +27,8 @@ function change(type: ConfChangeType): AdminCommand {
 async function open(given: ClusterOptions = {}): Promise<[RaftCluster, TestStore, Peer]> {
   const cluster = await RaftCluster.open({ stores: 1, ...given });
   const store = await cluster.mustLead();
+  // Older entries are deleted in writes of their own, which log/sole_test.ts counts.
+  store.live["logGc"].close();
   return [cluster, store, store.peer(2) as Peer];
 }
 

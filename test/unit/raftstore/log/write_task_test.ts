@@ -141,9 +141,9 @@ test("a round is one synced write; its regions hear of it when it is done, and r
   writer.waitForRoom(9);
   done.shift()?.();
   assert.equal(notices, [
-    { regionId: 2, message: { kind: "persisted", incarnation: 41, ready: 1 } },
-    { regionId: 3, message: { kind: "persisted", incarnation: 42, ready: 5 } },
-    { regionId: 2, message: { kind: "persisted", incarnation: 41, ready: 2 } },
+    { regionId: 2, message: { kind: "persisted", incarnation: 41, ready: 1, omittedTo: 0 } },
+    { regionId: 3, message: { kind: "persisted", incarnation: 42, ready: 5, omittedTo: 0 } },
+    { regionId: 2, message: { kind: "persisted", incarnation: 41, ready: 2, omittedTo: 0 } },
   ]);
   assert.equal(resumed, [9]);
 });

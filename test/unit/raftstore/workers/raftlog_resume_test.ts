@@ -5,7 +5,10 @@ import { raftLogKey } from "../../../../src/codec/index.js";
 import { REGION_ID, SnapshotCluster } from "../../../support/raft/snapshot_cluster.js";
 
 test("a peer that starts deletes what is left of its compacted log", async () => {
-  const cluster = new SnapshotCluster(1, 1, { raftLogGcTickIntervalMs: 0 });
+  const cluster = new SnapshotCluster(1, 1, {
+    raftLogGcTickIntervalMs: 0,
+    maxApplyUnpersistedLogLimit: 0,
+  });
   await cluster.boot();
   await cluster.fill("a", 300, "value");
   const node = cluster.node(1);
