@@ -10,6 +10,7 @@ import {
 /** The lane of each job. A client waits for a job in the foreground, so that never rests. */
 export const LANES = {
   long_read: "foreground",
+  long_list: "foreground",
   feed_resolve: "foreground",
   dead_spans: "foreground",
   backup: "background",

@@ -324,10 +324,10 @@ export class RawNode {
 
   /** Returns the entries of `[start, end)`; undefined if some are compacted or cannot be read now. */
   entries(start: number, end: number): readonly Entry[] | undefined {
-    const { id, log } = this.raft;
+    const { log } = this.raft;
     const all: Entry[] = [];
     while (start + all.length < end) {
-      const context = { kind: "append", to: id } as const;
+      const context = { kind: "driver" } as const;
       const part = log.slice(start + all.length, end, Number.POSITIVE_INFINITY, context);
       if (typeof part === "string" || part.length === 0) return undefined;
       all.push(...part);

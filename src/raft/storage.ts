@@ -15,7 +15,9 @@ import type { ConfState, Entry, HardState, Snapshot } from "./types.js";
 export type FetchContext =
   | { readonly kind: "append"; readonly to: number }
   | { readonly kind: "committed" }
-  | { readonly kind: "campaign" };
+  | { readonly kind: "campaign" }
+  /** For RawNode.entries, whose caller does not ask again. */
+  | { readonly kind: "driver" };
 
 /**
  * Compacted: deleted, only a snapshot covers it. LogTemporarilyUnavailable: being fetched; read

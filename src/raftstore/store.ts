@@ -53,6 +53,7 @@ import type { SnapshotManager } from "./types/snapshot.js";
 import type { RaftEvents, Transport } from "./wire/transport.js";
 import { StoreCapabilities } from "./workers/capabilities.js";
 import { DiskMonitor, type StatFs } from "./workers/disk.js";
+import { DiskReads } from "./workers/disk_reads.js";
 import { Heartbeats } from "./workers/heartbeats.js";
 import { MarkReports } from "./workers/marks.js";
 import { bindPdTaskMetrics, PdTasks } from "./workers/pd_tasks.js";
@@ -123,6 +124,7 @@ export class Store implements RegionRouter {
   private readonly joiner: JoiningPort;
   private readonly apply: ApplySystem;
   private readonly reports: StoreReports;
+  private readonly diskReads: DiskReads;
   private readonly logGc: RaftLogGc;
   private readonly splitCheck: SplitCheckWorker;
   private readonly pdTasks: PdTasks;
@@ -158,6 +160,7 @@ export class Store implements RegionRouter {
     this.snapshots = this.newSnapshots(scheduler);
     this.joiner = new JoiningPort(port);
     this.apply = this.newApplySystem(runner);
+    this.diskReads = new DiskReads(port.engine);
     this.reports = this.newReports();
     this.logGc = new RaftLogGc(port, scheduler);
     this.splitCheck = new SplitCheckWorker(replication, { engine: port.engine, scheduler, notify });
@@ -245,6 +248,7 @@ export class Store implements RegionRouter {
     this.raft.shutdown();
     this.apply.shutdown();
     this.logGc.close();
+    this.diskReads.stop();
     this.snapshots.close();
   }
 
@@ -345,13 +349,22 @@ export class Store implements RegionRouter {
   }
 
   private newReports(): StoreReports {
-    const { disk, info, peers, snapshots, ticker } = this;
+    const { disk, diskReads, info, peers, snapshots, ticker } = this;
     const { capacityBytes, replication } = this.options;
     const { maxPeerDownDurationMs } = replication;
     const { engine } = this.deps.port;
     return new StoreReports(
       { capacityBytes, maxPeerDownDurationMs },
-      { info, engine, disk, peers, snapshots, ticker },
+      {
+        info,
+        engine,
+        disk,
+        diskReads,
+        peers,
+        snapshots,
+        ticker,
+        onMeasured: (id) => this.heartbeats.regionChanged(id),
+      },
     );
   }
 
@@ -412,6 +425,7 @@ export class Store implements RegionRouter {
       apply: this.apply,
       snapshots,
       logGc: this.logGc,
+      diskReads: this.diskReads,
       splitCheck: this.splitCheck,
       pdTasks: this.pdTasks,
       heartbeats: {

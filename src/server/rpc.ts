@@ -134,12 +134,10 @@ export function rpc<M extends MethodName<"tikvpb.Tikv">>(
     context: RpcContext,
     caller: Caller | undefined,
   ) => object | Promise<object>;
-  const encode = (message: object): Uint8Array | Promise<Uint8Array> =>
-    encodeInSlices(info.response, message);
-  const finish = (answer: object): Served | Promise<Served> => {
+  const finish = ({ storage }: RpcContext, answer: object): Served | Promise<Served> => {
     if (answer instanceof EncodedResponse) return answer.bytes;
     if (answer instanceof NoResponse) return answer.status;
-    return encode(answer);
+    return encodeInSlices(storage.jobs, info.response, answer);
   };
   const run = (
     context: RpcContext,
@@ -151,7 +149,10 @@ export function rpc<M extends MethodName<"tikvpb.Tikv">>(
     }
     try {
       const reply = call(context.storage, request, context, caller);
-      const served = reply instanceof Promise ? reply.then(finish) : finish(reply);
+      const served =
+        reply instanceof Promise
+          ? reply.then((later) => finish(context, later))
+          : finish(context, reply);
       if (!(served instanceof Promise)) return served;
       return served.catch((error) => onThrown(context, info.path, error));
     } catch (error) {
@@ -165,7 +166,9 @@ export function rpc<M extends MethodName<"tikvpb.Tikv">>(
     run,
     serve(context, bytes, caller) {
       try {
-        const request = decodeInSlices(info.request, bytes) as Decoded | Promise<Decoded>;
+        const request = decodeInSlices(context.storage.jobs, info.request, bytes) as
+          | Decoded
+          | Promise<Decoded>;
         if (!(request instanceof Promise)) return run(context, request, caller);
         return request.then((whole) => run(context, whole, caller), undecodable);
       } catch (error) {

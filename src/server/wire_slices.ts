@@ -1,11 +1,12 @@
 /**
- * Decodes and encodes large messages in slices, one per turn of the event loop: decoding 600,000
+ * Decodes and encodes large messages in slices, as steps of the scheduler: decoding 600,000
  * tiny keys takes a third of a second. Protobuf allows cutting a message between its fields; the
  * parts of a repeated field are then joined in order.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
+
+import type { JobScheduler } from "../pace/index.js";
 import { MalformedWire, StrictReader, WireReader } from "../pb/index.js";
-import { inSlices, SLICE_ITEMS } from "../storage/index.js";
+import { inSlices, nextSlice, SLICE_ITEMS } from "../storage/index.js";
 
 /**
  * Bytes below which a request is decoded in one piece: it can have at most a few thousand fields.
@@ -23,22 +24,22 @@ interface Encoder {
 }
 
 /** Returns the message, at once if it is one slice. Throws or rejects if it is malformed. */
-export function decodeInSlices(codec: Decoder, bytes: Uint8Array): unknown {
+export function decodeInSlices(jobs: JobScheduler, codec: Decoder, bytes: Uint8Array): unknown {
   if (bytes.length < WHOLE_BYTES) return codec.decode(new StrictReader(bytes));
   const wire = new WireReader(bytes);
   const first = decodeSlice(codec, bytes, wire);
-  return wire.more ? decodeRest(codec, bytes, wire, first) : first;
+  return wire.more ? decodeRest(jobs, codec, bytes, wire, first) : first;
 }
 
 async function decodeRest(
+  jobs: JobScheduler,
   codec: Decoder,
   bytes: Uint8Array,
   wire: WireReader,
   message: Fields,
 ): Promise<Fields> {
   while (wire.more) {
-    await nextTurn();
-    const part = decodeSlice(codec, bytes, wire);
+    const part = await nextSlice(jobs, (items) => decodeSlice(codec, bytes, wire, items));
     for (const name of Object.keys(part)) {
       const [all, further] = [message[name], part[name]];
       if (Array.isArray(all) && Array.isArray(further)) for (const item of further) all.push(item);
@@ -49,11 +50,16 @@ async function decodeRest(
 }
 
 /** Decodes the next fields. */
-function decodeSlice(codec: Decoder, bytes: Uint8Array, wire: WireReader): Fields {
+function decodeSlice(
+  codec: Decoder,
+  bytes: Uint8Array,
+  wire: WireReader,
+  items = SLICE_ITEMS,
+): Fields {
   const from = wire.at;
   let field = from;
   try {
-    for (let fields = 0; wire.more && fields < SLICE_ITEMS; fields++) {
+    for (let fields = 0; wire.more && fields < items; fields++) {
       field = wire.at;
       wire.skip(wire.tag());
     }
@@ -65,7 +71,11 @@ function decodeSlice(codec: Decoder, bytes: Uint8Array, wire: WireReader): Field
 }
 
 /** Returns the bytes of a message, at once if it has no long list. */
-export function encodeInSlices(codec: Encoder, message: object): Uint8Array | Promise<Uint8Array> {
+export function encodeInSlices(
+  jobs: JobScheduler,
+  codec: Encoder,
+  message: object,
+): Uint8Array | Promise<Uint8Array> {
   let long: [string, unknown[]][] | undefined;
   // Every unary answer passes through here: nothing is allocated for those without a long list.
   for (const name of Object.keys(message)) {
@@ -74,10 +84,13 @@ export function encodeInSlices(codec: Encoder, message: object): Uint8Array | Pr
     long ??= [];
     long.push([name, value]);
   }
-  return long === undefined ? codec.encode(message).finish() : encodeLists(codec, message, long);
+  return long === undefined
+    ? codec.encode(message).finish()
+    : encodeLists(jobs, codec, message, long);
 }
 
 async function encodeLists(
+  jobs: JobScheduler,
   codec: Encoder,
   message: object,
   lists: readonly (readonly [string, readonly unknown[]])[],
@@ -87,7 +100,7 @@ async function encodeLists(
   for (const [name, list] of lists) {
     const encode = (part: readonly unknown[]): Uint8Array =>
       codec.encode({ [name]: part }).finish();
-    parts.push(...(await inSlices(list, encode)));
+    parts.push(...(await inSlices(jobs, list, encode)));
   }
   return Buffer.concat(parts);
 }

@@ -11,7 +11,7 @@ export { type Query, REQUEST } from "./query_request.js";
 export type { GroupedGetsResult, ReadLater } from "./raw/grouped_gets.js";
 export type { Caller } from "./request.js";
 export type { CheckLeaderPort, LeaderInfo } from "./resolved_ts/leaders.js";
-export { inSlices, SLICE_ITEMS } from "./slices.js";
+export { inSlices, nextSlice, SLICE_ITEMS } from "./slices.js";
 export { type RunningStore, type StartDeps, type StartOptions, startStore } from "./start.js";
 export { spareThreads } from "./threads/reads.js";
 export { newExecDetails } from "./txn/details.js";

@@ -115,6 +115,8 @@ export class ReadPool {
   private isScheduled = false;
   private heldBytes = 0;
   private closed = false;
+  /** They wait for the last read to end. */
+  private readonly stoppers: (() => void)[] = [];
 
   constructor(
     private readonly options: ReadPoolOptions,
@@ -149,7 +151,7 @@ export class ReadPool {
   async stop(): Promise<void> {
     this.closed = true;
     for (const { resolve } of this.waiting.splice(0)) resolve(busyFailure(TOO_MANY_READS));
-    while (this.running > 0) await this.deps.scheduler.step("long_read", () => {});
+    if (this.running > 0) await new Promise<void>((resolve) => this.stoppers.push(resolve));
   }
 
   private get hasWork(): boolean {
@@ -163,7 +165,9 @@ export class ReadPool {
     while (hasTime && this.hasWork) hasTime = this.deps.scheduler.runNow("long_read", this.step);
   }
 
+  /** Must follow every change of the reads under way. */
   private schedule(): void {
+    if (this.closed && this.running === 0) for (const resolve of this.stoppers.splice(0)) resolve();
     if (this.isScheduled || !this.hasWork) return;
     this.isScheduled = true;
     this.deps.scheduler.schedule("long_read", () => {
@@ -264,16 +268,17 @@ export class ReadPool {
         this.parked--;
         if (failure === undefined) {
           this.active.push(task);
-          this.schedule();
         } else {
           this.release(task.read);
           task.resolve(failure);
         }
+        this.schedule();
       },
       (error: unknown) => {
         this.parked--;
         this.release(task.read);
         task.reject(error);
+        this.schedule();
       },
     );
   }

@@ -222,6 +222,7 @@ export class RaftStorage implements Storage, BatchPath {
   readonly keySizeMaxBytes: number;
   readonly entrySizeMaxBytes: number;
   readonly rawKeyPrefix: Uint8Array = Uint8Array.of(CF_PREFIX.default, 0x7a);
+  readonly jobs: JobScheduler;
   readonly ttlChecker: TtlChecker;
   /** Absent when GC is off or PD cannot be asked. */
   readonly gcWorker: GcWorker | undefined;
@@ -249,6 +250,7 @@ export class RaftStorage implements Storage, BatchPath {
   ) {
     const { engine, router, disk, clock, logger, scheduler } = deps;
     setMaxListeners(0, this.closing.signal);
+    this.jobs = scheduler;
     this.apiVersion = options.apiVersion;
     this.keySizeMaxBytes = options.maxKeySizeBytes;
     this.entrySizeMaxBytes = options.raftEntryMaxSizeBytes;
@@ -267,7 +269,7 @@ export class RaftStorage implements Storage, BatchPath {
     this.pool = readPool(options, deps, this.threads);
     const latches = new LatchQueue();
     const { slow } = this;
-    const raw: RawDeps = { format, options, kv: this.kv, clock, metrics, slow };
+    const raw: RawDeps = { format, options, kv: this.kv, clock, metrics, slow, scheduler };
     this.gets = new GroupedGets(engine, raw);
     const reads = new RawReads(raw, this.pool, checksumWith(deps.kernels));
     const causalTs = new CausalTs(deps);
@@ -280,6 +282,7 @@ export class RaftStorage implements Storage, BatchPath {
       kv: this.kv,
       pool: this.pool,
       quota,
+      jobs: scheduler,
       metrics,
       slow,
       registry: deps.metrics,

@@ -21,6 +21,7 @@ import {
   type PointList,
   type RowsEncoder,
 } from "../mvcc/index.js";
+import type { JobScheduler } from "../pace/index.js";
 import { DATA_CFS, type PdPort, type ReadDelegate, type RegionRouter } from "../raftstore/index.js";
 import {
   ConcurrencyManager,
@@ -85,6 +86,7 @@ export interface TxnStorageDeps {
   readonly kernels: Kernels;
   readonly router: RegionRouter;
   readonly pool: ReadPool;
+  readonly jobs: JobScheduler;
   readonly quota: WriteQuota;
   readonly pd: Pick<PdPort, "getTimestamps">;
   readonly clock: Clock;
@@ -111,6 +113,7 @@ const SHOWN_KEY_BYTES = 64;
 export class RaftTxnStorage implements TxnStorage {
   readonly concurrencyManager = new ConcurrencyManager(0n);
   readonly maxTs: MaxTs;
+  readonly jobs: JobScheduler;
   readonly readers: Readers;
   readonly scheduler: TxnScheduler;
   private readonly preparer: ReadPreparer;
@@ -128,6 +131,7 @@ export class RaftTxnStorage implements TxnStorage {
     private readonly deps: TxnStorageDeps,
   ) {
     const { concurrencyManager } = this;
+    this.jobs = deps.jobs;
     const txnMetrics = new TxnMetrics(deps.registry);
     // Slices of the pool run in turns of their own, so a scan may enter the arena.
     const openScan = options.enableRequestBatch

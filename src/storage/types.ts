@@ -7,6 +7,7 @@
 
 import type { ApiVersion } from "../codec/index.js";
 import type { ArenaGet } from "../engine/index.js";
+import type { JobScheduler } from "../pace/index.js";
 import type { BackupEndpoint } from "./backup/endpoint.js";
 import type { ConsistencyCheck } from "./debug/consistency.js";
 import type { StoreDebug } from "./debug/store.js";
@@ -120,6 +121,8 @@ export interface BatchPath {
 }
 
 export interface Storage {
+  /** For the slices of long requests. */
+  readonly jobs: JobScheduler;
   readonly raw: RawStorage;
   readonly txn: TxnStorage;
   readonly importer: Importer;

@@ -30,6 +30,14 @@ import type { RecentWrite } from "./recent_writes.js";
 /** A seek for one entry also reads the next, because taking an entry moves past it. */
 const AHEAD_DEFAULT = 2;
 
+/** A value of this size is a good part of its job's answer, and a copy would cost more than its fetch. */
+const SHARED_BYTES_MIN = 64 * 1024;
+
+/** Copies a small value, so that it does not keep the answer of a whole job in memory. */
+function detached(value: Uint8Array | undefined): Uint8Array | undefined {
+  return value !== undefined && value.length < SHARED_BYTES_MIN ? value.slice() : value;
+}
+
 export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads, SpanSource {
   missCount = 0;
   isRerun = false;
@@ -87,7 +95,7 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
     if (!this.isAttempting) return this.source.get(cf, key);
     const peek = this.firstPeek();
-    if (peek === undefined) return this.lookUp(cfKey(cf, key))?.slice();
+    if (peek === undefined) return detached(this.lookUp(cfKey(cf, key)));
     const value = peek.get(cf, key);
     return value === UNKNOWN ? this.miss(cfKey(cf, key)) : value;
   }

@@ -268,6 +268,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   }
 
   async close(): Promise<void> {
+    this.locks.cancelLoad();
     // A job keeps the snapshot that it reads open.
     if (this.fetcher.isBusy) await this.fetcher.settled();
     if (this.handles.closed) return;

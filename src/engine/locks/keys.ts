@@ -14,8 +14,16 @@
  * many locks have been deleted and the tree is loaded again. Hot path.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { assert, EMPTY_BYTES, nextKey } from "../../base/index.js";
+import {
+  assert,
+  compareBytes,
+  EMPTY_BYTES,
+  type KeyRange,
+  lowerBound,
+  nextKey,
+} from "../../base/index.js";
 import { cfKey } from "../cf.js";
+import { readThrough } from "../cold/attempt.js";
 import { MemoryTree } from "../memory/tree.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { Snapshot } from "../types.js";
@@ -31,6 +39,38 @@ const KEY_OVERHEAD_BYTES = 230;
 const SLICE_KEYS = 1024;
 const SLICE_BYTES = 64 * 1024;
 
+/** Keys with their CF prefix byte, and where the next slice begins. */
+interface Slice {
+  readonly keys: Uint8Array[];
+  readonly rest: Uint8Array | undefined;
+}
+
+function sliceOf(snapshot: Snapshot, lower: Uint8Array): Slice {
+  const iter = snapshot.iterate("lock", {
+    lower,
+    upper: EMPTY_BYTES,
+    keysOnly: true,
+    fillCache: false,
+  });
+  try {
+    iter.seekToFirst();
+    const { keys } = iter.take(SLICE_KEYS, SLICE_BYTES);
+    const last = iter.valid ? keys.at(-1) : undefined;
+    return { keys: keys.map((key) => cfKey("lock", key)), rest: last && nextKey(last) };
+  } finally {
+    iter.close();
+  }
+}
+
+function addDeleted(deleted: KeyRange[], records: readonly WriteRecord[]): void {
+  for (const record of records) {
+    if (record.kind === "put") continue;
+    const { start, end } =
+      record.kind === "delete" ? { start: record.key, end: nextKey(record.key) } : record;
+    deleted.push({ start: new Uint8Array(start), end: new Uint8Array(end) });
+  }
+}
+
 export class LockKeys {
   private readonly handles: OpenHandles;
   private readonly engineSnapshot: () => Snapshot;
@@ -42,6 +82,8 @@ export class LockKeys {
   /** Number of locks that must still be deleted before a dropped tree is loaded again. */
   private deletesLeft = 0;
   private isWriting = false;
+  /** The slices that wait for the disk: their snapshots, and the ranges that have been deleted since. */
+  private readonly waiting = new Map<Snapshot, KeyRange[]>();
 
   /**
    * `engineSnapshot` returns a snapshot that reads only the engine; it throws if the engine is
@@ -89,9 +131,10 @@ export class LockKeys {
 
   /**
    * Loads the stored keys, in slices. Must be called between writes. Each slice reads the newest
-   * state, and writes that run meanwhile update the tree as always.
+   * state, and writes that run meanwhile update the tree as always. While the engine `isServing`, the
+   * event loop does not wait for the disk.
    */
-  async load(isKnownEmpty = false): Promise<void> {
+  async load(isKnownEmpty = false, isServing = false): Promise<void> {
     assert(!this.isWriting, "a load begins between writes");
     const tree = new MemoryTree();
     this.tree = tree;
@@ -99,7 +142,7 @@ export class LockKeys {
     try {
       let from: Uint8Array | undefined = isKnownEmpty ? undefined : EMPTY_BYTES;
       while (from !== undefined && this.tree === tree) {
-        from = this.loadSlice(tree, from);
+        from = await this.loadSlice(tree, from, isServing);
         if (from !== undefined) await nextTurn();
       }
       // Otherwise the tree was dropped meanwhile, and another load may already have finished.
@@ -111,20 +154,36 @@ export class LockKeys {
   }
 
   /** Loads the keys from `lower` on; returns the start of the next slice, undefined at the end. */
-  private loadSlice(tree: MemoryTree, lower: Uint8Array): Uint8Array | undefined {
+  private async loadSlice(
+    tree: MemoryTree,
+    lower: Uint8Array,
+    isServing: boolean,
+  ): Promise<Uint8Array | undefined> {
     const snapshot = this.engineSnapshot();
-    const options = { lower, upper: EMPTY_BYTES, keysOnly: true, fillCache: false };
-    const iter = snapshot.iterate("lock", options);
+    const deleted: KeyRange[] = [];
+    this.waiting.set(snapshot, deleted);
     try {
-      iter.seekToFirst();
-      const { keys } = iter.take(SLICE_KEYS, SLICE_BYTES);
-      for (const key of keys) tree.set(cfKey("lock", key), EMPTY_BYTES);
+      const read = (): Slice => sliceOf(snapshot, lower);
+      const slice = isServing ? readThrough(snapshot, read, SLICE_KEYS + 1) : read();
+      const { keys, rest } = slice instanceof Promise ? await slice : slice;
+      if (this.tree !== tree) return undefined;
+      // A key that was deleted and put again has entered the tree by that write.
+      const at = (bound: Uint8Array): number =>
+        lowerBound(keys, (key) => compareBytes(key, bound) < 0);
+      for (const { start, end } of deleted) keys.splice(at(start), at(end) - at(start));
+      for (const key of keys) tree.set(key, EMPTY_BYTES);
       this.checkBound(tree);
-      return iter.valid ? nextKey(keys[keys.length - 1] as Uint8Array) : undefined;
+      return rest;
     } finally {
-      iter.close();
+      this.waiting.delete(snapshot);
       snapshot.close();
     }
+  }
+
+  /** Gives up a load that waits for the disk, so that the engine can close. */
+  cancelLoad(): void {
+    for (const snapshot of this.waiting.keys()) snapshot.close();
+    if (!this.loaded && this.tree !== undefined) this.dropTree(this.tree);
   }
 
   private beforeWrite(records: readonly WriteRecord[]): void {
@@ -138,6 +197,7 @@ export class LockKeys {
 
   private afterWrite(records: readonly WriteRecord[]): void {
     const { tree } = this;
+    for (const deleted of this.waiting.values()) addDeleted(deleted, records);
     let deletes = 0;
     for (const record of records) {
       if (record.kind === "delete") {
@@ -154,7 +214,7 @@ export class LockKeys {
     }
     if (tree !== undefined) return;
     this.deletesLeft -= deletes;
-    if (this.deletesLeft <= 0) void this.load();
+    if (this.deletesLeft <= 0) void this.load(false, true);
   }
 
   private checkBound(tree: MemoryTree): void {

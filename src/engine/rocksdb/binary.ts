@@ -26,7 +26,7 @@ import { threadId } from "node:worker_threads";
 import { errorMessage, TikvError } from "../../base/index.js";
 import { installCommand } from "../install_hint.js";
 import { correctIterators } from "./edits.js";
-import { damagedBinary, hideSymbols } from "./elf.js";
+import { damagedBinary, hideSymbols, renameImport } from "./elf.js";
 import { PACKED_FOLDER, packedFile, packedLibrary, prebuildFor } from "./packed.js";
 
 /** build/native: beside the published directory, so that no copy is ever published. */
@@ -37,7 +37,7 @@ const CONFLICTING = /regex|St8__detail/;
  * Part of a copy's name. Increase it with every change to the copy, so that old copies are not
  * used.
  */
-const COPY_VERSION = 3;
+const COPY_VERSION = 4;
 /** Ends the name of a copy whose iterators are corrected, so that a start need not search its bytes. */
 const CORRECTED = "-corrected.node";
 
@@ -71,6 +71,11 @@ export function bindingFile(): string {
 /** Returns whether the iterators of a `bindingFile` verify checksums and report their errors. */
 export function isCorrected(file: string): boolean {
   return file.endsWith(CORRECTED);
+}
+
+/** Returns whether the strings of a `bindingFile` have one character for each byte (text_bytes.ts). */
+export function makesLatin1(file: string): boolean {
+  return process.platform === "linux" && isCorrected(file);
 }
 
 /** Returns what a `bindingFile` does not promise, and what to do; undefined if it promises all. */
@@ -156,6 +161,8 @@ function adaptedCopy(name: string, read: () => Buffer): string {
     throw damagedBinary("no symbols");
   }
   const file = stem + (correctIterators(bytes) ? CORRECTED : ".node");
+  if (makesLatin1(file))
+    renameImport(bytes, "napi_create_string_utf8", "napi_create_string_latin1");
   for (const directory of directories) {
     try {
       return writeWhole(join(directory, file), bytes);

@@ -3,20 +3,22 @@
  * through shared memory and Atomics.wait; everything else is messages with promises. The worker
  * never blocks its event loop, so a pending write and a read cannot wait for each other.
  *
- * Every wait has a deadline. A missed deadline, a dead worker or a broken frame is fatal: the
- * shared area is then in an unknown state, so every later call fails with the first error. Hot
- * path.
+ * A slow disk only makes a call take long. It is fatal if the worker is dead, a frame is broken, or
+ * RocksDB holds a write back after a flush or a compaction has failed. Every later call then fails
+ * with the first error. Hot path.
  */
 
 import { Worker } from "node:worker_threads";
-import { assert, errorMessage, TikvError, utf8Decode } from "../../base/index.js";
+import { assert, errorMessage, TikvError, utf8, utf8Decode } from "../../base/index.js";
 import { AwakeTimeouts } from "../../timers/index.js";
 import { knownCode } from "../cold/need.js";
+import { FrameWriter } from "../frame.js";
 import type { ClosingWork } from "../tables/closing.js";
 import {
   CONTROL_BYTES,
   CONTROL_WORDS,
   type FromWorker,
+  OP_PROPERTY,
   OWNER_MAIN,
   OWNER_WORKER,
   STATUS_DEAD,
@@ -25,6 +27,7 @@ import {
   STATUS_MORE,
   type ToWorker,
   WAKE,
+  WORD_ALIVE,
   WORD_OWNER,
   WORD_PIECE,
   WORD_STATUS,
@@ -38,9 +41,9 @@ import { WriteArea } from "./write_area.js";
 export interface BridgeOptions {
   /** Size of the data area, bytes. */
   readonly areaBytes: number;
-  /** Longest wait for a read, milliseconds. */
+  /** After so long a read looks whether the worker still runs, milliseconds. */
   readonly readDeadlineMs: number;
-  /** Longest wait for a write, milliseconds; RocksDB may stall writes for compaction. */
+  /** After so long a write also looks whether RocksDB has failed, milliseconds. */
   readonly writeDeadlineMs: number;
   /** Called once, with the error that stopped the bridge. */
   readonly onFatal: (error: TikvError) => void;
@@ -64,6 +67,7 @@ export class RocksdbBridge {
   private readonly options: BridgeOptions;
   private readonly control: Int32Array;
   private readonly data: Uint8Array;
+  private readonly frame = new FrameWriter();
   private readonly waiters = new Map<number, Waiter>();
   private readonly writeArea = new WriteArea();
   /** The time for which the process is stopped or suspended does not count against a write. */
@@ -85,7 +89,8 @@ export class RocksdbBridge {
     this.control = new Int32Array(shared, 0, CONTROL_WORDS);
     this.data = new Uint8Array(shared, CONTROL_BYTES);
     this.lateWrites = new AwakeTimeouts(options.writeDeadlineMs, () => {
-      this.fail(this.missed("a write", options.writeDeadlineMs));
+      if (this.writeId !== undefined && this.isHealthy()) this.lateWrites.start(this.writeId);
+      else this.fail(this.missed("a write", options.writeDeadlineMs));
     });
     const start: WorkerStart = { shared, writes: this.writeArea.memory, binding };
     // Not the flags of a program that embeds the store: some, such as --input-type, stop a thread.
@@ -165,6 +170,26 @@ export class RocksdbBridge {
     await this.worker.terminate();
   }
 
+  /** Returns a property of RocksDB. */
+  property(name: string): string {
+    return utf8Decode(
+      this.read(this.frame.start().u32(OP_PROPERTY).sized(utf8(name)).frame()).slice(),
+    );
+  }
+
+  private get isAlive(): boolean {
+    return Atomics.load(this.control, WORD_ALIVE) === 1;
+  }
+
+  /** The binding repeats a failed flush silently and for ever, and only counts the failures. */
+  private isHealthy(): boolean {
+    try {
+      return this.isAlive && Number(this.property("rocksdb.background-errors")) === 0;
+    } catch {
+      return false;
+    }
+  }
+
   private send(frame: Uint8Array, deadline: number): void {
     this.control[WORD_TOTAL] = frame.length;
     for (let sent = 0; ; ) {
@@ -204,7 +229,8 @@ export class RocksdbBridge {
     while (Atomics.load(control, WORD_OWNER) === OWNER_WORKER) {
       if (Atomics.wait(control, WORD_OWNER, OWNER_WORKER, Math.max(0, left)) !== "timed-out")
         continue;
-      if (graces-- === 0) throw this.fail(this.missed("a read", this.options.readDeadlineMs));
+      if (!this.isAlive && graces-- === 0)
+        throw this.fail(this.missed("a read", this.options.readDeadlineMs));
       left = graceMs(this.options.readDeadlineMs);
     }
     if (control[WORD_STATUS] === STATUS_DEAD) {

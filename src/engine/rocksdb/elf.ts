@@ -1,5 +1,5 @@
 /**
- * Finds the sections of a 64-bit little-endian ELF library, and hides symbols. Source: the System V ABI,
+ * Finds the sections of a 64-bit little-endian ELF library, and changes symbols. Source: the System V ABI,
  * "Sections" and "Symbol Table".
  */
 
@@ -9,6 +9,8 @@ const SECTION_ENTRY_BYTES = 0x3a;
 const SECTION_COUNT = 0x3c;
 const DYNAMIC_SYMBOLS = 11;
 const SYMBOL_BYTES = 24;
+const RELOCATIONS = 4;
+const RELOCATION_BYTES = 24;
 /** Bindings in the upper half of st_info. A unique symbol must stay shared between libraries. */
 const BIND_GLOBAL = 1;
 const BIND_WEAK = 2;
@@ -29,6 +31,57 @@ interface Section {
  * a library.
  */
 export function hideSymbols(bytes: Buffer, match: (name: string) => boolean): number {
+  let hidden = 0;
+  for (const { at, isDefined, name } of symbolsOf(bytes)) {
+    const bind = bytes.readUInt8(at + 4) >> 4;
+    if (!isDefined || (bind !== BIND_GLOBAL && bind !== BIND_WEAK) || !match(name)) continue;
+    bytes[at + 5] = VISIBILITY_HIDDEN;
+    hidden++;
+  }
+  return hidden;
+}
+
+/**
+ * Makes the library import `to` in place of `from`. The table of names cannot grow, so the new name
+ * overwrites that of a C++ symbol which the library defines and never looks up.
+ */
+export function renameImport(bytes: Buffer, from: string, to: string): void {
+  const symbols = symbolsOf(bytes);
+  const lookedUp = new Set<number>();
+  for (const { offset, size, type } of sectionsOf(bytes)) {
+    if (type !== RELOCATIONS) continue;
+    for (let at = offset; at < offset + size; at += RELOCATION_BYTES)
+      lookedUp.add(bytes.readUInt32LE(at + 12));
+  }
+  // A name may be stored as the end of another.
+  const isAlone = ({ name, nameAt }: DynamicSymbol): boolean =>
+    bytes[nameAt - 1] === 0 &&
+    symbols.filter((it) => nameAt <= it.nameAt && it.nameAt <= nameAt + name.length).length === 1;
+  const spare = symbols.find(
+    (it, i) =>
+      it.isDefined &&
+      !lookedUp.has(i) &&
+      it.name.startsWith("_Z") &&
+      it.name.length > to.length &&
+      isAlone(it),
+  );
+  const imported = symbols.find(({ isDefined, name }) => !isDefined && name === from);
+  if (spare === undefined || imported === undefined)
+    throw damagedBinary(`${from} cannot be replaced`);
+  // The spare symbol keeps its first letter, so that it does not define the import.
+  bytes.write(`${to}\0`, spare.nameAt + 1, "latin1");
+  bytes.writeUInt32LE(bytes.readUInt32LE(spare.at) + 1, imported.at);
+}
+
+/** `at` and `nameAt` are offsets in the file. */
+interface DynamicSymbol {
+  readonly at: number;
+  readonly nameAt: number;
+  readonly name: string;
+  readonly isDefined: boolean;
+}
+
+function symbolsOf(bytes: Buffer): DynamicSymbol[] {
   if (bytes.length < 64 || bytes.readUInt32LE(0) !== MAGIC || bytes[4] !== 2 || bytes[5] !== 1) {
     throw damagedBinary("it is no 64-bit little-endian ELF file");
   }
@@ -36,18 +89,12 @@ export function hideSymbols(bytes: Buffer, match: (name: string) => boolean): nu
   const symbols = sections.find(({ type }) => type === DYNAMIC_SYMBOLS);
   const names = symbols && sections[symbols.link];
   if (symbols === undefined || names === undefined) throw damagedBinary("it has no symbol table");
-  let hidden = 0;
-  const end = symbols.offset + symbols.size;
-  for (let at = symbols.offset; at < end; at += SYMBOL_BYTES) {
-    const bind = bytes.readUInt8(at + 4) >> 4;
-    if (bytes.readUInt16LE(at + 6) === UNDEFINED) continue;
-    if (bind !== BIND_GLOBAL && bind !== BIND_WEAK) continue;
+  return Array.from({ length: symbols.size / SYMBOL_BYTES }, (_, i) => {
+    const at = symbols.offset + i * SYMBOL_BYTES;
     const nameAt = names.offset + bytes.readUInt32LE(at);
-    if (!match(bytes.toString("latin1", nameAt, bytes.indexOf(0, nameAt)))) continue;
-    bytes[at + 5] = VISIBILITY_HIDDEN;
-    hidden++;
-  }
-  return hidden;
+    const name = bytes.toString("latin1", nameAt, bytes.indexOf(0, nameAt));
+    return { at, nameAt, name, isDefined: bytes.readUInt16LE(at + 6) !== UNDEFINED };
+  });
 }
 
 /** Returns the error for a library that cannot be adapted; callers add a code. */

@@ -40,7 +40,7 @@ import { bindingFile, bindingWarning } from "./binary.js";
 import { RocksdbBridge } from "./bridge.js";
 import { FetchPort } from "./fetch_port.js";
 import { MARKER_KEY } from "./pins.js";
-import { type NativeOpenOptions, OP_APPROXIMATE_SIZE, OP_PROPERTY, PIN_NONE } from "./protocol.js";
+import { type NativeOpenOptions, OP_APPROXIMATE_SIZE, PIN_NONE } from "./protocol.js";
 import { type RocksdbSnapshot, readMany, readManyArena, Snapshots } from "./snapshot.js";
 
 const DESCRIPTION = "rocksdb 6.17.3 (npm)";
@@ -140,7 +140,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     );
     this.queue = new WriteQueue(watched, options.onFatal);
     this.tables = new RocksdbTables(this, this.handles, {
-      property: (name) => this.property(name),
+      property: (name) => this.bridge.property(name),
       // The binding cannot rewrite the last level on request.
       compact: (span) => this.compactSpan(span),
       // Nor can it flush, but a compaction flushes a memtable that holds one of its keys.
@@ -196,7 +196,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
 
   stats(): EngineStats {
     const property = (name: string): number => {
-      return this.handles.closed ? 0 : Number(this.property(name));
+      return this.handles.closed ? 0 : Number(this.bridge.property(name));
     };
     return {
       ...this.queue.stats(),
@@ -228,6 +228,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   }
 
   async close(): Promise<void> {
+    this.locks.cancelLoad();
     // A job keeps the snapshot that it reads open.
     if (this.fetcher.isBusy) await this.fetcher.settled();
     if (this.cache.flanks !== undefined) await this.cache.flanks;
@@ -237,7 +238,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     await this.queue.close();
     const flushes = this.flushAtClose && this.place?.loss() === undefined;
     const work = flushes
-      ? closingWork(this.path, this.queue, (name) => Number(this.property(name)))
+      ? closingWork(this.path, this.queue, (name) => Number(this.bridge.property(name)))
       : "nothing";
     try {
       await this.bridge.close(work);
@@ -255,11 +256,5 @@ class RocksdbEngine extends QueuedEngine implements Engine {
 
   private compactSpan({ first, last }: TableSpan): Promise<void> {
     return this.bridge.call({ kind: "compact", first, last });
-  }
-
-  private property(name: string): string {
-    const frame = this.snapshots.frame.start().u32(OP_PROPERTY);
-    frame.sized(new TextEncoder().encode(name));
-    return new TextDecoder().decode(this.bridge.read(frame.frame()).slice());
   }
 }

@@ -17,10 +17,12 @@
  */
 
 import { workerData } from "node:worker_threads";
+import { CF_PREFIX } from "../cf.js";
 import type { Need } from "../cold/need.js";
 import { syncDirectory } from "../directory/sync.js";
-import { loadBinding } from "./binary.js";
+import { loadBinding, makesLatin1 } from "./binary.js";
 import type { NativeOpenOptions, WorkerStart } from "./protocol.js";
+import { withBytes, withUtf8Message } from "./text_bytes.js";
 
 /** An opaque native handle. */
 export interface NativeHandle {
@@ -34,6 +36,8 @@ interface IteratorOptions {
   readonly reverse: boolean;
   readonly fillCache: false;
   readonly highWaterMark: number;
+  readonly keyAsBuffer: boolean;
+  readonly valueAsBuffer?: boolean;
   readonly gte?: Bytes;
   readonly lt?: Bytes;
   readonly limit?: number;
@@ -62,7 +66,7 @@ interface Native {
   iterator_seek(iterator: NativeHandle, target: Bytes): void;
   iterator_next(
     iterator: NativeHandle,
-    done: (error: Error | null, reversedPairs: Bytes[], finished: boolean) => void,
+    done: (error: Error | null, reversedPairs: (Bytes | string)[], finished: boolean) => void,
   ): void;
   iterator_end(iterator: NativeHandle, done: Done): void;
   batch_init(db: NativeHandle): NativeHandle;
@@ -72,9 +76,13 @@ interface Native {
   batch_write(batch: NativeHandle, options: { readonly sync: boolean }, done: Done): void;
 }
 
-const native = loadBinding((workerData as WorkerStart).binding) as Native;
-
+const { binding } = workerData as WorkerStart;
+const native = loadBinding(binding) as Native;
+const needsBuffers = !makesLatin1(binding);
+const readable = (error: Error): Error => (needsBuffers ? error : withUtf8Message(error));
 const GET_OPTIONS = { asBuffer: true, fillCache: true } as const;
+const ITERATOR = { fillCache: false, keyAsBuffer: needsBuffers } as const;
+
 /**
  * Size at which the binding ends one `next`, bytes: about 70 entries of 116 B. A larger value
  * makes small scans slower; with a smaller value long scans use the thread pool more often.
@@ -83,7 +91,7 @@ const ITERATOR_CHUNK_BYTES = 8 * 1024;
 
 function promised(start: (done: Done) => void): Promise<void> {
   return new Promise((resolve, reject) => {
-    start((error) => (error === null || error === undefined ? resolve() : reject(error)));
+    start((error) => (error === null || error === undefined ? resolve() : reject(readable(error))));
   });
 }
 
@@ -108,8 +116,8 @@ export class NativeIterator {
   next(): Promise<NativeChunk> {
     return new Promise((resolve, reject) => {
       native.iterator_next(this.handle, (error, reversedPairs, finished) => {
-        if (error !== null && error !== undefined) reject(error);
-        else resolve({ reversedPairs, finished });
+        if (error !== null && error !== undefined) reject(readable(error));
+        else resolve({ reversedPairs: withBytes(reversedPairs), finished });
       });
     });
   }
@@ -147,6 +155,7 @@ export class NativeBatch {
 export class NativeDb {
   private readonly handle = native.db_init();
   private path = "";
+
   /** An empty batch. Only a collection frees one, and V8 does not know how large they are. */
   private spareBatch: NativeHandle | undefined;
 
@@ -163,14 +172,14 @@ export class NativeDb {
   getMany(keys: readonly Bytes[]): Promise<(Bytes | undefined)[]> {
     return new Promise((resolve, reject) => {
       native.db_get_many(this.handle, keys, GET_OPTIONS, (error, values) => {
-        if (error !== null && error !== undefined) reject(error);
+        if (error !== null && error !== undefined) reject(readable(error));
         else resolve(values);
       });
     });
   }
 
   iterator(reverse: boolean): NativeIterator {
-    const options = { reverse, fillCache: false, highWaterMark: ITERATOR_CHUNK_BYTES } as const;
+    const options = { reverse, highWaterMark: ITERATOR_CHUNK_BYTES, ...ITERATOR } as const;
     return new NativeIterator(native.iterator_init(this.handle, options));
   }
 
@@ -179,10 +188,12 @@ export class NativeDb {
    * it does not end at the bound.
    */
   iteratorFor({ bound, bytes: highWaterMark, items: limit, key, kind }: Need): NativeIterator {
+    // Records of versions are short. Other values may be too long for a string.
+    const valueAsBuffer = needsBuffers || key[0] !== CF_PREFIX.write;
     const options: IteratorOptions =
       kind === "reverse"
-        ? { reverse: true, fillCache: false, highWaterMark, limit, lt: key }
-        : { reverse: false, fillCache: false, highWaterMark, limit, lt: bound, gte: key };
+        ? { reverse: true, highWaterMark, limit, lt: key, ...ITERATOR }
+        : { reverse: false, highWaterMark, limit, lt: bound, gte: key, valueAsBuffer, ...ITERATOR };
     return new NativeIterator(native.iterator_init(this.handle, options));
   }
 
@@ -208,7 +219,7 @@ export class NativeDb {
   approximateSize(start: Bytes, end: Bytes): Promise<number> {
     return new Promise((resolve, reject) => {
       native.db_approximate_size(this.handle, start, end, (error, size) => {
-        if (error !== null && error !== undefined) reject(error);
+        if (error !== null && error !== undefined) reject(readable(error));
         else resolve(size);
       });
     });

@@ -21,6 +21,8 @@ export const WORD_OWNER = 0;
 export const WORD_STATUS = 1;
 export const WORD_TOTAL = 2;
 export const WORD_PIECE = 3;
+/** 1 from the start of the worker until its end, whoever owns the area. */
+export const WORD_ALIVE = 4;
 
 export const OWNER_MAIN = 0;
 export const OWNER_WORKER = 1;

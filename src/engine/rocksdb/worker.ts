@@ -52,6 +52,7 @@ import {
   STATUS_FRAME,
   STATUS_MORE,
   type ToWorker,
+  WORD_ALIVE,
   WORD_OWNER,
   WORD_PIECE,
   WORD_STATUS,
@@ -383,13 +384,16 @@ port.on("message", (message: ToWorker | number) => {
 
 /** Ends a blocking read of the main thread with an error, because no answer will come. */
 function die(reason: string): void {
+  Atomics.store(control, WORD_ALIVE, 0);
   data.set(utf8(reason).subarray(0, data.length));
   control[WORD_PIECE] = Math.min(utf8(reason).length, data.length);
   control[WORD_STATUS] = STATUS_DEAD;
   returnArea();
 }
 
+Atomics.store(control, WORD_ALIVE, 1);
 process.on("uncaughtExceptionMonitor", (error) => die(errorMessage(error)));
 process.on("exit", (code) => {
+  Atomics.store(control, WORD_ALIVE, 0);
   if (Atomics.load(control, WORD_OWNER) === OWNER_WORKER) die(`it exited with code ${code}`);
 });

@@ -97,6 +97,10 @@ function handleMessage(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
       if (!peer.isActive || !storage.onGenerated(message.result)) return;
       rawNode.onEntriesFetched({ kind: "append", to: message.result.toPeerId });
       return;
+    case "entriesFetched":
+      rawNode.onEntriesFetched(message.context);
+      if (message.context.kind === "append") storage.fetches?.dropUnused(message.context.to);
+      return;
     case "snapshotApplied":
       onSnapshotApplied(peer, ctx, message.result);
       return;

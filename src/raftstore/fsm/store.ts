@@ -6,18 +6,26 @@
  */
 import { unreachable } from "../../base/index.js";
 import type { Fsm, Priority, Slot } from "../../batch/index.js";
+import { applyStateKey, raftStateKey, regionStateKey } from "../../codec/index.js";
 import type { Region } from "../../region/index.js";
 import type { PeerContext } from "../peer/context.js";
 import { readRegionLocalState } from "../types/local_state.js";
 import type { StoreMsg } from "../types/messages.js";
 import { EXTRA_MESSAGE, emptyMessage, type RaftMessage } from "../wire/message.js";
+import { LATER } from "../workers/disk_reads.js";
 import { claimCreate, judgeUnknown } from "./create.js";
 import { asksVote } from "./message.js";
+
+/** Most messages that wait for the records of their regions. Further ones are dropped, and Raft sends them again. */
+const HELD_MAX = 4096;
 
 /** The one control FSM. */
 export class StoreFsm implements Fsm {
   readonly priority: Priority = "normal";
   readonly stopped = false;
+  /** By region, in the order of their arrival. */
+  readonly held = new Map<number, RaftMessage[]>();
+  heldCount = 0;
 }
 
 /** Polls the store. */
@@ -25,7 +33,10 @@ export function handleStore(slot: Slot<StoreFsm, StoreMsg>, ctx: PeerContext): v
   for (let message = slot.receive(); message !== undefined; message = slot.receive()) {
     switch (message.kind) {
       case "raftMessage":
-        onUnknown(message.message, ctx);
+        fetchRecords(slot.fsm, message.message, ctx);
+        break;
+      case "recordsFetched":
+        onRecordsFetched(slot.fsm, message.regionId, ctx);
         break;
       case "pulse":
         ctx.hibernated.onPulse(message.storeId);
@@ -37,6 +48,38 @@ export function handleStore(slot: Slot<StoreFsm, StoreMsg>, ctx: PeerContext): v
         unreachable(message);
     }
   }
+}
+
+/**
+ * Holds a message until the engine's caches have its region's records. They are then read again, because a
+ * write may change them meanwhile.
+ */
+function fetchRecords(fsm: StoreFsm, message: RaftMessage, ctx: PeerContext): void {
+  const { regionId } = message;
+  if (fsm.heldCount >= HELD_MAX) {
+    ctx.metrics.dropped.full++;
+    releaseData(message, ctx);
+    return;
+  }
+  fsm.heldCount++;
+  const held = fsm.held.get(regionId) ?? [];
+  if (held.push(message) > 1) return;
+  fsm.held.set(regionId, held);
+  const found = ctx.diskReads.run({
+    read: (snapshot) =>
+      [regionStateKey, raftStateKey, applyStateKey].map((keyOf) =>
+        snapshot.get("raft", keyOf(regionId)),
+      ),
+    later: () => ctx.router.notifyStore({ kind: "recordsFetched", regionId }),
+  });
+  if (found !== LATER) onRecordsFetched(fsm, regionId, ctx);
+}
+
+function onRecordsFetched(fsm: StoreFsm, regionId: number, ctx: PeerContext): void {
+  const held = fsm.held.get(regionId) ?? [];
+  fsm.held.delete(regionId);
+  fsm.heldCount -= held.length;
+  for (const message of held) onUnknown(message, ctx);
 }
 
 function onUnknown(message: RaftMessage, ctx: PeerContext): void {

@@ -3,13 +3,13 @@
  * memory. Not here: writing (write_task.ts), what is not durable yet (raft/log_unstable.ts).
  * Source: tikv raftstore/store/entry_storage.rs.
  *
- *   truncated │ in the engine only │ cached │            terms: runs of equal terms, for what was
- *   ──────────┼────────────────────┼────────┼──▶ index   appended since the start
+ *   truncated │ in the engine only │ cached │            terms: runs of equal terms
+ *   ──────────┼────────────────────┼────────┼──▶ index
  *             first                cache    last
  */
 import { assert, MIB, TikvError } from "../../base/index.js";
 import { raftLogKey, raftLogRange } from "../../codec/index.js";
-import type { Engine } from "../../engine/index.js";
+import type { Engine, Snapshot } from "../../engine/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import { type EntriesResult, type Entry, entryBytes } from "../../raft/index.js";
 import { decodeEntries } from "../wire/entries.js";
@@ -93,6 +93,11 @@ export class EntryStorage {
     return this.cache.length - this.head;
   }
 
+  /** The entries below this index are only in the engine. */
+  get cacheFirst(): number {
+    return this._lastIndex + 1 - this.cachedCount;
+  }
+
   get cachedBytes(): number {
     return this.cacheBytes;
   }
@@ -136,7 +141,7 @@ export class EntryStorage {
   entries(start: number, end: number, bytesMax: number): EntriesResult {
     if (start <= this.truncatedIndex) return "Compacted";
     assert(start < end && end <= this._lastIndex + 1, "entries are asked for inside the log");
-    const cacheFirst = this._lastIndex + 1 - this.cachedCount;
+    const { cacheFirst } = this;
     if (start < cacheFirst) return this.read(start, Math.min(end, cacheFirst), bytesMax);
     const at = this.head + start - cacheFirst;
     const taken: Entry[] = [];
@@ -159,6 +164,23 @@ export class EntryStorage {
       if (run.first <= index) return run.term;
     }
     return this.readOne(index).term;
+  }
+
+  /** Finds the terms of all stored entries by bisection, so that `term` never reads. Call it before any append. */
+  loadTerms(): void {
+    const search = (low: number, lowTerm: number, high: number, highTerm: number): TermRun[] => {
+      if (lowTerm === highTerm) return [];
+      if (high === low + 1) return [{ first: high, term: highTerm }];
+      const middle = Math.floor((low + high) / 2);
+      const { term } = this.readOne(middle);
+      return search(low, lowTerm, middle, term).concat(search(middle, term, high, highTerm));
+    };
+    const { firstIndex: first, lastIndex } = this;
+    if (first > lastIndex) return;
+    const { term } = this.readOne(first);
+    this.runs = [{ first, term }].concat(
+      search(first, term, lastIndex, this.readOne(lastIndex).term),
+    );
   }
 
   /** Removes the applied entries up to `index` from the log; their records are deleted later. */
@@ -228,14 +250,34 @@ export class EntryStorage {
 
   private read(start: number, end: number, bytesMax: number): Entry[] {
     this.misses++;
-    const range = raftLogRange(this.regionId, BigInt(start), BigInt(end));
     const snapshot = this.engine.snapshot();
-    const iter = snapshot.iterate("raft", { lower: range.start, upper: range.end });
-    iter.seekToFirst();
-    const count = Math.min(end - start, READ_ENTRIES_MAX);
-    const { values } = iter.take(count, Math.min(bytesMax, Number.MAX_SAFE_INTEGER));
-    iter.close();
-    snapshot.close();
+    try {
+      return this.readFrom(snapshot, start, end, bytesMax);
+    } finally {
+      snapshot.close();
+    }
+  }
+
+  /** Like `entries`, from a snapshot of the engine. It changes nothing. */
+  readFrom(snapshot: Snapshot, start: number, end: number, bytesMax: number): Entry[] {
+    const range = raftLogRange(this.regionId, BigInt(start), BigInt(end));
+    const wanted = { items: Math.min(end - start, READ_ENTRIES_MAX), bytes: bytesMax };
+    const iter = snapshot.iterate("raft", {
+      lower: range.start,
+      upper: range.end,
+      ahead: () => wanted,
+    });
+    const values: Uint8Array[] = [];
+    try {
+      // It stops on the last entry, because a move past it would fetch as many again.
+      for (let left = bytesMax, more = iter.seekToFirst(); more; more = iter.next()) {
+        const value = iter.value();
+        left -= 1 + range.start.length + value.length;
+        if (values.push(value) === wanted.items || left <= 0) break;
+      }
+    } finally {
+      iter.close();
+    }
     const entries: Entry[] = [];
     let bytes = 0;
     for (const entry of this.decode(values, start)) {

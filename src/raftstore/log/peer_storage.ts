@@ -34,6 +34,7 @@ import {
 } from "../types/local_state.js";
 import type { GeneratedSnapshot, SnapshotTask } from "../types/snapshot.js";
 import type { CacheReserve } from "./cache_reserve.js";
+import { EntryFetches, type FetchDeps } from "./entry_fetch.js";
 import { EntryStorage } from "./entry_storage.js";
 import type { ReadyWrite } from "./ready.js";
 import type { SnapshotStates, WriteRow } from "./write_task.js";
@@ -96,6 +97,8 @@ export class PeerStorage implements Storage {
   private writtenTo: number;
   /** Highest index of a snapshot that was handed to Raft. */
   sentSnapshotIndex = 0;
+  /** Created by the first read below the cache. */
+  fetches: EntryFetches | undefined;
 
   /** Reads the states of `region`, which has no peers if a message creates the peer. */
   constructor(
@@ -104,6 +107,7 @@ export class PeerStorage implements Storage {
     kernels: Kernels,
     reserve: CacheReserve,
     private readonly requestSnapshot: (task: SnapshotTask) => void,
+    private readonly fetchDeps: FetchDeps,
     applying = false,
   ) {
     this.regionId = region.id;
@@ -117,6 +121,7 @@ export class PeerStorage implements Storage {
     const { lastIndex } = this._raftState;
     const extent = { truncatedIndex, truncatedTerm, lastIndex };
     this.log = new EntryStorage(region.id, engine, kernels, extent, reserve);
+    this.log.loadTerms();
     this.writtenTo = lastIndex;
     const appliedTerm = this.log.term(this._applyState.appliedIndex);
     assert(appliedTerm !== undefined, "what is applied is in the log");
@@ -156,8 +161,13 @@ export class PeerStorage implements Storage {
     return { hardState: { term, vote, commit }, confState: confStateOf(this._region) };
   }
 
-  entries(start: number, end: number, bytesMax: number, _context: FetchContext): EntriesResult {
-    return this.log.entries(start, end, bytesMax);
+  entries(start: number, end: number, bytesMax: number, context: FetchContext): EntriesResult {
+    const { cacheFirst, firstIndex } = this.log;
+    const canWait = context.kind === "append" || context.kind === "committed";
+    if (start >= cacheFirst || start < firstIndex || !canWait)
+      return this.log.entries(start, end, bytesMax);
+    this.fetches ??= new EntryFetches(this.log, this.fetchDeps);
+    return this.fetches.entries(start, Math.min(end, cacheFirst), bytesMax, context);
   }
 
   term(index: number): number | undefined {

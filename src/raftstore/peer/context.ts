@@ -13,12 +13,13 @@ import type { StoreMeta } from "../shared/meta.js";
 import type { RegionSnapshots } from "../snapshot/manager.js";
 import type { WriteCommand } from "../types/commands.js";
 import type { EnginePort } from "../types/engine_port.js";
-import type { Notify } from "../types/messages.js";
+import type { Notify, StoreMsg } from "../types/messages.js";
 import type { ReplicationOptions } from "../types/options.js";
 import type { RaftMessage } from "../wire/message.js";
 import type { RaftEvents, Transport } from "../wire/transport.js";
 import type { StoreCapabilities } from "../workers/capabilities.js";
 import type { DiskMonitor } from "../workers/disk.js";
+import type { DiskReads } from "../workers/disk_reads.js";
 import type { Heartbeats } from "../workers/heartbeats.js";
 import type { PdTasks } from "../workers/pd_tasks.js";
 import type { RaftLogGc } from "../workers/raftlog_gc.js";
@@ -74,7 +75,10 @@ export interface PeerContext {
   readonly peers: PeerTable;
   readonly hibernated: HibernatedTable;
   /** Routes to other peers of this store. */
-  readonly router: Pick<RaftEvents, "onRaftMessage"> & { readonly notify: Notify };
+  readonly router: Pick<RaftEvents, "onRaftMessage"> & {
+    readonly notify: Notify;
+    notifyStore(message: StoreMsg): void;
+  };
   /** Routes to peers on other stores. */
   readonly transport: Transport;
   /** Writes what the peers of a round persist. */
@@ -85,6 +89,7 @@ export interface PeerContext {
   readonly apply: Pick<ApplySystem, "send" | "pollAhead">;
   readonly snapshots: RegionSnapshots;
   readonly logGc: Pick<RaftLogGc, "gc" | "skip" | "forget">;
+  readonly diskReads: Pick<DiskReads, "run">;
   readonly splitCheck: Pick<SplitCheckWorker, "check" | "halve">;
   readonly pdTasks: Pick<PdTasks, "askSplit" | "reportSplit" | "validatePeer">;
   readonly heartbeats: Pick<Heartbeats, "regionChanged">;

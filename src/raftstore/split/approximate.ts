@@ -24,16 +24,6 @@ export interface Estimate extends Approximate {
 }
 
 /** Returns the estimated size of a region in CFs default and write. Reads only a small sample. */
-export function approximate(engine: Engine, region: Region): Estimate {
-  const snapshot = engine.snapshot();
-  try {
-    return approximateIn(engine, snapshot, region);
-  } finally {
-    snapshot.close();
-  }
-}
-
-/** The same, with the sample from a given snapshot. */
 export function approximateIn(engine: Engine, snapshot: Snapshot, region: Region): Estimate {
   const range = dataRange(region.startKey, region.endKey);
   const values = estimateCf(engine, snapshot, "default", range);

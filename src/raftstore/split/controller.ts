@@ -80,6 +80,11 @@ export class SplitController {
     return this.counted;
   }
 
+  /** Whether `sizes` needs no estimate. */
+  get isKnown(): boolean {
+    return this.known;
+  }
+
   /** Whether no check is due or under way. */
   get isChecked(): boolean {
     return this.checking === undefined && !this.hasGrown && this.deletes === "none";

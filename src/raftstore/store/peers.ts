@@ -11,6 +11,7 @@ import { gapsBetween, spansWithin } from "../../region/index.js";
 import { uninitializedRegion } from "../fsm/create.js";
 import { PeerFsm } from "../fsm/peer.js";
 import { CacheReserve } from "../log/cache_reserve.js";
+import type { FetchDeps } from "../log/entry_fetch.js";
 import { holdsData, leftoverSpans } from "../log/leftovers.js";
 import { isOnlyVoter, loadRegions } from "../log/loader.js";
 import { PeerStorage } from "../log/peer_storage.js";
@@ -214,7 +215,19 @@ export class StorePeers implements PeerTable {
     const request = (task: SnapshotTask): void => {
       ctx.apply.send(task.regionId, { kind: "snapshot", task });
     };
-    return new PeerStorage(region, ctx.port.engine, ctx.kernels, this.reserve, request, applying);
+    const fetch: FetchDeps = {
+      reads: ctx.diskReads,
+      onFetched: (context) => this.router.notify(region.id, { kind: "entriesFetched", context }),
+    };
+    return new PeerStorage(
+      region,
+      ctx.port.engine,
+      ctx.kernels,
+      this.reserve,
+      request,
+      fetch,
+      applying,
+    );
   }
 
   private checkServing(): void {

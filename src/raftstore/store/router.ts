@@ -41,6 +41,10 @@ export class RaftRouter implements RaftEvents {
     this.mailboxes.forceSend(regionId, message);
   };
 
+  notifyStore(message: StoreMsg): void {
+    this.mailboxes.forceSendControl(message);
+  }
+
   onRaftMessage(message: RaftMessage): void {
     if (message.extra === EXTRA_MESSAGE.Pulse) {
       this.mailboxes.sendControl({ kind: "pulse", storeId: message.fromPeer.storeId });

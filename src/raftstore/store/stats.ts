@@ -9,8 +9,9 @@ import { downPeers } from "../peer/health.js";
 import type { Peer } from "../peer/peer.js";
 import type { RaftstoreGauges } from "../shared/metrics.js";
 import type { RegionSnapshots } from "../snapshot/manager.js";
-import { approximate } from "../split/approximate.js";
+import { approximateIn, SAMPLE } from "../split/approximate.js";
 import type { DiskMonitor } from "../workers/disk.js";
+import { type DiskReads, LATER } from "../workers/disk_reads.js";
 import type { HeartbeatReports } from "../workers/heartbeats.js";
 import type { StorePeers } from "./peers.js";
 import type { Ticker } from "./ticker.js";
@@ -26,6 +27,9 @@ export interface StatsSources {
   readonly info: StoreInfo;
   readonly engine: Engine;
   readonly disk: DiskMonitor;
+  readonly diskReads: Pick<DiskReads, "run">;
+  /** Called when a report that had to wait for the disk can be made. */
+  onMeasured(regionId: number): void;
   readonly peers: StorePeers;
   readonly snapshots: Pick<RegionSnapshots, "stats">;
   readonly ticker: Pick<Ticker, "takeLongestMs">;
@@ -43,6 +47,9 @@ function isLed(peer: Peer): boolean {
 }
 
 export class StoreReports implements HeartbeatReports {
+  /** The regions whose sample waits for the disk. */
+  private readonly sampling = new Set<number>();
+
   constructor(
     private readonly options: StatsOptions,
     private readonly sources: StatsSources,
@@ -108,11 +115,11 @@ export class StoreReports implements HeartbeatReports {
 
   /** Returns a leader's report of its region; resets the peer's flow counter. */
   regionReport(regionId: number, interval: TimeInterval): RegionReport | undefined {
-    const { engine, peers } = this.sources;
+    const { peers } = this.sources;
     const peer = peers.get(regionId);
-    if (peer === undefined || !isLed(peer)) return undefined;
+    if (peer === undefined || !isLed(peer) || !this.measure(peer)) return undefined;
     const { region, self } = peer;
-    const { sizeBytes, keys } = peer.split.sizes(() => approximate(engine, region));
+    const { sizeBytes, keys } = peer.split.counted;
     peer.hibernation.reportedIndex =
       peer.isHibernating && peer.regionFlow.isEmpty ? peer.applied : 0;
     const pending = peer.pendingPeers();
@@ -129,6 +136,25 @@ export class StoreReports implements HeartbeatReports {
       downPeers: downPeers(region, self, (id) => peer.silentMs(id), maxPeerDownDurationMs),
       pendingPeers: pending,
     };
+  }
+
+  /** Returns whether the region's sizes are known. Without them, PD would take it for empty and merge it. */
+  private measure({ region, split }: Peer): boolean {
+    if (split.isKnown) return true;
+    if (this.sampling.has(region.id)) return false;
+    const { diskReads, engine, onMeasured } = this.sources;
+    const found = diskReads.run({
+      read: (snapshot) => approximateIn(engine, snapshot, region),
+      ahead: SAMPLE.items + 1,
+      later: (result) => {
+        this.sampling.delete(region.id);
+        split.sizes(result);
+        onMeasured(region.id);
+      },
+    });
+    if (found === LATER) this.sampling.add(region.id);
+    else split.sizes(() => found);
+    return split.isKnown;
   }
 
   /** Returns the space of the store, limited by its configured capacity. */

@@ -3,7 +3,7 @@
  * those of the apply system. Both are addressed by region id, as a Number.
  */
 import type { DataChanges } from "../../engine/index.js";
-import type { Entry } from "../../raft/index.js";
+import type { Entry, FetchContext } from "../../raft/index.js";
 import type { Region, RegionOrder } from "../../region/index.js";
 import type { RaftMessage } from "../wire/message.js";
 import type {
@@ -52,6 +52,7 @@ export type PeerMsg =
   | { readonly kind: "unreachable"; readonly toPeerId: number }
   | { readonly kind: "snapshotSent"; readonly toPeerId: number; readonly failed: boolean }
   | { readonly kind: "snapshotGenerated"; readonly result: GeneratedSnapshot }
+  | { readonly kind: "entriesFetched"; readonly context: FetchContext }
   | { readonly kind: "snapshotApplied"; readonly result: AppliedSnapshot }
   /** The first message to a peer that the store created itself. */
   | { readonly kind: "start"; readonly campaign: boolean }
@@ -112,6 +113,8 @@ export interface Deleted {
 export type StoreMsg =
   /** A message for a region that has no peer here. */
   | { readonly kind: "raftMessage"; readonly message: RaftMessage }
+  /** The records of a region without a peer have come from the disk. */
+  | { readonly kind: "recordsFetched"; readonly regionId: number }
   | { readonly kind: "pulse"; readonly storeId: number }
   | { readonly kind: "storeUnreachable"; readonly storeId: number };
 

@@ -1,7 +1,8 @@
 /**
  * Checks whether and where to split regions: one at a time, as a job of the
  * scheduler. A region is not scanned if its size is below the thresholds, both by the engine's estimate
- * and by its leader's count, unless deletes have outdated that count. Results are sent as messages
+ * and by its leader's count, unless deletes have outdated that count. A large region is split by the
+ * sizes of its files. Results are sent as messages
  * to the peer. Source: tikv raftstore/store/worker/split_check.rs.
  *
  * Bounded: each region has at most one size check under way (split/controller.ts); above
@@ -12,6 +13,7 @@ import type { Engine } from "../../engine/index.js";
 import type { JobScheduler } from "../../pace/index.js";
 import { CLOSING, type Region, refusal, serverIsBusy } from "../../region/index.js";
 import { type Approximate, approximateIn, type Estimate, SAMPLE } from "../split/approximate.js";
+import { FileSplit } from "../split/by_files.js";
 import { type ScanResult, type SplitOptions, SplitScan } from "../split/check.js";
 import type { SizeBasis } from "../split/controller.js";
 import type { SplitRequest } from "../types/commands.js";
@@ -43,11 +45,8 @@ const HALVE_REQUESTS_MAX = 1024;
 const ESTIMATE_BYTES_MIN = 4 * MIB;
 
 /** Returns the best guess of a region's sizes; undefined if the region must be counted. */
-function judge(
-  estimate: Approximate,
-  counted: Approximate,
-  basis: SizeBasis,
-): Estimate | undefined {
+function bestGuess({ basis, counted }: Task, estimate: Estimate): Estimate | undefined {
+  if (estimate.isExact) return estimate;
   // The engine's estimate includes deleted entries until they are compacted.
   if (basis === "counted") return { ...counted, isExact: false };
   if (basis === "outdated" || estimate.sizeBytes < ESTIMATE_BYTES_MIN) return undefined;
@@ -132,25 +131,44 @@ export class SplitCheckWorker {
       this.options,
     );
     const read = (): Estimate | undefined =>
-      request === undefined
-        ? this.skipped(task, approximateIn(engine, snapshot, region))
-        : undefined;
-    const use = (skipped: Estimate | undefined): void => {
-      this.counts[skipped === undefined ? "all" : "ignored"]++;
-      if (skipped === undefined) this.scanOn(running);
-      else this.finish(running, { ...skipped, splitKeys: [] });
+      request === undefined ? bestGuess(task, approximateIn(engine, snapshot, region)) : undefined;
+    const use = (known: Estimate | undefined): void => {
+      const { regionMaxSizeBytes, regionMaxKeys } = this.options;
+      const isSmall =
+        known !== undefined && known.sizeBytes < regionMaxSizeBytes && known.keys < regionMaxKeys;
+      this.counts[isSmall ? "ignored" : "all"]++;
+      if (isSmall) this.finish(running, { ...known, splitKeys: [] });
+      else if (known === undefined) this.scanOn(running);
+      else {
+        const search = new FileSplit(engine, region, known.sizeBytes, this.options);
+        if (search.isDone) this.scanOn(running);
+        else this.searchOn(running, search, known);
+      }
     };
     const step = { snapshot, read, use, ahead: () => SAMPLE.items };
     const running = { task, scan, cancel: scheduler.scheduleRead("split_check", step) };
     this.running = running;
   }
 
-  /** Returns the region's sizes if they are known well enough, and too small to need a scan. */
-  private skipped({ basis, counted }: Task, estimate: Estimate): Estimate | undefined {
-    const known = estimate.isExact ? estimate : judge(estimate, counted, basis);
-    if (known === undefined) return undefined;
-    const { regionMaxSizeBytes, regionMaxKeys } = this.options;
-    return known.sizeBytes < regionMaxSizeBytes && known.keys < regionMaxKeys ? known : undefined;
+  private searchOn(running: Running, search: FileSplit, known: Estimate): void {
+    const { scheduler } = this.deps;
+    if (!search.isDone) {
+      running.cancel = scheduler.schedule("split_check", () => {
+        search.step();
+        this.searchOn(running, search, known);
+      });
+      return;
+    }
+    const { snapshot } = running.scan;
+    running.cancel = scheduler.scheduleRead("split_check", {
+      snapshot,
+      read: () => search.splitKeys(snapshot),
+      ahead: () => 1,
+      use: (splitKeys) =>
+        splitKeys.length === 0
+          ? this.scanOn(running)
+          : this.onScanned(running, { ...known, splitKeys }),
+    });
   }
 
   private scanOn(running: Running): void {
@@ -162,8 +180,7 @@ export class SplitCheckWorker {
     });
   }
 
-  private onScanned(running: Running): void {
-    const result = running.scan.result();
+  private onScanned(running: Running, result = running.scan.result()): void {
     if (result.splitKeys.length > 0) this.counts.success++;
     this.finish(running, { ...result, isExact: result.splitKeys.length === 0 });
   }

@@ -52,12 +52,12 @@ export function kvBatchGet(
   const convert = (reply: TxnReply<readonly TxnPair[]>) => {
     if (!reply.ok) return failedPairs(reply.error);
     const rest = kvrpcpb.BatchGetResponse.encode({ execDetailsV2: call.readDetails() }).finish();
-    return encodedPairs(reply.value, { needCommitTs, needExpiry }, [rest]);
+    return encodedPairs(call, reply.value, { needCommitTs, needExpiry }, [rest]);
   };
   const version = toBigInt(request.version);
   const read = (encoded: readonly Uint8Array[]) =>
     answered(call.storage.batchGet(txnContext(context), encoded, version, call.details), convert);
-  const encoded = inSlices(keys, encodedKeys);
+  const encoded = inSlices(call.storage.jobs, keys, encodedKeys);
   if (encoded instanceof Promise) return encoded.then((parts) => read(parts.flat()));
   return read(encoded[0] as Uint8Array[]);
 }
@@ -82,13 +82,16 @@ export async function kvBufferBatchGet(
 
 /** Encodes a response: the fields that are encoded already, then `pairs`. */
 function encodedPairs(
+  call: TxnCall,
   pairs: readonly TxnPair[],
   { needCommitTs, needExpiry }: Pick<kvrpcpb.BatchGetRequest, "needCommitTs" | "needExpiry">,
   encoded: readonly Uint8Array[],
 ): Answer<EncodedResponse> {
   const [only] = encoded;
   if (pairs.length === 0 && encoded.length === 1) return new EncodedResponse(only as Uint8Array);
-  const parts = inSlices(pairs, (part) => encodePairs(part, needCommitTs, needExpiry));
+  const parts = inSlices(call.storage.jobs, pairs, (part) =>
+    encodePairs(part, needCommitTs, needExpiry),
+  );
   const join = (fields: readonly Uint8Array[]): EncodedResponse =>
     new EncodedResponse(Buffer.concat([...encoded, ...fields]));
   return parts instanceof Promise ? parts.then(join) : join(parts);
@@ -113,7 +116,7 @@ export async function kvScan(
   const first = new EncodedRows();
   const reply = await storage.scan(txnContext(context, caller), range, details, first);
   if (!reply.ok) return failedPairs(reply.error);
-  return encodedPairs(reply.value, { needCommitTs: false, needExpiry }, first.parts);
+  return encodedPairs(call, reply.value, { needCommitTs: false, needExpiry }, first.parts);
 }
 
 export async function kvScanLock(

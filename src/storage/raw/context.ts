@@ -1,6 +1,7 @@
 /** What the raw commands share: the format of the data, the engine, the clock, the counters. */
 
 import { type Clock, redact } from "../../base/index.js";
+import type { JobScheduler } from "../../pace/index.js";
 import {
   checkApiVersion,
   checkApiVersionRanges,
@@ -22,6 +23,7 @@ export interface RawDeps {
   readonly clock: Clock;
   readonly metrics: StorageMetrics;
   readonly slow: SlowCommands;
+  readonly scheduler: JobScheduler;
 }
 
 /** Notes how long a command took; `keys` are its keys, or where its ranges start. */

@@ -4,7 +4,6 @@
  * Source: tikv src/storage/mod.rs raw_put … raw_compare_and_swap_atomic.
  */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { assert, ok } from "../../base/index.js";
 import { dataKey, decodeRawValue, keyAppendTs } from "../../codec/index.js";
 import type { CfName, WriteBatch } from "../../engine/index.js";
@@ -23,7 +22,7 @@ import { keyFailure } from "../errors.js";
 import { keysFailure, rangeFailure } from "../region/key_check.js";
 import { readAsLeader } from "../region/leader_read.js";
 import type { ReadReply, Reply, RequestContext } from "../request.js";
-import { SLICE_ITEMS } from "../slices.js";
+import { nextSlice, SLICE_ITEMS } from "../slices.js";
 import type { LatchQueue } from "../txn/latches.js";
 import type { CausalTs, Stamp } from "./causal_ts.js";
 import {
@@ -278,25 +277,28 @@ export class RawWrites {
     const { format, kv } = this.deps;
     assert(format.versioned === (ts !== undefined), "in V2 every write is a version");
     assert(ts === undefined || header.term > 0n, "a version carries the term of its timestamp");
-    let peer = kv.check(header);
-    if (!peer.ok) return peer;
     const batch = kv.newBatch();
     let frees = true;
-    for (let from = 0; from < keys.length; from += SLICE_ITEMS) {
-      if (from > 0) {
-        await nextTurn();
-        // The keys that were checked still lie in the region: the epoch is the same.
-        peer = kv.check(header);
-        if (!peer.ok) return peer;
-      }
-      const to = from + SLICE_ITEMS;
-      const outside = keysFailure(keys.slice(from, to), peer.value);
+    let from = 0;
+    const add = (items: number): ReturnType<typeof kv.check> => {
+      // The keys of earlier slices still lie in the region if the epoch is the same.
+      const found = kv.check(header);
+      if (!found.ok) return found;
+      const outside = keysFailure(keys.slice(from, from + items), found.value);
       if (outside !== undefined) return outside;
-      for (const change of changes(from, to)) {
+      for (const change of changes(from, from + items)) {
         addChange(batch, cf, change, ts);
         frees &&= change.value === undefined;
       }
+      from += items;
+      return found;
+    };
+    let peer = add(SLICE_ITEMS);
+    while (peer.ok && from < keys.length) {
+      const added = await nextSlice(this.deps.scheduler, add);
+      peer = added.ok ? kv.check(header) : added;
     }
+    if (!peer.ok) return peer;
     return kv.write(peer.value, header, batch, { frees, place: stamp?.place });
   }
 

@@ -64,7 +64,7 @@ function isPoint({ start, end }: KeyRange, { hasIntHandles }: PairSourceOptions)
 
 /** Returns the entries that a scan for so many rows will probably read: its first block, and old versions. */
 export function aheadOf(rows: number): number {
-  return Math.min(2 * rows, 2 * ENTRIES_PER_STEP) + 16;
+  return Math.min(Math.max(Math.ceil(1.5 * rows), 8), 2 * ENTRIES_PER_STEP) + 2;
 }
 
 export class RangePairs implements PairSource, RangesRead {

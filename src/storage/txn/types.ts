@@ -13,6 +13,7 @@ import type {
   RowsEncoder,
   Statistics,
 } from "../../mvcc/index.js";
+import type { JobScheduler } from "../../pace/index.js";
 import type {
   DeadlockFound,
   DeadlockRequest,
@@ -187,6 +188,8 @@ export interface GroupScheduler {
 }
 
 export interface TxnStorage {
+  /** For the slices of long requests. */
+  readonly jobs: JobScheduler;
   get(
     ctx: TxnContext,
     key: Uint8Array,

@@ -11,6 +11,7 @@ import type {
   TxnStorageError,
 } from "../../../src/storage/index.js";
 import type { DeadlockRequest } from "../../../src/txn/index.js";
+import { testScheduler } from "../time/scheduler.js";
 
 /** One call: the method, or the kind of command for `run`, and its arguments after the context. */
 export interface FakeCall {
@@ -21,6 +22,7 @@ export interface FakeCall {
 
 /** Returns a storage whose answers are `answer(call)`; `err(…)` is for failures. */
 export class FakeTxnStorage implements TxnStorage {
+  readonly jobs = testScheduler();
   readonly maxTs = { pdClockMs: 0 };
   readonly readers = { oldest: () => undefined, watchedMs: 0 };
   readonly calls: FakeCall[] = [];

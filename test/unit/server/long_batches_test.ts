@@ -108,16 +108,22 @@ test("a message that is decoded or encoded in slices is the same message", async
   const Request = kvrpcpb.RawBatchPutRequest;
   const ttls = keys.map((_, i) => fromBigInt(BigInt(i)));
   const fields = { context: { regionId: fromBigInt(7n) }, pairs, ttls, cf: "write", forCas: true };
+  const fixture = await startFixture();
+  const { jobs } = fixture.store.storage;
   const whole = Request.encode(fields).finish();
-  const { value: message } = await turnsOf(decodeInSlices(Request, whole));
+  const { value: message } = await turnsOf(decodeInSlices(jobs, Request, whole));
   assert.ok(Buffer.compare(Request.encode(message as object).finish(), whole) === 0, "decoded");
-  const { value: encoded } = await turnsOf(encodeInSlices(Request, message as object));
+  const { value: encoded } = await turnsOf(encodeInSlices(jobs, Request, message as object));
   const again = Request.encode(Request.decode(encoded)).finish();
   assert.ok(Buffer.compare(again, whole) === 0, "encoded");
   const cut = await turnsOf(
-    (async () => decodeInSlices(Request, whole.subarray(0, whole.length - 1)))().catch(String),
+    (async () => decodeInSlices(jobs, Request, whole.subarray(0, whole.length - 1)))().catch(
+      String,
+    ),
   );
   assert.match(String(cut.value), /malformed|out of range/);
+  await fixture.store.stop();
+  await fixture.engine.close();
 });
 
 test.run();

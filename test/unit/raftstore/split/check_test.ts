@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import { dataKey, keyAppendTs, keyFromRaw } from "../../../../src/codec/index.js";
 import { type Engine, openMemoryEngine } from "../../../../src/engine/index.js";
-import { approximate } from "../../../../src/raftstore/split/approximate.js";
+import { approximateIn } from "../../../../src/raftstore/split/approximate.js";
 import {
   type ScanResult,
   type SplitOptions,
@@ -426,3 +426,12 @@ test("controller: checks when deletes have ended, and counts anew when they come
 });
 
 test.run();
+
+function approximate(engine: Engine, region: ReturnType<typeof testRegion>) {
+  const snapshot = engine.snapshot();
+  try {
+    return approximateIn(engine, snapshot, region);
+  } finally {
+    snapshot.close();
+  }
+}

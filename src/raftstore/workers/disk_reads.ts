@@ -1,0 +1,89 @@
+/**
+ * Runs the reads of the raftstore that may need the disk: old log entries, the records of regions without
+ * a peer, and samples for sizes. The event loop does not wait for them (engine/cold).
+ *
+ * Bounded: READS_MAX hold a snapshot and further ones queue. A region has one read of each kind at a time.
+ */
+import { attempt, type Engine, Miss, readThrough, type Snapshot } from "../../engine/index.js";
+
+const READS_MAX = 32;
+
+/** Stands for the result of a read that waits for the disk. */
+export const LATER = Symbol("later");
+
+export interface DiskRead<T> {
+  /** May run several times, so it changes nothing. */
+  read(snapshot: Snapshot): T;
+  /** As in `attempt`. */
+  readonly ahead?: number;
+  /** Called once after LATER. `result` returns or throws what the read did. */
+  later(result: () => T): void;
+}
+
+export class DiskReads {
+  private readonly snapshots = new Set<Snapshot>();
+  private readonly queue: DiskRead<unknown>[] = [];
+  private isStopped = false;
+
+  constructor(private readonly engine: Pick<Engine, "snapshot">) {}
+
+  /** Returns the result at once if memory has all that the read needs. */
+  run<T>(task: DiskRead<T>): T | typeof LATER {
+    if (this.isStopped) return LATER;
+    if (this.snapshots.size >= READS_MAX) {
+      this.queue.push(task);
+      return LATER;
+    }
+    const snapshot = this.engine.snapshot();
+    const read = (): T => task.read(snapshot);
+    let found: T | Miss | undefined;
+    try {
+      found = attempt(snapshot, read, task.ahead);
+    } finally {
+      if (!(found instanceof Miss)) snapshot.close();
+    }
+    if (!(found instanceof Miss)) return found;
+    this.snapshots.add(snapshot);
+    const end = (result: () => T): void => {
+      if (!this.snapshots.delete(snapshot)) return;
+      snapshot.close();
+      this.runQueued();
+      task.later(result);
+    };
+    found
+      .fetch()
+      .then(() => readThrough(snapshot, read, task.ahead))
+      .then((value) => () => value, throwing)
+      .then(end);
+    return LATER;
+  }
+
+  /** Closes all snapshots. No read gets its result afterwards. */
+  stop(): void {
+    this.isStopped = true;
+    this.queue.length = 0;
+    for (const snapshot of this.snapshots) snapshot.close();
+    this.snapshots.clear();
+  }
+
+  private runQueued(): void {
+    while (this.snapshots.size < READS_MAX) {
+      const task = this.queue.shift();
+      if (task === undefined) return;
+      let found: unknown;
+      try {
+        found = this.run(task);
+      } catch (error) {
+        task.later(throwing(error));
+        continue;
+      }
+      if (found !== LATER) task.later(() => found);
+    }
+  }
+}
+
+function throwing(error: unknown): () => never {
+  return () => {
+    throw error;
+  };
+}
