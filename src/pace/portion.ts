@@ -13,7 +13,9 @@ export interface Portion {
 /** Below these, the fixed cost of a step would outweigh its work. */
 const ITEMS_MIN = 32;
 const BYTES_MIN = 64 * KIB;
-const BYTES_PER_ITEM = 256;
+/** Copying so many bytes takes about as long as handling one entry. */
+const BYTES_PER_ITEM = 2 * KIB;
+const BYTES_MAX = 512 * KIB;
 /** This is below the npm binding's limit for one atomic batch. */
 export const ITEMS_MAX = 2048;
 /** Steps that find little to do look fast. This bounds the first one that finds much. */
@@ -28,7 +30,7 @@ export class JobSpeed {
 
   portionFor(ms: number): Portion {
     const items = Math.min(this.itemsMax, Math.max(ITEMS_MIN, Math.floor(this.itemsPerMs * ms)));
-    return { items, bytes: Math.max(BYTES_MIN, items * BYTES_PER_ITEM) };
+    return { items, bytes: Math.min(BYTES_MAX, Math.max(BYTES_MIN, items * BYTES_PER_ITEM)) };
   }
 
   /** The estimate rises slowly. It falls by half at most, because a step may have met a pause. */

@@ -57,6 +57,8 @@ export interface JobAnswers {
 const PART = 0;
 const WHOLE = 1;
 const FAILED = 2;
+/** A value that crosses in a buffer of its own. */
+const APART = 3;
 
 export function pointNeed(key: Uint8Array): Need {
   return { kind: "point", key, bound: EMPTY_BYTES, items: 0, bytes: 0, skipMax: 0 };
@@ -143,7 +145,10 @@ export class AnswerWriter {
     this.end(true);
   }
 
-  /** Ends an answer with an error. After entries it is left out: the reader may not come that far. */
+  /** Answers a point whose value is the next one in the list `apart` of `decodeAnswers`. */
+valueApart(): void { frame.patch(this.at, APART); this.begin(); }
+
+/** Ends an answer with an error. After entries it is left out: the reader may not come that far. */
   fail({ code, message }: { readonly code: string; readonly message: string }): void {
     if (this.hasEntries) {
       this.end(false);
@@ -169,7 +174,7 @@ export class AnswerWriter {
   }
 }
 
-export function decodeAnswers(bytes: Uint8Array): JobAnswers {
+export function decodeAnswers(bytes: Uint8Array, ...apart: Uint8Array[]): JobAnswers {
   const reader = new FrameReader(bytes);
   const tookMs = reader.u32() / 1000;
   const found: (Found | Error)[] = [];
@@ -183,7 +188,10 @@ export function decodeAnswers(bytes: Uint8Array): JobAnswers {
       places.push(at, at + length);
     }
     if (status === FAILED) found.push(new TikvError(knownCode(text()), text()));
-    else found.push({ bytes, places, isWhole: status === WHOLE });
+    else if (status === APART) {
+const value = apart.shift() as Uint8Array;
+found.push({ bytes: value, places: [0, 0, 0, value.length], isWhole: true });
+} else found.push({ bytes, places, isWhole: status === WHOLE });
   }
   return { found, tookMs };
 }

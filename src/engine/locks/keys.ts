@@ -138,15 +138,14 @@ export class LockKeys {
     assert(!this.isWriting, "a load begins between writes");
     const tree = new MemoryTree();
     this.tree = tree;
-    this.loaded = false;
-    try {
+    this.loaded = isKnownEmpty;
+try {
       let from: Uint8Array | undefined = isKnownEmpty ? undefined : EMPTY_BYTES;
       while (from !== undefined && this.tree === tree) {
         from = await this.loadSlice(tree, from, isServing);
         if (from !== undefined) await nextTurn();
       }
-      // Otherwise the tree was dropped meanwhile, and another load may already have finished.
-      if (this.tree === tree) this.loaded = true;
+      
     } catch {
       // A damaged block, or the engine was closed: reads report that themselves.
       if (this.tree === tree) this.dropTree(tree);
@@ -166,7 +165,9 @@ export class LockKeys {
       const read = (): Slice => sliceOf(snapshot, lower);
       const slice = isServing ? readThrough(snapshot, read, SLICE_KEYS + 1) : read();
       const { keys, rest } = slice instanceof Promise ? await slice : slice;
-      if (this.tree !== tree) return undefined;
+      // The tree may have been dropped meanwhile, and another load may already have finished.
+if (this.tree !== tree) return undefined;
+this.loaded = rest === undefined;
       // A key that was deleted and put again has entered the tree by that write.
       const at = (bound: Uint8Array): number =>
         lowerBound(keys, (key) => compareBytes(key, bound) < 0);

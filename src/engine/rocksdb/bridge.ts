@@ -18,7 +18,7 @@ import {
   CONTROL_BYTES,
   CONTROL_WORDS,
   type FromWorker,
-  OP_PROPERTY,
+  type Answers, OP_PROPERTY,
   OWNER_MAIN,
   OWNER_WORKER,
   STATUS_DEAD,
@@ -50,11 +50,11 @@ export interface BridgeOptions {
 }
 
 interface Waiter {
-  readonly resolve: (answers?: Uint8Array) => void;
+  readonly resolve: (answers?: Answers | string) => void;
   readonly reject: (error: Error) => void;
 }
 
-type Awaited = Exclude<ToWorker, { kind: "write" | "fetch" | "pin" | "unpin" }>;
+type Awaited = Exclude<ToWorker, { kind: "write" | "fetch" | "property" | "pin" | "unpin" }>;
 /** A message without its id, which the bridge adds. */
 export type Call = Awaited extends infer M
   ? M extends { id: number }
@@ -143,7 +143,7 @@ export class RocksdbBridge {
   }
 
   /** Sends a job of fetch_port.ts and resolves with its answers, however long the disk takes. */
-  fetch(needs: Uint8Array): Promise<Uint8Array> {
+  fetch(needs: Uint8Array): Promise<Answers> {
     return this.answerTo((id) =>
       this.worker.postMessage({ kind: "fetch", id, needs } satisfies ToWorker),
     );
@@ -177,7 +177,11 @@ export class RocksdbBridge {
     );
   }
 
-  private get isAlive(): boolean {
+  propertyLater(name: string): Promise<string> {
+return this.answerTo((id) => this.worker.postMessage({ kind: "property", id, name } satisfies ToWorker));
+}
+
+private get isAlive(): boolean {
     return Atomics.load(this.control, WORD_ALIVE) === 1;
   }
 

@@ -42,6 +42,7 @@ import { FetchPort } from "./fetch_port.js";
 import { MARKER_KEY } from "./pins.js";
 import { type NativeOpenOptions, OP_APPROXIMATE_SIZE, PIN_NONE } from "./protocol.js";
 import { type RocksdbSnapshot, readMany, readManyArena, Snapshots } from "./snapshot.js";
+import { Properties } from "./properties.js";
 
 const DESCRIPTION = "rocksdb 6.17.3 (npm)";
 /** The binding takes sizes as u32. */
@@ -96,7 +97,8 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   protected override readonly queue: WriteQueue;
   private readonly handles = new OpenHandles();
   readonly locks = new LockKeys(this.handles, () => this.engineSnapshot());
-  private readonly snapshots: Snapshots;
+  private readonly properties: Properties;
+private readonly snapshots: Snapshots;
   private readonly fetcher: Fetcher<RocksdbSnapshot>;
   private readonly cache: RangeCache;
   /** Reads of the newest state that pass the cache by. */
@@ -127,7 +129,8 @@ class RocksdbEngine extends QueuedEngine implements Engine {
         if (this.place !== undefined) this.queue.fail(error);
       },
     });
-    this.snapshots = new Snapshots(this.bridge, this.handles, tuning.snapshotsMax);
+    this.properties = new Properties(this.bridge, () => this.fetcher.isBusy);
+this.snapshots = new Snapshots(this.bridge, this.handles, tuning.snapshotsMax);
     const fetches = new FetchPort(this.bridge, (state) => this.fetcher.writes.after(state));
     this.fetcher = new Fetcher(fetches, this.handles);
     const native = {
@@ -140,7 +143,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     );
     this.queue = new WriteQueue(watched, options.onFatal);
     this.tables = new RocksdbTables(this, this.handles, {
-      property: (name) => this.bridge.property(name),
+      property: (name) => this.properties.get(name),
       // The binding cannot rewrite the last level on request.
       compact: (span) => this.compactSpan(span),
       // Nor can it flush, but a compaction flushes a memtable that holds one of its keys.
@@ -196,7 +199,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
 
   stats(): EngineStats {
     const property = (name: string): number => {
-      return this.handles.closed ? 0 : Number(this.bridge.property(name));
+      return this.handles.closed ? 0 : Number(this.properties.get(name));
     };
     return {
       ...this.queue.stats(),
@@ -255,6 +258,6 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   }
 
   private compactSpan({ first, last }: TableSpan): Promise<void> {
-    return this.bridge.call({ kind: "compact", first, last });
+    return this.bridge.call({ kind: "compact", first, last }).finally(() => this.properties.forget());
   }
 }

@@ -43,7 +43,7 @@ export class FetchPort implements DiskPort<RocksdbSnapshot> {
     const needs = encodeNeeds(job, (asked) =>
       isPinned(asked) ? asked.order.source.openPin() : PIN_NONE,
     );
-    return decodeAnswers(await this.bridge.fetch(needs));
+    return decodeAnswers(...(await this.bridge.fetch(needs)));
   }
 
   /** Returns whether the newest state may differ from the snapshot: in what was found, or else at the key. */

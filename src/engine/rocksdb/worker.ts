@@ -290,7 +290,7 @@ function openPinSoon(id: number): void {
   opening.add(opened);
 }
 
-type Action = Exclude<ToWorker, { kind: "fetch" | "pin" | "unpin" }>;
+type Action = Exclude<ToWorker, { kind: "fetch" | "property" | "pin" | "unpin" }>;
 
 async function act(message: Action): Promise<void> {
   switch (message.kind) {
@@ -368,7 +368,7 @@ function actAndAnswer(message: Action): void {
 
 function fetchAndAnswer(id: number, needs: Uint8Array): void {
   fetchJobs.answer(needs).then(
-    (answers) => port.postMessage({ id, answers } satisfies FromWorker, [answers.buffer]),
+    (answers) => port.postMessage({ id, answers } satisfies FromWorker, answers.map(({ buffer }) => buffer as ArrayBuffer)),
     (error: unknown) => port.postMessage({ id, error: described(error) } satisfies FromWorker),
   );
 }
@@ -377,7 +377,8 @@ port.on("message", (message: ToWorker | number) => {
   if (message === WRITE) actAndAnswer(writeArea.take());
   else if (typeof message === "number") onWake();
   else if (message.kind === "fetch") fetchAndAnswer(message.id, message.needs);
-  else if ("id" in message) actAndAnswer(message);
+  else if (message.kind === "property") port.postMessage({ id: message.id, answers: db.property(message.name) } satisfies FromWorker);
+else if ("id" in message) actAndAnswer(message);
   else if (message.kind === "pin") openPinSoon(message.pin);
   else void pins.inTurn(message.pin, () => pins.unpin(message.pin));
 });

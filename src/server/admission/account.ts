@@ -4,6 +4,8 @@ import type { Caller } from "../../storage/index.js";
 import type { Rpc, Served } from "../rpc.js";
 import { type LaneOwner, type Ledger, ReadLane } from "./lane.js";
 import { isBudgeted } from "./reads.js";
+import { type Regroup } from "./lane.js";
+import { type SlowRequest } from "../batch/slow_path.js";
 
 /** Unsent answers of any size that a read may overtake, where answers have no order. */
 const OVERTAKEN_MAX = 8;
@@ -22,6 +24,7 @@ export class ReadAccount implements LaneOwner {
   constructor(
     private readonly ledger: Ledger,
     private readonly isUnordered: boolean,
+readonly regroup?: Regroup | undefined,
   ) {}
 
   get freeBytes(): number {
@@ -46,7 +49,8 @@ export class ReadAccount implements LaneOwner {
 
   /**
    * Calls `answer` once: with what `serve` gives, or with ServerIsBusy. Only reads wait or are refused.
-   * `answer` must `hold` a large response before it returns.
+   * `answer` must `hold` a large response before it returns. A `get` that has waited may go to `regroup`
+   * instead, and then neither is called.
    */
   admit(
     rpc: Rpc,
@@ -54,9 +58,10 @@ export class ReadAccount implements LaneOwner {
     caller: Caller | undefined,
     serve: () => Served | Promise<Served>,
     answer: (served: Served) => void,
+get?: SlowRequest,
   ): void {
     if (isBudgeted(rpc)) {
-      this.lane(rpc.cmd).admit({ rpc, requestBytes, caller, serve, answer });
+      this.lane(rpc.cmd).admit({ rpc, requestBytes, caller, serve, answer, get });
       return;
     }
     const served = serve();
@@ -100,16 +105,18 @@ export class ReadAccount implements LaneOwner {
     setImmediate(() => this.turn());
   }
 
-  /** Begins waiting reads, one of each lane in rotation. */
+  /** Begins waiting reads, one or a group of each lane in rotation. */
   private turn(): void {
     this.isScheduled = false;
     let left = TURN_READS_MAX;
     for (const lane of this.queued) {
-      if (lane.hasWaiting && !lane.advance()) continue;
+      const begun = lane.hasWaiting ? lane.advance() : 1;
+if (begun === 0) continue;
       // The loop visits a lane again that is added again.
       this.queued.delete(lane);
       if (lane.hasWaiting) this.queued.add(lane);
-      if (--left > 0) continue;
+      left -= begun;
+if (left > 0) continue;
       this.schedule();
       return;
     }

@@ -11,6 +11,7 @@ import { AwakeTimeouts } from "../../timers/index.js";
 import type { ServerOptions } from "../options.js";
 import { ReadAccount } from "./account.js";
 import type { Ledger, ReadLane } from "./lane.js";
+import { type Regroup } from "./lane.js";
 
 /** The least part of its share that a client keeps. */
 const SCALE_MIN = 1 / 16;
@@ -44,8 +45,8 @@ export class ReadBudget implements Ledger {
   }
 
   /** Opens an account. In one that is "unordered", a small answer can overtake a large one. */
-  account(answers: "ordered" | "unordered" = "ordered"): ReadAccount {
-    return new ReadAccount(this, answers === "unordered");
+  account(answers: "ordered" | "unordered" = "ordered", regroup?: Regroup): ReadAccount {
+    return new ReadAccount(this, answers === "unordered", regroup);
   }
 
   private register(registry: MetricsRegistry): void {

@@ -8,6 +8,7 @@ import type { Caller } from "../../storage/index.js";
 import type { AwakeTimeouts } from "../../timers/index.js";
 import { isStatus, type Rpc, type Served } from "../rpc.js";
 import { busyResponse } from "./reads.js";
+import { type SlowRequest } from "../batch/slow_path.js";
 
 /** What a read is expected to take before its lane has seen an answer. */
 const UNKNOWN_BYTES = 64 * KIB;
@@ -19,6 +20,12 @@ const SMALL_BYTES = 16 * KIB;
 const NEWEST_WEIGHT = 1 / 8;
 /** Reads of any size that may be under way together, so that they can wait for the disk together. */
 const RUNNING_MIN = 8;
+
+/** Most gets that leave the queue together. */
+const GROUP_MAX = 128;
+
+/** Serves gets as if they had just arrived together. Those without room come to `admit` again. */
+export type Regroup = (gets: readonly SlowRequest[]) => void;
 
 /** The sums of a store; see budget.ts. */
 export interface Ledger {
@@ -41,6 +48,7 @@ export interface LaneOwner {
   /** Its share less its unsent answers; may be negative. */
   readonly freeBytes: number;
   readonly takesAnswers: boolean;
+readonly regroup?: Regroup | undefined;
   /** Asks for calls of `advance`, from the next turn of the event loop on. */
   wake(lane: ReadLane): void;
 }
@@ -49,12 +57,15 @@ interface Read {
   readonly rpc: Rpc;
   readonly requestBytes: number;
   readonly caller: Caller | undefined;
+readonly get: SlowRequest | undefined;
   serve(): Served | Promise<Served>;
   answer(served: Served): void;
 }
 
 export class ReadLane {
   private readonly waiting: Read[] = [];
+/** While gets are regrouped: those that must wait on, at the head of the queue. */
+private returned: Read[] | undefined;
   private requestBytes = 0;
   private running = 0;
   /** Those of `running` that keep no other read waiting any more. */
@@ -80,7 +91,7 @@ export class ReadLane {
    * these. Otherwise one burst would keep a busy client on the slow path for good.
    */
   get isOpen(): boolean {
-    if (!this.hasWaiting) return this.owner.takesAnswers;
+    if (this.isFirst) return this.owner.takesAnswers;
     const { scale, shareBytes } = this.ledger;
     const leftBytes = this.owner.freeBytes - this.heldBytes;
     return this.expectedBytes <= SMALL_BYTES && 2 * leftBytes >= scale * shareBytes;
@@ -98,11 +109,7 @@ export class ReadLane {
     assert(this.running > 0, "a read ends once");
     this.running--;
     this.stalled = Math.min(this.stalled, this.running);
-    if (answerBytes !== undefined) {
-      const weight = this.meanBytes === 0 ? 1 : NEWEST_WEIGHT;
-      const change = weight * (Math.max(answerBytes, READ_MIN_BYTES) - this.meanBytes);
-      this.meanBytes += Math.floor(change);
-    }
+    if (answerBytes !== undefined) this.learn(answerBytes);
     this.book();
     if (this.isWatched) this.ledger.stalls.cancel(this);
     this.isWatched = false;
@@ -112,7 +119,8 @@ export class ReadLane {
   /** Runs a read, queues it, or refuses it. A lane with little in its queue refuses none. */
   admit(read: Read): void {
     const { ledger } = this;
-    if (!this.hasWaiting && this.tryBegin()) this.run(read);
+    if (this.isFirst && this.tryBegin()) this.run(read);
+else if (this.returned !== undefined) this.returned.push(read);
     else if (ledger.isOverloaded && this.waitingBytes > ledger.scale * ledger.shareBytes) {
       ledger.counts.refused++;
       read.answer(busyResponse(read.rpc));
@@ -125,21 +133,20 @@ export class ReadLane {
     }
   }
 
-  /** Begins the oldest waiting read, or drops it if its client has gone. Returns false if it must wait on. */
-  advance(): boolean {
+  /** Begins the oldest waiting reads, or drops one whose client has gone. Returns how many; 0 if they must wait on. */
+advance(): number {
     if (this.waiting[0]?.caller?.cancelled === true) {
-      this.refuseOldest();
-      return true;
+      this.refuseOldest(); return 1;
     }
-    if (!this.owner.takesAnswers) return false;
+    if (!this.owner.takesAnswers) return 0;
     if (!this.hasRoom) {
       if (!this.isWatched) this.ledger.stalls.start(this);
-      this.isWatched = true;
-      return false;
+      this.isWatched = true; return 0;
     }
-    this.begin();
-    this.run(this.takeOldest());
-    return true;
+    const { regroup } = this.owner;
+// Without a measure of the answers, a group could read far more than its share.
+if (regroup !== undefined && this.waiting[0]?.get !== undefined && this.meanBytes > 0) return this.runGroup(regroup);
+this.begin(); this.run(this.takeOldest()); return 1;
   }
 
   /** No read has ended for long. Long queries, or a Region without a quorum, must not stop the lane. */
@@ -153,7 +160,33 @@ export class ReadLane {
     while (this.hasWaiting) this.refuseOldest();
   }
 
-  private get expectedBytes(): number {
+  /** Whether a read that comes now has no other in front of it. */
+private get isFirst(): boolean { return (this.returned ?? this.waiting).length === 0; }
+
+private runGroup(regroup: Regroup): number {
+const { owner, running, waiting } = this;
+const { freeBytes } = owner;
+const room = Math.min(GROUP_MAX, Math.max(1, freeBytes / this.expectedBytes - running + this.stalled));
+const gets: SlowRequest[] = [];
+while (gets.length < room && waiting[0]?.get !== undefined) gets.push(this.takeOldest().get as SlowRequest);
+const returned: Read[] = [];
+this.returned = returned;
+regroup(gets);
+this.returned = undefined;
+waiting.unshift(...returned);
+for (const { requestBytes } of returned) this.requestBytes += requestBytes;
+const answered = gets.length - returned.length - (this.running - running);
+if (answered > 0) this.learn((freeBytes - owner.freeBytes) / answered);
+this.book();
+return gets.length;
+}
+
+private learn(answerBytes: number): void {
+const weight = this.meanBytes === 0 ? 1 : NEWEST_WEIGHT;
+this.meanBytes += Math.floor(weight * (Math.max(answerBytes, READ_MIN_BYTES) - this.meanBytes));
+}
+
+private get expectedBytes(): number {
     return this.meanBytes || UNKNOWN_BYTES;
   }
 

@@ -28,6 +28,7 @@ import { fromBigInt, tikvpb, varintSize, WireWriter } from "../../pb/index.js";
 import type { TurnDeps } from "./deps.js";
 import type { BatchStream, Completion, Origin } from "./stream.js";
 import type { TurnTables } from "./tables.js";
+import { EMPTY_BYTES } from "../../base/index.js";
 
 /** Bytes of a message: it ends with the response that reaches this size. */
 const MESSAGE_BYTES = MIB;
@@ -90,7 +91,7 @@ function addCompletion(
   deps: TurnDeps,
   tables: TurnTables,
   streamIndex: number,
-  { origin, body }: Completion,
+  { origin, body, value }: Completion,
 ): boolean {
   const { stream } = origin;
   if (stream.isClosed) {
@@ -98,8 +99,8 @@ function addCompletion(
     stream.drop(1);
     return true;
   }
-  if (body !== undefined && body.length > COMPLETION_INLINE_MAX) {
-    const message = encodeAlone(origin, body);
+  if (body !== undefined && (value !== undefined || body.length > COMPLETION_INLINE_MAX)) {
+    const message = encodeAlone(origin, body, value);
     send(deps, stream, message, 1);
     SPARES.giveBack(message);
     return true;
@@ -134,20 +135,24 @@ function send(
   stream.send(message, responses);
 }
 
+export function requestIdOf({ idHigh, idLow }: Origin): ReturnType<typeof fromBigInt> {
+return fromBigInt((BigInt(idHigh) << 32n) | BigInt(idLow));
+}
+
 /** Returns a BatchCommandsResponse with one answer, in a buffer of SPARES. */
-function encodeAlone({ cmd, idHigh, idLow }: Origin, body: Uint8Array): Buffer {
-  const tag = (cmd << 3) | WIRE_BYTES;
-  const headBytes = varintSize(tag) + varintSize(body.length);
-  const responseBytes = headBytes + body.length;
-  const requestIds = [fromBigInt((BigInt(idHigh) << 32n) | BigInt(idLow))];
+function encodeAlone(origin: Origin, body: Uint8Array, value = EMPTY_BYTES): Buffer {
+const bodyBytes = body.length + value.length;
+const tag = (origin.cmd << 3) | WIRE_BYTES;
+  const headBytes = varintSize(tag) + varintSize(bodyBytes);
+  const responseBytes = headBytes + bodyBytes;
+  const requestIds = [requestIdOf(origin)];
   const tail = tikvpb.BatchCommandsResponse.encode({ requestIds }).finish();
   const length = 1 + varintSize(responseBytes) + responseBytes + tail.length;
   const message = Buffer.from(SPARES.take(length).buffer, 0, length);
   const out = new WireWriter(message);
   out.open(TAG_RESPONSES, responseBytes);
   out.varint(tag);
-  out.varint(body.length);
-  out.copy(body, 0, body.length);
+  out.varint(bodyBytes);out.copy(body, 0, body.length);out.copy(value, 0, value.length);
   out.copy(tail, 0, tail.length);
   out.finish();
   return message;

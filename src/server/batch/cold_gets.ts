@@ -6,6 +6,24 @@ import type { ReadLater } from "../../storage/index.js";
 import type { TurnDeps } from "./deps.js";
 import type { SlowRequest } from "./slow_path.js";
 import type { TurnTables } from "./tables.js";
+import { bytesOf, type Completion, type Origin } from "./stream.js";
+import { varintSize, WireWriter } from "../../pb/index.js";
+
+/** The tag of RawGetResponse.value. */
+const TAG_VALUE = 0x1a;
+/** From this size on, a message of its own costs less than a copy. */
+const LARGE_BYTES = 64 * 1024;
+
+function completionOf(origin: Origin, value: Uint8Array | undefined): Completion {
+if (value !== undefined && value.length >= LARGE_BYTES) {
+const head = new WireWriter(new Uint8Array(1 + varintSize(value.length)));
+head.varint(TAG_VALUE);
+head.varint(value.length);
+return { origin, body: head.finish(), value };
+}
+const response = value === undefined ? { notFound: true } : value.length > 0 ? { value } : {};
+return { origin, body: kvrpcpb.RawGetResponse.encode(response).finish() };
+}
 
 export class ColdGets {
   private readonly gets: (SlowRequest & { readonly peer: ReadDelegate | undefined })[] = [];
@@ -45,11 +63,10 @@ export class ColdGets {
         return;
       }
       const value = values[i];
-      const response = value === undefined ? { notFound: true } : value.length > 0 ? { value } : {};
-      const body = kvrpcpb.RawGetResponse.encode(response).finish();
+      const completion = completionOf(origin, value);
       peer?.onRead(0, value?.length ?? 0);
-      origin.stream.complete({ origin, body });
-      lane.end(body.length);
+      origin.stream.complete(completion);
+      lane.end(bytesOf(completion));
     });
   }
 }

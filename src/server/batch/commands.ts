@@ -20,6 +20,8 @@ import type { Rpc, RpcContext } from "../rpc.js";
 import { SlowPath } from "./slow_path.js";
 import { BatchStream, type StreamEvents } from "./stream.js";
 import { TurnRunner } from "./turn.js";
+import { frameOf } from "./regroup.js";
+import { type SlowRequest } from "./slow_path.js";
 
 export const BATCH_COMMANDS_PATH = "/tikvpb.Tikv/BatchCommands";
 
@@ -98,14 +100,29 @@ export class BatchCommands implements StreamEvents {
   }
 
   private open(call: ServerInterceptingCallInterface): void {
-    const stream = new BatchStream(call, this, this.deps.budget.account());
+    const regroup = this.options.enableRequestBatch ? (requests: readonly SlowRequest[]) => this.regroup(stream, requests) : undefined;
+const stream: BatchStream = new BatchStream(call, this, this.deps.budget.account("ordered", regroup));
     this.streams.add(stream);
     this.deps.counters.streams = this.streams.size;
     stream.open();
     if (this.draining) stream.finish(SERVER_DRAINING);
   }
 
-  wake(stream: BatchStream): void {
+  /** Gives gets that have waited for the budget a turn of their own. */
+private regroup(stream: BatchStream, all: readonly SlowRequest[]): void {
+const { counters } = this.deps;
+const { batchRequestsMax } = this.options;
+for (let from = 0; from < all.length; from += batchRequestsMax) {
+const requests = all.slice(from, from + batchRequestsMax);
+// The turn counts them again.
+counters.requests -= requests.length;
+counters.inflight -= requests.length;
+stream.replay(frameOf(requests), requests.length, () => this.runner.run([stream]));
+}
+this.afterTurn([stream]);
+}
+
+wake(stream: BatchStream): void {
     // New answers do not wait for the check phase, where the next round of Raft would run first.
     // Clients then prepare their next requests during that round.
     if (this.enlist(stream)) (stream.completions.length > 0 ? nextTick : setImmediate)(this.turn);
@@ -178,10 +195,11 @@ export class BatchCommands implements StreamEvents {
       // What a turn leaves waits for the next pass of the event loop, so that other work gets its share.
       if (hasMore && this.enlist(stream)) setImmediate(this.turn);
     }
-    for (const stream of streams) {
-      stream.afterTurn();
-      this.drained(stream);
-    }
-    for (const stream of this.paused) this.drained(stream);
-  };
+    this.afterTurn(streams);
+};
+
+private afterTurn(streams: readonly BatchStream[]): void {
+for (const stream of streams) { stream.afterTurn(); this.drained(stream); }
+for (const stream of this.paused) this.drained(stream);
+}
 }

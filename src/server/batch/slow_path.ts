@@ -51,14 +51,19 @@ export class SlowPath {
    * Serves one request, which gets its answer as a completion of its stream, now or later. Its bytes
    * belong to this call from here on.
    */
-  dispatch({ body, origin }: SlowRequest): void {
+  dispatch(request: SlowRequest): void {
+const { body, origin } = request;
     const { cmd, stream } = origin;
     const rpc = this.rpcs.get(cmd);
     if (cmd === CMD_GET_HEALTH_FEEDBACK) this.feedbackWanted = true;
     if (rpc === undefined) {
       const served = cmd === CMD_EMPTY ? emptyBody(body) : undefined;
       this.answer(origin, this.context.clock.monotonicMs(), served);
-    } else this.admit(rpc, origin, body.length, () => rpc.serve(this.context, body, stream));
+    } else {
+const isGet = rpc.method === "RawGet" || rpc.method === "KvGet";
+const serve = () => rpc.serve(this.context, body, stream);
+this.admit(rpc, origin, body.length, serve, isGet ? request : undefined);
+}
   }
 
   /** As `dispatch`, for a request that is decoded already. */
@@ -92,10 +97,11 @@ export class SlowPath {
     origin: Origin,
     requestBytes: number,
     serve: () => Served | Promise<Served>,
+get?: SlowRequest,
   ): void {
     const { stream } = origin;
     const startMs = this.context.clock.monotonicMs();
     const answer = (served: Served): void => this.answer(origin, startMs, served);
-    stream.account.admit(rpc, requestBytes, stream, serve, answer);
+    stream.account.admit(rpc, requestBytes, stream, serve, answer, get);
   }
 }

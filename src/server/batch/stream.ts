@@ -24,7 +24,11 @@ export interface Completion {
   readonly origin: Origin;
   /** The encoded response message of the command; undefined = a Response without a command. */
   readonly body: Uint8Array | undefined;
+/** The rest of that message: a large value, which is not copied into `body`. */
+readonly value?: Uint8Array;
 }
+
+export function bytesOf({ body, value }: Completion): number { return (body?.length ?? 0) + (value?.length ?? 0); }
 
 /** Events that a stream reports to BatchCommands. */
 export interface StreamEvents {
@@ -41,6 +45,8 @@ export class BatchStream {
   /** Frames in order of arrival; those before `head` are done. */
   private frames: Buffer[] = [];
   private head = 0;
+/** While `replay` runs: its frame, until that is taken. */
+private replayed: Buffer[] | undefined;
   private reading = false;
   private halfClosed = false;
   private closed = false;
@@ -119,12 +125,13 @@ export class BatchStream {
 
   /** Returns the frame `offset` places after the oldest one that is not done. */
   peek(offset: number): Buffer | undefined {
-    return this.frames[this.head + offset];
+    return this.replayed === undefined ? this.frames[this.head + offset] : this.replayed[offset];
   }
 
   /** Marks the oldest frame as done; `requests` = the answers that it needs. */
   take(requests: number): void {
     this._inflight += requests;
+if (this.replayed?.pop() !== undefined) return;
     // A refused frame closes the stream, which forgets the frames that the turn has decoded after it.
     if (this.closed) return;
     const frame = this.frames[this.head];
@@ -137,7 +144,16 @@ export class BatchStream {
     }
   }
 
-  /** Sends one message, whose bytes are copied before this returns. */
+  /** Shows `run` one frame alone, whose `requests` were taken before and have no answer. */
+replay(frame: Buffer, requests: number, run: () => void): void {
+this._inflight -= requests;
+this.replayed = [frame];
+run();
+assert(this.replayed.length === 0, "a turn takes its first frame");
+this.replayed = undefined;
+}
+
+/** Sends one message, whose bytes are copied before this returns. */
   send(message: Buffer, responses: number): void {
     this._inflight -= responses;
     assert(this._inflight >= 0, "each request is answered once");
@@ -161,14 +177,14 @@ export class BatchStream {
   /** Queues an answer for the next turn and wakes the stream. */
   complete(completion: Completion): void {
     this.completions.push(completion);
-    this.account.hold(completion.body?.length ?? 0);
+    this.account.hold(bytesOf(completion));
     this.events.wake(this);
   }
 
   /** Removes the oldest `count` answers from the queue: a turn has taken them. */
   takeCompletions(count: number): void {
     const { account, completions } = this;
-    for (let i = 0; i < count; i++) account.release(completions[i]?.body?.length ?? 0);
+    for (let i = 0; i < count; i++) account.release(bytesOf(completions[i] as Completion));
     this.completions = completions.slice(count);
   }
 

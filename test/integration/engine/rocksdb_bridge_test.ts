@@ -15,6 +15,8 @@ import {
 } from "../../../src/engine/rocksdb/engine.js";
 import { codeOf, NO_BOUNDS } from "../../conformance/engine_case.js";
 import { tmpDir } from "../../support/tmp.js";
+import { pbkdf2 } from "node:crypto";
+import { promisify } from "node:util";
 
 const SILENT = new URL("../../support/engine/silent_worker.js", import.meta.url);
 
@@ -55,7 +57,7 @@ function codeThrown(work: () => unknown): string {
 
 const key = (i: number): Uint8Array => utf8(`key${String(i).padStart(6, "0")}`);
 
-test("a read that is not answered in time is fatal, once, for every later call", async () => {
+test("a read of a worker that gives no sign of life is fatal, once, for every later call", async () => {
   const fatal: Error[] = [];
   const bridge = silentBridge(fatal);
   assert.is(
@@ -71,12 +73,25 @@ test("a read that is not answered in time is fatal, once, for every later call",
   await bridge.abandon();
 });
 
-test("a write that is not answered in time is fatal", async () => {
+test("a write to a worker that gives no sign of life is fatal", async () => {
   const fatal: Error[] = [];
   const bridge = silentBridge(fatal);
   assert.is(await codeOf(() => bridge.write(utf8("x"), true, 0)), "RUTILE:Engine:Deadline");
   assert.match(fatal[0]?.message ?? "", "did not answer a write within 50 ms");
   await bridge.abandon();
+});
+
+test("a worker that lives may take longer than both deadlines", async () => {
+const engine = await open({ readDeadlineMs: 1, writeDeadlineMs: 1 });
+// As a slow disk would, these occupy all threads of libuv's pool.
+const clog = () => Promise.all(Array.from({ length: 4 }, () => promisify(pbkdf2)("", "", 50_000, 32, "sha256")));
+const batch = engine.newWriteBatch();
+batch.put("default", key(1), key(2));
+await Promise.all([clog(), engine.write(batch, { sync: true })]);
+const clogged = clog();
+assert.equal(engine.get("default", key(1)), key(2));
+await clogged;
+await engine.close();
 });
 
 test("a worker that dies ends the wait for a write, and every later call", async () => {

@@ -21,7 +21,7 @@ const [RAW_END, TXN_END] = [utf8("r\0\0\0z"), utf8("x\0\0\0z")];
 /** SETTINGS_INITIAL_WINDOW_SIZE = 0: the server may send no byte of a body. */
 const NO_WINDOW = Buffer.from([0, 4, 0, 0, 0, 0]);
 
-async function start(readBudgetBytes: number, apiVersion: 0 | 2 = API_VERSION.V1) {
+async function start(readBudgetBytes: number, apiVersion: 0 | 1 | 2 = API_VERSION.V1) {
   const metrics = new MetricValues();
   const served = await startServed({
     server: { readBudgetBytes, streamBufferedMaxBytes: 512 * KIB },
@@ -31,9 +31,11 @@ async function start(readBudgetBytes: number, apiVersion: 0 | 2 = API_VERSION.V1
   const { context } = served;
   const client = served.connect();
   await unary(client, "RawPut", { context, key: RAW, value: VALUE });
-  const mutations = [{ key: TXN, value: VALUE }];
+  if (apiVersion !== API_VERSION.V1TTL) {
+const mutations = [{ key: TXN, value: VALUE }];
   await unary(client, "KvPrewrite", { context, mutations, primaryLock: TXN, startVersion: 1 });
   await unary(client, "KvCommit", { context, keys: [TXN], startVersion: 1, commitVersion: 2 });
+}
   const metric = (name: string): number => metrics.scrape()[`rutile_read_budget_${name}`] as number;
   const emptied = () =>
     eventually("an empty budget", () => metric("bytes held") + metric("bytes waiting") === 0);
@@ -58,10 +60,11 @@ function hasValue(answer: tikvpb.BatchCommandsResponse.Response): boolean {
   return value !== undefined && VALUE.equals(value);
 }
 
-for (const mode of ["V1", "V2"] as const) {
+for (const mode of ["V1", "V1TTL", "V2"] as const) {
   test(`${mode}: of many large reads in one message most wait unread, and all get their values`, async () => {
     const { client, context, emptied, metric, served } = await start(256 * MIB, API_VERSION[mode]);
-    for (const read of readsOf(context)) {
+    // A store with TTL has no transactions.
+for (const read of readsOf(context).slice(0, mode === "V1TTL" ? 3 : undefined)) {
       const before = metric("reads_total delayed");
       const answers = await new BatchClient(client).call(...Array(READS).fill(read));
       const delayed = metric("reads_total delayed") - before;
@@ -72,6 +75,17 @@ for (const mode of ["V1", "V2"] as const) {
     await served.stop();
   });
 }
+
+test("gets that have waited are served in groups again, and count once", async () => {
+const { client, context, emptied, served } = await start(256 * MIB);
+const answers = await new BatchClient(client).call(...Array(READS).fill({ RawGet: { context, key: RAW } }));
+assert.ok(answers.every(hasValue));
+await emptied();
+const { gets, inflight, requests } = served.server.counters;
+assert.equal([inflight, requests], [0, READS]);
+if (process.env.REQUEST_BATCH !== "off") assert.ok(gets > 1.5 * READS, `${gets} were in groups`);
+await served.stop();
+});
 
 test("answers that get messages of their own keep their bytes apart", async () => {
   const { client, context, served } = await start(256 * MIB);

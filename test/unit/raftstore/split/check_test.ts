@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8 } from "../../../../src/base/index.js";
+import { MIB, utf8 } from "../../../../src/base/index.js";
 import { dataKey, keyAppendTs, keyFromRaw } from "../../../../src/codec/index.js";
 import { type Engine, openMemoryEngine } from "../../../../src/engine/index.js";
 import { approximateIn } from "../../../../src/raftstore/split/approximate.js";
@@ -19,6 +19,7 @@ import { SplitCheckWorker } from "../../../../src/raftstore/workers/split_check.
 import { testRegion } from "../../../support/raft/apply_harness.js";
 import { FakeTimers } from "../../../support/time/fake_timers.js";
 import { testScheduler } from "../../../support/time/scheduler.js";
+import { FileSplit } from "../../../../src/raftstore/split/by_files.js";
 
 const OPTIONS: SplitOptions = {
   regionSplitSizeBytes: 100,
@@ -423,6 +424,28 @@ test("controller: checks when deletes have ended, and counts anew when they come
   assert.equal([controller.basis, controller.isChecked], ["counted", true]);
   controller.onReplaced();
   assert.equal([controller.basis, controller.counted.keys], ["estimated", 0]);
+});
+
+test("a large region is split by the sizes of its files, at stored keys without their timestamps", async () => {
+const keyOf = (i: number) => keyFromRaw(utf8(`a/long/common/prefix/${1e7 + i * i}`));
+const engine = await engineOf(Array.from({ length: 1000 }, (_, i) => ["write", keyAppendTs(keyOf(i), 5n), 100]));
+const stored = Array.from({ length: 1000 }, (_, i) => dataKey(keyOf(i)));
+const files: Pick<Engine, "approximateSize"> = {
+approximateSize: (cf, { end }) => cf === "write" ? MIB * stored.filter((key) => Buffer.compare(key, end) < 0).length : 0,
+};
+const placesFor = (sizeMib: number, batchSplitLimit = 10): number[] => {
+const options = { ...OPTIONS, regionSplitSizeBytes: 300 * MIB, regionMaxSizeBytes: 450 * MIB, batchSplitLimit };
+const search = new FileSplit(files, testRegion(), sizeMib * MIB, options);
+while (!search.isDone) search.step();
+const snapshot = engine.snapshot();
+const keys = search.splitKeys(snapshot).map(dataKey);
+snapshot.close();
+return keys.map((key) => 20 * Math.round(stored.findIndex((it) => Buffer.compare(it, key) === 0) / 20));
+};
+assert.equal(placesFor(1000), [300, 600], "no small part is left at the end");
+assert.equal(placesFor(1000, 1), [300]);
+assert.equal(placesFor(500), [], "half of the files is dead");
+assert.equal(placesFor(3000), [], "the files are much compressed");
 });
 
 test.run();
