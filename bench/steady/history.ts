@@ -41,7 +41,11 @@ const KINDS = {
     isRaw: true,
     env: { RUTILE_STORAGE_ENABLE_TTL: "true", ...TINY_CACHES },
   },
-uncached_queue: { title: "a raw queue without the range cache", isRaw: true, env: { RUTILE_IN_MEMORY_ENGINE_ENABLE: "false" } },
+  uncached_queue: {
+    title: "a raw queue without the range cache",
+    isRaw: true,
+    env: { RUTILE_IN_MEMORY_ENGINE_ENABLE: "false" },
+  },
 } satisfies Record<string, QueueKind>;
 
 /** Moves the one job that each queue holds from number `from` to `to`. */

@@ -53,7 +53,7 @@ import type { SnapshotManager } from "./types/snapshot.js";
 import type { RaftEvents, Transport } from "./wire/transport.js";
 import { StoreCapabilities } from "./workers/capabilities.js";
 import { DiskMonitor, type StatFs } from "./workers/disk.js";
-import { DiskReads } from "./workers/disk_reads.js";
+import { DiskReads } from "./shared/disk_reads.js";
 import { Heartbeats } from "./workers/heartbeats.js";
 import { MarkReports } from "./workers/marks.js";
 import { bindPdTaskMetrics, PdTasks } from "./workers/pd_tasks.js";

@@ -146,9 +146,12 @@ export class AnswerWriter {
   }
 
   /** Answers a point whose value is the next one in the list `apart` of `decodeAnswers`. */
-valueApart(): void { frame.patch(this.at, APART); this.begin(); }
+  valueApart(): void {
+    frame.patch(this.at, APART);
+    this.begin();
+  }
 
-/** Ends an answer with an error. After entries it is left out: the reader may not come that far. */
+  /** Ends an answer with an error. After entries it is left out: the reader may not come that far. */
   fail({ code, message }: { readonly code: string; readonly message: string }): void {
     if (this.hasEntries) {
       this.end(false);
@@ -189,9 +192,9 @@ export function decodeAnswers(bytes: Uint8Array, ...apart: Uint8Array[]): JobAns
     }
     if (status === FAILED) found.push(new TikvError(knownCode(text()), text()));
     else if (status === APART) {
-const value = apart.shift() as Uint8Array;
-found.push({ bytes: value, places: [0, 0, 0, value.length], isWhole: true });
-} else found.push({ bytes, places, isWhole: status === WHOLE });
+      const value = apart.shift() as Uint8Array;
+      found.push({ bytes: value, places: [0, 0, 0, value.length], isWhole: true });
+    } else found.push({ bytes, places, isWhole: status === WHOLE });
   }
   return { found, tookMs };
 }

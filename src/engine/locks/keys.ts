@@ -139,13 +139,12 @@ export class LockKeys {
     const tree = new MemoryTree();
     this.tree = tree;
     this.loaded = isKnownEmpty;
-try {
+    try {
       let from: Uint8Array | undefined = isKnownEmpty ? undefined : EMPTY_BYTES;
       while (from !== undefined && this.tree === tree) {
         from = await this.loadSlice(tree, from, isServing);
         if (from !== undefined) await nextTurn();
       }
-      
     } catch {
       // A damaged block, or the engine was closed: reads report that themselves.
       if (this.tree === tree) this.dropTree(tree);
@@ -166,8 +165,8 @@ try {
       const slice = isServing ? readThrough(snapshot, read, SLICE_KEYS + 1) : read();
       const { keys, rest } = slice instanceof Promise ? await slice : slice;
       // The tree may have been dropped meanwhile, and another load may already have finished.
-if (this.tree !== tree) return undefined;
-this.loaded = rest === undefined;
+      if (this.tree !== tree) return undefined;
+      this.loaded = rest === undefined;
       // A key that was deleted and put again has entered the tree by that write.
       const at = (bound: Uint8Array): number =>
         lowerBound(keys, (key) => compareBytes(key, bound) < 0);

@@ -15,10 +15,11 @@ import { knownCode } from "../cold/need.js";
 import { FrameWriter } from "../frame.js";
 import type { ClosingWork } from "../tables/closing.js";
 import {
+  type FetchFrames,
   CONTROL_BYTES,
   CONTROL_WORDS,
   type FromWorker,
-  type Answers, OP_PROPERTY,
+  OP_PROPERTY,
   OWNER_MAIN,
   OWNER_WORKER,
   STATUS_DEAD,
@@ -50,7 +51,7 @@ export interface BridgeOptions {
 }
 
 interface Waiter {
-  readonly resolve: (answers?: Answers | string) => void;
+  readonly resolve: (answers?: FetchFrames | string) => void;
   readonly reject: (error: Error) => void;
 }
 
@@ -143,7 +144,7 @@ export class RocksdbBridge {
   }
 
   /** Sends a job of fetch_port.ts and resolves with its answers, however long the disk takes. */
-  fetch(needs: Uint8Array): Promise<Answers> {
+  fetch(needs: Uint8Array): Promise<FetchFrames> {
     return this.answerTo((id) =>
       this.worker.postMessage({ kind: "fetch", id, needs } satisfies ToWorker),
     );
@@ -178,10 +179,12 @@ export class RocksdbBridge {
   }
 
   propertyLater(name: string): Promise<string> {
-return this.answerTo((id) => this.worker.postMessage({ kind: "property", id, name } satisfies ToWorker));
-}
+    return this.answerTo((id) =>
+      this.worker.postMessage({ kind: "property", id, name } satisfies ToWorker),
+    );
+  }
 
-private get isAlive(): boolean {
+  private get isAlive(): boolean {
     return Atomics.load(this.control, WORD_ALIVE) === 1;
   }
 

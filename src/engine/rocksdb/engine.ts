@@ -40,9 +40,9 @@ import { bindingFile, bindingWarning } from "./binary.js";
 import { RocksdbBridge } from "./bridge.js";
 import { FetchPort } from "./fetch_port.js";
 import { MARKER_KEY } from "./pins.js";
+import { RecentProperties } from "./properties.js";
 import { type NativeOpenOptions, OP_APPROXIMATE_SIZE, PIN_NONE } from "./protocol.js";
 import { type RocksdbSnapshot, readMany, readManyArena, Snapshots } from "./snapshot.js";
-import { Properties } from "./properties.js";
 
 const DESCRIPTION = "rocksdb 6.17.3 (npm)";
 /** The binding takes sizes as u32. */
@@ -97,8 +97,8 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   protected override readonly queue: WriteQueue;
   private readonly handles = new OpenHandles();
   readonly locks = new LockKeys(this.handles, () => this.engineSnapshot());
-  private readonly properties: Properties;
-private readonly snapshots: Snapshots;
+  private readonly properties: RecentProperties;
+  private readonly snapshots: Snapshots;
   private readonly fetcher: Fetcher<RocksdbSnapshot>;
   private readonly cache: RangeCache;
   /** Reads of the newest state that pass the cache by. */
@@ -129,8 +129,8 @@ private readonly snapshots: Snapshots;
         if (this.place !== undefined) this.queue.fail(error);
       },
     });
-    this.properties = new Properties(this.bridge, () => this.fetcher.isBusy);
-this.snapshots = new Snapshots(this.bridge, this.handles, tuning.snapshotsMax);
+    this.properties = new RecentProperties(this.bridge, () => this.fetcher.isBusy);
+    this.snapshots = new Snapshots(this.bridge, this.handles, tuning.snapshotsMax);
     const fetches = new FetchPort(this.bridge, (state) => this.fetcher.writes.after(state));
     this.fetcher = new Fetcher(fetches, this.handles);
     const native = {
@@ -258,6 +258,8 @@ this.snapshots = new Snapshots(this.bridge, this.handles, tuning.snapshotsMax);
   }
 
   private compactSpan({ first, last }: TableSpan): Promise<void> {
-    return this.bridge.call({ kind: "compact", first, last }).finally(() => this.properties.forget());
+    return this.bridge
+      .call({ kind: "compact", first, last })
+      .finally(() => this.properties.forget());
   }
 }

@@ -3,8 +3,7 @@ import { compareBytes } from "../../base/index.js";
 import { AnswerWriter, decodeNeeds, type NeedAt } from "../cold/need.js";
 import type { NativeDb } from "./native.js";
 import { type Cursor, type Pins, unreadableBlock } from "./pins.js";
-import { PIN_NONE } from "./protocol.js";
-import { type Answers } from "./protocol.js";
+import { type FetchFrames, PIN_NONE } from "./protocol.js";
 
 /** From this size on, the transfer of a value costs less than its copy. */
 const APART_BYTES_MIN = 32 * 1024;
@@ -45,7 +44,7 @@ export class FetchJobs {
   ) {}
 
   /** Returns the arguments of `decodeAnswers`. Each has a buffer of its own, which can be transferred. */
-async answer(job: Uint8Array): Promise<Answers> {
+  async answer(job: Uint8Array): Promise<FetchFrames> {
     const startedMs = performance.now();
     const readings = decodeNeeds(job).map((need) => new NeedReading(need));
     const points = new Map<number, NeedReading[]>();
@@ -59,13 +58,19 @@ async answer(job: Uint8Array): Promise<Answers> {
     for (const [pin, ofPin] of points) running.push(this.readPoints(pin, ofPin));
     await Promise.all(running);
     const answers = new AnswerWriter();
-const apart: Uint8Array[] = [];
+    const apart: Uint8Array[] = [];
     for (const { error, isWhole, need, pairs, value } of readings) {
       for (let i = 0; i < pairs.length; i += 2)
         answers.entry(pairs[i] as Uint8Array, pairs[i + 1] as Uint8Array);
       if (error !== undefined) answers.fail(this.described(error));
-      else if (value !== undefined && value.length >= APART_BYTES_MIN && value.length === value.buffer.byteLength) { answers.valueApart(); apart.push(value); }
-else if (need.kind === "point") answers.value(value);
+      else if (
+        value !== undefined &&
+        value.length >= APART_BYTES_MIN &&
+        value.length === value.buffer.byteLength
+      ) {
+        answers.valueApart();
+        apart.push(value);
+      } else if (need.kind === "point") answers.value(value);
       else answers.end(isWhole);
     }
     return [answers.finish(performance.now() - startedMs), ...apart];

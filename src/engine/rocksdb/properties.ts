@@ -7,7 +7,7 @@ import type { RocksdbBridge } from "./bridge.js";
 /** Flow control and the search for dead data ask each second. */
 const AGE_MAX_MS = 2500;
 
-export class Properties {
+export class RecentProperties {
   private known = new Map<string, { readonly value: string; readonly atMs: number }>();
 
   constructor(
@@ -21,7 +21,10 @@ export class Properties {
     const last = known.get(name);
     if (last !== undefined && atMs - last.atMs <= AGE_MAX_MS && this.isReading()) {
       // The bridge reports its own failure.
-      bridge.propertyLater(name).then((value) => known.set(name, { value, atMs }), () => {});
+      bridge.propertyLater(name).then(
+        (value) => known.set(name, { value, atMs }),
+        () => {},
+      );
       return last.value;
     }
     const value = bridge.property(name);

@@ -88,7 +88,7 @@ export type ToWorker =
   | ({ readonly kind: "write"; readonly id: number } & WriteRequest)
   | { readonly kind: "pin" | "unpin"; readonly pin: number }
   | { readonly kind: "property"; readonly id: number; readonly name: string }
-| { readonly kind: "fetch"; readonly id: number; readonly needs: Uint8Array }
+  | { readonly kind: "fetch"; readonly id: number; readonly needs: Uint8Array }
   | {
       readonly kind: "compact";
       readonly id: number;
@@ -104,12 +104,12 @@ export const WAKE = 1;
 export const WRITE = 2;
 
 /** The frame of a fetch, and its large values. */
-export type Answers = [frame: Uint8Array, ...apart: Uint8Array[]];
+export type FetchFrames = [frame: Uint8Array, ...apart: Uint8Array[]];
 
 /** The answer to a message that carries an id: the id alone, unless the work has a result or has failed. */
 export type FromWorker =
   | number
-  | { readonly id: number; readonly answers: Answers | string }
+  | { readonly id: number; readonly answers: FetchFrames | string }
   | { readonly id: number; readonly error: { readonly code: string; readonly message: string } };
 
 /** The worker's start data. */

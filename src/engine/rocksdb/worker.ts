@@ -368,7 +368,11 @@ function actAndAnswer(message: Action): void {
 
 function fetchAndAnswer(id: number, needs: Uint8Array): void {
   fetchJobs.answer(needs).then(
-    (answers) => port.postMessage({ id, answers } satisfies FromWorker, answers.map(({ buffer }) => buffer as ArrayBuffer)),
+    (answers) =>
+      port.postMessage(
+        { id, answers } satisfies FromWorker,
+        answers.map(({ buffer }) => buffer as ArrayBuffer),
+      ),
     (error: unknown) => port.postMessage({ id, error: described(error) } satisfies FromWorker),
   );
 }
@@ -377,8 +381,9 @@ port.on("message", (message: ToWorker | number) => {
   if (message === WRITE) actAndAnswer(writeArea.take());
   else if (typeof message === "number") onWake();
   else if (message.kind === "fetch") fetchAndAnswer(message.id, message.needs);
-  else if (message.kind === "property") port.postMessage({ id: message.id, answers: db.property(message.name) } satisfies FromWorker);
-else if ("id" in message) actAndAnswer(message);
+  else if (message.kind === "property")
+    port.postMessage({ id: message.id, answers: db.property(message.name) } satisfies FromWorker);
+  else if ("id" in message) actAndAnswer(message);
   else if (message.kind === "pin") openPinSoon(message.pin);
   else void pins.inTurn(message.pin, () => pins.unpin(message.pin));
 });

@@ -12,7 +12,7 @@ import type { PeerContext } from "../peer/context.js";
 import { readRegionLocalState } from "../types/local_state.js";
 import type { StoreMsg } from "../types/messages.js";
 import { EXTRA_MESSAGE, emptyMessage, type RaftMessage } from "../wire/message.js";
-import { LATER } from "../workers/disk_reads.js";
+import { LATER } from "../shared/disk_reads.js";
 import { claimCreate, judgeUnknown } from "./create.js";
 import { asksVote } from "./message.js";
 

@@ -19,7 +19,7 @@ import type { RaftMessage } from "../wire/message.js";
 import type { RaftEvents, Transport } from "../wire/transport.js";
 import type { StoreCapabilities } from "../workers/capabilities.js";
 import type { DiskMonitor } from "../workers/disk.js";
-import type { DiskReads } from "../workers/disk_reads.js";
+import type { DiskReads } from "../shared/disk_reads.js";
 import type { Heartbeats } from "../workers/heartbeats.js";
 import type { PdTasks } from "../workers/pd_tasks.js";
 import type { RaftLogGc } from "../workers/raftlog_gc.js";

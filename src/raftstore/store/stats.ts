@@ -11,7 +11,7 @@ import type { RaftstoreGauges } from "../shared/metrics.js";
 import type { RegionSnapshots } from "../snapshot/manager.js";
 import { approximateIn, SAMPLE } from "../split/approximate.js";
 import type { DiskMonitor } from "../workers/disk.js";
-import { type DiskReads, LATER } from "../workers/disk_reads.js";
+import { type DiskReads, LATER } from "../shared/disk_reads.js";
 import type { HeartbeatReports } from "../workers/heartbeats.js";
 import type { StorePeers } from "./peers.js";
 import type { Ticker } from "./ticker.js";

@@ -2,10 +2,9 @@
 import { assert } from "../../base/index.js";
 import type { Caller } from "../../storage/index.js";
 import type { Rpc, Served } from "../rpc.js";
-import { type LaneOwner, type Ledger, ReadLane } from "./lane.js";
+import { type LaneOwner, type Ledger, ReadLane, type Regroup } from "./lane.js";
 import { isBudgeted } from "./reads.js";
-import { type Regroup } from "./lane.js";
-import { type SlowRequest } from "../batch/slow_path.js";
+import { type WaitingGet } from "./lane.js";
 
 /** Unsent answers of any size that a read may overtake, where answers have no order. */
 const OVERTAKEN_MAX = 8;
@@ -24,7 +23,7 @@ export class ReadAccount implements LaneOwner {
   constructor(
     private readonly ledger: Ledger,
     private readonly isUnordered: boolean,
-readonly regroup?: Regroup | undefined,
+    readonly regroup?: Regroup | undefined,
   ) {}
 
   get freeBytes(): number {
@@ -58,7 +57,7 @@ readonly regroup?: Regroup | undefined,
     caller: Caller | undefined,
     serve: () => Served | Promise<Served>,
     answer: (served: Served) => void,
-get?: SlowRequest,
+    get?: WaitingGet,
   ): void {
     if (isBudgeted(rpc)) {
       this.lane(rpc.cmd).admit({ rpc, requestBytes, caller, serve, answer, get });
@@ -111,12 +110,12 @@ get?: SlowRequest,
     let left = TURN_READS_MAX;
     for (const lane of this.queued) {
       const begun = lane.hasWaiting ? lane.advance() : 1;
-if (begun === 0) continue;
+      if (begun === 0) continue;
       // The loop visits a lane again that is added again.
       this.queued.delete(lane);
       if (lane.hasWaiting) this.queued.add(lane);
       left -= begun;
-if (left > 0) continue;
+      if (left > 0) continue;
       this.schedule();
       return;
     }

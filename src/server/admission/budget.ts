@@ -10,8 +10,7 @@ import type { MetricsRegistry, Timers } from "../../base/index.js";
 import { AwakeTimeouts } from "../../timers/index.js";
 import type { ServerOptions } from "../options.js";
 import { ReadAccount } from "./account.js";
-import type { Ledger, ReadLane } from "./lane.js";
-import { type Regroup } from "./lane.js";
+import type { Ledger, ReadLane, Regroup } from "./lane.js";
 
 /** The least part of its share that a client keeps. */
 const SCALE_MIN = 1 / 16;

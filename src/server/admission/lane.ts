@@ -8,7 +8,6 @@ import type { Caller } from "../../storage/index.js";
 import type { AwakeTimeouts } from "../../timers/index.js";
 import { isStatus, type Rpc, type Served } from "../rpc.js";
 import { busyResponse } from "./reads.js";
-import { type SlowRequest } from "../batch/slow_path.js";
 
 /** What a read is expected to take before its lane has seen an answer. */
 const UNKNOWN_BYTES = 64 * KIB;
@@ -24,8 +23,14 @@ const RUNNING_MIN = 8;
 /** Most gets that leave the queue together. */
 const GROUP_MAX = 128;
 
+/** A command of BatchCommands, as it has arrived. */
+export interface WaitingGet {
+readonly origin: { readonly cmd: number; readonly idLow: number; readonly idHigh: number };
+readonly body: Uint8Array;
+}
+
 /** Serves gets as if they had just arrived together. Those without room come to `admit` again. */
-export type Regroup = (gets: readonly SlowRequest[]) => void;
+export type Regroup = (gets: readonly WaitingGet[]) => void;
 
 /** The sums of a store; see budget.ts. */
 export interface Ledger {
@@ -48,7 +53,7 @@ export interface LaneOwner {
   /** Its share less its unsent answers; may be negative. */
   readonly freeBytes: number;
   readonly takesAnswers: boolean;
-readonly regroup?: Regroup | undefined;
+  readonly regroup?: Regroup | undefined;
   /** Asks for calls of `advance`, from the next turn of the event loop on. */
   wake(lane: ReadLane): void;
 }
@@ -57,15 +62,15 @@ interface Read {
   readonly rpc: Rpc;
   readonly requestBytes: number;
   readonly caller: Caller | undefined;
-readonly get: SlowRequest | undefined;
+  readonly get: WaitingGet | undefined;
   serve(): Served | Promise<Served>;
   answer(served: Served): void;
 }
 
 export class ReadLane {
   private readonly waiting: Read[] = [];
-/** While gets are regrouped: those that must wait on, at the head of the queue. */
-private returned: Read[] | undefined;
+  /** While gets are regrouped: those that must wait on, at the head of the queue. */
+  private returned: Read[] | undefined;
   private requestBytes = 0;
   private running = 0;
   /** Those of `running` that keep no other read waiting any more. */
@@ -120,7 +125,7 @@ private returned: Read[] | undefined;
   admit(read: Read): void {
     const { ledger } = this;
     if (this.isFirst && this.tryBegin()) this.run(read);
-else if (this.returned !== undefined) this.returned.push(read);
+    else if (this.returned !== undefined) this.returned.push(read);
     else if (ledger.isOverloaded && this.waitingBytes > ledger.scale * ledger.shareBytes) {
       ledger.counts.refused++;
       read.answer(busyResponse(read.rpc));
@@ -134,19 +139,24 @@ else if (this.returned !== undefined) this.returned.push(read);
   }
 
   /** Begins the oldest waiting reads, or drops one whose client has gone. Returns how many; 0 if they must wait on. */
-advance(): number {
+  advance(): number {
     if (this.waiting[0]?.caller?.cancelled === true) {
-      this.refuseOldest(); return 1;
+      this.refuseOldest();
+      return 1;
     }
     if (!this.owner.takesAnswers) return 0;
     if (!this.hasRoom) {
       if (!this.isWatched) this.ledger.stalls.start(this);
-      this.isWatched = true; return 0;
+      this.isWatched = true;
+      return 0;
     }
     const { regroup } = this.owner;
-// Without a measure of the answers, a group could read far more than its share.
-if (regroup !== undefined && this.waiting[0]?.get !== undefined && this.meanBytes > 0) return this.runGroup(regroup);
-this.begin(); this.run(this.takeOldest()); return 1;
+    // Without a measure of the answers, a group could read far more than its share.
+    if (regroup !== undefined && this.waiting[0]?.get !== undefined && this.meanBytes > 0)
+      return this.runGroup(regroup);
+    this.begin();
+    this.run(this.takeOldest());
+    return 1;
   }
 
   /** No read has ended for long. Long queries, or a Region without a quorum, must not stop the lane. */
@@ -161,32 +171,38 @@ this.begin(); this.run(this.takeOldest()); return 1;
   }
 
   /** Whether a read that comes now has no other in front of it. */
-private get isFirst(): boolean { return (this.returned ?? this.waiting).length === 0; }
+  private get isFirst(): boolean {
+    return (this.returned ?? this.waiting).length === 0;
+  }
 
-private runGroup(regroup: Regroup): number {
-const { owner, running, waiting } = this;
-const { freeBytes } = owner;
-const room = Math.min(GROUP_MAX, Math.max(1, freeBytes / this.expectedBytes - running + this.stalled));
-const gets: SlowRequest[] = [];
-while (gets.length < room && waiting[0]?.get !== undefined) gets.push(this.takeOldest().get as SlowRequest);
-const returned: Read[] = [];
-this.returned = returned;
-regroup(gets);
-this.returned = undefined;
-waiting.unshift(...returned);
-for (const { requestBytes } of returned) this.requestBytes += requestBytes;
-const answered = gets.length - returned.length - (this.running - running);
-if (answered > 0) this.learn((freeBytes - owner.freeBytes) / answered);
-this.book();
-return gets.length;
-}
+  private runGroup(regroup: Regroup): number {
+    const { owner, running, waiting } = this;
+    const { freeBytes } = owner;
+    const room = Math.min(
+      GROUP_MAX,
+      Math.max(1, freeBytes / this.expectedBytes - running + this.stalled),
+    );
+    const gets: WaitingGet[] = [];
+    while (gets.length < room && waiting[0]?.get !== undefined)
+      gets.push(this.takeOldest().get as WaitingGet);
+    const returned: Read[] = [];
+    this.returned = returned;
+    regroup(gets);
+    this.returned = undefined;
+    waiting.unshift(...returned);
+    for (const { requestBytes } of returned) this.requestBytes += requestBytes;
+    const answered = gets.length - returned.length - (this.running - running);
+    if (answered > 0) this.learn((freeBytes - owner.freeBytes) / answered);
+    this.book();
+    return gets.length;
+  }
 
-private learn(answerBytes: number): void {
-const weight = this.meanBytes === 0 ? 1 : NEWEST_WEIGHT;
-this.meanBytes += Math.floor(weight * (Math.max(answerBytes, READ_MIN_BYTES) - this.meanBytes));
-}
+  private learn(answerBytes: number): void {
+    const weight = this.meanBytes === 0 ? 1 : NEWEST_WEIGHT;
+    this.meanBytes += Math.floor(weight * (Math.max(answerBytes, READ_MIN_BYTES) - this.meanBytes));
+  }
 
-private get expectedBytes(): number {
+  private get expectedBytes(): number {
     return this.meanBytes || UNKNOWN_BYTES;
   }
 

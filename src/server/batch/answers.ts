@@ -2,7 +2,7 @@
  * The answers of a turn: rows for those that were computed since the last turn, then one set of
  * messages for each stream. Hot path.
  */
-import { assert, LIMITS, MIB, SpareBuffers } from "../../base/index.js";
+import { assert, EMPTY_BYTES, LIMITS, MIB, SpareBuffers } from "../../base/index.js";
 import {
   BATCH_KIND_BYTES,
   BATCH_KIND_NONE,
@@ -28,7 +28,6 @@ import { fromBigInt, tikvpb, varintSize, WireWriter } from "../../pb/index.js";
 import type { TurnDeps } from "./deps.js";
 import type { BatchStream, Completion, Origin } from "./stream.js";
 import type { TurnTables } from "./tables.js";
-import { EMPTY_BYTES } from "../../base/index.js";
 
 /** Bytes of a message: it ends with the response that reaches this size. */
 const MESSAGE_BYTES = MIB;
@@ -135,14 +134,14 @@ function send(
   stream.send(message, responses);
 }
 
-export function requestIdOf({ idHigh, idLow }: Origin): ReturnType<typeof fromBigInt> {
-return fromBigInt((BigInt(idHigh) << 32n) | BigInt(idLow));
+export function requestIdOf({ idHigh, idLow }: Pick<Origin, "idHigh" | "idLow">): ReturnType<typeof fromBigInt> {
+  return fromBigInt((BigInt(idHigh) << 32n) | BigInt(idLow));
 }
 
 /** Returns a BatchCommandsResponse with one answer, in a buffer of SPARES. */
 function encodeAlone(origin: Origin, body: Uint8Array, value = EMPTY_BYTES): Buffer {
-const bodyBytes = body.length + value.length;
-const tag = (origin.cmd << 3) | WIRE_BYTES;
+  const bodyBytes = body.length + value.length;
+  const tag = (origin.cmd << 3) | WIRE_BYTES;
   const headBytes = varintSize(tag) + varintSize(bodyBytes);
   const responseBytes = headBytes + bodyBytes;
   const requestIds = [requestIdOf(origin)];
@@ -152,7 +151,9 @@ const tag = (origin.cmd << 3) | WIRE_BYTES;
   const out = new WireWriter(message);
   out.open(TAG_RESPONSES, responseBytes);
   out.varint(tag);
-  out.varint(bodyBytes);out.copy(body, 0, body.length);out.copy(value, 0, value.length);
+  out.varint(bodyBytes);
+  out.copy(body, 0, body.length);
+  out.copy(value, 0, value.length);
   out.copy(tail, 0, tail.length);
   out.finish();
   return message;

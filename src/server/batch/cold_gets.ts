@@ -1,13 +1,12 @@
 /** The raw gets of a turn that memory cannot answer. They wait for the disk together, and the others do not. */
 import { BATCH_COMMAND_BODY_PTR, CMD_RAW_GET } from "../../kernel/index.js";
-import { kvrpcpb } from "../../pb/index.js";
+import { kvrpcpb, varintSize, WireWriter } from "../../pb/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { ReadLater } from "../../storage/index.js";
 import type { TurnDeps } from "./deps.js";
 import type { SlowRequest } from "./slow_path.js";
-import type { TurnTables } from "./tables.js";
 import { bytesOf, type Completion, type Origin } from "./stream.js";
-import { varintSize, WireWriter } from "../../pb/index.js";
+import type { TurnTables } from "./tables.js";
 
 /** The tag of RawGetResponse.value. */
 const TAG_VALUE = 0x1a;
@@ -15,14 +14,14 @@ const TAG_VALUE = 0x1a;
 const LARGE_BYTES = 64 * 1024;
 
 function completionOf(origin: Origin, value: Uint8Array | undefined): Completion {
-if (value !== undefined && value.length >= LARGE_BYTES) {
-const head = new WireWriter(new Uint8Array(1 + varintSize(value.length)));
-head.varint(TAG_VALUE);
-head.varint(value.length);
-return { origin, body: head.finish(), value };
-}
-const response = value === undefined ? { notFound: true } : value.length > 0 ? { value } : {};
-return { origin, body: kvrpcpb.RawGetResponse.encode(response).finish() };
+  if (value !== undefined && value.length >= LARGE_BYTES) {
+    const head = new WireWriter(new Uint8Array(1 + varintSize(value.length)));
+    head.varint(TAG_VALUE);
+    head.varint(value.length);
+    return { origin, body: head.finish(), value };
+  }
+  const response = value === undefined ? { notFound: true } : value.length > 0 ? { value } : {};
+  return { origin, body: kvrpcpb.RawGetResponse.encode(response).finish() };
 }
 
 export class ColdGets {

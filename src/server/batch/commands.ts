@@ -17,11 +17,11 @@ import type { HealthController } from "../health.js";
 import type { BatchCounters, ServerMetrics } from "../metrics.js";
 import type { ServerOptions } from "../options.js";
 import type { Rpc, RpcContext } from "../rpc.js";
+import { frameOf } from "./regroup.js";
 import { SlowPath } from "./slow_path.js";
 import { BatchStream, type StreamEvents } from "./stream.js";
 import { TurnRunner } from "./turn.js";
-import { frameOf } from "./regroup.js";
-import { type SlowRequest } from "./slow_path.js";
+import { type WaitingGet } from "../admission/lane.js";
 
 export const BATCH_COMMANDS_PATH = "/tikvpb.Tikv/BatchCommands";
 
@@ -100,8 +100,14 @@ export class BatchCommands implements StreamEvents {
   }
 
   private open(call: ServerInterceptingCallInterface): void {
-    const regroup = this.options.enableRequestBatch ? (requests: readonly SlowRequest[]) => this.regroup(stream, requests) : undefined;
-const stream: BatchStream = new BatchStream(call, this, this.deps.budget.account("ordered", regroup));
+    const regroup = this.options.enableRequestBatch
+      ? (requests: readonly WaitingGet[]) => this.regroup(stream, requests)
+      : undefined;
+    const stream: BatchStream = new BatchStream(
+      call,
+      this,
+      this.deps.budget.account("ordered", regroup),
+    );
     this.streams.add(stream);
     this.deps.counters.streams = this.streams.size;
     stream.open();
@@ -109,20 +115,20 @@ const stream: BatchStream = new BatchStream(call, this, this.deps.budget.account
   }
 
   /** Gives gets that have waited for the budget a turn of their own. */
-private regroup(stream: BatchStream, all: readonly SlowRequest[]): void {
-const { counters } = this.deps;
-const { batchRequestsMax } = this.options;
-for (let from = 0; from < all.length; from += batchRequestsMax) {
-const requests = all.slice(from, from + batchRequestsMax);
-// The turn counts them again.
-counters.requests -= requests.length;
-counters.inflight -= requests.length;
-stream.replay(frameOf(requests), requests.length, () => this.runner.run([stream]));
-}
-this.afterTurn([stream]);
-}
+  private regroup(stream: BatchStream, all: readonly WaitingGet[]): void {
+    const { counters } = this.deps;
+    const { batchRequestsMax } = this.options;
+    for (let from = 0; from < all.length; from += batchRequestsMax) {
+      const requests = all.slice(from, from + batchRequestsMax);
+      // The turn counts them again.
+      counters.requests -= requests.length;
+      counters.inflight -= requests.length;
+      stream.replay(frameOf(requests), requests.length, () => this.runner.run([stream]));
+    }
+    this.afterTurn([stream]);
+  }
 
-wake(stream: BatchStream): void {
+  wake(stream: BatchStream): void {
     // New answers do not wait for the check phase, where the next round of Raft would run first.
     // Clients then prepare their next requests during that round.
     if (this.enlist(stream)) (stream.completions.length > 0 ? nextTick : setImmediate)(this.turn);
@@ -196,10 +202,13 @@ wake(stream: BatchStream): void {
       if (hasMore && this.enlist(stream)) setImmediate(this.turn);
     }
     this.afterTurn(streams);
-};
+  };
 
-private afterTurn(streams: readonly BatchStream[]): void {
-for (const stream of streams) { stream.afterTurn(); this.drained(stream); }
-for (const stream of this.paused) this.drained(stream);
-}
+  private afterTurn(streams: readonly BatchStream[]): void {
+    for (const stream of streams) {
+      stream.afterTurn();
+      this.drained(stream);
+    }
+    for (const stream of this.paused) this.drained(stream);
+  }
 }

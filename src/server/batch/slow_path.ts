@@ -52,7 +52,7 @@ export class SlowPath {
    * belong to this call from here on.
    */
   dispatch(request: SlowRequest): void {
-const { body, origin } = request;
+    const { body, origin } = request;
     const { cmd, stream } = origin;
     const rpc = this.rpcs.get(cmd);
     if (cmd === CMD_GET_HEALTH_FEEDBACK) this.feedbackWanted = true;
@@ -60,10 +60,10 @@ const { body, origin } = request;
       const served = cmd === CMD_EMPTY ? emptyBody(body) : undefined;
       this.answer(origin, this.context.clock.monotonicMs(), served);
     } else {
-const isGet = rpc.method === "RawGet" || rpc.method === "KvGet";
-const serve = () => rpc.serve(this.context, body, stream);
-this.admit(rpc, origin, body.length, serve, isGet ? request : undefined);
-}
+      const isGet = rpc.method === "RawGet" || rpc.method === "KvGet";
+      const serve = () => rpc.serve(this.context, body, stream);
+      this.admit(rpc, origin, body.length, serve, isGet ? request : undefined);
+    }
   }
 
   /** As `dispatch`, for a request that is decoded already. */
@@ -97,7 +97,7 @@ this.admit(rpc, origin, body.length, serve, isGet ? request : undefined);
     origin: Origin,
     requestBytes: number,
     serve: () => Served | Promise<Served>,
-get?: SlowRequest,
+    get?: SlowRequest,
   ): void {
     const { stream } = origin;
     const startMs = this.context.clock.monotonicMs();

@@ -24,11 +24,13 @@ export interface Completion {
   readonly origin: Origin;
   /** The encoded response message of the command; undefined = a Response without a command. */
   readonly body: Uint8Array | undefined;
-/** The rest of that message: a large value, which is not copied into `body`. */
-readonly value?: Uint8Array;
+  /** The rest of that message: a large value, which is not copied into `body`. */
+  readonly value?: Uint8Array;
 }
 
-export function bytesOf({ body, value }: Completion): number { return (body?.length ?? 0) + (value?.length ?? 0); }
+export function bytesOf({ body, value }: Completion): number {
+  return (body?.length ?? 0) + (value?.length ?? 0);
+}
 
 /** Events that a stream reports to BatchCommands. */
 export interface StreamEvents {
@@ -45,8 +47,8 @@ export class BatchStream {
   /** Frames in order of arrival; those before `head` are done. */
   private frames: Buffer[] = [];
   private head = 0;
-/** While `replay` runs: its frame, until that is taken. */
-private replayed: Buffer[] | undefined;
+  /** While `replay` runs: its frame, until that is taken. */
+  private replayed: Buffer[] | undefined;
   private reading = false;
   private halfClosed = false;
   private closed = false;
@@ -131,7 +133,7 @@ private replayed: Buffer[] | undefined;
   /** Marks the oldest frame as done; `requests` = the answers that it needs. */
   take(requests: number): void {
     this._inflight += requests;
-if (this.replayed?.pop() !== undefined) return;
+    if (this.replayed?.pop() !== undefined) return;
     // A refused frame closes the stream, which forgets the frames that the turn has decoded after it.
     if (this.closed) return;
     const frame = this.frames[this.head];
@@ -145,15 +147,15 @@ if (this.replayed?.pop() !== undefined) return;
   }
 
   /** Shows `run` one frame alone, whose `requests` were taken before and have no answer. */
-replay(frame: Buffer, requests: number, run: () => void): void {
-this._inflight -= requests;
-this.replayed = [frame];
-run();
-assert(this.replayed.length === 0, "a turn takes its first frame");
-this.replayed = undefined;
-}
+  replay(frame: Buffer, requests: number, run: () => void): void {
+    this._inflight -= requests;
+    this.replayed = [frame];
+    run();
+    assert(this.replayed.length === 0, "a turn takes its first frame");
+    this.replayed = undefined;
+  }
 
-/** Sends one message, whose bytes are copied before this returns. */
+  /** Sends one message, whose bytes are copied before this returns. */
   send(message: Buffer, responses: number): void {
     this._inflight -= responses;
     assert(this._inflight >= 0, "each request is answered once");

@@ -2,6 +2,9 @@
  * The bridge to the worker of the npm RocksDB binding: deadlines, death, frames in pieces, snapshots
  * while a write is under way, range deletes in chunks, the bound on snapshots.
  */
+
+import { pbkdf2 } from "node:crypto";
+import { promisify } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { equalBytes, MIB, TikvError, utf8, utf8Decode } from "../../../src/base/index.js";
@@ -15,8 +18,6 @@ import {
 } from "../../../src/engine/rocksdb/engine.js";
 import { codeOf, NO_BOUNDS } from "../../conformance/engine_case.js";
 import { tmpDir } from "../../support/tmp.js";
-import { pbkdf2 } from "node:crypto";
-import { promisify } from "node:util";
 
 const SILENT = new URL("../../support/engine/silent_worker.js", import.meta.url);
 
@@ -82,16 +83,17 @@ test("a write to a worker that gives no sign of life is fatal", async () => {
 });
 
 test("a worker that lives may take longer than both deadlines", async () => {
-const engine = await open({ readDeadlineMs: 1, writeDeadlineMs: 1 });
-// As a slow disk would, these occupy all threads of libuv's pool.
-const clog = () => Promise.all(Array.from({ length: 4 }, () => promisify(pbkdf2)("", "", 50_000, 32, "sha256")));
-const batch = engine.newWriteBatch();
-batch.put("default", key(1), key(2));
-await Promise.all([clog(), engine.write(batch, { sync: true })]);
-const clogged = clog();
-assert.equal(engine.get("default", key(1)), key(2));
-await clogged;
-await engine.close();
+  const engine = await open({ readDeadlineMs: 1, writeDeadlineMs: 1 });
+  // As a slow disk would, these occupy all threads of libuv's pool.
+  const clog = () =>
+    Promise.all(Array.from({ length: 4 }, () => promisify(pbkdf2)("", "", 50_000, 32, "sha256")));
+  const batch = engine.newWriteBatch();
+  batch.put("default", key(1), key(2));
+  await Promise.all([clog(), engine.write(batch, { sync: true })]);
+  const clogged = clog();
+  assert.equal(engine.get("default", key(1)), key(2));
+  await clogged;
+  await engine.close();
 });
 
 test("a worker that dies ends the wait for a write, and every later call", async () => {

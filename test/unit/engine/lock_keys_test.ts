@@ -7,8 +7,8 @@ import { openMemoryEngine, type Snapshot, WriteBatchBuilder } from "../../../src
 import { LockKeys } from "../../../src/engine/locks/keys.js";
 import { OpenHandles } from "../../../src/engine/open_handles.js";
 import { WriteQueue } from "../../../src/engine/write_queue.js";
-import { testPrng } from "../../support/seeds.js";
 import { ColdDisk } from "../../support/engine/cold_disk.js";
+import { testPrng } from "../../support/seeds.js";
 
 function fatal(error: Error): never {
   throw error;
@@ -19,10 +19,12 @@ class Fixture {
   readonly engine = openMemoryEngine(fatal);
   readonly locks: LockKeys;
   readonly queue: WriteQueue;
-readonly disk: ColdDisk | undefined;
+  readonly disk: ColdDisk | undefined;
 
-  constructor(bytesMax: number, delay?: () => Promise<unknown>) { const { engine } = this;
-this.disk = delay && new ColdDisk(engine, { prng: testPrng(1), hitPercent: 0, cutsShort: false, delay });
+  constructor(bytesMax: number, delay?: () => Promise<unknown>) {
+    const { engine } = this;
+    this.disk =
+      delay && new ColdDisk(engine, { prng: testPrng(1), hitPercent: 0, cutsShort: false, delay });
     this.locks = new LockKeys(new OpenHandles(), () => (this.disk ?? engine).snapshot(), bytesMax);
     const port = this.locks.watch({
       apply: (representation, sync) => engine.writeBytes(representation, { sync }),
@@ -128,17 +130,17 @@ test("a load ends when the engine cannot be read, and reads walk it", async () =
 });
 
 test("keys are loaded again off the loop, without those that are deleted meanwhile", async () => {
-const fixture = new Fixture(100_000, nextTurn);
-const { disk, locks } = fixture;
-await locks.load(true);
-await fixture.write("put", 0, 1000);
-await fixture.write("delete", 0, 990);
-await fixture.write("delete", 990, 995);
-await fixture.write("put", 994, 995);
-assert.is(locks.count, undefined, "the disk has not answered");
-while (locks.count === undefined) await nextTurn();
-assert.equal([locks.count, disk?.counts.blocking], [6, 0]);
-fixture.check("loaded");
+  const fixture = new Fixture(100_000, nextTurn);
+  const { disk, locks } = fixture;
+  await locks.load(true);
+  await fixture.write("put", 0, 1000);
+  await fixture.write("delete", 0, 990);
+  await fixture.write("delete", 990, 995);
+  await fixture.write("put", 994, 995);
+  assert.is(locks.count, undefined, "the disk has not answered");
+  while (locks.count === undefined) await nextTurn();
+  assert.equal([locks.count, disk?.counts.blocking], [6, 0]);
+  fixture.check("loaded");
 });
 
 test.run();

@@ -32,10 +32,10 @@ async function start(readBudgetBytes: number, apiVersion: 0 | 1 | 2 = API_VERSIO
   const client = served.connect();
   await unary(client, "RawPut", { context, key: RAW, value: VALUE });
   if (apiVersion !== API_VERSION.V1TTL) {
-const mutations = [{ key: TXN, value: VALUE }];
-  await unary(client, "KvPrewrite", { context, mutations, primaryLock: TXN, startVersion: 1 });
-  await unary(client, "KvCommit", { context, keys: [TXN], startVersion: 1, commitVersion: 2 });
-}
+    const mutations = [{ key: TXN, value: VALUE }];
+    await unary(client, "KvPrewrite", { context, mutations, primaryLock: TXN, startVersion: 1 });
+    await unary(client, "KvCommit", { context, keys: [TXN], startVersion: 1, commitVersion: 2 });
+  }
   const metric = (name: string): number => metrics.scrape()[`rutile_read_budget_${name}`] as number;
   const emptied = () =>
     eventually("an empty budget", () => metric("bytes held") + metric("bytes waiting") === 0);
@@ -64,7 +64,7 @@ for (const mode of ["V1", "V1TTL", "V2"] as const) {
   test(`${mode}: of many large reads in one message most wait unread, and all get their values`, async () => {
     const { client, context, emptied, metric, served } = await start(256 * MIB, API_VERSION[mode]);
     // A store with TTL has no transactions.
-for (const read of readsOf(context).slice(0, mode === "V1TTL" ? 3 : undefined)) {
+    for (const read of readsOf(context).slice(0, mode === "V1TTL" ? 3 : undefined)) {
       const before = metric("reads_total delayed");
       const answers = await new BatchClient(client).call(...Array(READS).fill(read));
       const delayed = metric("reads_total delayed") - before;
@@ -77,14 +77,16 @@ for (const read of readsOf(context).slice(0, mode === "V1TTL" ? 3 : undefined)) 
 }
 
 test("gets that have waited are served in groups again, and count once", async () => {
-const { client, context, emptied, served } = await start(256 * MIB);
-const answers = await new BatchClient(client).call(...Array(READS).fill({ RawGet: { context, key: RAW } }));
-assert.ok(answers.every(hasValue));
-await emptied();
-const { gets, inflight, requests } = served.server.counters;
-assert.equal([inflight, requests], [0, READS]);
-if (process.env.REQUEST_BATCH !== "off") assert.ok(gets > 1.5 * READS, `${gets} were in groups`);
-await served.stop();
+  const { client, context, emptied, served } = await start(256 * MIB);
+  const answers = await new BatchClient(client).call(
+    ...Array(READS).fill({ RawGet: { context, key: RAW } }),
+  );
+  assert.ok(answers.every(hasValue));
+  await emptied();
+  const { gets, inflight, requests } = served.server.counters;
+  assert.equal([inflight, requests], [0, READS]);
+  if (process.env.REQUEST_BATCH !== "off") assert.ok(gets > 1.5 * READS, `${gets} were in groups`);
+  await served.stop();
 });
 
 test("answers that get messages of their own keep their bytes apart", async () => {

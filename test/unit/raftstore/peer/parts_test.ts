@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { raftLogKey } from "../../../../src/codec/index.js";
-import { openMemoryEngine, WriteBatchBuilder } from "../../../../src/engine/index.js";
+import { type Engine, openMemoryEngine, WriteBatchBuilder } from "../../../../src/engine/index.js";
 import { loadKernels } from "../../../../src/kernel/index.js";
 import type {
   Proposal,
@@ -15,6 +15,7 @@ import {
   LOAN_MAX_BYTES,
   RESERVE_BYTES,
 } from "../../../../src/raftstore/log/cache_reserve.js";
+import { EntryFetches } from "../../../../src/raftstore/log/entry_fetch.js";
 import {
   ENTRY_CACHE_MAX_BYTES,
   EntryStorage,
@@ -24,11 +25,9 @@ import { EpochBarrier, HELD_MAX } from "../../../../src/raftstore/peer/epoch_bar
 import { PeerLease } from "../../../../src/raftstore/peer/lease.js";
 import { ProposalQueue, WriteBuffer } from "../../../../src/raftstore/peer/proposal.js";
 import { ReadQueue } from "../../../../src/raftstore/peer/read_queue.js";
-import { type Entry, EntryType, encodeEntryForTest } from "../../../support/raft/entries.js";
-import { type Engine } from "../../../../src/engine/index.js";
+import { DiskReads } from "../../../../src/raftstore/shared/disk_reads.js";
 import { coldEngine } from "../../../support/engine/cached_engine.js";
-import { DiskReads } from "../../../../src/raftstore/workers/disk_reads.js";
-import { EntryFetches } from "../../../../src/raftstore/log/entry_fetch.js";
+import { type Entry, EntryType, encodeEntryForTest } from "../../../support/raft/entries.js";
 
 const HEADER: RequestHeader = {
   ...{ regionId: 2, confVer: 1, version: 1 },
@@ -220,7 +219,7 @@ const KERNELS = loadKernels({ memoryBytes: 1 << 20, poison: true });
 async function storedLog(
   entries: readonly Entry[],
   encode = encodeEntryForTest,
-engine: Engine = openMemoryEngine(() => assert.unreachable()),
+  engine: Engine = openMemoryEngine(() => assert.unreachable()),
 ): Promise<EntryStorage> {
   const batch = new WriteBatchBuilder();
   for (const stored of entries) {
@@ -284,32 +283,38 @@ test("appending replaces the later entries; terms and cache follow", async () =>
 });
 
 test("after the start no term is read from the engine", async () => {
-const stored = Array.from({ length: 1000 }, (_, i) => entry(6 + i, 6 + Math.floor(i / 333)));
-const log = await storedLog(stored);
-log.loadTerms();
-assert.ok(stored.every(({ index, term }) => log.term(index) === term));
-assert.ok(log.misses <= 32, `${log.misses} reads`);
+  const stored = Array.from({ length: 1000 }, (_, i) => entry(6 + i, 6 + Math.floor(i / 333)));
+  const log = await storedLog(stored);
+  log.loadTerms();
+  assert.ok(stored.every(({ index, term }) => log.term(index) === term));
+  assert.ok(log.misses <= 32, `${log.misses} reads`);
 });
 
 test("old entries are fetched off the loop, and not used once the log has replaced them", async () => {
-const engine = coldEngine({ hitPercent: 0 });
-const log = await storedLog([6, 7, 8, 9].map((index) => entry(index, 6)), encodeEntryForTest, engine);
-log.loadTerms();
-const reads = new DiskReads(engine);
-let told = 0;
-const fetches = new EntryFetches(log, { reads, onFetched: () => void told++ });
-const ask = (to: number, start = 6) => indexesOf(fetches.entries(start, 9, 1000, { kind: "append", to }));
-// More followers than reads that may hold a snapshot.
-for (let to = 1; to <= 40; to++) assert.equal([ask(to), ask(to)], Array(2).fill("LogTemporarilyUnavailable"));
-while (told < 40) await new Promise(setImmediate);
-assert.equal(ask(40), [6, 7, 8]);
-assert.is(ask(1, 7), "LogTemporarilyUnavailable", "the follower wants others");
-log.append([entry(8, 7)]);
-assert.is(ask(2), "LogTemporarilyUnavailable", "entry 8 is another");
-assert.is(engine.disk?.counts.blocking, 0);
-reads.stop();
-await engine.close();
-assert.is(told, 40);
+  const engine = coldEngine({ hitPercent: 0 });
+  const log = await storedLog(
+    [6, 7, 8, 9].map((index) => entry(index, 6)),
+    encodeEntryForTest,
+    engine,
+  );
+  log.loadTerms();
+  const reads = new DiskReads(engine);
+  let told = 0;
+  const fetches = new EntryFetches(log, { reads, onFetched: () => void told++ });
+  const ask = (to: number, start = 6) =>
+    indexesOf(fetches.entries(start, 9, 1000, { kind: "append", to }));
+  // More followers than reads that may hold a snapshot.
+  for (let to = 1; to <= 40; to++)
+    assert.equal([ask(to), ask(to)], Array(2).fill("LogTemporarilyUnavailable"));
+  while (told < 40) await new Promise(setImmediate);
+  assert.equal(ask(40), [6, 7, 8]);
+  assert.is(ask(1, 7), "LogTemporarilyUnavailable", "the follower wants others");
+  log.append([entry(8, 7)]);
+  assert.is(ask(2), "LogTemporarilyUnavailable", "entry 8 is another");
+  assert.is(engine.disk?.counts.blocking, 0);
+  reads.stop();
+  await engine.close();
+  assert.is(told, 40);
 });
 
 test("what is cut off is Compacted, its last term stays known", async () => {

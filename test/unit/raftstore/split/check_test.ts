@@ -6,6 +6,7 @@ import { MIB, utf8 } from "../../../../src/base/index.js";
 import { dataKey, keyAppendTs, keyFromRaw } from "../../../../src/codec/index.js";
 import { type Engine, openMemoryEngine } from "../../../../src/engine/index.js";
 import { approximateIn } from "../../../../src/raftstore/split/approximate.js";
+import { FileSplit } from "../../../../src/raftstore/split/by_files.js";
 import {
   type ScanResult,
   type SplitOptions,
@@ -19,7 +20,6 @@ import { SplitCheckWorker } from "../../../../src/raftstore/workers/split_check.
 import { testRegion } from "../../../support/raft/apply_harness.js";
 import { FakeTimers } from "../../../support/time/fake_timers.js";
 import { testScheduler } from "../../../support/time/scheduler.js";
-import { FileSplit } from "../../../../src/raftstore/split/by_files.js";
 
 const OPTIONS: SplitOptions = {
   regionSplitSizeBytes: 100,
@@ -427,28 +427,37 @@ test("controller: checks when deletes have ended, and counts anew when they come
 });
 
 test("a large region is split by the sizes of its files, at stored keys without their timestamps", async () => {
-const keyOf = (i: number) => keyFromRaw(utf8(`a/long/common/prefix/${1e7 + i * i}`));
-const engine = await engineOf(Array.from({ length: 1000 }, (_, i) => ["write", keyAppendTs(keyOf(i), 5n), 100]));
-const stored = Array.from({ length: 1000 }, (_, i) => dataKey(keyOf(i)));
-const files: Pick<Engine, "approximateSize"> = {
-approximateSize: (cf, { end }) => cf === "write" ? MIB * stored.filter((key) => Buffer.compare(key, end) < 0).length : 0,
-};
-const placesFor = (sizeMib: number, batchSplitLimit = 10): number[] => {
-const options = { ...OPTIONS, regionSplitSizeBytes: 300 * MIB, regionMaxSizeBytes: 450 * MIB, batchSplitLimit };
-const search = new FileSplit(files, testRegion(), sizeMib * MIB, options);
-while (!search.isDone) search.step();
-const snapshot = engine.snapshot();
-const keys = search.splitKeys(snapshot).map(dataKey);
-snapshot.close();
-return keys.map((key) => 20 * Math.round(stored.findIndex((it) => Buffer.compare(it, key) === 0) / 20));
-};
-assert.equal(placesFor(1000), [300, 600], "no small part is left at the end");
-assert.equal(placesFor(1000, 1), [300]);
-assert.equal(placesFor(500), [], "half of the files is dead");
-assert.equal(placesFor(3000), [], "the files are much compressed");
+  const keyOf = (i: number) => keyFromRaw(utf8(`a/long/common/prefix/${1e7 + i * i}`));
+  const engine = await engineOf(
+    Array.from({ length: 1000 }, (_, i) => ["write", keyAppendTs(keyOf(i), 5n), 100]),
+  );
+  const stored = Array.from({ length: 1000 }, (_, i) => dataKey(keyOf(i)));
+  const files: Pick<Engine, "approximateSize"> = {
+    approximateSize: (cf, { end }) =>
+      cf === "write" ? MIB * stored.filter((key) => Buffer.compare(key, end) < 0).length : 0,
+  };
+  const placesFor = (sizeMib: number, batchSplitLimit = 10): number[] => {
+    const options = {
+      ...OPTIONS,
+      regionSplitSizeBytes: 300 * MIB,
+      regionMaxSizeBytes: 450 * MIB,
+      batchSplitLimit,
+    };
+    const search = new FileSplit(files, testRegion(), sizeMib * MIB, options);
+    while (!search.isDone) search.step();
+    const snapshot = engine.snapshot();
+    const keys = search.splitKeys(snapshot).map(dataKey);
+    snapshot.close();
+    return keys.map(
+      (key) => 20 * Math.round(stored.findIndex((it) => Buffer.compare(it, key) === 0) / 20),
+    );
+  };
+  assert.equal(placesFor(1000), [300, 600], "no small part is left at the end");
+  assert.equal(placesFor(1000, 1), [300]);
+  assert.equal(placesFor(500), [], "half of the files is dead");
+  assert.equal(placesFor(3000), [], "the files are much compressed");
 });
 
-test.run();
 
 function approximate(engine: Engine, region: ReturnType<typeof testRegion>) {
   const snapshot = engine.snapshot();
@@ -458,3 +467,5 @@ function approximate(engine: Engine, region: ReturnType<typeof testRegion>) {
     snapshot.close();
   }
 }
+
+test.run();
