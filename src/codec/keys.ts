@@ -9,6 +9,7 @@
  *   01 03 id 01                  region local state     01 02 id 04         snapshot raft state
  *   01 04                        GC safe point, ours    01 02 id 05         region before a snapshot, ours
  *   01 05                        memory for PD, ours    01 06 00, 01 06 01  marks of a bulk load, ours; never stored
+ *   01 07                        end of a GC pass, ours
  */
 import { concatBytes, type KeyRange, TWO_32 } from "../base/index.js";
 import { codecError } from "./error.js";
@@ -45,6 +46,8 @@ export const STORE_MEMORY_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x05);
  */
 export const LOAD_BEGIN_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x06, 0x00);
 export const LOAD_END_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x06, 0x01);
+/** The safe point of the last complete pass of GC, as a u64. Without it a store only repeats that pass. */
+export const GC_DONE_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x07);
 /** Every local key is below this one. */
 export const LOCAL_MAX_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX + 1);
 /** `[REGION_META_MIN_KEY, REGION_META_MAX_KEY)` holds the state of every region. */

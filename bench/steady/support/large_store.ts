@@ -102,9 +102,9 @@ export class LargeStore {
   async replicate(): Promise<void> {
     await this.ctl("scheduler", "pause", "all", "86400");
     const { store } = await this.spawn("new", 0, ["nice", "-n", "19"]).ready();
-const added = mustPd(await this.pd.getAllStores()).find(({ address }) => address === store);
-// PD's default of 15 replicas a minute would leave the sender idle between them.
-await this.ctl("store", "limit", `${added?.id}`, "600");
+    const added = mustPd(await this.pd.getAllStores()).find(({ address }) => address === store);
+    // PD's default of 15 replicas a minute would leave the sender idle between them.
+    await this.ctl("store", "limit", `${added?.id}`, "600");
     const isCopied = ({ peers, pendingPeerIds }: LocatedRegion): boolean =>
       peers.filter(({ role }) => role === 0).length === 2 && pendingPeerIds.length === 0;
     await this.until(async () => (await this.regions()).every(isCopied));

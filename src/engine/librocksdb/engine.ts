@@ -219,7 +219,9 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     return this.cache.passing(this.engineSnapshot());
   }
 
-  private engineSnapshot(): Snapshot {
+  snapshotForSamples(): Snapshot { return this.cache.passing(this.locks.snapshot()); }
+
+private engineSnapshot(): Snapshot {
     this.handles.mustBeOpen();
     return new ColdSnapshot(
       this.fetcher,

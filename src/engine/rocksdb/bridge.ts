@@ -15,9 +15,9 @@ import { knownCode } from "../cold/need.js";
 import { FrameWriter } from "../frame.js";
 import type { ClosingWork } from "../tables/closing.js";
 import {
-  type FetchFrames,
   CONTROL_BYTES,
   CONTROL_WORDS,
+  type FetchFrames,
   type FromWorker,
   OP_PROPERTY,
   OWNER_MAIN,

@@ -192,7 +192,9 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     );
   }
 
-  private engineSnapshot(): Snapshot {
+  snapshotForSamples(): Snapshot { return this.cache.passing(this.locks.snapshot()); }
+
+private engineSnapshot(): Snapshot {
     this.handles.mustBeOpen();
     return new ColdSnapshot(this.fetcher, this.snapshots.take(this.fetcher.orders));
   }

@@ -4,7 +4,7 @@
  */
 import type { RocksdbBridge } from "./bridge.js";
 
-/** Flow control and the search for dead data ask each second. */
+/** Flow control asks each second. */
 const AGE_MAX_MS = 2500;
 
 export class RecentProperties {

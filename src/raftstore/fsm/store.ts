@@ -9,10 +9,10 @@ import type { Fsm, Priority, Slot } from "../../batch/index.js";
 import { applyStateKey, raftStateKey, regionStateKey } from "../../codec/index.js";
 import type { Region } from "../../region/index.js";
 import type { PeerContext } from "../peer/context.js";
+import { LATER } from "../log/disk_reads.js";
 import { readRegionLocalState } from "../types/local_state.js";
 import type { StoreMsg } from "../types/messages.js";
 import { EXTRA_MESSAGE, emptyMessage, type RaftMessage } from "../wire/message.js";
-import { LATER } from "../shared/disk_reads.js";
 import { claimCreate, judgeUnknown } from "./create.js";
 import { asksVote } from "./message.js";
 

@@ -3,7 +3,7 @@
  * that lags, and one for applying. Source: tikv raftstore/store/entry_storage.rs async_fetch.
  */
 import type { EntriesResult, Entry, FetchContext } from "../../raft/index.js";
-import { type DiskReads, LATER } from "../shared/disk_reads.js";
+import { type DiskReads, LATER } from "./disk_reads.js";
 import type { EntryStorage } from "./entry_storage.js";
 
 export interface FetchDeps {

@@ -2,9 +2,8 @@
 import { assert } from "../../base/index.js";
 import type { Caller } from "../../storage/index.js";
 import type { Rpc, Served } from "../rpc.js";
-import { type LaneOwner, type Ledger, ReadLane, type Regroup } from "./lane.js";
+import { type LaneOwner, type Ledger, ReadLane, type Regroup, type WaitingGet } from "./lane.js";
 import { isBudgeted } from "./reads.js";
-import { type WaitingGet } from "./lane.js";
 
 /** Unsent answers of any size that a read may overtake, where answers have no order. */
 const OVERTAKEN_MAX = 8;

@@ -25,8 +25,8 @@ const GROUP_MAX = 128;
 
 /** A command of BatchCommands, as it has arrived. */
 export interface WaitingGet {
-readonly origin: { readonly cmd: number; readonly idLow: number; readonly idHigh: number };
-readonly body: Uint8Array;
+  readonly origin: { readonly cmd: number; readonly idLow: number; readonly idHigh: number };
+  readonly body: Uint8Array;
 }
 
 /** Serves gets as if they had just arrived together. Those without room come to `admit` again. */

@@ -134,7 +134,10 @@ function send(
   stream.send(message, responses);
 }
 
-export function requestIdOf({ idHigh, idLow }: Pick<Origin, "idHigh" | "idLow">): ReturnType<typeof fromBigInt> {
+export function requestIdOf({
+  idHigh,
+  idLow,
+}: Pick<Origin, "idHigh" | "idLow">): ReturnType<typeof fromBigInt> {
   return fromBigInt((BigInt(idHigh) << 32n) | BigInt(idLow));
 }
 

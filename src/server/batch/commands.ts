@@ -11,6 +11,7 @@ import type { Logger } from "../../base/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import { forwardCall } from "../../net/index.js";
 import type { ReadBudget } from "../admission/budget.js";
+import type { WaitingGet } from "../admission/lane.js";
 import { resourceExhausted, SERVER_DRAINING } from "../grpc_status.js";
 import { ReaderWatchdog } from "../guard/reader_watchdog.js";
 import type { HealthController } from "../health.js";
@@ -21,7 +22,6 @@ import { frameOf } from "./regroup.js";
 import { SlowPath } from "./slow_path.js";
 import { BatchStream, type StreamEvents } from "./stream.js";
 import { TurnRunner } from "./turn.js";
-import { type WaitingGet } from "../admission/lane.js";
 
 export const BATCH_COMMANDS_PATH = "/tikvpb.Tikv/BatchCommands";
 

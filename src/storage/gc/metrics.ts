@@ -73,9 +73,11 @@ export class GcMetrics {
     this.onPassEnd();
   }
 
-  onPass(safePoint: bigint): void {
+  onSafePoint(safePoint: bigint): void { this.safePoint.set(Number(safePoint)); }
+
+onPass(safePoint: bigint): void {
     this.passRegions = 0;
-    this.safePoint.set(Number(safePoint));
+    this.onSafePoint(safePoint);
     this.status.set(1, { state: "working" });
     this.status.set(0, { state: "idle" });
   }

@@ -19,7 +19,7 @@
  * remembers for each region the safe point at which a version could first be deleted. Until then it
  * does not read the region again, unless a log entry or a snapshot has been applied there.
  *
- * The progress of a pass is not persisted: after a restart the first pass starts from the
+ * Only the end of a pass is persisted: one that a restart interrupts starts from the
  * beginning. Raw data is not collected here.
  * Source: tikv src/server/gc_worker/gc_manager.rs; the slices are ours, TiKV has a thread for it.
  */
@@ -40,6 +40,7 @@ import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import type { PdReply } from "../../region/index.js";
 import { RoundInterval } from "../interval.js";
 import type { GcMetrics } from "./metrics.js";
+import { decodeU64, encodeU64, GC_DONE_KEY } from "../../codec/index.js";
 
 /** Skimming so many entries takes about as long as collecting one key. */
 const SKIMMED_PER_KEY = 4;
@@ -98,7 +99,7 @@ export class GcWorker {
   private stopped = false;
   private round: Promise<void> = Promise.resolve();
   /** Invariant: every region that was here when the pass began has been through it. */
-  private done = 0n;
+  private done: bigint;
   /** The last safe point that was logged as ahead of PD's clock. */
   private ahead = 0n;
 
@@ -108,6 +109,9 @@ export class GcWorker {
     private readonly deps: GcWorkerDeps,
   ) {
     this.interval = new RoundInterval(pollIntervalMs, deps.timers);
+const record = deps.engine.get("raft", GC_DONE_KEY);
+this.done = record === undefined ? 0n : decodeU64(record);
+if (record !== undefined) deps.metrics.onSafePoint(this.done);
   }
 
   /** The safe point of the last pass that is complete; 0n before the first. */
@@ -165,7 +169,7 @@ export class GcWorker {
 
   /** Collects all regions that are here. A region that fails is left to the next pass. */
   async collect(safePoint: bigint): Promise<void> {
-    const { clock, logger, metrics, router } = this.deps;
+    const { clock, engine, logger, metrics, router } = this.deps;
     const started = clock.monotonicMs();
     // Before the first delete: from now on no request reads what will be deleted.
     router.gcSafePoint.raise(safePoint);
@@ -192,7 +196,11 @@ export class GcWorker {
     }
     metrics.onPassEnd();
     if (this.stopped || failed) return;
-    this.done = safePoint;
+    // The engine keeps a prefix of its writes, so the record survives a crash only with the deletes.
+const batch = engine.newWriteBatch();
+batch.put("raft", GC_DONE_KEY, encodeU64(safePoint));
+await engine.write(batch, { sync: false });
+this.done = safePoint;
     const seconds = (clock.monotonicMs() - started) / 1000;
     logger.info("gc is complete", { safe_point: safePoint, regions: seen.size, seconds });
   }

@@ -4,9 +4,9 @@ import { attempt, Miss } from "../../engine/index.js";
 import type { RawDeps } from "./context.js";
 import { nowSeconds } from "./context.js";
 import { newestValues, newestVersions } from "./newest_versions.js";
+import { GROUP_WAIT } from "../region/disk_waits.js";
 
-/** After this time each get of a group goes on alone, with its own deadline. */
-const GROUP_WAIT = { maxExecutionMs: 250 };
+
 
 export interface GroupedGetsResult extends ArenaGetResult {
   /** Present if memory lacks some keys. Then only the rows with at least one byte are answers. */

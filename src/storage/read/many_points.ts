@@ -24,12 +24,12 @@ import { TxnSnapshot } from "../txn/snapshot.js";
 import type { ExecDetails, GroupSink, TxnContext } from "../txn/types.js";
 import { memoryConflict, type ReadPreparerDeps, readPointOf, refuseRead } from "./prepare.js";
 import { ReadRun } from "./run.js";
+import { GROUP_WAIT } from "../region/disk_waits.js";
 
 const TAG = "get";
 /** Fewest keys of a batch get that the kernel reads. */
 const KEYS_MIN = 2;
-/** After this time each get of a group goes on alone, so that those in memory wait no longer for the others. */
-const GROUP_WAIT = { maxExecutionMs: 50 };
+
 
 export class TxnPoints {
   private readonly lockProbe = new LockProbe();

@@ -28,6 +28,12 @@ const WAIT_MAX_MS = 60_000;
 /** A request that could be answered at once should not share a wait that is longer than this. */
 const SHORT_WAIT_MS = 20;
 
+/**
+ * After this time each get of a group goes on alone, with its own deadline. That doubles their cost, so a
+ * store that is merely busy must not reach it.
+ */
+export const GROUP_WAIT = { maxExecutionMs: 250 };
+
 const failure = (error: RegionError): DiskFailure => err({ type: "region", error });
 const TOO_MANY = failure(serverIsBusy("too many reads wait for the disk", "scheduler is busy"));
 const TOO_SLOW = failure(

@@ -54,7 +54,7 @@ const FLUSH_BYTES_MIN = 8 * MIB;
 const FLUSH_SPAN = { first: Uint8Array.of(0), last: Uint8Array.of(1) };
 
 export interface ReclaimerDeps {
-  readonly engine: Pick<Engine, "snapshot" | "stats">;
+  readonly engine: Pick<Engine, "snapshot" | "snapshotForSamples" | "stats">;
   readonly tables: TableFiles;
   readonly router: Pick<RegionRouter, "delegates" | "send">;
   readonly leftovers: Pick<RawLeftovers, "hiddenFrom" | "remove" | "stop">;

@@ -26,7 +26,7 @@ export interface LiveSample {
 }
 
 export interface SurveyDeps {
-  readonly engine: Pick<Engine, "snapshot">;
+  readonly engine: Pick<Engine, "snapshot" | "snapshotForSamples">;
   readonly scheduler: JobScheduler;
   readonly tables: Pick<TableFiles, "list" | "sample">;
   readonly logger: Logger;
@@ -133,7 +133,7 @@ export class TableSurvey {
   /** Resolves with undefined if the engine no longer holds a sampled value. */
   private lookUp(sample: TableSample): Promise<LiveSample | undefined> {
     const { engine, hiddenFrom, scheduler } = this.deps;
-    const snapshot = engine.snapshot();
+    const snapshot = engine.snapshotForSamples?.() ?? engine.snapshot();
     const read = (): LiveSample | undefined => {
       const value = snapshot.get(sample.cf, sample.key);
       if (value === undefined || !isStillStored(sample, value)) return undefined;

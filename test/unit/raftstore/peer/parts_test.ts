@@ -25,7 +25,7 @@ import { EpochBarrier, HELD_MAX } from "../../../../src/raftstore/peer/epoch_bar
 import { PeerLease } from "../../../../src/raftstore/peer/lease.js";
 import { ProposalQueue, WriteBuffer } from "../../../../src/raftstore/peer/proposal.js";
 import { ReadQueue } from "../../../../src/raftstore/peer/read_queue.js";
-import { DiskReads } from "../../../../src/raftstore/shared/disk_reads.js";
+import { DiskReads } from "../../../../src/raftstore/log/disk_reads.js";
 import { coldEngine } from "../../../support/engine/cached_engine.js";
 import { type Entry, EntryType, encodeEntryForTest } from "../../../support/raft/entries.js";
 

@@ -458,7 +458,6 @@ test("a large region is split by the sizes of its files, at stored keys without 
   assert.equal(placesFor(3000), [], "the files are much compressed");
 });
 
-
 function approximate(engine: Engine, region: ReturnType<typeof testRegion>) {
   const snapshot = engine.snapshot();
   try {

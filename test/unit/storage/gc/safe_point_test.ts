@@ -322,4 +322,15 @@ test("the safe point is raised before versions go, and is there after a restart"
     assert.is(reopened.value, 50n);
   }));
 
+test("a pass that has ended is not repeated after a restart", () =>
+withTxnRegions(async (setup) => {
+assert.is(workerOf(setup).safePoint, 0n, "an older directory has no record");
+await workerOf(setup).collect(50n);
+const record = setup.engine.get("raft", Uint8Array.of(1, 7));
+assert.equal([...(record ?? [])], [0, 0, 0, 0, 0, 0, 0, 50]);
+const stopped = workerOf(setup);
+await Promise.all([stopped.collect(60n), stopped.stop()]);
+assert.is(workerOf(setup).safePoint, 50n);
+}));
+
 test.run();
