@@ -344,8 +344,8 @@ export interface Engine {
    * refused. Absent where all data is in memory.
    */
   snapshotForGets?(): Snapshot;
-/** Returns a snapshot whose reads load nothing into the range cache. Absent where there is none. */
-snapshotForSamples?(): Snapshot;
+  /** Returns a snapshot whose reads load nothing into the range cache. Absent where there is none. */
+  snapshotForSamples?(): Snapshot;
 
   newWriteBatch(): WriteBatch;
   /**

@@ -219,9 +219,11 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     return this.cache.passing(this.engineSnapshot());
   }
 
-  snapshotForSamples(): Snapshot { return this.cache.passing(this.locks.snapshot()); }
+  snapshotForSamples(): Snapshot {
+    return this.cache.passing(this.locks.snapshot());
+  }
 
-private engineSnapshot(): Snapshot {
+  private engineSnapshot(): Snapshot {
     this.handles.mustBeOpen();
     return new ColdSnapshot(
       this.fetcher,

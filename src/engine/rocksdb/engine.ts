@@ -192,9 +192,11 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     );
   }
 
-  snapshotForSamples(): Snapshot { return this.cache.passing(this.locks.snapshot()); }
+  snapshotForSamples(): Snapshot {
+    return this.cache.passing(this.locks.snapshot());
+  }
 
-private engineSnapshot(): Snapshot {
+  private engineSnapshot(): Snapshot {
     this.handles.mustBeOpen();
     return new ColdSnapshot(this.fetcher, this.snapshots.take(this.fetcher.orders));
   }

@@ -5,9 +5,9 @@
 
 import type { Engine } from "../../engine/index.js";
 import type { RegionReport, StoreInfo, StoreStats, TimeInterval } from "../../region/index.js";
+import { type DiskReads, LATER } from "../log/disk_reads.js";
 import { downPeers } from "../peer/health.js";
 import type { Peer } from "../peer/peer.js";
-import { type DiskReads, LATER } from "../log/disk_reads.js";
 import type { RaftstoreGauges } from "../shared/metrics.js";
 import type { RegionSnapshots } from "../snapshot/manager.js";
 import { approximateIn, SAMPLE } from "../split/approximate.js";

@@ -73,9 +73,11 @@ export class GcMetrics {
     this.onPassEnd();
   }
 
-  onSafePoint(safePoint: bigint): void { this.safePoint.set(Number(safePoint)); }
+  onSafePoint(safePoint: bigint): void {
+    this.safePoint.set(Number(safePoint));
+  }
 
-onPass(safePoint: bigint): void {
+  onPass(safePoint: bigint): void {
     this.passRegions = 0;
     this.onSafePoint(safePoint);
     this.status.set(1, { state: "working" });

@@ -25,7 +25,7 @@
  */
 
 import { type Clock, errorMessage, type Logger, type Timers } from "../../base/index.js";
-import { dataKey, TS_MAX } from "../../codec/index.js";
+import { dataKey, decodeU64, encodeU64, GC_DONE_KEY, TS_MAX } from "../../codec/index.js";
 import type { Engine, MayBeCold } from "../../engine/index.js";
 import {
   type GcSkim,
@@ -40,7 +40,6 @@ import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import type { PdReply } from "../../region/index.js";
 import { RoundInterval } from "../interval.js";
 import type { GcMetrics } from "./metrics.js";
-import { decodeU64, encodeU64, GC_DONE_KEY } from "../../codec/index.js";
 
 /** Skimming so many entries takes about as long as collecting one key. */
 const SKIMMED_PER_KEY = 4;
@@ -109,9 +108,9 @@ export class GcWorker {
     private readonly deps: GcWorkerDeps,
   ) {
     this.interval = new RoundInterval(pollIntervalMs, deps.timers);
-const record = deps.engine.get("raft", GC_DONE_KEY);
-this.done = record === undefined ? 0n : decodeU64(record);
-if (record !== undefined) deps.metrics.onSafePoint(this.done);
+    const record = deps.engine.get("raft", GC_DONE_KEY);
+    this.done = record === undefined ? 0n : decodeU64(record);
+    if (record !== undefined) deps.metrics.onSafePoint(this.done);
   }
 
   /** The safe point of the last pass that is complete; 0n before the first. */
@@ -197,10 +196,10 @@ if (record !== undefined) deps.metrics.onSafePoint(this.done);
     metrics.onPassEnd();
     if (this.stopped || failed) return;
     // The engine keeps a prefix of its writes, so the record survives a crash only with the deletes.
-const batch = engine.newWriteBatch();
-batch.put("raft", GC_DONE_KEY, encodeU64(safePoint));
-await engine.write(batch, { sync: false });
-this.done = safePoint;
+    const batch = engine.newWriteBatch();
+    batch.put("raft", GC_DONE_KEY, encodeU64(safePoint));
+    await engine.write(batch, { sync: false });
+    this.done = safePoint;
     const seconds = (clock.monotonicMs() - started) / 1000;
     logger.info("gc is complete", { safe_point: safePoint, regions: seen.size, seconds });
   }

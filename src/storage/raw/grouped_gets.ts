@@ -1,12 +1,10 @@
 /** The raw gets that BatchCommands serves together, from the newest state. Hot path. */
 import type { ArenaGet, ArenaGetResult, Engine, Snapshot } from "../../engine/index.js";
 import { attempt, Miss } from "../../engine/index.js";
+import { GROUP_WAIT } from "../region/disk_waits.js";
 import type { RawDeps } from "./context.js";
 import { nowSeconds } from "./context.js";
 import { newestValues, newestVersions } from "./newest_versions.js";
-import { GROUP_WAIT } from "../region/disk_waits.js";
-
-
 
 export interface GroupedGetsResult extends ArenaGetResult {
   /** Present if memory lacks some keys. Then only the rows with at least one byte are answers. */

@@ -19,17 +19,16 @@ import {
   type Statistics,
 } from "../../mvcc/index.js";
 import { checkKeysInRegion } from "../../raftstore/index.js";
+import { GROUP_WAIT } from "../region/disk_waits.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import type { ExecDetails, GroupSink, TxnContext } from "../txn/types.js";
 import { memoryConflict, type ReadPreparerDeps, readPointOf, refuseRead } from "./prepare.js";
 import { ReadRun } from "./run.js";
-import { GROUP_WAIT } from "../region/disk_waits.js";
 
 const TAG = "get";
 /** Fewest keys of a batch get that the kernel reads. */
 const KEYS_MIN = 2;
-
 
 export class TxnPoints {
   private readonly lockProbe = new LockProbe();

@@ -15,6 +15,7 @@ import {
   LOAN_MAX_BYTES,
   RESERVE_BYTES,
 } from "../../../../src/raftstore/log/cache_reserve.js";
+import { DiskReads } from "../../../../src/raftstore/log/disk_reads.js";
 import { EntryFetches } from "../../../../src/raftstore/log/entry_fetch.js";
 import {
   ENTRY_CACHE_MAX_BYTES,
@@ -25,7 +26,6 @@ import { EpochBarrier, HELD_MAX } from "../../../../src/raftstore/peer/epoch_bar
 import { PeerLease } from "../../../../src/raftstore/peer/lease.js";
 import { ProposalQueue, WriteBuffer } from "../../../../src/raftstore/peer/proposal.js";
 import { ReadQueue } from "../../../../src/raftstore/peer/read_queue.js";
-import { DiskReads } from "../../../../src/raftstore/log/disk_reads.js";
 import { coldEngine } from "../../../support/engine/cached_engine.js";
 import { type Entry, EntryType, encodeEntryForTest } from "../../../support/raft/entries.js";
 

@@ -170,8 +170,8 @@ test("a read that has its snapshot sees all of it, whatever GC does afterwards",
     const earlier = view();
     const before = dumpEngine(engine).length;
     await workerOf(setup).collect(50n);
-    // One line more: the record of the safe point.
-    assert.is(dumpEngine(engine).length, before - KEYS.length + 1);
+    // Two lines more: the records of the safe point and of the pass.
+    assert.is(dumpEngine(engine).length, before - KEYS.length + 2);
     assert.equal(
       read(earlier),
       KEYS.map((key) => `${key}@10`),
@@ -323,14 +323,14 @@ test("the safe point is raised before versions go, and is there after a restart"
   }));
 
 test("a pass that has ended is not repeated after a restart", () =>
-withTxnRegions(async (setup) => {
-assert.is(workerOf(setup).safePoint, 0n, "an older directory has no record");
-await workerOf(setup).collect(50n);
-const record = setup.engine.get("raft", Uint8Array.of(1, 7));
-assert.equal([...(record ?? [])], [0, 0, 0, 0, 0, 0, 0, 50]);
-const stopped = workerOf(setup);
-await Promise.all([stopped.collect(60n), stopped.stop()]);
-assert.is(workerOf(setup).safePoint, 50n);
-}));
+  withTxnRegions(async (setup) => {
+    assert.is(workerOf(setup).safePoint, 0n, "an older directory has no record");
+    await workerOf(setup).collect(50n);
+    const record = setup.engine.get("raft", Uint8Array.of(1, 7));
+    assert.equal([...(record ?? [])], [0, 0, 0, 0, 0, 0, 0, 50]);
+    const stopped = workerOf(setup);
+    await Promise.all([stopped.collect(60n), stopped.stop()]);
+    assert.is(workerOf(setup).safePoint, 50n);
+  }));
 
 test.run();
