@@ -1,6 +1,6 @@
 /**
- * What ordinary clients get from one store, on both bindings, and whether that meets the project's goals.
- * The clients are go-ycsb and `rutile/client`. The server has one core, and the client the other.
+ * What ordinary clients get from one store or three, on both bindings, and whether that meets the goals.
+ * The clients are go-ycsb and `rutile/client`. A single store has one core, and the client the other.
  */
 import { closeSync, fdatasyncSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
@@ -12,6 +12,7 @@ import {
   chosenLines,
   type Goal,
   LATENCY,
+  LATENCY_P99,
   type Line,
   type Load,
   measureLines,
@@ -87,6 +88,25 @@ function insertRows(ycsb: Ycsb): Rows {
   };
 }
 
+/** Three stores and PD beside three members of etcd. The time is that of all members. */
+function replicatedRows(ycsb: Ycsb): Rows {
+  const goals = [{ factor: 1, of: "etcd" }] as const;
+  const linesOf = (name: string, api: YcsbLoad["api"]): Line[] => {
+    const load = ycsb.load(`three members, ${name} insert`, {
+      api,
+      workload: "insert",
+      peers: ["etcd"],
+      isReplicated: true,
+    });
+    return [
+      timeOf(load, ...goals),
+      { title: `${load.name}, p99`, load, metric: LATENCY_P99, goals },
+      rateOf(load),
+    ];
+  };
+  return { raw_replicated: linesOf("raw", "raw"), txn_replicated: linesOf("transactional", "txn") };
+}
+
 /** Rows without goals, which run only when `--rows` names them. */
 function furtherRows(ycsb: Ycsb, own: OwnClient): Rows {
   const rows: Record<string, Line[]> = {};
@@ -120,7 +140,12 @@ function furtherRows(ycsb: Ycsb, own: OwnClient): Rows {
 export async function run(context: BenchContext): Promise<Report[]> {
   const options = goalOptions(context);
   const [ycsb, own] = [new Ycsb(options), new OwnClient(options)];
-  const rows = { ...readRows(ycsb, own), ...insertRows(ycsb), ...furtherRows(ycsb, own) };
+  const rows = {
+    ...readRows(ycsb, own),
+    ...insertRows(ycsb),
+    ...replicatedRows(ycsb),
+    ...furtherRows(ycsb, own),
+  };
   const [hasGo, hasEtcd] = [hasProgram("go"), hasProgram("etcd")];
   if (!hasGo) console.log("client: SKIP the rows of go-ycsb, needs go");
   if (!hasEtcd) console.log("client: SKIP the figures of etcd, needs etcd");

@@ -21,6 +21,9 @@ export interface ClusterUsage extends Usage {
 }
 
 export interface BenchCluster {
+  readonly pdAddress: string;
+  /** Of PD and the stores; none on other systems than Linux. */
+  readonly pids: readonly number[];
   /** Returns the address and ids of the first region's leader, for a load. */
   leader(): Promise<StoreAddress>;
   stats(): Promise<ClusterUsage>;
@@ -72,6 +75,11 @@ async function locate(pd: PdClient): Promise<StoreAddress | undefined> {
   };
 }
 
+function childrenOf({ pid }: ChildProcess): number[] {
+  if (process.platform !== "linux") return [];
+  return readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ").map(Number);
+}
+
 async function stopProcess(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null) return;
   const ended = new Promise((resolve) => child.once("exit", resolve));
@@ -80,12 +88,15 @@ async function stopProcess(child: ChildProcess): Promise<void> {
 }
 
 /** Starts PD and three stores and waits until the first region has a replica on each. */
-export async function startCluster(extra: readonly string[] = []): Promise<BenchCluster> {
+export async function startCluster(main = MAIN, env = {}): Promise<BenchCluster> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-bench-cluster-"));
   const readyFile = join(directory, "ready.json");
   const flags = ["--stores", String(STORES), "--base-port", "0", "--ready-file", readyFile];
-  const args = [MAIN, "up", ...flags, "--data-dir", join(directory, "data"), ...extra];
-  const child = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "inherit"] });
+  const args = [main, "up", ...flags, "--data-dir", join(directory, "data")];
+  const child = spawn(process.execPath, args, {
+    stdio: ["ignore", "ignore", "inherit"],
+    env: { ...process.env, ...env },
+  });
   let pd: PdClient | undefined;
   const stop = async (): Promise<void> => {
     pd?.close();
@@ -102,6 +113,8 @@ export async function startCluster(extra: readonly string[] = []): Promise<Bench
     pd = client;
     await eventually("three replicas", async () => (await locate(client)) !== undefined);
     return {
+      pdAddress: info.pd,
+      pids: childrenOf(child),
       leader: async () => (await locate(client)) as StoreAddress,
       stats: async () => clusterSum(await Promise.all(info.stores.map(usageOfStore))),
       stop,

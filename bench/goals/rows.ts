@@ -36,7 +36,7 @@ export interface Load {
   readonly hasConnections?: boolean;
   /** Whether it changes the data so that it can run only once. */
   readonly isOnce?: boolean;
-  measure(side: Side, connections: number): Promise<Sample>;
+  measure(side: Side, connections: number, isWarmUp?: boolean): Promise<Sample>;
 }
 
 export interface Metric {
@@ -50,6 +50,7 @@ export const SERVER_TIME: Metric = { unit: "us", better: "lower", of: (it) => it
 export const BOTH_TIMES: Metric = { ...SERVER_TIME, of: (it) => it.serverUs + it.clientUs };
 export const CLIENT_TIME: Metric = { ...SERVER_TIME, of: (it) => it.clientUs };
 export const LATENCY: Metric = { ...SERVER_TIME, of: (it) => it.p50Us ?? Number.NaN };
+export const LATENCY_P99: Metric = { ...SERVER_TIME, of: (it) => it.p99Us ?? Number.NaN };
 
 export function figureIn(unit: string): Metric {
   return { unit, better: "lower", of: (it) => it.figure ?? Number.NaN };
@@ -142,11 +143,11 @@ export async function measureLines(
       for (let round = first; round <= last; round++) {
         for (const { samples, side } of measured) {
           if (round === 0 && side.name === "etcd") continue;
-          const sample = await load.measure(side, connections);
-          if (round === 0) continue;
-          samples.push(sample);
+          const sample = await load.measure(side, connections, round === 0);
+          if (round > 0) samples.push(sample);
+          const label = `${labelOf(side, options)}${round === 0 ? ", warm-up" : ""}`;
           const over = load.hasConnections ? `, ${connections} connections` : "";
-          console.log(`${load.name}${over}, ${labelOf(side, options)}: ${textOf(sample)}`);
+          console.log(`${load.name}${over}, ${label}: ${textOf(sample)}`);
         }
       }
       all.push(...measured);

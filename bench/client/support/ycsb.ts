@@ -4,11 +4,13 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { buildYcsb } from "../../../test/support/interop.js";
 import type { Rutile } from "../../../test/support/process/rutile.js";
-import type { GoalOptions } from "../../goals/options.js";
+import { startCluster } from "../../cluster/stores.js";
+import { BINDINGS, type GoalOptions, programOf } from "../../goals/options.js";
 import type { Load, Peer, Sample, Side } from "../../goals/rows.js";
 import { Servers, startBuild } from "../../goals/servers.js";
 import { startEtcd } from "../../server/support/etcd.js";
 import {
+  ANY_CORE,
   Child,
   LOADER_CORE,
   mainThreadUs,
@@ -45,6 +47,8 @@ const SHARED = [
 const THREADS = 64;
 /** Key numbers that are set aside for one round of inserts. */
 const INSERTS_MAX = 100_000_000;
+/** The warm-up of inserts lasts as long as so many rounds: code that runs once for a batch gets hot late. */
+const INSERT_WARM_UP_ROUNDS = 5;
 const FLOOR = fileURLToPath(new URL("./floor.js", import.meta.url));
 
 export interface YcsbLoad {
@@ -52,6 +56,8 @@ export interface YcsbLoad {
   readonly workload: keyof typeof WORKLOADS | "insert";
   readonly threads?: number;
   readonly peers?: readonly Peer[];
+  /** Whether three members serve it. They and the client run on any core. */
+  readonly isReplicated?: boolean;
 }
 
 interface Server {
@@ -59,6 +65,7 @@ interface Server {
   /** The property that tells the driver where to connect. */
   readonly address: string;
   readonly pids: readonly (number | undefined)[];
+  readonly isReplicated?: boolean;
   hasRecords: boolean;
   stop(): Promise<unknown>;
 }
@@ -92,9 +99,21 @@ async function startFloor(): Promise<Server> {
 async function startServer(side: Side): Promise<Server> {
   if (side.build !== undefined) return serverOf(startBuild(side.build, side.name));
   if (side.name === "floor") return startFloor();
-  const { pid, port, stop } = await startEtcd();
+  return etcdServer(1);
+}
+
+async function etcdServer(members: number): Promise<Server> {
+  const { pids, port, stop } = await startEtcd(members);
   const address = `etcd.endpoints=127.0.0.1:${port}`;
-  return { driver: "etcd", address, pids: [pid], hasRecords: false, stop };
+  return { driver: "etcd", address, pids, hasRecords: false, stop };
+}
+
+async function startReplicated(side: Side): Promise<Server> {
+  if (side.build === undefined) return { ...(await etcdServer(3)), isReplicated: true };
+  const env = { RUTILE_ENGINE_BINDING: BINDINGS[side.name] };
+  const { pdAddress, pids, stop } = await startCluster(programOf(side.build), env);
+  const address = `tikv.pd=${pdAddress}`;
+  return { driver: "tikv", address, pids, isReplicated: true, hasRecords: false, stop };
 }
 
 export class Ycsb {
@@ -105,7 +124,8 @@ export class Ycsb {
   constructor(private readonly options: GoalOptions) {}
 
   load(name: string, load: YcsbLoad): Load {
-    const measure = (side: Side, connections: number) => this.measure(load, side, connections);
+    const measure = (side: Side, connections: number, isWarmUp?: boolean) =>
+      this.measure(load, side, connections, isWarmUp === true);
     return { name, peers: load.peers ?? [], hasConnections: true, measure };
   }
 
@@ -113,11 +133,20 @@ export class Ycsb {
     return this.servers.stop();
   }
 
-  private async measure(load: YcsbLoad, side: Side, connections: number): Promise<Sample> {
-    const { records, seconds, threads = load.threads ?? THREADS } = this.options;
+  private async measure(
+    load: YcsbLoad,
+    side: Side,
+    connections: number,
+    isWarmUp: boolean,
+  ): Promise<Sample> {
+    const { records, threads = load.threads ?? THREADS } = this.options;
     // Raw pairs and transactions must not share a store of API V1.
     const purpose = side.build !== undefined && load.api !== "raw" ? "transactions" : "";
-    const server = await this.servers.of(side, purpose, () => startServer(side));
+    const server = await (load.isReplicated === true
+      ? this.servers.of(side, `replicated ${purpose}`, () => startReplicated(side))
+      : this.servers.of(side, purpose, () => startServer(side)));
+    const isLong = isWarmUp && load.workload === "insert" && side.build !== undefined;
+    const seconds = this.options.seconds * (isLong ? INSERT_WARM_UP_ROUNDS : 1);
     const shared = [...APIS[load.api], `tikv.conncount=${connections}`];
     const timed = [...shared, `threadcount=${threads}`, `seconds=${seconds}`];
     if (load.workload === "insert") {
@@ -151,7 +180,8 @@ export class Ycsb {
       sample = {
         perSecond: done / seconds,
         serverUs: (usedUs() - before.server) / done,
-        ...(server.driver === "tikv" && { loopUs: (loopUs() - before.loop) / done }),
+        ...(server.driver === "tikv" &&
+          server.isReplicated !== true && { loopUs: (loopUs() - before.loop) / done }),
         clientUs: clientUs / done,
         p50Us,
         p99Us,
@@ -163,14 +193,14 @@ export class Ycsb {
   }
 
   private async run(
-    { address, driver }: Server,
+    { address, driver, isReplicated }: Server,
     phase: string,
     properties: readonly string[],
     onLine: (line: string) => void = () => {},
   ): Promise<void> {
     this.program ??= await buildYcsb();
     const args = [driver, phase, ...SHARED, address, ...properties];
-    const child = pinned(LOADER_CORE, this.program, args);
+    const child = pinned(isReplicated === true ? ANY_CORE : LOADER_CORE, this.program, args);
     createInterface({ input: child.stdout as NodeJS.ReadableStream }).on("line", onLine);
     const [code] = await once(child, "close");
     if (code !== 0) throw new Error(`go-ycsb ended with code ${code}: ${args.join(" ")}`);

@@ -42,6 +42,7 @@ export interface Etcd {
   readonly port: number;
   /** Of the leader. */
   readonly pid: number | undefined;
+  readonly pids: readonly (number | undefined)[];
   stats(): Promise<Usage>;
   stop(): Promise<void>;
 }
@@ -139,7 +140,7 @@ export async function startEtcd(members = 1, route = async (port: number) => por
   }
   const stats = async (): Promise<Usage> => sumOf(await Promise.all(all.map(usageOfMember)));
   const { port, process } = (await leader()) as Member;
-  return { port, pid: process.pid, stats, stop };
+  return { port, pid: process.pid, pids: all.map((member) => member.process.pid), stats, stop };
 }
 
 /** Returns the total usage of several servers. */
