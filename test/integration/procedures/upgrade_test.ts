@@ -1,9 +1,9 @@
 /**
- * Rolling upgrades under load from the two commits whose clusters must go on working, with PD first and
+ * Rolling upgrades under load from the commits whose clusters must go on working, with PD first and
  * with the stores first. In between, stores of both versions lead, send snapshots and are asked to merge.
  * Raw keys of API V2 are left out, because old stores lose writes to them when leaders change.
  * @full
- * @variants UPGRADE_FROM=74b8804,f8c8a979
+ * @variants UPGRADE_FROM=74b8804,f8c8a979,f509179c
  * @timeout 1200
  * @seconds 30
  * @cluster
@@ -19,6 +19,8 @@ import { Site, until } from "../../support/procedures/site.js";
 
 const FROM = process.env.UPGRADE_FROM ?? "74b8804";
 const IS_OLDEST = FROM === "74b8804";
+/** Such a version tells PD that it understands merges and hibernation, so nothing waits for it. */
+const KNOWS_CAPABILITIES = FROM === "f509179c";
 const HIBERNATED = 'tikv_raftstore_hibernated_peer_state{state="hibernated"}';
 /** With this key a new leader puts marks into its logs, which old followers must skip. */
 const CHECK_INTERVAL = "raftstore.consistency-check-interval";
@@ -80,10 +82,53 @@ async function usesEverything(site: Site): Promise<void> {
     assert.is(fields.find(({ name }) => name === "git_hash")?.value, BUILD_ID);
     assert.is(fields.find(({ name }) => name === "version")?.value, "8.5.0");
   }
+  await mergesAndSleeps(site);
+}
+
+async function mergesAndSleeps(site: Site): Promise<void> {
   await site.merge(await site.splitAnew());
   const [store] = site.runningStores as [Host];
   await until("a region sleeps", async () => (await scrape(store.status)).get(HIBERNATED) > 0);
   await site.ctl("consistency-check");
+}
+
+/** The last old store holds merges back, also if it was down when PD restarted. */
+async function holdsBack(site: Site, first: Host, third: Host): Promise<void> {
+  await third.stop();
+  await site.pd.restart();
+  await third.start();
+  const why = new RegExp(`merge is off because store ${third.id} runs an older version`);
+  await until("PD refuses a merge", async () => {
+    const pair = (await site.regions()).slice(0, 2).map(({ id }) => id);
+    return why.test((await site.tryCtl("operator", "add", "merge-region", ...pair)).error);
+  });
+  await site.ctl("config", "set", "schedule.split-merge-interval=0s");
+  await site.shows(why, "operator", "why");
+  await site.ctl("config", "set", "schedule.split-merge-interval=1h");
+  await site.replicated();
+  assert.is((await scrape(first.status)).get(HIBERNATED), 0);
+}
+
+/** After a merge, neither a new store nor a member may run the old version. */
+async function isRefused(site: Site, third: Host, old: Program): Promise<void> {
+  await site.pd.restart();
+  await third.stop();
+  third.program = old;
+  for (const store of [third, site.newStore(old)]) {
+    assert.match(await store.refusal(), /too old for this cluster, which has used merge/);
+  }
+  third.program = THIS_PROGRAM;
+  await third.start();
+  await site.replicated();
+}
+
+/** A version that understands all that is in use opens what this one has written, and leads again. */
+async function goesBack(site: Site, store: Host, old: Program): Promise<void> {
+  await store.restart(old);
+  await site.replicated();
+  await site.ctl("config", "set", "schedule.leader-schedule-limit=0");
+  await leadAll(site, store);
+  await site.check();
 }
 
 function pdFirst(old: Program): void {
@@ -103,34 +148,12 @@ function pdFirst(old: Program): void {
     await upgrade(site, first, true);
     await upgrade(site, second, true);
 
-    // The last old store holds merges back, also if it was down when PD restarted.
-    await third.stop();
-    await site.pd.restart();
-    await third.start();
-    const why = new RegExp(`merge is off because store ${third.id} runs an older version`);
-    await until("PD refuses a merge", async () => {
-      const pair = (await site.regions()).slice(0, 2).map(({ id }) => id);
-      return why.test((await site.tryCtl("operator", "add", "merge-region", ...pair)).error);
-    });
-    await site.ctl("config", "set", "schedule.split-merge-interval=0s");
-    await site.shows(why, "operator", "why");
-    await site.ctl("config", "set", "schedule.split-merge-interval=1h");
-    await site.replicated();
-    assert.is((await scrape(first.status)).get(HIBERNATED), 0);
-
+    if (KNOWS_CAPABILITIES) await mergesAndSleeps(site);
+    else await holdsBack(site, first, third);
     await upgrade(site, third, true);
     await usesEverything(site);
-
-    // After a merge, neither a new store nor a member may run the old version.
-    await site.pd.restart();
-    await third.stop();
-    third.program = old;
-    for (const store of [third, site.newStore(old)]) {
-      assert.match(await store.refusal(), /too old for this cluster, which has used merge/);
-    }
-    third.program = THIS_PROGRAM;
-    await third.start();
-    await site.replicated();
+    if (KNOWS_CAPABILITIES) await goesBack(site, third, old);
+    else await isRefused(site, third, old);
   });
   suite.run();
 }
