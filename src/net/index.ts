@@ -11,7 +11,14 @@ export {
   listenFront,
 } from "./front.js";
 export { type GrpcInjector, grpcInjector } from "./grpc.js";
-export { FrameSplitter, frameOf, messageOf } from "./grpc_frames.js";
+export {
+  FRAME_HEADER_BYTES,
+  FrameSplitter,
+  firstMessageOf,
+  frameHeaderOf,
+  frameOf,
+  messageOf,
+} from "./grpc_frames.js";
 export { type CallWithStream, http2Stream, readingCall, sessionOf } from "./grpc_internals.js";
 export { takenBytes } from "./grpc_link.js";
 export {

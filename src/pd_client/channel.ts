@@ -17,6 +17,7 @@ import {
   PORTLESS_TARGET,
   widenAnswers,
 } from "../tls/index.js";
+import { allowDirectCalls } from "./direct_call.js";
 
 /** A call that did not get an answer. `status` is gRPC's number. */
 export interface CallFailure {
@@ -56,6 +57,7 @@ const CHANNEL_OPTIONS = {
 export function openChannel(address: string, tls?: ClientTls, onSocket?: OnSocket): Client {
   const channel = openUploadChannel(address, tls, onSocket);
   if (!isPortless(address)) widenAnswers(channel);
+  allowDirectCalls(channel);
   return channel;
 }
 

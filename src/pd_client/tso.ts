@@ -5,14 +5,15 @@
  * because a lost timestamp does no harm.
  */
 
-import { type ClientDuplexStream, Metadata, status } from "@grpc/grpc-js";
-import { assert, err, ok } from "../base/index.js";
+import { Metadata, status } from "@grpc/grpc-js";
+import { assert, err, errorMessage, ok } from "../base/index.js";
 import { composeTsUnchecked } from "../codec/index.js";
 import { Link, leadingU64, TIMESTAMPS_PATH, u64Bytes } from "../link/index.js";
-import { deserializer, methodInfo, type pdpb, serializer, toBigInt } from "../pb/index.js";
+import { methodInfo, type pdpb, toBigInt } from "../pb/index.js";
 import type { PdFailure, PdReply } from "../region/index.js";
 import { monotonicMs, setImmediate, startDeadline, type Timer } from "../timers/index.js";
 import { requestHeader } from "./caller.js";
+import { DirectCall } from "./direct_call.js";
 import { callFailure, headerFailure, isLeaderChange, unavailable } from "./failure.js";
 import type { Leader, PdMembers } from "./members.js";
 import type { PdClientOptions } from "./options.js";
@@ -25,8 +26,6 @@ const BATCH_MAX = 65_536;
 const RETRIES_MAX = 1;
 
 const TSO = methodInfo("pdpb.PD", "Tso");
-
-type TsoStream = ClientDuplexStream<pdpb.ITsoRequest, pdpb.TsoResponse>;
 
 interface Waiter {
   readonly count: number;
@@ -44,7 +43,7 @@ export class TsoClient {
   private readonly options: PdClientOptions;
   private waiting: Waiter[] = [];
   private inFlight: Batch[] = [];
-  private stream: TsoStream | undefined;
+  private stream: DirectCall | undefined;
   private leader: Leader | undefined;
   private pumping = false;
   private retries = 0;
@@ -122,22 +121,19 @@ export class TsoClient {
 
   private open(leader: Leader): void {
     assert(!(leader.channel instanceof Link), "a link needs no stream for timestamps");
-    const stream = leader.channel.makeBidiStreamRequest(
-      TSO.path,
-      serializer(TSO.request),
-      deserializer(TSO.response),
-      new Metadata(),
-    );
+    const stream: DirectCall = new DirectCall(leader.channel, TSO.path, new Metadata(), {
+      onMessage: (message) => this.onMessage(stream, message),
+      onEnd: ({ code, details }) => {
+        const failure = {
+          status: code,
+          message: code === status.OK ? "stream is closed" : details,
+        };
+        if (code === status.OK || isLeaderChange(failure)) this.members.forget(leader);
+        this.onEnd(stream, callFailure(failure));
+      },
+    });
     this.stream = stream;
     this.leader = leader;
-    stream.on("data", (response: pdpb.TsoResponse) => this.onResponse(stream, response));
-    stream.on("error", () => {});
-    stream.on("status", (end: { code: status; details: string }) => {
-      const message = end.code === status.OK ? "stream is closed" : end.details;
-      const failure = { status: end.code, message };
-      if (end.code === status.OK || isLeaderChange(failure)) this.members.forget(leader);
-      this.onEnd(stream, callFailure(failure));
-    });
   }
 
   private send(): void {
@@ -150,10 +146,24 @@ export class TsoClient {
     }
     this.waiting.splice(0, waiters.length);
     this.inFlight.push({ waiters, count });
-    this.stream?.write({ header: requestHeader(this.leader as Leader), count });
+    const request = { header: requestHeader(this.leader as Leader), count };
+    this.stream?.write(TSO.request.encode(request).finish());
   }
 
-  private onResponse(stream: TsoStream, response: pdpb.TsoResponse): void {
+  private onMessage(stream: DirectCall, bytes: Uint8Array): void {
+    let response: pdpb.TsoResponse;
+    try {
+      response = TSO.response.decode(bytes);
+    } catch (error) {
+      stream.cancel();
+      const message = `Response message parsing error: ${errorMessage(error)}`;
+      this.onEnd(stream, callFailure({ status: status.INTERNAL, message }));
+      return;
+    }
+    this.onResponse(stream, response);
+  }
+
+  private onResponse(stream: DirectCall, response: pdpb.TsoResponse): void {
     if (stream !== this.stream) return;
     const batch = this.inFlight[0];
     const failure = headerFailure(response.header) ?? this.flaw(batch, response);
@@ -202,7 +212,7 @@ export class TsoClient {
   }
 
   /** The stream is over: its requests go to the next one, once. */
-  private onEnd(stream: TsoStream, failure: PdFailure): void {
+  private onEnd(stream: DirectCall, failure: PdFailure): void {
     if (stream !== this.stream) return;
     this.stream = undefined;
     this.waiting = [...this.inFlight.flatMap((batch) => batch.waiters), ...this.waiting];

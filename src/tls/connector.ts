@@ -38,3 +38,15 @@ export function onConnector(channel: Client, adapt: (connector: Connector) => vo
     return subchannel;
   };
 }
+
+/** Calls `adapt` with each connection that a new channel makes, before its first call. */
+export function onSession(channel: Client, adapt: (session: ClientHttp2Session) => void): void {
+  onConnector(channel, (connector) => {
+    const create = connector.createSession.bind(connector);
+    connector.createSession = async (...given) => {
+      const transport = await create(...given);
+      adapt(transport.session);
+      return transport;
+    };
+  });
+}

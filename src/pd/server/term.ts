@@ -24,6 +24,7 @@ import { resourceGroupHandlers, resourceGroupStreams } from "./grpc/resource_gro
 import { pdHandlers } from "./grpc/service.js";
 import { storeProbe } from "./grpc/store_probe.js";
 import { pdStreams } from "./grpc/streams.js";
+import { tsoInterceptor } from "./grpc/tso_stream.js";
 import { type Handlers, unaryService } from "./grpc/unary.js";
 import { durationText } from "./http/answers.js";
 import { httpApi } from "./http/api.js";
@@ -101,11 +102,10 @@ export interface TermParts extends SharedState {
 }
 
 function grpcServices(parts: TermParts): ClientPortServices["grpc"] {
-  const { cluster, keyspaces, resources, metrics, options, deps } = parts;
+  const { cluster, keyspaces, resources, metrics, deps } = parts;
   const { clock, logger } = deps;
-  const pendingMax = options.limits.streamPendingMax;
   const times = { nowMs: () => clock.nowMs(), monotonicMs: () => clock.monotonicMs() };
-  const streams = pdStreams({ ...parts, ...times, logger, pendingMax });
+  const streams = pdStreams({ ...parts, ...times, logger });
   const unary = <S extends ServiceName>(name: S, handlers: Handlers<S>) =>
     [name, unaryService(name, handlers, { clock, logger, metrics })] as const;
   const [pdName, pdUnary] = unary("pdpb.PD", pdHandlers(parts));
@@ -118,7 +118,7 @@ function grpcServices(parts: TermParts): ClientPortServices["grpc"] {
     unary("rutilepb.PdMarks", marksHandlers(cluster, parts.messenger)),
     unary("rutilepb.Recovery", recoveryHandlers(cluster)),
     [keyspace, { ...lookUps, ...keyspaceStreams(cluster, keyspaces) }],
-    [group, { ...groupMethods, ...resourceGroupStreams(resources, { metrics, pendingMax }) }],
+    [group, { ...groupMethods, ...resourceGroupStreams(resources, { metrics }) }],
     ...etcdServices({ ...parts, clusterId: cluster.id }, unary),
   ];
 }
@@ -198,7 +198,13 @@ export async function startTerm(
     tso,
     monotonicMs: () => clock.monotonicMs(),
   });
-  const services = { grpc: grpcServices(parts), http: httpListener(parts) };
+  const services = {
+    grpc: grpcServices(parts),
+    interceptors: [
+      tsoInterceptor({ clusterId, metrics, tso, pendingMax: limits.streamPendingMax }),
+    ],
+    http: httpListener(parts),
+  };
   cluster.marks.cover(markedState(parts));
   await messenger.askAll();
   await ids.reserve();

@@ -135,9 +135,12 @@ export class MessageCodec {
     if (bytes.length >= RECYCLED_MIN_BYTES) this.spares.giveBack(bytes);
   }
 
-  /** Decodes the messages of each frame. Their byte fields are copies. */
-  decodeFrames(frames: readonly Uint8Array[]): DecodedFrame[] {
-    return frames.map((frame) => parsed(() => this.decode(frame)));
+  /**
+   * Decodes the messages of each frame. Their byte fields are copies. With `ownsFrames`, nobody changes
+   * the frames afterwards, and those of long messages may be views.
+   */
+  decodeFrames(frames: readonly Uint8Array[], ownsFrames = false): DecodedFrame[] {
+    return frames.map((frame) => parsed(() => this.decode(frame, ownsFrames)));
   }
 
   /**
@@ -175,9 +178,9 @@ export class MessageCodec {
     return { target, bytes: out.finish(), messages: messages.map(({ message }) => message) };
   }
 
-  private decode(frame: Uint8Array): DecodedFrame {
+  private decode(frame: Uint8Array, ownsFrame: boolean): DecodedFrame {
     const reader = new WireReader(frame);
-    const messages = new MessageReader(frame, reader, this.slabs);
+    const messages = new MessageReader(frame, reader, this.slabs, ownsFrame);
     const decoded: (RaftMessage | "refused")[] = [];
     while (reader.more) {
       const tag = reader.tag();

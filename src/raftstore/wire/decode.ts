@@ -39,6 +39,8 @@ const NO_PEERS: readonly PeerInfo[] = [];
 const SLAB_BYTES = 16 * 1024;
 /** Most bytes that are copied into a slab at once. */
 const SHARED_COPY_BYTES = SLAB_BYTES / 4;
+/** A long message stays in its frame, unless it would hold more than so many times its own bytes. */
+const FRAME_SHARES_MAX = 4;
 
 /**
  * Copies messages whose byte fields are kept. Short messages share slabs, because a separate array
@@ -98,6 +100,7 @@ export class MessageReader {
     private readonly frame: Uint8Array,
     private readonly reader: WireReader,
     private readonly slabs: ByteSlabs,
+    private readonly ownsFrame = false,
   ) {}
 
   /** Reads one raft_serverpb.RaftMessage, up to the reader's end. */
@@ -320,7 +323,14 @@ export class MessageReader {
     if (this.end > this.copyStart + this.copy.length) {
       const start = frame.length <= SHARED_COPY_BYTES ? 0 : this.start;
       const end = Math.max(this.end, Math.min(frame.length, start + SHARED_COPY_BYTES));
-      this.copy = this.slabs.copy(frame, start, end);
+      const length = end - start;
+      const staysInFrame =
+        this.ownsFrame &&
+        length > SHARED_COPY_BYTES &&
+        length * FRAME_SHARES_MAX >= frame.buffer.byteLength;
+      this.copy = staysInFrame
+        ? new Uint8Array(frame.buffer, frame.byteOffset + start, length)
+        : this.slabs.copy(frame, start, end);
       this.copyStart = start;
     }
     return this.copy;

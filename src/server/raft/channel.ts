@@ -3,14 +3,9 @@
  * what is sent, queues, reconnecting (conn.ts, snap_sender.ts).
  */
 
-import {
-  Client,
-  type ClientWritableStream,
-  connectivityState,
-  Metadata,
-  status,
-} from "@grpc/grpc-js";
+import { Client, connectivityState, Metadata } from "@grpc/grpc-js";
 import { MIB } from "../../base/index.js";
+import { allowDirectCalls, DirectCall } from "../../pd_client/index.js";
 import { type ClientTls, channelCredentials } from "../../tls/index.js";
 import type { RaftTransportOptions } from "./options.js";
 
@@ -61,38 +56,31 @@ export interface RaftChannel {
 /** Returns a channel to host:port, which connects for its first stream. */
 export type OpenRaftChannel = (address: string) => RaftChannel;
 
-function isConnected(client: Client): boolean {
-  return client.getChannel().getConnectivityState(false) === connectivityState.READY;
-}
-
 class GrpcStream implements OutStream {
   private bytes = 0;
   private messages = 0;
   private congested = false;
-  private isOver = false;
-  private wasReady = false;
-  private readonly call: ClientWritableStream<Buffer>;
+  private isCancelled = false;
+  private readonly call: DirectCall;
 
   constructor(
-    private readonly client: Client,
+    client: Client,
     path: string,
     metadata: Metadata,
     private readonly listener: StreamListener,
   ) {
-    const same = (bytes: Buffer): Buffer => bytes;
-    this.call = client.makeClientStreamRequest(path, same, same, metadata, (error) => {
-      this.over(error ?? { code: status.OK, details: "" });
+    this.call = new DirectCall(client, path, metadata, {
+      // The only answer is Done, and the status follows it.
+      onMessage: () => {},
+      onEnd: ({ code, details }) => listener.onEnd({ code, details: code === 0 ? "" : details }),
     });
-    // A write after the end of a call also fails on the stream; that end was reported already.
-    this.call.on("error", () => {});
   }
 
   write(message: Uint8Array): boolean {
     const { length } = message;
     this.bytes += length;
     this.messages++;
-    const buffer = Buffer.from(message.buffer, message.byteOffset, length);
-    this.call.write(buffer, (error?: Error | null) => this.left(length, error ?? undefined));
+    this.call.write(message, () => this.left(length));
     this.congested = this.bytes >= CONGESTED_BYTES || this.messages >= CONGESTED_MESSAGES;
     return !this.congested;
   }
@@ -102,29 +90,18 @@ class GrpcStream implements OutStream {
   }
 
   cancel(): void {
-    this.isOver = true;
+    this.isCancelled = true;
     this.call.cancel();
   }
 
-  private left(bytes: number, error: Error | undefined): void {
+  private left(bytes: number): void {
     this.bytes -= bytes;
     this.messages--;
-    if (this.isOver || error !== undefined) return;
-    // grpc-js also calls back without an error for a message that it drops because there is no
-    // connection.
-    this.wasReady ||= isConnected(this.client);
-    if (!this.wasReady) return;
     this.listener.onSent();
     if (!this.congested) return;
     if (this.bytes >= CONGESTED_BYTES / 2 || this.messages >= CONGESTED_MESSAGES / 2) return;
     this.congested = false;
-    if (!this.isOver) this.listener.onDrain();
-  }
-
-  private over({ code, details }: StreamEnd): void {
-    if (this.isOver) return;
-    this.isOver = true;
-    this.listener.onEnd({ code, details });
+    if (!this.isCancelled) this.listener.onDrain();
   }
 }
 
@@ -155,6 +132,7 @@ export function grpcChannels(
   };
   return (address) => {
     const client = new Client(address, channelCredentials(address, tls), channelOptions);
+    allowDirectCalls(client);
     return {
       open(method, listener) {
         const metadata = new Metadata();
@@ -162,7 +140,8 @@ export function grpcChannels(
         metadata.set(SOURCE_CLUSTER_ID, String(source.clusterId));
         return new GrpcStream(client, `/tikvpb.Tikv/${method}`, metadata, listener);
       },
-      isConnected: () => isConnected(client),
+      isConnected: () =>
+        client.getChannel().getConnectivityState(false) === connectivityState.READY,
       close: () => client.close(),
     };
   };

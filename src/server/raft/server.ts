@@ -140,7 +140,10 @@ export class RaftServer {
     this.pending = [];
     this.pendingBytes = 0;
     this.isScheduled = false;
-    const decoded = this.deps.codec.decodeFrames(pending.map(({ frame }) => frame));
+    const decoded = this.deps.codec.decodeFrames(
+      pending.map(({ frame }) => frame),
+      true,
+    );
     for (let i = 0; i < pending.length; i++) {
       this.deliver((pending[i] as Pending).stream, decoded[i] as DecodedFrame);
     }

@@ -2,7 +2,7 @@
 import type { ClientHttp2Session } from "node:http2";
 import type { Client } from "@grpc/grpc-js";
 import { LIMITS } from "../../base/index.js";
-import { onConnector } from "../connector.js";
+import { onSession } from "../connector.js";
 import { HTTP2_WINDOW_BYTES, ReceiveWindows } from "./receive_windows.js";
 
 /** A client takes the window that its server has, so one key of a store governs both directions. */
@@ -25,12 +25,5 @@ function followServer(session: ClientHttp2Session): void {
 
 /** Call it on a new channel. Our servers then keep the window for its requests small. */
 export function widenAnswers(channel: Client): void {
-  onConnector(channel, (connector) => {
-    const create = connector.createSession.bind(connector);
-    connector.createSession = async (...given) => {
-      const transport = await create(...given);
-      followServer(transport.session);
-      return transport;
-    };
-  });
+  onSession(channel, followServer);
 }

@@ -70,6 +70,14 @@ function leaseGuard(candidate: Candidate): ServerInterceptor {
   };
 }
 
+/** Lets the leader take calls over. On a follower they reach `dispatched`. */
+function ofLeader(candidate: Candidate): ServerInterceptor {
+  return (method, call) => {
+    const interceptors = candidate.term?.interceptors ?? [];
+    return interceptors.reduce((inner, intercept) => intercept(method, inner), call) as never;
+  };
+}
+
 function dispatched(service: ServiceName, candidate: Candidate): UntypedServiceImplementation {
   const methods = Object.entries(methodsOf(service)).map(([name, method]): [string, Handle] => [
     name,
@@ -115,6 +123,6 @@ export function electedServices(
   return {
     grpc: [...grpc, health.service(unaryDeps)],
     http: withProbes(candidate, httpListener(candidate, deps)),
-    interceptors: [leaseGuard(candidate)],
+    interceptors: [leaseGuard(candidate), ofLeader(candidate)],
   };
 }

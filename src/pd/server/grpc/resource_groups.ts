@@ -7,7 +7,7 @@ import type { Result } from "../../../base/index.js";
 import type { resource_manager as rm } from "../../../pb/index.js";
 import { keyspaceIdOf, type ResourceManager } from "../resource_manager.js";
 import { statusError } from "./header.js";
-import { type StreamLimits, serveStream } from "./serve_stream.js";
+import { type StreamMetrics, serveStream } from "./serve_stream.js";
 import type { Handlers } from "./unary.js";
 
 const SERVICE = "resource_manager.ResourceManager";
@@ -40,13 +40,13 @@ export function resourceGroupHandlers(groups: ResourceManager): Handlers<typeof 
 }
 
 /** Returns the stream on which clients report what they used and ask for more. */
-export function resourceGroupStreams(groups: ResourceManager, limits: StreamLimits) {
+export function resourceGroupStreams(groups: ResourceManager, deps: StreamMetrics) {
   const name = { service: SERVICE, method: "AcquireTokenBuckets" };
   return {
     AcquireTokenBuckets: (
       call: ServerDuplexStream<rm.TokenBucketsRequest, rm.ITokenBucketsResponse>,
     ): void => {
-      serveStream(call, name, limits, (request, out) => out.send(groups.acquire(request)));
+      serveStream(call, name, deps, (request, out) => out.send(groups.acquire(request)));
     },
   };
 }

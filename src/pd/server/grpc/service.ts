@@ -55,7 +55,7 @@ function memberToPb(member: Member): pdpb.IMember {
 }
 
 /** Returns a timestamp as pdpb carries it. */
-export function timestampToPb(timestamp: Timestamp): pdpb.ITimestamp {
+function timestampToPb(timestamp: Timestamp): pdpb.ITimestamp {
   return {
     physical: fromSignedBigInt(BigInt(timestamp.physical)),
     logical: fromSignedBigInt(BigInt(timestamp.logical)),

@@ -1,4 +1,4 @@
-/** pdpb.PD: the streams. A request for another cluster ends its stream with a status. */
+/** pdpb.PD: the streams other than Tso. A request for another cluster ends its stream with a status. */
 import { type ServerDuplexStream, status } from "@grpc/grpc-js";
 import type { Logger } from "../../../base/index.js";
 import { MalformedWire, pdpb, toBigInt } from "../../../pb/index.js";
@@ -7,10 +7,10 @@ import { isRemoved, type RegionInfo, regionFromHeartbeat } from "../../core/inde
 import type { HeartbeatStreams, OrderStream } from "./hb_streams.js";
 import { errorHeader, mismatch, notBootstrapped, okHeader, statusError } from "./header.js";
 import { queryRegions } from "./region_answers.js";
-import { type Out, type StreamLimits, serveStream } from "./serve_stream.js";
-import { type PdServiceDeps, timestampToPb } from "./service.js";
+import { type Out, type StreamMetrics, serveStream } from "./serve_stream.js";
+import type { PdServiceDeps } from "./service.js";
 
-export interface StreamDeps extends PdServiceDeps, StreamLimits {
+export interface StreamDeps extends PdServiceDeps, StreamMetrics {
   readonly logger: Logger;
   readonly heartbeats: HeartbeatStreams;
   readonly flowHistory: FlowHistory;
@@ -26,25 +26,6 @@ export function pdStreams(deps: StreamDeps) {
   const { cluster } = deps;
   const header = okHeader(cluster.id);
   return {
-    Tso: (call: ServerDuplexStream<pdpb.TsoRequest, pdpb.ITsoResponse>): void => {
-      serveStream(call, { service: SERVICE, method: "Tso" }, deps, (request, out) => {
-        const wrong = mismatch(cluster.id, request.header);
-        if (wrong !== undefined) {
-          out.fail(wrong);
-          return;
-        }
-        const { count } = request;
-        out.begin();
-        deps.tso.request(count, (answer) => {
-          if (answer.kind === "ok") {
-            out.send({ header, count, timestamp: timestampToPb(answer.timestamp) });
-          } else {
-            out.fail(statusError(status.UNKNOWN, answer.message));
-          }
-          out.finish();
-        });
-      });
-    },
     QueryRegion: (
       call: ServerDuplexStream<pdpb.QueryRegionRequest, pdpb.IQueryRegionResponse>,
     ): void => {
