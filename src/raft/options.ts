@@ -44,6 +44,11 @@ export interface RaftOptions {
    * acknowledged when the leader has applied it.
    */
   readonly commitTellsApplied: boolean;
+  /**
+   * With `commitTellsApplied`: a new commit index gets no message of its own while further entries are
+   * under way. The next append or heartbeat carries it, or else the message for the last of them.
+   */
+  readonly skipBcastCommit: boolean;
   /** A follower refuses proposals instead of passing them on. */
   readonly disableProposalForwarding: boolean;
 }
@@ -65,6 +70,7 @@ export const RAFT_DEFAULTS: Omit<RaftOptions, "id" | "applied"> = {
   inflightBytesMax: 0,
   readsPendingMax: 4096,
   commitTellsApplied: false,
+  skipBcastCommit: false,
   disableProposalForwarding: false,
 };
 

@@ -267,7 +267,8 @@ export class Raft {
   onApplied(index: number): void {
     const told = this.toldCommit();
     this.log.appliedTo(index);
-    if (this.role === Role.Leader && this.toldCommit() > told) bcastAppend(this);
+    const isToldLater = this.options.skipBcastCommit && this.log.applied < this.log.lastIndex();
+    if (this.role === Role.Leader && this.toldCommit() > told && !isToldLater) bcastAppend(this);
     maybeAutoLeave(this);
   }
 

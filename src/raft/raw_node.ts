@@ -278,6 +278,10 @@ export class RawNode {
     return this.raft.log.committed;
   }
 
+  get persisted(): number {
+    return this.raft.log.persisted;
+  }
+
   get lastIndex(): number {
     return this.raft.log.lastIndex();
   }

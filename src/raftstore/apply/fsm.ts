@@ -318,6 +318,10 @@ export class ApplySystem {
     notify(source.id, { kind: "catchUp" });
   }
 
+  get hasWork(): boolean {
+    return this.system.hasWork;
+  }
+
   /** Runs one poll round now, without waiting for the runner. */
   poll(): boolean {
     return this.system.poll();

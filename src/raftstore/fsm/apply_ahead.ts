@@ -45,11 +45,12 @@ function decidesAlone({ applied, rawNode, ready, region, storage }: Peer): boole
 /**
  * Whether new writes should wait in the peer until its log write has ended. The engine runs one write at
  * a time, so they would wait anyway, and together they need only one entry. The message that reports the
- * end polls the peer again. With other replicas nothing waits, because those can write meanwhile.
- * Source: tikv raftstore.cmd-batch-concurrent-ready-max-count.
+ * end polls the peer again. With other replicas, the leader's pace decides.
  */
 export function holdsWrites(peer: Peer): boolean {
-  return peer.ready.unpersisted.length > 0 && decidesAlone(peer);
+  const { applied, pace, rawNode, ready, time } = peer;
+  if (decidesAlone(peer)) return ready.unpersisted.length > 0;
+  return rawNode.role === Role.Leader && pace?.holds(rawNode, applied, time.pollMs) === true;
 }
 
 /**

@@ -52,6 +52,7 @@ function handleOne(peer: Peer, ctx: PeerContext, ready: Ready): void {
 /** Handles a change of leader or role; the old leader will not answer pending reads any more. */
 function onRoleChanged(peer: Peer, ctx: PeerContext): void {
   dropReads(peer);
+  peer.pace = undefined;
   if (peer.rawNode.role === Role.Leader)
     peer.followers.onElected(peer.rawNode.lastIndex, peer.time.pollMs);
   else dropGenerated(peer, ctx);
@@ -107,7 +108,6 @@ function applyAhead(peer: Peer, ctx: PeerContext): void {
   if (entries.length === 0) return;
   ctx.metrics.appliedAhead += entries.length;
   ctx.apply.send(peer.regionId, { kind: "apply", task: taskOf(peer, entries, true) });
-  ctx.joiner.request();
 }
 
 /** Returns the task that applies the next entries, with the proposals whose outcome they decide. */

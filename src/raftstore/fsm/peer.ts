@@ -39,6 +39,7 @@ export function handlePeer(slot: Slot<PeerFsm, PeerMsg>, ctx: PeerContext): void
     if (peer.isHibernating) wakeFor(peer, ctx, message);
     handleMessage(peer, ctx, message);
   }
+  peer.pace?.observe(peer.rawNode, peer.time.pollMs);
   if (!holdsWrites(peer)) proposeWrites(peer, ctx);
   askReads(peer, ctx);
   handleReady(peer, ctx);

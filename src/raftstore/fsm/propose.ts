@@ -31,6 +31,7 @@ import { checkMergeCommand, withMinIndex } from "../merge/propose.js";
 import { checkCommand, stepError } from "../peer/command_check.js";
 import type { PeerContext } from "../peer/context.js";
 import type { Peer } from "../peer/peer.js";
+import { WritePace } from "../peer/write_pace.js";
 import type { EpochCommand } from "../region/epoch.js";
 import { checkFlashback, type RequestHeader } from "../region/request_check.js";
 import type {
@@ -96,7 +97,10 @@ function proposeEntry(
   };
   const proposed = peer.rawNode.propose(encodeWrites(header, parts));
   const index = onProposed(peer, proposed, done, committedHook(peer, accepted));
-  if (index !== undefined) for (const command of accepted) command.onProposed?.();
+  if (index === undefined) return;
+  peer.pace ??= new WritePace();
+  peer.pace.onProposed(index, peer.time.pollMs);
+  for (const command of accepted) command.onProposed?.();
 }
 
 /**

@@ -48,11 +48,12 @@ class RaftPoller implements PollHandler<PeerFsm, PeerMsg, StoreFsm, StoreMsg> {
 
   end(): void {
     const { apply, joiner, writer } = this.ctx;
-    if (!joiner.isRequested) {
+    if (writer.isEmpty || !apply.hasWork) {
       writer.submit();
       return;
     }
-    // Entries are applied ahead: their effects take their place in the round's batch.
+    // The engine runs one write at a time, so the delegates' own would only wait for this one. The
+    // effects of entries that are applied ahead take the place of these entries.
     joiner.join(() => {
       // Delegates write the same kinds of states as a snapshot does, and the later decision must win.
       if (writer.hasSnapshot) writer.submit();

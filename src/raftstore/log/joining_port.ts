@@ -1,6 +1,6 @@
 /**
  * An engine port that can join several writes into one batch. A round uses it to write Raft's records
- * together with the effects of new entries (fsm/apply_ahead.ts), which saves the second native write and its
+ * together with what the delegates can apply (fsm/raft.ts), which saves the second native write and its
  * trip to another thread. Hot path.
  */
 import { assert } from "../../base/index.js";
@@ -17,19 +17,9 @@ export class JoiningPort implements EnginePort {
   private joined: Joined | undefined;
   /** The records of the writes that are being joined. The port copies them, so it serves every round. */
   private readonly batch = new WriteBatchBuilder();
-  private _isRequested = false;
 
   constructor(private readonly port: EnginePort) {
     this.engine = port.engine;
-  }
-
-  /** Whether a peer of this round has asked for the writes at its end to be joined. */
-  get isRequested(): boolean {
-    return this._isRequested;
-  }
-
-  request(): void {
-    this._isRequested = true;
   }
 
   write(representation: Uint8Array, sync: boolean, onDone: () => void): void {
@@ -54,7 +44,6 @@ export class JoiningPort implements EnginePort {
   join(writes: () => void): void {
     assert(this.joined === undefined, "joined writes do not nest");
     const joined: Joined = { callbacks: [], sync: false };
-    this._isRequested = false;
     this.joined = joined;
     writes();
     this.joined = undefined;

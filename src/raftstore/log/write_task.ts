@@ -310,6 +310,11 @@ export class RoundWriter {
     this.counters.readies++;
   }
 
+  /** Whether this round has nothing to write. */
+  get isEmpty(): boolean {
+    return this.rows.length === 0;
+  }
+
   /** Whether a row of this round has the states of a snapshot. */
   get hasSnapshot(): boolean {
     return this.rows.some(({ snapshot }) => snapshot !== undefined);

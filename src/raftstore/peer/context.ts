@@ -86,7 +86,7 @@ export interface PeerContext {
   /** The port of `writer` and of the delegates, whose writes it can join. */
   readonly joiner: JoiningPort;
   /** The delegates, which apply committed entries. */
-  readonly apply: Pick<ApplySystem, "send" | "pollAhead">;
+  readonly apply: Pick<ApplySystem, "send" | "hasWork" | "pollAhead">;
   readonly snapshots: RegionSnapshots;
   readonly logGc: Pick<RaftLogGc, "gc" | "skip" | "forget">;
   readonly diskReads: Pick<DiskReads, "run">;

@@ -25,6 +25,7 @@ import { ReadQueue } from "./read_queue.js";
 import { SnapshotIntake } from "./snapshot_intake.js";
 import { StalePeerCheck } from "./stale_peer.js";
 import { PeerTime } from "./time.js";
+import type { WritePace } from "./write_pace.js";
 
 /** Most bytes that an entry needs in addition to its command: header and framing of cmd_codec. */
 const ENTRY_FRAME_BYTES = 1024;
@@ -45,6 +46,8 @@ export class Peer implements ReadDelegate {
 
   // The way of a write.
   readonly writes = new WriteBuffer();
+  /** Exists from the first write of a leadership on. */
+  pace: WritePace | undefined;
   readonly barrier = new EpochBarrier();
   readonly proposals = new ProposalQueue();
   readonly ready: ReadyProgress;
@@ -119,6 +122,7 @@ export class Peer implements ReadDelegate {
         inflightMessagesMax: options.raftMaxInflightMsgs,
         entrySizeMaxBytes: options.raftEntryMaxSizeBytes + ENTRY_FRAME_BYTES,
         commitTellsApplied: true,
+        skipBcastCommit: true,
         disableProposalForwarding: true,
       },
       { prng, storage },

@@ -56,7 +56,7 @@ export class ProposalQueue {
 const ENTRY_BYTES_MAX = 256 * 1024;
 const ENTRY_WRITES_MAX = 1024;
 
-/** Writes that go into one log entry: those of one poll, or of several while a sole replica syncs. */
+/** Writes that go into one log entry: those of one poll, or of several while the peer holds them. */
 export class WriteBuffer {
   private writes: WriteCommand[] = [];
   private bytes = 0;

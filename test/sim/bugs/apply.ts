@@ -33,7 +33,8 @@ export const APPLY_BUGS: readonly Bug[] = [
       {
         find: "this.batch.addAll(representation);",
         replace:
-          "if (!sync) return void (joined.late ??= []).push([representation.slice(), false, onDone]); this.batch.addAll(representation);",
+          "if (!sync) return void (joined.late ??= []).push([representation.slice(), false, onDone]);" +
+          "this.batch.addAll(representation);",
       },
       {
         find: "this.batch.clear();",

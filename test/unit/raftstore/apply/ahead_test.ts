@@ -108,7 +108,7 @@ test("writes that arrive during a log write share the next entry", async () => {
   assert.is(peer.rawNode.lastIndex, lastIndex + 2);
 });
 
-test("with a second replica no write waits for the leader's log write", async () => {
+test("with a second replica no write waits for a log write of unknown length", async () => {
   const [cluster, store, peer] = await open({ stores: 2, voters: 2 });
   const { lastIndex } = peer.rawNode;
   store.holdWrites = true;
