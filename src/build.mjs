@@ -5,6 +5,7 @@
  *
  * Programs, exports and threads keep their paths (build/js/src/cli/main.js is
  * build/app/src/cli/main.js); what they share is in chunks beside them. Dependencies stay outside.
+ * The threads that open() waits for are scripts of their own (build_threads.mjs).
  * The files of the page are copied as they are. Other steps write pb, wasm, native, types and commonjs there.
  */
 import { copyFile, mkdir, readdir, readFile, rm, utimes, writeFile } from "node:fs/promises";
@@ -12,6 +13,7 @@ import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { LAZY_FILES, LAZY_IMPORTS } from "./build_lazy.mjs";
+import { THREAD_SCRIPTS, threadFiles } from "./build_threads.mjs";
 
 const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 const MODULES = join(ROOT, "build/js");
@@ -20,10 +22,8 @@ const ENTRIES = [
   "cli/data/backup/thread.js",
   "cli/main.js",
   "client/index.js",
-  "engine/rocksdb/worker.js",
   "engine/librocksdb/reader_thread.js",
   "node/diagnostics/thread.js",
-  "node/thread/main.js",
   "open/index.js",
   "open/keyv.js",
   "open/level.js",
@@ -49,6 +49,8 @@ export function appUrl() {
   );
 }`;
 
+const isScript = (stem) => THREAD_SCRIPTS.some((name) => join(MODULES, "src", name) === stem);
+
 /** A module finds files by its own URL, which is then that of a chunk: says where it would be. */
 const OWN_URL = {
   name: "own-url",
@@ -59,7 +61,11 @@ const OWN_URL = {
       const contents = await readFile(path, "utf8");
       if (!contents.includes("import.meta.url")) return { contents };
       const own = JSON.stringify(relative(MODULES, path).replaceAll("\\", "/"));
-      const moved = contents.replaceAll("import.meta.url", `(appUrl() + ${own})`);
+      const moved = contents
+        .replace(/new URL\("([^"]+)\.js", import\.meta\.url\)/g, (url, name) =>
+          isScript(join(dirname(path), name)) ? url.replace('.js"', '.cjs"') : url,
+        )
+        .replaceAll("import.meta.url", `(appUrl() + ${own})`);
       return { contents: `${moved}\nimport { appUrl } from "app-url";` };
     });
   },
@@ -93,6 +99,7 @@ const joined = await build({
 
 const outputFiles = [
   ...joined.outputFiles,
+  ...(await threadFiles({ root: ROOT, modules: MODULES, out: OUT, plugins: [OWN_URL] })),
   ...Object.entries(LAZY_FILES).map(([name, text]) => ({ path: join(OUT, name), contents: Buffer.from(text) })),
   ...(await pageFiles(join(MODULES, "src/page/web"), /\.js$/)),
   ...(await pageFiles(join(ROOT, "src/page/web"), /\.(css|html|svg)$/)),

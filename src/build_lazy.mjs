@@ -11,6 +11,12 @@ import { createRequire } from "node:module";
 const LAZY = {
   "@grpc/grpc-js": ["Client", "Metadata", "Server", "ServerCredentials", "ServerInterceptingCall", "credentials"],
   "@rgrove/parse-xml": ["parseXml", "XmlElement"],
+  "node:child_process": ["spawn", "spawnSync"],
+  "node:http": ["createServer", "request"],
+  "node:http2": ["connect", "constants", "createSecureServer", "createServer"],
+  "node:https": ["request"],
+  "node:tls": ["checkServerIdentity", "connect", "createSecureContext", "createServer"],
+  "node:v8": ["getHeapStatistics", "setFlagsFromString"],
   pino: ["destination", "pino"],
   "prom-client": ["collectDefaultMetrics"],
   re2js: ["RE2JS", "RE2JSException"],
@@ -50,8 +56,11 @@ export const LAZY_IMPORTS = {
   setup({ onLoad, onResolve }) {
     const filter = new RegExp(`^(stand-in|${Object.keys(LAZY).join("|")})$`);
     onResolve({ filter }, ({ path }) => ({ path, namespace: "lazy" }));
-    onResolve({ filter: /^/, namespace: "lazy" }, ({ path }) => ({ path, external: true }));
-    onLoad({ filter: /^/, namespace: "lazy" }, ({ path }) => ({ contents: path in LAZY ? moduleOf(path) : STAND_IN }));
+    onResolve({ filter: /^#lazy$/ }, ({ path }) => ({ path, external: true }));
+    onLoad({ filter: /^/, namespace: "lazy" }, ({ path }) => ({
+      contents: path in LAZY ? moduleOf(path) : STAND_IN,
+      resolveDir: import.meta.dirname,
+    }));
   },
 };
 

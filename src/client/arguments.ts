@@ -55,6 +55,18 @@ function plainView({ buffer, byteOffset, length }: Buffer): Uint8Array {
   return new Uint8Array(buffer, byteOffset, length);
 }
 
+/** Most keys are such texts, for which a loop is quicker than a call into Node. */
+function shortAscii(text: string): Uint8Array | undefined {
+  if (text.length > ON_HEAP_BYTES) return undefined;
+  const bytes = new Uint8Array(text.length);
+  for (let i = 0; i < text.length; i++) {
+    const code = text.charCodeAt(i);
+    if (code > 0x7f) return undefined;
+    bytes[i] = code;
+  }
+  return bytes;
+}
+
 function wellFormed(what: string, text: string): string {
   if (text.isWellFormed()) return text;
   throw invalidArgument(`${what}: the text has half of a surrogate pair, which has no UTF-8 form`);
@@ -65,7 +77,7 @@ function wellFormed(what: string, text: string): string {
  */
 export function toBytes(what: string, given: BytesLike): Uint8Array {
   if (typeof given === "string") {
-    return plainView(Buffer.from(wellFormed(what, given)));
+    return shortAscii(given) ?? plainView(Buffer.from(wellFormed(what, given)));
   }
   if (!isBytes(given)) throw invalidArgument(invalidValueText(what, given, BYTES));
   if (given instanceof Uint8Array && given.length > 0) return copyOf(given);
@@ -88,7 +100,9 @@ export function readList<T, R>(
 ): R[] {
   if (!Array.isArray(given)) throw invalidArgument(invalidValueText(what, given, "an array"));
   // Not map(), which skips holes.
-  return Array.from(given, read);
+  const results: R[] = [];
+  for (let i = 0; i < given.length; i++) results.push(read(given[i] as T, i));
+  return results;
 }
 
 /** Returns whether a key is given as an array. */
@@ -288,5 +302,7 @@ export function scanCaller(
 
 /** Returns bytes as a map key: one UTF-16 unit per byte, so that map keys sort like the bytes. */
 export function mapKey(key: Uint8Array): string {
+  // Asking such an array for its buffer would move it off the heap.
+  if (key.length <= ON_HEAP_BYTES) return Reflect.apply(String.fromCharCode, undefined, key);
   return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString("latin1");
 }

@@ -65,8 +65,10 @@ const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Throws if the bytes are no UTF-8. Buffer's decoder is quicker, but puts U+FFFD in place of such bytes. */
 function decodeText(bytes: Uint8Array): string {
-  const text = Buffer.isBuffer(bytes) ? bytes.toString() : undefined;
-  return text === undefined || text.includes("\ufffd") ? UTF8.decode(bytes) : text;
+  const text = (
+    Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  ).toString();
+  return text.includes("\ufffd") ? UTF8.decode(bytes) : text;
 }
 
 /** Returns the user's part of a key, which may share its memory. */

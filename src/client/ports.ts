@@ -3,7 +3,7 @@
  * simulator supplies its own and runs the client unchanged.
  */
 
-import type { Timers } from "../base/index.js";
+import type { Result, Timers } from "../base/index.js";
 import type {
   CallOptions,
   LocatedRegion,
@@ -12,7 +12,7 @@ import type {
   WithIds,
 } from "../pd_client/index.js";
 import type { PdReply } from "../region/index.js";
-import type { SendReply } from "./rpc/batch_conn.js";
+import type { SendFailure, SendReply } from "./rpc/batch_conn.js";
 import type { CommandName } from "./rpc/commands.js";
 import type { FeedCall, FeedListener } from "./rpc/feed_call.js";
 
@@ -37,6 +37,21 @@ export interface ClientPd<Id extends bigint | number = bigint>
 
 type RegionAnswer<Id> = Promise<PdReply<WithIds<LocatedRegion, Id> | undefined>>;
 
+export type DirectReply = Result<Uint8Array, SendFailure>;
+
+/** The calls of link/direct.ts. */
+export interface DirectPort {
+  /** See OwnStore. */
+  readonly stampsWrites: boolean;
+  /** Never rejects. */
+  call(
+    path: string,
+    request: Uint8Array,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<DirectReply>;
+}
+
 /** Requests to stores. */
 export interface StoreRpc {
   /**
@@ -51,16 +66,8 @@ export interface StoreRpc {
     signal?: AbortSignal,
     mostMs?: number,
   ): Promise<SendReply>;
-  /**
-   * As send(), to a store beside PD, which gives the request a new timestamp. Returns undefined if it
-   * does not for this command.
-   */
-  sendNow?(
-    command: CommandName,
-    request: object,
-    timeoutMs: number,
-    signal?: AbortSignal,
-  ): Promise<SendReply> | undefined;
+  /** Of a store beside PD, which takes timestamps itself. */
+  readonly direct?: DirectPort;
   /** Ends the streams on which no request waits. */
   endIdleStreams?(): void;
   /** Opens a stream of the change feed to a store. Without it, the client has no watches. */

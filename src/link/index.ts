@@ -1,3 +1,4 @@
+export { DIRECT, type Part, packParts, partsOf, UPDATE } from "./direct.js";
 export { framesOf } from "./frames.js";
 export { LINK_ENDPOINTS, Link, type LinkFailure, type LinkStream } from "./link.js";
 export { type Pipe, type PipeListener, pipePair } from "./pipe.js";
@@ -6,10 +7,9 @@ export { type CallRoute, type LinkAnswer, type Routes, routesOf } from "./routes
 export { LinkServer } from "./server.js";
 export {
   leadingU64,
-  nowPath,
-  nowRoute,
   TIMESTAMPS_PATH,
   type TimestampSource,
   timestampRoutes,
   u64Bytes,
+  withTimestamp,
 } from "./timestamps.js";

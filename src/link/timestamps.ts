@@ -20,7 +20,7 @@ export function leadingU64(bytes: Uint8Array): bigint {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length).getBigUint64(0, true);
 }
 
-function withTimestamp(
+export function withTimestamp(
   given: ReturnType<TimestampSource>,
   use: (ts: bigint) => ReturnType<CallRoute>,
 ): ReturnType<CallRoute> {
@@ -30,22 +30,4 @@ function withTimestamp(
 
 export function timestampRoutes(source: TimestampSource): Routes {
   return [[TIMESTAMPS_PATH, (count) => withTimestamp(source(Number(leadingU64(count))), u64Bytes)]];
-}
-
-/** Returns the path under which a method runs at a timestamp that the server takes. */
-export function nowPath(path: string): string {
-  return `${path}/now`;
-}
-
-/**
- * Returns such a method. `fieldOf` encodes a request that has only the timestamp: protobuf merges
- * messages that follow each other.
- */
-export function nowRoute(
-  route: CallRoute,
-  source: TimestampSource,
-  fieldOf: (ts: bigint) => Uint8Array,
-): CallRoute {
-  return (request, caller) =>
-    withTimestamp(source(1), (ts) => route(Buffer.concat([request, fieldOf(ts)]), caller));
 }

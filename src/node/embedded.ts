@@ -135,6 +135,7 @@ async function startRoles(
     // Only our own client reaches this store, and that sets barriers.
     "gc.max-wait-time": 0,
   };
+  env.metrics.audience.isPresent = false;
   const links = new LinkServer();
   env.shutdown.add("links", async () => links.close());
   const pd = await startOwnPd(values, dirs.pd, links, env);
@@ -164,7 +165,10 @@ async function startRoles(
   };
   const { engineWarning, keyMode } = store;
   const node = { engineWarning, keyMode, checkPlace, serve: (pipe: Pipe) => links.serve(pipe) };
-  const listen = async (): Promise<void> => void (await Promise.all([pd.listen(), store.listen()]));
+  const listen = async (): Promise<void> => {
+    env.metrics.audience.isPresent = true;
+    await Promise.all([pd.listen(), store.listen()]);
+  };
   const oldLocks = new OldLocks(links, store.keyMode, env);
   // Before the door opens: no new transaction may be taken for an old one.
   if (dir !== "") await oldLocks.resolve(() => true);

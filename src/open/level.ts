@@ -225,7 +225,8 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
   }
 
   private keyOf(key: Uint8Array): Uint8Array {
-    return concatBytes(this.start, key);
+    // From Node's pool: a long key would else need memory of its own.
+    return Buffer.concat([this.start, key]);
   }
 
   private beforeWrites<T>(read: Promise<T>): Promise<T> {

@@ -68,7 +68,12 @@ export class WireWriter {
   bytesField(tag: number, value: Uint8Array): void {
     if (value.length === 0) return;
     this.open(tag, value.length);
-    this.copy(value, 0, value.length);
+    this.append(value);
+  }
+
+  append(value: Uint8Array): void {
+    this.bytes.set(value, this.at);
+    this.at += value.length;
   }
 
   /** Copies `[ptr, ptr + length)` of `source`. */

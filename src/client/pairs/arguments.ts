@@ -1,6 +1,6 @@
 /** Arguments of the calls in operations.ts: pairs with TTLs, and the ranges of deleteRange and checksum. */
-import { invalidValueText, nearestName, problemOf } from "../../base/index.js";
-import { isArrayKey, isBytes, toKeyBytes, toWireKey, toWireRange } from "../arguments.js";
+import { compareBytes, invalidValueText, nearestName, problemOf } from "../../base/index.js";
+import { isArrayKey, isBytes, mapKey, toKeyBytes, toWireKey, toWireRange } from "../arguments.js";
 import type { Coding, Form } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
@@ -32,15 +32,28 @@ export function toWirePair<F extends Form>(
   if (typeof pair !== "object" || pair === null) {
     throw invalidArgument(invalidValueText(at, pair, "an object such as { key, value }"));
   }
-  const { key, ttlSeconds, value, ...others } = pair;
-  const misnamed = Object.keys(others).find((name) => nearestName(name, ["ttlSeconds"]));
+  const { key, ttlSeconds, value } = pair;
+  const misnamed = Object.keys(pair).find(isMisnamed);
   if (misnamed !== undefined) {
     throw invalidArgument(`${at}: there is no "${misnamed}"; did you mean ttlSeconds?`);
   }
   const ttl = ttlSeconds ?? undefined;
-  const problem = problemOf(`${at}.ttlSeconds`, ttl ?? 0, TTL_SECONDS);
+  const problem = ttl === undefined ? undefined : problemOf(`${at}.ttlSeconds`, ttl, TTL_SECONDS);
   if (problem !== undefined) throw invalidArgument(problem);
   return { key: toWireKey(mode, key, `${at}.key`), value: coding.bytes(`${at}.value`, value), ttl };
+}
+
+function isMisnamed(name: string): boolean {
+  if (name === "key" || name === "value" || name === "ttlSeconds") return false;
+  return nearestName(name, ["ttlSeconds"]) !== undefined;
+}
+
+/** Returns the last pair of each key. */
+export function lastOfEachKey(pairs: readonly WirePair[]): readonly WirePair[] {
+  const ascends = pairs.every(
+    ({ key }, i) => i === 0 || compareBytes((pairs[i - 1] as WirePair).key, key) < 0,
+  );
+  return ascends ? pairs : [...new Map(pairs.map((pair) => [mapKey(pair.key), pair])).values()];
 }
 
 const isObject = (given: unknown): given is object =>

@@ -13,8 +13,7 @@ export class Batch<F extends Form> {
   readonly #coding: Coding<F>;
   readonly #ttlSeconds: number;
   /** By map key: the last write of a key counts. */
-  readonly #puts = new Map<string, WirePair>();
-  readonly #deletes = new Map<string, Keyed>();
+  readonly #writes = new Map<string, WirePair | Keyed>();
 
   /** Not for applications: batch() of a client returns batches. */
   constructor(pairs: PairAccess, coding: Coding<F>, options: Pick<RawPair, "ttlSeconds">) {
@@ -26,17 +25,20 @@ export class Batch<F extends Form> {
 
   /** How many keys write() will write or delete. */
   get size(): number {
-    return this.#puts.size + this.#deletes.size;
+    return this.#writes.size;
   }
 
   /** Adds a pair. */
   put(key: KeyLike, value: F["given"], options: Pick<RawPair, "ttlSeconds"> = {}): this {
     checkOptions(options);
-    const pair = toWirePair({ ...options, key, value }, this.size, this.#pairs.mode, this.#coding);
+    const pair = toWirePair(
+      { key, value, ttlSeconds: options.ttlSeconds as number },
+      this.size,
+      this.#pairs.mode,
+      this.#coding,
+    );
     checkCovered(this.#pairs.mode, [pair.key], options);
-    const name = mapKey(pair.key);
-    this.#deletes.delete(name);
-    this.#puts.set(name, pair);
+    this.#writes.set(mapKey(pair.key), pair);
     return this;
   }
 
@@ -44,9 +46,7 @@ export class Batch<F extends Form> {
   delete(key: KeyLike, options: OperationOptions = {}): this {
     checkOptions(options);
     const wire = toCoveredKey(this.#pairs.mode, key, options);
-    const name = mapKey(wire);
-    this.#puts.delete(name);
-    this.#deletes.set(name, { key: wire });
+    this.#writes.set(mapKey(wire), { key: wire });
     return this;
   }
 
@@ -57,15 +57,22 @@ export class Batch<F extends Form> {
    */
   async write(options: PutOptions = {}): Promise<void> {
     checkOptions(options);
-    const [puts, deletes] = [new Map(this.#puts), new Map(this.#deletes)];
-    const keys = [...puts.values(), ...deletes.values()].map(({ key }) => key);
-    checkCovered(this.#pairs.mode, keys, options);
+    const [names, writes] = [[...this.#writes.keys()], [...this.#writes.values()]];
+    checkCovered(
+      this.#pairs.mode,
+      writes.map(({ key }) => key),
+      options,
+    );
     const ttlSeconds = options.ttlSeconds ?? this.#ttlSeconds;
-    await this.#pairs.write([...puts.values()], [...deletes.values()], { ...options, ttlSeconds });
+    const deletes = writes.filter((write) => !isPut(write));
+    await this.#pairs.write(writes.filter(isPut), deletes, { ...options, ttlSeconds });
     // What was added meanwhile stays.
-    for (const [name, pair] of puts) if (this.#puts.get(name) === pair) this.#puts.delete(name);
-    for (const [name, key] of deletes) {
-      if (this.#deletes.get(name) === key) this.#deletes.delete(name);
+    for (const [i, name] of names.entries()) {
+      if (this.#writes.get(name) === writes[i]) this.#writes.delete(name);
     }
   }
+}
+
+function isPut(write: WirePair | Keyed): write is WirePair {
+  return "value" in write;
 }

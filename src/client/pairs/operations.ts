@@ -6,6 +6,7 @@
  * Every call retries temporary failures (see region/backoff.ts), then throws a ClientError. Results are
  * copies: the caller may keep and change them.
  */
+
 import { integerFrom, problemOf, utf8 } from "../../base/index.js";
 import {
   checkCovered,
@@ -21,10 +22,18 @@ import {
 import { type BytesForm, type Coding, type Form, pairReader } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import { checkOptions, FROM_FIRST, NO_TTL_OPTION, WITH_VALUES } from "../option_rules.js";
+import { itemsOfPages } from "../page_items.js";
+import type { PagePair } from "../region/scan.js";
 import { Scans } from "../scans.js";
 import type { KeyLike, KvPair, OperationOptions, OrNull, PutOptions } from "../types.js";
 import type { PairAccess, Swap } from "./access.js";
-import { checkNoLoneKey, rangeCall, toDeletedRange, toWirePair } from "./arguments.js";
+import {
+  checkNoLoneKey,
+  lastOfEachKey,
+  rangeCall,
+  toDeletedRange,
+  toWirePair,
+} from "./arguments.js";
 import { Batch } from "./batch.js";
 import type {
   CasResult,
@@ -107,8 +116,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
       all.map(({ key }) => key),
       options,
     );
-    const wires = new Map(all.map((pair) => [mapKey(pair.key), pair]));
-    await this.#pairs.write([...wires.values()], [], options);
+    await this.#pairs.write(lastOfEachKey(all), [], options);
   }
 
   /** Deletes keys: after open() all at once, while raw keys are not deleted atomically. */
@@ -236,14 +244,15 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     return this.#pairs.checksum(toReadRange(this.#pairs.mode, call), limitOf(call), call);
   }
 
-  protected override async *readPairs(
+  protected override readPairs(
     toCall: () => ScanCall,
   ): AsyncGenerator<KvPair<unknown, F["value"]>, void> {
-    const call = toCall();
-    const pairOf = pairReader(this.#coding, this.#pairs.mode, call);
-    for await (const page of this.#pairs.scan(call.plan, call.options, call.reverse)) {
-      for (const { key, value } of page) yield pairOf(key, value);
-    }
+    return itemsOfPages(() => {
+      const call = toCall();
+      const pairOf = pairReader(this.#coding, this.#pairs.mode, call);
+      const pages = this.#pairs.scan(call.plan, call.options, call.reverse);
+      return { pages, convert: ({ key, value }: PagePair) => pairOf(key, value) };
+    });
   }
 
   #key(key: KeyLike, options: OperationOptions): Uint8Array {

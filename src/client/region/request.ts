@@ -3,18 +3,12 @@
  * and recovers from region errors and broken connections. When the region itself has changed, it
  * returns RELOAD, and the caller locates its keys again.
  */
-import {
-  CLIENT_SOURCE,
-  fromBigInt,
-  type kvrpcpb,
-  type metapb,
-  toSafeNumber,
-} from "../../pb/index.js";
+import { CLIENT_SOURCE, fromBigInt, kvrpcpb, type metapb, toSafeNumber } from "../../pb/index.js";
 import type { PeerInfo } from "../../region/index.js";
 import { refusal } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
 import type { StoreRpc } from "../ports.js";
-import type { SendFailure, SendReply } from "../rpc/batch_conn.js";
+import type { SendFailure } from "../rpc/batch_conn.js";
 import type { AnyResponse, CommandName, RequestOf, ResponseOf } from "../rpc/commands.js";
 import { endsUndetermined, isRepeatable } from "../rpc/commands.js";
 import type { Backoffer } from "./backoff.js";
@@ -46,6 +40,12 @@ export interface Attempts {
   isOpen: boolean;
 }
 
+interface MadeContext {
+  readonly peer: PeerInfo;
+  readonly context: kvrpcpb.IContext;
+  encoded?: Uint8Array;
+}
+
 type Step = "again" | typeof RELOAD;
 
 /** Callers' own ports read ids as they read all 64-bit fields. */
@@ -55,10 +55,7 @@ function longOf(id: number): ReturnType<typeof fromBigInt> {
 
 export class RegionSender {
   readonly #deps: SenderDeps;
-  readonly #contexts = new WeakMap<
-    CachedRegion,
-    { readonly peer: PeerInfo; readonly context: kvrpcpb.IContext }
-  >();
+  readonly #contexts = new WeakMap<CachedRegion, MadeContext>();
 
   constructor(deps: SenderDeps) {
     this.#deps = deps;
@@ -132,16 +129,12 @@ export class RegionSender {
     }
   }
 
-  /** Sends a request once, to the known leader; see StoreRpc.sendNow(). */
-  sendNow<C extends CommandName>(
-    region: CachedRegion,
-    command: C,
-    body: RequestOf<C>,
-    op: Backoffer,
-  ): Promise<SendReply> | undefined {
+  /** Returns the context of a request to the known leader, as the same array each time. */
+  encodedContext(region: CachedRegion): Uint8Array | undefined {
     if (region.leader === undefined) return undefined;
-    const request = { context: this.#context(region, region.leader), ...body };
-    return this.#deps.rpc.sendNow?.(command, request, op.leftMs(), op.signal);
+    const made = this.#context(region, region.leader);
+    made.encoded ??= kvrpcpb.Context.encode(made.context).finish();
+    return made.encoded;
   }
 
   /** Returns the address of the store that has last served a region; undefined if that is gone. */
@@ -150,7 +143,7 @@ export class RegionSender {
   }
 
   #attempt(region: CachedRegion, peer: PeerInfo, attempts?: Attempts): kvrpcpb.IContext {
-    const routing = this.#context(region, peer);
+    const routing = this.#context(region, peer).context;
     if (attempts === undefined) return routing;
     const isRetryRequest = attempts.sent++ > 0;
     if (attempts.context === undefined && !isRetryRequest) return routing;
@@ -158,9 +151,9 @@ export class RegionSender {
   }
 
   /** Caches the context of each region: most requests go to the same peer as the one before. */
-  #context(region: CachedRegion, peer: PeerInfo): kvrpcpb.IContext {
+  #context(region: CachedRegion, peer: PeerInfo): MadeContext {
     const made = this.#contexts.get(region);
-    if (made !== undefined && made.peer === peer) return made.context;
+    if (made !== undefined && made.peer === peer) return made;
     const { clusterId, mode } = this.#deps;
     const context = {
       regionId: longOf(region.id),
@@ -171,8 +164,9 @@ export class RegionSender {
       keyspaceId: mode.keyspaceId,
       requestSource: CLIENT_SOURCE,
     };
-    this.#contexts.set(region, { peer, context });
-    return context;
+    const fresh = { peer, context };
+    this.#contexts.set(region, fresh);
+    return fresh;
   }
 
   async #onSendFailure(

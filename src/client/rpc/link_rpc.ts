@@ -1,7 +1,8 @@
 /** Requests to the one store that a link leads to, whatever address PD names for it. */
 import { status } from "@grpc/grpc-js";
 import { ERROR_CODES, type ErrorCode, err, ok } from "../../base/index.js";
-import { type Link, nowPath } from "../../link/index.js";
+import type { Link } from "../../link/index.js";
+import type { DirectPort, DirectReply } from "../ports.js";
 import { pendingLimitText, type SendFailure, type SendReply, type Waiting } from "./batch_conn.js";
 import { type CommandName, unaryMethod } from "./commands.js";
 import { type FeedCall, type FeedListener, openLinkFeed } from "./feed_call.js";
@@ -11,9 +12,6 @@ import { requestBytes } from "./request_bytes.js";
 interface LinkRpcOptions extends RpcPoolOptions {
   readonly stampsWrites?: boolean;
 }
-
-const NOW_COMMANDS: readonly CommandName[] = ["Get", "BatchGet", "Prewrite"];
-const NOW_PATHS = new Map(NOW_COMMANDS.map((name) => [name, nowPath(unaryMethod(name).path)]));
 
 /** No connection has broken: the store's handler has thrown, as at a damaged table, and would do so again. */
 function thrownInStore(text: string): SendFailure {
@@ -28,6 +26,7 @@ function thrownInStore(text: string): SendFailure {
 }
 
 export class LinkRpc {
+  readonly direct: DirectPort;
   readonly #link: Link;
   readonly #options: LinkRpcOptions;
   readonly #waiting: Waiting = { count: 0, bytes: 0 };
@@ -35,56 +34,50 @@ export class LinkRpc {
   constructor(link: Link, options: LinkRpcOptions) {
     this.#link = link;
     this.#options = options;
+    this.direct = {
+      stampsWrites: options.stampsWrites === true,
+      call: (path, request, timeoutMs, signal) =>
+        this.#call(path, request, request.length, timeoutMs, signal),
+    };
   }
 
   /** See StoreRpc.send(). */
-  send(
+  async send(
     _address: string,
     command: CommandName,
     request: object,
     timeoutMs: number,
     signal?: AbortSignal,
   ): Promise<SendReply> {
-    return this.#send(undefined, command, request, timeoutMs, signal);
+    const method = unaryMethod(command);
+    const encoded = method.request.encode(request).finish();
+    const reply = await this.#call(method.path, encoded, requestBytes(request), timeoutMs, signal);
+    return reply.ok ? ok(method.response.decode(reply.value)) : reply;
   }
 
-  /** See StoreRpc.sendNow(). */
-  sendNow(
-    command: CommandName,
-    request: object,
-    timeoutMs: number,
-    signal?: AbortSignal,
-  ): Promise<SendReply> | undefined {
-    const path = NOW_PATHS.get(command);
-    if (path === undefined || (command === "Prewrite" && !this.#options.stampsWrites))
-      return undefined;
-    return this.#send(path, command, request, timeoutMs, signal);
-  }
-
-  async #send(
-    path: string | undefined,
-    command: CommandName,
-    request: object,
+  /** `bytes` count against the client's limits. */
+  async #call(
+    path: string,
+    request: Uint8Array,
+    bytes: number,
     timeoutMs: number,
     signal: AbortSignal | undefined,
-  ): Promise<SendReply> {
+  ): Promise<DirectReply> {
     const waiting = this.#waiting;
-    const bytes = requestBytes(request);
     const tooLarge = sizeFailure(bytes, this.#options);
     if (tooLarge !== undefined) return err(tooLarge);
     const full = pendingLimitText(waiting, bytes, this.#options);
     if (full !== undefined) return err({ kind: "tooMany", message: full, sent: false });
-    const method = unaryMethod(command);
-    const encoded = method.request.encode(request).finish();
     waiting.count++;
     waiting.bytes += bytes;
-    const reply = await this.#link.call(path ?? method.path, encoded, timeoutMs, signal);
+    const reply = await this.#link.call(path, request, timeoutMs, signal);
     waiting.count--;
     waiting.bytes -= bytes;
-    if (reply.ok) return ok(method.response.decode(reply.value));
+    if (reply.ok) return reply;
     const { message, sent, status: code } = reply.error;
     if (code === status.INTERNAL) return err(thrownInStore(message));
-    return err({ ...sendFailure(reply.error), sent });
+    // An owner of another version may lack a method.
+    return err({ ...sendFailure(reply.error), sent: sent && code !== status.UNIMPLEMENTED });
   }
 
   /** See StoreRpc.openFeed(). */

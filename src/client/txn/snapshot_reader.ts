@@ -6,6 +6,7 @@
 
 import { EMPTY_BYTES } from "../../base/index.js";
 import { TS_MAX } from "../../codec/index.js";
+import type { Part } from "../../link/index.js";
 import { fromBigInt, type kvrpcpb, toBigInt } from "../../pb/index.js";
 import { mapKey } from "../arguments.js";
 import type { WireRange } from "../key_mode.js";
@@ -17,6 +18,7 @@ import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
 import { type Attempts, RELOAD } from "../region/request.js";
 import { lastOfFull, type Page, type PagePair, type ScanDeps, scanBounds } from "../region/scan.js";
 import { freshAttempts, type TxnClientContext } from "./context.js";
+import { readDirect, u64Of } from "./direct.js";
 import { WriteConflictError } from "./errors.js";
 import { type Entry, type Expiry, expiryAt, secondsLeft } from "./expiry.js";
 import type { OnExpiry } from "./isolation/read_set.js";
@@ -66,7 +68,9 @@ export class SnapshotReader {
 
   /** Returns the value of a key; undefined if there is none. */
   async get(key: Uint8Array, op: Backoffer): Promise<Uint8Array | undefined> {
-    return (await this.#get(key, {}, op))?.value;
+    const direct = this.#readDirect([key], op);
+    const values = direct && (await direct);
+    return values ? values[0] : (await this.#get(key, {}, op))?.value;
   }
 
   /** As `get`, with the expiry of the value. */
@@ -89,6 +93,9 @@ export class SnapshotReader {
 
   /** Returns the values of keys by map key; missing keys are left out. */
   async batchGet(keys: readonly Uint8Array[], op: Backoffer): Promise<Map<string, Uint8Array>> {
+    const direct = this.#readDirect(keys, op);
+    const values = direct && (await direct);
+    if (values) return byMapKey(keys, values);
     const found = new Map<string, Uint8Array>();
     const { locator, sizes } = this.#context.parts;
     const { concurrencyMax } = this.#context.options;
@@ -122,6 +129,17 @@ export class SnapshotReader {
       readPage: (region, range, limit, op) =>
         this.#readPage(region, range, { limit, keyOnly, reverse, needExpiry }, op),
     };
+  }
+
+  #readDirect(keys: readonly Uint8Array[], op: Backoffer): ReturnType<typeof readDirect> {
+    // A direct read passes no locks.
+    if (keys.length === 0 || this.#nextAttempts() !== undefined) return undefined;
+    const { onExpiry } = this.#options;
+    return readDirect(this.#context, keys, op, this.ts)?.then((parts) => {
+      if (parts && onExpiry)
+        for (const [i, key] of keys.entries()) onExpiry(key, u64Of(parts[keys.length + i]));
+      return parts;
+    });
   }
 
   async #get(
@@ -259,6 +277,16 @@ export class SnapshotReader {
     };
     return { ...freshAttempts(), context };
   }
+}
+
+/** Returns the values of `keys`, which are in their order, by map key. */
+export function byMapKey(
+  keys: readonly Uint8Array[],
+  values: readonly Part[],
+): Map<string, Uint8Array> {
+  const found = new Map<string, Uint8Array>();
+  for (const [i, key] of keys.entries()) if (values[i]) found.set(mapKey(key), values[i]);
+  return found;
 }
 
 function remember(set: Set<bigint>, ts: bigint): void {

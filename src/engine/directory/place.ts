@@ -12,7 +12,10 @@ export const LOCK_FILE = "LOCK";
 
 /** Returns a text that only the names of one file share. Throws what the file system throws. */
 export function identityOf(path: string): string {
-  const { dev, ino } = statSync(path, { bigint: true });
+  // Each synced write asks twice, and bigints cost more than the system call.
+  const quick = statSync(path);
+  const isExact = Number.isSafeInteger(quick.dev) && Number.isSafeInteger(quick.ino);
+  const { dev, ino } = isExact ? quick : statSync(path, { bigint: true });
   return `${dev}:${ino}`;
 }
 
@@ -29,7 +32,7 @@ export class DirectoryPlace {
     this.identity = this.identityAt(join(openedAs, LOCK_FILE));
   }
 
-  /** Returns RUTILE:Engine:Io if the path no longer leads to the open directory. One system call. */
+  /** Returns RUTILE:Engine:Io if the path no longer leads to the open directory. */
   loss(): TikvError | undefined {
     const found = this.identityAt(this.lockFile);
     if (found !== undefined && found === this.identity) return undefined;

@@ -344,6 +344,8 @@ async function open(path: string, pinnedPath: string, options: NativeOpenOptions
   damageWatch = new DamageWatch(path, (name) => db.property(name));
   note = new ManifestNote(pinnedPath);
   note.update();
+  // For node/thread/cached_script.ts.
+  (process as NodeJS.EventEmitter).emit("rutile:started");
 }
 
 function described(error: unknown): { code: string; message: string } {

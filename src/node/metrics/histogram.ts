@@ -59,6 +59,7 @@ export class CountedHistogram implements Histogram {
       readonly buckets?: readonly number[];
     },
     registry: prom.Registry,
+    private readonly audience = { isPresent: true },
   ) {
     this.name = name;
     this.labelNames = labelNames;
@@ -69,6 +70,7 @@ export class CountedHistogram implements Histogram {
   }
 
   observe(value: number, labels: Labels = NO_LABELS, count = 1): void {
+    if (!this.audience.isPresent) return;
     const series = this.seriesOf(labels);
     series.sum += value * count;
     const at = this.bucketOf(value);

@@ -19,6 +19,8 @@ const LOOP_DELAY_RESOLUTION_MS = 100;
 const GC_BUCKETS = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5];
 
 export class PromMetrics implements MetricsRegistry {
+  /** Histograms count only while somebody can read them. */
+  readonly audience: { isPresent: boolean };
   private readonly registry: prom.Registry;
   private readonly collectors: (() => void)[];
   private readonly histograms: Map<string, CountedHistogram>;
@@ -28,6 +30,7 @@ export class PromMetrics implements MetricsRegistry {
     whole?: PromMetrics,
     private readonly ended?: AbortSignal,
   ) {
+    this.audience = whole?.audience ?? { isPresent: true };
     this.registry = whole?.registry ?? new prom.Registry();
     this.collectors = whole?.collectors ?? [];
     this.histograms = whole?.histograms ?? new Map();
@@ -57,7 +60,7 @@ export class PromMetrics implements MetricsRegistry {
   histogram(options: MetricOptions & { readonly buckets?: readonly number[] }): Histogram {
     let histogram = this.histograms.get(options.name);
     if (histogram === undefined) {
-      histogram = new CountedHistogram(options, this.registry);
+      histogram = new CountedHistogram(options, this.registry, this.audience);
       this.histograms.set(options.name, histogram);
     }
     return histogram;

@@ -26,6 +26,8 @@ async function serveClient({ port, wantsLog, ...wanted }: LeaseRequest): Promise
     if (node.failed.aborted) onFailure();
     node.serve(pipe);
     post({ kind: "opened", keyMode: node.keyMode, engineWarning: node.engineWarning });
+    // For cached_script.ts.
+    (process as NodeJS.EventEmitter).emit("rutile:started");
     await left;
     node.failed.removeEventListener("abort", onFailure);
   }

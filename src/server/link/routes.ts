@@ -3,20 +3,20 @@
 import { KIB } from "../../base/index.js";
 import {
   type CallRoute,
-  nowPath,
-  nowRoute,
+  DIRECT,
   type Routes,
   routesOf,
   type TimestampSource,
+  withTimestamp,
 } from "../../link/index.js";
-import { fromBigInt, kvrpcpb } from "../../pb/index.js";
 import type { ReadAccount } from "../admission/account.js";
 import type { ReadBudget } from "../admission/budget.js";
 import { watchHandlers } from "../feed/service.js";
 import { marksHandlers, type RecallMarks } from "../marks_service.js";
 import { readersHandlers } from "../readers_service.js";
-import { isStatus, type Rpc, type RpcContext } from "../rpc.js";
+import { isStatus, onThrown, type Rpc, type RpcContext, type Served } from "../rpc.js";
 import { TXN_RPCS } from "../txn/service.js";
+import { DirectCalls } from "./direct.js";
 
 export interface StoreRouteDeps extends RpcContext {
   readonly budget: ReadBudget;
@@ -26,13 +26,6 @@ export interface StoreRouteDeps extends RpcContext {
 
 /** Smaller answers are not counted until they are taken, which would cost a further message. */
 const HELD_BYTES_MIN = 16 * KIB;
-
-/** The methods that can take their timestamps here, each with the field for that. */
-const NOW_FIELDS: Readonly<Partial<Record<Rpc["method"], (ts: bigint) => Uint8Array>>> = {
-  KvGet: (ts) => kvrpcpb.GetRequest.encode({ version: fromBigInt(ts) }).finish(),
-  KvBatchGet: (ts) => kvrpcpb.BatchGetRequest.encode({ version: fromBigInt(ts) }).finish(),
-  KvPrewrite: (ts) => kvrpcpb.PrewriteRequest.encode({ startVersion: fromBigInt(ts) }).finish(),
-};
 
 /** Returns what makes a route of a method. Each client's reads have an account in `budget`. */
 function admitting(context: RpcContext, budget: ReadBudget): (rpc: Rpc) => CallRoute {
@@ -59,23 +52,32 @@ function admitting(context: RpcContext, budget: ReadBudget): (rpc: Rpc) => CallR
     });
 }
 
+function rpcOf(name: Rpc["method"]): Rpc {
+  return TXN_RPCS.find(({ method }) => method === name) as Rpc;
+}
+
 export function storeRoutes(deps: StoreRouteDeps): Routes {
   const { budget, recallMarks, storage, timestamps } = deps;
-  const routeOf = admitting({ isLinked: true, ...deps }, budget);
-  const commands = TXN_RPCS.flatMap((rpc): Routes => {
-    const [path, route, field] = [
-      `/tikvpb.Tikv/${rpc.method}`,
-      routeOf(rpc),
-      NOW_FIELDS[rpc.method],
-    ];
-    if (field === undefined) return [[path, route]];
-    return [
-      [path, route],
-      [nowPath(path), nowRoute(route, timestamps, field)],
-    ];
-  });
+  const context = { isLinked: true, ...deps };
+  const routeOf = admitting(context, budget);
+  const direct = new DirectCalls(context, rpcOf("KvPrewrite"), timestamps);
+  const serving = (call: keyof typeof DIRECT) => {
+    const failed = (error: unknown): Served => onThrown(context, DIRECT[call], error);
+    return (request: Uint8Array): Served | Promise<Served> => {
+      try {
+        const answer = withTimestamp(timestamps(1), (ts) => direct[call](request, ts));
+        return answer instanceof Promise ? answer.catch(failed) : answer;
+      } catch (error) {
+        return failed(error);
+      }
+    };
+  };
+  const read = serving("read");
   return [
-    ...commands,
+    ...TXN_RPCS.map((rpc) => [`/tikvpb.Tikv/${rpc.method}`, routeOf(rpc)] as const),
+    [DIRECT.read, routeOf({ ...rpcOf("KvBatchGet"), serve: (_, request) => read(request) })],
+    [DIRECT.write, serving("write")],
+    [DIRECT.update, serving("update")],
     ...routesOf("rutilepb.ChangeFeed", watchHandlers(storage)),
     ...routesOf("rutilepb.Readers", readersHandlers(storage)),
     ...routesOf("rutilepb.StoreMarks", marksHandlers(storage, recallMarks)),

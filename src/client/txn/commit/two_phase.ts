@@ -2,12 +2,16 @@
  * One commit from start to end: prewrite, decide, then commit or undo. The rules are in plan.ts,
  * the requests in prewrite.ts and second_phase.ts. Source: Percolator §2.2.
  */
+
+import { TS_MAX } from "../../../codec/index.js";
+import { DIRECT } from "../../../link/index.js";
 import { fromBigInt } from "../../../pb/index.js";
 import { UNDO_WAIT_MS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { sendChunks } from "../../region/chunks.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
+import { type DirectOutcome, writeDirect, writeParts } from "../direct.js";
 import { CommitUndeterminedError, GcTooEarlyError } from "../errors.js";
 import { errorOf } from "../key_error.js";
 import { fence } from "../lock/fence.js";
@@ -27,8 +31,12 @@ export async function commitTwoPhase(
   resolver: LockResolver,
   op: Backoffer,
 ): Promise<bigint | undefined> {
+  const sending = commitDirect(input, context, op);
+  const direct = sending && (await sending);
+  if (direct?.commitTs) return direct.commitTs;
   const prewriter = new PrewritePhase(input, context, resolver);
   const { progress } = prewriter;
+  if (direct?.doubt !== undefined) progress.onOpen(input.mutations.map(({ key }) => key));
   try {
     await prewriter.run(op);
   } catch (error) {
@@ -63,6 +71,21 @@ export async function commitTwoPhase(
     if (!(error instanceof CommitUndeterminedError)) await undo(input, input.mutations, context);
     throw error;
   }
+}
+
+/** Tries one phase without a trip for the timestamp. A single call has tried already. */
+function commitDirect(
+  input: CommitInput,
+  context: TxnClientContext,
+  op: Backoffer,
+): Promise<DirectOutcome> | undefined {
+  const { isPessimistic, modes, mutations, nowTs, primary, serialCheck, startTs } = input;
+  if (!modes.onePc || isPessimistic || nowTs !== undefined) return undefined;
+  if (serialCheck !== undefined && serialCheck.cap(TS_MAX) !== TS_MAX) return undefined;
+  const request = writeParts(context, mutations, primary);
+  if (request === undefined) return undefined;
+  context.gcHold.check(startTs);
+  return writeDirect(context, DIRECT.write, startTs, request, op);
 }
 
 /**

@@ -36,6 +36,8 @@ export class KeyTurns {
   readonly #recent = new Map<string, Call>();
   /** The last call on all other keys; it may have ended. */
   readonly #sorted = new RangeMap<Call>();
+  /** Enters the keys of the only call into #recent. They need no names until a second call comes. */
+  #nameLone: (() => void) | undefined;
   /** The size of #sorted when ended calls were last removed. */
   #sweptSize = 0;
 
@@ -47,23 +49,31 @@ export class KeyTurns {
     return this.#calls.size === 0;
   }
 
-  /** Enters the queues of all keys at once. Throws TooManyPending. */
+  /** Enters the queues of all keys at once; `span` must not change afterwards. Throws TooManyPending. */
   enter(span: KeySpan): KeyTurn {
     checkPending(this.#calls.size, this.#pendingMax);
     let resolve = (): void => {};
     const call = new Promise<void>((done) => {
       resolve = done;
     });
-    const names = "start" in span ? [] : span.map(mapKey);
-    const last =
-      "start" in span ? this.#takeRange(namedRange(span), call) : this.#takeKeys(names, call);
-    const earlier = last.filter((other) => other !== undefined && this.#calls.has(other));
+    let names: readonly string[] = [];
+    const take = (): (Call | undefined)[] => {
+      if ("start" in span) return this.#takeRange(namedRange(span), call);
+      names = span.map(mapKey);
+      return this.#takeKeys(names, call);
+    };
+    this.#nameLone?.();
+    this.#nameLone = this.isIdle ? take : undefined;
+    const earlier = this.isIdle
+      ? []
+      : take().filter((other) => other !== undefined && this.#calls.has(other));
     const ready = earlier.length === 0 ? undefined : Promise.all(new Set(earlier));
     this.#calls.add(call);
     const end = (): void => {
       for (const name of names) if (this.#recent.get(name) === call) this.#recent.delete(name);
       this.#calls.delete(call);
-      if (this.isIdle) this.#sweep();
+      if (this.#nameLone === take) this.#nameLone = undefined;
+      else if (this.isIdle) this.#sweep();
       resolve();
     };
     return { ready, leave: ready === undefined ? end : () => void ready.then(end) };

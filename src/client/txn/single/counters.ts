@@ -8,14 +8,17 @@ import { type Addend, addUp } from "../../pairs/sums.js";
 import type { PutOptions } from "../../types.js";
 import { expiryAfter } from "../expiry.js";
 import type { OpenTransaction } from "../open_transaction.js";
-import type { SingleWriter } from "./writer.js";
+import type { OneTrip } from "./one_trip.js";
+import type { Shortcut, SingleWriter } from "./writer.js";
 
 export class TxnCounters {
   readonly #writer: SingleWriter;
+  readonly #oneTrip: OneTrip | undefined;
   /** By map key: the round that has not read its key yet, and so takes more increments. */
   readonly #gathering = new Map<string, Addend[]>();
 
-  constructor(writer: SingleWriter) {
+  constructor(writer: SingleWriter, oneTrip?: OneTrip) {
+    this.#oneTrip = oneTrip;
     this.#writer = writer;
   }
 
@@ -60,8 +63,14 @@ export class TxnCounters {
       await txn.put(key, utf8(String(total)), {}, expiry);
       return { result: answer, isChanged: true };
     };
+    const shortcut: Shortcut<() => void> = async (op) => {
+      // The increments that are called before the next await join the round.
+      await undefined;
+      close();
+      return this.#oneTrip?.add(key, round, op);
+    };
     try {
-      const answer = await this.#writer.run([key], options, work);
+      const answer = await this.#writer.run([key], options, work, this.#oneTrip && shortcut);
       answer();
     } catch (error) {
       close();

@@ -1,190 +1,168 @@
 /**
- * Single calls in one round trip, where the store takes their timestamps itself (StoreRpc.sendNow). It takes
- * them after the call has begun and before it ends, which is all that the complete path promises. Whatever
- * is unusual, such as a lock, a conflict or a changed region, has had no effect and is left to that path.
- * Hot path.
+ * Single writes as direct calls. Each method returns undefined if it has had no effect, and the complete path
+ * must do the work. Each throws CommitUndetermined if nobody can tell. Hot path.
  */
-import { keyInRange, MIB } from "../../../base/index.js";
-import { type kvrpcpb, toBigInt } from "../../../pb/index.js";
-import { mapKey } from "../../arguments.js";
-import { type BeginOptions, LOCK_TTL_MS, TXN_BATCH_GET_KEYS_MAX } from "../../options/txn.js";
-import type { WirePair } from "../../pairs/arguments.js";
+import { utf8, utf8Decode } from "../../../base/index.js";
+import { DIRECT, type Part, UPDATE, u64Bytes } from "../../../link/index.js";
+import type { Swap } from "../../pairs/access.js";
+import { type Addend, addUp } from "../../pairs/sums.js";
+import type { CasResult } from "../../pairs/types.js";
 import type { Backoffer } from "../../region/backoff.js";
-import type { CachedRegion } from "../../region/cache.js";
-import { regionErrorText } from "../../region/error.js";
-import type { SendReply } from "../../rpc/batch_conn.js";
-import { toMutations } from "../commit/plan.js";
 import type { TxnClientContext } from "../context.js";
+import {
+  type DirectOutcome,
+  directBytesMax,
+  directContext,
+  u64Of,
+  writeDirect,
+  writeParts,
+} from "../direct.js";
 import { CommitUndeterminedError } from "../errors.js";
-import { WINDOW_CALLS } from "../order/window.js";
-import { UnionStore } from "../union_store.js";
+import { expiresTsOf, expiryAt, secondsLeft } from "../expiry.js";
+import { fence } from "../lock/fence.js";
+import type { LockResolver } from "../lock/resolver.js";
+import { SnapshotReader } from "../snapshot_reader.js";
+import type { DirectMutation } from "./prewrite_bytes.js";
 
-/** Gets that share a request. Few, because the size of their values is not known at first. */
-const GROUP_MAX = 64;
-/** A larger write would hold up the store's other requests, so it goes in parts. */
-const WRITE_BYTES_MAX = MIB / 4;
-const NO_KEYS: ReadonlySet<string> = new Set();
+/** An older start_ts would often meet a conflict, or be behind GC. */
+const SPARE_AGE_MAX_MS = 10_000;
+/** With a value of 15 digits, no sum of such increments is too large. */
+const ADDED_MAX = 1e15;
+const NUMBER_BYTES_MAX = 17;
 
-type Value = Uint8Array | undefined;
-/** The complete path of a get. */
-type GetAlone = (key: Uint8Array, op: Backoffer) => Promise<Value>;
+type Done<T> = Promise<{ readonly result: T } | undefined>;
 
-interface GetGroup {
-  readonly keys: Uint8Array[];
-  readonly answers: ((value: Value | Promise<Value>) => void)[];
+interface Update {
+  readonly kind: number;
+  readonly operand?: Part;
+  readonly value?: Part;
+  /** Seconds; 0: for ever; undefined: the key keeps its expiry. */
+  readonly ttl?: number | undefined;
 }
 
 export class OneTrip {
   readonly #context: TxnClientContext;
-  readonly #getAlone: GetAlone;
-  /** The groups that have not left yet. */
-  readonly #groups = new Map<CachedRegion, GetGroup>();
-  #gets = 0;
+  readonly #resolver: LockResolver;
+  /** A timestamp that came with an answer, and that no transaction has used. */
+  #spare: { readonly ts: bigint; readonly atMs: number } | undefined;
 
-  constructor(context: TxnClientContext, getAlone: GetAlone) {
+  constructor(context: TxnClientContext, resolver: LockResolver) {
     this.#context = context;
-    this.#getAlone = getAlone;
+    this.#resolver = resolver;
   }
 
-  /**
-   * Reads a key together with the others that are asked for before the next await. Returns undefined if the
-   * get must go alone, as it must beyond WINDOW_CALLS.
-   */
-  get(key: Uint8Array): Promise<Value> | undefined {
-    const region = this.#regionOf([key]);
-    if (region === undefined || this.#gets >= WINDOW_CALLS) return undefined;
-    let group = this.#groups.get(region);
-    if (group === undefined || group.keys.length >= this.#context.parts.sizes.fit(GROUP_MAX)) {
-      const op = this.#context.newOp();
-      group = { keys: [], answers: [] };
-      this.#groups.set(region, group);
-      void this.#serve(region, group, op);
+  /** `mutations` are in key order. */
+  async write(mutations: readonly DirectMutation[], op: Backoffer): Done<void> {
+    const request = writeParts(this.#context, mutations);
+    const outcome = request && (await this.#send(DIRECT.write, request, mutations, op));
+    return outcome?.commitTs ? { result: undefined } : undefined;
+  }
+
+  /** The store compares bytes, so it takes a second trip if other bytes than the expected ones match. */
+  async swap({ expected, key, matches, value }: Swap, ttl: number, op: Backoffer): Done<CasResult> {
+    let previous = expected;
+    for (let trips = 0; trips < 2; trips++) {
+      const outcome = await this.#update(
+        key,
+        { kind: UPDATE.swap, operand: previous, value, ttl },
+        op,
+      );
+      if (outcome?.commitTs) return { result: { swapped: true, previous } };
+      if (!hasOnlyRead(outcome)) return undefined;
+      previous = outcome.parts[2];
+      if (!matches(previous)) return { result: { swapped: false, previous } };
     }
-    const { answers, keys } = group;
-    this.#gets++;
-    keys.push(key);
-    return new Promise((resolve) => answers.push(resolve));
+    return undefined;
   }
 
-  /** Returns the values by map key; undefined if the complete path must read them. */
-  async read(
-    keys: readonly Uint8Array[],
-    op: Backoffer,
-  ): Promise<Map<string, Uint8Array> | undefined> {
-    if (keys.length > this.#context.parts.sizes.fit(TXN_BATCH_GET_KEYS_MAX)) return undefined;
-    const region = this.#regionOf(keys);
-    return region && this.#read(region, keys, op);
-  }
-
-  /** Commits in one phase. Returns false if the complete path must do it. Throws CommitUndetermined. */
-  async write(
-    puts: readonly WirePair[],
-    deletes: readonly Uint8Array[],
-    given: BeginOptions,
-    op: Backoffer,
-  ): Promise<boolean> {
-    const { options, parts } = this.#context;
-    if (given.pessimistic || !(given.onePc ?? options.onePc)) return false;
-    const bytesMax = Math.min(WRITE_BYTES_MAX, options.entryBytesMax, options.txnBytesMax);
-    const own = new UnionStore();
-    for (const { key, ttl, value } of puts) {
-      // An expiry counts from a timestamp.
-      if (ttl || own.sizeBytes > bytesMax) return false;
-      own.put(key, value, undefined);
-    }
-    for (const key of deletes) own.delete(key);
-    if (own.sizeBytes > bytesMax) return false;
-    const mutations = toMutations(own.writes(), NO_KEYS);
-    const keys = mutations.map(({ key }) => key);
-    const region = this.#regionOf(keys);
-    if (region === undefined) return false;
-    const primaryLock = keys[0] as Uint8Array;
-    const body = {
-      mutations,
-      primaryLock,
-      lockTtl: LOCK_TTL_MS,
-      txnSize: keys.length,
-      tryOnePc: true,
-    };
-    op.check();
-    const reply = await parts.sender.sendNow(region, "Prewrite", body, op);
-    if (reply?.ok !== true) {
-      if (reply?.error.sent) throw undetermined(op, reply.error.message);
-      return false;
-    }
-    const { onePcCommitTs, regionError } = reply.value as kvrpcpb.PrewriteResponse;
-    if (regionError?.undeterminedResult) throw undetermined(op, regionErrorText(regionError));
-    // Should a store lock the keys instead, nobody commits those locks, and they expire.
-    return toBigInt(onePcCommitTs) !== 0n;
-  }
-
-  /** Returns the cached region that has all `keys`, unless timestamps must wait. */
-  #regionOf(keys: readonly Uint8Array[]): CachedRegion | undefined {
-    const [first] = keys;
-    if (first === undefined || this.#context.holdsTimestamps) return undefined;
-    const { locator, time } = this.#context.parts;
-    const region = locator.cache.find(first, time.nowMs());
-    if (region === undefined || keys.length === 1) return region;
-    return keys.every((key) => keyInRange(key, region.startKey, region.endKey))
-      ? region
-      : undefined;
-  }
-
-  async #serve(region: CachedRegion, { answers, keys }: GetGroup, op: Backoffer): Promise<void> {
-    await undefined;
-    this.#groups.delete(region);
-    const values = await this.#values(region, keys, op).catch(() => undefined);
-    this.#gets -= keys.length;
-    for (const [i, key] of keys.entries()) {
-      answers[i]?.(values === undefined ? this.#getAlone(key, op.fork()) : values[i]);
-    }
-  }
-
-  async #values(
-    region: CachedRegion,
-    keys: readonly Uint8Array[],
-    op: Backoffer,
-  ): Promise<Value[] | undefined> {
-    if (keys.length > 1) {
-      const found = await this.#read(region, keys, op);
-      return found && keys.map((key) => found.get(mapKey(key)));
-    }
-    const reply = await this.#context.parts.sender.sendNow(
-      region,
-      "Get",
-      { key: keys[0] as Uint8Array },
+  /** The result gives each increment its sum. */
+  async add(key: Uint8Array, round: readonly Addend[], op: Backoffer): Done<() => void> {
+    if (round.reduce((sum, { by }) => sum + Math.abs(by), 0) >= ADDED_MAX) return undefined;
+    const { total, ttl } = addUp(undefined, round);
+    const outcome = await this.#update(
+      key,
+      { kind: UPDATE.add, operand: utf8(`${total}`), ttl },
       op,
     );
-    if (!isAnswered(reply)) return undefined;
-    const { notFound, value } = reply.value as kvrpcpb.GetResponse;
-    return [notFound ? undefined : value];
+    if (!outcome?.commitTs) return undefined;
+    if (outcome.parts) return { result: addUp(outcome.parts[2], round).answer };
+    // The answer is lost, but the commit shows what it has added to.
+    const reader = new SnapshotReader(outcome.commitTs, this.#context, this.#resolver);
+    const sum = await reader.get(key, op).catch(() => undefined);
+    if (sum === undefined) throw undetermined(op, "the sum of the increment cannot be read");
+    return { result: addUp(utf8(`${Number(utf8Decode(sum)) - total}`), round).answer };
   }
 
-  async #read(
-    region: CachedRegion,
-    keys: readonly Uint8Array[],
+  /** The result is whether there is such a key. */
+  async expire(key: Uint8Array, ttl: number, op: Backoffer): Done<boolean> {
+    const outcome = await this.#update(key, { kind: UPDATE.renew, ttl }, op);
+    if (outcome?.commitTs) return { result: true };
+    return hasOnlyRead(outcome) ? { result: false } : undefined;
+  }
+
+  /** See PairAccess.ttl(). */
+  async ttl(key: Uint8Array, op: Backoffer): Done<number | undefined> {
+    const request = this.#updateParts(key, { kind: UPDATE.look });
+    const outcome = request && (await writeDirect(this.#context, DIRECT.update, 0n, request, op));
+    if (!hasOnlyRead(outcome)) return undefined;
+    const [value, expiry, now] = outcome.parts.slice(2);
+    return { result: value && secondsLeft(expiryAt(u64Of(expiry)), u64Of(now)) };
+  }
+
+  #updateParts(key: Uint8Array, { kind, operand, ttl, value }: Update): Part[] | undefined {
+    if (key.length + (value?.length ?? NUMBER_BYTES_MAX) > directBytesMax(this.#context))
+      return undefined;
+    const region = directContext(this.#context, [key]);
+    const life = ttl === undefined ? undefined : u64Bytes(expiresTsOf({ afterSeconds: ttl }, 0n));
+    return region && [region, key, Uint8Array.of(kind), operand, value, life];
+  }
+
+  #update(key: Uint8Array, update: Update, op: Backoffer): Promise<DirectOutcome> | undefined {
+    const request = this.#updateParts(key, update);
+    return request && this.#send(DIRECT.update, request, [{ key }], op);
+  }
+
+  /** Returns an outcome without doubt. A guest brings its start_ts, by which it can ask the next owner. */
+  async #send(
+    path: string,
+    request: readonly Part[],
+    written: readonly { readonly key: Uint8Array }[],
     op: Backoffer,
-  ): Promise<Map<string, Uint8Array> | undefined> {
-    const { sender, sizes } = this.#context.parts;
-    const reply = await sender.sendNow(region, "BatchGet", { keys }, op);
-    if (!isAnswered(reply)) return undefined;
-    const found = new Map<string, Uint8Array>();
-    let bytes = 0;
-    for (const { error, key, value } of (reply.value as kvrpcpb.BatchGetResponse).pairs) {
-      if (error !== null) return undefined;
-      found.set(mapKey(key), value);
-      bytes += key.length + value.length;
+  ): Promise<DirectOutcome> {
+    const context = this.#context;
+    const { rpc, time } = context.parts;
+    const startTs = rpc.direct?.stampsWrites
+      ? 0n
+      : (this.#takeSpare() ?? (await context.timestamp(op)));
+    const outcome = await writeDirect(context, path, startTs, request, op);
+    if (outcome.parts?.[1]) this.#spare = { ts: u64Of(outcome.parts[1]), atMs: time.nowMs() };
+    if (outcome.doubt === undefined) return outcome;
+    if (startTs === 0n) throw undetermined(op, outcome.doubt);
+    try {
+      const keys = written.map(({ key }) => key);
+      return { commitTs: (await fence({ startTs, keys, minCommitTs: 0n }, context, op)) ?? 0n };
+    } catch (error) {
+      throw new CommitUndeterminedError(startTs, error);
     }
-    sizes.note(keys.length, bytes);
-    return found;
+  }
+
+  #takeSpare(): bigint | undefined {
+    const spare = this.#spare;
+    this.#spare = undefined;
+    return spare && this.#context.parts.time.nowMs() - spare.atMs < SPARE_AGE_MAX_MS
+      ? spare.ts
+      : undefined;
   }
 }
 
-function isAnswered(reply: SendReply | undefined): reply is Extract<SendReply, { ok: true }> {
-  return reply?.ok === true && reply.value.regionError === null && !reply.value.error;
+/** Returns whether an update has read its key, and found nothing to write. */
+function hasOnlyRead(
+  outcome: DirectOutcome | undefined,
+): outcome is DirectOutcome & { readonly parts: readonly Part[] } {
+  return outcome?.parts !== undefined && outcome.parts[0] === undefined;
 }
 
-/** The error has 0 as its start_ts, which only the store knows. */
+/** The error has 0 as its start_ts, which only the store may know. */
 function undetermined(op: Backoffer, why: string): CommitUndeterminedError {
   try {
     op.check();

@@ -2,6 +2,7 @@
  * The calls of a client on transactional pairs, as open() makes them: each read is one snapshot, and each
  * write is one transaction (writer.ts).
  */
+
 import { nextKey } from "../../../base/index.js";
 import { crc64 } from "../../../kernel/index.js";
 import { mapKey } from "../../arguments.js";
@@ -12,21 +13,18 @@ import type { WirePair } from "../../pairs/arguments.js";
 import type { CasResult, RawChecksum } from "../../pairs/types.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { Keyed } from "../../region/chunks.js";
-import {
-  type PagePair,
-  pairsOf,
-  type ScanPages,
-  type ScanPlan,
-  scanPages,
-} from "../../region/scan.js";
+import { pairsOf, type ScanPages, type ScanPlan, scanPages } from "../../region/scan.js";
 import { traced } from "../../spans.js";
 import type { OperationOptions, PutOptions, ScanOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
+import { hasDirectCalls, readDirect } from "../direct.js";
 import { expiryAfter } from "../expiry.js";
 import type { LockResolver } from "../lock/resolver.js";
-import { SnapshotReader } from "../snapshot_reader.js";
+import { byMapKey, SnapshotReader } from "../snapshot_reader.js";
 import { TxnCounters } from "./counters.js";
+import { GetGroups } from "./get_groups.js";
 import { OneTrip } from "./one_trip.js";
+import { mutationsOf } from "./prewrite_bytes.js";
 import { type Commit, type Shortcut, SingleWriter, type WriteWork } from "./writer.js";
 
 /** Keys of a range that one request asks for, and that one transaction deletes. */
@@ -42,17 +40,20 @@ export class TxnPairs implements PairAccess {
   readonly #writer: SingleWriter;
   readonly #counters: TxnCounters;
   readonly #oneTrip: OneTrip | undefined;
+  readonly #gets: GetGroups | undefined;
 
   constructor(context: TxnClientContext, resolver: LockResolver) {
     this.mode = context.parts.mode;
     this.#context = context;
     this.#resolver = resolver;
     this.#writer = new SingleWriter(context, resolver);
-    this.#counters = new TxnCounters(this.#writer);
-    if (context.parts.rpc.sendNow === undefined || !context.options.batchCommands) return;
-    this.#oneTrip = new OneTrip(context, (key, op) =>
-      context.window.run(op, () => this.#atSnapshot(op, (reader) => reader.get(key, op))),
-    );
+    this.#oneTrip = hasDirectCalls(context) ? new OneTrip(context, resolver) : undefined;
+    this.#counters = new TxnCounters(this.#writer, this.#oneTrip);
+    this.#gets =
+      this.#oneTrip &&
+      new GetGroups(context, (key, op) =>
+        context.window.run(op, () => this.#atSnapshot(op, (reader) => reader.get(key, op))),
+      );
   }
 
   /**
@@ -60,14 +61,14 @@ export class TxnPairs implements PairAccess {
    * it has missed could still get a timestamp below that of an earlier snapshot.
    */
   get(key: Uint8Array, options: OperationOptions): Promise<Uint8Array | undefined> {
-    const trip = this.#oneTrip;
-    if (trip === undefined) return this.#read("Get", options, (reader, op) => reader.get(key, op));
+    const gets = this.#gets;
+    if (gets === undefined) return this.#read("Get", options, (reader, op) => reader.get(key, op));
     // The gets of a group end together.
     const isPlain = !options.signal && options.timeoutMs === undefined;
     return this.#traced(
       "Get",
       () =>
-        (isPlain && trip.get(key)) ||
+        (isPlain && gets.get(key)) ||
         this.#getAll([key], options).then((found) => found.get(mapKey(key))),
     );
   }
@@ -95,28 +96,37 @@ export class TxnPairs implements PairAccess {
     return this.#traced("Increment", () => this.#counters.add(key, by, options));
   }
 
-  swap({ key, matches, value }: Swap, options: PutOptions): Promise<CasResult> {
-    const expiry = expiryAfter(options.ttlSeconds);
-    return this.#write("CompareAndSwap", [key], options, async (txn) => {
+  swap(swap: Swap, options: PutOptions): Promise<CasResult> {
+    const { key, matches, value } = swap;
+    const ttl = options.ttlSeconds ?? 0;
+    const expiry = expiryAfter(ttl);
+    const work: WriteWork<CasResult> = async (txn) => {
       const previous = (await txn.entryForUpdate(key))?.value;
       const swapped = matches(previous);
       if (swapped) await (value ? txn.put(key, value, {}, expiry) : txn.delete(key, {}));
       return { result: { swapped, previous }, isChanged: swapped };
-    });
+    };
+    return this.#write("CompareAndSwap", [key], options, work, (op) =>
+      this.#oneTrip?.swap(swap, ttl, op),
+    );
   }
 
   ttl(key: Uint8Array, options: OperationOptions): Promise<number | undefined> {
-    return this.#read("Get", options, async (reader, op) => {
+    const read = async (reader: SnapshotReader, op: Backoffer) => {
       const entry = await reader.getEntry(key, op);
       return entry && reader.secondsLeft(entry.expiry, op);
-    });
+    };
+    return this.#read("Get", options, read, (op) => this.#oneTrip?.ttl(key, op));
   }
 
   expire(key: Uint8Array, seconds: number, options: OperationOptions): Promise<boolean> {
-    return this.#write("Expire", [key], options, async (txn) => {
+    const work: WriteWork<boolean> = async (txn) => {
       const exists = await txn.expire(key, expiryAfter(seconds), {});
       return { result: exists, isChanged: exists };
-    });
+    };
+    return this.#write("Expire", [key], options, work, (op) =>
+      this.#oneTrip?.expire(key, seconds, op),
+    );
   }
 
   scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): ScanPages {
@@ -135,10 +145,10 @@ export class TxnPairs implements PairAccess {
       for (let left = limit; left > 0; left -= KEYS_AT_ONCE) {
         const most = Math.min(left, KEYS_AT_ONCE);
         const keys: Uint8Array[] = [];
-        for await (const { key } of this.#first({ start, end: range.end }, most, true, op)) {
-          keys.push(key);
+        for await (const page of this.#first({ start, end: range.end }, most, true, op)) {
+          for (const { key } of page) keys.push(key);
         }
-        if (keys.length > 0) await commit(keys, writing([], keys));
+        if (keys.length > 0) await commit(keys, writing([], keys), this.#writingDirect([], keys));
         const last = keys[most - 1];
         if (last === undefined) return;
         start = nextKey(last);
@@ -150,7 +160,8 @@ export class TxnPairs implements PairAccess {
   count(range: WireRange, limit: number, options: OperationOptions): Promise<number> {
     return this.#traced("Count", async () => {
       let count = 0;
-      for await (const _ of this.#first(range, limit, true, this.#context.newOp(options))) count++;
+      for await (const page of this.#first(range, limit, true, this.#context.newOp(options)))
+        count += page.length;
       return count;
     });
   }
@@ -160,7 +171,7 @@ export class TxnPairs implements PairAccess {
     return this.#traced("Checksum", async () => {
       const op = this.#context.newOp(options);
       const sum = { checksum: 0n, totalKvs: 0n, totalBytes: 0n };
-      for await (const { key, value } of this.#first(range, limit, false, op)) {
+      for await (const { key, value } of pairsOf(this.#first(range, limit, false, op))) {
         sum.checksum ^= crc64(key, value);
         sum.totalKvs++;
         sum.totalBytes += BigInt(key.length + value.length);
@@ -189,10 +200,15 @@ export class TxnPairs implements PairAccess {
     operation: string,
     options: OperationOptions,
     read: (reader: SnapshotReader, op: Backoffer) => Promise<T>,
+    shortcut?: Shortcut<T>,
   ): Promise<T> {
     return this.#traced(operation, async () => {
       const op = this.#context.newOp(options);
-      return this.#context.window.run(op, () => this.#atSnapshot(op, (reader) => read(reader, op)));
+      const complete = () => this.#atSnapshot(op, (reader) => read(reader, op));
+      return this.#context.window.run(
+        op,
+        () => shortcut?.(op)?.then((done) => (done ? done.result : complete())) ?? complete(),
+      );
     });
   }
 
@@ -209,7 +225,10 @@ export class TxnPairs implements PairAccess {
     const complete = () => this.#atSnapshot(op, (reader) => reader.batchGet(keys, op));
     return this.#context.window.run(
       op,
-      () => this.#oneTrip?.read(keys, op).then((found) => found ?? complete()) ?? complete(),
+      () =>
+        readDirect(this.#context, keys, op)?.then((values) =>
+          values ? byMapKey(keys, values) : complete(),
+        ) ?? complete(),
     );
   }
 
@@ -224,14 +243,9 @@ export class TxnPairs implements PairAccess {
   }
 
   /** Yields the first `limit` pairs of a range. All its pages share the time of `op`. */
-  #first(
-    range: WireRange,
-    limit: number,
-    keyOnly: boolean,
-    op: Backoffer,
-  ): AsyncGenerator<PagePair, void> {
+  #first(range: WireRange, limit: number, keyOnly: boolean, op: Backoffer): ScanPages {
     const plan = { range, limit, keyOnly, pageSize: KEYS_AT_ONCE };
-    return pairsOf(this.#scan(plan, false, () => op.fork()));
+    return this.#scan(plan, false, () => op.fork());
   }
 
   #write<T>(
@@ -255,12 +269,17 @@ export class TxnPairs implements PairAccess {
     if (keys.length === 0) return this.#context.newOp(options).check();
     const deleted = keys.slice(puts.length);
     const work = writing(puts, deleted, options.ttlSeconds);
-    const trip = this.#oneTrip;
-    if (trip === undefined || options.ttlSeconds)
-      return this.#write(operation, keys, options, work);
-    return this.#write(operation, keys, options, work, async (own, op) =>
-      (await trip.write(puts, deleted, own, op)) ? WRITTEN : undefined,
+    return this.#write(
+      operation,
+      keys,
+      options,
+      work,
+      this.#writingDirect(puts, deleted, options.ttlSeconds),
     );
+  }
+
+  #writingDirect(...writes: Parameters<typeof writing>): Shortcut<void> {
+    return (op) => this.#oneTrip?.write(mutationsOf(...writes), op);
   }
 }
 

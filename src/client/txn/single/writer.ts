@@ -37,7 +37,9 @@ export type Commit = <T>(
 ) => Promise<T>;
 
 /** Has the effect of a work and its commit, without a transaction in the client. */
-export type Shortcut<T> = (options: BeginOptions, op: Backoffer) => Promise<Worked<T> | undefined>;
+export type Shortcut<T> = (
+  op: Backoffer,
+) => Promise<Pick<Worked<T>, "result"> | undefined> | undefined;
 
 export class SingleWriter {
   readonly #context: TxnClientContext;
@@ -74,9 +76,9 @@ export class SingleWriter {
     const commit: Commit = (keys, work, shortcut) =>
       this.#context.window.run(op, () => {
         const complete = () => this.#commit(keys, options, work, op.fork());
-        return (
-          shortcut?.(options, op).then((done) => (done ? done.result : complete())) ?? complete()
-        );
+        if (options.pessimistic || !(options.onePc ?? this.#context.options.onePc))
+          return complete();
+        return shortcut?.(op)?.then((done) => (done ? done.result : complete())) ?? complete();
       });
     return this.#turns.run(
       span,

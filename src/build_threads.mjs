@@ -1,0 +1,76 @@
+/**
+ * Builds the threads that open() waits for. Each becomes one script, with the packages that its start needs, so
+ * that V8 can cache its code (node/thread/cached_script.ts), which Node 20 cannot do for ES modules.
+ *
+ *   NAME.cjs         what the thread starts with
+ *   NAME.script.cjs  its code, and the licenses of those packages
+ */
+import { createHash } from "node:crypto";
+import { readdirSync, readFileSync } from "node:fs";
+import { basename, join, relative } from "node:path";
+import { build } from "esbuild";
+import { LAZY_IMPORTS } from "./build_lazy.mjs";
+
+export const THREAD_SCRIPTS = ["engine/rocksdb/worker", "node/thread/main"];
+
+const JOINED = /^(#pb|fdb-tuple|hysnappy|long|prom-client|protobufjs)(\/|$)/;
+
+const CONTENTS = {
+  name: "contents",
+  setup({ onLoad, onResolve }) {
+    onResolve({ filter: /^[^.]/ }, ({ kind, path }) =>
+      kind === "entry-point" || JOINED.test(path) ? undefined : { path, external: true },
+    );
+    // Queries are the only modules that a store loads on demand, and no SQL node can reach this one.
+    onResolve({ filter: /^\./ }, ({ importer, kind, path }) =>
+      kind === "dynamic-import" && /server.copr/.test(importer) ? { path, namespace: "query" } : undefined,
+    );
+    onLoad({ filter: /^/, namespace: "query" }, () => ({
+      contents: 'throw new Error("a store inside a program runs no SQL queries; use rutile start");',
+    }));
+  },
+};
+
+function licensesOf(root, inputs) {
+  const folders = new Set(inputs.flatMap((path) => /^.*node_modules\/[^/]+/.exec(path) ?? []));
+  return [...folders].sort().flatMap((folder) => {
+    const { author, license, name } = JSON.parse(readFileSync(join(root, folder, "package.json"), "utf8"));
+    const file = readdirSync(join(root, folder)).find((it) => /^licen[cs]e/i.test(it));
+    const text = file ? readFileSync(join(root, folder, file), "utf8") : `${license}, by ${author}`;
+    return `\n${name}\n${text}`.split(/\r?\n/).map((line) => `// ${line}\n`);
+  });
+}
+
+/** Returns the files of all threads. */
+export async function threadFiles({ modules, out, plugins, root }) {
+  const common = { write: false, absWorkingDir: root, bundle: true, format: "cjs", platform: "node", target: "node20" };
+  const filesOf = async (name) => {
+    const { metafile, outputFiles } = await build({
+      ...common,
+      entryPoints: [join(modules, "src", `${name}.js`)],
+      // Cached code cannot import.
+      supported: { "dynamic-import": false },
+      define: { "import.meta.url": "__fileUrl" },
+      banner: { js: '"use strict";const __fileUrl=require("node:url").pathToFileURL(__filename).href;' },
+      minifyWhitespace: true,
+      lineLimit: 200,
+      metafile: true,
+      plugins: [LAZY_IMPORTS, ...plugins, CONTENTS],
+    });
+    const code = outputFiles[0].text + licensesOf(root, Object.keys(metafile.inputs)).join("");
+    const stem = join(out, "src", name);
+    const script = {
+      name: `${basename(name)}.script.cjs`,
+      hash: createHash("sha256").update(code).digest("hex").slice(0, 16),
+      cacheFolder: relative(join(stem, ".."), join(out, "../native")).replaceAll("\\", "/"),
+    };
+    const contents = `import { runCached } from "./src/node/thread/cached_script.js";
+      runCached(__dirname, ${JSON.stringify(script)});`;
+    const starter = await build({ ...common, stdin: { contents, resolveDir: modules } });
+    return [
+      { path: `${stem}.script.cjs`, contents: Buffer.from(code) },
+      { path: `${stem}.cjs`, contents: starter.outputFiles[0].contents },
+    ];
+  };
+  return (await Promise.all(THREAD_SCRIPTS.map(filesOf))).flat();
+}

@@ -1,0 +1,133 @@
+/**
+ * Direct calls (link/direct.ts), for which the store of open() takes the timestamps. It takes them after the call
+ * has begun and before it ends, which is all that the complete path promises. Whatever is unusual, such as a
+ * lock, a conflict or a changed region, has had no effect and is left to that path. Hot path.
+ */
+import { EMPTY_BYTES, keyInRange, MIB } from "../../base/index.js";
+import { DIRECT, leadingU64, type Part, packParts, partsOf, u64Bytes } from "../../link/index.js";
+import { kvrpcpb, toBigInt } from "../../pb/index.js";
+import { TXN_BATCH_GET_KEYS_MAX } from "../options/txn.js";
+import type { DirectReply } from "../ports.js";
+import type { Backoffer } from "../region/backoff.js";
+import { regionErrorText } from "../region/error.js";
+import type { TxnClientContext } from "./context.js";
+import { type DirectMutation, prewriteBytes } from "./single/prewrite_bytes.js";
+
+/** A larger write would hold up the store's other requests, so it goes in parts. */
+const WRITE_BYTES_MAX = MIB;
+
+/** What has become of a direct write. */
+export interface DirectOutcome {
+  /** 0n unless it is known to be committed. */
+  readonly commitTs: bigint;
+  /** Why it may be committed all the same. */
+  readonly doubt?: string;
+  /** The store's answer, if there is one. */
+  readonly parts?: readonly Part[] | undefined;
+}
+
+export function hasDirectCalls({ options, parts }: TxnClientContext): boolean {
+  return parts.rpc.direct !== undefined && options.batchCommands;
+}
+
+/** Returns the encoded context of the cached region that has all `keys`; undefined if no direct call can be made. */
+export function directContext(
+  context: TxnClientContext,
+  keys: readonly Uint8Array[],
+): Uint8Array | undefined {
+  const first = keys[0];
+  if (first === undefined || !hasDirectCalls(context) || context.holdsTimestamps) return undefined;
+  const { locator, sender, time } = context.parts;
+  const region = locator.cache.find(first, time.nowMs());
+  if (region === undefined) return undefined;
+  for (let i = 1; i < keys.length; i++) {
+    if (!keyInRange(keys[i] as Uint8Array, region.startKey, region.endKey)) return undefined;
+  }
+  return sender.encodedContext(region);
+}
+
+function call(
+  context: TxnClientContext,
+  path: string,
+  parts: readonly Part[],
+  op: Backoffer,
+): Promise<DirectReply> | undefined {
+  op.check();
+  return context.parts.rpc.direct?.call(path, packParts(parts), op.leftMs(), op.signal);
+}
+
+/**
+ * Returns the answer to DIRECT.read, at `ts` or at the present. Returns undefined, at once or later, if the
+ * complete path must read the keys.
+ */
+export function readDirect(
+  context: TxnClientContext,
+  keys: readonly Uint8Array[],
+  op: Backoffer,
+  ts?: bigint,
+): Promise<Part[] | undefined> | undefined {
+  const { sizes } = context.parts;
+  const region = directContext(context, keys);
+  if (region === undefined || keys.length > sizes.fit(TXN_BATCH_GET_KEYS_MAX)) return undefined;
+  const at = ts === undefined ? undefined : u64Bytes(ts);
+  return call(context, DIRECT.read, [region, at, ...keys], op)?.then((reply) => {
+    if (!reply.ok) return undefined;
+    const parts = partsOf(reply.value);
+    if (parts && keys.length > 1) sizes.note(keys.length, reply.value.length);
+    return parts;
+  });
+}
+
+/** Returns the number in a part; 0n if that is missing. */
+export function u64Of(part: Part): bigint {
+  return part ? leadingU64(part) : 0n;
+}
+
+/** Returns the most bytes of keys and values in a direct write. The complete path reports a broken limit. */
+export function directBytesMax({ options }: TxnClientContext): number {
+  return Math.min(WRITE_BYTES_MAX, options.entryBytesMax, options.txnBytesMax);
+}
+
+/** Returns the parts of DIRECT.write after start_ts; undefined if it cannot commit `mutations`, which are in key order. */
+export function writeParts(
+  context: TxnClientContext,
+  mutations: readonly DirectMutation[],
+  primary?: Uint8Array,
+): Part[] | undefined {
+  const first = (mutations[0] as DirectMutation).key;
+  const region = directContext(context, [first, (mutations.at(-1) as DirectMutation).key]);
+  if (region === undefined) return undefined;
+  let bytes = 0;
+  let hasExpiries: Part;
+  for (const { expiry, key, value } of mutations) {
+    bytes += key.length + value.length;
+    if (expiry === undefined) continue;
+    if ("atTs" in expiry) return undefined;
+    hasExpiries = EMPTY_BYTES;
+  }
+  if (bytes > directBytesMax(context)) return undefined;
+  return [prewriteBytes(region, mutations, primary ?? first), hasExpiries];
+}
+
+/** Sends DIRECT.write or DIRECT.update once. With `startTs` 0n the store chooses one. */
+export async function writeDirect(
+  context: TxnClientContext,
+  path: string,
+  startTs: bigint,
+  request: readonly Part[],
+  op: Backoffer,
+): Promise<DirectOutcome> {
+  const reply = await call(
+    context,
+    path,
+    [startTs ? u64Bytes(startTs) : undefined, ...request],
+    op,
+  );
+  if (!reply?.ok) return { commitTs: 0n, ...(reply?.error.sent && { doubt: reply.error.message }) };
+  const parts = partsOf(reply.value);
+  if (parts?.[0] === undefined) return { commitTs: 0n, parts };
+  const { onePcCommitTs, regionError } = kvrpcpb.PrewriteResponse.decode(parts[0]);
+  if (regionError?.undeterminedResult) return { commitTs: 0n, doubt: regionErrorText(regionError) };
+  // Should a store lock the keys instead, that commits nothing, and the locks expire.
+  return { commitTs: toBigInt(onePcCommitTs), parts };
+}

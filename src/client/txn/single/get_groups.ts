@@ -1,0 +1,62 @@
+/** Lets the gets that are called before the next await share a direct read. Hot path. */
+import type { Backoffer } from "../../region/backoff.js";
+import type { TxnClientContext } from "../context.js";
+import { directContext, readDirect } from "../direct.js";
+import { WINDOW_CALLS } from "../order/window.js";
+
+/** Gets that share a request. Few, because the size of their values is not known at first. */
+const GROUP_MAX = 64;
+
+type Value = Uint8Array | undefined;
+/** The complete path of a get. */
+type GetAlone = (key: Uint8Array, op: Backoffer) => Promise<Value>;
+
+interface GetGroup {
+  readonly keys: Uint8Array[];
+  readonly answers: ((value: Value | Promise<Value>) => void)[];
+}
+
+export class GetGroups {
+  readonly #context: TxnClientContext;
+  readonly #getAlone: GetAlone;
+  /** The groups that have not left yet, by the context of their region. */
+  readonly #groups = new Map<Uint8Array, GetGroup>();
+  #gets = 0;
+
+  constructor(context: TxnClientContext, getAlone: GetAlone) {
+    this.#context = context;
+    this.#getAlone = getAlone;
+  }
+
+  /** Returns undefined if the get must go alone, as it must beyond WINDOW_CALLS. */
+  get(key: Uint8Array): Promise<Value> | undefined {
+    const region = directContext(this.#context, [key]);
+    if (region === undefined || this.#gets >= WINDOW_CALLS) return undefined;
+    let group = this.#groups.get(region);
+    if (group === undefined || group.keys.length >= this.#context.parts.sizes.fit(GROUP_MAX)) {
+      const op = this.#context.newOp();
+      group = { keys: [], answers: [] };
+      this.#groups.set(region, group);
+      void this.#serve(region, group, op);
+    }
+    const { answers, keys } = group;
+    this.#gets++;
+    keys.push(key);
+    return new Promise((resolve) => answers.push(resolve));
+  }
+
+  async #serve(region: Uint8Array, { answers, keys }: GetGroup, op: Backoffer): Promise<void> {
+    await undefined;
+    this.#groups.delete(region);
+    let values: Value[] | undefined;
+    try {
+      values = await readDirect(this.#context, keys, op);
+    } catch {
+      // Each get meets the error again, and throws it to its caller.
+    }
+    this.#gets -= keys.length;
+    for (let i = 0; i < keys.length; i++) {
+      answers[i]?.(values ? values[i] : this.#getAlone(keys[i] as Uint8Array, op.fork()));
+    }
+  }
+}

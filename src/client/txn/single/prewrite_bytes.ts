@@ -1,0 +1,97 @@
+/** The PrewriteRequest of a direct write (link/direct.ts), written without an object for each field. Pure. Hot path. */
+import { compareBytes, EMPTY_BYTES } from "../../../base/index.js";
+import { bytesSize, fieldSize, fromBigInt, kvrpcpb, WireWriter } from "../../../pb/index.js";
+import { LOCK_TTL_MS } from "../../options/txn.js";
+import type { WirePair } from "../../pairs/arguments.js";
+import type { CommitMutation } from "../commit/plan.js";
+import { expiresTsOf, expiryAfter } from "../expiry.js";
+
+export type DirectMutation = Pick<CommitMutation, "expiry" | "key" | "op" | "value">;
+
+const { Op } = kvrpcpb;
+const REQUEST_TAG = {
+  context: 0x0a,
+  mutation: 0x12,
+  primary: 0x1a,
+  lockTtl: 0x28,
+  txnSize: 0x40,
+  onePc: 0x68,
+};
+const MUTATION_TAG = { op: 0x08, key: 0x12, value: 0x1a };
+
+/** Returns one mutation for each key, in key order. `ttlSeconds` is for the pairs that have none of their own. */
+export function mutationsOf(
+  puts: readonly WirePair[],
+  deletes: readonly Uint8Array[],
+  ttlSeconds?: number,
+): DirectMutation[] {
+  const all = puts.map(
+    ({ key, ttl, value }): DirectMutation => ({
+      op: Op.Put,
+      key,
+      value,
+      expiry: expiryAfter(ttl ?? ttlSeconds),
+    }),
+  );
+  for (const key of deletes) all.push({ op: Op.Del, key, value: EMPTY_BYTES, expiry: undefined });
+  if (all.length > 1) all.sort(byKey);
+  if (deletes.length < 2) return all;
+  return all.filter(
+    (mutation, i) => i === 0 || byKey(all[i - 1] as DirectMutation, mutation) !== 0,
+  );
+}
+
+function byKey(a: DirectMutation, b: DirectMutation): number {
+  return compareBytes(a.key, b.key);
+}
+
+/** Each expiry must be one `afterSeconds`. */
+export function prewriteBytes(
+  context: Uint8Array,
+  mutations: readonly DirectMutation[],
+  primary: Uint8Array,
+): Uint8Array {
+  let size =
+    bytesSize(context.length) +
+    bytesSize(primary.length) +
+    fieldSize(LOCK_TTL_MS) +
+    fieldSize(mutations.length) +
+    fieldSize(1);
+  const expiring = mutations.map(expiringBytes);
+  for (let i = 0; i < mutations.length; i++)
+    size += bytesSize(expiring[i]?.length ?? plainSize(mutations[i] as DirectMutation));
+  const writer = new WireWriter(Buffer.allocUnsafe(size));
+  writer.bytesField(REQUEST_TAG.context, context);
+  for (let i = 0; i < mutations.length; i++) {
+    const encoded = expiring[i];
+    if (encoded) writer.bytesField(REQUEST_TAG.mutation, encoded);
+    else writePlain(writer, mutations[i] as DirectMutation);
+  }
+  writer.bytesField(REQUEST_TAG.primary, primary);
+  writer.field(REQUEST_TAG.lockTtl, LOCK_TTL_MS);
+  writer.field(REQUEST_TAG.txnSize, mutations.length);
+  writer.field(REQUEST_TAG.onePc, 1);
+  return writer.finish();
+}
+
+function plainSize({ key, op, value }: DirectMutation): number {
+  return fieldSize(op) + bytesSize(key.length) + bytesSize(value.length);
+}
+
+function writePlain(writer: WireWriter, mutation: DirectMutation): void {
+  writer.open(REQUEST_TAG.mutation, plainSize(mutation));
+  writer.field(MUTATION_TAG.op, mutation.op);
+  writer.bytesField(MUTATION_TAG.key, mutation.key);
+  writer.bytesField(MUTATION_TAG.value, mutation.value);
+}
+
+function expiringBytes({ expiry, key, op: plain, value }: DirectMutation): Uint8Array | undefined {
+  if (expiry === undefined) return undefined;
+  const op = plain === Op.Insert ? Op.InsertExpiring : Op.PutExpiring;
+  return kvrpcpb.Mutation.encode({
+    op,
+    key,
+    value,
+    expiresTs: fromBigInt(expiresTsOf(expiry, 0n)),
+  }).finish();
+}
