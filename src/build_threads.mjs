@@ -3,7 +3,7 @@
  * that V8 can cache its code (node/thread/cached_script.ts), which Node 20 cannot do for ES modules.
  *
  *   NAME.cjs         what the thread starts with
- *   NAME.script.cjs  its code, and the licenses of those packages
+ *   NAME.script.cjs  its code as one function, and the licenses of those packages
  */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
@@ -41,6 +41,11 @@ function licensesOf(root, inputs) {
   });
 }
 
+/** esbuild leaves other letters in patterns. Without them, reading the script needs no decoding. */
+function inAscii(code) {
+  return code.replace(/[^\0-\x7f]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+
 /** Returns the files of all threads. */
 export async function threadFiles({ modules, out, plugins, root }) {
   const common = { write: false, absWorkingDir: root, bundle: true, format: "cjs", platform: "node", target: "node20" };
@@ -51,13 +56,16 @@ export async function threadFiles({ modules, out, plugins, root }) {
       // Cached code cannot import.
       supported: { "dynamic-import": false },
       define: { "import.meta.url": "__fileUrl" },
-      banner: { js: '"use strict";const __fileUrl=require("node:url").pathToFileURL(__filename).href;' },
+      banner: {
+        js: '(function(require,__filename){"use strict";const __fileUrl=require("node:url").pathToFileURL(__filename).href;',
+      },
+      footer: { js: "})" },
       minifyWhitespace: true,
       lineLimit: 200,
       metafile: true,
       plugins: [LAZY_IMPORTS, ...plugins, CONTENTS],
     });
-    const code = outputFiles[0].text + licensesOf(root, Object.keys(metafile.inputs)).join("");
+    const code = inAscii(outputFiles[0].text + licensesOf(root, Object.keys(metafile.inputs)).join(""));
     const stem = join(out, "src", name);
     const script = {
       name: `${basename(name)}.script.cjs`,

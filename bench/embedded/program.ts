@@ -1,9 +1,11 @@
 /** Measures one store in a process of its own. Its argument is a StoreTask as JSON, and it prints StoreFigures. */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { openQuads } from "./quads.js";
 import { type ComparedStore, openRutile, PEER_STORES, PREFIX } from "./stores.js";
 
 export interface StoreTask {
-  readonly part: "loops" | "reopen" | "memory";
+  readonly part: "loops" | "reopen" | "memory" | "quads";
   readonly store: keyof typeof PEER_STORES | { readonly build: string; readonly binding: string };
   readonly dir: string;
   readonly pairs: number;
@@ -104,4 +106,17 @@ async function memory(): Promise<StoreFigures> {
   return { first: (await timeOf(1, cycle)) / 1000, further: (await timeOf(3, cycle)) / 1000 };
 }
 
-console.log(JSON.stringify(await { loops, reopen, memory }[part]()));
+/** Each quad is a key in six indexes. */
+async function quads(): Promise<StoreFigures> {
+  const db = await openQuads(dir, typeof store === "string" ? undefined : store);
+  const size = Math.min(pairs, BATCH_PAIRS);
+  const batches = Math.ceil((pairs * scale) / size);
+  const quadLoad = (await timeOf(batches, (i) => db.load(i * size, size))) / size;
+  if (await db.isEmpty()) throw new Error("the quads are lost");
+  const quadClear = (await timeOf(1, db.clear)) / (batches * size);
+  if (!(await db.isEmpty())) throw new Error("clear has left quads");
+  await db.close();
+  return { quadLoad, quadClear };
+}
+
+console.log(JSON.stringify(await { loops, reopen, memory, quads }[part]()));

@@ -22,7 +22,7 @@ export interface ComparedStore {
   close(): unknown;
 }
 
-function peer<T>(name: string): T {
+export function peer<T>(name: string): T {
   return createRequire(join(PEERS_FOLDER, "package.json"))(name) as T;
 }
 

@@ -3,7 +3,7 @@
  * Prints a table with the goals.
  */
 import { execFile } from "node:child_process";
-import { readdirSync, statSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -29,7 +29,9 @@ const ROWS: readonly Row[] = [
   ["scan", "scan, a pair", "us", 1.5, BASE],
   ["put", "put, one at a time", "us", 4, BASE],
   ["puts", "put, 64 at a time", "us"],
-  ["batch", "batch of 1,000, a pair", "us"],
+  ["batch", "batch of 1,000, a pair", "us", 2, BASE],
+  ["quadLoad", "quadstore: load, a quad", "us", 3, BASE],
+  ["quadClear", "quadstore: clear, a quad", "us", 10, BASE],
   ["transaction", "transaction of two keys", "us", 3.5, BASE],
   ["open", "import, open, get, after those writes", "ms", 8, BASE],
   ["disk", "disk after close", "MB", 1.5, BASE],
@@ -67,6 +69,12 @@ async function measureLoops(column: Column): Promise<boolean> {
   const blocks = names.reduce((sum, name) => sum + statSync(join(column.dir, name)).blocks, 0);
   column.figures.disk = (blocks * 512) / 1e6;
   if (isOurs(column)) await measure(column, "memory");
+  if (
+    (isOurs(column) || column.label === BASE) &&
+    existsSync(join(PEERS_FOLDER, "node_modules/quadstore"))
+  ) {
+    await measure({ ...column, dir: tmpDir("quads") }, "quads");
+  }
   return true;
 }
 

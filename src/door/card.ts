@@ -38,12 +38,14 @@ export function socketPath(key: string, scope: string): string {
   return process.platform === "win32" ? `\\\\.\\pipe\\${name}` : `/tmp/${name}.sock`;
 }
 
-/**
- * Returns the network namespace, to which Linux confines abstract names; "" where they cannot be used. Bun
- * refuses those of the one length that Node 20 has.
- */
+/** Returns the scope in which this process listens. Bun refuses names of the one length that Node 20 has. */
 export function socketScope(): string {
-  if (process.platform !== "linux" || process.versions.bun !== undefined) return "";
+  return process.versions.bun === undefined ? networkScope() : "";
+}
+
+/** Returns the network namespace, to which Linux confines abstract names; "" where there are none. */
+export function networkScope(): string {
+  if (process.platform !== "linux") return "";
   try {
     return readlinkSync("/proc/self/ns/net");
   } catch {

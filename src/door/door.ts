@@ -57,7 +57,7 @@ export class Door {
     try {
       const [{ key }, scope] = [door.pass, socketScope()];
       await door.listen(socketPath(key, scope));
-      // A tool should hear from a program under Bun too, but works without /tmp.
+      // A tool should hear from a program that has no abstract names too, but works without /tmp.
       if (scope !== "" && options.owner.kind === "tool")
         await door.listen(socketPath(key, "")).catch(() => {});
       if (options.dir !== "") door.announce();

@@ -1,11 +1,13 @@
 /** The visitor's side: finds the owner of a directory, makes sure that it is the owner, and gets in. */
+
 import { createPublicKey, randomBytes, verify } from "node:crypto";
 import { writeFileSync } from "node:fs";
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { join } from "node:path";
 import { err, errorMessage, ok, type Result, TikvError, VERSION } from "../base/index.js";
 import { startAwakeTimer } from "../timers/index.js";
-import { type Card, readCard, socketPath, socketScope, tidyAway } from "./card.js";
+import { type Card, networkScope, readCard, socketPath, socketScope, tidyAway } from "./card.js";
+import { dial } from "./dial.js";
 import {
   fieldsOf,
   KNOCK_PREFIX,
@@ -33,7 +35,7 @@ const HANDSHAKE_MS = 5000;
 const UNANNOUNCED =
   "does not share it: it is still starting, may not listen, or is a server or an older version";
 const ELSEWHERE = "runs in another container, out of the reach of a local socket";
-const ABSTRACT = "has a socket that only Node and Deno on Linux can reach";
+const ABSTRACT = "has a socket that only programs on Linux can reach";
 const SILENT = "does not answer: it is stopped, still starting, or on another machine";
 
 export class Visitor {
@@ -55,7 +57,8 @@ export class Visitor {
     if (!found.ok) return found;
     const { key, scope } = found.value;
     if (signal?.aborted) return err(SILENT);
-    const socket = connect({ path: socketPath(key, scope) }).on("error", () => {});
+    const socket = dial(socketPath(key, scope))?.on("error", () => {});
+    if (socket === undefined) return err(SILENT);
     const giveUp = (): void => void socket.destroy();
     const timer = startAwakeTimer(giveUp, HANDSHAKE_MS);
     signal?.addEventListener("abort", giveUp);
@@ -71,8 +74,9 @@ export class Visitor {
   }
 
   private findOwner(): Result<Pick<Card, "key" | "scope">, string> {
-    const scope = socketScope();
-    if (this.dir === "" && this.pass !== undefined) return ok({ key: this.pass.key, scope });
+    const scope = networkScope();
+    if (this.dir === "" && this.pass !== undefined)
+      return ok({ key: this.pass.key, scope: socketScope() });
     const card = readCard(this.dir);
     if (card === undefined) return err(UNANNOUNCED);
     if (card.scope === "" || card.scope === scope) return ok(card);

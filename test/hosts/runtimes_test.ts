@@ -39,6 +39,27 @@ for (const [name, host] of Object.entries(RUNTIMES)) {
     assert.is(await project().run(host, "visits.mjs"), "3 visits");
   });
 
+  withTools(`${name}: it shares a directory with Node, as guest and as owner`, async () => {
+    for (const [{ line }, guest] of [
+      [NODE, host],
+      [host, NODE],
+    ] as const) {
+      assert.is(
+        await project().run({ line, env: { GUEST: JSON.stringify(guest.line) } }, "visits.mjs"),
+        "3 visits",
+      );
+    }
+  });
+
+  for (const [binding, run] of [
+    ["rocksdb", withTools],
+    ["librocksdb", withLibrary],
+  ] as const) {
+    run(`${name}: a terminated thread frees its directory on ${binding}`, async () => {
+      assert.is(await project().run(host, "thread.mjs", binding), "kept");
+    });
+  }
+
   withTools(`${name}: a server and its client`, async () => {
     const server = [
       ...host.line,

@@ -33,6 +33,8 @@ const IN_PREFIX = { env: { ...process.env, ...env }, stdio: "ignore" } as const;
 
 const withWine = testWith("windows", "wine");
 const project = lazy(() => {
+  // Else the server ends some seconds after its last program, and resets one that is just starting.
+  execFileSync("wineserver", ["--persistent"], IN_PREFIX);
   execFileSync("wine", ["winecfg", "-v", "win10"], IN_PREFIX);
   return new Project(["--os=win32", "--cpu=x64"], join(env.WINEPREFIX, "drive_c/users", USER));
 });

@@ -64,6 +64,11 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     )
     .option("--data-dir <dir>", "in place of --pd: a directory, whether it is open or not")
     .addOption(
+      new Option("--engine-library <file>", "engine.library, for directories that ctl opens").env(
+        "RUTILE_ENGINE_LIBRARY",
+      ),
+    )
+    .addOption(
       new Option("--api-version <version>", "how the stores keep keys; auto = ask them")
         .choices(API_VERSIONS)
         .default("auto"),

@@ -34,6 +34,7 @@ import {
 export interface CtlOptions {
   readonly pdEndpoints: readonly string[];
   readonly dataDir?: string;
+  readonly engineLibrary?: string;
   readonly apiVersion: ApiVersionOption;
   readonly keyspace: string;
   readonly cf: string;
@@ -121,7 +122,8 @@ export class CtlContext {
     const path = this.dataPath();
     if (path === undefined) return this.options.pdEndpoints;
     const { DataDir } = await import("../directory/data_dir.js");
-    this.dataDir = new DataDir(path, this.options.timeout * 1000, keys);
+    const { engineLibrary = "", timeout } = this.options;
+    this.dataDir = new DataDir(path, timeout * 1000, { ...keys, "engine.library": engineLibrary });
     return [await this.dataDir.pdAddress()];
   }
 

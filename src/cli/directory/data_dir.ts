@@ -11,7 +11,7 @@ import { sleep } from "../../timers/index.js";
 import { OwnerRoutes } from "./routes.js";
 
 /** Keys of the configuration file. */
-export type ConfigKeys = Readonly<Record<string, number | boolean>>;
+export type ConfigKeys = Readonly<Record<string, string | number | boolean>>;
 
 /** How long the directory is left to a program that has asked for it, ms. */
 const MAKE_WAY_MS = 3000;

@@ -42,8 +42,9 @@ export function addRecoverCommand(ctl: Command, context: CtlContext): void {
           import("./facts.js"),
           import("./rebuild.js"),
         ]);
-        const facts = await Promise.all(stores.map((store) => factsOf(store, debug)));
-        const row = await rebuildPd(dataDir, facts, lost, Date.now());
+        const { engineLibrary: library = "" } = context.options;
+        const facts = await Promise.all(stores.map((store) => factsOf(store, debug, library)));
+        const row = await rebuildPd({ dataDir, library }, facts, lost, Date.now());
         context.note(NOT_RECOVERED);
         return [row];
       });

@@ -58,7 +58,7 @@ async function asked(address: string, debug: DebugClient): Promise<StoreFacts> {
   return { ...ident, regions, memory, properties };
 }
 
-async function read(directory: string): Promise<StoreFacts> {
+async function read(directory: string, library: string): Promise<StoreFacts> {
   const path = join(directory, ENGINE_DIR);
   const noStore = new CtlError(
     `${directory} is neither host:port nor the data directory of a store`,
@@ -68,6 +68,7 @@ async function read(directory: string): Promise<StoreFacts> {
   const engine = await openEngine({
     path,
     binding: "auto",
+    library,
     blockCacheBytes: 8 * MIB,
     writeBufferBytes: 8 * MIB,
     onFatal: () => {},
@@ -108,7 +109,7 @@ export async function factsIn(engine: Engine): Promise<StoreFacts | undefined> {
   }
 }
 
-export function factsOf(store: string, debug: DebugClient): Promise<StoreFacts> {
+export function factsOf(store: string, debug: DebugClient, library: string): Promise<StoreFacts> {
   const address = addressOf(store);
-  return address === undefined ? read(store) : asked(address, debug);
+  return address === undefined ? read(store, library) : asked(address, debug);
 }

@@ -25,14 +25,21 @@ export interface Predecessor {
 /** Returns the records that the new PD gets besides its ids and timestamps. */
 export type MoreRecords = (kv: Kv) => readonly KvChange[];
 
+export interface PdPlace {
+  readonly dataDir: string;
+  /** As engine.library. */
+  readonly library: string;
+}
+
 /** Throws CtlError if PD has already run in this directory. */
 export async function prepareNewPd(
-  dataDir: string,
+  { dataDir, library }: PdPlace,
   predecessor: Predecessor,
   moreRecords?: MoreRecords,
 ): Promise<void> {
   await mkdir(dataDir, { recursive: true });
-  await withPdDirectory({ dataDir, binding: "auto" }, openEngine, async (kv) => {
+  const open: typeof openEngine = (options) => openEngine({ ...options, library });
+  await withPdDirectory({ dataDir, binding: "auto" }, open, async (kv) => {
     const known = loadClusterId(kv);
     if (known !== undefined) {
       throw new CtlError(`${dataDir} belongs to the cluster ${known}; name an empty directory`);

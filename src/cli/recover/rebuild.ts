@@ -26,7 +26,7 @@ import { highestIdOf, mergeMarks, NO_MARKS, NO_MEMORY, type Region } from "../..
 import { CtlError } from "../ctl/context.js";
 import type { Row } from "../ctl/output.js";
 import type { StoreFacts } from "./facts.js";
-import { type MoreRecords, type Predecessor, prepareNewPd } from "./new_pd.js";
+import { type MoreRecords, type PdPlace, type Predecessor, prepareNewPd } from "./new_pd.js";
 
 /** The lost PD has given out ids that no store has heard of, least of all one of an older version. */
 const IDS_AHEAD = 100_000_000;
@@ -88,12 +88,12 @@ function tombstoneRecord(id: number): StoreDescriptor {
 
 /** Returns what was written. Throws CtlError, before it writes, if the stores do not fit together. */
 export function rebuildPd(
-  dataDir: string,
+  place: PdPlace,
   stores: readonly StoreFacts[],
   lost: readonly number[],
   nowMs: number,
 ): Promise<Row> {
-  return rebuildWith((...data) => prepareNewPd(dataDir, ...data), stores, lost, nowMs);
+  return rebuildWith((...data) => prepareNewPd(place, ...data), stores, lost, nowMs);
 }
 
 /** As `rebuildPd`, with `write` in place of the directory. */

@@ -2,11 +2,13 @@
  * A descriptor of a directory, and flock(2) on it, which Node does not offer. Such a lock belongs to
  * the open descriptor and ends with it. It needs no file, so a copy of the directory has no trace of it.
  */
+
 import { spawnSync } from "node:child_process";
 import { closeSync, constants, openSync } from "node:fs";
 import { constants as system } from "node:os";
 import { getSystemErrorName } from "node:util";
 import { LIBC_NAME, loadKoffi } from "../koffi.js";
+import { atThreadExit, HAS_THREAD_EXIT } from "../thread_exit.js";
 
 /** Means nothing for a directory. It tells an owner's descriptor from that of a program that lists files. */
 export const OWNER_FLAG = constants.O_DSYNC;
@@ -44,7 +46,10 @@ interface Libc {
 export function openLocked(path: string, outlivesThread: boolean): Descriptor | undefined {
   if (process.platform === "darwin") return openLockedOnDarwin(path);
   const libc = process.platform === "linux" ? loadLibc() : undefined;
-  const opened = outlivesThread && libc !== undefined ? openByLibc(libc, path) : openByNode(path);
+  const opened =
+    libc === undefined
+      ? openByNode(path)
+      : (outlivesThread ? openByLibc : openForThread)(libc, path);
   const attempt = libc === undefined ? lockByProgram(opened.fd) : lockByLibc(libc, opened.fd);
   if (attempt !== "busy") return { ...opened, isLocked: attempt === "taken" };
   opened.close();
@@ -68,6 +73,18 @@ function openByLibc(libc: Libc, path: string): Descriptor {
   const fd = libc.open(path, OPEN_FLAGS | LINUX_O_CLOEXEC);
   if (fd < 0) throw new Error(`${getSystemErrorName(-libc.errno())}: open '${path}'`);
   return { fd, isLocked: false, outlivesThread: true, close: () => void libc.close(fd) };
+}
+
+/** Bun does not close the descriptors of a thread that ends. */
+function openForThread(libc: Libc, path: string): Descriptor {
+  if (!HAS_THREAD_EXIT) return openByNode(path);
+  const { fd } = openByLibc(libc, path);
+  const keep = atThreadExit(null, "close", fd);
+  const close = (): void => {
+    keep();
+    libc.close(fd);
+  };
+  return { fd, isLocked: false, close };
 }
 
 function lockByLibc(libc: Libc, fd: number): Attempt {

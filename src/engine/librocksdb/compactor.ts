@@ -1,5 +1,7 @@
 /** Compactions and flushes on request. They run on koffi's thread pool, beside the writes. */
+
 import type { ManifestNote } from "../check/manifest_seen.js";
+import { helped } from "../thread_exit.js";
 import type { TableSpan } from "../types.js";
 import { allocateFixed, type FixedBlock, type NativeCall } from "./api.js";
 import { loadU64, type NativeDatabase, statusError, takeText } from "./native.js";
@@ -55,7 +57,7 @@ export class Compactor {
   }
 
   private async run(call: NativeCall, args: readonly number[], memory: FixedBlock): Promise<void> {
-    const ended = new Promise<void>((resolve, reject) => {
+    const ended = helped<void>((resolve, reject) => {
       call.async(...args, (error) => (error === null ? resolve() : reject(error)));
     });
     this.running.set(ended, memory);

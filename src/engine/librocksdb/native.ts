@@ -12,6 +12,7 @@ import { assert, TikvError, TWO_32, utf8Decode } from "../../base/index.js";
 import { UNKNOWN } from "../arena_get.js";
 import { CF_PREFIX } from "../cf.js";
 import { withPath } from "../directory/lock.js";
+import { helped } from "../thread_exit.js";
 import type { CfName } from "../types.js";
 import { addressOf, allocateFixed, type FixedBlock, type Librocksdb } from "./api.js";
 
@@ -113,7 +114,7 @@ export class NativeDatabase {
   /** Runs a call, whose last argument is an error pointer, on the thread pool. One at a time. */
   callAsync(name: "rocksdb_write" | "rocksdb_flush_wal", ...args: number[]): Promise<void> {
     const errorAddress = this.block.address + ASYNC_ERROR_AT;
-    return new Promise((resolve, reject) => {
+    return helped((resolve, reject) => {
       this.api[name].async(...args, errorAddress, (error: Error | null) => {
         if (error !== null) reject(error);
         else if (loadU64(this.block.words, ASYNC_ERROR_AT) !== 0) {

@@ -2,10 +2,12 @@
  * The threads that wait for the disk in place of the event loop (../cold). They start when a job finds
  * none free, and end after a while without one.
  */
+
 import { Worker } from "node:worker_threads";
 import { errorMessage, TikvError } from "../../base/index.js";
 import type { Asked, DiskPort } from "../cold/fetcher.js";
 import { decodeAnswers, encodeNeeds, type JobAnswers } from "../cold/need.js";
+import { helped } from "../thread_exit.js";
 import type { LentSnapshot } from "../types.js";
 import type { LibrocksdbSnapshot } from "./snapshot.js";
 
@@ -30,7 +32,7 @@ export class DiskReaders implements DiskPort<LibrocksdbSnapshot> {
   constructor(private readonly database: ReaderStart) {}
 
   read(job: readonly Asked<LibrocksdbSnapshot>[]): Promise<JobAnswers> {
-    return new Promise((resolve, reject) => {
+    return helped((resolve, reject) => {
       const needs = encodeNeeds(job, ({ order }) => order.source.handle);
       const reader = this.readers.find(({ job }) => job === undefined) ?? this.start();
       reader.job = { resolve, reject };

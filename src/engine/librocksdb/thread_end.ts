@@ -3,8 +3,10 @@
  * JavaScript runs then, so Node calls the C functions itself, as it does for an addon: after the threads
  * that this one has started are gone, and after its native calls have returned.
  */
+
 import { isMainThread } from "node:worker_threads";
 import { LIBC_NAME, loadKoffi } from "../koffi.js";
+import { atThreadExit, HAS_THREAD_EXIT } from "../thread_exit.js";
 
 const RTLD_NOW = 2;
 /** v8::Isolate::GetCurrent, node::AddEnvironmentCleanupHook and node::RemoveEnvironmentCleanupHook. */
@@ -21,8 +23,9 @@ export type AtThreadEnd = (name: "close" | "rocksdb_close", argument: number) =>
 
 const NEVER: AtThreadEnd = () => () => {};
 
-/** `library` stays loaded from here on. Without effect on the main thread, and on hosts other than Node. */
+/** `library` stays loaded from here on. Without effect on the main thread. */
 export function threadEndOf(library: string): AtThreadEnd {
+  if (HAS_THREAD_EXIT) return (name, argument) => atThreadExit(library, name, argument);
   if (isMainThread || "bun" in process.versions || "deno" in process.versions) return NEVER;
   try {
     const koffi = loadKoffi();

@@ -37,6 +37,7 @@ import {
   WRITE,
 } from "./protocol.js";
 import { holdBinding } from "./reload.js";
+import { giveBackShared, takeShared } from "./spare_memory.js";
 import { WriteArea } from "./write_area.js";
 
 export interface BridgeOptions {
@@ -86,8 +87,8 @@ export class RocksdbBridge {
   constructor(workerUrl: URL, options: BridgeOptions) {
     const binding = holdBinding();
     this.options = options;
-    const shared = new SharedArrayBuffer(CONTROL_BYTES + options.areaBytes);
-    this.control = new Int32Array(shared, 0, CONTROL_WORDS);
+    const shared = takeShared(CONTROL_BYTES + options.areaBytes);
+    this.control = new Int32Array(shared, 0, CONTROL_WORDS).fill(0);
     this.data = new Uint8Array(shared, CONTROL_BYTES);
     this.lateWrites = new AwakeTimeouts(options.writeDeadlineMs, () => {
       if (this.writeId !== undefined && this.isHealthy()) this.lateWrites.start(this.writeId);
@@ -102,6 +103,9 @@ export class RocksdbBridge {
     this.worker.on("error", (error: unknown) => this.onGone(errorMessage(error)));
     this.worker.on("exit", (code: number) => {
       if (!this.closed) this.onGone(`it exited with code ${code}`);
+      // No later call may touch the memory.
+      this.fatal ??= new TikvError("RUTILE:Engine:Closed", "the engine is closed");
+      for (const memory of [shared, this.writeArea.memory]) giveBackShared(memory);
     });
   }
 

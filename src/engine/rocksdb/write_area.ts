@@ -3,8 +3,10 @@
  * buffer costs both threads several times as much as a copy and a message with a number. The area holds
  * one write, because an engine has one native write under way at a time. Hot path.
  */
+
 import { MIB } from "../../base/index.js";
 import type { ToWorker, WriteRequest } from "./protocol.js";
+import { takeShared } from "./spare_memory.js";
 
 /** A larger write travels in a message. Pages that no write has reached take no memory. */
 const BYTES_MAX = 8 * MIB;
@@ -16,7 +18,7 @@ export class WriteArea {
   private readonly head: Uint32Array;
   private readonly bytes: Uint8Array;
 
-  constructor(readonly memory = new SharedArrayBuffer(HEAD_BYTES + BYTES_MAX)) {
+  constructor(readonly memory = takeShared(HEAD_BYTES + BYTES_MAX)) {
     this.head = new Uint32Array(memory, 0, HEAD_WORDS);
     this.bytes = new Uint8Array(memory, HEAD_BYTES);
   }

@@ -15,7 +15,7 @@ import {
 } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
-import { Script } from "node:vm";
+import { runInThisContext, Script } from "node:vm";
 import { threadId } from "node:worker_threads";
 import { crc32 } from "node:zlib";
 
@@ -34,13 +34,13 @@ const CRC_BYTES = 4;
 export function runCached(folder: string, { cacheFolder, hash, name }: CachedScript): void {
   const filename = join(folder, name);
   const load = createRequire(filename);
+  const source = readFileSync(filename, "latin1");
   if ("bun" in process.versions || "deno" in process.versions) {
-    load(filename);
+    runInThisContext(source, filename)(load, filename);
     return;
   }
   const cacheFile = join(folder, cacheFolder, `${name}-${process.arch}-${process.version}.code`);
   const cachedData = readCache(cacheFile, hash);
-  const source = `(function (require, __filename) {${readFileSync(filename, "utf8")}\n})`;
   const script = new Script(source, { filename, cachedData });
   if (cachedData === undefined || script.cachedDataRejected) {
     process.once(STARTED, () => writeCache(cacheFile, hash, script));

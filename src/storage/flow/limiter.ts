@@ -33,12 +33,16 @@ export interface FlowState {
   readonly actions: Readonly<Record<FlowAction, number>>;
 }
 
+/** Time between ticks while nothing is written or held back. The next write ends that rest. */
+const REST_MS = 10 * TICK_MS;
+
 export class FlowLimiter {
   private readonly controller: FlowController;
   /** Cancels the timer of each write that waits, and refuses the write. */
   private readonly held = new Set<() => void>();
   private last = NO_PRESSURE;
   private cancelTick: (() => void) | undefined;
+  private isResting = false;
   private closed = false;
 
   constructor(
@@ -50,7 +54,7 @@ export class FlowLimiter {
 
   /** Starts the ticks, if flow control is on. Call it again after the options have changed. */
   start(): void {
-    if (this.options.enabled && this.cancelTick === undefined) this.tick();
+    if (this.options.enabled && this.cancelTick === undefined) this.tick(false);
   }
 
   /** Writes that wait. */
@@ -97,6 +101,10 @@ export class FlowLimiter {
 
   private waitOf(bytes: number, frees: boolean): number | undefined {
     if (frees || !this.options.enabled) return 0;
+    if (this.isResting) {
+      this.cancelTick?.();
+      this.tick(false);
+    }
     const { controller, deps } = this;
     if (controller.refuses()) return undefined;
     if (controller.rateLimit === undefined) {
@@ -106,7 +114,7 @@ export class FlowLimiter {
     return controller.consume(bytes, deps.clock.monotonicMs(), WAIT_MAX_MS);
   }
 
-  private tick(): void {
+  private tick(mayRest = true): void {
     this.cancelTick = undefined;
     if (this.closed) return;
     if (!this.options.enabled) {
@@ -117,6 +125,8 @@ export class FlowLimiter {
     const { clock, pressure, timers } = this.deps;
     this.last = pressure();
     this.controller.tick(this.last, clock.monotonicMs());
-    this.cancelTick = timers.after(TICK_MS, () => this.tick());
+    const { flow, rateLimit, refusedShare } = this.controller;
+    this.isResting = mayRest && flow === 0 && rateLimit === undefined && refusedShare === 0;
+    this.cancelTick = timers.after(this.isResting ? REST_MS : TICK_MS, () => this.tick());
   }
 }

@@ -2,8 +2,10 @@
  * The worker threads of a store. They start when they are needed, and end when they have been idle for a
  * while. Each has one task at a time. The users of the pool bound how many they take (reads.ts, files.ts).
  */
+
 import { Worker } from "node:worker_threads";
 import { assert, errorMessage } from "../../base/index.js";
+import { beginHelp } from "../../engine/index.js";
 import { LOADED } from "./task.js";
 
 const IDLE_MS = 30_000;
@@ -58,10 +60,14 @@ export class ThreadPool {
     thread.user = user;
     thread.isBackground = user.isBackground;
     Atomics.store(thread.stop, 0, 0);
+    const endHelp = beginHelp();
     return {
       post: (message, transfer) => thread.worker.postMessage(message, transfer),
       interrupt: () => void Atomics.store(thread.stop, 0, 1),
-      release: () => this.release(thread),
+      release: () => {
+        endHelp();
+        this.release(thread);
+      },
     };
   }
 

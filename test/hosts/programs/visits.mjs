@@ -1,6 +1,6 @@
 // A directory on the npm binding takes a guest, is backed up, and opens again in the same process.
 import { deepEqual } from "node:assert/strict";
-import { fork } from "node:child_process";
+import { fork, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
 import { open } from "rutile";
@@ -11,7 +11,10 @@ const options = { shared: true, config: { "engine.binding": "rocksdb" } };
 const db = await open(directory, options);
 await db.increment("visits");
 if (visited === undefined) {
-  deepEqual(await once(fork(program, [directory]), "exit"), [0, null]);
+  // GUEST is the command line of another host.
+  const [host, ...flags] = JSON.parse(process.env.GUEST ?? "[]");
+  const guest = host ? spawn(host, [...flags, program, directory], { stdio: "inherit" }) : fork(program, [directory]);
+  deepEqual(await once(guest, "exit"), [0, null]);
   await db.backup(`${directory}-backup`);
   await db.close();
   const again = await open(directory, options);

@@ -3,18 +3,23 @@
  *
  * @seconds 6
  */
+
 import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
+import { mock } from "node:test";
 import { pathToFileURL } from "node:url";
+import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { MIB, NULL_LOGGER, TikvError, utf8 } from "../../../src/base/index.js";
+import { err, MIB, NULL_LOGGER, TikvError, utf8 } from "../../../src/base/index.js";
 import { connectInside, connectTxnAdmin } from "../../../src/client/internal.js";
 import { LINK_ENDPOINTS, Link } from "../../../src/link/index.js";
 import { pipePair } from "../../../src/link/pipe.js";
 import { type EmbeddedNode, embeddedConfig, startEmbedded } from "../../../src/node/embedded.js";
 import { ClientError, type OpenOptions, open } from "../../../src/open/index.js";
+import { AWAKE_STEPS } from "../../../src/timers/awake.js";
 import { runningTimers } from "../../../src/timers/index.js";
+import { NODE_TIMERS } from "../../../src/timers/real.js";
 import { rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -139,6 +144,27 @@ test("when the store fails, calls throw the cause at once", async () => {
     assert.match(await call, /^RUTILE:Engine:Io: the store .* has stopped: the disk is gone/);
   }
   await db.close();
+});
+
+test("a start that waits in vain ends after 120 s, and frees the directory", async () => {
+  const dir = tmpDir("open");
+  const { setTimeout } = NODE_TIMERS;
+  const silence = err({ status: status.UNAVAILABLE, message: "silent", sent: false });
+  const { call } = Link.prototype;
+  mock.method(
+    Link.prototype,
+    "call",
+    async function (this: Link, ...args: Parameters<Link["call"]>) {
+      return args[0].endsWith("/AllocID") ? silence : call.apply(this, args);
+    },
+  );
+  mock.method(NODE_TIMERS, "setTimeout", (run: () => void, ms: number) =>
+    setTimeout(run, ms === 120_000 / AWAKE_STEPS ? 100 : ms),
+  );
+  const start = () => startEmbedded(dir, embeddedConfig({}), NULL_LOGGER);
+  const refusal = await rejection(start()).finally(() => mock.restoreAll());
+  assert.match(refusal, /^RUTILE:Client:Timeout.*not started within 120 s/);
+  await (await start()).stop();
 });
 
 test("a close during a read throws nothing that the program cannot catch", async () => {

@@ -4,16 +4,21 @@
  *
  * @seconds 4
  */
+
 import { mock } from "node:test";
+import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Prng } from "../../../src/base/index.js";
-import { Link } from "../../../src/link/index.js";
+import { err, NULL_LOGGER, Prng } from "../../../src/base/index.js";
+import { connectInside } from "../../../src/client/internal.js";
+import { DIRECT, Link, pipePair } from "../../../src/link/index.js";
+import { embeddedConfig, startEmbedded } from "../../../src/node/embedded.js";
 import { type Client, type OpenOptions, open } from "../../../src/open/index.js";
 import { rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { seedOf } from "../../support/seeds.js";
 
+const LONG = { ttlSeconds: 1e6 };
 const { call } = Link.prototype;
 test.after.each(() => mock.restoreAll());
 
@@ -23,7 +28,7 @@ async function using<T>(
 ): Promise<T> {
   const db = await open(":memory:", options);
   // The client learns the region, and the store has begun to commit in one phase.
-  await db.put("first", "");
+  await db.put("first", "", LONG);
   return work(db.text).finally(() => db.close());
 }
 
@@ -46,44 +51,122 @@ for (const apiVersion of ["V1", "V2"] as const) {
         () => db.delete("k1"),
         () => db.batchPut(keys.map((key) => ({ key, value: key }))),
         () => db.batchGet(keys),
+        () => db.put("n", "1", LONG),
+        () => db.compareAndSwap("n", "1", "2"),
+        () => db.compareAndSwap("n", "1", "3"),
+        () => Promise.all([db.increment("n"), db.increment("n")]),
+        () => db.expire("n", 1e6),
+        () => db.ttl("n"),
+        () => db.compareAndDelete("n", "4"),
         async () => assert.equal(await Promise.all(keys.map((key) => db.get(key))), keys),
       ]) {
         assert.is(await tripsOf(work), 1, String(work));
       }
+      const copy = () => db.transaction(async (txn) => txn.put("k1", `${await txn.get("k1")}`));
+      assert.is(await tripsOf(copy), 3, "the start, the read and the commit");
     }));
 }
 
-test("both paths give the same answers, and leave earlier snapshots alone", async () => {
+/** Runs `work` as a guest. A direct call meets the fault that `faultOf` names. */
+async function asGuest<T>(
+  faultOf: () => string,
+  work: (db: Client["text"]) => Promise<T>,
+): Promise<T> {
+  const node = await startEmbedded("", embeddedConfig({}), NULL_LOGGER);
+  const [own, other] = pipePair();
+  node.serve(other);
+  const link = new Link(own);
+  link.call = async (path, ...rest) => {
+    const fault = Object.values<string>(DIRECT).includes(path) ? faultOf() : "none";
+    const lost = err({ status: status.UNAVAILABLE, message: "lost", sent: true });
+    if (fault === "request") return lost;
+    const reply = await Link.prototype.call.call(
+      link,
+      fault === "unknown" ? "/none" : path,
+      ...rest,
+    );
+    return fault === "answer" ? lost : reply;
+  };
+  const db = await connectInside(
+    link,
+    "V1",
+    {},
+    { ...node, stampsWrites: false, release: node.stop },
+  );
+  return work(db.text).finally(() => db.close());
+}
+
+test("a guest that keeps writing needs one round trip for each write", () =>
+  asGuest(
+    () => "none",
+    async (db) => {
+      for (const work of [() => db.put("k", "1"), () => db.increment("k")]) {
+        await eventually(String(work), async () => (await tripsOf(work)) === 1);
+      }
+    },
+  ));
+
+/** Returns all that random calls answer. */
+async function historyOf(db: Client["text"], seed: bigint): Promise<unknown[]> {
+  const prng = new Prng(seed);
+  const key = (): string => prng.pick([..."abc"]);
+  const value = (): string => prng.pick(["", "1", "1", "1.0", "-7", "007", "9007199254740990"]);
+  const life = () => prng.pick([{}, {}, LONG, { ttlSeconds: 0 }, { ttlSeconds: 3e6 }]);
+  const seen: unknown[] = [];
+  for (let i = 0; i < 200; i++) {
+    // It begins before the snapshot, which must not see its commit.
+    const txn = await db.begin();
+    await db.timestamp();
+    const before = await db.snapshot();
+    const calls = prng.pick<() => Promise<unknown>[]>([
+      () => [db.put(key(), value(), life())],
+      () => [db.batchDelete([key(), key()])],
+      () => [
+        db.batchPut(
+          [
+            { key: key(), value: value(), ...life() },
+            { key: key(), value: "2" },
+          ],
+          life(),
+        ),
+      ],
+      () => [db.increment(key(), prng.pick([1, -3, 2 ** 52]), life()), db.increment(key())],
+      () => [db.compareAndSwap(key(), prng.pick([undefined, value()]), value(), life())],
+      () => [db.json.compareAndDelete(key(), 1)],
+      () => [db.json.getAndDelete(key())],
+      () => [db.expire(key(), prng.pick([null, 2e6]))],
+      () => [txn.insert(key(), value(), life()), txn.commit().then(Boolean)],
+      () => [txn.put(key(), value(), life()), txn.delete(key()), txn.commit().then(Boolean)],
+      () => [db.deleteRange(key(), key())],
+    ])();
+    seen.push(await Promise.all(calls.map((it) => it.catch((error) => error.code))));
+    await txn.rollback();
+    const keys = [key(), key(), key()];
+    const ttl = db.ttl(key()).then((left) => left && Math.ceil(left / 1e6));
+    seen.push(
+      await Promise.all([
+        ttl,
+        before.batchGet(keys),
+        db.batchGet(keys),
+        ...keys.map((it) => db.get(it)),
+      ]),
+    );
+  }
+  return seen;
+}
+
+test("both paths give the same answers and leave earlier snapshots alone, also to a guest whose calls get lost", async () => {
   const seed = BigInt(seedOf(1));
   const history = (batchCommands: boolean) =>
     using({ batchCommands }, async (db) => {
       assert.is(await tripsOf(() => db.get("a")), batchCommands ? 1 : 2);
-      const prng = new Prng(seed);
-      const key = (): string => prng.pick([..."abcd"]);
-      const seen: unknown[] = [];
-      for (let i = 0; i < 100; i++) {
-        const [before, value] = [await db.snapshot(), prng.pick(["", `${i}`])];
-        await prng.pick([
-          () => db.put(key(), value),
-          () => db.delete(key()),
-          () =>
-            db.batchPut([
-              { key: key(), value },
-              { key: key(), value: "last" },
-            ]),
-        ])();
-        const keys = [key(), key(), key()];
-        seen.push(
-          await Promise.all([
-            before.batchGet(keys),
-            db.batchGet(keys),
-            ...keys.map((it) => db.get(it)),
-          ]),
-        );
-      }
-      return seen;
+      return historyOf(db, seed);
     });
-  assert.equal(await history(true), await history(false), `SEED=${seed}`);
+  const expected = await history(false);
+  assert.equal(await history(true), expected, `SEED=${seed}`);
+  const prng = new Prng(seed);
+  const fault = (): string => prng.pick(["none", "none", "request", "answer", "unknown"]);
+  assert.equal(await asGuest(fault, (db) => historyOf(db, seed)), expected, `SEED=${seed}`);
 });
 
 test("calls that meet the locks of a commit take the complete path", () =>
@@ -120,13 +203,13 @@ test("a write whose answer is lost is not sent again, and says that its outcome 
       "call",
       function (this: Link, ...args: Parameters<Link["call"]>) {
         const reply = call.apply(this, args);
-        if (args[0].includes("KvPrewrite")) abort.abort();
+        if (args[0] === DIRECT.write) abort.abort();
         return reply;
       },
     );
     const refusal = await rejection(db.put("a", "1", { signal: abort.signal }));
     assert.match(refusal, /^RUTILE:Client:CommitUndetermined.*aborted/);
-    assert.is(spy.mock.calls.filter((it) => it.arguments[0].includes("KvPrewrite")).length, 1);
+    assert.is(spy.mock.calls.filter((it) => /write/i.test(it.arguments[0])).length, 1);
   }));
 
 test("gets of one key that share a request return separate copies", async () => {

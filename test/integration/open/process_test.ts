@@ -94,7 +94,7 @@ each("a directory goes from open() to rutile start and back, again and again", a
 once("a program that opens a directory loads no gRPC", async () => {
   const program = `import { createRequire } from "node:module";
     ${OPEN} await db.put("k", "v"); await db.close();
-    await import(new URL("../node/thread/main.js", import.meta.resolve("rutile")));
+    await import(new URL("../node/thread/main.cjs", import.meta.resolve("rutile")));
     console.log(Object.keys(createRequire(import.meta.url).cache).join());`;
   const loaded = await new UserProgram(program, tmpDir("open")).output();
   assert.match(loaded, "protobufjs");

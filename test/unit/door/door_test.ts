@@ -142,7 +142,10 @@ test("a later version is used if it speaks this protocol, and else named", async
 test("damaged cards, and that of another container", async () => {
   const { dir } = await openDoor();
   editCard(dir, { scope: "net:[1]" });
-  assert.match(await visit(dir), socketScope() === "" ? "only Node" : "another container");
+  assert.match(
+    await visit(dir),
+    socketScope() === "" ? "only programs on Linux" : "another container",
+  );
   for (const text of ["", "{", "null", "[]", '{"key":1}']) {
     writeFileSync(join(dir, CARD_FILE), text);
     assert.match(await visit(dir), "does not share it");

@@ -84,7 +84,7 @@ export function addBackupCommands(ctl: Command, context: CtlContext): void {
             );
           }
           const manifest = await verifiedBackup(given);
-          await preparePd(pdDataDir, manifest);
+          await preparePd(context, pdDataDir, manifest);
           context.printOne(`cluster ${manifest.clusterId}`, { cluster_id: manifest.clusterId });
         });
       }
@@ -98,13 +98,16 @@ export function addBackupCommands(ctl: Command, context: CtlContext): void {
     });
 }
 
-async function preparePd(dir: string, manifest: Manifest): Promise<void> {
+async function preparePd(context: CtlContext, dataDir: string, manifest: Manifest): Promise<void> {
   const { prepareNewPd } = await import("../../recover/new_pd.js");
-  await prepareNewPd(dir, {
-    clusterId: BigInt(manifest.clusterId),
-    lastId: Number(manifest.nextId),
-    untilMs: Number(tsPhysical(BigInt(manifest.timestamp))) + 1,
-  });
+  await prepareNewPd(
+    { dataDir, library: context.options.engineLibrary ?? "" },
+    {
+      clusterId: BigInt(manifest.clusterId),
+      lastId: Number(manifest.nextId),
+      untilMs: Number(tsPhysical(BigInt(manifest.timestamp))) + 1,
+    },
+  );
 }
 
 /**
@@ -123,7 +126,7 @@ async function makeDataDir(context: CtlContext, backup: string): Promise<Manifes
     throw new CtlError(`--data-dir: ${path} holds other files; name a new or empty directory`);
   }
   const manifest = await verifiedBackup(backup);
-  if (!holdsData(path)) await preparePd(join(path, "pd"), manifest);
+  if (!holdsData(path)) await preparePd(context, join(path, "pd"), manifest);
   await context.endpoints(MODE_KEYS[manifest.mode]);
   return manifest;
 }

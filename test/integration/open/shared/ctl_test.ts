@@ -138,4 +138,18 @@ test("the directory of a server leads ctl to its port, and open() names its URL"
   }
 });
 
+test("commands that open a directory load the library that they are given", async () => {
+  const closed = tmpDir("ctl");
+  await (await open(closed)).close();
+  for (const args of [
+    ["--data-dir", closed, "store"],
+    ["pd", "recover", "--data-dir", tmpDir("pd"), join(closed, "store")],
+  ]) {
+    const ctl = new Rutile(["ctl", "--engine-library", "missing.so", ...args]);
+    await eventually("the refusal", () => /engine\.library.*missing\.so/.test(ctl.stderr)).finally(
+      () => ctl.kill(),
+    );
+  }
+});
+
 test.run();

@@ -1,0 +1,67 @@
+/**
+ * The small files beside the data keep their meaning. The fixture is a directory that open() of version 0.3.0 has
+ * closed, with the OWNER that it had while it was open, Windows' RUTILE_LOCK, and the GROWN_BY_UP of `rutile up`.
+ */
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { directoryIdentity, readCard, socketPath } from "../../../src/door/card.js";
+import { lockOnWindows } from "../../../src/engine/directory/windows.js";
+import { isNotedUnlocked } from "../../../src/engine/locks/unlocked_note.js";
+import { open } from "../../../src/open/index.js";
+import { rejection } from "../../support/client/cluster.js";
+import { tmpDir } from "../../support/tmp.js";
+import { ROOT } from "../../tidy/sources.js";
+
+function copy(): string {
+  const dir = tmpDir("fixture");
+  cpSync(join(ROOT, "test/fixtures/open_0_3"), dir, { recursive: true });
+  return dir;
+}
+
+test("OWNER names the same socket, but only in its own directory, and a dead owner stops nobody", async () => {
+  const dir = copy();
+  assert.is(readCard(dir), undefined);
+  const stored = JSON.parse(readFileSync(join(dir, "OWNER"), "utf8"));
+  const card = { ...stored, directory: directoryIdentity(dir) };
+  writeFileSync(join(dir, "OWNER"), JSON.stringify(card));
+  assert.equal(readCard(dir), card);
+  assert.is(
+    socketPath(card.key, card.scope),
+    "\0rutile-fdb3a74f2c30ecc9d20a62248165b18a".padEnd(108, "-"),
+  );
+  const db = await open(dir, { shared: true });
+  assert.is(await db.text.get("apple").finally(() => db.close()), "red");
+});
+
+test("RUTILE_UNLOCKED holds until something is written", () => {
+  const engine = join(copy(), "store/db");
+  assert.ok(isNotedUnlocked(engine));
+  appendFileSync(join(engine, "999999.log"), "x");
+  assert.not(isNotedUnlocked(engine));
+});
+
+test("RUTILE_LOCK is the file that Windows locks", () => {
+  const engine = join(copy(), "store/db");
+  const before = readdirSync(engine);
+  const lock = lockOnWindows(engine);
+  assert.ok(lock);
+  lock.release();
+  assert.equal(readdirSync(engine), before);
+});
+
+test("GROWN_BY_UP leaves a directory with further stores to rutile up", async () => {
+  const dir = copy();
+  mkdirSync(join(dir, "store-2"));
+  assert.match(await rejection(open(dir)), "rutile up");
+});
+
+test.run();
