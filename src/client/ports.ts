@@ -3,7 +3,7 @@
  * simulator supplies its own and runs the client unchanged.
  */
 
-import type { Result, Timers } from "../base/index.js";
+import type { Timers } from "../base/index.js";
 import type {
   CallOptions,
   LocatedRegion,
@@ -12,8 +12,9 @@ import type {
   WithIds,
 } from "../pd_client/index.js";
 import type { PdReply } from "../region/index.js";
-import type { SendFailure, SendReply } from "./rpc/batch_conn.js";
+import type { SendReply } from "./rpc/batch_conn.js";
 import type { CommandName } from "./rpc/commands.js";
+import type { DirectPort } from "./rpc/direct_port.js";
 import type { FeedCall, FeedListener } from "./rpc/feed_call.js";
 
 /** Regions, stores and timestamps. */
@@ -36,21 +37,6 @@ export interface ClientPd<Id extends bigint | number = bigint>
 }
 
 type RegionAnswer<Id> = Promise<PdReply<WithIds<LocatedRegion, Id> | undefined>>;
-
-export type DirectReply = Result<Uint8Array, SendFailure>;
-
-/** The calls of link/direct.ts. */
-export interface DirectPort {
-  /** See OwnStore. */
-  readonly stampsWrites: boolean;
-  /** Never rejects. */
-  call(
-    path: string,
-    request: Uint8Array,
-    timeoutMs: number,
-    signal?: AbortSignal,
-  ): Promise<DirectReply>;
-}
 
 /** Requests to stores. */
 export interface StoreRpc {

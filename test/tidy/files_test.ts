@@ -10,6 +10,7 @@ import { codeOf, filesBelow, importsOf, ROOT, textOf } from "./sources.js";
 
 const SOURCES = ["src", "test", "bench", "assembly"].flatMap((folder) => filesBelow(folder, ".ts"));
 const ENTRY_POINTS = [
+  "src/node/thread/cached_script.ts",
   "src/cli/main.ts",
   "src/client/index.ts",
   "src/engine/rocksdb/pack.ts",

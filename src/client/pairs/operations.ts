@@ -22,7 +22,6 @@ import {
 import { type BytesForm, type Coding, type Form, pairReader } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import { checkOptions, FROM_FIRST, NO_TTL_OPTION, WITH_VALUES } from "../option_rules.js";
-import { itemsOfPages } from "../page_items.js";
 import type { PagePair } from "../region/scan.js";
 import { Scans } from "../scans.js";
 import type { KeyLike, KvPair, OperationOptions, OrNull, PutOptions } from "../types.js";
@@ -35,6 +34,7 @@ import {
   toWirePair,
 } from "./arguments.js";
 import { Batch } from "./batch.js";
+import { itemsOfPages } from "./page_items.js";
 import type {
   CasResult,
   DeletedRange,

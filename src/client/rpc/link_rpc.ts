@@ -2,9 +2,9 @@
 import { status } from "@grpc/grpc-js";
 import { ERROR_CODES, type ErrorCode, err, ok } from "../../base/index.js";
 import type { Link } from "../../link/index.js";
-import type { DirectPort, DirectReply } from "../ports.js";
 import { pendingLimitText, type SendFailure, type SendReply, type Waiting } from "./batch_conn.js";
 import { type CommandName, unaryMethod } from "./commands.js";
+import type { DirectPort, DirectReply } from "./direct_port.js";
 import { type FeedCall, type FeedListener, openLinkFeed } from "./feed_call.js";
 import { type RpcPoolOptions, sendFailure, sizeFailure } from "./pool.js";
 import { requestBytes } from "./request_bytes.js";

@@ -7,9 +7,9 @@ import { EMPTY_BYTES, keyInRange, MIB } from "../../base/index.js";
 import { DIRECT, leadingU64, type Part, packParts, partsOf, u64Bytes } from "../../link/index.js";
 import { kvrpcpb, toBigInt } from "../../pb/index.js";
 import { TXN_BATCH_GET_KEYS_MAX } from "../options/txn.js";
-import type { DirectReply } from "../ports.js";
 import type { Backoffer } from "../region/backoff.js";
 import { regionErrorText } from "../region/error.js";
+import type { DirectReply } from "../rpc/direct_port.js";
 import type { TxnClientContext } from "./context.js";
 import { type DirectMutation, prewriteBytes } from "./single/prewrite_bytes.js";
 
@@ -88,7 +88,7 @@ export function directBytesMax({ options }: TxnClientContext): number {
   return Math.min(WRITE_BYTES_MAX, options.entryBytesMax, options.txnBytesMax);
 }
 
-/** Returns the parts of DIRECT.write after start_ts; undefined if it cannot commit `mutations`, which are in key order. */
+/** Returns the parts of DIRECT.write after start_ts; undefined if it cannot commit these sorted mutations. */
 export function writeParts(
   context: TxnClientContext,
   mutations: readonly DirectMutation[],

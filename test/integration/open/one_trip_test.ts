@@ -155,7 +155,7 @@ async function historyOf(db: Client["text"], seed: bigint): Promise<unknown[]> {
   return seen;
 }
 
-test("both paths give the same answers and leave earlier snapshots alone, also to a guest whose calls get lost", async () => {
+test("both paths answer alike and leave earlier snapshots alone, also if a guest's calls get lost", async () => {
   const seed = BigInt(seedOf(1));
   const history = (batchCommands: boolean) =>
     using({ batchCommands }, async (db) => {

@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng } from "../../../src/base/index.js";
-import { itemsOfPages } from "../../../src/client/page_items.js";
+import { itemsOfPages } from "../../../src/client/pairs/page_items.js";
 import { seedOf } from "../../support/seeds.js";
 
 const plain: typeof itemsOfPages = async function* (begin) {
