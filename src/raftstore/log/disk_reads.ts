@@ -25,7 +25,7 @@ export class DiskReads {
   private readonly queue: DiskRead<unknown>[] = [];
   private isStopped = false;
 
-  constructor(private readonly engine: Pick<Engine, "snapshot">) {}
+  constructor(private readonly engine: Pick<Engine, "snapshot" | "snapshotForGets">) {}
 
   /** Returns the result at once if memory has all that the read needs. */
   run<T>(task: DiskRead<T>): T | typeof LATER {
@@ -34,7 +34,8 @@ export class DiskReads {
       this.queue.push(task);
       return LATER;
     }
-    const snapshot = this.engine.snapshot();
+    // Requests may hold all other snapshots, and Raft cannot take a refusal.
+const snapshot = this.engine.snapshotForGets?.() ?? this.engine.snapshot();
     const read = (): T => task.read(snapshot);
     let found: T | Miss | undefined;
     try {

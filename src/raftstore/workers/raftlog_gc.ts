@@ -14,6 +14,7 @@ import type { JobScheduler, Portion } from "../../pace/index.js";
 import { BUSY_RETRY_MS, takeSnapshot } from "../snapshot/delete_range.js";
 import type { EnginePort } from "../types/engine_port.js";
 import type { ReplicationOptions } from "../types/options.js";
+import { type Snapshot } from "../../engine/index.js";
 
 export type RaftLogGcOptions = Pick<
   ReplicationOptions,
@@ -147,7 +148,10 @@ export class RaftLogGc {
   }
 
   private firstToDelete(regionId: number, endIndex: number): number | undefined {
-    return this.firstOnDisk.get(regionId) ?? this.findFirst(regionId, endIndex);
+    const known = this.firstOnDisk.get(regionId);
+if (known !== undefined) return known;
+const snapshot = takeSnapshot(this.port);
+try { return snapshot && firstEntry(snapshot, regionId, endIndex); } finally { snapshot?.close(); }
   }
 
   private schedule(delayMs = 0): void {
@@ -165,9 +169,8 @@ export class RaftLogGc {
     const task = this.tasks.values().next().value;
     if (task === undefined) return;
     const { regionId, endIndex } = task;
-    const from = this.firstToDelete(regionId, endIndex);
-    if (from === undefined) {
-      this.schedule(BUSY_RETRY_MS);
+    const from = this.firstOnDisk.get(regionId);
+if (from === undefined) { this.findFirst(task);
       return;
     }
     const to = Math.min(endIndex, from + items);
@@ -186,14 +189,30 @@ export class RaftLogGc {
     });
   }
 
-  /**
-   * Returns the index of the first entry on disk. A crash may have left entries that an earlier
-   * compaction covers. undefined when all snapshot handles are in use.
-   */
-  private findFirst(regionId: number, endIndex: number): number | undefined {
-    const range = raftLogRange(regionId, 0n, BigInt(endIndex));
-    const snapshot = takeSnapshot(this.port);
-    if (snapshot === undefined) return undefined;
+  /** Learns where a log begins on disk, then goes on with the slices. */
+private findFirst(task: GcTask): void {
+const { endIndex, regionId } = task;
+const snapshot = takeSnapshot(this.port);
+if (snapshot === undefined) { this.schedule(BUSY_RETRY_MS); return; }
+this.running = true;
+const cancel = this.scheduler.scheduleRead("raft_log_gc", {
+snapshot,
+read: () => firstEntry(snapshot, regionId, endIndex),
+ahead: () => 0,
+use: (first) => {
+snapshot.close();
+if (this.tasks.get(regionId) === task) this.firstOnDisk.set(regionId, first);
+this.running = false;
+this.schedule();
+},
+});
+this.cancelStep = () => { cancel(); snapshot.close(); };
+}
+}
+
+/** Returns the index of the first entry on disk. A crash may have left entries that an earlier compaction covers. */
+function firstEntry(snapshot: Snapshot, regionId: number, endIndex: number): number {
+const range = raftLogRange(regionId, 0n, BigInt(endIndex));
     const options = { lower: range.start, upper: range.end, keysOnly: true };
     const iter = snapshot.iterate("raft", options);
     try {
@@ -202,8 +221,4 @@ export class RaftLogGc {
       assert(parsed?.regionId === regionId, "the range of a log holds its entries only");
       return Number(parsed.index);
     } finally {
-      iter.close();
-      snapshot.close();
-    }
-  }
-}
+      iter.close(); } }

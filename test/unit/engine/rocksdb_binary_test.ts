@@ -1,4 +1,4 @@
-/** The prebuilt RocksDB binary is changed in one byte a conflicting symbol, and nowhere else. */
+/** The prebuilt RocksDB binary is changed in a few known bytes, and nowhere else. */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
@@ -12,7 +12,7 @@ import {
   loadBinding,
 } from "../../../src/engine/rocksdb/binary.js";
 import { correctIterators } from "../../../src/engine/rocksdb/edits.js";
-import { hideSymbols } from "../../../src/engine/rocksdb/elf.js";
+import { hideSymbols, renameImport } from "../../../src/engine/rocksdb/elf.js";
 import { PREBUILDS, packedLibrary, prebuildFor } from "../../../src/engine/rocksdb/packed.js";
 
 const require = createRequire(import.meta.url);
@@ -60,6 +60,18 @@ test("the iterators of the binaries for Linux and Windows are corrected, in a fe
     other.every((byte) => byte === 7),
     "an unknown binary stays as it is",
   );
+});
+
+test("both libraries for Linux can import another function, by a change of one name", () => {
+const [from, to] = ["napi_create_string_utf8", "napi_create_string_latin1"];
+for (const build of ["linux-x64-glibc", "linux-x64-musl"] as const) {
+const before = readFileSync(require.resolve(`rocksdb/prebuilds/${PREBUILDS[build]}`));
+const after = Buffer.from(before);
+renameImport(after, from, to);
+assert.ok(before.filter((byte, at) => byte !== after[at]).length <= to.length + 5);
+assert.throws(() => renameImport(after, from, to), /cannot be replaced/);
+renameImport(after, to, from);
+}
 });
 
 test("both processors of macOS get the binding's own library, with its signature", () => {
