@@ -64,7 +64,8 @@ export const ERROR_CODES = {
     remedy: "Check the path, its owner, its permissions and the free space.",
   },
   "RUTILE:Engine:Deadline": {
-    cause: "The npm RocksDB binding holds a write back after a failed flush, or its worker has ended.",
+    cause:
+      "The npm RocksDB binding holds a write back after a failed flush, or its worker has ended.",
     remedy: "Check the disk and the machine's load, then restart the process.",
   },
   "RUTILE:Engine:Busy": {

@@ -35,7 +35,7 @@ export class DiskReads {
       return LATER;
     }
     // Requests may hold all other snapshots, and Raft cannot take a refusal.
-const snapshot = this.engine.snapshotForGets?.() ?? this.engine.snapshot();
+    const snapshot = this.engine.snapshotForGets?.() ?? this.engine.snapshot();
     const read = (): T => task.read(snapshot);
     let found: T | Miss | undefined;
     try {

@@ -9,12 +9,11 @@
  */
 import { assert } from "../../base/index.js";
 import { parseRaftLogKey, raftLogKey, raftLogRange } from "../../codec/index.js";
-import type { WriteBatch } from "../../engine/index.js";
+import type { Snapshot, WriteBatch } from "../../engine/index.js";
 import type { JobScheduler, Portion } from "../../pace/index.js";
 import { BUSY_RETRY_MS, takeSnapshot } from "../snapshot/delete_range.js";
 import type { EnginePort } from "../types/engine_port.js";
 import type { ReplicationOptions } from "../types/options.js";
-import { type Snapshot } from "../../engine/index.js";
 
 export type RaftLogGcOptions = Pick<
   ReplicationOptions,
@@ -149,9 +148,13 @@ export class RaftLogGc {
 
   private firstToDelete(regionId: number, endIndex: number): number | undefined {
     const known = this.firstOnDisk.get(regionId);
-if (known !== undefined) return known;
-const snapshot = takeSnapshot(this.port);
-try { return snapshot && firstEntry(snapshot, regionId, endIndex); } finally { snapshot?.close(); }
+    if (known !== undefined) return known;
+    const snapshot = takeSnapshot(this.port);
+    try {
+      return snapshot && firstEntry(snapshot, regionId, endIndex);
+    } finally {
+      snapshot?.close();
+    }
   }
 
   private schedule(delayMs = 0): void {
@@ -170,7 +173,8 @@ try { return snapshot && firstEntry(snapshot, regionId, endIndex); } finally { s
     if (task === undefined) return;
     const { regionId, endIndex } = task;
     const from = this.firstOnDisk.get(regionId);
-if (from === undefined) { this.findFirst(task);
+    if (from === undefined) {
+      this.findFirst(task);
       return;
     }
     const to = Math.min(endIndex, from + items);
@@ -190,35 +194,43 @@ if (from === undefined) { this.findFirst(task);
   }
 
   /** Learns where a log begins on disk, then goes on with the slices. */
-private findFirst(task: GcTask): void {
-const { endIndex, regionId } = task;
-const snapshot = takeSnapshot(this.port);
-if (snapshot === undefined) { this.schedule(BUSY_RETRY_MS); return; }
-this.running = true;
-const cancel = this.scheduler.scheduleRead("raft_log_gc", {
-snapshot,
-read: () => firstEntry(snapshot, regionId, endIndex),
-ahead: () => 0,
-use: (first) => {
-snapshot.close();
-if (this.tasks.get(regionId) === task) this.firstOnDisk.set(regionId, first);
-this.running = false;
-this.schedule();
-},
-});
-this.cancelStep = () => { cancel(); snapshot.close(); };
-}
+  private findFirst(task: GcTask): void {
+    const { endIndex, regionId } = task;
+    const snapshot = takeSnapshot(this.port);
+    if (snapshot === undefined) {
+      this.schedule(BUSY_RETRY_MS);
+      return;
+    }
+    this.running = true;
+    const cancel = this.scheduler.scheduleRead("raft_log_gc", {
+      snapshot,
+      read: () => firstEntry(snapshot, regionId, endIndex),
+      ahead: () => 0,
+      use: (first) => {
+        snapshot.close();
+        if (this.tasks.get(regionId) === task) this.firstOnDisk.set(regionId, first);
+        this.running = false;
+        this.schedule();
+      },
+    });
+    this.cancelStep = () => {
+      cancel();
+      snapshot.close();
+    };
+  }
 }
 
 /** Returns the index of the first entry on disk. A crash may have left entries that an earlier compaction covers. */
 function firstEntry(snapshot: Snapshot, regionId: number, endIndex: number): number {
-const range = raftLogRange(regionId, 0n, BigInt(endIndex));
-    const options = { lower: range.start, upper: range.end, keysOnly: true };
-    const iter = snapshot.iterate("raft", options);
-    try {
-      if (!iter.seekToFirst()) return endIndex;
-      const parsed = parseRaftLogKey(iter.key());
-      assert(parsed?.regionId === regionId, "the range of a log holds its entries only");
-      return Number(parsed.index);
-    } finally {
-      iter.close(); } }
+  const range = raftLogRange(regionId, 0n, BigInt(endIndex));
+  const options = { lower: range.start, upper: range.end, keysOnly: true };
+  const iter = snapshot.iterate("raft", options);
+  try {
+    if (!iter.seekToFirst()) return endIndex;
+    const parsed = parseRaftLogKey(iter.key());
+    assert(parsed?.regionId === regionId, "the range of a log holds its entries only");
+    return Number(parsed.index);
+  } finally {
+    iter.close();
+  }
+}

@@ -21,7 +21,12 @@ const each = bindingPresent(binding) ? test : test.skip;
 const VALUES = Array.from({ length: 24 }, (_, i) => Buffer.alloc(128 * KIB + i, 200 + i));
 
 each("large gets wait for the budget on each leader, and give it back", async () => {
-  const config = { ...QUICK, "engine.binding": binding, "storage.enable-ttl": true, "limits.stream-buffered-size": "1MiB" };
+  const config = {
+    ...QUICK,
+    "engine.binding": binding,
+    "storage.enable-ttl": true,
+    "limits.stream-buffered-size": "1MiB",
+  };
   const cluster = new Cluster({ stores: 3, mode: "inProcess", dataDir: tmpDir("budget"), config });
   await cluster.start();
   await cluster.ready();
@@ -39,14 +44,23 @@ each("large gets wait for the budget on each leader, and give it back", async ()
     await cluster.stopStore(2);
     for (const [i, value] of VALUES.entries()) await db.put(`k${i}`, value, { ttlSeconds: 3600 });
     await cluster.restart(2);
-    for (const [store, next] of [[0, 2], [2, 1]] as const) {
+    for (const [store, next] of [
+      [0, 2],
+      [2, 1],
+    ] as const) {
       await eventually(`reads wait on store ${store}`, async () => {
         await lead(store);
         await burst();
-        return /^rutile_read_budget_reads_total\{type="delayed"\} [1-9]/m.test(await metricsOf(store));
+        return /^rutile_read_budget_reads_total\{type="delayed"\} [1-9]/m.test(
+          await metricsOf(store),
+        );
       });
       await Promise.all([burst(), lead(next)]);
-      await eventually("an empty budget", async () => (await metricsOf(store)).match(/^rutile_read_budget_bytes\S+ 0$/gm)?.length === 2);
+      await eventually(
+        "an empty budget",
+        async () =>
+          (await metricsOf(store)).match(/^rutile_read_budget_bytes\S+ 0$/gm)?.length === 2,
+      );
     }
   } finally {
     await cluster.stop();

@@ -63,15 +63,15 @@ test("the iterators of the binaries for Linux and Windows are corrected, in a fe
 });
 
 test("both libraries for Linux can import another function, by a change of one name", () => {
-const [from, to] = ["napi_create_string_utf8", "napi_create_string_latin1"];
-for (const build of ["linux-x64-glibc", "linux-x64-musl"] as const) {
-const before = readFileSync(require.resolve(`rocksdb/prebuilds/${PREBUILDS[build]}`));
-const after = Buffer.from(before);
-renameImport(after, from, to);
-assert.ok(before.filter((byte, at) => byte !== after[at]).length <= to.length + 5);
-assert.throws(() => renameImport(after, from, to), /cannot be replaced/);
-renameImport(after, to, from);
-}
+  const [from, to] = ["napi_create_string_utf8", "napi_create_string_latin1"];
+  for (const build of ["linux-x64-glibc", "linux-x64-musl"] as const) {
+    const before = readFileSync(require.resolve(`rocksdb/prebuilds/${PREBUILDS[build]}`));
+    const after = Buffer.from(before);
+    renameImport(after, from, to);
+    assert.ok(before.filter((byte, at) => byte !== after[at]).length <= to.length + 5);
+    assert.throws(() => renameImport(after, from, to), /cannot be replaced/);
+    renameImport(after, to, from);
+  }
 });
 
 test("both processors of macOS get the binding's own library, with its signature", () => {
