@@ -24,6 +24,9 @@ export type Properties = Readonly<Record<string, number | bigint | string>>;
 
 type DataCf = (typeof DATA_CFS)[number];
 
+/** Few, because each may have megabytes. */
+const VALUES_PER_STEP = 16;
+
 function hashOf(cf: DataCf, key: Uint8Array, value: Uint8Array): bigint {
   return xxh64(value, xxh64(key, BigInt(DATA_CFS.indexOf(cf))));
 }
@@ -52,7 +55,10 @@ class Census {
   /** API V2 gives raw pairs timestamps too. */
   private readonly hasRawVersions: boolean;
 
-  constructor(private readonly snapshot: Snapshot) {
+  /** The keys of long values that are garbage, and are still to be taken out of the sum. */
+  readonly garbage: Uint8Array[] = [];
+
+  constructor(snapshot: Snapshot) {
     this.safePoint = readGcSafePoint(snapshot) ?? 0n;
     this.hasRawVersions = readStoreIdent(snapshot)?.apiVersion === API_VERSION.V2;
   }
@@ -69,6 +75,12 @@ class Census {
       // Damage, or a raw pair that a client has put into a column family of transactions.
       if (!(error instanceof TikvError) || !error.code.startsWith("KV:Codec:")) throw error;
       this.counts.errors++;
+    }
+  }
+
+  takeOut(keys: readonly Uint8Array[], values: readonly (Uint8Array | undefined)[]): void {
+    for (const [at, value] of values.entries()) {
+      if (value !== undefined) this.sum -= hashOf("default", keys[at] as Uint8Array, value);
     }
   }
 
@@ -120,9 +132,7 @@ class Census {
     if (!isGarbage) return;
     this.sum -= hashOf("write", key, value);
     if (!isPut || shortValue !== undefined) return;
-    const valueKey = keyAppendTs(row.key, startTs);
-    const long = this.snapshot.get("default", valueKey);
-    if (long !== undefined) this.sum -= hashOf("default", valueKey, long);
+    this.garbage.push(keyAppendTs(row.key, startTs));
   }
 }
 
@@ -143,6 +153,14 @@ export async function propertiesOf(
       const unread: KeyRange = rest;
       const read = (portion: Portion): Page => readPage(snapshot, cf, unread, portion);
       rest = await scheduler.read("region_properties", { snapshot, read, use });
+      while (census.garbage.length > 0) {
+        const keys = census.garbage.splice(0, VALUES_PER_STEP);
+        await scheduler.read("region_properties", {
+          snapshot,
+          read: () => snapshot.multiGet("default", keys),
+          use: (values) => census.takeOut(keys, values),
+        });
+      }
     }
   }
   return census.properties();
