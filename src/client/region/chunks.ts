@@ -2,6 +2,7 @@
  * Operations on many keys: groups them by region, cuts the groups into chunks, and sends a bounded
  * number of chunks at a time. When a chunk's region has changed, its keys are grouped again.
  */
+import { keyInRange } from "../../base/index.js";
 import type { Backoffer } from "./backoff.js";
 import type { CachedRegion } from "./cache.js";
 import type { RegionLocator } from "./locator.js";
@@ -53,8 +54,11 @@ async function toChunks<T extends Keyed>(
 ): Promise<Chunk<T>[]> {
   const groups = new Map<CachedRegion, T[]>();
   let lookup = op.fork();
+  let region: CachedRegion | undefined;
   for (const item of items) {
-    const region = await locator.locate(item.key, lookup);
+    if (region === undefined || !keyInRange(item.key, region.startKey, region.endKey)) {
+      region = await locator.locate(item.key, lookup);
+    }
     if (lookup.spentMs > op.spentMs) lookup = op.fork();
     const group = groups.get(region);
     if (group === undefined) groups.set(region, [item]);

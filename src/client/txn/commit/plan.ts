@@ -90,6 +90,20 @@ export function fitsAsyncCommit(mutations: readonly CommitMutation[]): boolean {
   return bytes <= ASYNC_COMMIT_KEY_BYTES_MAX;
 }
 
+/** The default of raftstore.raft-entry-max-size, less the header of an entry. */
+const ENTRY_BYTES_MAX = 8 * MIB - 1024;
+/** What the records of a key take beside the key and its value, at most. */
+const RECORD_OVERHEAD_BYTES = 80;
+
+/** Returns whether a commit in one phase fits into one entry of a Region's log. */
+export function fitsOneEntry(mutations: readonly CommitMutation[]): boolean {
+  let bytes = 0;
+  // An encoded key is an eighth longer, and a long value or a lock repeats it.
+  for (const { key, value } of mutations)
+    bytes += 2.25 * key.length + value.length + RECORD_OVERHEAD_BYTES;
+  return bytes <= ENTRY_BYTES_MAX;
+}
+
 /**
  * Returns the TTL of the locks of an optimistic transaction, ms, which counts from start_ts: the
  * elapsed time plus a time that grows with the transaction's size, up to `managedTtlMs`.
@@ -156,8 +170,9 @@ export class PrewriteProgress {
   /** Records that a store has prewritten `keys`. A timestamp of 0: it declined that mode. */
   onDone(keys: readonly Uint8Array[], minCommitTs: bigint, onePcCommitTs: bigint): void {
     for (const key of keys) {
-      this.#open.delete(mapKey(key));
-      this.#done.add(mapKey(key));
+      const name = mapKey(key);
+      this.#open.delete(name);
+      this.#done.add(name);
     }
     assert(this.#done.size <= this.#keysCount, "only the transaction's own keys are prewritten");
     if (this.#mode === "onePc" && onePcCommitTs !== 0n) {

@@ -3,7 +3,7 @@
  * Source: client-go txnkv/transaction/prewrite.go.
  */
 
-import { keyInRange } from "../../../base/index.js";
+import { keyInRange, TikvError } from "../../../base/index.js";
 import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../../pb/index.js";
 import {
   type AssertionLevelName,
@@ -23,6 +23,7 @@ import type { LockResolver } from "../lock/resolver.js";
 import type { LockView } from "../lock/view.js";
 import {
   type CommitMutation,
+  fitsOneEntry,
   leavesLock,
   lockTtlMs,
   maxCommitTs,
@@ -65,6 +66,11 @@ export const MUTATION_LIMIT: ChunkLimit<CommitMutation> = {
   sizeOf: ({ key, value }) => key.length + value.length,
 };
 
+const ONE_REQUEST: ChunkLimit<CommitMutation> = {
+  ...MUTATION_LIMIT,
+  bytesMax: Number.POSITIVE_INFINITY,
+};
+
 export class PrewritePhase {
   readonly progress: PrewriteProgress;
   readonly #input: CommitInput;
@@ -105,8 +111,25 @@ export class PrewritePhase {
     const { locator } = this.#context.parts;
     const { concurrencyMax } = this.#context.options;
     const deps = { locator, op, concurrencyMax, settle: true };
-    await sendChunks(this.#primaryFirst(), MUTATION_LIMIT, deps, (region, part, partOp) =>
-      this.#send(region, part, partOp),
+    const send = this.#send.bind(this);
+    if (this.#outgrowsChunk()) {
+      try {
+        return await sendChunks(this.#input.mutations, ONE_REQUEST, deps, send);
+      } catch (error) {
+        // The store has a smaller limit than the default. It has written nothing of that request.
+        if (!(error instanceof TikvError && error.code === "KV:Raftstore:EntryTooLarge"))
+          throw error;
+        this.#isRetry = true;
+      }
+    }
+    await sendChunks(this.#primaryFirst(), MUTATION_LIMIT, deps, send);
+  }
+
+  /** Returns whether one phase is possible only by a request that is larger than the usual ones. */
+  #outgrowsChunk(): boolean {
+    const { mutations, sizeBytes } = this.#input;
+    return (
+      this.progress.mode === "onePc" && sizeBytes > TXN_BATCH_BYTES_MAX && fitsOneEntry(mutations)
     );
   }
 

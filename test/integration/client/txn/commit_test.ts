@@ -72,6 +72,42 @@ test("two phases: a prewrite that gets no answer has committed nothing", () =>
     assert.equal(await read(await connect(), "unanswered"), []);
   }));
 
+async function commitMany(client: TxnClient, prefix: string, count: number, valueBytes: number) {
+  await client.transaction(async (txn) => {
+    for (let i = 0; i < count; i++) await txn.put(`${prefix}/${i}`, "v".repeat(valueBytes));
+  });
+  assert.is((await read(client, prefix)).length, count);
+}
+
+test("what fits into one entry commits in one phase, and what does not in two", () =>
+  run(async ({ connect }) => {
+    const wire = new Wire();
+    const client = await connect({}, wire);
+    await commitMany(client, "entry", 3000, 2500);
+    assert.ok(wire.of("Prewrite").every(({ mutations }) => mutations?.length === 3000));
+    assert.is(wire.sent("Commit"), 0);
+    await commitMany(client, "entries", 300, 30_000);
+    assert.ok(wire.sent("Commit") > 0);
+  }));
+
+test("a store with smaller entries gets the transaction in parts", () =>
+  run(async ({ connect }) => {
+    const wire = new Wire();
+    const regionError = errorpb.Error.create({ raftEntryTooLarge: { entrySize: 1 } });
+    const over = wire.over.bind(wire);
+    wire.over = (rpc) =>
+      over({
+        close: () => rpc.close(),
+        send: (address, command, request, ...rest) =>
+          ((request as { mutations?: unknown[] }).mutations?.length ?? 0) > 500
+            ? Promise.resolve({ ok: true, value: { regionError } })
+            : rpc.send(address, command, request, ...rest),
+      } as StoreRpc);
+    await commitMany(await connect({}, wire), "parts", 1000, 100);
+    assert.is(wire.of("Prewrite")[0]?.mutations?.length, 1000);
+    assert.ok(wire.sent("Commit") > 0);
+  }));
+
 test("a retry is marked as one, and finds what the lost request has done", () =>
   run(async ({ connect }) => {
     for (const [name, mode] of Object.entries({ TWO_PHASE, ASYNC, ONE_PC })) {
