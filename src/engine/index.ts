@@ -1,3 +1,4 @@
+export type { BatchRecords } from "./batch_records.js";
 export { rangeCacheLimits } from "./cache/limits.js";
 export { CF_PREFIX, cfKey, cfUpperBound } from "./cf.js";
 export { attempt, type ColdReads, type MayBeCold, Miss, readThrough } from "./cold/attempt.js";
@@ -25,6 +26,7 @@ export {
   hasRangeDelete,
   mergeRepresentations,
   noDataChanges,
+  recordsOf,
   representationCount,
   visitRecords,
   WriteBatchBuilder,

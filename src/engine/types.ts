@@ -13,6 +13,7 @@
  */
 
 import type { KeyRange } from "../base/index.js";
+import type { BatchRecords } from "./batch_records.js";
 import type { RangeCacheLimits } from "./cache/limits.js";
 import type { MayBeCold } from "./cold/attempt.js";
 import type { EnginePressure } from "./pressure.js";
@@ -192,6 +193,8 @@ export interface WriteBatch {
   delete(cf: CfName, key: Uint8Array): void;
   /** Deletes `[start, end)`; an empty end means to the end of the CF. No record if start >= end. */
   deleteRange(cf: CfName, start: Uint8Array, end: Uint8Array): void;
+  /** Adds the records of a representation. Checks only its header. */
+  addAll(representation: Uint8Array): void;
   /** Returns a view of the representation, valid until the next change of the batch. */
   bytes(): Uint8Array;
   clear(): void;
@@ -319,7 +322,7 @@ export interface TableFiles {
 /** Is told of every native write. They run one at a time. */
 export interface WriteObserver {
   /** No read shows the write yet. Its bytes stay as they are until `afterWrite`. */
-  beforeWrite(representation: Uint8Array): void;
+  beforeWrite(records: BatchRecords): void;
   /** Every later snapshot shows the write, and its caller does not know that yet. Not called if it fails. */
   afterWrite(): void;
 }

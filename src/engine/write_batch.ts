@@ -60,7 +60,6 @@ export class WriteBatchBuilder implements WriteBatch {
     this.append(upper);
   }
 
-  /** Adds the records of a representation. Checks only its header. */
   addAll(representation: Uint8Array): void {
     this._count += representationCount(representation);
     this.reserve(representation.length - WRITE_BATCH_HEADER);

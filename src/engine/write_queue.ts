@@ -9,7 +9,9 @@
  * Not here: retries. A failed write or sync leaves the log in an unknown state, so the first error
  * is final. Hot path.
  */
+
 import { assert, errorMessage, MIB, SpareBuffers, TikvError } from "../base/index.js";
+import { BatchRecords } from "./batch_records.js";
 import type { WriteObserver, WriteOptions } from "./types.js";
 
 /** Bytes before the records of a representation: u64 sequence, u32 count. */
@@ -40,7 +42,7 @@ export interface WritePort {
    * Applies a representation of at least one record. `representation` is a view that stays
    * unchanged until the promise settles. The queue makes the next call only after that.
    */
-  apply(representation: Uint8Array, sync: boolean): Promise<void>;
+  apply(representation: Uint8Array, sync: boolean, records: BatchRecords): Promise<void>;
   /** Syncs the log without writing a record. */
   syncLog(): Promise<void>;
 }
@@ -197,7 +199,7 @@ export class WriteQueue {
   /** See Engine.observeWrites. */
   observe(observer: WriteObserver): () => void {
     this.observers = [...this.observers, observer];
-    if (this.inFlight !== undefined) observer.beforeWrite(this.inFlight.bytes());
+    if (this.inFlight !== undefined) observer.beforeWrite(new BatchRecords(this.inFlight.bytes()));
     return () => {
       this.observers = this.observers.filter((other) => other !== observer);
     };
@@ -255,10 +257,17 @@ export class WriteQueue {
     if (group === undefined) return;
     this.inFlight = group;
     const bytes = group.bytes();
-    for (const observer of this.observers) observer.beforeWrite(bytes);
+    let records: BatchRecords;
+    try {
+      records = new BatchRecords(bytes);
+    } catch (error) {
+      this.fail(asError(error));
+      return;
+    }
+    for (const observer of this.observers) observer.beforeWrite(records);
     const call =
       group.count > 0
-        ? this.port.apply(bytes, group.sync)
+        ? this.port.apply(bytes, group.sync, records)
         : group.sync
           ? this.port.syncLog()
           : Promise.resolve();

@@ -4,10 +4,10 @@
  * can take seconds. With these pages no iterator comes near them.
  */
 
+import type { BatchRecords } from "../batch_records.js";
 import { cfOfPrefix, wholeCf } from "../cf.js";
 import { readThrough } from "../cold/attempt.js";
 import type { Snapshot } from "../types.js";
-import { visitRecords } from "../write_batch.js";
 import { CacheReader, type ReaderHost } from "./reader.js";
 
 /** Most ranges of one write whose flanks are loaded. */
@@ -21,8 +21,10 @@ export function loadFlanks(
   host: ReaderHost,
   state: number,
   takeSnapshot: () => Snapshot,
-  representation: Uint8Array,
+  records: BatchRecords,
 ): Promise<void> | undefined {
+  if (!records.hasRanges) return undefined;
+  const representation = records.bytes;
   const loads: ((reader: CacheReader) => void)[] = [];
   const deleteRange = (startAt: number, startEnd: number, endAt: number, endEnd: number): void => {
     const prefix = representation[startAt];
@@ -39,7 +41,7 @@ export function loadFlanks(
   let source: Snapshot | undefined;
   const close = (): void => source?.close();
   try {
-    visitRecords(representation, { put: ignore, delete: ignore, deleteRange });
+    records.visit({ put: ignore, delete: ignore, deleteRange });
     if (loads.length === 0) return undefined;
     source = takeSnapshot();
     const loading = readThrough(source, () => {
@@ -51,7 +53,7 @@ export function loadFlanks(
     });
     if (loading instanceof Promise) return loading.then(close, close);
   } catch {
-    // No snapshot is free, or the records are damaged. The write does not depend on these pages.
+    // No snapshot is free. The write does not depend on these pages.
   }
   close();
   return undefined;

@@ -17,6 +17,8 @@ export const NEVER_KNOWN = Number.POSITIVE_INFINITY;
 /** The length of the timestamp at the end of a key that has versions. */
 export const TIMESTAMP_BYTES = 8;
 
+/** A loop copies so many bytes in less time than it takes to make a view of them. */
+const LOOP_BYTES_MAX = 64;
 const SLOT_WORDS = 3;
 const STAMP_BYTES = 8;
 export const SLOT_BYTES = STAMP_BYTES + 4 * SLOT_WORDS;
@@ -160,8 +162,10 @@ export class CachePage {
     if (this.used + keyEnd - keyAt + valueBytes > this.bytes.length) return false;
     if (!exists) {
       if (this.count === stamps.length) return false;
-      stamps.copyWithin(slot + 1, slot, this.count);
-      slots.copyWithin((slot + 1) * SLOT_WORDS, slot * SLOT_WORDS, this.count * SLOT_WORDS);
+      if (slot < this.count) {
+        stamps.copyWithin(slot + 1, slot, this.count);
+        slots.copyWithin((slot + 1) * SLOT_WORDS, slot * SLOT_WORDS, this.count * SLOT_WORDS);
+      }
       this.count++;
     }
     this.fillSlot(slot, this.used, keyEnd - keyAt, valueLength, stamp);
@@ -177,8 +181,9 @@ export class CachePage {
   }
 
   appendBytes(source: Uint8Array, at: number, end: number): void {
-    if (at === end) return;
-    this.bytes.set(source.subarray(at, end), this.used);
+    const { bytes, used } = this;
+    if (end - at > LOOP_BYTES_MAX) bytes.set(source.subarray(at, end), used);
+    else for (let i = 0; i < end - at; i++) bytes[used + i] = source[at + i] as number;
     this.used += end - at;
   }
 

@@ -9,6 +9,8 @@ export class Pages {
   private readonly sorted: CachePage[] = [];
   /** The place where the search for a page to evict goes on. */
   private hand = 0;
+  /** What the last search for a key has found. The keys of a batch are mostly neighbours. */
+  private last = 0;
   sizeBytes = 0;
   evictions = 0;
 
@@ -18,8 +20,10 @@ export class Pages {
 
   /** Returns the page whose range holds the key `source[at, end)`. */
   holding(source: Uint8Array, at: number, end: number): CachePage | undefined {
-    const page = this.sorted[this.firstEndingAfter(source, at, end)];
-    if (page === undefined) return undefined;
+    if (!this.isFirstEndingAfter(this.last, source, at, end))
+      this.last = this.firstEndingAfter(source, at, end);
+    if (this.last === this.sorted.length) return undefined;
+    const page = this.sorted[this.last] as CachePage;
     const { start } = page;
     return compareParts(start, 0, start.length, source, at, end, 0) <= 0 ? page : undefined;
   }
@@ -96,6 +100,17 @@ export class Pages {
   clear(): void {
     this.sorted.length = 0;
     this.sizeBytes = 0;
+  }
+
+  private isFirstEndingAfter(index: number, source: Uint8Array, at: number, end: number): boolean {
+    const { length } = this.sorted;
+    if (index > length || (index < length && !this.endsAfter(index, source, at, end))) return false;
+    return index === 0 || !this.endsAfter(index - 1, source, at, end);
+  }
+
+  private endsAfter(index: number, source: Uint8Array, at: number, end: number): boolean {
+    const bound = (this.sorted[index] as CachePage).end;
+    return compareParts(bound, 0, bound.length, source, at, end, 0) > 0;
   }
 
   /** Returns the index of the first page that ends after the key `source[at, end)`. */

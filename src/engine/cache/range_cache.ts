@@ -4,11 +4,11 @@
  * the argument why every answer equals the engine's. Hot path.
  */
 
-import { assert, type KeyRange, TikvError } from "../../base/index.js";
+import { assert, type KeyRange } from "../../base/index.js";
+import type { BatchRecords } from "../batch_records.js";
 import type { ColdReads } from "../cold/attempt.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { ArenaGet, ArenaGetResult, PointReads, RangeCacheStats, Snapshot } from "../types.js";
-import { visitRecords } from "../write_batch.js";
 import type { WritePort } from "../write_queue.js";
 import { loadFlanks } from "./flanks.js";
 import { type RangeCacheLimits, rangeCacheLimits } from "./limits.js";
@@ -36,7 +36,7 @@ export class RangeCache implements ReaderHost {
   /** Invariant: `started` is this number, or one more while a write is running. */
   private ended = 0;
   /** The records of the write that is running. */
-  private running: Uint8Array | undefined;
+  private running: BatchRecords | undefined;
   private isStopped: boolean;
   /** Misses that have not paid for a load yet. */
   private credit = 0;
@@ -61,10 +61,10 @@ export class RangeCache implements ReaderHost {
    */
   watch(port: WritePort, takeSnapshot?: () => Snapshot): WritePort {
     if (this.isStopped) return port;
-    const apply: WritePort["apply"] = (representation, sync) => {
+    const apply: WritePort["apply"] = (representation, sync, records) => {
       this.flanks = undefined;
-      this.beforeWrite(representation);
-      const applied = port.apply(representation, sync);
+      this.beforeWrite(records);
+      const applied = port.apply(representation, sync, records);
       // These callbacks run before the caller's, so whoever learns of the write can read it here.
       applied.then(
         () => this.afterWrite(),
@@ -74,9 +74,12 @@ export class RangeCache implements ReaderHost {
     };
     return {
       syncLog: () => port.syncLog(),
-      apply: (representation, sync) => {
-        this.flanks = takeSnapshot && loadFlanks(this, this.ended, takeSnapshot, representation);
-        return this.flanks?.then(() => apply(representation, sync)) ?? apply(representation, sync);
+      apply: (representation, sync, records) => {
+        this.flanks = takeSnapshot && loadFlanks(this, this.ended, takeSnapshot, records);
+        return (
+          this.flanks?.then(() => apply(representation, sync, records)) ??
+          apply(representation, sync, records)
+        );
       },
     };
   }
@@ -139,14 +142,14 @@ export class RangeCache implements ReaderHost {
     this.credit = Math.min(this.credit + misses, SAVED_LOADS_MAX * this.limits.missesPerLoad);
   }
 
-  writesAfter(state: number, cold: ColdReads | undefined): readonly Uint8Array[] | undefined {
+  writesAfter(state: number, cold: ColdReads | undefined): readonly BatchRecords[] | undefined {
     if (this.isStopped) return undefined;
     const running = this.running === undefined ? [] : [this.running];
     const writes =
-      state === this.ended ? running : cold?.laterWrites()?.map((write) => write.representation);
+      state === this.ended ? running : cold?.laterWrites()?.map((write) => write.records);
     // An older snapshot may lack writes whose records are gone.
     if (writes?.length !== this.started - state) return undefined;
-    return writes.reduce((sum, { length }) => sum + length, 0) > LATER_BYTES_MAX
+    return writes.reduce((sum, { bytes }) => sum + bytes.length, 0) > LATER_BYTES_MAX
       ? undefined
       : writes;
   }
@@ -159,7 +162,7 @@ export class RangeCache implements ReaderHost {
     if (!this.hasRoom) this.credit -= this.limits.missesPerLoad;
   }
 
-  add(page: CachePage, writes: readonly Uint8Array[]): void {
+  add(page: CachePage, writes: readonly BatchRecords[]): void {
     const { since } = page;
     assert(since + writes.length === this.started, "a new page gets every write after its state");
     // Room is made first, so that the reader finds the page that it has loaded.
@@ -175,12 +178,12 @@ export class RangeCache implements ReaderHost {
     return this.pages.sizeBytes + 4 * this.limits.pageBytes <= this.limits.capacityBytes;
   }
 
-  private beforeWrite(representation: Uint8Array): void {
+  private beforeWrite(records: BatchRecords): void {
     this.started++;
     if (this.isStopped) return;
     assert(this.started === this.ended + 1, "one native write at a time");
-    this.running = representation;
-    this.update(representation, this.started);
+    this.running = records;
+    this.update(records, this.started);
   }
 
   private afterWrite(): void {
@@ -188,17 +191,17 @@ export class RangeCache implements ReaderHost {
     this.running = undefined;
   }
 
-  private update(representation: Uint8Array, stamp: number, only?: KeyRange): void {
+  private update(records: BatchRecords, stamp: number, only?: KeyRange): void {
     const { limits, pages } = this;
-    const update = new PageUpdate(pages, limits, representation, stamp, only);
+    const update = new PageUpdate(pages, limits, records.bytes, stamp, only);
     try {
-      visitRecords(representation, update);
+      records.visit(update);
       pages.shrinkTo(limits.capacityBytes);
     } catch (error) {
       // The pages lack a part of the write, so the engine answers all reads from now on.
       this.stop();
-      // The engine reports damaged records, and it can go on without the memory for a page.
-      if (!(error instanceof TikvError || error instanceof RangeError)) throw error;
+      // The engine can go on without the memory for a page.
+      if (!(error instanceof RangeError)) throw error;
     }
   }
 }

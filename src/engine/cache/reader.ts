@@ -2,7 +2,9 @@
  * Finds the pages that may answer for one state of the engine, and decides when a miss loads a
  * page. Hot path.
  */
+
 import { compareParts, type KeyRange, overlap } from "../../base/index.js";
+import type { BatchRecords } from "../batch_records.js";
 import { cfOfPrefix, wholeCf } from "../cf.js";
 import type { ColdReads } from "../cold/attempt.js";
 import type { Snapshot } from "../types.js";
@@ -25,12 +27,12 @@ export interface ReaderHost {
   /** Counts misses towards the next load of a full cache. */
   earn(misses: number): void;
   /** Returns the writes that have started after `state`; undefined if a page of that state cannot catch up. */
-  writesAfter(state: number, cold: ColdReads | undefined): readonly Uint8Array[] | undefined;
+  writesAfter(state: number, cold: ColdReads | undefined): readonly BatchRecords[] | undefined;
   /** Returns whether there is room or credit for a page. */
   canAffordLoad(): boolean;
   chargeLoad(): void;
   /** Adds a page that was loaded in this turn, where there is none, and enters `writes` into it. */
-  add(page: CachePage, writes: readonly Uint8Array[]): void;
+  add(page: CachePage, writes: readonly BatchRecords[]): void;
 }
 
 /** The bounds of an iterator, with the CF prefix byte. */

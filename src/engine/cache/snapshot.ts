@@ -2,7 +2,7 @@
 
 import { assert } from "../../base/index.js";
 import type { ColdReads } from "../cold/attempt.js";
-import { LockSnapshot } from "../locks/snapshot.js";
+import { isForLocks, LockSnapshot } from "../locks/snapshot.js";
 import type { OpenHandles } from "../open_handles.js";
 import type {
   ArenaGet,
@@ -36,26 +36,27 @@ export class CachedSnapshot implements Snapshot {
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
     this.mustBeOpen();
-    return this.points.get(cf, key);
+    return (this.passesBy(cf) ? this.inner : this.points).get(cf, key);
   }
 
   multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
     this.mustBeOpen();
-    return this.points.multiGet(cf, keys);
+    return (this.passesBy(cf) ? this.inner : this.points).multiGet(cf, keys);
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
     this.mustBeOpen();
-    return this.points.multiGetArena(request);
+    return (this.passesBy("lock") && isForLocks(request) ? this.inner : this.points).multiGetArena(
+      request,
+    );
   }
 
   iterate(cf: CfName, options: IterOptions): Iter {
     this.mustBeOpen();
-    const paged = cf === "lock" ? this.aroundLocks(options) : options;
-    if (cf === "raft" || paged === undefined) return this.inner.iterate(cf, options);
+    if (cf === "raft" || this.passesBy(cf)) return this.inner.iterate(cf, options);
     this.iterators++;
     this.handles.iterators++;
-    return new CachedIter(this.reader, this.inner, cf, paged, () => {
+    return new CachedIter(this.reader, this.inner, cf, options, () => {
       this.iterators--;
       this.handles.iterators--;
     });
@@ -78,13 +79,9 @@ export class CachedSnapshot implements Snapshot {
     this.closed = true;
   }
 
-  /**
-   * Narrows the bounds to the locks within them, because pages would step over every deleted lock before
-   * the first. Returns undefined if there are none.
-   */
-  private aroundLocks(options: IterOptions): IterOptions | undefined {
-    const { inner } = this;
-    return inner instanceof LockSnapshot ? inner.narrowed(options) : options;
+  /** Locks have their own place in memory. Pages of them would have to follow every lock that comes and goes. */
+  private passesBy(cf: CfName): boolean {
+    return cf === "lock" && this.inner instanceof LockSnapshot;
   }
 
   private mustBeOpen(): void {

@@ -1,4 +1,5 @@
 /** Runs synchronous reads without waiting for the disk. README.md has the rules for such a read. Hot path. */
+import type { BatchRecords } from "../batch_records.js";
 
 /** The outcome of a read that needs data from the disk. */
 export class Miss {
@@ -19,7 +20,7 @@ export interface ColdReads {
   readonly isRerun: boolean;
   attempt<T>(read: () => T, ahead?: number): T | Miss;
   /** Returns the native writes that had not ended when the snapshot was taken; undefined if some are forgotten. */
-  laterWrites(): readonly { readonly representation: Uint8Array }[] | undefined;
+  laterWrites(): readonly { readonly records: BatchRecords }[] | undefined;
 }
 
 /** A snapshot, or a view of one. */

@@ -3,8 +3,8 @@
  * still shows what a snapshot shows, and they bring a page that was read from a snapshot up to date.
  */
 import { compareBytes, type KeyRange, lowerBound, MIB } from "../../base/index.js";
+import { BatchRecords } from "../batch_records.js";
 import type { OpenHandles } from "../open_handles.js";
-import { visitRecords } from "../write_batch.js";
 import type { WritePort } from "../write_queue.js";
 
 /** Beyond these the oldest writes are forgotten. */
@@ -15,7 +15,15 @@ export class RecentWrite {
   /** The keys in order, and the ranges that it deletes. */
   private changes: { keys: Uint8Array[]; ranges: KeyRange[] } | undefined;
 
-  constructor(readonly representation: Uint8Array) {}
+  constructor(
+    readonly representation: Uint8Array,
+    private _records?: BatchRecords,
+  ) {}
+
+  get records(): BatchRecords {
+    this._records ??= new BatchRecords(this.representation);
+    return this._records;
+  }
 
   /** Returns whether it changes a key of the range; keys carry the CF prefix byte. */
   touches({ start, end }: KeyRange): boolean {
@@ -41,7 +49,7 @@ export class RecentWrite {
     ): void => {
       ranges.push({ start: bytes.subarray(startAt, startEnd), end: bytes.subarray(endAt, endEnd) });
     };
-    visitRecords(bytes, { put: add, delete: add, deleteRange });
+    this.records.visit({ put: add, delete: add, deleteRange });
     return { keys: keys.sort(compareBytes), ranges };
   }
 }
@@ -61,9 +69,9 @@ export class RecentWrites {
   watch(port: WritePort): WritePort {
     return {
       syncLog: () => port.syncLog(),
-      apply: (representation, sync) => {
-        this.running = new RecentWrite(representation);
-        const applied = port.apply(representation, sync);
+      apply: (representation, sync, records) => {
+        this.running = new RecentWrite(representation, records);
+        const applied = port.apply(representation, sync, records);
         // A write that fails stays the running one: it may have taken effect, and none follows it.
         applied.then(
           () => this.afterWrite(representation),

@@ -63,8 +63,8 @@ export function inPlaceOnly(port: WritePort, loss: DirectoryPlace["loss"]): Writ
     mustBeInPlace();
   };
   return {
-    apply: (bytes, sync) =>
-      sync ? checked(() => port.apply(bytes, true)) : port.apply(bytes, false),
+    apply: (bytes, sync, records) =>
+      sync ? checked(() => port.apply(bytes, true, records)) : port.apply(bytes, false, records),
     syncLog: () => checked(() => port.syncLog()),
   };
 }

@@ -22,14 +22,15 @@ import {
   lowerBound,
   nextKey,
 } from "../../base/index.js";
+import type { BatchRecords } from "../batch_records.js";
 import { cfKey } from "../cf.js";
 import { readThrough } from "../cold/attempt.js";
 import { MemoryTree } from "../memory/tree.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { Snapshot } from "../types.js";
-import { recordsOf, type WriteRecord } from "../write_batch.js";
 import type { WritePort } from "../write_queue.js";
 import { LockSnapshot } from "./snapshot.js";
+import { LockValues } from "./values.js";
 
 /** Most memory for the keys, bytes; enough for about 400,000 locks with keys of usual length. */
 const LOCK_KEYS_BYTES_MAX = 128 << 20;
@@ -62,14 +63,17 @@ function sliceOf(snapshot: Snapshot, lower: Uint8Array): Slice {
   }
 }
 
-function addDeleted(deleted: KeyRange[], records: readonly WriteRecord[]): void {
-  for (const record of records) {
-    if (record.kind === "put") continue;
-    const { start, end } =
-      record.kind === "delete" ? { start: record.key, end: nextKey(record.key) } : record;
-    deleted.push({ start: new Uint8Array(start), end: new Uint8Array(end) });
-  }
+function addDeleted(deleted: KeyRange[], records: BatchRecords): void {
+  const copy = (at: number, end: number): Uint8Array => records.bytes.slice(at, end);
+  records.visitLocks({
+    put: ignore,
+    delete: (at, end) => deleted.push({ start: copy(at, end), end: nextKey(copy(at, end)) }),
+    deleteRange: (startAt, startEnd, endAt, endEnd) =>
+      deleted.push({ start: copy(startAt, startEnd), end: copy(endAt, endEnd) }),
+  });
 }
+
+function ignore(): void {}
 
 export class LockKeys {
   private readonly handles: OpenHandles;
@@ -84,6 +88,7 @@ export class LockKeys {
   private isWriting = false;
   /** The slices that wait for the disk: their snapshots, and the ranges that have been deleted since. */
   private readonly waiting = new Map<Snapshot, KeyRange[]>();
+  private readonly values = new LockValues();
 
   /**
    * `engineSnapshot` returns a snapshot that reads only the engine; it throws if the engine is
@@ -109,22 +114,21 @@ export class LockKeys {
     // The order of the two does not matter: no write starts or ends within this turn.
     const inner = this.engineSnapshot();
     if (!this.loaded || this.tree === undefined) return inner;
-    return new LockSnapshot(inner, this.tree.freeze(), this.handles);
+    return new LockSnapshot(inner, this.tree.freeze(), this.values, this.handles);
   }
 
   /** Returns a port that updates the tree with every write to `port`. */
   watch(port: WritePort): WritePort {
     return {
       syncLog: () => port.syncLog(),
-      apply: async (representation, sync) => {
-        const records = recordsOf(representation, "lock");
+      apply: async (representation, sync, records) => {
         assert(!this.isWriting, "one native write at a time");
         this.isWriting = true;
-        this.beforeWrite(records);
+        if (records.hasLocks) this.beforeWrite(records);
         // An error is final for all writes; then surplus keys in the tree do no harm.
-        await port.apply(representation, sync);
+        await port.apply(representation, sync, records);
         this.isWriting = false;
-        this.afterWrite(records);
+        if (records.hasLocks) this.afterWrite(records);
       },
     };
   }
@@ -186,32 +190,37 @@ export class LockKeys {
     if (!this.loaded && this.tree !== undefined) this.dropTree(this.tree);
   }
 
-  private beforeWrite(records: readonly WriteRecord[]): void {
+  private beforeWrite(records: BatchRecords): void {
     const { tree } = this;
+    this.values.beforeWrite(records);
     if (tree === undefined) return;
-    for (const record of records) {
-      if (record.kind === "put") tree.set(new Uint8Array(record.key), EMPTY_BYTES);
-    }
+    const put = (at: number, end: number): void =>
+      tree.set(records.bytes.slice(at, end), EMPTY_BYTES);
+    records.visitLocks({ put, delete: ignore, deleteRange: ignore });
     this.checkBound(tree);
   }
 
-  private afterWrite(records: readonly WriteRecord[]): void {
+  private afterWrite(records: BatchRecords): void {
     const { tree } = this;
     for (const deleted of this.waiting.values()) addDeleted(deleted, records);
+    const { bytes } = records;
+    this.values.ended++;
     let deletes = 0;
-    for (const record of records) {
-      if (record.kind === "delete") {
-        tree?.delete(record.key);
+    records.visitLocks({
+      put: (at, end) => {
+        // An earlier record of the same batch may have deleted the key.
+        if (deletes > 0) tree?.set(bytes.slice(at, end), EMPTY_BYTES);
+      },
+      delete: (at, end) => {
+        tree?.delete(bytes.subarray(at, end));
         deletes++;
-      } else if (record.kind === "deleteRange") {
-        tree?.deleteRange(record.start, record.end);
+      },
+      deleteRange: (startAt, startEnd, endAt, endEnd) => {
+        tree?.deleteRange(bytes.subarray(startAt, startEnd), bytes.subarray(endAt, endEnd));
         // It may have deleted any number of locks.
         deletes = Number.POSITIVE_INFINITY;
-      } else if (deletes > 0) {
-        // An earlier record of the same batch may have deleted the key.
-        tree?.set(new Uint8Array(record.key), EMPTY_BYTES);
-      }
-    }
+      },
+    });
     if (tree !== undefined) return;
     this.deletesLeft -= deletes;
     if (this.deletesLeft <= 0) void this.load(false, true);

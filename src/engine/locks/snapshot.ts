@@ -1,12 +1,13 @@
 /**
  * A snapshot that reads the lock CF with the help of the keys in memory (keys.ts): it asks the
- * engine only for keys in the tree, since all others have no lock. Hot path.
+ * engine only for keys in the tree, since all others have no lock, and only if values.ts does not
+ * know their record. Hot path.
  */
-import { assert, compareBytes, nextKey } from "../../base/index.js";
-import { ARENA_ROW_BYTES, arenaGetByLookup } from "../arena_get.js";
+import { assert, latin1 } from "../../base/index.js";
+import { ARENA_NOT_FOUND, ARENA_ROW_BYTES, checkArenaGet } from "../arena_get.js";
 import { CF_PREFIX, cfKey, cfUpperBound } from "../cf.js";
 import type { ColdReads } from "../cold/attempt.js";
-import { TreeCursor, type TreeNode, treeGet, treeIsEmpty } from "../memory/tree.js";
+import { type TreeNode, treeGet, treeIsEmpty } from "../memory/tree.js";
 import type { OpenHandles } from "../open_handles.js";
 import type {
   ArenaGet,
@@ -18,16 +19,27 @@ import type {
   Snapshot,
 } from "../types.js";
 import { LockIter } from "./iter.js";
+import { bufferOn, type LockValues } from "./values.js";
+
+/** What memory says of a key: the record of its lock, that it has none, or the key to ask the engine for. */
+type Known = string | undefined | Uint8Array;
 
 export class LockSnapshot implements Snapshot {
   private readonly inner: Snapshot;
   /** Keys with their CF prefix byte: at least those of all locks in `inner`. */
   private readonly keys: TreeNode;
   private readonly handles: OpenHandles;
+  private readonly state: number;
   private iterators = 0;
   private closed = false;
 
-  constructor(inner: Snapshot, keys: TreeNode, handles: OpenHandles) {
+  constructor(
+    inner: Snapshot,
+    keys: TreeNode,
+    private readonly values: LockValues,
+    handles: OpenHandles,
+  ) {
+    this.state = values.ended;
     this.inner = inner;
     this.keys = keys;
     this.handles = handles;
@@ -38,38 +50,62 @@ export class LockSnapshot implements Snapshot {
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
-    this.mustBeOpen();
-    return cf !== "lock" || this.mayHold(cfKey(cf, key)) ? this.inner.get(cf, key) : undefined;
+    if (cf !== "lock") return this.inner.get(cf, key);
+    return this.multiGet(cf, [key])[0];
   }
 
   multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
     if (cf !== "lock") return this.inner.multiGet(cf, keys);
     this.mustBeOpen();
-    const maybe = keys.filter((key) => this.mayHold(cfKey(cf, key)));
-    if (maybe.length === 0) return keys.map(() => undefined);
-    const values = this.inner.multiGet(cf, maybe);
-    let next = 0;
-    return keys.map((key) => (key === maybe[next] ? values[next++] : undefined));
+    const known = keys.map((key): Known => {
+      const prefixed = cfKey(cf, key);
+      return this.mayHold(prefixed)
+        ? (this.values.get(latin1(prefixed), this.state) ?? key)
+        : undefined;
+    });
+    return this.complete(known).map((value) =>
+      typeof value === "string" ? bytesOf(value) : value,
+    );
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
-    const keys = lockKeysOf(request);
-    if (keys === undefined) return this.inner.multiGetArena(request);
+    if (!isForLocks(request)) return this.inner.multiGetArena(request);
     this.mustBeOpen();
-    const maybe = keys.filter((key) => this.mayHold(key));
-    // All keys may have locks, as is usual for commits: the engine fills the tables directly.
-    if (maybe.length === keys.length) return this.inner.multiGetArena(request);
-    const unprefixed = maybe.map((key) => key.slice(1));
-    const values = maybe.length === 0 ? [] : this.inner.multiGet("lock", unprefixed);
-    const found = new Map(maybe.map((key, i) => [key.byteOffset, values[i]]));
-    return arenaGetByLookup(request, (key) => found.get(key.byteOffset));
+    checkArenaGet(request);
+    const { count, keyTable, memory, outEnd, valueTable } = request;
+    const buffer = bufferOn(memory);
+    const known = new Array<Known>(count).fill(undefined);
+    for (let item = 0; item < count && this.keys.keys.length > 0; item++) {
+      const at = buffer.readUInt32LE(keyTable + item * ARENA_ROW_BYTES);
+      const end = at + buffer.readUInt32LE(keyTable + item * ARENA_ROW_BYTES + 4);
+      // The keys of a commit all have locks, and those of other commands hardly ever.
+      const isLikely = item > 0 && known[item - 1] !== undefined;
+      if (!isLikely && !this.mayHold(memory.subarray(at, end))) continue;
+      known[item] = this.values.get(buffer.toString("latin1", at, end), this.state);
+      if (known[item] === undefined && this.mayHold(memory.subarray(at, end)))
+        known[item] = memory.slice(at + 1, end);
+    }
+    let done = 0;
+    let end = request.out;
+    for (const value of this.complete(known)) {
+      if (end + (value?.length ?? 0) > outEnd) break;
+      if (typeof value === "string") buffer.write(value, end, value.length, "latin1");
+      else if (value !== undefined) memory.set(value, end);
+      buffer.writeUInt32LE(end, valueTable + done * ARENA_ROW_BYTES);
+      buffer.writeUInt32LE(
+        value?.length ?? ARENA_NOT_FOUND,
+        valueTable + done++ * ARENA_ROW_BYTES + 4,
+      );
+      end += value?.length ?? 0;
+    }
+    return { done, outUsedEnd: end };
   }
 
   iterate(cf: CfName, options: IterOptions): Iter {
     if (cf !== "lock") return this.inner.iterate(cf, options);
     this.mustBeOpen();
     this.iterators++;
-    return new LockIter(this.inner, this.keys, options, this.handles, () => {
+    return new LockIter(this, this.keys, options, this.handles, () => {
       this.iterators--;
     });
   }
@@ -78,17 +114,6 @@ export class LockSnapshot implements Snapshot {
     if (cf !== "lock") return this.inner.provenEmpty(cf, start, end);
     this.mustBeOpen();
     return treeIsEmpty(this.keys, cfKey(cf, start), cfUpperBound(cf, end));
-  }
-
-  /** Returns `options` with the narrowest bounds that hold the same locks; undefined if they hold none. */
-  narrowed(options: IterOptions): IterOptions | undefined {
-    const end = cfUpperBound("lock", options.upper);
-    const cursor = new TreeCursor(this.keys);
-    if (!cursor.seek(cfKey("lock", options.lower)) || compareBytes(cursor.key, end) >= 0)
-      return undefined;
-    const lower = cursor.key.subarray(1);
-    cursor.seekBefore(end);
-    return { ...options, lower, upper: nextKey(cursor.key.subarray(1)) };
   }
 
   /** The borrower reads locks from the engine, without the keys in memory. */
@@ -103,6 +128,15 @@ export class LockSnapshot implements Snapshot {
     this.closed = true;
   }
 
+  /** Replaces each key by the engine's answer for it. */
+  private complete(known: readonly Known[]): readonly (string | Uint8Array | undefined)[] {
+    const keys = known.filter((each) => typeof each === "object");
+    if (keys.length === 0) return known;
+    const values = this.inner.multiGet("lock", keys);
+    let next = 0;
+    return known.map((each) => (typeof each === "object" ? values[next++] : each));
+  }
+
   private mayHold(prefixedKey: Uint8Array): boolean {
     return treeGet(this.keys, prefixedKey) !== undefined;
   }
@@ -112,15 +146,18 @@ export class LockSnapshot implements Snapshot {
   }
 }
 
-/** Returns views of the keys if all of them belong to the lock CF, else undefined. */
-function lockKeysOf({ memory, count, keyTable }: ArenaGet): Uint8Array[] | undefined {
+/** Returns whether all keys of a request belong to the lock CF. */
+export function isForLocks({ memory, count, keyTable }: ArenaGet): boolean {
   const view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
-  const keys: Uint8Array[] = [];
   for (let item = 0; item < count; item++) {
-    const row = keyTable + item * ARENA_ROW_BYTES;
-    const at = view.getUint32(row, true);
-    if (memory[at] !== CF_PREFIX.lock) return undefined;
-    keys.push(memory.subarray(at, at + view.getUint32(row + 4, true)));
+    if (memory[view.getUint32(keyTable + item * ARENA_ROW_BYTES, true)] !== CF_PREFIX.lock)
+      return false;
   }
-  return keys;
+  return true;
+}
+
+function bytesOf(record: string): Uint8Array {
+  const bytes = new Uint8Array(record.length);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = record.charCodeAt(i);
+  return bytes;
 }

@@ -1,6 +1,6 @@
 /** Keeps the dead spans of a store true while its engine is written. README.md has the argument. Hot path. */
-import { assert, compareParts, type KeyRange, overlap, TikvError } from "../../base/index.js";
-import { CF_PREFIX, visitRecords, type WriteObserver } from "../../engine/index.js";
+import { assert, compareParts, type KeyRange, overlap } from "../../base/index.js";
+import { type BatchRecords, CF_PREFIX, type WriteObserver } from "../../engine/index.js";
 import type { RawFormat } from "../../raw/index.js";
 import { entriesOf, rawRules, TXN_RULES } from "./rules.js";
 import { before } from "./span.js";
@@ -28,7 +28,7 @@ export class SpanTable implements WriteObserver {
   readonly txn: SpanList;
   readonly raw: SpanList;
   findings = 0;
-  private running: Uint8Array | undefined;
+  private running: BatchRecords | undefined;
   private draft: Draft | undefined;
 
   constructor(format: RawFormat, limits: SpanLimits) {
@@ -40,9 +40,9 @@ export class SpanTable implements WriteObserver {
     return this.txn.count + this.raw.count;
   }
 
-  beforeWrite(representation: Uint8Array): void {
-    this.running = representation;
-    if (this.count > 0 || this.draft !== undefined) this.enterPuts(representation);
+  beforeWrite(records: BatchRecords): void {
+    this.running = records;
+    if (this.count > 0 || this.draft !== undefined) this.enterPuts(records);
   }
 
   afterWrite(): void {
@@ -69,17 +69,13 @@ export class SpanTable implements WriteObserver {
     this.draft = undefined;
   }
 
-  private enterPuts(bytes: Uint8Array): void {
+  private enterPuts(records: BatchRecords): void {
+    const { bytes } = records;
     const put = (at: number, end: number): void => {
       if (bytes[at] === CF_PREFIX.write) this.enterPut(this.txn, bytes, at + 1, end);
       else if (bytes[at] === CF_PREFIX.default) this.enterPut(this.raw, bytes, at + 1, end);
     };
-    try {
-      visitRecords(bytes, { put, delete: ignore, deleteRange: ignore });
-    } catch (error) {
-      // The engine reports a damaged batch, and applies none of its puts.
-      if (!(error instanceof TikvError && error.code === "KV:Engine:Codec")) throw error;
-    }
+    records.visit({ put, delete: ignore, deleteRange: ignore });
   }
 
   private enterPut(list: SpanList, bytes: Uint8Array, at: number, end: number): void {

@@ -7,7 +7,7 @@
  */
 import { type Clock, type Prng, type Timers, toHex } from "../../base/index.js";
 import { decodeBytesAt } from "../../codec/index.js";
-import { CF_PREFIX, type WriteRecord, writeRecords } from "../../engine/index.js";
+import { CF_PREFIX, visitRecords } from "../../engine/index.js";
 
 export const SAMPLES_MAX = 256;
 const WINDOW_MS = 60_000;
@@ -52,15 +52,24 @@ export interface KeyLoadDeps {
   readonly prng: Prng;
 }
 
-/** Returns the key of a record as clients know it, without encoding and timestamp if it has them. */
-/** The marks of a bulk load are no data. */
-function isData(record: WriteRecord): boolean {
-  return record.kind !== "delete" || record.key[0] !== CF_PREFIX.raft;
+/** Returns where the key of each record of data begins and ends, and the length of its value. */
+function placesOf(representation: Uint8Array): number[] {
+  const places: number[] = [];
+  const add = (at: number, end: number, valueBytes = 0): void => {
+    // The marks of a bulk load are no data.
+    if (representation[at] !== CF_PREFIX.raft) places.push(at, end, valueBytes);
+  };
+  visitRecords(representation, {
+    put: (at, end, valueAt, valueEnd) => add(at, end, valueEnd - valueAt),
+    delete: add,
+    deleteRange: (at, end) => add(at, end),
+  });
+  return places;
 }
 
-function accessOf(record: WriteRecord): Access {
-  const stored = record.kind === "deleteRange" ? record.start : record.key;
-  const bytes = stored.length + (record.kind === "put" ? record.value.length : 0);
+/** Returns the key of a record as clients know it, without encoding and timestamp if it has them. */
+function accessOf(stored: Uint8Array, valueBytes = 0): Access {
+  const bytes = stored.length + valueBytes;
   try {
     return [decodeBytesAt(stored, ENGINE_PREFIX_BYTES).value, bytes];
   } catch {
@@ -100,8 +109,11 @@ export class KeyLoad {
     const window = this.windows.written.at(-1) as Window;
     if (window.skip >= count) window.skip -= count;
     else {
-      const records = [...writeRecords(representation)].filter(isData);
-      this.draw(window, records.length, (index) => accessOf(records[index] as WriteRecord));
+      const places = placesOf(representation);
+      this.draw(window, places.length / 3, (index) => {
+        const [at, end, valueBytes] = places.slice(3 * index, 3 * index + 3);
+        return accessOf(representation.subarray(at, end), valueBytes);
+      });
     }
   }
 

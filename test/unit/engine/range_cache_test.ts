@@ -12,6 +12,7 @@ import {
   rangeCacheLimits,
 } from "../../../src/engine/index.js";
 import { LockSnapshot } from "../../../src/engine/locks/snapshot.js";
+import { LockValues } from "../../../src/engine/locks/values.js";
 import { MemoryTree } from "../../../src/engine/memory/tree.js";
 import { OpenHandles } from "../../../src/engine/open_handles.js";
 import { apply, bounds, getText, NO_BOUNDS, scanText } from "../../conformance/engine_case.js";
@@ -120,7 +121,7 @@ test("a seek for versions asks the engine only if the running write changes one 
   await written;
 });
 
-test("a scan of a range without locks does not step over the deleted ones in pages", async () => {
+test("a scan of locks does not step over the deleted ones in pages", async () => {
   const { engine } = await filled(0);
   scan(engine, NO_BOUNDS, "lock");
   await apply(engine, [
@@ -131,13 +132,17 @@ test("a scan of a range without locks does not step over the deleted ones in pag
   const keys = new MemoryTree();
   keys.set(cfKey("lock", utf8("x")), EMPTY_BYTES);
   const { cache, inner } = engine;
-  const locks = new LockSnapshot(inner.snapshot(), keys.freeze(), new OpenHandles());
+  const locks = new LockSnapshot(
+    inner.snapshot(),
+    keys.freeze(),
+    new LockValues(),
+    new OpenHandles(),
+  );
   const snapshot = cache.snapshot(locks);
   const { hits } = cache;
   assert.is(scanText(snapshot, "lock", bounds("", "x")).length, 0);
-  assert.is(cache.hits, hits);
   assert.is(scanText(snapshot, "lock", NO_BOUNDS).length, 1);
-  assert.ok(cache.hits > hits);
+  assert.is(cache.hits, hits);
   snapshot.close();
 });
 
