@@ -101,15 +101,11 @@ export const BATCH_GROUP_TXN_READS = 3;
 export const BATCH_GROUP_TXN_WRITES = 4;
 
 /*
- * SUB, 24 bytes: one key, pair or mutation of a command.
- *   +0 key pointer · +4 length · +8 value pointer · +12 length · +16 op · +20 assertion
+ * SUB, 16 bytes: one key or pair of a command.
+ *   +0 key pointer · +4 length · +8 value pointer · +12 length
  */
-export const BATCH_SUB_BYTES = 24;
+export const BATCH_SUB_BYTES = 16;
 export const BATCH_SUB_VALUE = 8;
-export const BATCH_SUB_OP = 16;
-export const BATCH_SUB_ASSERTION = 20;
-/** In place of an op: the row is a secondary key of an async commit. */
-export const BATCH_OP_SECONDARY = 128;
 
 /* Field numbers in the oneof of BatchCommandsRequest.Request and .Response. */
 export const CMD_KV_GET = 1;

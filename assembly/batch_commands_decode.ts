@@ -36,10 +36,10 @@ import {
   BATCH_FRAME_STATUS,
   BATCH_FRAME_STREAM,
   BATCH_GROUP_NONE,
+  BATCH_GROUP_TXN_WRITES,
   BATCH_HOT_KEYS_MAX,
   BATCH_MODE_V2,
   BATCH_NO_CONTEXT,
-  BATCH_OP_SECONDARY,
   BATCH_PARAM_COMMANDS,
   BATCH_PARAM_COMMAND_CAPACITY,
   BATCH_PARAM_COMMAND_COUNT,
@@ -57,9 +57,7 @@ import {
   BATCH_STATUS_MISMATCH,
   BATCH_STATUS_OK,
   BATCH_STATUS_TOO_MANY,
-  BATCH_SUB_ASSERTION,
   BATCH_SUB_BYTES,
-  BATCH_SUB_OP,
   BATCH_SUB_VALUE,
   CMD_EMPTY,
 } from "./batch_commands_abi";
@@ -72,11 +70,10 @@ import {
   KEYS,
   kindOf,
   placedTag,
-  MUTATIONS,
   NUMBER,
-  SECONDARIES,
   SMALL,
 } from "./batch_commands_table";
+import { isSame } from "./bytes";
 import { high, low, pos, readLength, readTag, readVarint, seek, skipField } from "./protobuf";
 
 /** The tables are full; not a BATCH_STATUS, because the frame is decoded again later. */
@@ -92,21 +89,6 @@ const CONTEXTS_SEARCHED: u32 = 16;
 function storeVarint(to: usize): void {
   store<u32>(to, low);
   store<u32>(to, high, 4);
-}
-
-// @ts-ignore: decorator
-@inline
-function sameBytes(a: usize, b: usize, length: usize): bool {
-  const end = a + length;
-  while (a + 8 <= end) {
-    if (load<u64>(a) != load<u64>(b)) return false;
-    a += 8;
-    b += 8;
-  }
-  while (a < end) {
-    if (load<u8>(a++) != load<u8>(b++)) return false;
-  }
-  return true;
 }
 
 /** Reads RegionEpoch or Peer, merging: fields 1 and 2 as u64 to `first` and `second`. */
@@ -162,7 +144,7 @@ function attachContext(params: usize, row: usize, end: usize): i32 {
     const known = table + <usize>(i - 1) * BATCH_CONTEXT_BYTES;
     if (
       <usize>load<u32>(known, BATCH_CONTEXT_LENGTH) == length &&
-      sameBytes(<usize>load<u32>(known, BATCH_CONTEXT_PTR), pos, length)
+      isSame(<usize>load<u32>(known, BATCH_CONTEXT_PTR), pos, length)
     ) {
       store<u32>(row, i - 1, BATCH_COMMAND_CONTEXT);
       seek(end);
@@ -188,18 +170,14 @@ function takeBytes(to: usize, length: usize): void {
   seek(pos + length);
 }
 
-/** Fills a sub row from a KvPair or a Mutation; both have the key in field 2, the value in 3. */
-function decodePair(sub: usize, end: usize, isMutation: bool): i32 {
+/** Fills a sub row from a KvPair. */
+function decodePair(sub: usize, end: usize): i32 {
   while (pos < end) {
     if (!readTag(end)) return BATCH_STATUS_MALFORMED;
     const tag = low;
     if (tag == 0x12 || tag == 0x1a) {
       if (!readLength(end)) return BATCH_STATUS_MALFORMED;
       takeBytes(tag == 0x12 ? sub : sub + BATCH_SUB_VALUE, <usize>low);
-    } else if (isMutation && (tag == 0x08 || tag == 0x20)) {
-      if (!readVarint(end)) return BATCH_STATUS_MALFORMED;
-      if (high != 0 || low >= 128) return ALONE;
-      store<u32>(sub + (tag == 0x08 ? BATCH_SUB_OP : BATCH_SUB_ASSERTION), low);
     } else return ALONE;
   }
   return BATCH_STATUS_OK;
@@ -214,10 +192,9 @@ function addSub(params: usize, row: usize, kind: u32, length: usize): i32 {
   const sub = <usize>load<u32>(params, BATCH_PARAM_SUBS) + <usize>count * BATCH_SUB_BYTES;
   store<u64>(sub, 0);
   store<u64>(sub, 0, BATCH_SUB_VALUE);
-  store<u64>(sub, kind == SECONDARIES ? BATCH_OP_SECONDARY : 0, BATCH_SUB_OP);
   store<u32>(params, count + 1, BATCH_PARAM_SUB_COUNT);
   store<u32>(row, own + 1, BATCH_COMMAND_SUB_COUNT);
-  if (kind != KEYS && kind != SECONDARIES) return decodePair(sub, pos + length, kind == MUTATIONS);
+  if (kind != KEYS) return decodePair(sub, pos + length);
   takeBytes(sub, length);
   return BATCH_STATUS_OK;
 }
@@ -266,7 +243,10 @@ function decodeCommand(params: usize, row: usize, entry: u64, end: usize): i32 {
   while (pos < end && status == BATCH_STATUS_OK) {
     if (!readTag(end)) return BATCH_STATUS_MALFORMED;
     const tag = placedTag(entry, low);
-    status = decodeField(params, row, tag, kindOf(entry, tag >>> 3), end);
+    const kind = kindOf(entry, tag >>> 3);
+    if (kind != 0 || groupOf(entry) != BATCH_GROUP_TXN_WRITES) {
+      status = decodeField(params, row, tag, kind, end);
+    } else if (!skipField(tag, end, 0)) return BATCH_STATUS_MALFORMED;
   }
   if (status != BATCH_STATUS_OK && status != ALONE) return status;
   if (status == ALONE || load<u32>(row, BATCH_COMMAND_CONTEXT) == BATCH_NO_CONTEXT) {

@@ -26,11 +26,9 @@ export const CONTEXT: u32 = 1;
 export const BYTES: u32 = 2;
 /** The name of a column family, which must be the default one. */
 export const CF: u32 = 3;
-/** Repeated, each a sub row: a key, a KvPair, a Mutation, a secondary key. */
+/** Repeated, each a sub row: a key, a KvPair. */
 export const KEYS: u32 = 4;
 export const PAIRS: u32 = 5;
-export const MUTATIONS: u32 = 6;
-export const SECONDARIES: u32 = 7;
 /** From here on, varints: any u64, a bool or an enum below 128, and a flag that must not be set. */
 export const NUMBER: u32 = 8;
 export const SMALL: u32 = 9;
@@ -54,27 +52,8 @@ export function entryOf(cmd: u32): u64 {
     case CMD_KV_GET: // key, version, need_commit_ts, need_expiry (see `placedTag`)
       return entry(BATCH_GROUP_TXN_READS, CONTEXT, BYTES, NUMBER, UNSET, SMALL);
     case CMD_KV_COMMIT:
-      // start_version, keys, commit_version, a reserved field, and three hints without effect
-      return entry(BATCH_GROUP_TXN_WRITES, CONTEXT, NUMBER, KEYS, NUMBER, 0, SMALL, BYTES, SMALL);
-    case CMD_KV_PREWRITE:
-      return entry(
-        BATCH_GROUP_TXN_WRITES,
-        CONTEXT,
-        MUTATIONS,
-        BYTES, // primary_lock
-        NUMBER, // start_version
-        NUMBER, // lock_ttl
-        SMALL, // skip_constraint_check
-        BYTES, // pessimistic_actions, packed
-        NUMBER, // txn_size
-        NUMBER, // for_update_ts
-        NUMBER, // min_commit_ts
-        SMALL, // use_async_commit
-        SECONDARIES,
-        SMALL, // try_one_pc
-        NUMBER, // max_commit_ts
-        SMALL, // assertion_level
-      );
+    case CMD_KV_PREWRITE: // Their other fields are passed over here; txn_pack.ts reads them.
+      return entry(BATCH_GROUP_TXN_WRITES, CONTEXT);
     default:
       return entry(BATCH_GROUP_NONE);
   }
@@ -112,12 +91,6 @@ export function kindOf(entry: u64, field: u32): u32 {
 /** Packs a line of the table into a constant, four bits for each argument. */
 function entry(
   group: u64, f1: u64 = 0, f2: u64 = 0, f3: u64 = 0, f4: u64 = 0, f5: u64 = 0, f6: u64 = 0,
-  f7: u64 = 0, f8: u64 = 0, f9: u64 = 0, f10: u64 = 0, f11: u64 = 0, f12: u64 = 0, f13: u64 = 0,
-  f14: u64 = 0, f15: u64 = 0,
 ): u64 {
-  return (
-    group | (f1 << 4) | (f2 << 8) | (f3 << 12) | (f4 << 16) | (f5 << 20) | (f6 << 24) |
-    (f7 << 28) | (f8 << 32) | (f9 << 36) | (f10 << 40) | (f11 << 44) | (f12 << 48) |
-    (f13 << 52) | (f14 << 56) | (f15 << 60)
-  );
+  return group | (f1 << 4) | (f2 << 8) | (f3 << 12) | (f4 << 16) | (f5 << 20) | (f6 << 24);
 }

@@ -81,3 +81,19 @@ export function isBefore(a: usize, aLength: usize, b: usize, bLength: usize): bo
   }
   return aLength < bLength;
 }
+
+// @ts-ignore: decorator
+@inline
+/** Returns whether two strings of one length are equal. */
+export function isSame(a: usize, b: usize, length: usize): bool {
+  const end = a + length;
+  while (a + 8 <= end) {
+    if (load<u64>(a) != load<u64>(b)) return false;
+    a += 8;
+    b += 8;
+  }
+  while (a < end) {
+    if (load<u8>(a++) != load<u8>(b++)) return false;
+  }
+  return true;
+}

@@ -22,6 +22,7 @@ export {
   raftEntryEncode,
 } from "./raft_entry";
 export { readyBatch, readyGroup } from "./ready";
+export { txnCommit, txnKeys, txnMatch, txnPack, txnPrewrite } from "./txn";
 export { writeBatchBuild } from "./write_batch";
 
 /** Fills the header and the static tables; called once per instance. */

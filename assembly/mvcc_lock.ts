@@ -19,8 +19,8 @@ import { readType, readVar, recordType, varValue } from "./mvcc_write";
 const PUT: u32 = 0x50;
 const DELETE: u32 = 0x44;
 const LOCK: u32 = 0x4c;
-const PESSIMISTIC: u32 = 0x53;
-const SHARED: u32 = 0x48;
+export const LOCK_PESSIMISTIC: u32 = 0x53;
+export const LOCK_SHARED: u32 = 0x48;
 
 /** Results of `judgeLock`. */
 export const LOCK_PASSES: i32 = 0;
@@ -30,12 +30,18 @@ export const LOCK_IS_READ: i32 = 2;
 /** RcCheckTs: a write conflict. */
 export const LOCK_CONFLICTS: i32 = 3;
 
-let lockType: u32 = 0;
+export let lockType: u32 = 0;
 let primary: usize = 0;
 let primaryLength: usize = 0;
-let minCommitTs: u64 = 0;
+export let lockMinCommitTs: u64 = 0;
 let asyncCommit: bool = false;
 export let lockStartTs: u64 = 0;
+export let lockTtl: u64 = 0;
+export let lockForUpdateTs: u64 = 0;
+export let lockHasRollbacks: bool = false;
+export let lockChangeTs: u64 = 0;
+export let lockChangeVersions: u64 = 0;
+export let lockSource: u64 = 0;
 /** Short value; pointer 0 = none. */
 export let lockShort: usize = 0;
 export let lockShortLength: u32 = 0;
@@ -90,16 +96,32 @@ function readField(tag: u32, at: usize, end: usize): usize {
   if (tag == 0x66 || tag == 0x74 || tag == 0x63 || tag == 0x67) {
     // f: for_update_ts, t: txn_size, c: min_commit_ts, g: generation
     if (end - at < 8) return 0;
-    if (tag == 0x63) minCommitTs = loadU64Be(at);
+    if (tag == 0x63) lockMinCommitTs = loadU64Be(at);
+    if (tag == 0x66) lockForUpdateTs = loadU64Be(at);
     return at + 8;
   }
   if (tag == 0x61) {
     asyncCommit = true;
     return skipSecondaries(at, end);
   }
-  if (tag == 0x72) return skipTimestamps(at, end);
-  if (tag == 0x6c) return end - at < 8 ? 0 : readVar(at + 8, end); // l: last_change
-  if (tag == 0x73) return readVar(at, end); // s: txn_source
+  if (tag == 0x72) {
+    lockHasRollbacks = true;
+    return skipTimestamps(at, end);
+  }
+  if (tag == 0x6c) {
+    // l: last_change
+    if (end - at < 8) return 0;
+    lockChangeTs = loadU64Be(at);
+    at = readVar(at + 8, end);
+    lockChangeVersions = varValue;
+    return at;
+  }
+  if (tag == 0x73) {
+    // s: txn_source
+    at = readVar(at, end);
+    lockSource = varValue;
+    return at;
+  }
   return tag == 0x46 ? at : end; // F: locked with conflict
 }
 
@@ -113,12 +135,12 @@ export function parseLock(at: usize, length: usize): bool {
   at = readType(at, end);
   if (at == 0) return false;
   const type = recordType;
-  if (type == SHARED) {
+  if (type == LOCK_SHARED) {
     // A shared lock blocks no reader, so its list need not be parsed.
     lockType = type;
     return true;
   }
-  if (type != PUT && type != DELETE && type != LOCK && type != PESSIMISTIC) return false;
+  if (type != PUT && type != DELETE && type != LOCK && type != LOCK_PESSIMISTIC) return false;
   at = readCompact(at, end);
   if (at == 0) return false;
   primary = compact;
@@ -129,11 +151,18 @@ export function parseLock(at: usize, length: usize): bool {
   lockStartTs = varValue;
   lockShort = 0;
   lockShortLength = 0;
-  minCommitTs = 0;
+  lockMinCommitTs = 0;
   asyncCommit = false;
+  lockTtl = 0;
+  lockForUpdateTs = 0;
+  lockHasRollbacks = false;
+  lockChangeTs = 0;
+  lockChangeVersions = 0;
+  lockSource = 0;
   // Old records end before the ttl.
   if (at == end) return true;
   at = readVar(at, end);
+  lockTtl = varValue;
   while (at != 0 && at < end) at = readField(<u32>load<u8>(at), at + 1, end);
   return at != 0;
 }
@@ -173,7 +202,7 @@ export function judgeLock(params: usize, readTs: u64, key: usize, length: usize)
   if (!writes || holds(bypass, bypassCount, lockStartTs)) return LOCK_PASSES;
   const si = (flags & MVCC_ISOLATION_MASK) == MVCC_SI;
   if (si) {
-    if (lockStartTs > readTs || minCommitTs > readTs) return LOCK_PASSES;
+    if (lockStartTs > readTs || lockMinCommitTs > readTs) return LOCK_PASSES;
     const leads = (flags & MVCC_FLAG_REPLICA_READ) == 0;
     // A read at the newest timestamp wants what is committed when it reads the primary.
     const newest = readTs == u64.MAX_VALUE && leads && !asyncCommit;

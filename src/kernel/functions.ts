@@ -63,6 +63,25 @@ export interface KernelFunctions {
     offsets: number,
     order: number,
   ): number;
+  txnPack(
+    block: number,
+    length: number,
+    isCommit: number,
+    userKeys: number,
+    keysMax: number,
+    outEnd: number,
+  ): number;
+  txnKeys(block: number, ofVersions: number, table: number, out: number): number;
+  txnMatch(
+    seekKeys: number,
+    from: number,
+    count: number,
+    entries: number,
+    entryCount: number,
+    found: number,
+  ): number;
+  txnPrewrite(block: number, locks: number, newest: number, out: number, outEnd: number): number;
+  txnCommit(block: number, locks: number, out: number, outEnd: number): number;
 }
 
 export type KernelName = keyof KernelFunctions;
@@ -84,6 +103,11 @@ export const KERNEL_NAMES = [
   "raftEntryEncode",
   "readyBatch",
   "readyGroup",
+  "txnCommit",
+  "txnKeys",
+  "txnMatch",
+  "txnPack",
+  "txnPrewrite",
   "writeBatchBuild",
 ] as const satisfies readonly KernelName[];
 

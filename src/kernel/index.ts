@@ -48,4 +48,5 @@ export {
   raftEntryEncode,
 } from "./raft_entry.js";
 export { readyBatch, readyGroup } from "./ready.js";
+export { txnCommit, txnKeys, txnMatch, txnPack, txnPrewrite } from "./txn.js";
 export { setWriteRow, writeBatchBuild } from "./write_batch.js";

@@ -3,7 +3,7 @@ export { flushedPairs } from "./flushed.js";
 export { type GcKey, type GcRequest, type GcSlice, type GcStats, gcSlice } from "./gc.js";
 export { type GcSkim, GcSkimmer } from "./gc_skim.js";
 export type { PointSink } from "./kernel/call.js";
-export { TS_BYTES } from "./kernel/point_keys.js";
+export { GET_SCRATCH_BYTES, TS_BYTES } from "./kernel/point_keys.js";
 export { PointList } from "./kernel/point_list.js";
 export { KernelPoints } from "./kernel/points.js";
 export { openKernelScan } from "./kernel/scan.js";

@@ -148,8 +148,8 @@ async function startRoles(
         limit = limitStart(env);
         return new PdClient({ ...options, link: links.connect() });
       },
-      serve: ({ recallMarks, storage }, budget) => {
-        const deps = { ...env, budget, storage, recallMarks, timestamps: pd.timestamps };
+      serve: ({ recallMarks, storage }, budget, kernels) => {
+        const deps = { ...env, budget, kernels, storage, recallMarks, timestamps: pd.timestamps };
         const withdraw = links.add(storeRoutes(deps));
         env.shutdown.add("routes of the store", async () => withdraw());
       },

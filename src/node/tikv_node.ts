@@ -79,7 +79,7 @@ export interface TikvNodeOptions {
   /** Opens PD's client in place of the default; it gets this store's options. */
   readonly openPd?: (config: PdClientConfig) => PdClient;
   /** Serves the store in another way. Then it has no port until listen() is called. */
-  readonly serve?: (store: RunningStore, budget: ReadBudget) => void;
+  readonly serve?: (store: RunningStore, budget: ReadBudget, kernels: Kernels) => void;
 }
 
 export interface TikvNode {
@@ -186,7 +186,7 @@ export async function startTikvNode(
     shutdown.add("grpc server", () => server.stop(graceMs));
   };
   let listening = listener && Promise.resolve(serveOn(listener));
-  serve?.(store, budget);
+  serve?.(store, budget, kernels);
   const warning = store.warning();
   return {
     address,

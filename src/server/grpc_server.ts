@@ -164,7 +164,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   const counters = newBatchCounters();
   const metrics = registerServerMetrics(deps.metrics, counters, kernels);
   const health = new HealthController(storage.storeId, clock);
-  const context = { storage, logger, clock };
+  const context = { storage, logger, clock, kernels };
   const observe = coprMetrics(deps.metrics);
   const copr = { observe, looksUpRows: deps.access === undefined, ...context };
   const rpcs = [...TIKV_RPCS, ...TXN_RPCS, ...coprRpcs(copr), health.feedbackRpc()];

@@ -3,6 +3,7 @@
  * entry serves unary calls and the slow path of BatchCommands.
  */
 import { type Clock, errorMessage, type Logger, TikvError } from "../base/index.js";
+import type { Kernels } from "../kernel/index.js";
 import {
   type kvrpcpb,
   MalformedWire,
@@ -24,6 +25,8 @@ export interface RpcContext {
   readonly storage: Storage;
   readonly logger: Logger;
   readonly clock: Clock;
+  /** Without them, the rules decide every prewrite and commit. */
+  readonly kernels?: Kernels;
   /**
    * Whether the clients are those of open(), on a link. They learn the code and text of what a handler
    * throws, because they may have no log, and they have no use for the costs of a request.

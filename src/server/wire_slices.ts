@@ -11,7 +11,7 @@ import { inSlices, nextSlice, SLICE_ITEMS } from "../storage/index.js";
 /**
  * Bytes below which a request is decoded in one piece: it can have at most a few thousand fields.
  */
-const WHOLE_BYTES = 16 * 1024;
+export const WHOLE_BYTES = 16 * 1024;
 
 type Fields = Record<string, unknown>;
 

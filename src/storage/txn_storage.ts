@@ -2,6 +2,8 @@
  * The transactional storage of a store: composes reads, the scheduler, max_ts, lock waits. What the
  * gRPC layer sees is types.ts.
  */
+
+import type { Capability } from "../base/index.js";
 import {
   type Clock,
   compareBytes,
@@ -23,6 +25,7 @@ import {
 } from "../mvcc/index.js";
 import type { JobScheduler } from "../pace/index.js";
 import { DATA_CFS, type PdPort, type ReadDelegate, type RegionRouter } from "../raftstore/index.js";
+import type { TxnRequest } from "../txn/index.js";
 import {
   ConcurrencyManager,
   commandOf,
@@ -284,14 +287,16 @@ export class RaftTxnStorage implements TxnStorage {
     request: RequestOf<K>,
     details: ExecDetails,
   ): Promise<TxnReply<ResultOf<K>>> {
-    const { router } = this.deps;
-    const needed = capabilityFor(request);
-    if (needed === undefined || router.capabilities?.allows(needed) !== false) {
-      return this.scheduler.run<K>(ctx, request, details);
-    }
-    return acquireCapability(router, needed).then(
+    const needed = this.awaitsCapability(request);
+    if (needed === undefined) return this.scheduler.run<K>(ctx, request, details);
+    return acquireCapability(this.deps.router, needed).then(
       (heldBack) => heldBack ?? this.scheduler.run<K>(ctx, request, details),
     );
+  }
+
+  awaitsCapability(request: TxnRequest): Capability | undefined {
+    const needed = capabilityFor(request);
+    return needed && this.deps.router.capabilities?.allows(needed) === false ? needed : undefined;
   }
 
   prepareFlashback(
@@ -380,7 +385,7 @@ export class RaftTxnStorage implements TxnStorage {
       maxTsLimit: this.maxTs.limit,
       memoryLocks: {
         count: concurrencyManager.size,
-        minTs: concurrencyManager.globalMinLockTs(),
+        minTs: concurrencyManager.minLockTs(),
       },
       pessimisticLockBytes: this.memoryLocks.bytes,
       pessimisticLocks: this.memoryLocks.counts,

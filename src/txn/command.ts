@@ -5,8 +5,9 @@
  */
 import type { Result } from "../base/index.js";
 import type { KeyedLock, Modify, MvccSnapshot, ReleasedLock, Statistics } from "../mvcc/index.js";
-import type { ConcurrencyManager, LockGuard } from "./concurrency_manager.js";
+import type { ConcurrencyManager, KeysGuard } from "./concurrency_manager.js";
 import type { LockInfo, TxnError } from "./errors.js";
+import type { KernelRecords } from "./kernel/records.js";
 import type { RequestOf, ResultOf, TxnCommandKind } from "./requests.js";
 
 export interface ProcessContext {
@@ -25,14 +26,19 @@ export interface ProcessContext {
 /** When the client is answered. */
 export type ResponsePolicy = "onApplied" | "onCommitted" | "onProposed";
 
-export interface WriteOutcome<R> {
-  readonly type: "write";
-  /** Empty: nothing is proposed and `response` is sent at once. */
+/** What a command changes. Without changes nothing is proposed, and it is answered at once. */
+export interface Effects {
   readonly modifies: readonly Modify[];
+  readonly released: readonly ReleasedLock[];
+  /** Set if a kernel has run the command; then both lists are empty. */
+  readonly records?: KernelRecords | undefined;
+}
+
+export interface WriteOutcome<R> extends Effects {
+  readonly type: "write";
   readonly response: R;
   /** Held until the write is applied or has failed, then released. */
-  readonly guards: readonly LockGuard[];
-  readonly released: readonly ReleasedLock[];
+  readonly guards: readonly KeysGuard[];
   readonly policy: ResponsePolicy;
   /** Transactions that this command found decided; commitTs 0n = rolled back. */
   readonly knownStatus: readonly { readonly startTs: bigint; readonly commitTs: bigint }[];
@@ -54,10 +60,8 @@ export interface WaitOutcome {
 }
 
 /** A part of a long command is done: write it, then run `next` on a new snapshot. */
-export interface ContinueOutcome<K extends TxnCommandKind> {
+export interface ContinueOutcome<K extends TxnCommandKind> extends Effects {
   readonly type: "continue";
-  readonly modifies: readonly Modify[];
-  readonly released: readonly ReleasedLock[];
   readonly knownStatus: WriteOutcome<undefined>["knownStatus"];
   readonly next: CommandState<K>;
   /** false: it writes more than it ends. */

@@ -6,21 +6,42 @@
  * lock the key's handle, compute min_commit_ts from max_ts, publish the lock, write. So each reader
  * has either raised max_ts before min_commit_ts was computed, or finds the published lock.
  */
-import { assert, compareBytes, err, lowerBound, ok, type Result, U64_MAX } from "../base/index.js";
+import {
+  assert,
+  compareBytes,
+  EMPTY_BYTES,
+  err,
+  lowerBound,
+  ok,
+  type Result,
+  U64_MAX,
+} from "../base/index.js";
 import type { Lock } from "../codec/index.js";
 
-/** Holds a key in the table; `release` removes its lock. Release exactly once. */
-export interface LockGuard {
-  /** Encoded. */
+/** Holds keys in the table; `release` removes their locks. Release exactly once. */
+export interface KeysGuard {
+  /** The first of them, encoded. */
   readonly key: Uint8Array;
+  release(): void;
+}
+
+/** Holds one key. */
+export interface LockGuard extends KeysGuard {
   /** Publishes a lock for readers; replaces the previous one. */
   publish(lock: Lock): void;
-  release(): void;
+}
+
+/** The locks of one guard. Most are never met by a reader, so they are made on request. */
+interface Holder {
+  /** Undefined while nothing is published. */
+  startTs: bigint | undefined;
+  lockAt(index: number): Lock | undefined;
 }
 
 interface Entry {
   readonly key: Uint8Array;
-  lock: Lock | undefined;
+  readonly holder: Holder;
+  readonly index: number;
 }
 
 /** Keeps the keys in order; they are few at any time: those of prewrites that are being written. */
@@ -49,36 +70,33 @@ export class ConcurrencyManager {
 
   /** Takes a key; its latch must be held. */
   lockKey(key: Uint8Array): LockGuard {
-    const at = this.lowerBound(key);
-    const found = this.entries[at];
-    assert(
-      found === undefined || compareBytes(found.key, key) !== 0,
-      "a key is held in memory by one command at a time",
-    );
-    const entry: Entry = { key, lock: undefined };
-    this.entries.splice(at, 0, entry);
-    let held = true;
-    return {
-      key,
-      publish: (lock) => {
-        assert(held, "a lock is published while its key is held");
-        entry.lock = lock;
-      },
-      release: () => {
-        assert(held, "a memory lock is released once");
-        held = false;
-        const index = this.lowerBound(key);
-        assert(this.entries[index] === entry, "a held key is in the table");
-        this.entries.splice(index, 1);
-      },
+    const holder: Holder = { startTs: undefined, lockAt: () => undefined };
+    const publish = (lock: Lock): void => {
+      assert(
+        this.entries[this.lowerBound(key)]?.holder === holder,
+        "a lock is published while its key is held",
+      );
+      holder.startTs = lock.startTs;
+      holder.lockAt = () => lock;
     };
+    return { key, publish, release: this.hold([key], holder) };
+  }
+
+  /** Takes keys that ascend strictly, and publishes their locks; their latches must be held. */
+  lockKeys(
+    keys: readonly Uint8Array[],
+    startTs: bigint,
+    lockAt: (index: number) => Lock,
+  ): KeysGuard {
+    return { key: keys[0] as Uint8Array, release: this.hold(keys, { startTs, lockAt }) };
   }
 
   /** Checks the published lock of one key, if there is one. `check` returns what blocks. */
   readKeyCheck<E>(key: Uint8Array, check: (lock: Lock) => E | undefined): Result<void, E> {
     const entry = this.entries[this.lowerBound(key)];
-    if (entry?.lock === undefined || compareBytes(entry.key, key) !== 0) return ok(undefined);
-    const blocked = check(entry.lock);
+    if (entry === undefined || compareBytes(entry.key, key) !== 0) return ok(undefined);
+    const lock = entry.holder.lockAt(entry.index);
+    const blocked = lock && check(lock);
     return blocked === undefined ? ok(undefined) : err(blocked);
   }
 
@@ -89,23 +107,53 @@ export class ConcurrencyManager {
     check: (key: Uint8Array, lock: Lock) => E | undefined,
   ): Result<void, E> {
     for (let at = this.lowerBound(start); at < this.entries.length; at++) {
-      const { key, lock } = this.entries[at] as Entry;
+      const { holder, index, key } = this.entries[at] as Entry;
       if (end.length > 0 && compareBytes(key, end) >= 0) break;
-      const blocked = lock === undefined ? undefined : check(key, lock);
+      const lock = holder.lockAt(index);
+      const blocked = lock && check(key, lock);
       if (blocked !== undefined) return err(blocked);
     }
     return ok(undefined);
   }
 
-  /** Returns the smallest start_ts of the published locks; undefined without one. */
-  globalMinLockTs(): bigint | undefined {
+  /** Returns the smallest start_ts of the published locks in `[start, end)`; undefined without one. */
+  minLockTs(start = EMPTY_BYTES, end = EMPTY_BYTES): bigint | undefined {
+    const limit = end.length === 0 ? this.entries.length : this.lowerBound(end);
     let least: bigint | undefined;
-    for (const { lock } of this.entries) {
-      if (lock !== undefined && (least === undefined || lock.startTs < least)) {
-        least = lock.startTs;
-      }
+    for (let at = this.lowerBound(start); at < limit; at++) {
+      const { startTs } = (this.entries[at] as Entry).holder;
+      if (startTs !== undefined && (least === undefined || startTs < least)) least = startTs;
     }
     return least;
+  }
+
+  /** Merges the keys into the table in one pass. Returns the function that takes them out again. */
+  private hold(keys: readonly Uint8Array[], holder: Holder): () => void {
+    const { entries } = this;
+    const first = keys[0] as Uint8Array;
+    const later = entries.splice(this.lowerBound(first));
+    let next = 0;
+    for (let index = 0; index < keys.length; index++) {
+      const key = keys[index] as Uint8Array;
+      for (; next < later.length; next++) {
+        const order = compareBytes((later[next] as Entry).key, key);
+        assert(order !== 0, "a key is held in memory by one command at a time");
+        if (order > 0) break;
+        entries.push(later[next] as Entry);
+      }
+      entries.push({ key, holder, index });
+    }
+    for (; next < later.length; next++) entries.push(later[next] as Entry);
+    return () => {
+      let kept = this.lowerBound(first);
+      assert(entries[kept]?.holder === holder, "a memory lock is released once");
+      for (let at = kept, left = keys.length; left > 0; at++) {
+        const entry = entries[at] as Entry;
+        if (entry.holder === holder) left--;
+        else entries[kept++] = entry;
+      }
+      entries.splice(kept, keys.length);
+    };
   }
 
   private lowerBound(key: Uint8Array): number {

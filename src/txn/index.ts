@@ -22,6 +22,8 @@ export type {
   WriteConflictReason,
 } from "./errors.js";
 export * from "./import.js";
+export { TxnBlock } from "./kernel/block.js";
+export { KernelWriter } from "./kernel/writer.js";
 export * from "./latch.js";
 export * from "./lock_manager/index.js";
 export type * from "./requests.js";

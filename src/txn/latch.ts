@@ -21,32 +21,40 @@ export function hashKey(key: Uint8Array): number {
   for (let i = 0; i < key.length; i++) {
     hash = Math.imul(hash ^ (key[i] as number), 0x01000193);
   }
-  return hash >>> 0;
+  // Thirty bits are a small integer, which a Map holds without an object.
+  return hash >>> 2;
 }
 
 /** Returns the request for a set of keys, in any order, duplicates allowed. */
 export function latchRequest(keys: readonly Uint8Array[]): LatchRequest {
   const [only] = keys;
   if (only !== undefined && keys.length === 1) return { hashes: [hashKey(only)], owned: 0 };
-  const hashes = [...new Set(keys.map(hashKey))].sort((a, b) => a - b);
+  const all = new Int32Array(keys.length);
+  for (let i = 0; i < keys.length; i++) all[i] = hashKey(keys[i] as Uint8Array);
+  all.sort();
+  const hashes: number[] = [];
+  for (let i = 0; i < all.length; i++) {
+    if (i === 0 || all[i] !== all[i - 1]) hashes.push(all[i] as number);
+  }
   return { hashes, owned: 0 };
 }
 
 /**
- * Invariant: the first command of a queue holds the latch; a command waits in one queue at a time.
+ * Invariant: only a latch that is held has a queue; a command waits in one queue at a time.
  * The number of queues is bounded by the hashes of admitted commands (storage/flow/write_quota.ts).
  */
 export class Latches {
+  private readonly holders = new Map<number, number>();
   private readonly queues = new Map<number, number[]>();
 
   /** Number of hashes that are held. */
   get held(): number {
-    return this.queues.size;
+    return this.holders.size;
   }
 
   /** Whether no command holds a latch of `request`. */
   isFree({ hashes }: LatchRequest): boolean {
-    for (const hash of hashes) if (this.queues.has(hash)) return false;
+    for (const hash of hashes) if (this.holders.has(hash)) return false;
     return true;
   }
 
@@ -59,11 +67,11 @@ export class Latches {
       const hash = request.hashes[request.owned] as number;
       const isSorted = request.owned === 0 || (request.hashes[request.owned - 1] as number) < hash;
       assert(isSorted, "latches are taken in the order of their hashes");
-      const queue = this.queues.get(hash);
-      if (queue === undefined) {
-        this.queues.set(hash, [command]);
-      } else if (queue[0] !== command) {
-        queue.push(command);
+      const holder = this.holders.get(hash);
+      if (holder === undefined) {
+        this.holders.set(hash, command);
+      } else if (holder !== command) {
+        this.queueOf(hash).push(command);
         return false;
       }
       request.owned++;
@@ -77,9 +85,8 @@ export class Latches {
    */
   acquireNext(request: LatchRequest, command: number): boolean {
     assert(request.hashes.length === 1, "only a command with one latch is let in first");
-    const queue = this.queues.get(request.hashes[0] as number);
-    if (queue === undefined) return this.acquire(request, command);
-    queue.splice(1, 0, command);
+    if (this.isFree(request)) return this.acquire(request, command);
+    this.queueOf(request.hashes[0] as number).unshift(command);
     return false;
   }
 
@@ -88,13 +95,22 @@ export class Latches {
     assert(request.owned === request.hashes.length, "a command releases after it got all latches");
     const woken: number[] = [];
     for (const hash of request.hashes) {
-      const queue = this.queues.get(hash) as number[];
-      assert(queue[0] === command, "the holder of a latch is first in its queue");
-      queue.shift();
-      const next = queue[0];
-      if (next === undefined) this.queues.delete(hash);
-      else woken.push(next);
+      assert(this.holders.get(hash) === command, "only its holder releases a latch");
+      const queue = this.queues.get(hash);
+      const next = queue?.shift();
+      if (queue?.length === 0) this.queues.delete(hash);
+      if (next === undefined) this.holders.delete(hash);
+      else {
+        this.holders.set(hash, next);
+        woken.push(next);
+      }
     }
     return woken;
+  }
+
+  private queueOf(hash: number): number[] {
+    const queue = this.queues.get(hash) ?? [];
+    this.queues.set(hash, queue);
+    return queue;
   }
 }

@@ -6,6 +6,7 @@
  */
 import type { Lock, Write } from "../codec/index.js";
 import type { AssertionKind, LockInfo, TxnError } from "./errors.js";
+import type { TxnBlock } from "./kernel/block.js";
 
 export type MutationOp = "put" | "delete" | "lock" | "sharedLock" | "insert" | "checkNotExists";
 export type PessimisticAction = "skipPessimisticCheck" | "doPessimisticCheck" | "doConstraintCheck";
@@ -26,6 +27,8 @@ export interface Mutation {
 
 export interface PrewriteRequest {
   readonly kind: "prewrite";
+  /** The same request for the kernels. With it, `mutations` and `secondaries` are decoded on their first use. */
+  readonly block?: TxnBlock;
   readonly mutations: readonly Mutation[];
   /** User key. */
   readonly primary: Uint8Array;
@@ -79,6 +82,7 @@ export interface FlushResult {
 
 export interface CommitRequest {
   readonly kind: "commit";
+  readonly block?: TxnBlock;
   readonly keys: readonly Uint8Array[];
   readonly startTs: bigint;
   readonly commitTs: bigint;

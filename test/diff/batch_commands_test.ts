@@ -24,7 +24,6 @@ import {
   BATCH_GROUP_TXN_WRITES,
   BATCH_KIND_BYTES,
   BATCH_KIND_NONE,
-  BATCH_OP_SECONDARY,
   BATCH_PARAM_ENCODED,
   BATCH_PARAM_ENTRY_MAX,
   BATCH_PARAM_GET_COUNT,
@@ -293,15 +292,8 @@ const GROUPED: Readonly<Record<string, readonly [group: number, names: string]>>
   RawDelete: [BATCH_GROUP_RAW_WRITES, "key"],
   RawBatchDelete: [BATCH_GROUP_RAW_WRITES, ""],
   Get: [BATCH_GROUP_TXN_READS, "key,version,,needExpiry"],
-  Commit: [
-    BATCH_GROUP_TXN_WRITES,
-    "startVersion,,commitVersion,,commitRole,primaryKey,useAsyncCommit",
-  ],
-  Prewrite: [
-    BATCH_GROUP_TXN_WRITES,
-    ",primaryLock,startVersion,lockTtl,skipConstraintCheck,pessimisticActions,txnSize,forUpdateTs," +
-      "minCommitTs,useAsyncCommit,,tryOnePc,maxCommitTs,assertionLevel",
-  ],
+  Commit: [BATCH_GROUP_TXN_WRITES, ""],
+  Prewrite: [BATCH_GROUP_TXN_WRITES, ""],
 };
 
 type AnyRequest = Partial<
@@ -310,18 +302,9 @@ type AnyRequest = Partial<
 
 /** Whether a request has something that only the slow path knows. */
 function isUnusual(request: AnyRequest): boolean {
-  const {
-    cf: name = "",
-    context,
-    forCas,
-    mutations = [],
-    needCommitTs,
-    ttls = [],
-    txnFileChunks = [],
-  } = request;
-  if (context == null || forCas || needCommitTs || ttls.length + txnFileChunks.length > 0)
-    return true;
-  return (name !== "" && name !== "default") || mutations.some(({ op }) => op > 127);
+  const { cf: name = "", context, forCas, needCommitTs, ttls = [] } = request;
+  if (context == null || forCas || needCommitTs || ttls.length > 0) return true;
+  return name !== "" && name !== "default";
 }
 
 function slotOf(value: unknown): string | bigint {
@@ -329,19 +312,10 @@ function slotOf(value: unknown): string | bigint {
   return typeof value === "boolean" ? BigInt(value) : toBigInt((value ?? 0) as Wire64);
 }
 
-function subsOf({
-  keys = [],
-  mutations = [],
-  pairs = [],
-  secondaries = [],
-}: AnyRequest): DecodedSub[] {
+function subsOf({ keys = [], pairs = [] }: AnyRequest): DecodedSub[] {
   return [
-    ...keys.map((key): DecodedSub => [hexOf(key), "", 0, 0]),
-    ...pairs.map(({ key, value }): DecodedSub => [hexOf(key), hexOf(value), 0, 0]),
-    ...mutations.map(
-      (each): DecodedSub => [hexOf(each.key), hexOf(each.value), each.op, each.assertion],
-    ),
-    ...secondaries.map((key): DecodedSub => [hexOf(key), "", BATCH_OP_SECONDARY, 0]),
+    ...keys.map((key): DecodedSub => [hexOf(key), ""]),
+    ...pairs.map(({ key, value }): DecodedSub => [hexOf(key), hexOf(value)]),
   ];
 }
 
@@ -366,7 +340,13 @@ function expectedOf(stream: number, id: bigint, request: Request): DecodedComman
     .map((field, i) => [i + 2, slotOf(message[field as keyof AnyRequest])] as const);
   const fields = Object.fromEntries(slots.filter(([, value]) => value !== "" && value !== 0n));
   const context = contextOf(message.context) as NonNullable<DecodedCommand["context"]>;
-  return { ...plain, group, context, fields, subs: subsOf(message) };
+  return {
+    ...plain,
+    group,
+    context,
+    fields,
+    subs: group === BATCH_GROUP_TXN_WRITES ? [] : subsOf(message),
+  };
 }
 
 function lengthOf(bytes: Uint8Array): Uint8Array {

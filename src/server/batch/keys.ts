@@ -7,7 +7,6 @@ import {
   type Kernels,
   type KeyPrefix,
   keyAppendTs,
-  memcomparableEncode,
   SLICE_BYTES,
   TS_BYTES,
 } from "../../kernel/index.js";
@@ -52,29 +51,5 @@ export class TurnKeys {
     );
     assert(done === count, "there is room for all keys of a turn");
     return encodedKeys;
-  }
-
-  /** Returns the encoded keys without timestamps, as views of one copy that outlives the turn. */
-  encoded(): Uint8Array[] {
-    const { kernels, count, tables } = this;
-    const { userKeys, encodedKeys, encoded, encodedEnd } = tables.layout;
-    const done = memcomparableEncode(
-      kernels,
-      userKeys,
-      count,
-      encodedKeys,
-      encoded,
-      encodedEnd,
-      false,
-    );
-    assert(done === count, "there is room for all keys of a turn");
-    const copy = kernels.arena.u8.slice(encoded, kernels.arena.outEnd);
-    const keys: Uint8Array[] = [];
-    for (let i = 0, from = 0; i < count; i++) {
-      const end = from + tables.word(encodedKeys + i * SLICE_BYTES + 4);
-      keys.push(copy.subarray(from, end));
-      from = end;
-    }
-    return keys;
   }
 }

@@ -1,55 +1,28 @@
 /**
- * The KvCommits and KvPrewrites of a turn. Their commands are built from the rows of the decode kernel.
+ * The KvCommits and KvPrewrites of a turn. A kernel packs each where it lies in the arena.
  * Those of one kind and context run as a group (storage/txn/scheduler.ts), and each is answered when
  * its write is applied. Hot path.
  */
-import { EMPTY_BYTES } from "../../base/index.js";
 import {
+  BATCH_COMMAND_BODY_LENGTH,
   BATCH_COMMAND_BODY_PTR,
-  BATCH_COMMAND_SUB_COUNT,
-  BATCH_OP_SECONDARY,
-  BATCH_SUB_ASSERTION,
-  BATCH_SUB_BYTES,
-  BATCH_SUB_OP,
-  BATCH_SUB_VALUE,
   CMD_KV_COMMIT,
 } from "../../kernel/index.js";
-import { kvrpcpb, toBigInt } from "../../pb/index.js";
+import { kvrpcpb, StrictReader } from "../../pb/index.js";
 import type { GroupedCommand, GroupedKind, TxnContext, TxnReply } from "../../storage/index.js";
-import type {
-  CommitRequest,
-  Mutation,
-  PrewriteRequest,
-  RequestOf,
-  ResultOf,
-} from "../../txn/index.js";
+import type { CommitRequest, PrewriteRequest, RequestOf, ResultOf } from "../../txn/index.js";
+import { TxnBlock } from "../../txn/index.js";
 import { onThrown } from "../rpc.js";
-import { ACTIONS, ASSERTION_LEVELS, ASSERTIONS, OPS } from "../txn/requests.js";
+import { PackedPrewrite, packedCommit } from "../txn/packed.js";
+import { commitRequest, prewriteRequest } from "../txn/requests.js";
 import { TxnCall } from "../txn/rpc.js";
 import { brokenOff, commitResponse, prewriteResponse } from "../txn/write_handlers.js";
+import { WHOLE_BYTES } from "../wire_slices.js";
 import type { TurnDeps } from "./deps.js";
-import { TurnKeys } from "./keys.js";
 import type { SlowRequest } from "./slow_path.js";
 import type { Origin } from "./stream.js";
 import type { TurnTables } from "./tables.js";
 import type { DecodedContext } from "./txn_contexts.js";
-
-/** Numbers of the fields of CommitRequest and PrewriteRequest. */
-const COMMIT = { startVersion: 2, commitVersion: 4 } as const;
-const PREWRITE = {
-  primaryLock: 3,
-  startVersion: 4,
-  lockTtl: 5,
-  skipConstraintCheck: 6,
-  pessimisticActions: 7,
-  txnSize: 8,
-  forUpdateTs: 9,
-  minCommitTs: 10,
-  useAsyncCommit: 11,
-  tryOnePc: 13,
-  maxCommitTs: 14,
-  assertionLevel: 15,
-} as const;
 
 type Groups<K extends GroupedKind> = Map<TxnContext, GroupedCommand<K>[]>;
 type Encode<K extends GroupedKind> = (call: TxnCall, reply: TxnReply<ResultOf<K>>) => Uint8Array;
@@ -70,25 +43,25 @@ export class GroupedTxnWrites {
     this.taken.push({ command, context });
   }
 
-  /** Encodes the keys and builds the commands. An invalid request goes to `alone`, which reports why. */
+  /** Builds the commands. An invalid request goes to `alone`, which reports why. */
   gather(tables: TurnTables, alone: SlowRequest[]): void {
-    if (this.taken.length === 0) return;
-    const list = new TurnKeys(this.deps.kernels, tables);
-    const subsOfEach = this.taken.map(({ command }) => subsOf(tables, command));
-    for (const { keyed } of subsOfEach) for (const sub of keyed) list.add(sub);
-    const encoded = list.encoded();
-    let next = 0;
-    for (const [i, { command, context }] of this.taken.entries()) {
-      const subs = subsOfEach[i] as Subs;
-      const keys = encoded.slice(next, next + subs.keyed.length);
-      next += keys.length;
+    const { kernels, storage } = this.deps;
+    for (const { command, context } of this.taken) {
       const origin = tables.originOf(command);
-      if (origin.cmd === CMD_KV_COMMIT) {
-        this.add(this.commits, context, origin, commitOf(tables, command, keys), encodeCommit);
-        continue;
-      }
-      const request = prewriteOf(tables, command, subs, keys, context.message);
-      if (request === undefined) alone.push(tables.requestOf(command));
+      const isCommit = origin.cmd === CMD_KV_COMMIT;
+      const at = tables.word(command + BATCH_COMMAND_BODY_PTR);
+      const message = kernels.arena.u8.subarray(
+        at,
+        at + tables.word(command + BATCH_COMMAND_BODY_LENGTH),
+      );
+      const block = TxnBlock.pack(kernels, message, isCommit);
+      const packed =
+        block && (isCommit ? packedCommit(block) : new PackedPrewrite(block, context.message));
+      const request = packed ?? decode(message, isCommit);
+      if (request === undefined || storage.txn.awaitsCapability(request))
+        alone.push(tables.requestOf(command));
+      else if (request.kind === "commit")
+        this.add(this.commits, context, origin, request, encodeCommit);
       else this.add(this.prewrites, context, origin, request, encodePrewrite);
     }
   }
@@ -126,83 +99,18 @@ export class GroupedTxnWrites {
   }
 }
 
-/** The sub rows of a command: its keys or mutations, and its secondary keys, which stay user keys. */
-interface Subs {
-  readonly keyed: number[];
-  readonly secondaries: number[];
-}
-
-function subsOf(tables: TurnTables, command: number): Subs {
-  const subs: Subs = { keyed: [], secondaries: [] };
-  const first = tables.firstSub(command);
-  const end = first + tables.word(command + BATCH_COMMAND_SUB_COUNT) * BATCH_SUB_BYTES;
-  for (let sub = first; sub < end; sub += BATCH_SUB_BYTES) {
-    const isSecondary = tables.word(sub + BATCH_SUB_OP) === BATCH_OP_SECONDARY;
-    (isSecondary ? subs.secondaries : subs.keyed).push(sub);
+/** Returns the command of a message that the kernel has declined; undefined if it is long or invalid. */
+function decode(
+  message: Uint8Array,
+  isCommit: boolean,
+): CommitRequest | PrewriteRequest | undefined {
+  if (message.length >= WHOLE_BYTES) return undefined;
+  const reader = new StrictReader(message.slice());
+  try {
+    if (isCommit) return commitRequest(kvrpcpb.CommitRequest.decode(reader));
+    const request = prewriteRequest(kvrpcpb.PrewriteRequest.decode(reader));
+    return request.ok ? request.value : undefined;
+  } catch {
+    return undefined;
   }
-  return subs;
-}
-
-function u64Of(tables: TurnTables, command: number, field: number): bigint {
-  return tables.arena.view.getBigUint64(tables.field(command, field), true);
-}
-
-function commitOf(tables: TurnTables, command: number, keys: Uint8Array[]): CommitRequest {
-  const startTs = u64Of(tables, command, COMMIT.startVersion);
-  return { kind: "commit", keys, startTs, commitTs: u64Of(tables, command, COMMIT.commitVersion) };
-}
-
-/** As `prewriteRequest` of txn/requests.ts; undefined: only that function can judge the request. */
-function prewriteOf(
-  tables: TurnTables,
-  command: number,
-  subs: Subs,
-  keys: readonly Uint8Array[],
-  { isRetryRequest, txnSource }: kvrpcpb.Context,
-): PrewriteRequest | undefined {
-  // Values and user keys are views of one copy of the request.
-  const body = tables.copyOf(command + BATCH_COMMAND_BODY_PTR);
-  const bytesAt = (slice: number): Uint8Array => {
-    const from = tables.word(slice) - tables.word(command + BATCH_COMMAND_BODY_PTR);
-    const length = tables.word(slice + 4);
-    return length === 0 ? EMPTY_BYTES : body.subarray(from, from + length);
-  };
-  const small = (field: number): number => tables.word(tables.field(command, field));
-  const forUpdateTs = u64Of(tables, command, PREWRITE.forUpdateTs);
-  // A known action is a varint of one byte.
-  const actions = bytesAt(tables.field(command, PREWRITE.pessimisticActions));
-  if (actions.some((action) => action >= ACTIONS.length)) return undefined;
-  const mutations: Mutation[] = [];
-  for (const [i, sub] of subs.keyed.entries()) {
-    const op = OPS.get(tables.word(sub + BATCH_SUB_OP));
-    const pessimisticAction = ACTIONS[forUpdateTs === 0n ? 0 : (actions[i] ?? ACTIONS.length)];
-    if (op === undefined || pessimisticAction === undefined) return undefined;
-    mutations.push({
-      op,
-      key: keys[i] as Uint8Array,
-      value: op === "put" || op === "insert" ? bytesAt(sub + BATCH_SUB_VALUE) : EMPTY_BYTES,
-      assertion: ASSERTIONS[tables.word(sub + BATCH_SUB_ASSERTION)] ?? "none",
-      pessimisticAction,
-      expectedForUpdateTs: 0n,
-    });
-  }
-  const useAsyncCommit = small(PREWRITE.useAsyncCommit) !== 0;
-  return {
-    kind: "prewrite",
-    mutations,
-    primary: bytesAt(tables.field(command, PREWRITE.primaryLock)),
-    startTs: u64Of(tables, command, PREWRITE.startVersion),
-    lockTtlMs: u64Of(tables, command, PREWRITE.lockTtl),
-    forUpdateTs,
-    txnSize: u64Of(tables, command, PREWRITE.txnSize),
-    minCommitTs: u64Of(tables, command, PREWRITE.minCommitTs),
-    maxCommitTs: u64Of(tables, command, PREWRITE.maxCommitTs),
-    skipConstraintCheck: small(PREWRITE.skipConstraintCheck) !== 0,
-    isRetryRequest,
-    secondaries: useAsyncCommit ? subs.secondaries.map(bytesAt) : undefined,
-    useAsyncCommit,
-    tryOnePc: small(PREWRITE.tryOnePc) !== 0,
-    assertionLevel: ASSERTION_LEVELS[small(PREWRITE.assertionLevel)] ?? "off",
-    txnSource: toBigInt(txnSource),
-  };
 }

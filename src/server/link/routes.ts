@@ -1,6 +1,7 @@
 /** What a store serves over links: transactions and watches for open(), and PD's questions. */
 
 import { KIB } from "../../base/index.js";
+import type { Kernels } from "../../kernel/index.js";
 import {
   type CallRoute,
   DIRECT,
@@ -20,6 +21,7 @@ import { DirectCalls } from "./direct.js";
 
 export interface StoreRouteDeps extends RpcContext {
   readonly budget: ReadBudget;
+  readonly kernels: Kernels;
   readonly recallMarks: RecallMarks;
   readonly timestamps: TimestampSource;
 }

@@ -10,6 +10,7 @@ import type {
   AcquirePessimisticLockRequest,
   AssertionKind,
   AssertionLevel,
+  CommitRequest,
   FlushRequest,
   Mutation,
   MutationOp,
@@ -24,7 +25,7 @@ type Decoded<R> = Result<R, Invalid>;
 
 const { Op } = kvrpcpb;
 /** By number of kvrpcpb.Op: the ops that a prewrite may have. */
-export const OPS: ReadonlyMap<number, MutationOp> = new Map([
+const OPS: ReadonlyMap<number, MutationOp> = new Map([
   [Op.Put, "put"],
   [Op.Del, "delete"],
   [Op.Lock, "lock"],
@@ -32,15 +33,15 @@ export const OPS: ReadonlyMap<number, MutationOp> = new Map([
   [Op.Insert, "insert"],
   [Op.CheckNotExists, "checkNotExists"],
 ]);
-/** The ops that have an `expires_ts`. They are not in OPS, because their first use needs a capability. */
+/** The ops that have an `expires_ts`. */
 const EXPIRING_OPS: ReadonlyMap<number, MutationOp> = new Map([
   [Op.PutExpiring, "put"],
   [Op.InsertExpiring, "insert"],
 ]);
 /** By number of kvrpcpb.Assertion, kvrpcpb.AssertionLevel, PrewriteRequest.PessimisticAction. */
-export const ASSERTIONS: readonly AssertionKind[] = ["none", "exist", "notExist"];
+const ASSERTIONS: readonly AssertionKind[] = ["none", "exist", "notExist"];
 export const ASSERTION_LEVELS: readonly AssertionLevel[] = ["off", "fast", "strict"];
-export const ACTIONS: readonly PessimisticAction[] = [
+const ACTIONS: readonly PessimisticAction[] = [
   "skipPessimisticCheck",
   "doPessimisticCheck",
   "doConstraintCheck",
@@ -189,6 +190,20 @@ export function prewriteRequest(request: kvrpcpb.PrewriteRequest): Decoded<Prewr
     assertionLevel: ASSERTION_LEVELS[request.assertionLevel] ?? "off",
     txnSource: toBigInt(request.context?.txnSource ?? 0),
   });
+}
+
+/** Returns the command of a KvCommit. */
+export function commitRequest({
+  commitVersion,
+  keys,
+  startVersion,
+}: kvrpcpb.CommitRequest): CommitRequest {
+  return {
+    kind: "commit",
+    keys: encodedKeys(keys),
+    startTs: toBigInt(startVersion),
+    commitTs: toBigInt(commitVersion),
+  };
 }
 
 /** Returns the command of a KvPessimisticLock. Err: an op that is no pessimistic lock. */

@@ -7,6 +7,7 @@ import { fromBigInt, type kvrpcpb } from "../../pb/index.js";
 import type { Rpc } from "../rpc.js";
 import { kvFlashback, kvPrepareFlashback } from "./flashback_handlers.js";
 import { getLockWaitInfo, kvPessimisticLock, kvPessimisticRollback } from "./lock_handlers.js";
+import { packing } from "./packed.js";
 import {
   kvBatchGet,
   kvBufferBatchGet,
@@ -47,8 +48,8 @@ function getStoreSafeTs(
 export const TXN_RPCS: readonly Rpc[] = [
   txnRpc("KvGet", 1, "kv_get", kvGet),
   txnRpc("KvScan", 2, "kv_scan", kvScan),
-  txnRpc("KvPrewrite", 3, "kv_prewrite", kvPrewrite),
-  txnRpc("KvCommit", 4, "kv_commit", kvCommit),
+  packing(txnRpc("KvPrewrite", 3, "kv_prewrite", kvPrewrite)),
+  packing(txnRpc("KvCommit", 4, "kv_commit", kvCommit)),
   txnRpc("KvCleanup", 6, "kv_cleanup", kvCleanup),
   txnRpc("KvBatchGet", 7, "kv_batch_get", kvBatchGet),
   txnRpc("KvBatchRollback", 8, "kv_batch_rollback", kvBatchRollback),

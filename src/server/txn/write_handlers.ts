@@ -2,6 +2,8 @@
  * The writing commands of transactions, from protobuf to TxnStorage and back, for unary calls and
  * BatchCommands. Requests are decoded in requests.ts, errors converted in key_error.ts.
  */
+
+import { ok } from "../../base/index.js";
 import { keyFromRaw } from "../../codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../pb/index.js";
 import type { TxnReply } from "../../storage/index.js";
@@ -17,7 +19,14 @@ import { unavailable } from "../grpc_status.js";
 import { NoResponse, type RpcAnswer } from "../rpc.js";
 import { txnContext } from "./context.js";
 import { keyErrorToProto, lockInfoToProto } from "./key_error.js";
-import { encodedKeys, flushRequest, prewriteRequest, resolveLockRequest } from "./requests.js";
+import { PackedMessage, PackedPrewrite, packedCommit } from "./packed.js";
+import {
+  commitRequest,
+  encodedKeys,
+  flushRequest,
+  prewriteRequest,
+  resolveLockRequest,
+} from "./requests.js";
 import { failed, failedKeys, type RegionFailure, type TxnCall, type WriteCosts } from "./rpc.js";
 
 const { Action } = kvrpcpb;
@@ -52,9 +61,12 @@ function outcome<T, R extends object>(
 /** Keys that other transactions have locked are listed in `errors`; then nothing was written. */
 export async function kvPrewrite(
   call: TxnCall,
-  request: kvrpcpb.PrewriteRequest,
+  request: kvrpcpb.PrewriteRequest | PackedMessage,
 ): Promise<RpcAnswer<"KvPrewrite">> {
-  const decoded = prewriteRequest(request);
+  const decoded =
+    request instanceof PackedMessage
+      ? ok(new PackedPrewrite(request.block, request.context))
+      : prewriteRequest(request);
   if (!decoded.ok) return { errors: [keyErrorToProto(decoded.error)] };
   const reply = await call.run<"prewrite">(request.context, decoded.value);
   return brokenOff(reply) ?? prewriteResponse(call, reply);
@@ -103,14 +115,11 @@ export function prewriteResponse(
 
 export async function kvCommit(
   call: TxnCall,
-  { context, keys, startVersion, commitVersion }: kvrpcpb.CommitRequest,
+  request: kvrpcpb.CommitRequest | PackedMessage,
 ): Promise<RpcAnswer<"KvCommit">> {
-  const reply = await call.run<"commit">(context, {
-    kind: "commit",
-    keys: encodedKeys(keys),
-    startTs: toBigInt(startVersion),
-    commitTs: toBigInt(commitVersion),
-  });
+  const command =
+    request instanceof PackedMessage ? packedCommit(request.block) : commitRequest(request);
+  const reply = await call.run<"commit">(request.context, command);
   return brokenOff(reply) ?? commitResponse(call, reply);
 }
 

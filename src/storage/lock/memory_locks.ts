@@ -151,13 +151,13 @@ export class PessimisticLockTables {
     return true;
   }
 
-  /** Returns the locks in memory that a write replaces; undefined if there are none. */
-  replacedBy(leader: LeaderView, modifies: readonly Modify[]): ReplacedLocks | undefined {
+  /** Returns the locks in memory that a write to the locks of `keys` replaces; undefined if there are none. */
+  replacedBy(leader: LeaderView, keys: readonly Uint8Array[]): ReplacedLocks | undefined {
     const table = this.tableOf(leader);
     if (table === undefined || table.entries.size === 0) return undefined;
     const entries: Entry[] = [];
-    for (const { cf, key } of modifies) {
-      const held = cf === "lock" ? table.entries.get(latin1(key)) : undefined;
+    for (const key of keys) {
+      const held = table.entries.get(latin1(key));
       if (held !== undefined) entries.push(held);
     }
     return entries.length === 0 ? undefined : this.replaced(table, entries);

@@ -75,12 +75,8 @@ export class TsResolver {
   /** Returns `ts`, or the least start_ts of the locks in memory on these encoded keys. */
   belowMemoryLocks({ end, start }: KeyRange, ts: bigint): bigint {
     assert(ts <= this.ts_, "max_ts is raised before a promise");
-    let least = ts;
-    this.deps.concurrencyManager.readRangeCheck(start, end, (_, { startTs }) => {
-      if (startTs < least) least = startTs;
-      return undefined;
-    });
-    return least;
+    const least = this.deps.concurrencyManager.minLockTs(start, end) ?? ts;
+    return least < ts ? least : ts;
   }
 
   /** Notes that the interval of a periodic round has passed for a leader. */

@@ -3,7 +3,13 @@
  * commands under way. Not here: running them (scheduler.ts).
  */
 import { assert } from "../../base/index.js";
-import { raisedMaxTs, type TxnCommand, type TxnCommandKind } from "../../txn/index.js";
+import {
+  raisedMaxTs,
+  type TxnBlock,
+  type TxnCommand,
+  type TxnCommandKind,
+  type TxnRequest,
+} from "../../txn/index.js";
 import { busyFailure } from "../errors.js";
 import { WriteQuota } from "../flow/write_quota.js";
 import {
@@ -23,6 +29,10 @@ import type { GroupedCommand, TxnContext } from "./types.js";
 export type Running = Pick<Task<TxnCommandKind>, "ctx" | "keys" | "startedMs"> & {
   readonly command: { readonly tag: string };
 };
+
+function blockOf(request: TxnRequest): TxnBlock | undefined {
+  return request.kind === "prewrite" || request.kind === "commit" ? request.block : undefined;
+}
 
 export class TxnAdmission {
   private readonly memory: WriteQuota;
@@ -134,6 +144,7 @@ export class TxnAdmission {
       fail,
       isAnswered: false,
       misses: 0,
+      block: blockOf(request),
     };
     this.admitted.add(task);
     return task;

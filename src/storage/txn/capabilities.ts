@@ -12,7 +12,9 @@ import { invalidRequest, type TxnFailure, txnRegionFailure } from "./errors.js";
  */
 export function capabilityFor(request: TxnRequest): Capability | undefined {
   if (request.kind === "prewrite" || request.kind === "flush") {
-    const expires = request.mutations.some(({ expiresTs }) => expiresTs !== undefined);
+    const block = request.kind === "prewrite" ? request.block : undefined;
+    const expires =
+      block?.hasExpiries ?? request.mutations.some(({ expiresTs }) => expiresTs !== undefined);
     return expires ? "txn-expiry" : undefined;
   }
   if (request.kind !== "acquirePessimisticLock") return undefined;

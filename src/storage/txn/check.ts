@@ -134,6 +134,9 @@ export function requestBytes(request: TxnRequest, keys: readonly Uint8Array[]): 
   let bytes = COMMAND_OVERHEAD_BYTES;
   if (request.kind === "prewrite" || request.kind === "flush") {
     const each = request.primary.length + 64;
+    if (request.kind === "prewrite" && request.block !== undefined) {
+      return bytes + request.block.dataBytes + keys.length * each;
+    }
     for (const { key, value } of request.mutations) bytes += key.length + value.length + each;
     if (request.kind === "prewrite") {
       for (const key of request.secondaries ?? []) bytes += key.length;

@@ -85,9 +85,9 @@ export class MemoryLockKeeper {
     return kept;
   }
 
-  /** Returns the locks in memory that a write replaces; undefined if there are none. */
-  replacedBy(leader: LeaderView, modifies: readonly Modify[]): ReplacedLocks | undefined {
-    return this.tables.replacedBy(leader, modifies);
+  /** Returns the locks in memory that a write to the locks of `keys` replaces; undefined if there are none. */
+  replacedBy(leader: LeaderView, keys: readonly Uint8Array[]): ReplacedLocks | undefined {
+    return this.tables.replacedBy(leader, keys);
   }
 
   /** Drops the locks of peers that no longer lead, once any peer has changed. */

@@ -8,7 +8,8 @@
  * write (or few, by size). A command alone is a group of one, and so is each command that first has to
  * wait: for PD's clock, for latches, for the lock of another transaction, for its next batch of keys.
  *
- * Not here: admission (admission.ts), the rules (txn/commands), how changes become one write
+ * Not here: admission (admission.ts), the rules (txn/commands) and their kernels (txn/kernel),
+ * how changes become one write
  * (write_data.ts), reads for a whole group (prefetch.ts), reads without a write
  * (storage/read/points.ts), waiting for locks (storage/txn/lock_waits.ts).
  * Hot path. Source: tikv src/storage/txn/scheduler.rs.
@@ -41,6 +42,7 @@ import type {
 import { keysFailure } from "../region/key_check.js";
 import type { Reply } from "../request.js";
 import { type Running, TxnAdmission } from "./admission.js";
+import { attemptKernels, type Round } from "./attempt_kernels.js";
 import { attemptRules } from "./attempt_rules.js";
 import { type LeaderSnapshot, openOnLeader } from "./deps.js";
 import { deadlineFailure, fromFailure, type TxnFailure, txnFailure } from "./errors.js";
@@ -222,26 +224,40 @@ export class TxnScheduler {
     leader: LeaderSnapshot,
     members: readonly Member<K>[],
   ): void {
-    const changing: Decided<K>[] = [];
+    const { committedTs } = this;
+    const { concurrencyManager, kernels, kv, maxTs } = this.deps;
     const ends: (() => void)[] = [];
-    const cold: Member<K>[] = [];
+    const round: Round<K> = {
+      changing: [],
+      cold: [],
+      miss: undefined,
+      onThrown: (member, error) => void ends.push(() => this.fail(member, error)),
+    };
+    const { changing, cold } = round;
     const miss = this.readOver(leader, members, cold, (snapshot) => {
-      let miss = this.prefetch.read(snapshot, members);
+      const maxTsSynced = maxTs.isSynced(leader);
+      const contextOf = ({ task }: Member<K>): ProcessContext => {
+        const { statistics } = task.details;
+        return { concurrencyManager, snapshot, statistics, maxTsSynced, committedTs };
+      };
+      const rest = attemptKernels(kernels, members, contextOf, round);
+      const unread = this.prefetch.read(snapshot, rest);
       // On a slow disk the rules still run, so that the members whose records are in memory do not wait.
-      if (miss !== undefined && (members.length === 1 || !this.deps.kv.waits.isSlow)) {
-        cold.push(...members);
-        return miss;
+      if (unread !== undefined && (rest.length === 1 || !kv.waits.isSlow)) {
+        cold.push(...rest);
+        return unread;
       }
-      const maxTsSynced = this.deps.maxTs.isSynced(leader);
-      for (const member of members) {
-        const decided = this.decide(leader, member, snapshot, maxTsSynced);
+      for (const member of rest) {
+        // What the rules miss along with the prefetch does not show that they need more than it asks for.
+        if (unread !== undefined) member.task.misses = 0;
+        const decided = this.decide(leader, member, contextOf(member));
         if (typeof decided === "function") ends.push(decided);
         else if (decided instanceof Miss) {
-          miss = decided;
+          round.miss = decided;
           cold.push(member);
         } else changing.push(decided);
       }
-      return cold.length > 0 ? miss : undefined;
+      return round.miss;
     });
     if (miss !== undefined) this.setAside(leader, cold, miss, () => this.runRules(leader, cold));
     for (const data of writesOf(this.deps, leader, changing)) this.write(leader, data);
@@ -357,15 +373,11 @@ export class TxnScheduler {
   private decide<K extends TxnCommandKind>(
     leader: LeaderSnapshot,
     member: Member<K>,
-    snapshot: TxnSnapshot,
-    maxTsSynced: boolean,
+    context: ProcessContext,
   ): Decided<K> | Miss | (() => void) {
     const { release, state, task } = member;
     const { concurrencyManager, memoryLocks, txnMetrics } = this.deps;
-    const { statistics } = task.details;
-    const { committedTs } = this;
     try {
-      const context = { concurrencyManager, snapshot, statistics, maxTsSynced, committedTs };
       const heldBefore = concurrencyManager.size;
       const result = attemptRules(member, context);
       if (result instanceof Miss) return result;
@@ -405,7 +417,8 @@ export class TxnScheduler {
       for (const locks of replaced) locks.onDone(written.ok);
       for (const member of members) {
         member.task.details.writeMs += tookMs;
-        if (written.ok) txnMetrics.onWritten(tag, member.modifies.length);
+        if (written.ok)
+          txnMetrics.onWritten(tag, member.outcome.records?.count ?? member.modifies.length);
         this.conclude(member, written);
       }
     };
@@ -442,14 +455,14 @@ export class TxnScheduler {
     for (const status of outcome.knownStatus) this.statusCache.note(status);
     if (outcome.type === "write") this.end(task, ok(outcome.response));
     // Before the latches go: a request that is woken to lock gets them first.
-    lockWaits.onReleased(outcome.released);
+    if (lockWaits.hasWaiters) lockWaits.onReleased(outcome.records?.released() ?? outcome.released);
     release();
     if (outcome.type === "continue") {
       txnMetrics.onStage(task.command.tag, "next_cmd");
       // Other commands get a turn between the batches of a long one.
       nextTurn(() => this.takeLatches(task, outcome.next));
     }
-    if (lockWaits.hasWaiters) lockWaits.onAcquired(locksOf(outcome));
+    if (lockWaits.hasWaiters) lockWaits.onAcquired(outcome.records?.acquired() ?? locksOf(outcome));
   }
 
   /** Lets a command wait for a pessimistic lock that another transaction holds. */

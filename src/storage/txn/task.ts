@@ -8,6 +8,7 @@ import type {
   ContinueOutcome,
   ReleasedLock,
   ResultOf,
+  TxnBlock,
   TxnCommand,
   TxnCommandKind,
   WaitOutcome,
@@ -61,6 +62,8 @@ export interface Task<K extends TxnCommandKind> extends GroupedCommand<K> {
   isAnswered: boolean;
   /** The runs of its rules that have missed, since the last one that has not. */
   misses: number;
+  /** The request as the kernels read it, until they have declined it. */
+  block: TxnBlock | undefined;
 }
 
 /** A command that holds the latches of its next keys. */

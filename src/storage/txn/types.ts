@@ -4,7 +4,7 @@
  * data. Reads raise max_ts, then check memory locks, then take their snapshot.
  */
 
-import type { KeyRange, Result } from "../../base/index.js";
+import type { Capability, KeyRange, Result } from "../../base/index.js";
 import type { OpenPairs, ReadLocalRows, SavedRun } from "../../copr/index.js";
 import type {
   IsolationLevel,
@@ -250,6 +250,8 @@ export interface TxnStorage {
     request: RequestOf<K>,
     details: ExecDetails,
   ): Promise<TxnReply<ResultOf<K>>>;
+  /** Returns what `run` must first acquire for a request. Only without that may it go to `scheduler`. */
+  awaitsCapability(request: RequestOf<GroupedKind>): Capability | undefined;
   readonly scheduler: GroupScheduler;
   readonly maxTs: { readonly pdClockMs: number };
   readonly readers: Pick<Readers, "oldest" | "watchedMs">;

@@ -44,13 +44,17 @@ export function writesOf<K extends TxnCommandKind>(
   for (const member of decided) {
     const { modifies, outcome } = member;
     const frees = outcome.frees !== false;
-    const bytes = modifiesBytes(modifies);
+    const { records } = outcome;
+    const bytes = records?.batch.length ?? modifiesBytes(modifies);
     if (last === undefined || last.frees !== frees || last.bytes + bytes > bytesMax) {
       last = { batch: kv.newBatch(), frees, members: [], replaced: [], bytes: 0 };
       writes.push(last);
     }
-    addModifies(last.batch, modifies);
-    const replaced = memoryLocks.replacedBy(leader, modifies);
+    if (records === undefined) addModifies(last.batch, modifies);
+    else last.batch.addAll(records.batch);
+    const keys =
+      records?.replaced ?? modifies.filter(({ cf }) => cf === "lock").map(({ key }) => key);
+    const replaced = memoryLocks.replacedBy(leader, keys);
     if (replaced !== undefined) last.replaced.push(replaced);
     last.members.push(member);
     last.bytes += bytes;

@@ -88,28 +88,26 @@ function writeLock(
   secondaries: readonly Uint8Array[] | undefined,
 ): Result<bigint, TxnError> {
   const { mutation, props } = key;
-  const type = lockTypeOf(mutation);
-  const isLong = type === LOCK_TYPE.put && mutation.value.length > SHORT_VALUE_MAX_BYTES;
-  if (isLong) txn.mvcc.putValue(mutation.key, props.startTs, mutation.value);
+  if (isLong(mutation)) txn.mvcc.putValue(mutation.key, props.startTs, mutation.value);
   else if (status.type === "flushed" && hasLongValue(status.lock)) {
     txn.mvcc.deleteValue(mutation.key, props.startTs);
   }
   if (status.type === "pessimistic" && status.shared !== undefined) {
-    const holder = lockOf(key, type, isLong, key.minCommitTs, TWO_PHASES);
+    const holder = lockOf(key, key.minCommitTs, TWO_PHASES);
     putHolder(txn.mvcc, mutation.key, status.shared, holder);
     return ok(0n);
   }
   if (props.commitKind === "twoPc") {
-    txn.mvcc.putLock(mutation.key, lockOf(key, type, isLong, key.minCommitTs, TWO_PHASES));
+    txn.mvcc.putLock(mutation.key, lockOf(key, key.minCommitTs, TWO_PHASES));
     return ok(0n);
   }
   const useOnePc = props.commitKind === "onePc";
   const kind = { useOnePc, useAsyncCommit: secondaries !== undefined, secondaries };
   const held = txn.holdInMemory(mutation.key, key.minCommitTs, props, (minCommitTs) =>
-    lockOf(key, type, isLong, minCommitTs, kind),
+    lockOf(key, minCommitTs, kind),
   );
   if (!held.ok) {
-    txn.mvcc.putLock(mutation.key, lockOf(key, type, isLong, key.minCommitTs, TWO_PHASES));
+    txn.mvcc.putLock(mutation.key, lockOf(key, key.minCommitTs, TWO_PHASES));
     return held;
   }
   if (useOnePc) txn.putOnePcLock(mutation.key, held.value, status.type === "pessimistic");
@@ -127,20 +125,19 @@ interface LockKind {
 const TWO_PHASES: LockKind = { useOnePc: false, useAsyncCommit: false, secondaries: undefined };
 const NOTHING: readonly never[] = [];
 
-function lockOf(
+export function lockOf(
   key: PrewriteKey,
-  type: LockType,
-  isLong: boolean,
   minCommitTs: bigint,
   { secondaries, useAsyncCommit, useOnePc }: LockKind,
 ): Lock {
   const { props, mutation } = key;
+  const type = lockTypeOf(mutation);
   return {
     type,
     primary: props.primary,
     startTs: props.startTs,
     ttl: key.lockTtlMs,
-    shortValue: type === LOCK_TYPE.put && !isLong ? mutation.value : undefined,
+    shortValue: type === LOCK_TYPE.put && !isLong(mutation) ? mutation.value : undefined,
     forUpdateTs: key.forUpdateTs,
     txnSize: props.txnSize,
     minCommitTs,
@@ -154,6 +151,10 @@ function lockOf(
     expiresTs: mutation.expiresTs ?? 0n,
     useOnePc,
   };
+}
+
+function isLong(mutation: Mutation): boolean {
+  return lockTypeOf(mutation) === LOCK_TYPE.put && mutation.value.length > SHORT_VALUE_MAX_BYTES;
 }
 
 function hasLongValue({ type, shortValue }: Lock): boolean {

@@ -30,6 +30,23 @@ export function writeTypeOf(lock: Lock): WriteType {
   }
 }
 
+/** Returns the first timestamp from `least` on that lies above all reads, or commitTsTooLarge. */
+export function minCommitTsAbove(
+  maxTs: bigint,
+  least: bigint,
+  {
+    startTs,
+    forUpdateTs,
+    maxCommitTs,
+  }: Pick<PrewriteProps, "startTs" | "forUpdateTs" | "maxCommitTs">,
+): Result<bigint, TxnError> {
+  let above = maxTs > startTs ? maxTs : startTs;
+  if (forUpdateTs > above) above = forUpdateTs;
+  const minCommitTs = least > above ? least : above + 1n;
+  if (minCommitTs <= (maxCommitTs === 0n ? U64_MAX : maxCommitTs)) return ok(minCommitTs);
+  return err({ kind: "commitTsTooLarge", startTs, minCommitTs, maxCommitTs });
+}
+
 /** Keys are encoded. Call `clear` if the guards are not taken. */
 export class PrewriteTxn {
   readonly mvcc: MvccTxn;
@@ -56,19 +73,17 @@ export class PrewriteTxn {
   holdInMemory(
     key: Uint8Array,
     least: bigint,
-    { startTs, forUpdateTs, maxCommitTs }: PrewriteProps,
+    props: PrewriteProps,
     lockAt: (minCommitTs: bigint) => Lock,
   ): Result<Lock, TxnError> {
     const guard = this.concurrencyManager.lockKey(key);
     const { maxTs } = this.concurrencyManager;
-    let above = maxTs > startTs ? maxTs : startTs;
-    if (forUpdateTs > above) above = forUpdateTs;
-    const minCommitTs = least > above ? least : above + 1n;
-    if (minCommitTs > (maxCommitTs === 0n ? U64_MAX : maxCommitTs)) {
+    const minCommitTs = minCommitTsAbove(maxTs, least, props);
+    if (!minCommitTs.ok) {
       guard.release();
-      return err({ kind: "commitTsTooLarge", startTs, minCommitTs, maxCommitTs });
+      return minCommitTs;
     }
-    const lock = lockAt(minCommitTs);
+    const lock = lockAt(minCommitTs.value);
     assert(lock.minCommitTs > maxTs, "a published lock commits after all reads so far");
     guard.publish(lock);
     this.held.push(guard);

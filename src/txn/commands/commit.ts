@@ -2,7 +2,8 @@
 import { err, ok } from "../../base/index.js";
 import { MvccTxn, type ReleasedLock } from "../../mvcc/index.js";
 import { commitKey } from "../actions/commit.js";
-import type { TxnCommand } from "../command.js";
+import type { Effects, TxnCommand, WriteOutcome } from "../command.js";
+import type { CommitResult } from "../requests.js";
 import { withReader } from "./with_reader.js";
 
 export const commitCommand: TxnCommand<"commit"> = {
@@ -19,16 +20,25 @@ export const commitCommand: TxnCommand<"commit"> = {
         if (!result.ok) return result;
         if (result.value !== undefined) released.push(result.value);
       }
-      return ok({
-        type: "write",
-        modifies: txn.modifies,
-        response: { commitTs },
-        guards: [],
-        released,
-        policy: "onApplied",
-        knownStatus: [{ startTs, commitTs }],
-        frees: true,
-      });
+      return ok(committed(startTs, commitTs, { modifies: txn.modifies, released }));
     });
   },
 };
+
+export function committed(
+  startTs: bigint,
+  commitTs: bigint,
+  { modifies, records, released }: Effects,
+): WriteOutcome<CommitResult> {
+  return {
+    type: "write",
+    modifies,
+    records,
+    response: { commitTs },
+    guards: [],
+    released,
+    policy: "onApplied",
+    knownStatus: [{ startTs, commitTs }],
+    frees: true,
+  };
+}

@@ -10,6 +10,9 @@ import type { TxnRequest } from "../requests.js";
 export function raisedMaxTs(request: TxnRequest): bigint {
   switch (request.kind) {
     case "prewrite":
+      return (request.block?.hasInserts ?? request.mutations.some(shouldNotExist))
+        ? request.startTs
+        : 0n;
     case "flush":
       return request.mutations.some(shouldNotExist) ? request.startTs : 0n;
     case "acquirePessimisticLock": {

@@ -3,25 +3,34 @@
  * two, the whole of an async commit, or a commit in one phase.
  * Source: tikv src/storage/txn/commands/prewrite.rs.
  */
-import { assert, compareBytes, equalBytes, err, ok, type Result } from "../../base/index.js";
+import {
+  assert,
+  compareBytes,
+  equalBytes,
+  err,
+  nextKey,
+  ok,
+  type Result,
+} from "../../base/index.js";
 import { keyAppendTs, keyFromRaw } from "../../codec/index.js";
-import type { MvccReader, MvccSnapshot } from "../../mvcc/index.js";
+import type { CursorRange, MvccReader, MvccSnapshot } from "../../mvcc/index.js";
 import { committedBefore } from "../actions/committed_record.js";
 import { prewriteKey } from "../actions/prewrite.js";
 import { type CommitKind, isPessimistic, type PrewriteProps } from "../actions/prewrite_state.js";
 import { PrewriteTxn } from "../actions/prewrite_txn.js";
-import type { ProcessContext, TxnCommand, WriteOutcome } from "../command.js";
+import type { Effects, ProcessContext, TxnCommand, WriteOutcome } from "../command.js";
+import type { KeysGuard } from "../concurrency_manager.js";
 import type { LockInfo, TxnError } from "../errors.js";
 import type { Mutation, PrewriteRequest, PrewriteResult } from "../requests.js";
 import { withReader } from "./with_reader.js";
 
 /** From this many keys on, one check of their range may save a check of each key. */
-const RANGE_CHECK_MUTATIONS_MIN = 13;
+export const RANGE_CHECK_MUTATIONS_MIN = 13;
 
 export const prewriteCommand: TxnCommand<"prewrite"> = {
   kind: "prewrite",
   tag: "prewrite",
-  latchKeys: ({ request }) => request.mutations.map(({ key }) => key),
+  latchKeys: ({ request }) => request.block?.keys ?? request.mutations.map(({ key }) => key),
   // In a pessimistic transaction, each key decides by itself whether its newest record is read.
   seeksNewest: (request) =>
     !isPessimistic(request) &&
@@ -54,16 +63,42 @@ function commitKindOf({ tryOnePc, useAsyncCommit }: PrewriteRequest): CommitKind
   return useAsyncCommit ? "async" : "twoPc";
 }
 
-/** Whether the write CF has no record from the first to the last of `sorted`, encoded keys. */
+/** Returns the range with all versions from the first to the last of `sorted`, which are encoded keys. */
+export function versionsOf(sorted: readonly Uint8Array[]): CursorRange {
+  const upper = nextKey(keyAppendTs(sorted[sorted.length - 1] as Uint8Array, 0n));
+  return { lower: sorted[0] as Uint8Array, upper };
+}
+
 function isRangeEmpty(snapshot: MvccSnapshot, sorted: readonly Uint8Array[]): boolean {
-  const [first, last] = [sorted[0] as Uint8Array, sorted[sorted.length - 1] as Uint8Array];
-  const upper = keyAppendTs(last, 0n);
-  const cursor = snapshot.cursor("write", { lower: first, upper, keysOnly: true });
+  const cursor = snapshot.cursor("write", { keysOnly: true, ...versionsOf(sorted) });
   try {
     return !cursor.seekToFirst();
   } finally {
     cursor.close();
   }
+}
+
+export function propsOf(
+  request: PrewriteRequest,
+  skipConstraintCheck = request.skipConstraintCheck,
+  isRetryRequest = request.isRetryRequest,
+): PrewriteProps {
+  // Field by field: copying a request costs more than the rest of the work for one key.
+  return {
+    startTs: request.startTs,
+    forUpdateTs: request.forUpdateTs,
+    commitKind: commitKindOf(request),
+    primary: request.primary,
+    txnSize: request.txnSize,
+    lockTtlMs: request.lockTtlMs,
+    minCommitTs: request.minCommitTs,
+    maxCommitTs: request.maxCommitTs,
+    skipConstraintCheck,
+    isRetryRequest,
+    assertionLevel: request.assertionLevel,
+    txnSource: request.txnSource,
+    generation: 0n,
+  };
 }
 
 /** One request under way. */
@@ -95,23 +130,7 @@ class Prewriter {
       if (!skipConstraintCheck) context.snapshot.prefetched?.readNewest?.(keys);
     }
     this.mutations = mutations;
-    const commitKind = commitKindOf(request);
-    // Field by field: copying a request costs more than the rest of the work for one key.
-    this.props = {
-      startTs: request.startTs,
-      forUpdateTs: request.forUpdateTs,
-      commitKind,
-      primary: request.primary,
-      txnSize: request.txnSize,
-      lockTtlMs: request.lockTtlMs,
-      minCommitTs: request.minCommitTs,
-      maxCommitTs: request.maxCommitTs,
-      skipConstraintCheck,
-      isRetryRequest,
-      assertionLevel: request.assertionLevel,
-      txnSource: request.txnSource,
-      generation: 0n,
-    };
+    this.props = propsOf(request, skipConstraintCheck, isRetryRequest);
   }
 
   /** No memory lock outlives a failure, thrown ones included. */
@@ -191,24 +210,42 @@ class Prewriter {
       minCommitTs: this.secondaries === undefined ? 0n : this.minCommitTs,
       onePcCommitTs: isOnePc ? this.minCommitTs : 0n,
     };
-    return { ...this.outcome(response), released };
+    return this.outcome(response, released);
   }
 
-  private outcome(response: PrewriteResult): WriteOutcome<PrewriteResult> {
-    const { minCommitTs, onePcCommitTs, locks } = response;
-    const decided = onePcCommitTs !== 0n;
-    const early = locks.length === 0 && (decided || minCommitTs !== 0n);
-    const { startTs } = this.props;
-    return {
-      type: "write",
-      modifies: this.txn.mvcc.modifies,
+  private outcome(
+    response: PrewriteResult,
+    released: Effects["released"] = [],
+  ): WriteOutcome<PrewriteResult> {
+    const { guards, mvcc } = this.txn;
+    return prewriteOutcome(
+      this.props.startTs,
       response,
-      guards: this.txn.guards,
-      released: [],
-      // Readers find the memory locks until the write is applied, so the client need not wait.
-      policy: early ? "onCommitted" : "onApplied",
-      knownStatus: decided ? [{ startTs, commitTs: onePcCommitTs }] : [],
-      frees: false,
-    };
+      { modifies: mvcc.modifies, released },
+      guards,
+    );
   }
+}
+
+export function prewriteOutcome(
+  startTs: bigint,
+  response: PrewriteResult,
+  { modifies, records, released }: Effects,
+  guards: readonly KeysGuard[],
+): WriteOutcome<PrewriteResult> {
+  const { minCommitTs, onePcCommitTs, locks } = response;
+  const decided = onePcCommitTs !== 0n;
+  const early = locks.length === 0 && (decided || minCommitTs !== 0n);
+  return {
+    type: "write",
+    modifies,
+    records,
+    response,
+    guards,
+    released,
+    // Readers find the memory locks until the write is applied, so the client need not wait.
+    policy: early ? "onCommitted" : "onApplied",
+    knownStatus: decided ? [{ startTs, commitTs: onePcCommitTs }] : [],
+    frees: false,
+  };
 }

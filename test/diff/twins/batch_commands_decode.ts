@@ -44,7 +44,6 @@ import {
   BATCH_HOT_KEYS_MAX,
   BATCH_MODE_V2,
   BATCH_NO_CONTEXT,
-  BATCH_OP_SECONDARY,
   BATCH_PARAM_COMMAND_CAPACITY,
   BATCH_PARAM_COMMAND_COUNT,
   BATCH_PARAM_COMMANDS,
@@ -62,9 +61,7 @@ import {
   BATCH_STATUS_MISMATCH,
   BATCH_STATUS_OK,
   BATCH_STATUS_TOO_MANY,
-  BATCH_SUB_ASSERTION,
   BATCH_SUB_BYTES,
-  BATCH_SUB_OP,
   BATCH_SUB_VALUE,
   CMD_EMPTY,
   CMD_KV_COMMIT,
@@ -90,37 +87,10 @@ const ALONE: number = -2;
 const CONTEXTS_SEARCHED: number = 16;
 
 const VARINTS = ["number", "small", "unset"] as const;
-type Kind =
-  | (typeof VARINTS)[number]
-  | "context"
-  | "bytes"
-  | "cf"
-  | "keys"
-  | "pairs"
-  | "mutations"
-  | "secondaries"
-  | undefined;
+type Kind = (typeof VARINTS)[number] | "context" | "bytes" | "cf" | "keys" | "pairs" | undefined;
 
 /** A line of assembly/batch_commands_table.ts: the group, then what each field is. */
 type Entry = readonly [group: number, ...fields: Kind[]];
-
-const PREWRITE_FIELDS: readonly Kind[] = [
-  "context",
-  "mutations",
-  "bytes",
-  "number",
-  "number",
-  "small",
-  "bytes",
-  "number",
-  "number",
-  "number",
-  "small",
-  "secondaries",
-  "small",
-  "number",
-  "small",
-];
 
 /** need_expiry changes places with the first unknown field. */
 const PLACES_OF_GET: Readonly<Record<number, number>> = { 5: 1001, 1001: 5 };
@@ -133,18 +103,8 @@ const TABLE: Readonly<Record<number, Entry>> = {
   [CMD_RAW_DELETE]: [BATCH_GROUP_RAW_WRITES, "context", "bytes", "cf", "unset"],
   [CMD_RAW_BATCH_DELETE]: [BATCH_GROUP_RAW_WRITES, "context", "keys", "cf", "unset"],
   [CMD_KV_GET]: [BATCH_GROUP_TXN_READS, "context", "bytes", "number", "unset", "small"],
-  [CMD_KV_COMMIT]: [
-    BATCH_GROUP_TXN_WRITES,
-    "context",
-    "number",
-    "keys",
-    "number",
-    undefined,
-    "small",
-    "bytes",
-    "small",
-  ],
-  [CMD_KV_PREWRITE]: [BATCH_GROUP_TXN_WRITES, ...PREWRITE_FIELDS],
+  [CMD_KV_COMMIT]: [BATCH_GROUP_TXN_WRITES, "context"],
+  [CMD_KV_PREWRITE]: [BATCH_GROUP_TXN_WRITES, "context"],
 };
 
 /** Stores low and high of the varint read last. */
@@ -238,18 +198,14 @@ function takeBytes(to: number, length: number): void {
   seek(pos + length);
 }
 
-/** Fills a sub row from a KvPair or a Mutation; both have the key in field 2, the value in 3. */
-function decodePair(sub: number, end: number, isMutation: boolean): number {
+/** Fills a sub row from a KvPair. */
+function decodePair(sub: number, end: number): number {
   while (pos < end) {
     if (!readTag(end)) return BATCH_STATUS_MALFORMED;
     const tag = low;
     if (tag === 0x12 || tag === 0x1a) {
       if (!readLength(end)) return BATCH_STATUS_MALFORMED;
       takeBytes(tag === 0x12 ? sub : sub + BATCH_SUB_VALUE, low);
-    } else if (isMutation && (tag === 0x08 || tag === 0x20)) {
-      if (!readVarint(end)) return BATCH_STATUS_MALFORMED;
-      if (high !== 0 || low >= 128) return ALONE;
-      put(sub + (tag === 0x08 ? BATCH_SUB_OP : BATCH_SUB_ASSERTION), low);
     } else return ALONE;
   }
   return BATCH_STATUS_OK;
@@ -263,11 +219,9 @@ function addSub(params: number, row: number, kind: Kind, length: number): number
   if (count === word(params + BATCH_PARAM_SUB_CAPACITY)) return FULL;
   const sub = word(params + BATCH_PARAM_SUBS) + count * BATCH_SUB_BYTES;
   fill(sub, 0, BATCH_SUB_BYTES);
-  if (kind === "secondaries") put(sub + BATCH_SUB_OP, BATCH_OP_SECONDARY);
   put(params + BATCH_PARAM_SUB_COUNT, count + 1);
   put(row + BATCH_COMMAND_SUB_COUNT, own + 1);
-  if (kind !== "keys" && kind !== "secondaries")
-    return decodePair(sub, pos + length, kind === "mutations");
+  if (kind !== "keys") return decodePair(sub, pos + length);
   takeBytes(sub, length);
   return BATCH_STATUS_OK;
 }
@@ -315,7 +269,10 @@ function decodeCommand(params: number, row: number, entry: Entry, end: number): 
     if (!readTag(end)) return BATCH_STATUS_MALFORMED;
     const place = entry[0] === BATCH_GROUP_TXN_READS ? PLACES_OF_GET[low >>> 3] : undefined;
     const tag = place === undefined ? low : (place << 3) | (low & 7);
-    status = decodeField(params, row, tag, entry[tag >>> 3] as Kind, end);
+    const kind = entry[tag >>> 3] as Kind;
+    if (kind !== undefined || entry[0] !== BATCH_GROUP_TXN_WRITES) {
+      status = decodeField(params, row, tag, kind, end);
+    } else if (!skipField(tag, end, 0)) return BATCH_STATUS_MALFORMED;
   }
   if (status !== BATCH_STATUS_OK && status !== ALONE) return status;
   if (status === ALONE || word(row + BATCH_COMMAND_CONTEXT) === BATCH_NO_CONTEXT) {

@@ -23,6 +23,7 @@ import { mvccPoint, mvccScan } from "./mvcc_scan.js";
 import { pairsEncode } from "./pairs.js";
 import { raftEntryDecode, raftEntryEncode } from "./raft_entry.js";
 import { readyBatch, readyGroup } from "./ready.js";
+import { TXN_BY_RULES } from "./txn.js";
 import { writeBatchBuild } from "./write_batch.js";
 
 /** For `loadKernels({ backend: TWINS })`. */
@@ -57,6 +58,7 @@ function bindTwins(memory: LinearMemory): KernelFunctions {
     raftEntryEncode: raftEntryEncode.bind(undefined, memory),
     readyBatch: readyBatch.bind(undefined, memory),
     readyGroup: readyGroup.bind(undefined, memory),
+    ...TXN_BY_RULES,
     writeBatchBuild: writeBatchBuild.bind(undefined, memory),
   };
 }

@@ -12,7 +12,7 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     name: "feed_passes_memory_locks",
     what: "the resolved timestamp of a feed passes a commit in one phase that is being written",
     file: "src/storage/resolved_ts/resolver.ts",
-    edits: [{ find: "if (startTs < least)", replace: "if (false)" }],
+    edits: [{ find: "least < ts ? least : ts", replace: "ts" }],
   },
   {
     name: "feed_leaves_max_ts",

@@ -11,7 +11,6 @@ import { HealthController } from "../../../src/server/health.js";
 import type { ServerOptions } from "../../../src/server/index.js";
 import { type BatchCounters, registerServerMetrics } from "../../../src/server/metrics.js";
 import type { Rpc, RpcContext } from "../../../src/server/rpc.js";
-import { sharedKernels } from "./kernels.js";
 
 type Listener = Parameters<ServerInterceptingCallInterface["start"]>[0];
 
@@ -66,13 +65,12 @@ export class BatchPort {
 
   constructor(
     options: ServerOptions,
-    context: RpcContext,
+    context: RpcContext & Required<Pick<RpcContext, "kernels">>,
     counters: BatchCounters,
     rpcs: readonly Rpc[],
     private readonly fail: (error: Error) => void,
   ) {
-    const { clock, logger, storage } = context;
-    const kernels = sharedKernels();
+    const { clock, kernels, logger, storage } = context;
     const metrics = registerServerMetrics(NULL_METRICS, counters, kernels);
     const health = new HealthController(storage.storeId, clock);
     const budget = new ReadBudget(options, NULL_METRICS);

@@ -1,5 +1,6 @@
 /** The kernels of this process; KERNEL selects the build, as in production. */
 import { type Kernels, loadKernels } from "../../../src/kernel/index.js";
+import { TXN_BY_RULES } from "../../diff/twins/txn.js";
 
 let loaded: Kernels | undefined;
 
@@ -7,4 +8,12 @@ let loaded: Kernels | undefined;
 export function sharedKernels(): Kernels {
   loaded ??= loadKernels();
   return loaded;
+}
+
+/** Returns those of a store's gRPC layer. In every third seed they leave all prewrites and commits to the rules. */
+export function serverKernels(seed: bigint): Kernels {
+  const kernels = sharedKernels();
+  return seed % 3n === 0n
+    ? { ...kernels, functions: { ...kernels.functions, ...TXN_BY_RULES } }
+    : kernels;
 }

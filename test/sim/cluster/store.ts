@@ -20,7 +20,7 @@ import type { SimOptions } from "../options.js";
 import type { KvReply, KvRequest } from "../workload/kv.js";
 import { serveKv } from "../workload/service.js";
 import { BatchPort, type FrameSink } from "./batch_port.js";
-import { sharedKernels } from "./kernels.js";
+import { serverKernels, sharedKernels } from "./kernels.js";
 import { probeApplied, probePeers } from "./probe.js";
 import type { StoreEnv, StoreProcess } from "./process.js";
 import { simServerOptions, simStorageOptions, storeOptions } from "./store_options.js";
@@ -87,7 +87,7 @@ export class SimStoreProcess implements StoreProcess {
         this.env.fail(new Error(`${method}: ${served.details}`));
       }
     };
-    const served = entry.serve({ storage, logger: this.env.logger, clock: this.env.host }, request);
+    const served = entry.serve(this.contextOf(storage), request);
     if (served instanceof Promise) served.then(finish, (error: unknown) => this.env.fail(error));
     else finish(served);
   }
@@ -172,10 +172,9 @@ export class SimStoreProcess implements StoreProcess {
     });
     const { drawn, isTxn } = env.options;
     if (drawn !== undefined) {
-      const context = { storage: this.storage, logger, clock: host };
       this.batch = new BatchPort(
         simServerOptions(drawn),
-        context,
+        this.contextOf(this.storage),
         env.newBatchCounters(),
         [...RPCS.values()],
         env.fail,
@@ -183,6 +182,11 @@ export class SimStoreProcess implements StoreProcess {
     }
     if (isTxn || drawn !== undefined) this.storage.start();
     store.startHeartbeats();
+  }
+
+  private contextOf(storage: RaftStorage) {
+    const { host, logger, options } = this.env;
+    return { storage, logger, clock: host, kernels: serverKernels(options.seed) };
   }
 
   private options(): StoreOptions {

@@ -40,7 +40,7 @@ import {
 
 const CONTEXT_NAMES = ["region", "confVer", "version", "peer", "store", "term", "cluster"] as const;
 
-export type DecodedSub = readonly [key: string, value: string, op: number, assertion: number];
+export type DecodedSub = readonly [key: string, value: string];
 
 /** By cmd, the fields that hold bytes. */
 const BYTES_FIELDS: Readonly<Record<number, readonly number[]>> = {
@@ -176,7 +176,7 @@ export class BatchTables {
     const first = this.word(row + BATCH_COMMAND_SUB_FIRST);
     const subs = Array.from({ length: this.word(row + BATCH_COMMAND_SUB_COUNT) }, (_, i) => {
       const sub = this.layout.subs + (first + i) * BATCH_SUB_BYTES;
-      return [this.hex(sub), this.hex(sub + 8), this.word(sub + 16), this.word(sub + 20)] as const;
+      return [this.hex(sub), this.hex(sub + 8)] as const;
     });
     return {
       ...plain,

@@ -73,6 +73,7 @@ export class FakeTxnStorage implements TxnStorage {
   };
 
   /** Each get goes on alone, and each command of a group is recorded by itself. */
+  readonly awaitsCapability = (): undefined => undefined;
   readonly getMany = (): boolean => false;
   readonly scheduler: TxnStorage["scheduler"] = {
     runGroup: (context, commands) => {

@@ -117,7 +117,7 @@ for (const name of ["V1", "V2"] as const) {
         return answer?.Prewrite?.regionError == null;
       });
       const { calls } = served.kernels;
-      const encodings = calls.memcomparableEncode;
+      const before = { ...calls };
       await grouped(
         stage,
         ITEMS.map((i) => prewrite(i, i % 2 === 0)),
@@ -126,7 +126,11 @@ for (const name of ["V1", "V2"] as const) {
         Commit: { context: contextOf(i), keys: [txnKey(i)], startVersion: 400, commitVersion: 401 },
       });
       await grouped(stage, ITEMS.filter((i) => i % 2 === 1).map(commit));
-      assert.is(calls.memcomparableEncode - encodings, 2, "one call for the keys of a turn");
+      assert.is(
+        calls.memcomparableEncode - before.memcomparableEncode,
+        1.5 * ITEMS.length,
+        "each request is packed",
+      );
       const version = fromBigInt(U64_MAX);
       const gets = ITEMS.map((i) => ({ Get: { context: contextOf(i), key: txnKey(i), version } }));
       const answers = await grouped(stage, gets);
