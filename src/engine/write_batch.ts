@@ -11,6 +11,7 @@ import {
   WRITE_BATCH_HEADER,
   WRITE_BATCH_PUT,
 } from "../kernel/index.js";
+import type { RecordVisitor } from "./batch_records.js";
 import { CF_PREFIX, cfUpperBound } from "./cf.js";
 import type { CfName, WriteBatch } from "./types.js";
 
@@ -137,13 +138,6 @@ export function recordsOf(representation: Uint8Array, cf: CfName): WriteRecord[]
   }
   reader.finish();
   return found;
-}
-
-/** Receives records as offsets into their representation; keys carry the CF prefix byte. */
-export interface RecordVisitor {
-  put(keyAt: number, keyEnd: number, valueAt: number, valueEnd: number): void;
-  delete(keyAt: number, keyEnd: number): void;
-  deleteRange(startAt: number, startEnd: number, endAt: number, endEnd: number): void;
 }
 
 const ignore = (): void => {};

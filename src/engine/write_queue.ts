@@ -11,7 +11,8 @@
  */
 
 import { assert, errorMessage, MIB, SpareBuffers, TikvError } from "../base/index.js";
-import { BatchRecords } from "./batch_records.js";
+import { BatchIndex } from "./batch_index.js";
+import type { BatchRecords } from "./batch_records.js";
 import type { WriteObserver, WriteOptions } from "./types.js";
 
 /** Bytes before the records of a representation: u64 sequence, u32 count. */
@@ -199,7 +200,7 @@ export class WriteQueue {
   /** See Engine.observeWrites. */
   observe(observer: WriteObserver): () => void {
     this.observers = [...this.observers, observer];
-    if (this.inFlight !== undefined) observer.beforeWrite(new BatchRecords(this.inFlight.bytes()));
+    if (this.inFlight !== undefined) observer.beforeWrite(new BatchIndex(this.inFlight.bytes()));
     return () => {
       this.observers = this.observers.filter((other) => other !== observer);
     };
@@ -259,7 +260,7 @@ export class WriteQueue {
     const bytes = group.bytes();
     let records: BatchRecords;
     try {
-      records = new BatchRecords(bytes);
+      records = new BatchIndex(bytes);
     } catch (error) {
       this.fail(asError(error));
       return;

@@ -3,7 +3,8 @@
  * still shows what a snapshot shows, and they bring a page that was read from a snapshot up to date.
  */
 import { compareBytes, type KeyRange, lowerBound, MIB } from "../../base/index.js";
-import { BatchRecords } from "../batch_records.js";
+import { BatchIndex } from "../batch_index.js";
+import type { BatchRecords } from "../batch_records.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { WritePort } from "../write_queue.js";
 
@@ -21,7 +22,7 @@ export class RecentWrite {
   ) {}
 
   get records(): BatchRecords {
-    this._records ??= new BatchRecords(this.representation);
+    this._records ??= new BatchIndex(this.representation);
     return this._records;
   }
 
