@@ -40,7 +40,7 @@ const SLAB_BYTES = 16 * 1024;
 /** Most bytes that are copied into a slab at once. */
 const SHARED_COPY_BYTES = SLAB_BYTES / 4;
 /** A long message stays in its frame, unless it would hold more than so many times its own bytes. */
-const FRAME_SHARES_MAX = 4;
+const FRAME_SHARES_MAX = 8;
 
 /**
  * Copies messages whose byte fields are kept. Short messages share slabs, because a separate array

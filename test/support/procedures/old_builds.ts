@@ -10,14 +10,22 @@ const CACHE = join(ROOT, "build/old");
 const MAIN = "build/js/src/cli/main.js";
 const ARCHIVE_BYTES_MAX = 256 << 20;
 
-/** Builds without checking types, and without WebAssembly: both take much longer than the rest. */
+/** These run their kernels as JavaScript twins, which later programs do not contain. */
+const WITH_TWINS = ["74b8804", "f8c8a979"];
+
+/** Builds without checking types, and if possible without WebAssembly: both take long. */
 function build(commit: string, folder: string): void {
-  const paths = ["package.json", "tsconfig.json", "assembly", "proto", "src"];
+  const paths = ["package.json", "tsconfig.json", "asconfig.json", "assembly", "proto", "src"];
   const options = { cwd: ROOT, maxBuffer: ARCHIVE_BYTES_MAX };
   const archive = execFileSync("git", ["archive", commit, ...paths], options);
   execFileSync("tar", ["-x"], { cwd: folder, input: archive });
   symlinkSync("../../../node_modules", join(folder, "node_modules"));
   execFileSync(process.execPath, ["proto/build.mjs"], { cwd: folder });
+  if (!WITH_TWINS.includes(commit)) {
+    const compiler = ["node_modules/assemblyscript/bin/asc.js", "assembly/index.ts"];
+    const flags = ["--target", "release", "--outFile", "build/app/wasm/release.wasm"];
+    execFileSync(process.execPath, [...compiler, ...flags], { cwd: folder });
+  }
   buildSync({
     absWorkingDir: folder,
     entryPoints: ["src/**/*.ts", "assembly/*abi.ts"],
@@ -29,9 +37,9 @@ function build(commit: string, folder: string): void {
 }
 
 /**
- * Returns the program of a commit, whose kernels run as their JavaScript twins. Where the checkout
- * lacks the commit, prints a SKIP line and returns undefined. That is no failure even under
- * RUTILE_REQUIRE_ALL, because nothing can be installed to mend a shallow clone.
+ * Returns the program of a commit. Where the checkout lacks the commit, prints a SKIP line and returns
+ * undefined. That is no failure even under RUTILE_REQUIRE_ALL, because nothing can be installed to mend a
+ * shallow clone.
  */
 export function programOf(commit: string): Program | undefined {
   const folder = join(CACHE, commit);
