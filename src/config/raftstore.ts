@@ -175,8 +175,8 @@ export const RAFTSTORE_FIELDS = {
     1024,
     0,
     COUNT_MAX,
-    "Most log entries that a Region with one replica applies together with their log write, instead " +
-      "of after it; 0 = none. Nothing is visible or acknowledged before it is on disk.",
+    "Most log entries that a Region with one replica applies in place of writing them to its " +
+      "log; 0 = none. Nothing is visible or acknowledged before it is on disk.",
   ),
   "coprocessor.region-split-size": online(
     size("256MiB", "1B", "1TiB", "Size of the parts of a split."),

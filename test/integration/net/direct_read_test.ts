@@ -73,6 +73,12 @@ test("whole messages skip the queue", async () => {
   assert.equal(await exchange(seen.map(frame)), { seen, direct: 3, code: status.OK });
 });
 
+test("so do several in one chunk, up to one that is cut", async () => {
+  const bytes = Buffer.concat(["a", "b", "cc"].map(frame));
+  const { direct, seen } = await exchange([bytes.subarray(0, -1), bytes.subarray(-1)]);
+  assert.equal([seen, direct > 0], [["a", "b", "cc"], true]);
+});
+
 test("joined, compressed and whole messages keep their order", async () => {
   const zipped = frameOf(gzipSync("d")).fill(1, 0, 1);
   const { seen } = await exchange([

@@ -190,9 +190,22 @@ test("entries of any size and number give protobufjs' bytes, and come back", () 
       assert.ok(Buffer.concat(frames).equals(want), "encoded");
       const decoded = CODEC.decodeFrames(frames).flat() as RaftMessage[];
       assert.ok(Buffer.from(framePlain(decoded)).equals(want), "decoded");
+      const shifted = frames.map((frame) => Buffer.concat([Buffer.alloc(5), frame]).subarray(5));
+      const inPlace = CODEC.decodeFrames(shifted, true).flat() as RaftMessage[];
+      assert.ok(Buffer.from(framePlain(inPlace)).equals(want), "decoded in place");
     }),
     { seed: SEED, numRuns: 25 },
   );
+});
+
+test("only a large part of a frame that the decoder owns is not copied", () => {
+  const frame = framePlain([appendTo(1, 6, 1, 300_000), appendTo(2, 6, 1, 5000)]);
+  const areViews = (ownsFrames: boolean): boolean[] =>
+    (CODEC.decodeFrames([frame], ownsFrames).flat() as RaftMessage[]).map(
+      ({ message }) => message?.entries[0]?.data.buffer === frame.buffer,
+    );
+  assert.equal(areViews(true), [true, false]);
+  assert.equal(areViews(false), [false, false]);
 });
 
 test("the entries of a round take one call of the kernel, and those of a frame another", () => {

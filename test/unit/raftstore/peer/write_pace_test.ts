@@ -3,7 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Peer } from "../../../../src/raftstore/index.js";
 import { WritePace } from "../../../../src/raftstore/peer/write_pace.js";
-import { outcomes, RaftCluster } from "../../../support/raft/cluster.js";
+import { outcomes, RaftCluster, type TestStore } from "../../../support/raft/cluster.js";
 
 const WRITE_MS = 2;
 
@@ -60,12 +60,15 @@ async function withNearFollowers() {
 
 test("writes that have waited share an entry, which all replicas apply without a tick", async () => {
   const { cluster, entries, putThree, store } = await withNearFollowers();
+  const follower = cluster.stores.find((each) => each !== store) as TestStore;
+  const { writes } = follower;
   store.holdWrites = true;
   const answers = await putThree();
   store.holdWrites = false;
   for (const done of store.held.splice(0)) done();
   await cluster.settle();
   assert.equal([entries(), ...answers.map(outcomes)], [2, "ok", "ok", "ok"]);
+  assert.is(follower.writes - writes, 3, "the first entry is applied with the log of the second");
   assert.equal(
     cluster.stores.map((each) => each.get("k")),
     ["3", "3", "3"],
