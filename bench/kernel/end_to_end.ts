@@ -1,6 +1,7 @@
 /**
  * What WebAssembly gains end to end: the processor time that `rutile start` takes for an operation
- * of `rutile/client`, on the kernels and on their twins. Both servers run side by side and take turns
+ * of `rutile/client`, on the kernels and on their twins, which for prewrites and commits are the rules.
+ * Both servers run side by side and take turns
  * under the same load, so that a busy machine affects them alike.
  */
 import { type Client, connect } from "../../src/client/index.js";
@@ -13,6 +14,8 @@ import { startNode, usageOf } from "../server/support/processes.js";
 
 const KEYS = 2000;
 const SCAN_ROWS = 100;
+const BATCH_KEYS = 1000;
+const BATCH_WORKERS = 2;
 const WORKERS = 64;
 const VALUE = Buffer.alloc(100, 1);
 /** The series are named like the label `impl` of kernel_calls_total; the first is the base. */
@@ -38,7 +41,11 @@ interface Workload {
   /** Writes one key. It fills the store, and is measured after the reads. */
   readonly put: Operation;
   readonly reads: Readonly<Record<string, Operation>>;
+  /** Writes BATCH_KEYS new keys. */
+  readonly batch?: Operation;
 }
+
+let batches = 0;
 
 /** Raw keys and transactions do not share a store in API V1, so each workload gets its own. */
 const WORKLOADS: Readonly<Record<string, Workload>> = {
@@ -50,6 +57,12 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
     },
   },
   transactional: {
+    batch: (client) => {
+      const prefix = `new${String(batches++).padStart(6, "0")}`;
+      return client.transaction(async (txn) => {
+        for (let i = 0; i < BATCH_KEYS; i++) await txn.put(prefix + keyOf(i), VALUE);
+      });
+    },
     put: (client, i) => client.transaction(async (txn) => txn.put(keyOf(i), VALUE)),
     reads: {
       get: (client, i) => client.transaction((txn) => txn.get(keyOf(i))),
@@ -95,9 +108,14 @@ async function fill({ client }: Side, put: Operation): Promise<void> {
 }
 
 /** Returns the server's microseconds of processor time for one operation. */
-async function costOf({ client, pid }: Side, operation: Operation, ms: number): Promise<number> {
+async function costOf(
+  { client, pid }: Side,
+  operation: Operation,
+  workers: number,
+  ms: number,
+): Promise<number> {
   const before = usageOf(pid).cpuUs;
-  const count = await repeat((index) => operation(client, index), WORKERS, ms);
+  const count = await repeat((index) => operation(client, index), workers, ms);
   return (usageOf(pid).cpuUs - before) / count;
 }
 
@@ -106,13 +124,15 @@ async function compare(
   sides: readonly Side[],
   name: string,
   operation: Operation,
+  workers = WORKERS,
 ): Promise<Report[]> {
   const [rounds, ms] = mode === "smoke" ? [1, 10] : [5, sizeOf("KERNEL_ROUND_MS", 2000)];
   const costs = sides.map((): number[] => []);
   // V8 compiles the hot code during this round, so it does not count.
-  for (const side of sides) await costOf(side, operation, 2 * ms);
+  for (const side of sides) await costOf(side, operation, workers, 2 * ms);
   for (let round = 0; round < rounds; round++) {
-    for (const [i, side] of sides.entries()) costs[i]?.push(await costOf(side, operation, ms));
+    for (const [i, side] of sides.entries())
+      costs[i]?.push(await costOf(side, operation, workers, ms));
   }
   return sides.map(({ series }, i) => figure(name, series, costs[i] ?? [], "-", "us/op", "lower"));
 }
@@ -120,12 +140,22 @@ async function compare(
 /** Bench entry. */
 export async function run(context: BenchContext): Promise<Report[]> {
   const reports: Report[] = [];
-  for (const [kind, { put, reads }] of Object.entries(WORKLOADS)) {
+  for (const [kind, { batch, put, reads }] of Object.entries(WORKLOADS)) {
     await withSides(async (sides) => {
       await Promise.all(sides.map((side) => fill(side, put)));
       for (const [name, operation] of Object.entries({ ...reads, put })) {
         reports.push(...(await compare(context, sides, `server, ${kind} ${name}`, operation)));
       }
+      if (batch === undefined) return;
+      reports.push(
+        ...(await compare(
+          context,
+          sides,
+          `server, ${kind} batch of ${BATCH_KEYS}`,
+          batch,
+          BATCH_WORKERS,
+        )),
+      );
     });
   }
   return reports;

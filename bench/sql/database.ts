@@ -72,23 +72,34 @@ export class Database {
     };
   }
 
+  /** Lets sysbench load its table into a new database, without the index. Returns the number of rows. */
+  async prepare(): Promise<number> {
+    const database = `load${this.seed}`;
+    await this.client.run(`create database ${database}`);
+    await this.spawn("oltp_read_write", database, ["--create_secondary=off", "prepare"]);
+    return this.rows;
+  }
+
   /** Runs a load of sysbench, and returns the number of its transactions. */
   async sysbench(script: string, flags: readonly string[]): Promise<number> {
-    const text = await outputOf(LOADER_CORE, "sysbench", [
+    const text = await this.spawn(script, "test", [...flags, "run"]);
+    const done = Number(/^ +transactions: +(\d+)/m.exec(text)?.[1] ?? 0);
+    if (done === 0) throw new Error(`sysbench ${script} finished no transaction:\n${text}`);
+    return done;
+  }
+
+  private spawn(script: string, database: string, flags: readonly string[]): Promise<string> {
+    return outputOf(LOADER_CORE, "sysbench", [
       script,
       "--db-driver=mysql",
       `--mysql-socket=${this.tidb.socket}`,
       "--mysql-user=root",
-      "--mysql-db=test",
+      `--mysql-db=${database}`,
       `--mysql-ignore-errors=${CONFLICTS}`,
       `--table-size=${this.rows}`,
       `--rand-seed=${++this.seed}`,
       ...flags,
-      "run",
     ]);
-    const done = Number(/^ +transactions: +(\d+)/m.exec(text)?.[1] ?? 0);
-    if (done === 0) throw new Error(`sysbench ${script} finished no transaction:\n${text}`);
-    return done;
   }
 
   async stop(): Promise<void> {

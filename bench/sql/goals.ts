@@ -61,6 +61,10 @@ class SqlLoads {
     });
   }
 
+  prepare(): Load {
+    return this.load("sysbench's load, a row", (db) => db.measure(() => db.prepare()));
+  }
+
   addIndex(): Load {
     const load = this.load("ADD INDEX, a row", async (db) => {
       const sample = await db.measure(async () => {
@@ -101,6 +105,11 @@ function withTidb(load: Load, ...goals: Goal[]): Line {
   return { title, load, metric: BOTH_TIMES, ...(goals.length > 0 && { goals }) };
 }
 
+/** Adds the line of the store's own time, which `--server` compares between builds. */
+function withStore(line: Line): Line[] {
+  return [{ title: line.load.name, load: line.load, metric: SERVER_TIME, hidesPeers: true }, line];
+}
+
 function rowsOf(loads: SqlLoads): Rows {
   const embedded = (factor: number): Goal => ({ factor, of: "embedded" });
   const table = `${TABLE} use index ()`;
@@ -114,12 +123,13 @@ function rowsOf(loads: SqlLoads): Rows {
       withTidb(pointSelect),
     ],
     read_only: [withTidb(loads.sysbench("read_only"))],
-    read_write: [withTidb(loads.sysbench("read_write"), embedded(3))],
+    read_write: withStore(withTidb(loads.sysbench("read_write"), embedded(3))),
     update_index: [withTidb(loads.sysbench("update_index"))],
     sum: [withTidb(sum, embedded(1), NPM_WITHIN_TWICE)],
     count: [withTidb(loads.query("COUNT(*), a row", `select count(*) from ${table}`))],
     group_by: [withTidb(loads.query("GROUP BY, a row", groups))],
-    add_index: [withTidb(loads.addIndex(), embedded(4))],
+    load: withStore(withTidb(loads.prepare())),
+    add_index: withStore(withTidb(loads.addIndex(), embedded(4))),
   };
 }
 
