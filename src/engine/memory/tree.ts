@@ -88,6 +88,16 @@ export function treeIsEmpty(root: TreeNode, start: Uint8Array, end: Uint8Array):
   return !cursor.seek(start) || compareBytes(cursor.key, end) >= 0;
 }
 
+/** Sorted batches add at the end of a leaf and remove at its front, which costs less than `splice`. */
+function insertAt(items: Uint8Array[], index: number, item: Uint8Array): void {
+  if (index === items.length) items.push(item);
+  else items.splice(index, 0, item);
+}
+
+function removeAt(items: Uint8Array[], index: number): Uint8Array | undefined {
+  return index === 0 ? items.shift() : items.splice(index, 1)[0];
+}
+
 function itemsOf(node: TreeNode): number {
   return node.keys.length;
 }
@@ -170,8 +180,8 @@ export class MemoryTree {
         node.values[index] = value;
         return undefined;
       }
-      node.keys.splice(~index, 0, key);
-      node.values.splice(~index, 0, value);
+      insertAt(node.keys, ~index, key);
+      insertAt(node.values, ~index, value);
       this.count++;
       this.sizeBytes += key.length + value.length;
     } else {
@@ -202,8 +212,8 @@ export class MemoryTree {
     if (node.leaf) {
       const index = find(node.keys, key);
       if (index < 0) return undefined;
-      node.keys.splice(index, 1);
-      return node.values.splice(index, 1)[0];
+      removeAt(node.keys, index);
+      return removeAt(node.values, index);
     }
     const index = childIndex(node, key);
     const child = this.own(node.children[index] as TreeNode);

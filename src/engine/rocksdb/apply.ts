@@ -9,7 +9,8 @@
  * applied; applying the batch again ends in the same state. Reads of the newest state may see that
  * prefix missing; snapshots do not.
  */
-import { compareBytes, EMPTY_BYTES } from "../../base/index.js";
+import { assert, compareBytes, EMPTY_BYTES } from "../../base/index.js";
+import { BatchIndex } from "../batch_index.js";
 import { UnsyncedRecords } from "../check/unsynced.js";
 import { writeRecords } from "../write_batch.js";
 import type { NativeBatch, NativeDb } from "./native.js";
@@ -58,9 +59,25 @@ export class Applier {
 
   /**
    * Applies `representation`. Rejects with the binding's error, or with KV:Engine:Codec for damaged
-   * bytes; then no record is applied, except for chunks of a large range delete before the damage.
+   * bytes; then no record is applied.
    */
   async apply(representation: Uint8Array, sync: boolean): Promise<void> {
+    const records = new BatchIndex(representation);
+    if (records.hasRanges) return await this.applyWithRanges(representation, sync);
+    const batch = this.db.batch();
+    const { buffer, byteOffset } = representation;
+    const view = (at: number, end: number): Uint8Array =>
+      new Uint8Array(buffer, byteOffset + at, end - at);
+    records.visit({
+      put: (keyAt, keyEnd, valueAt, valueEnd) =>
+        batch.put(view(keyAt, keyEnd), view(valueAt, valueEnd)),
+      delete: (keyAt, keyEnd) => batch.delete(view(keyAt, keyEnd)),
+      deleteRange: () => assert(false, "the batch has no range"),
+    });
+    await this.write(batch, sync);
+  }
+
+  private async applyWithRanges(representation: Uint8Array, sync: boolean): Promise<void> {
     const batch = this.db.batch();
     let index = 0;
     for (const record of writeRecords(representation)) {
