@@ -1,5 +1,6 @@
 /**
- * Looks for seeds that find the planted bugs, and writes them to bugs/found.json. Outside the gate:
+ * Looks for seeds that find the planted bugs, and writes them to bugs/found.json. It tries the recorded
+ * seed first. Outside the gate:
  *
  *   node build/js/test/sim/bugs/search.js [--seeds A..B] [NAME…]
  */
@@ -47,14 +48,16 @@ async function main(): Promise<void> {
     options: { seeds: { type: "string", default: "0..100" } },
   });
   const [from, to] = values.seeds.split("..").map(Number) as [number, number];
-  const found = readFound();
   for (const bug of BUGS) {
     const { name } = bug;
     if (positionals.length > 0 ? !positionals.includes(name) : CATCHERS.has(name)) continue;
-    const hit = await search(bug, from, to);
+    const known = readFound()[name]?.seed;
+    const kept = known === undefined ? undefined : await search(bug, known, known + 1);
+    const hit = kept ?? (await search(bug, from, to));
     console.log(`${name}: ${hit === undefined ? "not found" : `${hit.seed}, ${hit.checker}`}`);
     if (hit === undefined) continue;
-    found[name] = hit;
+    // Another search may have written to the file meanwhile.
+    const found = { ...readFound(), [name]: hit };
     const sorted = Object.fromEntries(Object.entries(found).sort(([a], [b]) => (a < b ? -1 : 1)));
     writeFileSync(FOUND, `${JSON.stringify(sorted, null, 2)}\n`);
   }

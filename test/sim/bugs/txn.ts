@@ -100,6 +100,20 @@ export const TXN_BUGS: readonly Bug[] = [
     edits: [{ find: "guard.publish(lock);", replace: "" }],
   },
   {
+    name: "kernel_locks_not_published",
+    what: "the same, where a kernel has run the prewrite",
+    file: "src/txn/kernel/writer.ts",
+    workload: "txn",
+    edits: [{ find: "guards = tryOnePc || useAsyncCommit", replace: "guards = false" }],
+  },
+  {
+    name: "kernel_gets_no_versions",
+    what: "a kernel prewrites without the newest versions of the keys",
+    file: "src/txn/kernel/writer.ts",
+    workload: "txn",
+    edits: [{ find: "reader.newest(seeker)", replace: "NO_TABLE" }],
+  },
+  {
     name: "one_pc_below_reads",
     what: "1PC and async commit leave max_ts out of min_commit_ts",
     file: "src/txn/actions/prewrite_txn.ts",
