@@ -17,7 +17,7 @@ export const DIRECT = {
   /**
    * Request: start_ts if the caller has one, a PrewriteRequest for one phase without timestamps, and an
    * empty part if that has expiries. Those count from the present.
-   * Answer: the PrewriteResponse, and a new timestamp for a caller that has brought one.
+   * Answer: commit_ts, or 0 if nothing is committed; and a new timestamp for a caller that has brought one.
    */
   write: "/link/Write",
   /**

@@ -59,6 +59,20 @@ export class WireWriter {
     this.varint(value);
   }
 
+  /** As `field`, for any u64. It takes at most 11 bytes. */
+  u64Field(tag: number, value: bigint): void {
+    const low = Number(value & 0x3fffn);
+    const high = Number(value >> 14n);
+    if (high === 0) {
+      this.field(tag, low);
+      return;
+    }
+    this.bytes[this.at++] = tag;
+    this.bytes[this.at++] = low | 0x80;
+    this.bytes[this.at++] = (low >>> 7) | 0x80;
+    this.varint(high);
+  }
+
   /** Tag and length of a field whose content follows; written for an empty one as well. */
   open(tag: number, length: number): void {
     this.bytes[this.at++] = tag;

@@ -5,16 +5,14 @@
  */
 import { EMPTY_BYTES, keyInRange, MIB } from "../../base/index.js";
 import { DIRECT, leadingU64, type Part, packParts, partsOf, u64Bytes } from "../../link/index.js";
-import { kvrpcpb, toBigInt } from "../../pb/index.js";
 import { TXN_BATCH_GET_KEYS_MAX } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
-import { regionErrorText } from "../region/error.js";
 import type { DirectReply } from "../rpc/direct_port.js";
 import type { TxnClientContext } from "./context.js";
 import { type DirectMutation, prewriteBytes } from "./single/prewrite_bytes.js";
 
-/** A larger write would hold up the store's other requests, so it goes in parts. */
-const WRITE_BYTES_MAX = MIB;
+/** The records of a larger write may not fit into one entry of the log. */
+const WRITE_BYTES_MAX = 2 * MIB;
 
 /** What has become of a direct write. */
 export interface DirectOutcome {
@@ -125,9 +123,5 @@ export async function writeDirect(
   );
   if (!reply?.ok) return { commitTs: 0n, ...(reply?.error.sent && { doubt: reply.error.message }) };
   const parts = partsOf(reply.value);
-  if (parts?.[0] === undefined) return { commitTs: 0n, parts };
-  const { onePcCommitTs, regionError } = kvrpcpb.PrewriteResponse.decode(parts[0]);
-  if (regionError?.undeterminedResult) return { commitTs: 0n, doubt: regionErrorText(regionError) };
-  // Should a store lock the keys instead, that commits nothing, and the locks expire.
-  return { commitTs: toBigInt(onePcCommitTs), parts };
+  return { commitTs: u64Of(parts?.[0]), parts };
 }

@@ -14,36 +14,30 @@ import {
   UPDATE,
   u64Bytes,
 } from "../../link/index.js";
-import { fromBigInt, kvrpcpb, MalformedWire, toBigInt } from "../../pb/index.js";
-import { newExecDetails, type TxnContext, type TxnPair } from "../../storage/index.js";
-import { isOtherCluster } from "../context.js";
-import { type Answer, answered, isStatus, type Rpc, type RpcContext, type Served } from "../rpc.js";
-import { txnContext } from "../txn/context.js";
+import { fromBigInt, kvrpcpb, MalformedWire, toBigInt, WireWriter } from "../../pb/index.js";
+import { newExecDetails, type Storage, type TxnPair } from "../../storage/index.js";
+import { unavailable } from "../grpc_status.js";
+import { type Answer, answered } from "../rpc.js";
+import type { CommitReply, DirectCommits } from "./commits.js";
 
 const { Op } = kvrpcpb;
 const DECLINED = EMPTY_BYTES;
+const TAG_START_TS = 0x20;
+const TAG_MIN_COMMIT_TS = 0x50;
+const STAMPS_BYTES_MAX = 22;
 const SMALL_NUMBER = /^-?\d{1,15}$/;
 
-interface KnownContext {
-  readonly bytes: Uint8Array;
-  readonly message: kvrpcpb.Context;
-  readonly ctx: TxnContext;
-}
-
 export class DirectCalls {
-  /** Most calls have the context of the one before. */
-  private known: KnownContext | undefined;
-
   constructor(
-    private readonly context: RpcContext,
-    private readonly prewrite: Rpc,
+    private readonly storage: Storage,
+    private readonly commits: DirectCommits,
     private readonly timestamps: TimestampSource,
   ) {}
 
   read(request: Uint8Array, nowTs: bigint): Answer<Uint8Array> {
     const parts = needed(partsOf(request));
-    const { txn } = this.context.storage;
-    const { ctx } = this.contextOf(parts[0]);
+    const { txn } = this.storage;
+    const { ctx } = this.commits.contextOf(needed(parts[0]));
     const ts = parts[1] ? leadingU64(parts[1]) : nowTs;
     if (parts.length === 3) {
       return answered(txn.get(ctx, keyFromRaw(needed(parts[2])), ts, newExecDetails()), (reply) => {
@@ -60,22 +54,19 @@ export class DirectCalls {
 
   write(request: Uint8Array, nowTs: bigint): Answer<LinkAnswer> {
     const [start, body, hasExpiries] = needed(partsOf(request));
-    // Protobuf merges messages that follow each other.
-    const stamps = kvrpcpb.PrewriteRequest.encode(stampsOf(start, nowTs)).finish();
-    const whole = Buffer.concat([
+    const whole = stamped(
       hasExpiries ? expiringFrom(needed(body), nowTs) : needed(body),
-      stamps,
-    ]);
-    return answered(this.prewrite.serve(this.context, whole), (served) =>
-      this.written(served, start),
+      start,
+      nowTs,
     );
+    return this.commits.run(whole).then((reply) => this.written(reply, start));
   }
 
   async update(request: Uint8Array, nowTs: bigint): Promise<LinkAnswer> {
     const [start, context, given, kind, operand, value, life] = needed(partsOf(request));
-    const { ctx, message } = this.contextOf(context);
+    const { ctx, message } = this.commits.contextOf(needed(context));
     const key = needed(given);
-    const reply = await this.context.storage.txn.get(ctx, keyFromRaw(key), nowTs, newExecDetails());
+    const reply = await this.storage.txn.get(ctx, keyFromRaw(key), nowTs, newExecDetails());
     if (!reply.ok) return DECLINED;
     const { expiresTs: keptTs = 0n, value: present } = reply.value;
     const seen = [present, u64Bytes(keptTs), u64Bytes(nowTs)];
@@ -87,32 +78,25 @@ export class DirectCalls {
       ? { op, key, value: next, expiresTs: fromBigInt(expiresTs) }
       : { op: Op.Del, key };
     // start_ts is not above the read, so whatever is written after the read is a conflict.
-    const whole = kvrpcpb.PrewriteRequest.encode({
+    const body = kvrpcpb.PrewriteRequest.encode({
       context: message,
       mutations: [mutation],
       primaryLock: key,
       txnSize: 1,
       tryOnePc: true,
-      ...stampsOf(start, nowTs),
     }).finish();
-    return this.written(await this.prewrite.serve(this.context, whole), start, seen);
+    return this.written(await this.commits.run(stamped(body, start, nowTs)), start, seen);
   }
 
-  private written(served: Served, start: Part, seen: readonly Part[] = []): Answer<LinkAnswer> {
-    if (isStatus(served)) return served;
+  private written(reply: CommitReply, start: Part, seen: readonly Part[] = []): Answer<LinkAnswer> {
+    const failure =
+      reply?.ok === false && reply.error.type === "region" ? reply.error.error : undefined;
+    if (failure?.kind === "undetermined") return unavailable(failure.message);
+    // Should the store lock the keys instead, that commits nothing, and the locks expire.
+    const commitTs = u64Bytes(reply?.ok ? reply.value.onePcCommitTs : 0n);
     return answered(start && this.timestamps(1), (ts) =>
-      packParts([served, typeof ts === "bigint" ? u64Bytes(ts) : undefined, ...seen]),
+      packParts([commitTs, typeof ts === "bigint" ? u64Bytes(ts) : undefined, ...seen]),
     );
-  }
-
-  private contextOf(part: Part): KnownContext {
-    if (this.known !== undefined && equalBytes(this.known.bytes, needed(part))) return this.known;
-    const bytes = Buffer.from(needed(part));
-    const message = kvrpcpb.Context.decode(bytes);
-    // Without a context no Region is found, so the call is declined.
-    const isForeign = isOtherCluster(message, this.context.storage.clusterId);
-    this.known = { bytes, message, ctx: txnContext(isForeign ? null : message) };
-    return this.known;
   }
 }
 
@@ -121,10 +105,13 @@ function needed<T>(part: T | undefined): T {
   return part;
 }
 
-/** No snapshot that exists already may see the commit. */
-function stampsOf(start: Part, nowTs: bigint): kvrpcpb.IPrewriteRequest {
-  if (start === undefined) return { startVersion: fromBigInt(nowTs) };
-  return { startVersion: fromBigInt(leadingU64(start)), minCommitTs: fromBigInt(nowTs + 1n) };
+/** Returns a PrewriteRequest with its timestamps. No snapshot that exists already may see the commit. */
+function stamped(body: Uint8Array, start: Part, nowTs: bigint): Uint8Array {
+  const writer = new WireWriter(Buffer.allocUnsafe(body.length + STAMPS_BYTES_MAX));
+  writer.append(body);
+  writer.u64Field(TAG_START_TS, start ? leadingU64(start) : nowTs);
+  if (start) writer.u64Field(TAG_MIN_COMMIT_TS, nowTs + 1n);
+  return writer.bytes.subarray(0, writer.at);
 }
 
 function expiryOf(life: bigint, nowTs: bigint): bigint {

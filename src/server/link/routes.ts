@@ -17,6 +17,7 @@ import { marksHandlers, type RecallMarks } from "../marks_service.js";
 import { readersHandlers } from "../readers_service.js";
 import { isStatus, onThrown, type Rpc, type RpcContext, type Served } from "../rpc.js";
 import { TXN_RPCS } from "../txn/service.js";
+import { DirectCommits } from "./commits.js";
 import { DirectCalls } from "./direct.js";
 
 export interface StoreRouteDeps extends RpcContext {
@@ -54,15 +55,14 @@ function admitting(context: RpcContext, budget: ReadBudget): (rpc: Rpc) => CallR
     });
 }
 
-function rpcOf(name: Rpc["method"]): Rpc {
-  return TXN_RPCS.find(({ method }) => method === name) as Rpc;
-}
+/** A direct read waits for the budget as this method does. */
+const BATCH_GET = TXN_RPCS.find(({ method }) => method === "KvBatchGet") as Rpc;
 
 export function storeRoutes(deps: StoreRouteDeps): Routes {
   const { budget, recallMarks, storage, timestamps } = deps;
   const context = { isLinked: true, ...deps };
   const routeOf = admitting(context, budget);
-  const direct = new DirectCalls(context, rpcOf("KvPrewrite"), timestamps);
+  const direct = new DirectCalls(storage, new DirectCommits(storage, deps.kernels), timestamps);
   const serving = (call: keyof typeof DIRECT) => {
     const failed = (error: unknown): Served => onThrown(context, DIRECT[call], error);
     return (request: Uint8Array): Served | Promise<Served> => {
@@ -77,7 +77,7 @@ export function storeRoutes(deps: StoreRouteDeps): Routes {
   const read = serving("read");
   return [
     ...TXN_RPCS.map((rpc) => [`/tikvpb.Tikv/${rpc.method}`, routeOf(rpc)] as const),
-    [DIRECT.read, routeOf({ ...rpcOf("KvBatchGet"), serve: (_, request) => read(request) })],
+    [DIRECT.read, routeOf({ ...BATCH_GET, serve: (_, request) => read(request) })],
     [DIRECT.write, serving("write")],
     [DIRECT.update, serving("update")],
     ...routesOf("rutilepb.ChangeFeed", watchHandlers(storage)),

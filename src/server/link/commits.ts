@@ -1,0 +1,90 @@
+/**
+ * Commits the direct writes of links in one phase. Those that arrive in one batch with one context run as a group,
+ * as the prewrites of a turn of BatchCommands do. Hot path.
+ */
+import { equalBytes } from "../../base/index.js";
+import { type Kernels, TXN_CONTEXT } from "../../kernel/index.js";
+import { kvrpcpb } from "../../pb/index.js";
+import {
+  type GroupedCommand,
+  newExecDetails,
+  type Storage,
+  type TxnContext,
+  type TxnReply,
+} from "../../storage/index.js";
+import { type PrewriteResult, TxnBlock } from "../../txn/index.js";
+import { isOtherCluster } from "../context.js";
+import { txnContext } from "../txn/context.js";
+import { PackedPrewrite } from "../txn/packed.js";
+import { prewriteRequest } from "../txn/requests.js";
+
+/** Undefined: the request is invalid. */
+export type CommitReply = TxnReply<PrewriteResult> | undefined;
+
+interface KnownContext {
+  readonly bytes: Uint8Array;
+  readonly message: kvrpcpb.Context;
+  readonly ctx: TxnContext;
+}
+
+const RESOLVED = Promise.resolve();
+
+export class DirectCommits {
+  /** Most calls have the context of the one before. */
+  private known: KnownContext | undefined;
+  private group:
+    | { readonly ctx: TxnContext; readonly commands: GroupedCommand<"prewrite">[] }
+    | undefined;
+
+  constructor(
+    private readonly storage: Storage,
+    private readonly kernels: Kernels,
+  ) {}
+
+  contextOf(encoded: Uint8Array): KnownContext {
+    if (this.known !== undefined && equalBytes(this.known.bytes, encoded)) return this.known;
+    const bytes = Buffer.from(encoded);
+    const message = kvrpcpb.Context.decode(bytes);
+    this.known = { bytes, message, ctx: this.checked(message) };
+    return this.known;
+  }
+
+  /** Runs an encoded PrewriteRequest. */
+  run(bytes: Uint8Array): Promise<CommitReply> {
+    const block = TxnBlock.pack(this.kernels, bytes, false);
+    if (block === undefined) return this.runAlone(bytes);
+    const { ctx, message } = this.contextOf(block.bytesOf(TXN_CONTEXT));
+    const request = new PackedPrewrite(block, message);
+    if (this.storage.txn.awaitsCapability(request)) return this.runAlone(bytes);
+    return new Promise((answer, fail) => {
+      this.groupOf(ctx).push({ request, details: newExecDetails(), answer, fail });
+    });
+  }
+
+  private groupOf(ctx: TxnContext): GroupedCommand<"prewrite">[] {
+    if (this.group?.ctx === ctx) return this.group.commands;
+    const commands: GroupedCommand<"prewrite">[] = [];
+    this.group = { ctx, commands };
+    void RESOLVED.then(() => {
+      this.group = undefined;
+      this.storage.txn.scheduler.runGroup(ctx, commands);
+    });
+    return commands;
+  }
+
+  private async runAlone(bytes: Uint8Array): Promise<CommitReply> {
+    const message = kvrpcpb.PrewriteRequest.decode(bytes);
+    const request = prewriteRequest(message);
+    if (!request.ok) return undefined;
+    return this.storage.txn.run<"prewrite">(
+      this.checked(message.context),
+      request.value,
+      newExecDetails(),
+    );
+  }
+
+  /** The context of another cluster becomes one that names no Region. */
+  private checked(message: kvrpcpb.Context | null): TxnContext {
+    return txnContext(isOtherCluster(message, this.storage.clusterId) ? null : message);
+  }
+}
