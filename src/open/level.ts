@@ -7,7 +7,6 @@ import {
   AbstractSnapshot,
 } from "abstract-level";
 import {
-  concatBytes,
   invalidValueText,
   type KeyRange,
   keyInRange,
@@ -32,16 +31,21 @@ export interface RutileLevelOptions<K, V> extends AbstractDatabaseOptions<K, V> 
   readonly client?: OpenOptions;
 }
 
+/** Text comes as it is, because abstract-level would take longer to encode it than a store takes to write it. */
+type Encoded = Uint8Array | string;
+
 /** The options that abstract-level passes on, with keys encoded. */
 interface ReadOptions {
+  readonly keyEncoding?: string;
+  readonly valueEncoding?: string;
   readonly snapshot?: LevelSnapshot | null;
 }
 
 interface RangeOptions extends ReadOptions {
-  readonly gt?: Uint8Array;
-  readonly gte?: Uint8Array;
-  readonly lt?: Uint8Array;
-  readonly lte?: Uint8Array;
+  readonly gt?: Encoded;
+  readonly gte?: Encoded;
+  readonly lt?: Encoded;
+  readonly lte?: Encoded;
   readonly reverse: boolean;
   /** -1: all. */
   readonly limit: number;
@@ -49,8 +53,8 @@ interface RangeOptions extends ReadOptions {
 }
 
 type Operation =
-  | { readonly type: "put"; readonly key: Uint8Array; readonly value: Uint8Array }
-  | { readonly type: "del"; readonly key: Uint8Array };
+  | { readonly type: "put"; readonly key: Encoded; readonly value: Encoded }
+  | { readonly type: "del"; readonly key: Encoded };
 
 /** Keys that one transaction of clear() deletes. */
 const CLEARED_AT_ONCE = 1024;
@@ -100,7 +104,11 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     }
     const supports = { has: true, explicitSnapshots: true, permanence: source !== IN_MEMORY };
     super(
-      { ...supports, encodings: { view: true }, additionalMethods: { approximateSize: true } },
+      {
+        ...supports,
+        encodings: { view: true, utf8: true },
+        additionalMethods: { approximateSize: true },
+      },
       others,
     );
     this.source = new AdapterClient(source, shared === undefined ? client : { ...client, shared });
@@ -119,10 +127,10 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
   ): Promise<number> {
     if (this.status !== "open") await this.open({ passive: true });
     const encoding = this.keyEncoding<Key, Key>(options.keyEncoding as never);
-    const bytesOf = (what: string, key: Key): Uint8Array => {
+    const bytesOf = (what: string, key: Key): Encoded => {
       if (key === undefined || key === null)
         throw invalidArgument(invalidValueText(what, key, "a key"));
-      return encoding.encode(key) as Uint8Array;
+      return encoding.encode(key) as Encoded;
     };
     const range = this.rangeOf({ gte: bytesOf("start", start), lt: bytesOf("end", end) });
     let [pairs, bytes] = [0, 0];
@@ -144,35 +152,40 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
   }
 
   protected async _get(
-    key: Uint8Array,
-    { snapshot }: ReadOptions,
-  ): Promise<Uint8Array | undefined> {
-    if (snapshot) return (await snapshot.taking).get(this.keyOf(key));
-    return this.beforeWrites(this.client.get(this.keyOf(key)));
+    key: Encoded,
+    { snapshot, valueEncoding }: ReadOptions,
+  ): Promise<Encoded | undefined> {
+    const own = this.keyOf(key);
+    const value = await (snapshot
+      ? (await snapshot.taking).get(own)
+      : this.beforeWrites(this.client.get(own)));
+    return value && inFormat(value, valueEncoding);
   }
 
   protected async _getMany(
-    keys: readonly Uint8Array[],
-    { snapshot }: ReadOptions,
-  ): Promise<(Uint8Array | undefined)[]> {
+    keys: readonly Encoded[],
+    { snapshot, valueEncoding }: ReadOptions,
+  ): Promise<(Encoded | undefined)[]> {
     const own = keys.map((key) => this.keyOf(key));
-    if (snapshot) return (await snapshot.taking).batchGet(own);
-    return this.beforeWrites(this.client.batchGet(own));
+    const values = await (snapshot
+      ? (await snapshot.taking).batchGet(own)
+      : this.beforeWrites(this.client.batchGet(own)));
+    return values.map((value) => value && inFormat(value, valueEncoding));
   }
 
-  protected async _has(key: Uint8Array, options: ReadOptions): Promise<boolean> {
+  protected async _has(key: Encoded, options: ReadOptions): Promise<boolean> {
     return (await this._get(key, options)) !== undefined;
   }
 
-  protected async _hasMany(keys: readonly Uint8Array[], options: ReadOptions): Promise<boolean[]> {
+  protected async _hasMany(keys: readonly Encoded[], options: ReadOptions): Promise<boolean[]> {
     return (await this._getMany(keys, options)).map((value) => value !== undefined);
   }
 
-  protected _put(key: Uint8Array, value: Uint8Array): Promise<void> {
+  protected _put(key: Encoded, value: Encoded): Promise<void> {
     return this._batch([{ type: "put", key, value }]);
   }
 
-  protected _del(key: Uint8Array): Promise<void> {
+  protected _del(key: Encoded): Promise<void> {
     return this._batch([{ type: "del", key }]);
   }
 
@@ -180,7 +193,7 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     const batch = this.client.batch();
     const keys = operations.map((operation) => {
       const key = this.keyOf(operation.key);
-      if (operation.type === "put") batch.put(key, operation.value);
+      if (operation.type === "put") batch.put(key, wellFormed(operation.value));
       else batch.delete(key);
       return key;
     });
@@ -189,6 +202,8 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
 
   protected _clear(options: RangeOptions): Promise<void> {
     const range = this.rangeOf(options);
+    if (!options.snapshot && options.limit < 0)
+      return this.inOrder(range, () => this.client.deleteRange(range));
     return this.inOrder(range, async () => {
       const source = (await options.snapshot?.taking) ?? this.client;
       const keys: Uint8Array[] = [];
@@ -203,18 +218,18 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     return new LevelSnapshot(this.beforeWrites(this.client.snapshot()), options);
   }
 
-  protected _iterator(options: RangeOptions): AbstractIterator<this, Uint8Array, Uint8Array> {
+  protected _iterator(options: RangeOptions): AbstractIterator<this, Encoded, Encoded> {
     const taking = options.snapshot?.taking ?? this.beforeWrites(this.client.snapshot());
     const scanned = { prefix: this.start, range: this.rangeOf(options), taking };
     return new LevelIterator(this, options, scanned);
   }
 
   private rangeOf({ gt, gte, lt, lte }: Partial<RangeOptions>): KeyRange {
-    const from = gte ?? (gt && nextKey(gt));
-    const to = lte ? nextKey(lte) : lt;
+    const at = (key?: Encoded) => (key === undefined ? undefined : this.keyOf(key));
+    const after = (key?: Encoded) => (key === undefined ? undefined : nextKey(this.keyOf(key)));
     return {
-      start: from ? this.keyOf(from) : this.start,
-      end: to ? this.keyOf(to) : prefixNext(this.start),
+      start: at(gte) ?? after(gt) ?? this.start,
+      end: after(lte) ?? at(lt) ?? prefixNext(this.start),
     };
   }
 
@@ -224,15 +239,32 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     return this.writes.run(span, () => earlierReads.then(write));
   }
 
-  private keyOf(key: Uint8Array): Uint8Array {
-    // From Node's pool: a long key would else need memory of its own.
-    return Buffer.concat([this.start, key]);
+  private keyOf(key: Encoded): Uint8Array {
+    return prefixed(this.start, key);
   }
 
   private beforeWrites<T>(read: Promise<T>): Promise<T> {
     this.earlierReads = Promise.allSettled([this.earlierReads, read]).then(() => undefined);
     return read;
   }
+}
+
+/** The result is from Node's pool: a long key would else need memory of its own. */
+function prefixed(prefix: Uint8Array, key: Encoded): Uint8Array {
+  const whole = Buffer.allocUnsafe(prefix.length + Buffer.byteLength(key));
+  whole.set(prefix);
+  if (typeof key === "string") whole.write(key, prefix.length);
+  else whole.set(key, prefix.length);
+  return whole;
+}
+
+/** Level replaces half of a surrogate pair, which the client would refuse. */
+function wellFormed(value: Encoded): Encoded {
+  return typeof value === "string" ? value.toWellFormed() : value;
+}
+
+function inFormat(bytes: Uint8Array, format: string | undefined): Encoded {
+  return format === "utf8" ? Buffer.from(bytes).toString() : bytes;
 }
 
 /** What an iterator reads; the keys of `range` have the prefix. */
@@ -246,7 +278,7 @@ function scanOptions({ limit, reverse }: RangeOptions, keyOnly: boolean): ScanOp
   return { reverse, keyOnly, limit: limit < 0 ? Infinity : limit };
 }
 
-class LevelIterator<D> extends AbstractIterator<D, Uint8Array, Uint8Array> {
+class LevelIterator<D> extends AbstractIterator<D, Encoded, Encoded> {
   /** What the last seek has left of the range; undefined: nothing. */
   private rest: KeyRange | undefined;
   private pairs: Scan | undefined;
@@ -260,17 +292,22 @@ class LevelIterator<D> extends AbstractIterator<D, Uint8Array, Uint8Array> {
     this.rest = scanned.range;
   }
 
-  async _next(): Promise<[Uint8Array, Uint8Array] | undefined> {
+  async _next(): Promise<[Encoded, Encoded] | undefined> {
     if (this.rest === undefined) return undefined;
     const how = scanOptions(this.options, this.options.values === false);
     this.pairs ??= (await this.scanned.taking).scan(this.rest, how);
     const { done, value: pair } = await this.pairs.next();
-    return done ? undefined : [pair.key.slice(this.scanned.prefix.length), pair.value];
+    if (done) return undefined;
+    const { keyEncoding, valueEncoding } = this.options;
+    return [
+      inFormat(pair.key.slice(this.scanned.prefix.length), keyEncoding),
+      inFormat(pair.value, valueEncoding),
+    ];
   }
 
-  _seek(target: Uint8Array): void {
+  _seek(target: Encoded): void {
     const { end, start } = this.scanned.range;
-    const key = concatBytes(this.scanned.prefix, target);
+    const key = prefixed(this.scanned.prefix, target);
     const rest = this.options.reverse ? { start, end: nextKey(key) } : { start: key, end };
     this.rest = keyInRange(key, start, end) ? rest : undefined;
     void this.pairs?.return();
