@@ -9,9 +9,9 @@ export interface RangeCacheLimits {
 }
 
 /**
- * A load costs as much as 10 misses on the npm binding and 30 on librocksdb. So with 128 misses for
- * each load, a working set that does not fit is read at most a quarter slower than without a cache.
+ * A load costs as much as 30 misses that share their trips to another thread. So with 256 misses for
+ * each load, a working set that does not fit is read about an eighth slower than without a cache.
  */
 export function rangeCacheLimits(capacityBytes: number): RangeCacheLimits {
-  return { capacityBytes, pageBytes: 32 * 1024, missesPerLoad: 128 };
+  return { capacityBytes, pageBytes: 32 * 1024, missesPerLoad: 256 };
 }

@@ -52,9 +52,11 @@ const JOB_BYTES = 2 * MIB;
  * machine the trip alone takes JOB_MS, and jobs would shrink until each need pays for a trip.
  */
 const BACKLOG_NEEDS = 16;
-/** A disk that delivers a block sooner than this is the system's cache, where more jobs gain nothing. */
-const FAST_BLOCK_MS = 0.1;
+/** A disk that delivers a block sooner than this keeps up with the event loop, so more jobs gain nothing. */
+const FAST_BLOCK_MS = 0.25;
 const FAST_JOBS_MAX = 2;
+/** On such a disk fewer needs wait for the running job, so that they share a trip, and their answers a turn. */
+const FAST_NEEDS_MIN = 64;
 const BLOCK_BYTES = 4 * KIB;
 /** The weight that the past keeps with each job. */
 const DECAY = 0.75;
@@ -130,9 +132,10 @@ export class Fetcher<S extends DiskSnapshot> {
   private dispatch(): void {
     const { bytes, ms, needs } = this.past;
     const isFast = ms / (needs + bytes / BLOCK_BYTES) < FAST_BLOCK_MS;
+    if (isFast && this.isBusy && this.unsentUpTo(FAST_NEEDS_MIN) < FAST_NEEDS_MIN) return;
     const jobsMax = isFast ? Math.min(FAST_JOBS_MAX, this.port.jobsMax) : this.port.jobsMax;
     const backlog = this.unsentUpTo(BACKLOG_NEEDS * jobsMax) / jobsMax;
-    const inTime = Math.max((needs * JOB_MS) / ms, backlog);
+    const inTime = Math.max((needs * JOB_MS) / ms, isFast ? FAST_NEEDS_MIN : backlog);
     const size = Math.ceil(Math.min(JOB_NEEDS_MAX, inTime, (needs * JOB_BYTES) / bytes));
     while (this.queue.size > 0 && this.jobs.size < jobsMax) this.start(this.nextJob(size));
   }

@@ -21,6 +21,7 @@ import {
 import type { Engine, TableFiles, TableSample } from "../../../engine/index.js";
 import type { JobScheduler } from "../../../pace/index.js";
 import type { RegionRouter } from "../../../raftstore/index.js";
+import { DeathWatch } from "./deaths.js";
 import { effortOf, planCompaction, roomFor } from "./plan.js";
 import type { RawLeftovers } from "./raw_leftovers.js";
 import { sumByRegion } from "./regions.js";
@@ -54,7 +55,7 @@ const FLUSH_BYTES_MIN = 8 * MIB;
 const FLUSH_SPAN = { first: Uint8Array.of(0), last: Uint8Array.of(1) };
 
 export interface ReclaimerDeps {
-  readonly engine: Pick<Engine, "snapshot" | "snapshotForSamples" | "stats">;
+  readonly engine: Pick<Engine, "observeWrites" | "snapshot" | "snapshotForSamples" | "stats">;
   readonly tables: TableFiles;
   readonly router: Pick<RegionRouter, "delegates" | "send">;
   readonly leftovers: Pick<RawLeftovers, "hiddenFrom" | "remove" | "stop">;
@@ -75,8 +76,8 @@ export class SpaceReclaimer {
   private pass: Promise<unknown> = Promise.resolve();
   /** The engine's written bytes at the end of the last round, and that time. */
   private lastRound: { readonly written: number; readonly atMs: number };
-  /** The engine's written bytes at the start of the last survey of all files. */
-  private surveyedWritten = 0;
+  private readonly deaths = new DeathWatch();
+  private readonly stopObserving: () => void;
   private surveyDueMs = 0;
   private settledAtMs = 0;
   /** After a pass over raw leftovers, the survey is out of date until it is refreshed. */
@@ -90,6 +91,7 @@ export class SpaceReclaimer {
   ) {
     const { clock, leftovers, metrics } = deps;
     this.lastRound = { written: 0, atMs: clock.monotonicMs() };
+    this.stopObserving = deps.engine.observeWrites(this.deaths);
     this.survey = new TableSurvey({
       ...deps,
       hiddenFrom: (...stored) => leftovers.hiddenFrom(...stored),
@@ -119,6 +121,7 @@ export class SpaceReclaimer {
    */
   async stop(): Promise<void> {
     this.stopped = true;
+    this.stopObserving();
     this.cancelTimer();
     await Promise.all([this.survey.stop(), this.deps.leftovers.stop()]);
     await this.pass.catch(() => {});
@@ -135,7 +138,7 @@ export class SpaceReclaimer {
     const isBehind = pressure.immutableMemtables + pressure.pendingCompactionBytes > 0;
     this.lastRound = { written: bytesWritten, atMs: startMs };
     if (isBehind) return this.intervalMs;
-    const refreshMs = await this.updateSurvey(isQuiet ? IDLE : BUSY, bytesWritten);
+    const refreshMs = await this.updateSurvey(isQuiet ? IDLE : BUSY);
     // A compaction keeps the entries that an open snapshot sees.
     const pace = startMs >= this.settledAtMs && snapshotsOpen === 0 ? IDLE : BUSY;
     const acted = !this.stopped && (await this.act(pace));
@@ -162,13 +165,11 @@ export class SpaceReclaimer {
   }
 
   /** Resolves to the time spent on files that were known already, which has a rest of its own. */
-  private async updateSurvey(pace: Pace, written: number): Promise<number> {
+  private async updateSurvey(pace: Pace): Promise<number> {
     const { clock } = this.deps;
     const startMs = clock.monotonicMs();
     let refreshMs = 0;
-    // Nothing dies without a write.
-    if (written !== this.surveyedWritten && startMs >= this.surveyDueMs) {
-      this.surveyedWritten = written;
+    if (startMs >= this.surveyDueMs && (this.deaths.take() || this.passAwaitsSurvey)) {
       this.passAwaitsSurvey = false;
       const { deadBytes } = this.survey;
       await this.survey.refresh(startMs);

@@ -14,12 +14,14 @@ import {
 import {
   type EngineStats,
   NO_PRESSURE,
+  openMemoryEngine,
   type Snapshot,
   type TableFile,
   type TableFiles,
   type TableSample,
   type TableSpan,
 } from "../../../../src/engine/index.js";
+import { DeathWatch } from "../../../../src/storage/gc/space/deaths.js";
 import { ManualCompaction } from "../../../../src/storage/gc/space/manual.js";
 import { SpaceReclaimer } from "../../../../src/storage/gc/space/reclaimer.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
@@ -39,12 +41,14 @@ class Rig implements TableFiles {
   readonly sampled: number[] = [];
   readonly stats = { bytesWritten: 1, snapshotsOpen: 0, pressure: NO_PRESSURE };
   gets = 0;
+  readonly engine = openMemoryEngine(() => {});
   /** What sampling throws. */
   failure: Error | undefined;
   roomBytes = 100 * GIB;
   private readonly reclaimer = new SpaceReclaimer(INTERVAL_MS, {
     engine: {
       snapshot: () => ({ get: () => void this.gets++, close: () => {} }) as unknown as Snapshot,
+      observeWrites: (observer) => this.engine.observeWrites(observer),
       stats: () => this.stats as EngineStats,
     },
     tables: this,
@@ -183,6 +187,23 @@ test("an operator's compaction goes in pieces, needs room, and ends when it is g
   rig.roomBytes = 10 * MIB;
   assert.is(await run(), "noRoom");
   assert.equal(rig.compacted, ["d..dd", "dd..e"]);
+});
+
+test("the store's own records make no new survey, and any other write makes one", async () => {
+  const { engine } = new Rig(FILES, []);
+  const deaths = new DeathWatch();
+  engine.observeWrites(deaths);
+  for (const [cf, kind, mayKill] of [
+    ["raft", "put", false],
+    ["raft", "delete", true],
+    ["default", "put", true],
+    ["write", "deleteRange", true],
+  ] as const) {
+    const batch = engine.newWriteBatch();
+    batch[kind](cf, utf8("a"), utf8("b"));
+    await engine.write(batch, { sync: false });
+    assert.equal([deaths.take(), deaths.take()], [mayKill, false], `${kind} in ${cf}`);
+  }
 });
 
 test.run();
