@@ -51,6 +51,10 @@ export interface BridgeOptions {
   readonly onFatal: (error: TikvError) => void;
 }
 
+/** A worker that V8 ends for its heap limit cannot say so. No working disk takes a quarter of an hour for one read. */
+const LATE_WAIT_MS = 1000;
+const LATE_WAITS_MAX = 900;
+
 interface Waiter {
   readonly resolve: (answers?: FetchFrames | string) => void;
   readonly reject: (error: Error) => void;
@@ -235,14 +239,16 @@ export class RocksdbBridge {
     const { control } = this;
     let left = deadline - performance.now();
     let graces = 1;
+    let lateWaits = 0;
     Atomics.store(control, WORD_OWNER, OWNER_WORKER);
     this.worker.postMessage(WAKE);
     while (Atomics.load(control, WORD_OWNER) === OWNER_WORKER) {
       if (Atomics.wait(control, WORD_OWNER, OWNER_WORKER, Math.max(0, left)) !== "timed-out")
         continue;
-      if (!this.isAlive && graces-- === 0)
+      const mayAnswer = this.isAlive && ++lateWaits < LATE_WAITS_MAX;
+      if (!mayAnswer && graces-- === 0)
         throw this.fail(this.missed("a read", this.options.readDeadlineMs));
-      left = graceMs(this.options.readDeadlineMs);
+      left = mayAnswer ? LATE_WAIT_MS : graceMs(this.options.readDeadlineMs);
     }
     if (control[WORD_STATUS] === STATUS_DEAD) {
       const reason = utf8Decode(this.data.slice(0, control[WORD_PIECE] as number));

@@ -78,10 +78,9 @@ interface Native {
 
 const { binding } = workerData as WorkerStart;
 const native = loadBinding(binding) as Native;
-const needsBuffers = !makesLatin1(binding);
-const readable = (error: Error): Error => (needsBuffers ? error : withUtf8Message(error));
+
+const readable = (error: Error): Error => (makesLatin1(binding) ? withUtf8Message(error) : error);
 const GET_OPTIONS = { asBuffer: true, fillCache: true } as const;
-const ITERATOR = { fillCache: false, keyAsBuffer: needsBuffers } as const;
 
 /**
  * Size at which the binding ends one `next`, bytes: about 70 entries of 116 B. A larger value
@@ -155,6 +154,8 @@ export class NativeBatch {
 export class NativeDb {
   private readonly handle = native.db_init();
   private path = "";
+  /** The options of all iterators. */
+  private readonly common = { fillCache: false as const, keyAsBuffer: true };
 
   /** An empty batch. Only a collection frees one, and V8 does not know how large they are. */
   private spareBatch: NativeHandle | undefined;
@@ -178,8 +179,27 @@ export class NativeDb {
     });
   }
 
+  /** Lets iterators return strings, if a stored key that is no UTF-8 comes back whole under this runtime. */
+  async tryStrings(key: Bytes): Promise<void> {
+    if (!makesLatin1(binding)) return;
+    const options = {
+      ...this.common,
+      keyAsBuffer: false,
+      reverse: false,
+      highWaterMark: 1,
+      gte: key,
+    };
+    const iterator = new NativeIterator(native.iterator_init(this.handle, options));
+    const found = await iterator.next().then(
+      ({ reversedPairs }) => reversedPairs.at(-1),
+      () => undefined,
+    );
+    await iterator.end();
+    this.common.keyAsBuffer = found === undefined || Buffer.compare(found, key) !== 0;
+  }
+
   iterator(reverse: boolean): NativeIterator {
-    const options = { reverse, highWaterMark: ITERATOR_CHUNK_BYTES, ...ITERATOR } as const;
+    const options = { reverse, highWaterMark: ITERATOR_CHUNK_BYTES, ...this.common } as const;
     return new NativeIterator(native.iterator_init(this.handle, options));
   }
 
@@ -189,11 +209,19 @@ export class NativeDb {
    */
   iteratorFor({ bound, bytes: highWaterMark, items: limit, key, kind }: Need): NativeIterator {
     // Records of versions are short. Other values may be too long for a string.
-    const valueAsBuffer = needsBuffers || key[0] !== CF_PREFIX.write;
+    const valueAsBuffer = this.common.keyAsBuffer || key[0] !== CF_PREFIX.write;
     const options: IteratorOptions =
       kind === "reverse"
-        ? { reverse: true, highWaterMark, limit, lt: key, ...ITERATOR }
-        : { reverse: false, highWaterMark, limit, lt: bound, gte: key, valueAsBuffer, ...ITERATOR };
+        ? { reverse: true, highWaterMark, limit, lt: key, ...this.common }
+        : {
+            reverse: false,
+            highWaterMark,
+            limit,
+            lt: bound,
+            gte: key,
+            valueAsBuffer,
+            ...this.common,
+          };
     return new NativeIterator(native.iterator_init(this.handle, options));
   }
 

@@ -25,7 +25,7 @@ import { Applier } from "./apply.js";
 import { isCorrected } from "./binary.js";
 import { FetchJobs } from "./fetch_job.js";
 import { NativeDb } from "./native.js";
-import { type Cursor, Pins } from "./pins.js";
+import { type Cursor, END_MARKER_KEY, Pins } from "./pins.js";
 import {
   CONTROL_BYTES,
   CONTROL_WORDS,
@@ -341,6 +341,7 @@ async function open(path: string, pinnedPath: string, options: NativeOpenOptions
   recoverDirectory(path, { tables: !isCorrected(binding) });
   await db.open(pinnedPath, options);
   await applier.mark();
+  await db.tryStrings(END_MARKER_KEY);
   damageWatch = new DamageWatch(path, (name) => db.property(name));
   note = new ManifestNote(pinnedPath);
   note.update();

@@ -2,7 +2,7 @@
  * Estimates the size of a region without reading it all: bytes from the engine's estimate, keys
  * from the bytes per key of a sample. Pure. Keys are counted as in check.ts.
  */
-import { type KeyRange, MIB, nextKey } from "../../base/index.js";
+import { type KeyRange, MIB, nextKey, TikvError } from "../../base/index.js";
 import { dataRange } from "../../codec/index.js";
 import type { CfName, Engine, Snapshot } from "../../engine/index.js";
 import { readPage } from "../../pace/index.js";
@@ -33,6 +33,20 @@ export function approximateIn(engine: Engine, snapshot: Snapshot, region: Region
     keys: versions.keys > 0 ? versions.keys : values.keys,
     isExact: values.isExact && versions.isExact,
   };
+}
+
+/** The same for a heartbeat, which goes out even if the sample cannot be read. The split check reports that. */
+export function reportedSize(engine: Engine, snapshot: Snapshot, region: Region): Approximate {
+  try {
+    return approximateIn(engine, snapshot, region);
+  } catch (error) {
+    if (!(error instanceof TikvError)) throw error;
+    const range = dataRange(region.startKey, region.endKey);
+    return {
+      sizeBytes: engine.approximateSize("default", range) + engine.approximateSize("write", range),
+      keys: 0,
+    };
+  }
 }
 
 function estimateCf(engine: Engine, snapshot: Snapshot, cf: CfName, range: KeyRange): Estimate {

@@ -10,7 +10,7 @@ import { downPeers } from "../peer/health.js";
 import type { Peer } from "../peer/peer.js";
 import type { RaftstoreGauges } from "../shared/metrics.js";
 import type { RegionSnapshots } from "../snapshot/manager.js";
-import { approximateIn, SAMPLE } from "../split/approximate.js";
+import { reportedSize, SAMPLE } from "../split/approximate.js";
 import type { DiskMonitor } from "../workers/disk.js";
 import type { HeartbeatReports } from "../workers/heartbeats.js";
 import type { StorePeers } from "./peers.js";
@@ -144,7 +144,7 @@ export class StoreReports implements HeartbeatReports {
     if (this.sampling.has(region.id)) return false;
     const { diskReads, engine, onMeasured } = this.sources;
     const found = diskReads.run({
-      read: (snapshot) => approximateIn(engine, snapshot, region),
+      read: (snapshot) => reportedSize(engine, snapshot, region),
       ahead: SAMPLE.items + 1,
       later: (result) => {
         this.sampling.delete(region.id);
