@@ -10,6 +10,8 @@ type Ruling<K extends TxnCommandKind> = ReturnType<TxnCommand<K>["processWrite"]
 
 /** Most records of each key that are fetched ahead for a command that keeps missing. */
 const VERSIONS_MAX = 64;
+/** An ordinary prewrite of many keys misses their range first, and then their newest versions. */
+const USUAL_MISSES_MAX = 2;
 
 /** Returns what the rules decide. After a Miss nothing is left of the run. */
 export function attemptRules<K extends TxnCommandKind>(
@@ -28,7 +30,7 @@ export function attemptRules<K extends TxnCommandKind>(
     for (const guard of ruling.value.guards) guard.release();
   }
   // Rules may give up at the first record that seems to be missing. That would take a run for each key.
-  if (task.misses > 1)
+  if (task.misses > USUAL_MISSES_MAX)
     askForAll(snapshot, state.scannedKeys ?? task.keys, Math.min(2 ** task.misses, VERSIONS_MAX));
   return result;
 }

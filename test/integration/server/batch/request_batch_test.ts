@@ -62,7 +62,6 @@ const FAST: readonly KernelName[] = [
   "batchCommandsPlan",
   "batchCommandsCollect",
   "keyAppendTs",
-  "memcomparableEncode",
   "mvccPoint",
   "mvccScan",
 ];
