@@ -77,7 +77,7 @@ export interface ScanOptions<B extends KeyLike = Bytes> extends OperationOptions
    */
   readonly keyOnly?: boolean;
   /**
-   * Pairs that one request asks for, 1 to 10,240. Without it, the pages of a directory grow to 1,024.
+   * Pairs that one request asks for, 1 to 10,240. Without it, the pages of a directory grow to 4,096.
    * @default 256
    */
   readonly pageSize?: number;

@@ -29,6 +29,8 @@ import { type Commit, type Shortcut, SingleWriter, type WriteWork } from "./writ
 
 /** Keys of a range that one request asks for, and that one transaction deletes. */
 const KEYS_AT_ONCE = 1024;
+/** The pages of a long scan on a directory grow to this size, because each has a fixed cost in the store. */
+const PAGE_PAIRS_MAX = 4096;
 const WRITTEN = { result: undefined, isChanged: true };
 
 export class TxnPairs implements PairAccess {
@@ -132,7 +134,7 @@ export class TxnPairs implements PairAccess {
   scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): ScanPages {
     const { spans } = this.#context.parts;
     const grows = this.#oneTrip !== undefined && (options as ScanOptions).pageSize === undefined;
-    const paged = grows ? { pageSizeMax: KEYS_AT_ONCE, ...plan } : plan;
+    const paged = grows ? { pageSizeMax: PAGE_PAIRS_MAX, ...plan } : plan;
     const pages = this.#scan(paged, reverse, () => this.#context.newOp(options));
     return spans === undefined ? pages : spans.over("Scan", pages);
   }

@@ -142,13 +142,12 @@ test("commands that open a directory load the library that they are given", asyn
   const closed = tmpDir("ctl");
   await (await open(closed)).close();
   for (const args of [
-    ["--data-dir", closed, "store"],
+    ["--data-dir", closed, "stores"],
     ["pd", "recover", "--data-dir", tmpDir("pd"), join(closed, "store")],
   ]) {
-    const ctl = new Rutile(["ctl", "--engine-library", "missing.so", ...args]);
-    await eventually("the refusal", () => /engine\.library.*missing\.so/.test(ctl.stderr)).finally(
-      () => ctl.kill(),
-    );
+    const ctl = new Rutile(["ctl", "--engine-library", "missing.so", ...args], { isServer: false });
+    assert.is((await ctl.exited).code, 1);
+    assert.match(ctl.stderr, /engine\.library.*missing\.so/, ctl.stderr);
   }
 });
 
