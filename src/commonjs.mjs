@@ -45,7 +45,8 @@ const { outputFiles } = await build({
   supported: { "dynamic-import": false },
   define: { "import.meta.url": "__fileUrl" },
   banner: { js: '"use strict";const __fileUrl=require("node:url").pathToFileURL(__filename).href;' },
-  minifyWhitespace: true,
+  minify: true,
+  keepNames: true,
   lineLimit: 200,
   plugins: [FILE_BY_FILE],
 });

@@ -1,2 +1,9 @@
 /** The face for clients, which must not load the listeners. */
-export { FrameSplitter, frameOf, messageOf } from "./grpc_frames.js";
+export {
+  FRAME_HEADER_BYTES,
+  FrameSplitter,
+  firstMessageOf,
+  frameHeaderOf,
+  frameOf,
+  messageOf,
+} from "./grpc_frames.js";

@@ -14,7 +14,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { KIB } from "../base/index.js";
-import { FRAME_HEADER_BYTES, firstMessageOf, frameHeaderOf, frameOf } from "../net/index.js";
+import { FRAME_HEADER_BYTES, firstMessageOf, frameHeaderOf, frameOf } from "../net/internal.js";
 import { onSession } from "../tls/index.js";
 
 /** Marks a call on its way through grpc-js; it is not sent. */

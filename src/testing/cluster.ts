@@ -17,7 +17,8 @@ import type {
 import { connectLikeRaw } from "../client/internal.js";
 import { kindOfBoundaries } from "../codec/index.js";
 import { keyModeName, type Loaded, type TlsPaths, tlsPaths } from "../config/index.js";
-import { type CertificatePaths, writeCertificates } from "../node/index.js";
+import { writeCertificates } from "../node/index.js";
+import type { CertificatePaths } from "../node/local/index.js";
 import { withBigints } from "../pd_client/index.js";
 import { Certificates, type ClientTls } from "../tls/index.js";
 import { Admin } from "./admin.js";

@@ -1,16 +1,9 @@
 /** `rutile up --test-api`: a Cluster with its control server, until a signal. */
+
 import { resolve } from "node:path";
 import type { Loaded } from "../config/index.js";
-import {
-  announceUp,
-  openUp,
-  type RunOptions,
-  settleUp,
-  type UpInfo,
-  type UpOptions,
-  type UpOutput,
-  upStoreDir,
-} from "../node/index.js";
+import { announceUp, openUp, settleUp, type UpInfo, upStoreDir } from "../node/index.js";
+import type { RunOptions, UpOptions, UpOutput } from "../node/local/index.js";
 import { Cluster } from "./cluster.js";
 
 /**

@@ -1,3 +1,6 @@
+// For the declarations of `rutile/testing`. Through ../index.ts they would lead to those of the whole server.
+export type { CertificatePaths } from "../certificate_folder.js";
+export type { RunOptions } from "../process/environment.js";
 export { type ChildExit, ChildServer, exitText } from "./child.js";
 export {
   CHOSEN_KEYS,
