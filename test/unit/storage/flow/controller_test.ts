@@ -157,6 +157,16 @@ test("the limiter: held writes go when it is their time, what frees goes at once
   assert.equal(held, [1000, 2000]);
 });
 
+test("the limiter rests while nothing is written, and the next write asks the engine at once", () => {
+  const setup = newLimiter();
+  setup.timers.advance(1000);
+  setup.pressure = FILES;
+  setup.timers.advance(5000);
+  assert.is(setup.limiter.state().pressure, NO_PRESSURE);
+  setup.pass("first", 1);
+  assert.type(setup.limiter.state().rateLimit, "number");
+});
+
 test("the limiter refuses what waits when the store stops, and its clock stops too", () => {
   const setup = newLimiter();
   const { limiter, passed, timers } = setup;
