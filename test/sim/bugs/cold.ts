@@ -30,6 +30,7 @@ export const COLD_BUGS: readonly Bug[] = [
     name: "latches_free_during_fetch",
     what: "a command gives up its latches while it waits for the disk",
     file: "src/storage/txn/scheduler.ts",
+    quiet: ["src/txn/concurrency_manager.ts"],
     edits: [
       {
         find: "const { handovers } = memoryLocks;",
