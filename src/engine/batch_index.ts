@@ -2,8 +2,9 @@
  * The records of one native write, found in one walk for all that follow an engine's writes: the range cache,
  * the locks in memory, the dead spans and reads that wait for the disk. Hot path.
  */
-import { CF_PREFIX } from "./cf.js";
+
 import type { BatchRecords, RecordVisitor } from "./batch_records.js";
+import { CF_PREFIX } from "./cf.js";
 import { visitRecords } from "./write_batch.js";
 
 /** A record has four numbers: where its key begins and ends, then the same of its value or its end. */

@@ -4,8 +4,8 @@
  * has ended. Hot path.
  */
 import { assert, compareBytes, compareParts, equalBytes, type KeyRange } from "../../base/index.js";
-import { CF_PREFIX } from "../cf.js";
 import type { RecordVisitor } from "../batch_records.js";
+import { CF_PREFIX } from "../cf.js";
 import type { RangeCacheLimits } from "./limits.js";
 import { CachePage, DELETED, NEVER_KNOWN, SLOT_BYTES } from "./page.js";
 import type { Pages } from "./pages.js";
