@@ -32,7 +32,7 @@ export function loadFlanks(
     // Locks are found by their keys in memory, and the log is never read through the cache.
     if ((cf !== "default" && cf !== "write") || loads.length >= RANGES_MAX) return;
     loads.push((reader) => {
-      host.earn(2 * host.limits.missesPerLoad);
+      host.credit.earn(prefix as number, 2 * host.limits.missesPerLoad);
       const start = new Uint8Array(representation.subarray(startAt, startEnd));
       if (start.length > 1) reader.below(start, "onward", wholeCf(cf));
       if (representation[endAt] === prefix) reader.holding(representation, endAt, endEnd, "onward");

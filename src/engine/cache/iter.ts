@@ -214,7 +214,7 @@ export class CachedIter implements Iter {
     this.mustBeOpen();
     if (this.position !== "engine" || this.engineEntries < ENGINE_ENTRIES) return;
     if (this.options.fillCache !== false)
-      this.reader.host.earn(this.engineEntries / ENGINE_ENTRIES);
+      this.reader.host.credit.earn(this.lower[0] as number, this.engineEntries / ENGINE_ENTRIES);
     this.engineEntries = 0;
     if (!this.engine.valid) return;
     const outcome = this.walk.resume(cfKey(this.cf, this.engine.key()), reverse);

@@ -4,14 +4,11 @@ export interface RangeCacheLimits {
   readonly capacityBytes: number;
   /** The usual bytes of a page. Larger values are not kept. */
   readonly pageBytes: number;
-  /** While the cache is full, it loads one page for this many misses. */
+  /** While the cache is full, it loads one page for this many seeks that miss (credit.ts). */
   readonly missesPerLoad: number;
 }
 
-/**
- * A load costs as much as 30 misses that share their trips to another thread. So with 256 misses for
- * each load, a working set that does not fit is read about an eighth slower than without a cache.
- */
+/** A load costs as much as 8 seeks of the engine or 30 gets, so loads that never pay add about 3 % to the misses. */
 export function rangeCacheLimits(capacityBytes: number): RangeCacheLimits {
   return { capacityBytes, pageBytes: 32 * 1024, missesPerLoad: 256 };
 }

@@ -33,6 +33,9 @@ export class CachePage {
   count = 0;
   /** Reads raise it, and the search for a page to evict lowers it. */
   heat = 0;
+  /** For credit.ts: how many readers have used it, and the number of the last. */
+  readers = 0;
+  lastReader = -1;
   /** Bytes that were written to the range since it was last read. */
   unreadBytes = 0;
 
@@ -213,6 +216,7 @@ export class CachePage {
       withRoom(bytes, extraBytes),
     );
     page.heat = this.heat;
+    page.readers = this.readers;
     page.unreadBytes = this.unreadBytes;
     let runAt = 0;
     let runEnd = 0;

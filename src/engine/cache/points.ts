@@ -6,6 +6,9 @@ import { type CachePage, DELETED } from "./page.js";
 import type { CacheReader } from "./reader.js";
 import type { Outcome } from "./walk.js";
 
+/** What a get of the engine costs, as a share of a seek. */
+const GET_WEIGHT = 1 / 4;
+
 export class CachedPoints implements PointReads, Finder {
   page: CachePage | undefined;
   slot = 0;
@@ -56,7 +59,10 @@ export class CachedPoints implements PointReads, Finder {
       }
     }
     // The store's reads of its own state are no misses that an operator could do something about.
-    if (bytes[at] !== CF_PREFIX.raft) reader.onMiss("sought");
+    // Their pages have one key, and cost no more than the miss.
+    if (bytes[at] === CF_PREFIX.raft)
+      reader.host.credit.earn(CF_PREFIX.raft, reader.host.limits.missesPerLoad);
+    else reader.onMiss("sought", bytes[at] as number, GET_WEIGHT);
     return "unknown";
   }
 

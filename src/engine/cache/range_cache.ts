@@ -10,6 +10,7 @@ import type { ColdReads } from "../cold/attempt.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { ArenaGet, ArenaGetResult, PointReads, RangeCacheStats, Snapshot } from "../types.js";
 import type { WritePort } from "../write_queue.js";
+import { LoadCredit } from "./credit.js";
 import { loadFlanks } from "./flanks.js";
 import { type RangeCacheLimits, rangeCacheLimits } from "./limits.js";
 import { PageLoader } from "./load.js";
@@ -22,8 +23,6 @@ import { PageUpdate } from "./update.js";
 
 /** No page is loaded behind more bytes of writes, because each load has to go through their records. */
 const LATER_BYTES_MAX = 1 << 20;
-/** A full cache saves up for at most this many loads. */
-const SAVED_LOADS_MAX = 4;
 
 export class RangeCache implements ReaderHost {
   readonly pages = new Pages();
@@ -38,8 +37,8 @@ export class RangeCache implements ReaderHost {
   /** The records of the write that is running. */
   private running: BatchRecords | undefined;
   private isStopped: boolean;
-  /** Misses that have not paid for a load yet. */
-  private credit = 0;
+  readonly credit: LoadCredit;
+  lastReader = 0;
   private loads = 0;
   private _loader: PageLoader | undefined;
 
@@ -47,6 +46,7 @@ export class RangeCache implements ReaderHost {
     private readonly handles: OpenHandles,
     readonly limits: RangeCacheLimits = rangeCacheLimits(0),
   ) {
+    this.credit = new LoadCredit(limits.missesPerLoad);
     this.isStopped = limits.capacityBytes === 0;
   }
 
@@ -138,10 +138,6 @@ export class RangeCache implements ReaderHost {
     return { hits, misses, loads, evictions, pages: pages.count, sizeBytes, capacityBytes };
   }
 
-  earn(misses: number): void {
-    this.credit = Math.min(this.credit + misses, SAVED_LOADS_MAX * this.limits.missesPerLoad);
-  }
-
   writesAfter(state: number, cold: ColdReads | undefined): readonly BatchRecords[] | undefined {
     if (this.isStopped) return undefined;
     const running = this.running === undefined ? [] : [this.running];
@@ -152,14 +148,6 @@ export class RangeCache implements ReaderHost {
     return writes.reduce((sum, { bytes }) => sum + bytes.length, 0) > LATER_BYTES_MAX
       ? undefined
       : writes;
-  }
-
-  canAffordLoad(): boolean {
-    return this.hasRoom || this.credit >= this.limits.missesPerLoad;
-  }
-
-  chargeLoad(): void {
-    if (!this.hasRoom) this.credit -= this.limits.missesPerLoad;
   }
 
   add(page: CachePage, writes: readonly BatchRecords[]): void {
@@ -174,7 +162,7 @@ export class RangeCache implements ReaderHost {
     for (const [i, write] of writes.entries()) this.update(write, since + 1 + i, page);
   }
 
-  private get hasRoom(): boolean {
+  get hasRoom(): boolean {
     return this.pages.sizeBytes + 4 * this.limits.pageBytes <= this.limits.capacityBytes;
   }
 

@@ -8,6 +8,7 @@ import type { BatchRecords } from "../batch_records.js";
 import { cfOfPrefix, wholeCf } from "../cf.js";
 import type { ColdReads } from "../cold/attempt.js";
 import type { Snapshot } from "../types.js";
+import type { LoadCredit } from "./credit.js";
 import type { RangeCacheLimits } from "./limits.js";
 import { type LoadRequest, type PageLoader, pageOfKey } from "./load.js";
 import { type CachePage, TIMESTAMP_BYTES } from "./page.js";
@@ -24,13 +25,13 @@ export interface ReaderHost {
   misses: number;
   /** Loads of all readers that wait for the disk. */
   waitingLoads: number;
-  /** Counts misses towards the next load of a full cache. */
-  earn(misses: number): void;
+  readonly credit: LoadCredit;
+  /** The number of the newest reader. */
+  lastReader: number;
   /** Returns the writes that have started after `state`; undefined if a page of that state cannot catch up. */
   writesAfter(state: number, cold: ColdReads | undefined): readonly BatchRecords[] | undefined;
-  /** Returns whether there is room or credit for a page. */
-  canAffordLoad(): boolean;
-  chargeLoad(): void;
+  /** Whether a page can be loaded without credit. */
+  readonly hasRoom: boolean;
   /** Adds a page that was loaded in this turn, where there is none, and enters `writes` into it. */
   add(page: CachePage, writes: readonly BatchRecords[]): void;
 }
@@ -53,10 +54,13 @@ const CAPACITY_SHARE_MAX = 1 / 4;
 /** Most deleted entries that a load passes outside the reader's bounds, where the binding can tell. */
 const SKIP_MAX = 1024;
 const HEAT_MAX = 3;
+/** The numbers of readers begin again here, so that they stay small integers. */
+const READER_NUMBERS = 1 << 30;
 
 export class CacheReader {
   private soughtLoads = 0;
   private loads = 0;
+  private readonly number: number;
   /** The keys of the loads that are paid for and wait for the disk. The reader's next run finishes them. */
   private waiting: Uint8Array[] | undefined;
 
@@ -68,7 +72,9 @@ export class CacheReader {
     readonly host: ReaderHost,
     readonly state: number,
     private readonly source: Snapshot | undefined,
-  ) {}
+  ) {
+    this.number = host.lastReader = (host.lastReader + 1) % READER_NUMBERS;
+  }
 
   /** Returns the page that holds the key `bytes[at, end)` and serves this state. */
   holding(
@@ -81,7 +87,8 @@ export class CacheReader {
     const { pages } = this.host;
     const page = pages.holding(bytes, at, end);
     if (page !== undefined) return this.use(page, loading);
-    if (!this.resumesLoad(bytes, at, end) && !this.mayLoad(loading)) return undefined;
+    if (!this.resumesLoad(bytes, at, end) && !this.mayLoad(loading, bytes[at] as number))
+      return undefined;
     this.load(new Uint8Array(bytes.subarray(at, end)), false, bounds);
     return this.use(pages.holding(bytes, at, end), "never");
   }
@@ -91,16 +98,17 @@ export class CacheReader {
     const { pages } = this.host;
     const page = pages.below(key);
     if (page !== undefined) return this.use(page, loading);
-    if (!this.resumesLoad(key, 0, key.length) && !this.mayLoad(loading)) return undefined;
+    if (!this.resumesLoad(key, 0, key.length) && !this.mayLoad(loading, bounds.start[0] as number))
+      return undefined;
     this.load(key, true, bounds);
     return this.use(pages.below(key), "never");
   }
 
   /** Counts a read that the engine has to answer, unless its first run has counted it. */
-  onMiss(loading: Loading): void {
+  onMiss(loading: Loading, prefix: number, weight = 1): void {
     if (this.source?.cold?.isRerun === true) return;
     this.host.misses++;
-    if (loading !== "never" && this.source !== undefined) this.host.earn(1);
+    if (loading !== "never" && this.source !== undefined) this.host.credit.earn(prefix, weight);
   }
 
   /** Gives up the loads that wait. */
@@ -114,6 +122,7 @@ export class CacheReader {
     if (loading !== "never") {
       if (page.heat < HEAT_MAX) page.heat++;
       page.unreadBytes = 0;
+      this.host.credit.onUse(page, this.number);
     }
     return page;
   }
@@ -130,15 +139,16 @@ export class CacheReader {
     return true;
   }
 
-  private mayLoad(loading: Loading): boolean {
+  private mayLoad(loading: Loading, prefix: number): boolean {
     if (loading === "never" || this.source === undefined) return false;
     if (loading === "sought" && this.soughtLoads >= SOUGHT_LOADS_MAX) return false;
     if (loading === "sought" && this.host.waitingLoads >= WAITING_LOADS_MAX) return false;
     const { capacityBytes, pageBytes } = this.host.limits;
     if (this.loads * pageBytes > capacityBytes * CAPACITY_SHARE_MAX) return false;
-    if (!this.host.canAffordLoad()) return false;
+    const { credit, hasRoom } = this.host;
+    if (!hasRoom && !credit.canPay(prefix)) return false;
     if (this.host.writesAfter(this.state, this.source.cold) === undefined) return false;
-    this.host.chargeLoad();
+    if (!hasRoom) credit.pay(prefix);
     if (loading === "sought") this.soughtLoads++;
     this.loads++;
     return true;

@@ -136,10 +136,11 @@ export class Walk {
       host.hits++;
       return;
     }
-    this.reader.onMiss(this.sought);
+    const prefix = this.bounds.start[0] as number;
+    this.reader.onMiss(this.sought, prefix);
     // The npm binding reads past any bound, so without a page each read would step over the deleted entries.
     if (this.bounds.followsDeleted === true)
-      host.earn(host.limits.missesPerLoad / MISSES_PER_LOAD_AT_DELETED);
+      host.credit.earn(prefix, host.limits.missesPerLoad / MISSES_PER_LOAD_AT_DELETED);
   }
 
   /** The reader need not know the state of a key that it ignores. */

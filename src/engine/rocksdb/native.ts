@@ -51,8 +51,8 @@ interface Native {
   db_get_many(
     db: NativeHandle,
     keys: readonly Bytes[],
-    options: { readonly asBuffer: true; readonly fillCache: true },
-    done: (error: Error | null, values: (Bytes | undefined)[]) => void,
+    options: { readonly asBuffer: boolean; readonly fillCache: true },
+    done: (error: Error | null, values: (Bytes | string | undefined)[]) => void,
   ): void;
   db_approximate_size(
     db: NativeHandle,
@@ -80,7 +80,8 @@ const { binding } = workerData as WorkerStart;
 const native = loadBinding(binding) as Native;
 
 const readable = (error: Error): Error => (makesLatin1(binding) ? withUtf8Message(error) : error);
-const GET_OPTIONS = { asBuffer: true, fillCache: true } as const;
+/** For longer values, the copy of a string costs more than a Buffer. */
+const STRING_VALUE_BYTES_MAX = 4096;
 
 /**
  * Size at which the binding ends one `next`, bytes: about 70 entries of 116 B. A larger value
@@ -154,6 +155,8 @@ export class NativeBatch {
 export class NativeDb {
   private readonly handle = native.db_init();
   private path = "";
+  /** Of recent gets; it halves with each call. */
+  private longestValue = 0;
   /** The options of all iterators. */
   private readonly common = { fillCache: false as const, keyAsBuffer: true };
 
@@ -172,9 +175,13 @@ export class NativeDb {
 
   getMany(keys: readonly Bytes[]): Promise<(Bytes | undefined)[]> {
     return new Promise((resolve, reject) => {
-      native.db_get_many(this.handle, keys, GET_OPTIONS, (error, values) => {
-        if (error !== null && error !== undefined) reject(readable(error));
-        else resolve(values);
+      const asBuffer = this.common.keyAsBuffer || this.longestValue > STRING_VALUE_BYTES_MAX;
+      native.db_get_many(this.handle, keys, { asBuffer, fillCache: true }, (error, values) => {
+        if (error !== null && error !== undefined) return reject(readable(error));
+        this.longestValue >>>= 1;
+        for (const value of values)
+          this.longestValue = Math.max(this.longestValue, value?.length ?? 0);
+        resolve(asBuffer ? (values as (Bytes | undefined)[]) : withBytes(values));
       });
     });
   }

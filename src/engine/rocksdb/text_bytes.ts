@@ -5,17 +5,20 @@
  */
 
 /** Replaces the strings among `parts` by views of one array. */
-export function withBytes(parts: (string | Uint8Array)[]): Uint8Array[] {
-  let text = "";
-  for (const part of parts) if (typeof part === "string") text += part;
-  const { buffer, byteOffset } = Buffer.from(text, "latin1");
-  for (let i = 0, at = byteOffset; i < parts.length; i++) {
-    const part = parts[i];
-    if (typeof part !== "string") continue;
-    parts[i] = new Uint8Array(buffer, at, part.length);
-    at += part.length;
-  }
-  return parts as Uint8Array[];
+export function withBytes<Other extends Uint8Array | undefined>(
+  parts: (string | Other)[],
+): (Uint8Array | Other)[] {
+  let bytes = 0;
+  for (const part of parts) if (typeof part === "string") bytes += part.length;
+  const all = Buffer.allocUnsafe(bytes);
+  const { buffer, byteOffset } = all;
+  let at = 0;
+  return parts.map((part) => {
+    if (typeof part !== "string") return part;
+    const view = new Uint8Array(buffer, byteOffset + at, part.length);
+    at += all.write(part, at, "latin1");
+    return view;
+  });
 }
 
 /** Corrects the message of an error, whose UTF-8 the binding has taken for Latin-1. */

@@ -195,6 +195,25 @@ test("a full cache turns to a range that has become hot", async () => {
   assert.is(scan(engine, hot), 1000);
 });
 
+test("a full cache loads many pages where they pay, and few where they do not", async () => {
+  const { engine, stats } = await filled(40_000, MIB / 2);
+  const loadsOf = (gets: number, keys: number): number => {
+    const before = stats().loads;
+    for (let i = 0; i < gets; i++) {
+      const snapshot = engine.snapshot();
+      snapshot.get("write", utf8(name((i * 7919) % keys)));
+      snapshot.close();
+    }
+    return stats().loads - before;
+  };
+  loadsOf(500, 40_000);
+  assert.ok(loadsOf(20_000, 40_000) < 20_000 / 100, "gets all over data that does not fit");
+  loadsOf(3000, 1500);
+  const { misses } = stats();
+  loadsOf(1500, 1500);
+  assert.is(stats().misses, misses, "gets of a part that fits");
+});
+
 test("no read asks the engine about a range that was deleted in slices, or about its flanks", async () => {
   const { engine, faults } = await filled(5000);
   await apply(engine, [["range", "write", name(10), name(2000)]]);

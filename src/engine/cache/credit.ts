@@ -1,0 +1,43 @@
+/**
+ * Decides how many pages a full cache loads. Misses buy a few, and a page that turns out useful buys two more.
+ * So loads multiply where they pay, and stay rare where reads are spread over far more data than fits. Each CF
+ * has an account, because a page of versions answers for ten times as many keys as a page of long values.
+ */
+import type { CachePage } from "./page.js";
+
+/** An account saves up for at most this many loads. */
+const SAVED_LOADS_MAX = 4;
+/** A page has paid for its load when so many readers have used it. One long scan does not get there. */
+const READERS_TO_PAY = 16;
+const LOADS_EARNED = 2;
+
+export class LoadCredit {
+  /** Misses that have not paid for a load yet, by the prefix byte of their CF. */
+  private readonly misses = new Float64Array(256);
+
+  constructor(private readonly missesPerLoad: number) {}
+
+  earn(prefix: number, misses: number): void {
+    this.misses[prefix] = Math.min(this.of(prefix) + misses, SAVED_LOADS_MAX * this.missesPerLoad);
+  }
+
+  /** Notes that reader number `reader` uses a page. */
+  onUse(page: CachePage, reader: number): void {
+    if (page.lastReader === reader || page.readers === READERS_TO_PAY) return;
+    page.lastReader = reader;
+    if (++page.readers === READERS_TO_PAY)
+      this.earn(page.start[0] as number, LOADS_EARNED * this.missesPerLoad);
+  }
+
+  canPay(prefix: number): boolean {
+    return this.of(prefix) >= this.missesPerLoad;
+  }
+
+  pay(prefix: number): void {
+    this.misses[prefix] = this.of(prefix) - this.missesPerLoad;
+  }
+
+  private of(prefix: number): number {
+    return this.misses[prefix] as number;
+  }
+}
