@@ -69,11 +69,14 @@ export class FakeTxnStorage implements TxnStorage {
   readonly deleteRange = this.later("deleteRange");
   readonly run: TxnStorage["run"] = (context, request, details) => {
     const { kind, ...fields } = request;
+    // The same request once more, as the kernels read it.
+    Reflect.deleteProperty(fields, "block");
     return this.later(kind)(context, fields, details) as never;
   };
 
-  /** Each get goes on alone, and each command of a group is recorded by itself. */
   readonly awaitsCapability = (): undefined => undefined;
+
+  /** Each get goes on alone, and each command of a group is recorded by itself. */
   readonly getMany = (): boolean => false;
   readonly scheduler: TxnStorage["scheduler"] = {
     runGroup: (context, commands) => {

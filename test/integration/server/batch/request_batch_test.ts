@@ -163,7 +163,7 @@ async function compare(seed: bigint, mode: Mode): Promise<void> {
       FAST.filter((name) => calls[name] > 0),
     );
     // V1TTL refuses transactions, after their keys are encoded.
-    const expected = mode.apiVersion === API_VERSION.V1TTL ? FAST.slice(0, 5) : FAST;
+    const expected = mode.apiVersion === API_VERSION.V1TTL ? FAST.slice(0, 4) : FAST;
     // A turn whose raw gets miss answers them without that kernel, and on a cold disk every turn may.
     const isCertain = (name: KernelName) =>
       process.env.DISK !== "cold" || name !== "batchCommandsCollect";

@@ -16,6 +16,11 @@ const SEED = seedOf(20_261_121);
 const LIES = 20_000;
 const WIRE_LIES = 4000;
 
+/** Leaves out log entries, which are deleted in the background. A new entry would change the Raft state too. */
+function contentOf(engine: Parameters<typeof dumpEngine>[0]): string[] {
+  return dumpEngine(engine).filter((line) => !/^raft 0102\w{16}01/.test(line));
+}
+
 /** Ids that are near a right one, at the ends, or anything. */
 function wrongId(right: number): fc.Arbitrary<number> {
   const near = [right - 1, right + 1, right + 2 ** 32, right + 2 ** 53, 0];
@@ -49,7 +54,7 @@ test("20,000 lying contexts through the storage: no write is accepted, the data 
   const { raw } = store.storage;
   const key = utf8("k");
   await raw.put(ctx, "", { key, value: utf8("true"), ttl: 0n }, false);
-  const before = dumpEngine(engine);
+  const before = contentOf(engine);
   const kinds = new Map<string, number>();
   const pair = { key, value: utf8("lie"), ttl: 0n };
   const writes = [
@@ -74,7 +79,7 @@ test("20,000 lying contexts through the storage: no write is accepted, the data 
   assert.is(sample.length, LIES);
   const expected = ["epochNotMatch", "key", "mismatchPeerId", "regionNotFound"];
   assert.equal([...kinds.keys()].sort(), [...expected, "staleCommand", "storeNotMatch"]);
-  assert.equal(dumpEngine(engine), before);
+  assert.equal(contentOf(engine), before);
   await store.stop();
   await engine.close();
 });
@@ -97,7 +102,7 @@ test("4,000 lying contexts over the wire, beside honest requests", async () => {
   const { context, fixture } = served;
   const key = utf8("k");
   await unary(client, "RawPut", { context, key, value: utf8("true") });
-  const before = dumpEngine(fixture.engine);
+  const before = contentOf(fixture.engine);
   const clusterId = toBigInt(context.clusterId ?? 0);
   const sample = fc.sample(lies(fixture.ctx), { numRuns: WIRE_LIES, seed: SEED });
   for (let at = 0; at < sample.length; at += 200) {
@@ -123,7 +128,7 @@ test("4,000 lying contexts over the wire, beside honest requests", async () => {
     );
     assert.is(code, 3, `cluster ${id}`);
   }
-  assert.equal(dumpEngine(fixture.engine), before);
+  assert.equal(contentOf(fixture.engine), before);
   await served.stop();
 });
 
