@@ -3,11 +3,13 @@
  * has begun and before it ends, which is all that the complete path promises. Whatever is unusual, such as a
  * lock, a conflict or a changed region, has had no effect and is left to that path. Hot path.
  */
+
 import { EMPTY_BYTES, keyInRange, MIB } from "../../base/index.js";
 import { DIRECT, leadingU64, type Part, packParts, partsOf, u64Bytes } from "../../link/index.js";
 import { TXN_BATCH_GET_KEYS_MAX } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { DirectReply } from "../rpc/direct_port.js";
+import { ONE_PC_KEYS_MAX } from "./commit/plan.js";
 import type { TxnClientContext } from "./context.js";
 import { type DirectMutation, prewriteBytes } from "./single/prewrite_bytes.js";
 
@@ -103,7 +105,7 @@ export function writeParts(
     if ("atTs" in expiry) return undefined;
     hasExpiries = EMPTY_BYTES;
   }
-  if (bytes > directBytesMax(context)) return undefined;
+  if (bytes > directBytesMax(context) || mutations.length > ONE_PC_KEYS_MAX) return undefined;
   return [prewriteBytes(region, mutations, primary ?? first), hasExpiries];
 }
 

@@ -15,6 +15,7 @@ import { MalformedWire, WireReader } from "../../pb/index.js";
 import { type GrpcStatus, invalidArgument, resourceExhausted } from "../grpc_status.js";
 import type { TurnDeps } from "./deps.js";
 import type { TurnSizes } from "./layout.js";
+import type { SlowRequest } from "./slow_path.js";
 import type { BatchStream } from "./stream.js";
 
 /** One request. `body` is a view into the message. */
@@ -94,6 +95,7 @@ export function frameStatus(status: number, requestsMax: number): GrpcStatus {
 export function serveFrame(
   { slowPath, counters, requestsMax }: TurnDeps,
   stream: BatchStream,
+  dispatch = (request: SlowRequest): void => slowPath.dispatch(request),
 ): void {
   const frame = stream.peek(0);
   assert(frame !== undefined, "the frame is still there");
@@ -112,7 +114,7 @@ export function serveFrame(
   for (const { idLow, idHigh, cmd, body } of requests) {
     // A request that waits must not keep the whole frame in memory.
     const own = 2 * body.length < frame.length ? new Uint8Array(body) : body;
-    slowPath.dispatch({ origin: { stream, idLow, idHigh, cmd }, body: own });
+    dispatch({ origin: { stream, idLow, idHigh, cmd }, body: own });
   }
 }
 

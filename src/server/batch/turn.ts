@@ -38,6 +38,8 @@ import {
   BATCH_STATUS_OK,
   batchCommandsDecode,
   batchCommandsPlan,
+  CMD_KV_COMMIT,
+  CMD_KV_PREWRITE,
   type KeyPrefix,
 } from "../../kernel/index.js";
 import { API_VERSION } from "../../storage/index.js";
@@ -66,6 +68,8 @@ export class TurnRunner {
   private readonly checker: ContextChecker;
   private readonly rawReads: GroupedRawReads;
   private readonly rawWrites: GroupedRawWrites;
+  /** Prewrites and commits of oversize frames. Their kernels need the arena, so they wait for the end of the turn. */
+  private readonly oversizeWrites: SlowRequest[] = [];
 
   constructor(private readonly deps: TurnDeps) {
     this.sizes = turnSizes(deps.kernels.arena);
@@ -103,6 +107,7 @@ export class TurnRunner {
     }
     deps.counters.cold += alone.length;
     for (const request of alone) deps.slowPath.dispatch(request);
+    for (const request of this.oversizeWrites.splice(0)) deps.slowPath.dispatch(request);
     txn?.writes.serve();
     txn?.reads.serve();
   }
@@ -204,6 +209,10 @@ export class TurnRunner {
   /** Serves the oldest frame of a stream, which is too large for any turn. */
   private serveOversize(stream: BatchStream): void {
     this.deps.counters.oversizeFrames++;
-    serveFrame(this.deps, stream);
+    serveFrame(this.deps, stream, (request) => {
+      const { cmd } = request.origin;
+      if (cmd === CMD_KV_PREWRITE || cmd === CMD_KV_COMMIT) this.oversizeWrites.push(request);
+      else this.deps.slowPath.dispatch(request);
+    });
   }
 }

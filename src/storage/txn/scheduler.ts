@@ -566,7 +566,8 @@ function tagOf<K extends TxnCommandKind>(members: readonly Member<K>[]): string 
 }
 
 function releaseGuards<K extends TxnCommandKind>({ outcome }: Decided<K>): void {
-  if (outcome.type === "write") for (const guard of outcome.guards) guard.release();
+  // Many keys ascend, and the table gives up its last key at the least cost.
+  if (outcome.type === "write") for (const guard of outcome.guards.toReversed()) guard.release();
 }
 
 /** Returns the locks that a write left, new or changed. */

@@ -92,11 +92,14 @@ export function fitsAsyncCommit(mutations: readonly CommitMutation[]): boolean {
 
 /** The default of raftstore.raft-entry-max-size, less the header of an entry. */
 const ENTRY_BYTES_MAX = 8 * MIB - 1024;
+/** A store decides a request in one turn, and may have to fetch each key from its disk before the request times out. */
+export const ONE_PC_KEYS_MAX = 8192;
 /** What the records of a key take beside the key and its value, at most. */
 const RECORD_OVERHEAD_BYTES = 80;
 
 /** Returns whether a commit in one phase fits into one entry of a Region's log. */
 export function fitsOneEntry(mutations: readonly CommitMutation[]): boolean {
+  if (mutations.length > ONE_PC_KEYS_MAX) return false;
   let bytes = 0;
   // An encoded key is an eighth longer, and a long value or a lock repeats it.
   for (const { key, value } of mutations)

@@ -10,7 +10,7 @@ import * as assert from "uvu/assert";
 import { LOGICAL_BITS } from "../../../../src/base/index.js";
 import { CommitUndeterminedError, type TxnClient } from "../../../../src/client/index.js";
 import type { StoreRpc } from "../../../../src/client/ports.js";
-import { errorpb, fromBigInt } from "../../../../src/pb/index.js";
+import { errorpb, fromBigInt, toBigInt } from "../../../../src/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../../support/txn/cluster.js";
@@ -87,7 +87,12 @@ test("what fits into one entry commits in one phase, and what does not in two", 
     assert.ok(wire.of("Prewrite").every(({ mutations }) => mutations?.length === 3000));
     assert.is(wire.sent("Commit"), 0);
     await commitMany(client, "entries", 300, 30_000);
-    assert.ok(wire.sent("Commit") > 0);
+    await commitMany(client, "keys", 8193, 1);
+    assert.is(
+      new Set(wire.of("Commit").map(({ startVersion }) => String(toBigInt(startVersion ?? 0))))
+        .size,
+      2,
+    );
   }));
 
 test("a store with smaller entries gets the transaction in parts", () =>

@@ -2,15 +2,22 @@
  * What ordinary clients send is served in groups in every key mode, with its keys encoded by kernels.
  * request_batch_test.ts compares the answers with those of the slow path.
  */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { U64_MAX, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { API_VERSION, type ApiVersion } from "../../../../src/codec/index.js";
+import { loadKernels } from "../../../../src/kernel/index.js";
 import { fromBigInt, kvrpcpb, tikvpb } from "../../../../src/pb/index.js";
 import { BatchCommands } from "../../../../src/server/batch/commands.js";
 import { eventually } from "../../../support/eventually.js";
 import { dumpEngine } from "../../../support/store/fixture.js";
-import { BatchClient, type Served, startServed } from "../../../support/store/tikv_server.js";
+import {
+  BatchClient,
+  type Served,
+  startServed,
+  unary,
+} from "../../../support/store/tikv_server.js";
 
 type Request = tikvpb.BatchCommandsRequest.IRequest;
 
@@ -171,5 +178,30 @@ test("a frame that follows a refused one on its stream does not disturb the stor
     assert.is(answer?.RawGet?.notFound, true);
     assert.is(served.server.counters.inflight, 0);
   }));
+
+test("the kernels run prewrites and commits in frames of any size, and in unary calls", async () => {
+  const deps = { kernels: loadKernels({ poison: true, memoryBytes: 24 << 20 }) };
+  const served = await startServed({ enableRequestBatch: true, deps, serverDeps: deps });
+  try {
+    const client = served.connect();
+    const batch = new BatchClient(client);
+    const common = { context: served.context, startVersion: 400 };
+    const keys = ["a", "b", "c"].map(utf8);
+    const [small, large, single] = keys.map((key, i) => ({
+      mutations: [{ key, value: new Uint8Array(i === 1 ? 4 << 20 : 1) }],
+      primaryLock: key,
+      ...common,
+    }));
+    await batch.call({ Prewrite: { ...small } });
+    await batch.call({ Prewrite: { ...large } });
+    await unary(client, "KvPrewrite", { ...single });
+    const [answer] = await batch.call({ Commit: { keys, commitVersion: 401, ...common } });
+    assert.is(answer?.Commit?.error, null);
+    const { txnCommit, txnPrewrite } = deps.kernels.calls;
+    assert.equal([served.server.counters.oversizeFrames, txnPrewrite, txnCommit], [1, 3, 1]);
+  } finally {
+    await served.stop();
+  }
+});
 
 test.run();
