@@ -41,12 +41,14 @@ export function reportedSize(engine: Engine, snapshot: Snapshot, region: Region)
     return approximateIn(engine, snapshot, region);
   } catch (error) {
     if (!(error instanceof TikvError)) throw error;
-    const range = dataRange(region.startKey, region.endKey);
-    return {
-      sizeBytes: engine.approximateSize("default", range) + engine.approximateSize("write", range),
-      keys: 0,
-    };
+    return { sizeBytes: sizeInFiles(engine, region), keys: 0 };
   }
+}
+
+/** Returns the engine's estimate of a region's bytes, which needs no sample. */
+export function sizeInFiles(engine: Engine, region: Region): number {
+  const range = dataRange(region.startKey, region.endKey);
+  return engine.approximateSize("default", range) + engine.approximateSize("write", range);
 }
 
 function estimateCf(engine: Engine, snapshot: Snapshot, cf: CfName, range: KeyRange): Estimate {

@@ -10,7 +10,7 @@ import { downPeers } from "../peer/health.js";
 import type { Peer } from "../peer/peer.js";
 import type { RaftstoreGauges } from "../shared/metrics.js";
 import type { RegionSnapshots } from "../snapshot/manager.js";
-import { reportedSize, SAMPLE } from "../split/approximate.js";
+import { type Approximate, reportedSize, SAMPLE, sizeInFiles } from "../split/approximate.js";
 import type { DiskMonitor } from "../workers/disk.js";
 import type { HeartbeatReports } from "../workers/heartbeats.js";
 import type { StorePeers } from "./peers.js";
@@ -28,7 +28,7 @@ export interface StatsSources {
   readonly engine: Engine;
   readonly disk: DiskMonitor;
   readonly diskReads: Pick<DiskReads, "run">;
-  /** Called when a report that had to wait for the disk can be made. */
+  /** Called when a region's sample has come from the disk, and its last report is out of date. */
   onMeasured(regionId: number): void;
   readonly peers: StorePeers;
   readonly snapshots: Pick<RegionSnapshots, "stats">;
@@ -117,9 +117,9 @@ export class StoreReports implements HeartbeatReports {
   regionReport(regionId: number, interval: TimeInterval): RegionReport | undefined {
     const { peers } = this.sources;
     const peer = peers.get(regionId);
-    if (peer === undefined || !isLed(peer) || !this.measure(peer)) return undefined;
+    if (peer === undefined || !isLed(peer)) return undefined;
     const { region, self } = peer;
-    const { sizeBytes, keys } = peer.split.counted;
+    const { sizeBytes, keys } = this.sizesOf(peer);
     peer.hibernation.reportedIndex =
       peer.isHibernating && peer.regionFlow.isEmpty ? peer.applied : 0;
     const pending = peer.pendingPeers();
@@ -138,10 +138,19 @@ export class StoreReports implements HeartbeatReports {
     };
   }
 
-  /** Returns whether the region's sizes are known. Without them, PD would take it for empty and merge it. */
-  private measure({ region, split }: Peer): boolean {
-    if (split.isKnown) return true;
-    if (this.sampling.has(region.id)) return false;
+  /**
+   * A report never waits for the sample, because clients find a region's leader by it. Meanwhile the
+   * size of the files stands in: without any, PD would take the region for empty and merge it.
+   */
+  private sizesOf(peer: Peer): Approximate {
+    const { region, split } = peer;
+    if (!split.isKnown && !this.sampling.has(region.id)) this.sample(peer);
+    if (split.isKnown) return split.counted;
+    const { keys, sizeBytes } = split.counted;
+    return { keys, sizeBytes: Math.max(sizeBytes, sizeInFiles(this.sources.engine, region)) };
+  }
+
+  private sample({ region, split }: Peer): void {
     const { diskReads, engine, onMeasured } = this.sources;
     const found = diskReads.run({
       read: (snapshot) => reportedSize(engine, snapshot, region),
@@ -154,7 +163,6 @@ export class StoreReports implements HeartbeatReports {
     });
     if (found === LATER) this.sampling.add(region.id);
     else split.sizes(() => found);
-    return split.isKnown;
   }
 
   /** Returns the space of the store, limited by its configured capacity. */

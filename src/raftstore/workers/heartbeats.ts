@@ -41,7 +41,7 @@ export interface HeartbeatReports {
   ledRegions(): readonly number[];
   /** Whether a region hibernates, and a report would repeat the last one. */
   isUnchanged?(regionId: number): boolean;
-  /** Returns the current report of a region; undefined if it is not led here, or not measured yet. */
+  /** Returns the current report of a region; undefined if it is not led here. */
   regionReport(regionId: number, interval: TimeInterval): RegionReport | undefined;
 }
 
