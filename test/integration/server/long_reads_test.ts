@@ -308,14 +308,18 @@ for (const [where, options] of Object.entries({
           `${count} snapshots`,
           () => served.fixture.engine.stats().snapshotsOpen === count,
         );
-      await holds(1);
+      const runs = async (nth: number) => {
+        await holds(1);
+        if (options !== NEVER) await eventually("the read moves", () => events("moved") === nth);
+      };
+      await runs(1);
       call.cancel();
       await holds(0);
       const batch = new BatchClient(client);
       void batch.call({
         RawBatchScan: { context, ranges: ENDLESS, eachLimit: COUNT, keyOnly: true },
       });
-      await holds(1);
+      await runs(2);
       batch.stream.cancel();
       await holds(0);
       assert.is(events("cancelled"), 2);

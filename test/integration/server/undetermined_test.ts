@@ -12,7 +12,7 @@ import type { Engine } from "../../../src/engine/index.js";
 import { memoryEngine } from "../../support/store/fixture.js";
 import { BatchClient, type Served, startServed, unary } from "../../support/store/tikv_server.js";
 
-const key = utf8("k");
+const key = utf8("the key that gets stuck");
 const value = utf8("v");
 
 /** Calls `stop` while what `ask` sends is in the log; returns the answers. */
@@ -23,7 +23,9 @@ async function stoppedBehind<T>(ask: (served: Served, client: Client) => Promise
   await unary(client, "RawPut", { context: served.context, key: utf8("a"), value });
   const { writeBytes } = engine;
   const stuck = new Promise<void>((resolve) => {
-    engine.writeBytes = () => {
+    engine.writeBytes = (batch, options) => {
+      // The data of the first put may reach the engine after its answer.
+      if (!Buffer.from(batch).includes("the key")) return writeBytes.call(engine, batch, options);
       resolve();
       return new Promise(() => {});
     };
