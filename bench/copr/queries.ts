@@ -148,7 +148,11 @@ const JOBS: readonly (readonly [name: string, job: Job])[] = [
   ["analyze", { range: WHOLE_TABLE, begin: (open) => openAnalyze(ANALYZE, { open, seed: 1n }) }],
 ];
 
-function runJob(engine: Engine, kernels: Kernels, { begin, range }: Job): Uint8Array {
+async function runJob(
+  engine: Engine,
+  kernels: Kernels,
+  { begin, range }: Job,
+): Promise<Uint8Array> {
   const region = new BoundedSnapshot(WHOLE_REGION, engine.snapshot(), 0n);
   const source = { snapshot: new TxnSnapshot(region), statistics: new Statistics() };
   const open = openKernelScan(kernels, openVersionScan);
@@ -157,7 +161,10 @@ function runJob(engine: Engine, kernels: Kernels, { begin, range }: Job): Uint8A
     pairs = new RangePairs(source, POINT, [range], options, open);
     return pairs;
   });
-  while (!run.step());
+  while (!run.step()) {
+    const miss = pairs?.takeMiss();
+    if (miss !== undefined) await miss.fetch();
+  }
   const response = run.response();
   pairs?.close();
   region.close();
@@ -174,8 +181,11 @@ export async function run(context: BenchContext): Promise<Report[]> {
     const reports: Report[] = [];
     for (const [name, job] of JOBS) {
       const cases = Object.entries(SERIES).map(([series, kernels]): RoundCase => {
-        const call = (): Uint8Array => runJob(engine, kernels, job);
-        return { series, items: rows, call: () => void call(), result: call };
+        let response: Uint8Array = EMPTY_BYTES;
+        const call = async (): Promise<void> => {
+          response = await runJob(engine, kernels, job);
+        };
+        return { series, items: rows, call, result: () => response };
       });
       reports.push(...(await measureRounds(context, name, { rows }, cases)));
     }
