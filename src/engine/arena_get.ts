@@ -26,6 +26,13 @@ export function checkArenaGet(request: ArenaGet): void {
   assert(scratchEnd - scratch >= count * ARENA_SCRATCH_ITEM_BYTES, "scratch holds all items");
 }
 
+/** Returns a view of one key of the table. */
+export function arenaKey({ keyTable, memory }: ArenaGet, item: number): Uint8Array {
+  const row = new DataView(memory.buffer, memory.byteOffset + keyTable + item * ARENA_ROW_BYTES);
+  const at = row.getUint32(0, true);
+  return memory.subarray(at, at + row.getUint32(4, true));
+}
+
 /** Serves `request` with one `lookup` per item; keys carry the CF prefix byte. */
 export function arenaGetByLookup(
   request: ArenaGet,

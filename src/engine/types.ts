@@ -224,6 +224,8 @@ export interface ArenaGet {
   readonly outEnd: number;
   readonly scratch: number;
   readonly scratchEnd: number;
+  /** The keys ascend in one CF, and the caller expects no others between them. It changes no answer. */
+  readonly areNeighbours?: boolean;
 }
 
 export interface ArenaGetResult {

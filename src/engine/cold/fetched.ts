@@ -37,23 +37,37 @@ export class FetchedSpan implements KeyRange {
 
   /** Returns the number of the first entry at or after `key`. */
   search(key: Uint8Array): number {
-    const { bytes, places } = this.found;
     let low = 0;
-    for (let high = places.length / PLACES; low < high; ) {
+    for (let high = this.found.places.length / PLACES; low < high; ) {
       const middle = (low + high) >>> 1;
-      const order = compareParts(
-        bytes,
-        this.place(middle, 0),
-        this.place(middle, 1),
-        key,
-        0,
-        key.length,
-        0,
-      );
-      if (order < 0) low = middle + 1;
+      if (this.compare(middle, key) < 0) low = middle + 1;
       else high = middle;
     }
     return low;
+  }
+
+  /** Returns a function that finds a view of the value for keys that ascend, or undefined if no entry has the key. */
+  finderFrom(first: Uint8Array): (key: Uint8Array) => Uint8Array | undefined {
+    let entry = this.search(first);
+    return (key) => {
+      while (entry < this.limit) {
+        const order = this.compare(entry, key);
+        if (order > 0) break;
+        if (order === 0) return this.value(entry++);
+        entry++;
+      }
+      return undefined;
+    };
+  }
+
+  /** Returns a view. */
+  value(entry: number): Uint8Array {
+    return this.found.bytes.subarray(this.place(entry, 2), this.place(entry, 3));
+  }
+
+  private compare(entry: number, key: Uint8Array): number {
+    const { bytes } = this.found;
+    return compareParts(bytes, this.place(entry, 0), this.place(entry, 1), key, 0, key.length, 0);
   }
 }
 

@@ -65,6 +65,8 @@ export class Fetcher<S extends DiskSnapshot> {
   readonly writes: RecentWrites;
   /** Open snapshots that have fetched. Whoever lets reads wait bounds their number. */
   orders = 0;
+  /** For snapshot.ts: so many further tables of keys are not taken for neighbours. */
+  hintsToIgnore = 0;
   /** Orders with unsent needs, in the order of their turns. */
   private readonly queue = new Set<Order<S>>();
   private readonly jobs = new Set<Promise<void>>();

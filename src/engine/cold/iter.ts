@@ -160,7 +160,7 @@ export class ColdIter implements Iter {
     const { entry, span } = this;
     assert(span !== undefined, "value() of a valid iterator");
     if (this.options.keysOnly === true) return EMPTY_BYTES;
-    return span.found.bytes.subarray(span.place(entry, 2), span.place(entry, 3));
+    return span.value(entry);
   }
 
   private move(reverse: boolean): boolean {

@@ -2,12 +2,13 @@
  * A snapshot of a binding that does not touch the disk while an attempt runs. At other times it
  * passes all reads on. Hot path.
  */
-import { assert, EMPTY_BYTES, latin1 } from "../../base/index.js";
+import { assert, EMPTY_BYTES, latin1, nextKey } from "../../base/index.js";
 import {
   ARENA_NOT_FOUND,
   ARENA_ROW_BYTES,
   ARENA_UNKNOWN,
   arenaGetByLookup,
+  arenaKey,
   UNKNOWN,
 } from "../arena_get.js";
 import { CF_PREFIX, cfKey, cfOfPrefix } from "../cf.js";
@@ -30,12 +31,22 @@ import type { RecentWrite } from "./recent_writes.js";
 /** A seek for one entry also reads the next, because taking an entry moves past it. */
 const AHEAD_DEFAULT = 2;
 
+/** From so many neighbours on, a seek and some steps cost less than a get for each. */
+const NEIGHBOURS_MIN = 6;
+/** Old values between the keys cost a further fetch. Other scans will meet them too, so this many use gets. */
+const HINTS_IGNORED = 16;
+
 /** A value of this size is a good part of its job's answer, and a copy would cost more than its fetch. */
 const SHARED_BYTES_MIN = 64 * 1024;
 
 /** Copies a small value, so that it does not keep the answer of a whole job in memory. */
 function detached(value: Uint8Array | undefined): Uint8Array | undefined {
   return value !== undefined && value.length < SHARED_BYTES_MIN ? value.slice() : value;
+}
+
+/** Returns the answer with which a read most likely goes on: a version has its value, and a key has no lock. */
+function madeUp(key: Uint8Array): Uint8Array | undefined {
+  return key[0] === CF_PREFIX.default ? EMPTY_BYTES : undefined;
 }
 
 export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads, SpanSource {
@@ -111,6 +122,10 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
     if (!this.isAttempting) return this.source.multiGetArena(request);
+    if (request.areNeighbours === true && request.count >= NEIGHBOURS_MIN) {
+      const result = this.getNeighbours(request);
+      if (result !== undefined) return result;
+    }
     const peek = this.firstPeek();
     if (peek === undefined) return arenaGetByLookup(request, (key) => this.lookUp(key));
     const result = peek.multiGetArena(request);
@@ -179,6 +194,43 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     return (this._misses?.fetched.named.size ?? 0) === 0 ? this.source.peek : undefined;
   }
 
+  /** Fetches the keys as one span, and by themselves those that it lacks. Undefined: gets are better. */
+  private getNeighbours(request: ArenaGet): ArenaGetResult | undefined {
+    const { count, out, outEnd } = request;
+    const first = arenaKey(request, 0);
+    const span = this._misses?.fetched.spanAt(first, false);
+    if (span !== undefined) {
+      this.use(span);
+      const find = span.finderFrom(first);
+      return arenaGetByLookup(request, (key) => find(key) ?? this.lookUpStray(key));
+    }
+    if (this._misses?.fetched.named.has(latin1(first)) === true) return undefined;
+    if (this.fetcher.hintsToIgnore > 0) {
+      this.fetcher.hintsToIgnore--;
+      return undefined;
+    }
+    if (this.peekAt(first) !== UNKNOWN) return undefined;
+    this.span({
+      key: first.slice(),
+      reverse: false,
+      bound: nextKey(arenaKey(request, count - 1)),
+      skipMax: 0,
+      ahead: { items: count, bytes: outEnd - out },
+      after: undefined,
+    });
+    return arenaGetByLookup(request, madeUp);
+  }
+
+  private lookUpStray(key: Uint8Array): Uint8Array | undefined {
+    this.fetcher.hintsToIgnore = HINTS_IGNORED;
+    return this.lookUp(key);
+  }
+
+  private peekAt(key: Uint8Array): Uint8Array | undefined {
+    const { peek } = this.source;
+    return peek === undefined ? UNKNOWN : peek.get(cfOfPrefix(key[0]) as CfName, key.subarray(1));
+  }
+
   /** Returns a view of the value of a key with its CF prefix byte. */
   private lookUp(key: Uint8Array): Uint8Array | undefined {
     const name = latin1(key);
@@ -188,17 +240,14 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
       const { bytes, places } = found;
       return places.length === 0 ? undefined : bytes.subarray(places[2], places[3]);
     }
-    const { peek } = this.source;
-    const value =
-      peek === undefined ? UNKNOWN : peek.get(cfOfPrefix(key[0]) as CfName, key.subarray(1));
+    const value = this.peekAt(key);
     return value === UNKNOWN ? this.miss(key, name) : value;
   }
 
-  /** Makes up the answer with which a read most likely goes on: a version has its value, and a key has no lock. */
   private miss(key: Uint8Array, name = latin1(key)): Uint8Array | undefined {
     this.misses.addPoint(name, key);
     this.missCount++;
-    return key[0] === CF_PREFIX.default ? EMPTY_BYTES : undefined;
+    return madeUp(key);
   }
 
   private fetch(): Promise<void> {

@@ -1,5 +1,6 @@
 /** Answers the needs of one job (fetch_port.ts) in the worker, all at the same time. Hot path. */
 import { compareBytes } from "../../base/index.js";
+import { CF_PREFIX } from "../cf.js";
 import { AnswerWriter, decodeNeeds, type NeedAt } from "../cold/need.js";
 import type { NativeDb } from "./native.js";
 import { type Cursor, type Pins, unreadableBlock } from "./pins.js";
@@ -116,6 +117,7 @@ export class FetchJobs {
     try {
       while (reading.wantsMore) {
         const { finished, reversedPairs: pairs } = await iterator.next();
+        if (need.key[0] !== CF_PREFIX.write) this.db.onValues(pairs);
         // The marker lies below all keys. The binding loses the error of a reverse seek.
         if (need.kind === "reverse" && pairs.length + reading.pairs.length === 0)
           throw unreadableBlock();

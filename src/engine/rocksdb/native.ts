@@ -155,7 +155,7 @@ export class NativeBatch {
 export class NativeDb {
   private readonly handle = native.db_init();
   private path = "";
-  /** Of recent gets; it halves with each call. */
+  /** Of recent reads; it halves with each call. */
   private longestValue = 0;
   /** The options of all iterators. */
   private readonly common = { fillCache: false as const, keyAsBuffer: true };
@@ -175,15 +175,23 @@ export class NativeDb {
 
   getMany(keys: readonly Bytes[]): Promise<(Bytes | undefined)[]> {
     return new Promise((resolve, reject) => {
-      const asBuffer = this.common.keyAsBuffer || this.longestValue > STRING_VALUE_BYTES_MAX;
+      const asBuffer = this.wantsBuffers;
       native.db_get_many(this.handle, keys, { asBuffer, fillCache: true }, (error, values) => {
         if (error !== null && error !== undefined) return reject(readable(error));
-        this.longestValue >>>= 1;
-        for (const value of values)
-          this.longestValue = Math.max(this.longestValue, value?.length ?? 0);
+        this.onValues(values);
         resolve(asBuffer ? (values as (Bytes | undefined)[]) : withBytes(values));
       });
     });
+  }
+
+  /** Notes what was read, to choose between strings and buffers for the next values. */
+  onValues(values: readonly (Bytes | string | undefined)[]): void {
+    this.longestValue >>>= 1;
+    for (const value of values) this.longestValue = Math.max(this.longestValue, value?.length ?? 0);
+  }
+
+  private get wantsBuffers(): boolean {
+    return this.common.keyAsBuffer || this.longestValue > STRING_VALUE_BYTES_MAX;
   }
 
   /** Lets iterators return strings, if a stored key that is no UTF-8 comes back whole under this runtime. */
@@ -215,8 +223,8 @@ export class NativeDb {
    * it does not end at the bound.
    */
   iteratorFor({ bound, bytes: highWaterMark, items: limit, key, kind }: Need): NativeIterator {
-    // Records of versions are short. Other values may be too long for a string.
-    const valueAsBuffer = this.common.keyAsBuffer || key[0] !== CF_PREFIX.write;
+    // Records of versions are short.
+    const valueAsBuffer = key[0] === CF_PREFIX.write ? this.common.keyAsBuffer : this.wantsBuffers;
     const options: IteratorOptions =
       kind === "reverse"
         ? { reverse: true, highWaterMark, limit, lt: key, ...this.common }

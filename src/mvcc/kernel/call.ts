@@ -154,7 +154,7 @@ export class KernelCall {
   }
 
   /** Loads the long values of the last call in one batch, as far as there is room for them. */
-  loadLong(): void {
+  loadLong(areNeighbours = false): void {
     const count = this.get(MVCC_DEFAULTS_DONE);
     const { snapshot, statistics } = this.source;
     this.values = 0;
@@ -177,6 +177,7 @@ export class KernelCall {
       outEnd: arena.output.end,
       scratch,
       scratchEnd: scratch + count * GET_SCRATCH_BYTES,
+      areNeighbours,
     });
     this.values = values;
     this.valuesDone = done;

@@ -245,7 +245,7 @@ class KernelVersionScan implements VersionScan {
     const count = call.get(MVCC_ROWS_DONE);
     // Each row was decided by its first entry, and there were no others.
     if (call.get(MVCC_LOOKED_AT) !== count || locks.length > 0) this.sawOthers = true;
-    call.loadLong();
+    call.loadLong(!this.range.reverse && this.sawNewest);
     this.emit(scope, count, rows);
     const stop = call.get(MVCC_STOP);
     if (code === CORRUPT) {

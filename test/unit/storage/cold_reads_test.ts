@@ -7,7 +7,7 @@ import { deepStrictEqual } from "node:assert";
 import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { EMPTY_BYTES, nextKey, toHex, utf8 } from "../../../src/base/index.js";
+import { EMPTY_BYTES, nextKey, toHex, utf8, utf8Decode } from "../../../src/base/index.js";
 import { type Engine, rangeCacheLimits } from "../../../src/engine/index.js";
 import type { RequestOf, TxnCommandKind } from "../../../src/txn/index.js";
 import { coldEngine } from "../../support/engine/cached_engine.js";
@@ -172,6 +172,34 @@ test("a request for many keys needs few fetches, without any cache", async () =>
       assert.ok(fetches.callCount() <= 8, `${name}: ${fetches.callCount()} fetches`);
       assert.ok(counts.bytes <= 4096 * names.length, `${name}: ${counts.bytes} bytes`);
     }
+  });
+});
+
+test("a scan fetches its long values as one span, and finds them among those of others", async () => {
+  const engine = coldEngine({ hitPercent: 0, cutsShort: false }, NO_CACHE);
+  const { counts } = engine.disk as ColdDisk;
+  await over(engine, async (setup) => {
+    const names = NAMES.slice(0, 40);
+    const mutations = (text: string) => names.map((name) => put(name, name + text));
+    mustOk(await run(setup, prewriteOf(5n, mutations(LONG))));
+    mustOk(await run(setup, commitOf(names, 5n, 6n)));
+    const range = { startKey: enc("a"), endKey: enc("b"), reverse: false, limit: 40 };
+    const request = { sampleStep: 0, keyOnly: false, version: 9n, ...range };
+    const needsOfScan = async () => {
+      counts.needs = 0;
+      const ctx = { ...setup.ctx, isolation: "rc" as const };
+      const pairs = mustOk(await setup.storage.txn.scan(ctx, request, newDetails()));
+      deepStrictEqual(
+        pairs.map((pair) => "value" in pair && utf8Decode(pair.value)),
+        names.map((name) => name + LONG),
+      );
+      return counts.needs;
+    };
+    assert.is(await needsOfScan(), 2);
+    // The scan ignores locks, so it does not expect their values.
+    mustOk(await run(setup, prewriteOf(20n, mutations(LONG.toUpperCase()))));
+    assert.is(await needsOfScan(), 2 + 20);
+    assert.is(await needsOfScan(), 1 + 40);
   });
 });
 
