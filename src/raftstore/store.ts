@@ -40,6 +40,7 @@ import { bindRaftstoreMetrics, RaftstoreMetrics } from "./shared/metrics.js";
 import type { SnapFiles } from "./snapshot/files.js";
 import { RegionSnapshots } from "./snapshot/manager.js";
 import { bindSnapshotMetrics } from "./snapshot/metrics.js";
+import { ReportedSizes } from "./split/reported_sizes.js";
 import { StorePeers } from "./store/peers.js";
 import { RaftRouter } from "./store/router.js";
 import { StoreReports } from "./store/stats.js";
@@ -161,7 +162,7 @@ export class Store implements RegionRouter {
     this.joiner = new JoiningPort(port);
     this.apply = this.newApplySystem(runner);
     this.diskReads = new DiskReads(port.engine);
-    this.reports = this.newReports();
+    this.reports = this.newReports(scheduler);
     this.logGc = new RaftLogGc(port, scheduler);
     this.splitCheck = new SplitCheckWorker(replication, { engine: port.engine, scheduler, notify });
     const rightDerive = replication.rightDeriveWhenSplit;
@@ -348,23 +349,21 @@ export class Store implements RegionRouter {
     );
   }
 
-  private newReports(): StoreReports {
+  private newReports(scheduler: JobScheduler): StoreReports {
     const { disk, diskReads, info, peers, snapshots, ticker } = this;
     const { capacityBytes, replication } = this.options;
     const { maxPeerDownDurationMs } = replication;
     const { engine } = this.deps.port;
+    const onMeasured = (id: number): void => this.heartbeats.regionChanged(id);
+    const sizes = new ReportedSizes({
+      engine,
+      diskReads,
+      scheduler,
+      onMeasured,
+    });
     return new StoreReports(
       { capacityBytes, maxPeerDownDurationMs },
-      {
-        info,
-        engine,
-        disk,
-        diskReads,
-        peers,
-        snapshots,
-        ticker,
-        onMeasured: (id) => this.heartbeats.regionChanged(id),
-      },
+      { info, engine, disk, sizes, peers, snapshots, ticker },
     );
   }
 

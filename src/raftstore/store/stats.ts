@@ -5,12 +5,11 @@
 
 import type { Engine } from "../../engine/index.js";
 import type { RegionReport, StoreInfo, StoreStats, TimeInterval } from "../../region/index.js";
-import { type DiskReads, LATER } from "../log/disk_reads.js";
 import { downPeers } from "../peer/health.js";
 import type { Peer } from "../peer/peer.js";
 import type { RaftstoreGauges } from "../shared/metrics.js";
 import type { RegionSnapshots } from "../snapshot/manager.js";
-import { type Approximate, reportedSize, SAMPLE, sizeInFiles } from "../split/approximate.js";
+import type { ReportedSizes } from "../split/reported_sizes.js";
 import type { DiskMonitor } from "../workers/disk.js";
 import type { HeartbeatReports } from "../workers/heartbeats.js";
 import type { StorePeers } from "./peers.js";
@@ -27,9 +26,7 @@ export interface StatsSources {
   readonly info: StoreInfo;
   readonly engine: Engine;
   readonly disk: DiskMonitor;
-  readonly diskReads: Pick<DiskReads, "run">;
-  /** Called when a region's sample has come from the disk, and its last report is out of date. */
-  onMeasured(regionId: number): void;
+  readonly sizes: ReportedSizes;
   readonly peers: StorePeers;
   readonly snapshots: Pick<RegionSnapshots, "stats">;
   readonly ticker: Pick<Ticker, "takeLongestMs">;
@@ -47,9 +44,6 @@ function isLed(peer: Peer): boolean {
 }
 
 export class StoreReports implements HeartbeatReports {
-  /** The regions whose sample waits for the disk. */
-  private readonly sampling = new Set<number>();
-
   constructor(
     private readonly options: StatsOptions,
     private readonly sources: StatsSources,
@@ -119,7 +113,7 @@ export class StoreReports implements HeartbeatReports {
     const peer = peers.get(regionId);
     if (peer === undefined || !isLed(peer)) return undefined;
     const { region, self } = peer;
-    const { sizeBytes, keys } = this.sizesOf(peer);
+    const { sizeBytes, keys } = this.sources.sizes.of(peer);
     peer.hibernation.reportedIndex =
       peer.isHibernating && peer.regionFlow.isEmpty ? peer.applied : 0;
     const pending = peer.pendingPeers();
@@ -136,33 +130,6 @@ export class StoreReports implements HeartbeatReports {
       downPeers: downPeers(region, self, (id) => peer.silentMs(id), maxPeerDownDurationMs),
       pendingPeers: pending,
     };
-  }
-
-  /**
-   * A report never waits for the sample, because clients find a region's leader by it. Meanwhile the
-   * size of the files stands in: without any, PD would take the region for empty and merge it.
-   */
-  private sizesOf(peer: Peer): Approximate {
-    const { region, split } = peer;
-    if (!split.isKnown && !this.sampling.has(region.id)) this.sample(peer);
-    if (split.isKnown) return split.counted;
-    const { keys, sizeBytes } = split.counted;
-    return { keys, sizeBytes: Math.max(sizeBytes, sizeInFiles(this.sources.engine, region)) };
-  }
-
-  private sample({ region, split }: Peer): void {
-    const { diskReads, engine, onMeasured } = this.sources;
-    const found = diskReads.run({
-      read: (snapshot) => reportedSize(engine, snapshot, region),
-      ahead: SAMPLE.items + 1,
-      later: (result) => {
-        this.sampling.delete(region.id);
-        split.sizes(result);
-        onMeasured(region.id);
-      },
-    });
-    if (found === LATER) this.sampling.add(region.id);
-    else split.sizes(() => found);
   }
 
   /** Returns the space of the store, limited by its configured capacity. */
