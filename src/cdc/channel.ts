@@ -36,6 +36,13 @@ interface Queued {
   readonly owner: EventOwner | undefined;
 }
 
+/** Stands in the queue for rows that wait for the disk. Nothing passes it, so no resolved timestamp does. */
+export class HeldPlace {
+  /** What has come and is not taken yet, last one first. */
+  items: Queued[] | undefined;
+  isDropped = false;
+}
+
 const EVENT_OVERHEAD_BYTES = 128;
 
 function eventBytes(event: FeedEvent): number {
@@ -48,12 +55,12 @@ function eventBytes(event: FeedEvent): number {
 
 export class FeedChannel {
   /** The items from `head` on are waiting. */
-  private queue: Queued[] = [];
+  private queue: (Queued | HeldPlace)[] = [];
   private head = 0;
   private _queuedBytes = 0;
   private _queuedEnds = 0;
 
-  /** `onEvent` is called for each event that is added. */
+  /** `onEvent` is called when there may be more to take. */
   constructor(
     private readonly quota: FeedQuota,
     private readonly onEvent: () => void,
@@ -67,25 +74,46 @@ export class FeedChannel {
     return this._queuedEnds;
   }
 
+  /** Whether there is nothing to take. */
   get isEmpty(): boolean {
-    return this.head === this.queue.length;
+    return this.first() === undefined;
+  }
+
+  /** Whether the next events wait for the disk. */
+  get isHeld(): boolean {
+    return this.isEmpty && this.head < this.queue.length;
   }
 
   push(event: FeedEvent, owner?: EventOwner): void {
-    const bytes = eventBytes(event);
-    this.queue.push({ event, bytes, owner });
-    this.count(bytes);
+    this.queue.push(this.counted(event, owner));
     if (event.type === "end") this._queuedEnds++;
+    this.onEvent();
+  }
+
+  hold(): HeldPlace {
+    const place = new HeldPlace();
+    this.queue.push(place);
+    return place;
+  }
+
+  /** Puts events in their place, unless that was dropped. */
+  fill(place: HeldPlace, events: readonly FeedEvent[]): void {
+    if (place.isDropped) return;
+    place.items = events.map((event) => this.counted(event)).reverse();
     this.onEvent();
   }
 
   /** Removes and returns the first events: as many as fit into `maxBytes`, but at least one. */
   take(maxBytes: number): FeedEvent[] {
     const events: FeedEvent[] = [];
-    for (let room = maxBytes; !this.isEmpty; this.head++) {
-      const { bytes, event, owner } = this.queue[this.head] as Queued;
+    let room = maxBytes;
+    for (let item = this.first(); item !== undefined; item = this.first()) {
+      const { bytes, event, owner } = item;
       room -= Math.max(bytes, EVENT_OVERHEAD_BYTES);
       if (room < 0 && events.length > 0) break;
+      const place = this.queue[this.head];
+      if (place instanceof HeldPlace) place.items?.pop();
+      else this.head++;
       events.push(event);
       this.count(-bytes);
       if (event.type === "end") this._queuedEnds--;
@@ -103,9 +131,30 @@ export class FeedChannel {
    * went on would get a resolved timestamp without the rows below it.
    */
   keepOnlyEnds(): void {
-    this.queue = this.queue.slice(this.head).filter(({ event }) => event.type === "end");
+    const wasHeld = this.isHeld;
+    const waiting = this.queue.slice(this.head);
+    for (const item of waiting) if (item instanceof HeldPlace) item.isDropped = true;
+    this.queue = waiting.filter(
+      (item) => !(item instanceof HeldPlace) && item.event.type === "end",
+    );
     this.head = 0;
     this.count(-this._queuedBytes);
+    if (wasHeld) this.onEvent();
+  }
+
+  /** Returns the item to take next, and moves past the places that have none left. */
+  private first(): Queued | undefined {
+    for (; ; this.head++) {
+      const item = this.queue[this.head];
+      if (!(item instanceof HeldPlace)) return item;
+      if (item.items?.length !== 0) return item.items?.at(-1);
+    }
+  }
+
+  private counted(event: FeedEvent, owner?: EventOwner): Queued {
+    const bytes = eventBytes(event);
+    this.count(bytes);
+    return { event, bytes, owner };
   }
 
   private count(bytes: number): void {

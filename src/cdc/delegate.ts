@@ -6,7 +6,6 @@
 import { assert, equalBytes } from "../base/index.js";
 import {
   API_VERSION,
-  keyAppendTs,
   keyModeOf,
   keySplitTs,
   keyToRaw,
@@ -14,8 +13,8 @@ import {
   WRITE_TYPE,
 } from "../codec/index.js";
 import { CF_PREFIX, type WriteRecord, writeRecords } from "../engine/index.js";
-import type { MvccSnapshot } from "../mvcc/index.js";
 import type { FeedQuota } from "./channel.js";
+import { EntryRows, type RowsRead } from "./entry_rows.js";
 import { keyText, textSpanOf } from "./key_span.js";
 import { FeedLockTable, type TrackedLock, trackedLock } from "./lock_table.js";
 import {
@@ -27,7 +26,7 @@ import {
   type WriteVersion,
   writeVersionOf,
 } from "./records.js";
-import { commitRow, RowBuilder, rawRow, rollbackRow } from "./rows.js";
+import { commitRow, rawRow, rollbackRow } from "./rows.js";
 import { SpanIndex } from "./span_index.js";
 import type { Subscription } from "./subscription.js";
 import type { FeedRow } from "./types.js";
@@ -35,59 +34,6 @@ import type { FeedRow } from "./types.js";
 /** In a write batch, the byte of the column family and the data prefix precede each key. */
 const KEY_PREFIX_BYTES = 2;
 const DATA_PREFIX = 0x7a;
-
-/** What an entry has done to the subscriptions. */
-export interface EntryOutcome {
-  /** Those that got rows or lost a lock. */
-  readonly touched: Iterable<Subscription>;
-  /** Commits that were not above a resolved timestamp: their client has broken the protocol. */
-  readonly lateCommits: number;
-}
-
-/** The state while one entry is taken. */
-class EntryRows {
-  readonly bySubscription = new Map<Subscription, FeedRow[]>();
-  /** The entry's puts into the default CF, by versioned key. */
-  readonly longValues = new Map<string, Uint8Array>();
-  /** Its raw versions likewise. A batch may name a key twice, and then only the last value is stored. */
-  readonly rawVersions = new Map<
-    string,
-    { readonly key: Uint8Array; readonly value: Uint8Array }
-  >();
-  lateCommits = 0;
-  private opened: RowBuilder | undefined;
-
-  constructor(
-    readonly index: number,
-    private readonly snapshot: () => MvccSnapshot,
-  ) {}
-
-  get reader(): RowBuilder {
-    this.opened ??= new RowBuilder(this.snapshot());
-    return this.opened;
-  }
-
-  longValue({ encoded }: FeedKey, startTs: bigint): Uint8Array | undefined {
-    if (this.longValues.size === 0) return undefined;
-    return this.longValues.get(keyText(keyAppendTs(encoded, startTs)));
-  }
-
-  /** Returns the rows of a subscription so far, and notes that the entry concerns it. */
-  touch(subscription: Subscription): FeedRow[] {
-    const rows = this.bySubscription.get(subscription) ?? [];
-    this.bySubscription.set(subscription, rows);
-    return rows;
-  }
-
-  add(subscription: Subscription, row: FeedRow): void {
-    if (row.commitTs !== 0n && row.commitTs <= subscription.resolvedTs) this.lateCommits++;
-    this.touch(subscription).push(row);
-  }
-
-  close(): void {
-    this.opened?.close();
-  }
-}
 
 export class FeedDelegate {
   readonly locks: FeedLockTable;
@@ -129,30 +75,20 @@ export class FeedDelegate {
     } else this.txnSubscriptions.delete(subscription);
   }
 
-  /**
-   * Takes the write batch of an entry that is in the engine. `snapshot` returns a view that holds it,
-   * and perhaps later entries; it is called only if a row needs a read.
-   */
-  onWrite(index: number, batch: Uint8Array, snapshot: () => MvccSnapshot): EntryOutcome {
-    if (index <= this.index) return { touched: [], lateCommits: 0 };
+  /** Takes the write batch of an entry that is in the engine. The result has views of `batch`. */
+  onWrite(index: number, batch: Uint8Array): EntryRows {
+    const entry = new EntryRows(index);
+    if (index <= this.index) return entry;
     this.index = index;
-    const entry = new EntryRows(index, snapshot);
-    try {
-      let isInLoad = false;
-      for (const record of writeRecords(batch)) {
-        // A bulk load writes versions of any past timestamp, which may be resolved already.
-        if (record.kind === "delete" && record.key[0] === CF_PREFIX.raft) {
-          isInLoad = equalBytes(record.key.subarray(1), LOAD_BEGIN_KEY);
-        } else if (!isInLoad) this.onRecord(entry, record);
-      }
-      for (const { key, value } of entry.rawVersions.values()) this.onRawVersion(entry, key, value);
-    } finally {
-      entry.close();
+    let isInLoad = false;
+    for (const record of writeRecords(batch)) {
+      // A bulk load writes versions of any past timestamp, which may be resolved already.
+      if (record.kind === "delete" && record.key[0] === CF_PREFIX.raft) {
+        isInLoad = equalBytes(record.key.subarray(1), LOAD_BEGIN_KEY);
+      } else if (!isInLoad) this.onRecord(entry, record);
     }
-    for (const [subscription, rows] of entry.bySubscription) {
-      subscription.send(rows, subscription.request.isRaw ? index : 0);
-    }
-    return { touched: entry.bySubscription.keys(), lateCommits: entry.lateCommits };
+    for (const { key, value } of entry.rawVersions.values()) this.onRawVersion(entry, key, value);
+    return entry;
   }
 
   private onRecord(entry: EntryRows, record: WriteRecord): void {
@@ -185,12 +121,12 @@ export class FeedDelegate {
     if (isOwn && held.generation === lock.generation) return;
     if (!isOwn) this.dropLock(entry, key.encoded);
     this.locks.set(text, trackedLock(lock, isOwn));
-    let row: FeedRow | undefined;
+    const longValue = entry.longValue(key, lock.startTs);
+    const read: RowsRead = (reader) => [reader.prewrite(changeLock, longValue)];
     for (const subscription of this.txnSubscriptions.holding(text)) {
       if (!isOwn) subscription.resolution.countLocks(lock.startTs, 1);
       if (!getsSteps(subscription, entry) || !subscription.wantsSource(lock.txnSource)) continue;
-      row ??= entry.reader.prewrite(changeLock, entry.longValue(key, lock.startTs));
-      entry.add(subscription, row);
+      entry.add(subscription, read);
     }
   }
 
@@ -210,24 +146,25 @@ export class FeedDelegate {
     const text = keyText(key.encoded);
     const subscriptions = this.txnSubscriptions.holding(text);
     const lock = this.release(entry, text, startTs, subscriptions);
-    let whole: FeedRow | undefined;
-    let isPrewriteExact: boolean | undefined;
+    if (subscriptions.length === 0) return;
+    const longValue = entry.longValue(key, startTs);
+    const whole: RowsRead = (reader) => [reader.committed(version, longValue)];
+    // It lets a client forget a prewrite that it must not use.
+    const rollback = rollbackRow(key.user, startTs);
+    let decision: RowsRead | undefined;
     for (const subscription of subscriptions) {
-      if (entry.index <= subscription.scannedIndex) continue;
+      if (entry.index <= subscription.scannedIndex || !subscription.wantsSource(txnSource))
+        continue;
       const isWanted = subscription.wantsCommit(ts, txnSource);
-      if (lock !== undefined && getsSteps(subscription, entry)) {
-        if (!subscription.wantsSource(txnSource)) continue;
-        isPrewriteExact ??= !lock.isRevised && !entry.reader.expiresBetween(key, lock.readTs, ts);
-        if (isWanted && isPrewriteExact) {
-          entry.add(subscription, commitRow(version));
-          continue;
-        }
-        // The client holds a prewrite that it must not use. This lets it forget that.
-        entry.add(subscription, rollbackRow(key.user, startTs));
-      }
-      if (!isWanted) continue;
-      whole ??= entry.reader.committed(version, entry.longValue(key, startTs));
-      entry.add(subscription, whole);
+      if (lock === undefined || !getsSteps(subscription, entry)) {
+        if (isWanted) entry.add(subscription, whole, ts);
+      } else if (isWanted) {
+        decision ??= (reader) =>
+          lock.isRevised || reader.expiresBetween(key, lock.readTs, ts)
+            ? [rollback, ...whole(reader)]
+            : [commitRow(version)];
+        entry.add(subscription, decision, ts);
+      } else entry.add(subscription, rollback);
     }
   }
 
@@ -279,16 +216,16 @@ export class FeedDelegate {
   private onRawVersion(entry: EntryRows, versioned: Uint8Array, stored: Uint8Array): void {
     const { key: encoded, ts } = keySplitTs(versioned);
     let plain: FeedRow | undefined;
-    let withOldValue: FeedRow | undefined;
+    let withOldValue: RowsRead | undefined;
     for (const subscription of this.rawSubscriptions.holding(keyText(encoded))) {
       if (entry.index <= subscription.scannedIndex || !subscription.wantsCommit(ts, 0n)) continue;
       const key = feedKeyOf(encoded);
       if (subscription.request.isWatch) {
-        withOldValue ??= rawRow(key, ts, stored, entry.reader.rawOldValue(key, ts));
-        entry.add(subscription, withOldValue);
+        withOldValue ??= (reader) => [rawRow(key, ts, stored, reader.rawOldValue(key, ts))];
+        entry.add(subscription, withOldValue, ts);
       } else {
         plain ??= rawRow(key, ts, stored);
-        entry.add(subscription, plain);
+        entry.add(subscription, plain, ts);
       }
     }
   }

@@ -5,11 +5,11 @@
  */
 import { assert, type KeyRange, KIB } from "../base/index.js";
 import type { Region } from "../region/index.js";
-import type { FeedChannel } from "./channel.js";
+import type { FeedChannel, HeldPlace } from "./channel.js";
 import { encodedPartIn, type TextSpan, textSpanOf } from "./key_span.js";
 import { Resolution } from "./resolution.js";
 import { rowBytes } from "./rows.js";
-import type { FeedEnd, FeedRequest, FeedRow } from "./types.js";
+import type { FeedEnd, FeedEvent, FeedRequest, FeedRow } from "./types.js";
 
 /** The rows of one event take about this many bytes, unless a single row is larger. */
 const EVENT_BYTES = 32 * KIB;
@@ -76,19 +76,30 @@ export class Subscription {
     this.scannedIndex = appliedIndex;
   }
 
-  /** Queues rows; `index` is that of FeedEvent. */
+  /** Queues rows; `index` is that of their log entry, if they are live. */
   send(rows: readonly FeedRow[], index = 0): void {
     assert(this._state === "scanning" || this._state === "live", "rows follow the snapshot");
-    const { regionId, requestId } = this.request;
+    for (const event of this.eventsOf(rows, index)) this.channel.push(event);
+  }
+
+  /** Like `send`, for rows that have waited. Even after its end they are due: a resolved timestamp may follow them. */
+  sendAt(place: HeldPlace, rows: readonly FeedRow[], index: number): void {
+    this.channel.fill(place, this.eventsOf(rows, index));
+  }
+
+  private eventsOf(rows: readonly FeedRow[], index: number): FeedEvent[] {
+    const { isRaw, regionId, requestId } = this.request;
+    const events: FeedEvent[] = [];
     let [from, bytes] = [0, 0];
     rows.forEach((row, at) => {
       if (row.commitTs > this._newestTs) this._newestTs = row.commitTs;
       bytes += rowBytes(row);
       if (bytes < EVENT_BYTES && at + 1 < rows.length) return;
       const part = rows.slice(from, at + 1);
-      this.channel.push({ type: "rows", requestId, regionId, rows: part, index });
+      events.push({ type: "rows", requestId, regionId, rows: part, index: isRaw ? index : 0 });
       [from, bytes] = [at + 1, 0];
     });
+    return events;
   }
 
   /** Says that the scan is complete. */

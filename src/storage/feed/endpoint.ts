@@ -32,11 +32,10 @@ import {
   serverIsBusy,
 } from "../../region/index.js";
 import type { FeedOptions } from "../options/feed.js";
-import type { RegionSnapshot } from "../region/kv_engine.js";
 import { ownHeader } from "../region/own_reads.js";
 import type { RaftKv } from "../region/raft_kv.js";
-import { TxnSnapshot } from "../txn/snapshot.js";
 import { FeedAdvance, type FeedAdvanceDeps } from "./advance.js";
+import { LiveRows } from "./live_rows.js";
 import { FeedMetrics } from "./metrics.js";
 import { FeedScans } from "./scans.js";
 import type { Feed, FeedGroup, WatchedRegion } from "./state.js";
@@ -45,7 +44,7 @@ import { type FeedSink, FeedStream, type StreamOwner } from "./stream.js";
 export interface ChangeFeedDeps extends Pick<FeedAdvanceDeps, "causalTs" | "resolver"> {
   nextTurn(next: () => void): void;
   readonly apiVersion: ApiVersion;
-  readonly kv: Pick<RaftKv, "rawHistory" | "check" | "snapshot">;
+  readonly kv: Pick<RaftKv, "rawHistory" | "check" | "snapshot" | "waits">;
   readonly router: RegionRouter;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -86,6 +85,7 @@ export class ChangeFeed {
   private readonly quota: FeedQuota;
   private readonly metrics: FeedMetrics;
   private readonly scans: FeedScans;
+  private readonly liveRows: LiveRows;
   private readonly advance: FeedAdvance;
   private readonly owner: StreamOwner;
   private subscriptionsBytes = 0;
@@ -110,6 +110,7 @@ export class ChangeFeed {
       metrics,
     });
     this.scans = this.newScans();
+    this.liveRows = this.newLiveRows();
     this.owner = this.newOwner();
     deps.router.watch?.((peer) => this.checkRegion(peer.regionId));
   }
@@ -161,6 +162,21 @@ export class ChangeFeed {
         this.hurry(feed);
       },
       relieve: () => this.relieve(),
+    });
+  }
+
+  private newLiveRows(): LiveRows {
+    return new LiveRows({
+      kv: this.deps.kv,
+      onSent: (subscriptions) => {
+        for (const subscription of subscriptions) {
+          const feed = this.feeds.get(subscription);
+          if (feed !== undefined) this.hurry(feed);
+        }
+        this.relieve();
+      },
+      fail: (region, error) => this.fail(region, error),
+      shed: (channel) => [...this.streams].find((it) => it.channel === channel)?.shed(CONGESTED),
     });
   }
 
@@ -253,20 +269,14 @@ export class ChangeFeed {
   private onWrite(region: WatchedRegion, index: number, batch: Uint8Array): void {
     // A write that comes before the delegate exists is in the snapshot that the delegate starts from.
     if (region.delegate === undefined) return;
-    let snapshot: RegionSnapshot | undefined;
     try {
-      const { lateCommits, touched } = region.delegate.onWrite(index, batch, () => {
-        snapshot = this.deps.kv.snapshot(region.peer);
-        return new TxnSnapshot(snapshot);
-      });
-      for (const subscription of touched) this.hurry(this.feeds.get(subscription) as Feed);
-      this.metrics.lateCommits += lateCommits;
+      // The rows may be read after the tap has returned.
+      const entry = region.delegate.onWrite(index, new Uint8Array(batch));
+      this.metrics.lateCommits += entry.lateCommits;
+      this.liveRows.send(region, entry, batch.length);
     } catch (error) {
       this.fail(region, error);
-    } finally {
-      snapshot?.close();
     }
-    this.relieve();
   }
 
   /** A watch can use its changes only when all of its subscriptions are resolved that far. */
@@ -287,7 +297,8 @@ export class ChangeFeed {
       );
       if (region !== undefined && region.bytes > (stream?.bytes ?? 0)) {
         this.endRegion(region.item, CONGESTED);
-      } else if (stream?.item.isSending === true) stream.item.shed(CONGESTED);
+      } else if (stream !== undefined && (stream.item.isSending || stream.item.channel.isHeld))
+        stream.item.shed(CONGESTED);
       // The client waits for these events, and gets them in the next turn. So even a row that is larger
       // than the quota gets through.
       else return;

@@ -45,6 +45,17 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     edits: [{ find: "this.oldValue(key, ts - 1n, ts)", replace: "this.oldValue(key, ts, ts)" }],
   },
   {
+    name: "feed_passes_waiting_rows",
+    what: "a resolved timestamp passes rows whose values wait for the disk",
+    file: "src/cdc/subscription.ts",
+    edits: [
+      {
+        find: "this.channel.fill(place,",
+        replace: "this.channel.fill(place, []); this.channel.fill(this.channel.hold(),",
+      },
+    ],
+  },
+  {
     name: "congested_feed_goes_on",
     what: "the queue of a slow client is dropped, but its subscriptions go on",
     file: "src/storage/feed/endpoint.ts",

@@ -49,7 +49,8 @@ class Watched {
   readonly delegate = new FeedDelegate(10, this.quota);
 
   apply(index: number, entry: Entry): void {
-    this.delegate.onWrite(index, entry.bytes(), () => NO_DATA);
+    for (const [to, rows] of this.delegate.onWrite(index, entry.bytes()).read(NO_DATA))
+      to.send(rows);
   }
 
   subscribe(appliedIndex: number): Subscription {
