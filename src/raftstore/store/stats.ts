@@ -9,10 +9,10 @@ import { downPeers } from "../peer/health.js";
 import type { Peer } from "../peer/peer.js";
 import type { RaftstoreGauges } from "../shared/metrics.js";
 import type { RegionSnapshots } from "../snapshot/manager.js";
-import type { ReportedSizes } from "../split/reported_sizes.js";
 import type { DiskMonitor } from "../workers/disk.js";
 import type { HeartbeatReports } from "../workers/heartbeats.js";
 import type { StorePeers } from "./peers.js";
+import type { ReportedSizes } from "./reported_sizes.js";
 import type { Ticker } from "./ticker.js";
 
 /**

@@ -5,7 +5,7 @@ import { MIB, utf8 } from "../../../../src/base/index.js";
 import { dataKey } from "../../../../src/codec/index.js";
 import { DiskReads } from "../../../../src/raftstore/log/disk_reads.js";
 import { SplitController } from "../../../../src/raftstore/split/controller.js";
-import { ReportedSizes } from "../../../../src/raftstore/split/reported_sizes.js";
+import { ReportedSizes } from "../../../../src/raftstore/store/reported_sizes.js";
 import type { Region } from "../../../../src/region/index.js";
 import { coldEngine } from "../../../support/engine/cached_engine.js";
 import { eventually } from "../../../support/eventually.js";

@@ -7,8 +7,8 @@ import type { Engine } from "../../engine/index.js";
 import type { JobScheduler } from "../../pace/index.js";
 import type { Region } from "../../region/index.js";
 import { type DiskReads, LATER } from "../log/disk_reads.js";
-import { type Approximate, reportedSize, SAMPLE, sizeInFiles } from "./approximate.js";
-import type { SplitController } from "./controller.js";
+import { type Approximate, reportedSize, SAMPLE, sizeInFiles } from "../split/approximate.js";
+import type { SplitController } from "../split/controller.js";
 
 export interface ReportedSizesDeps {
   readonly engine: Engine;
