@@ -10,10 +10,12 @@ import { startDeadline, TIMER_MAX_MS } from "../timers/index.js";
 import {
   type ClientTls,
   channelCredentials,
+  closeQuietly,
   dialAddress,
   dialPortless,
   isPortless,
   type OnSocket,
+  onSession,
   PORTLESS_TARGET,
   widenAnswers,
 } from "../tls/index.js";
@@ -64,9 +66,10 @@ export function openChannel(address: string, tls?: ClientTls, onSocket?: OnSocke
 /** Like openChannel(), but its requests are fast and its answers are limited. */
 export function openUploadChannel(address: string, tls?: ClientTls, onSocket?: OnSocket): Client {
   const credentials = channelCredentials(address, tls, onSocket);
-  if (!isPortless(address)) return new Client(dialAddress(address), credentials, CHANNEL_OPTIONS);
-  const channel = new Client(PORTLESS_TARGET, credentials, CHANNEL_OPTIONS);
-  dialPortless(channel, address);
+  const target = isPortless(address) ? PORTLESS_TARGET : dialAddress(address);
+  const channel = new Client(target, credentials, CHANNEL_OPTIONS);
+  if (isPortless(address)) dialPortless(channel, address);
+  if ("deno" in process.versions) onSession(channel, closeQuietly);
   return channel;
 }
 

@@ -10,7 +10,10 @@ import { assert } from "../base/index.js";
 interface Connector {
   tcpConnect(): Promise<Socket>;
   /** Resolves when the server's SETTINGS have arrived. */
-  createSession(...given: unknown[]): Promise<{ readonly session: ClientHttp2Session }>;
+  createSession(
+    connection: { readonly socket: Socket },
+    ...given: unknown[]
+  ): Promise<{ readonly session: ClientHttp2Session }>;
 }
 
 interface SubchannelPool {
@@ -40,12 +43,15 @@ export function onConnector(channel: Client, adapt: (connector: Connector) => vo
 }
 
 /** Calls `adapt` with each connection that a new channel makes, before its first call. */
-export function onSession(channel: Client, adapt: (session: ClientHttp2Session) => void): void {
+export function onSession(
+  channel: Client,
+  adapt: (session: ClientHttp2Session, socket: Socket) => void,
+): void {
   onConnector(channel, (connector) => {
     const create = connector.createSession.bind(connector);
     connector.createSession = async (...given) => {
       const transport = await create(...given);
-      adapt(transport.session);
+      adapt(transport.session, given[0].socket);
       return transport;
     };
   });

@@ -25,3 +25,4 @@ export {
   type PortlessAddresses,
   routePortless,
 } from "./portless.js";
+export { closeQuietly } from "./quiet_close.js";

@@ -71,6 +71,10 @@ for (const [name, host] of Object.entries(RUNTIMES)) {
   });
 }
 
+withTools("Deno: many connections close without aborting the process", async () => {
+  assert.is(await project().run(RUNTIMES.Deno as Host, "backups.mjs"), "50 pairs");
+});
+
 withTools("Bun: workers share a directory, and outlive its owner", async () => {
   assert.is(await project().run(RUNTIMES.Bun as Host, "workers.mjs"), "1 2 3 4 5");
 });
