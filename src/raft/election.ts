@@ -76,6 +76,8 @@ export function answerVote(raft: Raft, request: Message): void {
     request.from,
   );
   answer.reject = !granted;
+  // By this a driver knows which of its questions is answered.
+  if (pre) answer.context = request.context;
   // A granted pre-vote carries the requested term, a refusal this peer's own.
   answer.term = granted ? request.term : raft.term;
   raft.trace({ kind: "vote", to: request.from, term: request.term, granted, pre });

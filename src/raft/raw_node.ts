@@ -247,6 +247,17 @@ export class RawNode {
     this.raft.takeCommitted(entries, commit);
   }
 
+  /**
+   * Commits up to `index`; the driver has proof that the group has. A campaign ends, because it may
+   * count votes among outdated members.
+   */
+  commitWithoutLeader(index: number): void {
+    const { raft } = this;
+    assert(raft.role !== Role.Leader, "a leader commits by counting");
+    if (raft.role !== Role.Follower) raft.becomeFollower(raft.term, NONE);
+    raft.log.commitTo(index);
+  }
+
   /** Reports that entries which were LogTemporarilyUnavailable can be read now. */
   onEntriesFetched(context: FetchContext): void {
     this.raft.onEntriesFetched(context);

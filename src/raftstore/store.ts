@@ -419,7 +419,7 @@ export class Store implements RegionRouter {
       hibernated: new HibernatedPeers(this.options.replication, notify),
       router,
       transport: transport({ storeId, clusterId, events: router, snapshots }),
-      writer: new RoundWriter({ port: this.joiner, clock, kernels, notify, resume }),
+      writer: new RoundWriter({ port: this.joiner.log, clock, kernels, notify, resume }),
       joiner: this.joiner,
       apply: this.apply,
       snapshots,

@@ -4,6 +4,7 @@
  * are not synced: after a crash the synced raft log replays what was lost, and the applied index is
  * in the same batch as its data. A write may end up in the synced batch of a Raft round
  * (raftstore/fsm/apply_ahead.ts); in any case its entries are durable when it has ended.
+ * Only a change of peers is synced: a peer that forgot its commit could wait for the vote of one that is gone.
  *
  * Bounded: above APPLY_PENDING_BYTES_MAX, delegates stop applying entries until writes are done.
  */
@@ -28,6 +29,10 @@ export interface Completion {
 /** Returns an empty completion. */
 export function newCompletion(): Completion {
   return { answers: [], results: [], after: [] };
+}
+
+function changesPeers({ results }: ApplyRes): boolean {
+  return results.some(({ kind }) => kind === "changePeer");
 }
 
 export interface ApplyWriterDeps {
@@ -83,7 +88,7 @@ export class ApplyWriter {
     this.last = completion;
     this.underWay.add(completion);
     const number = ++this.submitted;
-    this.deps.port.write(representation, false, () => {
+    this.deps.port.write(representation, completion.results.some(changesPeers), () => {
       assert(number === ++this.written, "writes end in the order of submission");
       metrics.pendingBytes -= bytes;
       metrics.logSeconds.observe((clock.monotonicMs() - startMs) / 1000);

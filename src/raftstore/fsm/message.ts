@@ -3,6 +3,7 @@
  * and which snapshots are accepted. Source: tikv raftstore/store/fsm/peer.rs on_raft_message,
  * check_snapshot.
  */
+
 import { unreachable } from "../../base/index.js";
 import { type Message, MessageType, Role, type Snapshot } from "../../raft/index.js";
 import type { PeerInfo, Region, RegionEpoch } from "../../region/index.js";
@@ -18,6 +19,7 @@ import { messageBase } from "../peer/send.js";
 import { isMarkedApplying, reportsApplying } from "../snapshot/applying.js";
 import type { SnapKey } from "../types/snapshot.js";
 import { EXTRA_MESSAGE, type RaftMessage } from "../wire/message.js";
+import { onPreVoteResponse } from "./missed_commit.js";
 
 /** Returns whether `epoch` is older than `other` in any field. */
 export function isEpochBehind(epoch: RegionEpoch, other: RegionEpoch): boolean {
@@ -78,6 +80,7 @@ export function onRaftMessage(peer: Peer, ctx: PeerContext, message: RaftMessage
     peerId: peer.peerId,
     region: peer.region,
   };
+  peer.newerPeers.onHeard(message.epoch);
   const verdict = judgeMessage(message, own);
   switch (verdict.kind) {
     case "drop":
@@ -148,6 +151,7 @@ function onTaken(peer: Peer, ctx: PeerContext, message: RaftMessage): void {
   const asked = raft.type === MessageType.ReadIndex && leads;
   peer.rawNode.step(asked ? judged(raft, ctx) : raft);
   if (raft.from === peer.rawNode.leader) peer.leaderContact.onHeard(peer.time.ticks);
+  if (raft.type === MessageType.RequestPreVoteResponse) onPreVoteResponse(peer, ctx, raft);
   if (raft.type === MessageType.TimeoutNow) holdTakeover(peer, ctx, raft);
   if (!leads || raft.term !== peer.rawNode.term || !reportsApplying(raft)) return;
   peer.followers.noteApplying(raft.from, isMarkedApplying(raft));

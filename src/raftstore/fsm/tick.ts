@@ -3,6 +3,7 @@
  * log compaction, the check of the region's size, and the check whether the peer is still a member.
  * Source: tikv raftstore/store/fsm/peer.rs on_tick.
  */
+
 import { unreachable } from "../../base/index.js";
 import { Role } from "../../raft/index.js";
 import { PEER_ROLE } from "../../region/index.js";
@@ -14,6 +15,7 @@ import type { Peer } from "../peer/peer.js";
 import { retryReads } from "../peer/reads.js";
 import { askMembers } from "../peer/send.js";
 import { compactIndexOf } from "../workers/raftlog_gc.js";
+import { askWitnesses } from "./missed_commit.js";
 import { proposeAdmin } from "./propose.js";
 
 /** Called every raft-base-tick-interval. */
@@ -23,6 +25,7 @@ export function onTick(peer: Peer, ctx: PeerContext): void {
   peer.time.advance();
   peer.hibernation.onTick(peer.rawNode.lastIndex);
   peer.rawNode.tick();
+  askWitnesses(peer, ctx);
   retryReads(peer);
   const { options } = ctx;
   answerOrphans(peer, options.raftElectionTimeoutTicks);

@@ -14,31 +14,35 @@ interface Joined {
 
 export class JoiningPort implements EnginePort {
   readonly engine: Engine;
+  /** The same port, for the writes of the log. */
+  readonly log: EnginePort;
   private joined: Joined | undefined;
   /** The records of the writes that are being joined. The port copies them, so it serves every round. */
   private readonly batch = new WriteBatchBuilder();
 
   constructor(private readonly port: EnginePort) {
     this.engine = port.engine;
+    this.log = {
+      engine: port.engine,
+      write: (bytes, sync, onDone) => this.write(bytes, sync, onDone, true),
+    };
   }
 
-  write(representation: Uint8Array, sync: boolean, onDone: () => void): void {
+  write(representation: Uint8Array, sync: boolean, onDone: () => void, isLog = false): void {
     const { joined } = this;
     if (joined === undefined) {
       this.port.write(representation, sync, onDone);
       return;
     }
     this.batch.addAll(representation);
-    if (sync) {
-      assert(!joined.sync, "a round has one log write");
-      joined.callbacks.unshift(onDone);
-    } else joined.callbacks.push(onDone);
+    if (isLog) joined.callbacks.unshift(onDone);
+    else joined.callbacks.push(onDone);
     joined.sync ||= sync;
   }
 
   /**
    * Submits all that `writes` writes to this port as one batch, which is synced if one part asks for
-   * it. That part is called back first, so that Raft learns of an entry's end before its peer learns of
+   * it. The log's part is called back first, so that Raft learns of an entry's end before its peer learns of
    * the effects. The others follow in their order.
    */
   join(writes: () => void): void {

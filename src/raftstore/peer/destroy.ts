@@ -134,12 +134,14 @@ export function onMerged(peer: Peer, ctx: PeerContext): void {
 
 /**
  * Returns the region as a tombstone keeps it: its epoch, with this peer as the last one on this
- * store.
+ * store. If the peer has only been told of its removal, the conf version is one higher: so the members that ask
+ * for its vote learn that they have missed a commit. With more, a member that joined later would pass for removed.
  */
 function tombstoneOf(peer: Peer): Region {
   const { region, self } = peer;
   const others = region.peers.filter(({ storeId }) => storeId !== self.storeId);
-  return { ...region, peers: [...others, self] };
+  const isTold = peer.storage.isInitialized && peer.newerPeers.existFor(region);
+  return { ...region, confVer: region.confVer + (isTold ? 1 : 0), peers: [...others, self] };
 }
 
 /** Deletes log, raft state and snapshot raft state. */

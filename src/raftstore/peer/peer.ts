@@ -5,6 +5,7 @@
  * raftstore/fsm. Only its own poll rounds change a peer.
  * Source: tikv raftstore/store/peer.rs.
  */
+
 import { assert, type Clock, type Prng, u64FromParts } from "../../base/index.js";
 import { RAFT_DEFAULTS, RawNode, Role } from "../../raft/index.js";
 import type { PeerInfo, Region } from "../../region/index.js";
@@ -19,6 +20,7 @@ import { HibernateState } from "./hibernate_state.js";
 import { PeerLease } from "./lease.js";
 import { Lifecycle, RecoveryState } from "./lifecycle.js";
 import { MergeProgress } from "./merge_progress.js";
+import { NewerPeers } from "./newer_peers.js";
 import { ProposalQueue, WriteBuffer } from "./proposal.js";
 import type { ReadDelegate } from "./read_delegate.js";
 import { ReadQueue } from "./read_queue.js";
@@ -59,6 +61,7 @@ export class Peer implements ReadDelegate {
   // The other members, and what PD is told.
   readonly followers = new Followers();
   readonly leaderContact = new LeaderContact();
+  readonly newerPeers = new NewerPeers();
   readonly stale: StalePeerCheck;
   readonly regionFlow = new FlowCounter();
   readonly storeFlow = new FlowCounter();

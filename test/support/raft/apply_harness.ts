@@ -114,9 +114,17 @@ export class ApplyHarness {
         port: {
           engine,
           write: (bytes, sync, onDone) => {
-            if (sync) throw new Error("applying does not sync");
+            const checked = (): void => {
+              const before = this.results().length;
+              onDone();
+              const results = this.results()
+                .slice(before)
+                .flatMap((it) => it.results);
+              if (sync !== results.some(({ kind }) => kind === "changePeer"))
+                throw new Error("applying syncs changes of peers, and nothing else");
+            };
             this.submitted.push(bytes.slice());
-            this.writes.push({ bytes: bytes.slice(), onDone });
+            this.writes.push({ bytes: bytes.slice(), onDone: checked });
           },
         },
         creates: this.creates,
