@@ -12,7 +12,7 @@ import {
   LOAD_BEGIN_KEY,
   WRITE_TYPE,
 } from "../codec/index.js";
-import { CF_PREFIX, type WriteRecord, writeRecords } from "../engine/index.js";
+import { type BatchRecords, CF_PREFIX } from "../engine/index.js";
 import type { FeedQuota } from "./channel.js";
 import { EntryRows, type RowsRead } from "./entry_rows.js";
 import { keyText, textSpanOf } from "./key_span.js";
@@ -76,39 +76,46 @@ export class FeedDelegate {
   }
 
   /** Takes the write batch of an entry that is in the engine. The result has views of `batch`. */
-  onWrite(index: number, batch: Uint8Array): EntryRows {
+  onWrite(index: number, batch: BatchRecords): EntryRows {
     const entry = new EntryRows(index);
     if (index <= this.index) return entry;
     this.index = index;
     let isInLoad = false;
-    for (const record of writeRecords(batch)) {
-      // A bulk load writes versions of any past timestamp, which may be resolved already.
-      if (record.kind === "delete" && record.key[0] === CF_PREFIX.raft) {
-        isInLoad = equalBytes(record.key.subarray(1), LOAD_BEGIN_KEY);
-      } else if (!isInLoad) this.onRecord(entry, record);
-    }
+    const { bytes } = batch;
+    const keyOf = (at: number, end: number): Uint8Array =>
+      bytes.subarray(at + KEY_PREFIX_BYTES, end);
+    batch.visit({
+      put: (at, end, valueAt, valueEnd) => {
+        if (!isInLoad)
+          this.onPut(entry, bytes[at] as number, keyOf(at, end), bytes.subarray(valueAt, valueEnd));
+      },
+      delete: (at, end) => {
+        // A bulk load writes versions of any past timestamp, which may be resolved already.
+        if (bytes[at] === CF_PREFIX.raft)
+          isInLoad = equalBytes(bytes.subarray(at + 1, end), LOAD_BEGIN_KEY);
+        else if (!isInLoad && bytes[at] === CF_PREFIX.lock) this.dropLock(entry, keyOf(at, end));
+      },
+      deleteRange: (at, end, endAt, endEnd) => {
+        if (isInLoad || bytes[at] !== CF_PREFIX.lock) return;
+        this.onLocksDeleted(entry, bytes.subarray(at, end), bytes.subarray(endAt, endEnd));
+      },
+    });
     for (const { key, value } of entry.rawVersions.values()) this.onRawVersion(entry, key, value);
     return entry;
   }
 
-  private onRecord(entry: EntryRows, record: WriteRecord): void {
-    if (record.kind === "deleteRange") {
-      if (record.start[0] === CF_PREFIX.lock) this.onLocksDeleted(entry, record.start, record.end);
-      return;
-    }
-    const [cf] = record.key;
-    const key = record.key.subarray(KEY_PREFIX_BYTES);
+  private onPut(entry: EntryRows, cf: number, key: Uint8Array, value: Uint8Array): void {
     if (cf === CF_PREFIX.lock) {
-      const lock = record.kind === "put" ? changeLockOf(key, record.value) : undefined;
+      const lock = changeLockOf(key, value);
       if (lock === undefined) this.dropLock(entry, key);
       else this.onLock(entry, lock);
-    } else if (record.kind === "put" && cf === CF_PREFIX.write) {
-      const version = writeVersionOf(key, record.value);
+    } else if (cf === CF_PREFIX.write) {
+      const version = writeVersionOf(key, value);
       if (version !== undefined) this.onVersion(entry, version);
-    } else if (record.kind === "put" && cf === CF_PREFIX.default) {
+    } else if (cf === CF_PREFIX.default) {
       const isRaw = this.rawCount > 0 && keyModeOf(API_VERSION.V2, key) === "raw";
-      if (isRaw) entry.rawVersions.set(keyText(key), { key, value: record.value });
-      else entry.longValues.set(keyText(key), record.value);
+      if (isRaw) entry.rawVersions.set(keyText(key), { key, value });
+      else entry.longValues.set(keyText(key), value);
     }
   }
 
@@ -121,11 +128,14 @@ export class FeedDelegate {
     if (isOwn && held.generation === lock.generation) return;
     if (!isOwn) this.dropLock(entry, key.encoded);
     this.locks.set(text, trackedLock(lock, isOwn));
-    const longValue = entry.longValue(key, lock.startTs);
-    const read: RowsRead = (reader) => [reader.prewrite(changeLock, longValue)];
+    let read: RowsRead | undefined;
     for (const subscription of this.txnSubscriptions.holding(text)) {
       if (!isOwn) subscription.resolution.countLocks(lock.startTs, 1);
       if (!getsSteps(subscription, entry) || !subscription.wantsSource(lock.txnSource)) continue;
+      if (read === undefined) {
+        const longValue = entry.longValue(key, lock.startTs);
+        read = (reader) => [reader.prewrite(changeLock, longValue)];
+      }
       entry.add(subscription, read);
     }
   }

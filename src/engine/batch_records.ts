@@ -1,20 +1,22 @@
-/** How the records of a write are passed on without an object for each. */
+/** A write batch together with its index: how records are passed on without an object for each. */
+import { assert } from "../base/index.js";
+import { BatchIndex, type RecordVisitor } from "./batch_index.js";
 
-/** Receives records as offsets into their representation; keys carry the CF prefix byte. */
-export interface RecordVisitor {
-  put(keyAt: number, keyEnd: number, valueAt: number, valueEnd: number): void;
-  delete(keyAt: number, keyEnd: number): void;
-  deleteRange(startAt: number, startEnd: number, endAt: number, endEnd: number): void;
-}
+export class BatchRecords {
+  /** Without an index it walks the representation, and throws KV:Engine:Codec if that is damaged. */
+  constructor(
+    readonly bytes: Uint8Array,
+    readonly index = BatchIndex.of(bytes),
+  ) {
+    assert(index.sizeBytes === bytes.length, "an index belongs to its batch");
+  }
 
-/** The records of one native write, which are known to be whole. */
-export interface BatchRecords {
-  /** The representation. */
-  readonly bytes: Uint8Array;
-  readonly hasLocks: boolean;
-  /** Whether it deletes a range. */
-  readonly hasRanges: boolean;
-  visit(visitor: RecordVisitor): void;
+  visit(visitor: RecordVisitor): void {
+    this.index.visit(visitor);
+  }
+
   /** Visits only the records of the lock CF. */
-  visitLocks(visitor: RecordVisitor): void;
+  visitLocks(visitor: RecordVisitor): void {
+    this.index.visitLocks(this.bytes, visitor);
+  }
 }

@@ -3,7 +3,9 @@
  * PERSISTED: do not renumber.
  */
 import { EMPTY_BYTES, type KeyRange } from "../base/index.js";
-import { CF_NAMES, type CfName } from "./types.js";
+
+export const CF_NAMES = ["default", "lock", "write", "raft"] as const;
+export type CfName = (typeof CF_NAMES)[number];
 
 export const CF_PREFIX: Readonly<Record<CfName, number>> = {
   default: 0x64, // "d"

@@ -90,9 +90,9 @@ export class FaultEngine extends QueuedEngine implements Engine {
     this.path = inner.path;
     this.queue = new WriteQueue(
       {
-        apply: async (representation, sync) => {
+        apply: async (representation, sync, { index }) => {
           await faults.beforeWrite();
-          await inner.writeBytes(representation, { sync });
+          await inner.writeBytes(representation, { sync, index });
         },
         syncLog: async () => {
           await faults.beforeWrite();

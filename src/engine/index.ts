@@ -1,7 +1,9 @@
-export type { BatchRecords } from "./batch_records.js";
+export { BatchIndex, representationCount } from "./batch_index.js";
+export { BatchRecords } from "./batch_records.js";
 export { rangeCacheLimits } from "./cache/limits.js";
 export { CF_PREFIX, cfKey, cfUpperBound } from "./cf.js";
 export { attempt, type ColdReads, type MayBeCold, Miss, readThrough } from "./cold/attempt.js";
+export { addDataChanges, type DataChanges, noDataChanges } from "./data_changes.js";
 export { DirectoryPlace } from "./directory/place.js";
 export { syncDirectory } from "./directory/sync.js";
 export { noSpaceError } from "./disk_full.js";
@@ -19,17 +21,4 @@ export { isStillStored } from "./tables/sample.js";
 export { beginHelp } from "./thread_exit.js";
 export type * from "./types.js";
 export { CF_NAMES, OPEN_TABLES_MAX } from "./types.js";
-export {
-  addDataChanges,
-  checkRepresentation,
-  type DataChanges,
-  hasRangeDelete,
-  mergeRepresentations,
-  noDataChanges,
-  recordsOf,
-  representationCount,
-  visitRecords,
-  WriteBatchBuilder,
-  type WriteRecord,
-  writeRecords,
-} from "./write_batch.js";
+export { mergeRepresentations, WriteBatchBuilder } from "./write_batch.js";

@@ -13,13 +13,14 @@
  */
 
 import type { KeyRange } from "../base/index.js";
+import type { BatchIndex } from "./batch_index.js";
 import type { BatchRecords } from "./batch_records.js";
 import type { RangeCacheLimits } from "./cache/limits.js";
+import type { CfName } from "./cf.js";
 import type { MayBeCold } from "./cold/attempt.js";
 import type { EnginePressure } from "./pressure.js";
 
-export const CF_NAMES = ["default", "lock", "write", "raft"] as const;
-export type CfName = (typeof CF_NAMES)[number];
+export { CF_NAMES, type CfName } from "./cf.js";
 
 export type EngineBinding = "memory" | "rocksdb" | "librocksdb";
 
@@ -194,7 +195,9 @@ export interface WriteBatch {
   /** Deletes `[start, end)`; an empty end means to the end of the CF. No record if start >= end. */
   deleteRange(cf: CfName, start: Uint8Array, end: Uint8Array): void;
   /** Adds the records of a representation. Checks only its header. */
-  addAll(representation: Uint8Array): void;
+  addAll(representation: Uint8Array, index?: BatchIndex): void;
+  /** Returns the index of the records so far. It walks only those that have none yet. */
+  index(): BatchIndex;
   /** Returns a view of the representation, valid until the next change of the batch. */
   bytes(): Uint8Array;
   clear(): void;
@@ -206,6 +209,8 @@ export interface WriteOptions {
    * before it is durable.
    */
   readonly sync: boolean;
+  /** The index of the batch. Without it, the engine walks the batch. */
+  readonly index?: BatchIndex | undefined;
 }
 
 /**

@@ -12,7 +12,7 @@
 
 import { assert, errorMessage, MIB, SpareBuffers, TikvError } from "../base/index.js";
 import { BatchIndex } from "./batch_index.js";
-import type { BatchRecords } from "./batch_records.js";
+import { BatchRecords } from "./batch_records.js";
 import type { WriteObserver, WriteOptions } from "./types.js";
 
 /** Bytes before the records of a representation: u64 sequence, u32 count. */
@@ -60,7 +60,8 @@ class WriteGroup {
   private buffer: Uint8Array;
   private used = HEADER_BYTES;
   count = 0;
-  batches = 0;
+  /** The indexes of its batches. */
+  readonly batches: BatchIndex[] = [];
   sync = false;
   readonly settled: Promise<void>;
   resolve: () => void = unset;
@@ -84,13 +85,13 @@ class WriteGroup {
     return this.used;
   }
 
-  append(representation: Uint8Array, count: number): void {
+  append(representation: Uint8Array, index: BatchIndex): void {
     const length = representation.length - HEADER_BYTES;
     if (this.used + length > this.buffer.length) this.grow(this.used + length);
     this.buffer.set(representation.subarray(HEADER_BYTES), this.used);
     this.used += length;
-    this.count += count;
-    this.batches++;
+    this.count += index.count;
+    this.batches.push(index);
   }
 
   /** Gives the buffer back; the group must be settled. */
@@ -98,9 +99,9 @@ class WriteGroup {
     this.spares.giveBack(this.buffer);
   }
 
-  bytes(): Uint8Array {
+  records(): BatchRecords {
     new DataView(this.buffer.buffer).setUint32(COUNT_OFFSET, this.count, true);
-    return this.buffer.subarray(0, this.used);
+    return new BatchRecords(this.buffer.subarray(0, this.used), BatchIndex.join(this.batches));
   }
 
   private grow(needed: number): void {
@@ -156,15 +157,15 @@ export class WriteQueue {
     const refusal = this.refusal(representation.length);
     if (refusal !== undefined) return Promise.reject(refusal);
     assert(representation.length >= HEADER_BYTES, "a batch representation has a header");
-    const view = new DataView(
-      representation.buffer,
-      representation.byteOffset,
-      representation.length,
-    );
-    const count = view.getUint32(COUNT_OFFSET, true);
-    assert(count > 0 || representation.length === HEADER_BYTES, "an empty batch has no records");
+    let { index } = options;
+    try {
+      index ??= BatchIndex.of(representation);
+    } catch (error) {
+      this.fail(asError(error));
+      return Promise.reject(error);
+    }
     const group = this.groupFor(representation.length);
-    group.append(representation, count);
+    group.append(representation, index);
     group.sync ||= options.sync;
     this.pendingBytes += representation.length;
     this.batches++;
@@ -200,7 +201,7 @@ export class WriteQueue {
   /** See Engine.observeWrites. */
   observe(observer: WriteObserver): () => void {
     this.observers = [...this.observers, observer];
-    if (this.inFlight !== undefined) observer.beforeWrite(new BatchIndex(this.inFlight.bytes()));
+    if (this.inFlight !== undefined) observer.beforeWrite(this.inFlight.records());
     return () => {
       this.observers = this.observers.filter((other) => other !== observer);
     };
@@ -257,18 +258,11 @@ export class WriteQueue {
     const group = this.waiting.shift();
     if (group === undefined) return;
     this.inFlight = group;
-    const bytes = group.bytes();
-    let records: BatchRecords;
-    try {
-      records = new BatchIndex(bytes);
-    } catch (error) {
-      this.fail(asError(error));
-      return;
-    }
+    const records = group.records();
     for (const observer of this.observers) observer.beforeWrite(records);
     const call =
       group.count > 0
-        ? this.port.apply(bytes, group.sync, records)
+        ? this.port.apply(records.bytes, group.sync, records)
         : group.sync
           ? this.port.syncLog()
           : Promise.resolve();
@@ -281,7 +275,7 @@ export class WriteQueue {
   private finish(group: WriteGroup): void {
     if (this.inFlight !== group) return;
     this.inFlight = undefined;
-    this.pendingBytes -= group.sizeBytes + HEADER_BYTES * (group.batches - 1);
+    this.pendingBytes -= group.sizeBytes + HEADER_BYTES * (group.batches.length - 1);
     assert(this.pendingBytes >= 0, "a write subtracts the bytes that it added");
     if (group.count > 0) this.writes++;
     if (group.sync) this.syncs++;

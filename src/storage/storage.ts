@@ -6,7 +6,7 @@ import { setMaxListeners } from "node:events";
 import { assert, type Clock, type MetricsRegistry, ok, type Timers } from "../base/index.js";
 import { API_VERSION, keyFromRaw, keyToRawVersioned } from "../codec/index.js";
 import type { ArenaGet, Engine } from "../engine/index.js";
-import { CF_PREFIX, representationCount } from "../engine/index.js";
+import { BatchIndex, CF_PREFIX, representationCount } from "../engine/index.js";
 import { type Kernels, SLICE_BYTES } from "../kernel/index.js";
 import type { JobScheduler } from "../pace/index.js";
 import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
@@ -443,7 +443,7 @@ export class RaftStorage implements Storage, BatchPath {
     const count = representationCount(representation);
     const started = clock.monotonicMs();
     const changes = {
-      count,
+      index: () => BatchIndex.of(representation),
       sizeBytes: representation.length,
       bytes: () => representation.slice(),
     };

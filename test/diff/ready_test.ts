@@ -2,6 +2,7 @@
  * ready kernels: all builds against the twin, and both against a WriteBatch made with the key codec,
  * protobufjs and the builder for single changes.
  */
+
 import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -13,11 +14,7 @@ import {
   regionStateKey,
   snapshotRaftStateKey,
 } from "../../src/codec/index.js";
-import {
-  checkRepresentation,
-  mergeRepresentations,
-  WriteBatchBuilder,
-} from "../../src/engine/index.js";
+import { mergeRepresentations, WriteBatchBuilder } from "../../src/engine/index.js";
 import {
   type Arena,
   CORRUPT,
@@ -29,6 +26,7 @@ import {
   WRITE_BATCH_HEADER,
 } from "../../src/kernel/index.js";
 import { fromBigInt, raft_serverpb } from "../../src/pb/index.js";
+import { checkRepresentation } from "../support/engine/records.js";
 import {
   entryBytes,
   type PlainEntry,

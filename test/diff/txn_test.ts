@@ -2,12 +2,14 @@
  * The txn kernels against the rules of src/txn. Whenever a kernel does not decline, batch, answer, locks in
  * memory and counts are those of the rules; when it declines, it leaves no trace.
  */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { EMPTY_BYTES, MIB, type Prng, toHex } from "../../src/base/index.js";
+import { EMPTY_BYTES, MIB, type Prng, toHex, utf8 } from "../../src/base/index.js";
 import { encodeLock, LAST_CHANGE_UNKNOWN, type Lock } from "../../src/codec/index.js";
 import { type Engine, openMemoryEngine, readThrough } from "../../src/engine/index.js";
 import { type Kernels, loadKernels } from "../../src/kernel/index.js";
+import { kvrpcpb } from "../../src/pb/index.js";
 import { capabilityFor } from "../../src/storage/txn/capabilities.js";
 import { requestBytes } from "../../src/storage/txn/check.js";
 import {
@@ -74,6 +76,21 @@ function effectsOf(
     ),
     replaced: replaced.map(toHex),
   };
+}
+
+/** Returns a snapshot that notes its reads, and those of its iterators. */
+function noting<T extends object>(target: T, reads: string[]): T {
+  return new Proxy(target, {
+    get(_, name: string) {
+      const member: unknown = Reflect.get(target, name);
+      if (typeof member !== "function") return member;
+      return (...args: unknown[]) => {
+        if (name !== "close") reads.push(typeof args[0] === "string" ? `${name} ${args[0]}` : name);
+        const result = member.apply(target, args);
+        return name.startsWith("iter") ? noting(result, reads) : result;
+      };
+    },
+  });
 }
 
 /** What admission reads of a request. */
@@ -148,6 +165,24 @@ test("so they do behind a small cache, when their reads miss", async () => {
     });
     return compare(prng.pick(BUILDS), drawn, drawn.message, engine);
   });
+});
+
+test("sorted keys in an empty range take one check of locks and one of versions, both ways", async () => {
+  const engine = plainEngine();
+  const prewrite = (keys: string[]): Message => {
+    const mutations = keys.map((key) => ({ key: utf8(key), value: utf8("v") }));
+    const fields = { mutations, primaryLock: utf8("k1000"), startVersion: 10, tryOnePc: true };
+    return { bytes: kvrpcpb.PrewriteRequest.encode(fields).finish(), isCommit: false };
+  };
+  const empty = engine.snapshot();
+  const neighbours = byRules(prewrite(["a", "z"]), contextOn(empty)) as WriteOutcome<unknown>;
+  await engine.writeBytes(batchOf(neighbours.modifies), { sync: false });
+  const message = prewrite(Array.from({ length: 1000 }, (_, i) => `k${1000 + i}`));
+  for (const run of [byKernels.bind(undefined, BUILDS[0] as Kernels), byRules]) {
+    const reads: string[] = [];
+    assert.is(run(message, contextOn(noting(engine.snapshot(), reads)))?.type, "write");
+    assert.equal(reads, ["provenEmpty lock", "iterate write", "seekToFirst"]);
+  }
 });
 
 test("a damaged or repeated field is declined, or means what it means to protobuf", async () => {

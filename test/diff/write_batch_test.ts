@@ -2,16 +2,12 @@
  * write_batch kernel: all builds against the twin, and both against the builder and the reader of
  * engine/write_batch.ts.
  */
+
 import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, concatBytes, toHex } from "../../src/base/index.js";
-import {
-  checkRepresentation,
-  mergeRepresentations,
-  WriteBatchBuilder,
-  writeRecords,
-} from "../../src/engine/index.js";
+import { mergeRepresentations, WriteBatchBuilder } from "../../src/engine/index.js";
 import {
   type Arena,
   CORRUPT,
@@ -26,6 +22,7 @@ import {
   WRITE_ROW_SUFFIX,
   WRITE_ROW_SUFFIX_LENGTH,
 } from "../../src/kernel/index.js";
+import { checkRepresentation, writeRecords } from "../support/engine/records.js";
 import {
   agree,
   assertUntouched,

@@ -23,7 +23,7 @@ export function loadFlanks(
   takeSnapshot: () => Snapshot,
   records: BatchRecords,
 ): Promise<void> | undefined {
-  if (!records.hasRanges) return undefined;
+  if (!records.index.hasRanges) return undefined;
   const representation = records.bytes;
   const loads: ((reader: CacheReader) => void)[] = [];
   const deleteRange = (startAt: number, startEnd: number, endAt: number, endEnd: number): void => {

@@ -4,7 +4,7 @@
  * has ended. Hot path.
  */
 import { assert, compareBytes, compareParts, equalBytes, type KeyRange } from "../../base/index.js";
-import type { RecordVisitor } from "../batch_records.js";
+import type { RecordVisitor } from "../batch_index.js";
 import { CF_PREFIX } from "../cf.js";
 import type { RangeCacheLimits } from "./limits.js";
 import { CachePage, DELETED, NEVER_KNOWN, SLOT_BYTES } from "./page.js";

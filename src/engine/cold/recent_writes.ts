@@ -3,8 +3,7 @@
  * still shows what a snapshot shows, and they bring a page that was read from a snapshot up to date.
  */
 import { compareBytes, type KeyRange, lowerBound, MIB } from "../../base/index.js";
-import { BatchIndex } from "../batch_index.js";
-import type { BatchRecords } from "../batch_records.js";
+import { BatchRecords } from "../batch_records.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { WritePort } from "../write_queue.js";
 
@@ -16,15 +15,7 @@ export class RecentWrite {
   /** The keys in order, and the ranges that it deletes. */
   private changes: { keys: Uint8Array[]; ranges: KeyRange[] } | undefined;
 
-  constructor(
-    readonly representation: Uint8Array,
-    private _records?: BatchRecords,
-  ) {}
-
-  get records(): BatchRecords {
-    this._records ??= new BatchIndex(this.representation);
-    return this._records;
-  }
+  constructor(readonly records: BatchRecords) {}
 
   /** Returns whether it changes a key of the range; keys carry the CF prefix byte. */
   touches({ start, end }: KeyRange): boolean {
@@ -38,7 +29,7 @@ export class RecentWrite {
   }
 
   private parse(): { keys: Uint8Array[]; ranges: KeyRange[] } {
-    const bytes = this.representation;
+    const { bytes } = this.records;
     const keys: Uint8Array[] = [];
     const ranges: KeyRange[] = [];
     const add = (at: number, end: number): void => void keys.push(bytes.subarray(at, end));
@@ -71,11 +62,11 @@ export class RecentWrites {
     return {
       syncLog: () => port.syncLog(),
       apply: (representation, sync, records) => {
-        this.running = new RecentWrite(representation, records);
+        this.running = new RecentWrite(records);
         const applied = port.apply(representation, sync, records);
         // A write that fails stays the running one: it may have taken effect, and none follows it.
         applied.then(
-          () => this.afterWrite(representation),
+          () => this.afterWrite(records),
           () => {},
         );
         return applied;
@@ -92,13 +83,13 @@ export class RecentWrites {
   after(state: number): RecentWrite[] | undefined {
     const { kept, running } = this;
     const from = kept.length - (this.ended - state);
-    if (from < 0 || (running?.representation.length ?? 0) > BYTES_MAX) return undefined;
+    if (from < 0 || (running?.records.bytes.length ?? 0) > BYTES_MAX) return undefined;
     const writes = kept.slice(from);
     if (running !== undefined) writes.push(running);
     return writes;
   }
 
-  private afterWrite(representation: Uint8Array): void {
+  private afterWrite({ bytes: representation, index }: BatchRecords): void {
     const { kept } = this;
     this.ended++;
     this.running = undefined;
@@ -111,10 +102,10 @@ export class RecentWrites {
       this.keptBytes = 0;
       return;
     }
-    kept.push(new RecentWrite(new Uint8Array(representation)));
+    kept.push(new RecentWrite(new BatchRecords(new Uint8Array(representation), index)));
     this.keptBytes += representation.length;
     while (kept.length > WRITES_MAX || this.keptBytes > BYTES_MAX) {
-      this.keptBytes -= (kept.shift() as RecentWrite).representation.length;
+      this.keptBytes -= (kept.shift() as RecentWrite).records.bytes.length;
     }
   }
 }

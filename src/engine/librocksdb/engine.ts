@@ -7,6 +7,7 @@
  */
 
 import { compareBytes, type KeyRange, KIB } from "../../base/index.js";
+import { representationCount } from "../batch_index.js";
 import { RangeCache } from "../cache/range_cache.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import { recoverDirectory } from "../check/directory_check.js";
@@ -35,7 +36,6 @@ import type {
   Snapshot,
   TableFiles,
 } from "../types.js";
-import { representationCount } from "../write_batch.js";
 import { WriteQueue } from "../write_queue.js";
 import { allocateFixed, type Librocksdb, loadLibrocksdb } from "./api.js";
 import { Compactor } from "./compactor.js";

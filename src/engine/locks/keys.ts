@@ -124,11 +124,11 @@ export class LockKeys {
       apply: async (representation, sync, records) => {
         assert(!this.isWriting, "one native write at a time");
         this.isWriting = true;
-        if (records.hasLocks) this.beforeWrite(records);
+        if (records.index.hasLocks) this.beforeWrite(records);
         // An error is final for all writes; then surplus keys in the tree do no harm.
         await port.apply(representation, sync, records);
         this.isWriting = false;
-        if (records.hasLocks) this.afterWrite(records);
+        if (records.index.hasLocks) this.afterWrite(records);
       },
     };
   }

@@ -5,6 +5,7 @@
  */
 import { assert, compareBytes, type KeyRange, TikvError } from "../../base/index.js";
 import { arenaGetByLookup } from "../arena_get.js";
+import { BatchIndex } from "../batch_index.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import { OpenHandles } from "../open_handles.js";
 import { NO_PRESSURE } from "../pressure.js";
@@ -19,7 +20,6 @@ import type {
   IterOptions,
   Snapshot,
 } from "../types.js";
-import { writeRecords } from "../write_batch.js";
 import { WriteQueue } from "../write_queue.js";
 import { MemoryIter } from "./iter.js";
 import { MemoryTree, TreeCursor, type TreeNode, treeGet, treeIsEmpty } from "./tree.js";
@@ -54,9 +54,9 @@ export class MemoryDisk {
   }
 
   /** Applies one native write. Has no effect if `engine` lost the disk in a crash. */
-  apply(engine: MemoryEngine, representation: Uint8Array): void {
+  apply(engine: MemoryEngine, representation: Uint8Array, index?: BatchIndex): void {
     if (this.holder !== engine) return;
-    applyTo(this.tree, representation);
+    applyTo(this.tree, representation, index);
     if (this.journal) this.unsynced.push(representation.slice());
   }
 
@@ -88,13 +88,14 @@ export class MemoryDisk {
   }
 }
 
-function applyTo(tree: MemoryTree, representation: Uint8Array): void {
-  // Parse all records first: a damaged batch must not be applied in part.
-  for (const record of [...writeRecords(representation)]) {
-    if (record.kind === "put") tree.set(new Uint8Array(record.key), new Uint8Array(record.value));
-    else if (record.kind === "delete") tree.delete(record.key);
-    else tree.deleteRange(record.start, record.end);
-  }
+function applyTo(tree: MemoryTree, bytes: Uint8Array, index = BatchIndex.of(bytes)): void {
+  const copy = (at: number, end: number): Uint8Array => new Uint8Array(bytes.subarray(at, end));
+  index.visit({
+    put: (at, end, valueAt, valueEnd) => tree.set(copy(at, end), copy(valueAt, valueEnd)),
+    delete: (at, end) => tree.delete(bytes.subarray(at, end)),
+    deleteRange: (at, end, endAt, endEnd) =>
+      tree.deleteRange(bytes.subarray(at, end), bytes.subarray(endAt, endEnd)),
+  });
 }
 
 /** Returns an open engine on `disk`, by default a new disk. Throws RUTILE:Engine:Locked. */
@@ -123,9 +124,9 @@ export class MemoryEngine extends QueuedEngine implements Engine {
       {
         // Applied in a later microtask: no caller may rely on seeing a write before it has
         // resolved.
-        apply: async (representation, sync) => {
+        apply: async (representation, sync, { index }) => {
           await undefined;
-          disk.apply(this, representation);
+          disk.apply(this, representation, index);
           if (sync) disk.sync(this);
         },
         syncLog: async () => disk.sync(this),

@@ -10,9 +10,8 @@
  * prefix missing; snapshots do not.
  */
 import { assert, compareBytes, EMPTY_BYTES } from "../../base/index.js";
-import { BatchIndex } from "../batch_index.js";
+import type { BatchIndex } from "../batch_index.js";
 import { UnsyncedRecords } from "../check/unsynced.js";
-import { writeRecords } from "../write_batch.js";
 import type { NativeBatch, NativeDb } from "./native.js";
 import { Cursor, END_MARKER_KEY, MARKER_KEY } from "./pins.js";
 
@@ -20,6 +19,8 @@ import { Cursor, END_MARKER_KEY, MARKER_KEY } from "./pins.js";
 const CHUNK_KEYS = 4096;
 /** A chunk ends when its keys have this many bytes. */
 const CHUNK_BYTES = 1 << 20;
+
+type View = (at: number, end: number) => Uint8Array;
 
 export class Applier {
   private readonly db: NativeDb;
@@ -57,39 +58,45 @@ export class Applier {
     await this.write(batch, false);
   }
 
-  /**
-   * Applies `representation`. Rejects with the binding's error, or with KV:Engine:Codec for damaged
-   * bytes; then no record is applied.
-   */
-  async apply(representation: Uint8Array, sync: boolean): Promise<void> {
-    const records = new BatchIndex(representation);
-    if (records.hasRanges) return await this.applyWithRanges(representation, sync);
+  /** Applies a batch. Rejects with the binding's error. */
+  async apply({ buffer, byteOffset }: Uint8Array, index: BatchIndex, sync: boolean): Promise<void> {
     const batch = this.db.batch();
-    const { buffer, byteOffset } = representation;
-    const view = (at: number, end: number): Uint8Array =>
-      new Uint8Array(buffer, byteOffset + at, end - at);
-    records.visit({
-      put: (keyAt, keyEnd, valueAt, valueEnd) =>
-        batch.put(view(keyAt, keyEnd), view(valueAt, valueEnd)),
-      delete: (keyAt, keyEnd) => batch.delete(view(keyAt, keyEnd)),
-      deleteRange: () => assert(false, "the batch has no range"),
-    });
+    const view: View = (at, end) => new Uint8Array(buffer, byteOffset + at, end - at);
+    if (index.hasRanges) await this.addWithRanges(batch, index, view);
+    else {
+      index.visit({
+        put: (keyAt, keyEnd, valueAt, valueEnd) =>
+          batch.put(view(keyAt, keyEnd), view(valueAt, valueEnd)),
+        delete: (keyAt, keyEnd) => batch.delete(view(keyAt, keyEnd)),
+        deleteRange: () => assert(false, "the batch has no range"),
+      });
+    }
     await this.write(batch, sync);
   }
 
-  private async applyWithRanges(representation: Uint8Array, sync: boolean): Promise<void> {
-    const batch = this.db.batch();
-    let index = 0;
-    for (const record of writeRecords(representation)) {
-      if (record.kind === "put") batch.put(record.key, record.value);
-      else if (record.kind === "delete") batch.delete(record.key);
+  /** A range has to wait for the disk, which a visitor cannot. So the records are listed first. */
+  private async addWithRanges(batch: NativeBatch, index: BatchIndex, view: View): Promise<void> {
+    const records: { key: Uint8Array; value?: Uint8Array; end?: Uint8Array }[] = [];
+    index.visit({
+      put: (at, end, valueAt, valueEnd) =>
+        records.push({ key: view(at, end), value: view(valueAt, valueEnd) }),
+      delete: (at, end) => records.push({ key: view(at, end) }),
+      deleteRange: (at, end, endAt, endEnd) =>
+        records.push({ key: view(at, end), end: view(endAt, endEnd) }),
+    });
+    const earlierPuts: Uint8Array[] = [];
+    for (const { end, key, value } of records) {
+      if (value !== undefined) {
+        batch.put(key, value);
+        earlierPuts.push(key);
+      } else if (end === undefined) batch.delete(key);
       else {
-        await this.deleteStored(batch, record.start, record.end);
-        deleteEarlierPuts(batch, representation, index, record.start, record.end);
+        await this.deleteStored(batch, key, end);
+        for (const put of earlierPuts) {
+          if (isAtOrAfter(put, key) && !isAtOrAfter(put, end)) batch.delete(put);
+        }
       }
-      index++;
     }
-    await this.write(batch, sync);
   }
 
   /** Syncs the log by writing only a new marker, which no read of a CF sees. */
@@ -140,24 +147,6 @@ async function takeKeys(cursor: Cursor, end: Uint8Array, max: number): Promise<U
     cursor.take();
   }
   return keys;
-}
-
-/**
- * Deletes in `batch` the keys of the range that the first `count` records of `representation` put.
- */
-function deleteEarlierPuts(
-  batch: NativeBatch,
-  representation: Uint8Array,
-  count: number,
-  start: Uint8Array,
-  end: Uint8Array,
-): void {
-  let left = count;
-  for (const record of writeRecords(representation)) {
-    if (left-- === 0) return;
-    if (record.kind !== "put" || compareBytes(record.key, start) < 0) continue;
-    if (!isAtOrAfter(record.key, end)) batch.delete(record.key);
-  }
 }
 
 function isAtOrAfter(key: Uint8Array | undefined, end: Uint8Array): boolean {

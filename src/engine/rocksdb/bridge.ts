@@ -11,6 +11,7 @@
 import { Worker } from "node:worker_threads";
 import { assert, errorMessage, TikvError, utf8, utf8Decode } from "../../base/index.js";
 import { AwakeTimeouts } from "../../timers/index.js";
+import type { BatchRecords } from "../batch_records.js";
 import { knownCode } from "../cold/need.js";
 import { FrameWriter } from "../frame.js";
 import type { ClosingWork } from "../tables/closing.js";
@@ -135,19 +136,20 @@ export class RocksdbBridge {
   }
 
   /** Sends a write and resolves when it is applied, and synced if asked. */
-  write(representation: Uint8Array, sync: boolean, pin: number): Promise<void> {
+  write(records: BatchRecords, sync: boolean, pin: number): Promise<void> {
     return this.answerTo((id) => {
       assert(this.writeId === undefined, "one write at a time");
       this.writeId = id;
       this.lateWrites.start(id);
-      if (this.writeArea.put(id, { representation, sync, pin })) {
+      if (this.writeArea.put(id, records, sync, pin)) {
         this.worker.postMessage(WRITE);
         return;
       }
       // The copy is transferred to the worker; cloning the view would copy its whole buffer.
-      const copy = representation.slice();
-      const message: ToWorker = { kind: "write", id, representation: copy, sync, pin };
-      this.worker.postMessage(message, [copy.buffer]);
+      const copy = records.bytes.slice();
+      const index = records.index.toWords();
+      const message: ToWorker = { kind: "write", id, representation: copy, index, sync, pin };
+      this.worker.postMessage(message, [copy.buffer, index.buffer as ArrayBuffer]);
     });
   }
 

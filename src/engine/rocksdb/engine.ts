@@ -7,6 +7,7 @@
  */
 
 import { compareBytes, type KeyRange, MIB, TikvError } from "../../base/index.js";
+import { BatchRecords } from "../batch_records.js";
 import { RangeCache } from "../cache/range_cache.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import { Fetcher } from "../cold/fetcher.js";
@@ -35,6 +36,7 @@ import type {
   TableSpan,
 } from "../types.js";
 import { OPEN_TABLES_MAX } from "../types.js";
+import { mergeRepresentations } from "../write_batch.js";
 import { WriteQueue } from "../write_queue.js";
 import { bindingFile, bindingWarning } from "./binary.js";
 import { RocksdbBridge } from "./bridge.js";
@@ -47,6 +49,7 @@ import { type RocksdbSnapshot, readMany, readManyArena, Snapshots } from "./snap
 const DESCRIPTION = "rocksdb 6.17.3 (npm)";
 /** The binding takes sizes as u32. */
 const NATIVE_SIZE_MAX = 0xffff_ffff;
+const NO_RECORDS = new BatchRecords(mergeRepresentations([]));
 
 /** Settings that tests change; ROCKSDB_TUNING is for production. */
 export interface RocksdbTuning {
@@ -134,8 +137,9 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     const fetches = new FetchPort(this.bridge, (state) => this.fetcher.writes.after(state));
     this.fetcher = new Fetcher(fetches, this.handles);
     const native = {
-      apply: (representation: Uint8Array, sync: boolean) => this.apply(representation, sync),
-      syncLog: () => this.bridge.write(new Uint8Array(0), true, PIN_NONE),
+      apply: (_bytes: Uint8Array, sync: boolean, records: BatchRecords) =>
+        this.apply(records, sync),
+      syncLog: () => this.bridge.write(NO_RECORDS, true, PIN_NONE),
     };
     const port = inPlaceOnly(native, () => this.place?.loss());
     const watched = this.cache.watch(this.fetcher.writes.watch(this.locks.watch(port)), () =>
@@ -255,9 +259,9 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     }
   }
 
-  private async apply(representation: Uint8Array, sync: boolean): Promise<void> {
+  private async apply(records: BatchRecords, sync: boolean): Promise<void> {
     const pin = this.snapshots.beforeWrite();
-    await this.bridge.write(representation, sync, pin);
+    await this.bridge.write(records, sync, pin);
     this.snapshots.afterWrite();
   }
 

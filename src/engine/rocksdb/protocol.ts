@@ -69,8 +69,10 @@ export const SCAN_OPEN_PIN = 16;
 export const SCAN_AT_END = 1;
 
 export interface WriteRequest {
-  /** A WriteBatch representation, or empty for a sync of the log alone. */
+  /** A WriteBatch representation, without records for a sync of the log alone. */
   readonly representation: Uint8Array;
+  /** The words of its BatchIndex. */
+  readonly index: Int32Array;
   readonly sync: boolean;
   /** The pin to open before the write, or PIN_NONE. */
   readonly pin: number;

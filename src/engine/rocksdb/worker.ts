@@ -14,6 +14,7 @@ import {
   utf8,
   utf8Decode,
 } from "../../base/index.js";
+import { BatchIndex } from "../batch_index.js";
 import { DamageWatch } from "../check/damage_watch.js";
 import { recoverDirectory } from "../check/directory_check.js";
 import { ManifestNote } from "../check/manifest_seen.js";
@@ -296,16 +297,18 @@ async function act(message: Action): Promise<void> {
   switch (message.kind) {
     case "open":
       return open(message.path, message.pinnedPath, message.options);
-    case "write":
+    case "write": {
       if (message.pin !== PIN_NONE) openPin(message.pin);
       damageWatch?.check();
-      if (message.representation.length === 0) return applier.syncLog();
+      const index = BatchIndex.fromWords(message.index);
+      if (index.count === 0) return applier.syncLog();
       isWriting = true;
       if (opening.size > 0) await Promise.all(opening);
-      await applier.apply(message.representation, message.sync);
+      await applier.apply(message.representation, index, message.sync);
       isWriting = false;
       note?.wrote(message.representation.length);
       return;
+    }
     case "compact":
       await db.compact(message.first, message.last);
       note?.update();

@@ -7,7 +7,7 @@
  * nothing can fail any more.
  */
 import { assert, MIB } from "../../base/index.js";
-import { type WriteBatch, WriteBatchBuilder } from "../../engine/index.js";
+import { type BatchRecords, type WriteBatch, WriteBatchBuilder } from "../../engine/index.js";
 import type { ApplyRes, ProposalDone } from "../types/messages.js";
 import type { ApplyMetrics } from "./metrics.js";
 import { type ApplyWriter, type Completion, newCompletion, type ProposalResult } from "./writer.js";
@@ -47,9 +47,9 @@ export class ApplyContext {
   }
 
   /** Appends the records of a write. */
-  appendData(representation: Uint8Array): void {
-    this.data.addAll(representation);
-    this.dataBytes += representation.length;
+  appendData({ bytes, index }: BatchRecords): void {
+    this.data.addAll(bytes, index);
+    this.dataBytes += bytes.length;
   }
 
   /** Notes that a delegate's applied index has moved. */
@@ -88,7 +88,7 @@ export class ApplyContext {
     this.touched.clear();
     this.dataBytes = 0;
     this.data.addAll(this.states.bytes());
-    this.writer.submit(this.data.bytes(), completion);
+    this.writer.submit(this.data.bytes(), completion, this.data.index());
     this.data.clear();
     this.states.clear();
   }

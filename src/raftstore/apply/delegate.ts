@@ -7,7 +7,13 @@
  */
 import { assert, err, ok } from "../../base/index.js";
 import { applyStateKey } from "../../codec/index.js";
-import { addDataChanges, noDataChanges, type WriteBatch } from "../../engine/index.js";
+import {
+  addDataChanges,
+  type BatchIndex,
+  BatchRecords,
+  noDataChanges,
+  type WriteBatch,
+} from "../../engine/index.js";
 import { confChangeOfEntry, type Entry, EntryType } from "../../raft/index.js";
 import {
   epochNotMatch,
@@ -262,13 +268,17 @@ export class ApplyDelegate {
     ctx.metrics.entries++;
     const proposal = this.pending.take(entry.index, entry.term, (lost) => this.stale(lost, ctx));
     const before = this._region;
-    const result = this.exec(entry, ctx);
+    const result = this.exec(entry, ctx, proposal?.batchIndex);
     if (proposal !== undefined) ctx.answer(proposal.done, result);
     // The peer must learn of its new region before more entries are applied.
     if (this._region !== before) ctx.flush();
   }
 
-  private exec(entry: Entry, ctx: ApplyContext): ProposalResult {
+  private exec(
+    entry: Entry,
+    ctx: ApplyContext,
+    batchIndex: BatchIndex | undefined,
+  ): ProposalResult {
     if (entry.type !== EntryType.Normal) return this.execConfChange(entry, ctx);
     if (entry.data.length === 0) {
       // The first entry of a new leader: proposals of older terms that are not in the log by now
@@ -287,11 +297,12 @@ export class ApplyDelegate {
     }
     const refused = this.outsideFlashback(command.header);
     if (refused !== undefined) return err(refused);
-    ctx.appendData(command.data);
-    addDataChanges(this.changes, command.data);
+    // An entry that this peer has not proposed gets its one walk here.
+    const records = new BatchRecords(command.data, batchIndex);
+    ctx.appendData(records);
+    addDataChanges(this.changes, records);
     this.writtenBytes += command.data.length;
-    if (this.tap !== undefined)
-      ctx.afterWritten(this.tap.bind(undefined, entry.index, command.data));
+    if (this.tap !== undefined) ctx.afterWritten(this.tap.bind(undefined, entry.index, records));
     return NOTHING_CHANGED;
   }
 

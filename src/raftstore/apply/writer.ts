@@ -8,7 +8,9 @@
  *
  * Bounded: above APPLY_PENDING_BYTES_MAX, delegates stop applying entries until writes are done.
  */
+
 import { assert, type Clock, err } from "../../base/index.js";
+import type { BatchIndex } from "../../engine/index.js";
 import { undetermined } from "../../region/index.js";
 import type { EnginePort } from "../types/engine_port.js";
 import type { ApplyRes, Notify, ProposalDone } from "../types/messages.js";
@@ -74,7 +76,7 @@ export class ApplyWriter {
   /**
    * Submits a write batch representation, which is copied; runs `completion` once it is written.
    */
-  submit(representation: Uint8Array, completion: Completion): void {
+  submit(representation: Uint8Array, completion: Completion, index?: BatchIndex): void {
     const bytes = representation.length;
     const { metrics, clock } = this.deps;
     const startMs = clock.monotonicMs();
@@ -88,7 +90,7 @@ export class ApplyWriter {
     this.last = completion;
     this.underWay.add(completion);
     const number = ++this.submitted;
-    this.deps.port.write(representation, completion.results.some(changesPeers), () => {
+    const onWritten = (): void => {
       assert(number === ++this.written, "writes end in the order of submission");
       metrics.pendingBytes -= bytes;
       metrics.logSeconds.observe((clock.monotonicMs() - startMs) / 1000);
@@ -96,7 +98,8 @@ export class ApplyWriter {
       if (this.last === completion) this.last = undefined;
       this.carryOut(completion);
       if (!this.isFull) this.wake();
-    });
+    };
+    this.deps.port.write(representation, completion.results.some(changesPeers), onWritten, index);
   }
 
   /** Runs a completion that needs no write of its own, after the writes under way. */

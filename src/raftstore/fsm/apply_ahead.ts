@@ -20,9 +20,7 @@
  * (handle_ready.ts). Everything that is not an ordinary write takes the normal way, and so do the
  * entries behind it until it is committed.
  */
-import { hasRangeDelete } from "../../engine/index.js";
-import { type Entry, EntryType, Role } from "../../raft/index.js";
-import { decodeCommand } from "../log/cmd_codec.js";
+import { type Entry, Role } from "../../raft/index.js";
 import type { PeerContext } from "../peer/context.js";
 import type { Peer } from "../peer/peer.js";
 
@@ -57,10 +55,8 @@ export function holdsWrites(peer: Peer): boolean {
  * A range delete is no ordinary write: the npm binding deletes most of a large range before it writes
  * the batch, so the entry that completes the deletion after a crash must be durable first.
  */
-function isOrdinaryWrite({ context, data, type }: Entry): boolean {
-  if (type !== EntryType.Normal || context.length > 0 || data.length === 0) return false;
-  const command = decodeCommand(data);
-  return command.kind === "write" && !hasRangeDelete(command.data);
+function isOrdinaryWrite({ proposals }: Peer, { index, term }: Entry): boolean {
+  return proposals.find(term, index)?.batchIndex?.hasRanges === false;
 }
 
 /**
@@ -78,7 +74,7 @@ export function entriesAhead(peer: Peer, { options }: PeerContext): readonly Ent
     for (const entry of write?.entries ?? []) {
       if (entry.index <= lastApplyingIndex) continue;
       const isNext = entry.index === lastApplyingIndex + ahead.length + 1;
-      if (!isNext || entry.index > indexMax || !isOrdinaryWrite(entry)) return ahead;
+      if (!isNext || entry.index > indexMax || !isOrdinaryWrite(peer, entry)) return ahead;
       ahead.push(entry);
     }
   }

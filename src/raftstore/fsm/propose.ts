@@ -6,6 +6,7 @@
  */
 
 import { type Capability, EMPTY_BYTES, err, ok } from "../../base/index.js";
+import { BatchIndex } from "../../engine/index.js";
 import { ProgressState, type Proposed } from "../../raft/index.js";
 import {
   diskFull,
@@ -96,7 +97,10 @@ function proposeEntry(
     for (const command of accepted) command.done(result);
   };
   const proposed = peer.rawNode.propose(encodeWrites(header, parts));
-  const index = onProposed(peer, proposed, done, committedHook(peer, accepted));
+  const joined = BatchIndex.join(
+    accepted.map(({ batchIndex, data }) => batchIndex ?? BatchIndex.of(data)),
+  );
+  const index = onProposed(peer, proposed, done, committedHook(peer, accepted), joined);
   if (index === undefined) return;
   peer.pace ??= new WritePace();
   peer.pace.onProposed(index, peer.time.pollMs);
@@ -149,10 +153,11 @@ function onProposed(
   proposed: Proposed,
   done: ProposalDone,
   onCommitted?: () => void,
+  batchIndex?: BatchIndex,
 ): number | undefined {
   if (proposed.ok && proposed.value !== null) {
     const { index, term } = proposed.value;
-    peer.proposals.push({ index, term, onCommitted, done });
+    peer.proposals.push({ index, term, batchIndex, onCommitted, done });
     return index;
   }
   const error = proposed.ok ? notLeader(peer) : stepError(peer, proposed.error);

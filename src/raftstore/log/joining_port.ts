@@ -4,7 +4,7 @@
  * trip to another thread. Hot path.
  */
 import { assert } from "../../base/index.js";
-import { type Engine, WriteBatchBuilder } from "../../engine/index.js";
+import { type BatchIndex, type Engine, WriteBatchBuilder } from "../../engine/index.js";
 import type { EnginePort } from "../types/engine_port.js";
 
 interface Joined {
@@ -24,17 +24,23 @@ export class JoiningPort implements EnginePort {
     this.engine = port.engine;
     this.log = {
       engine: port.engine,
-      write: (bytes, sync, onDone) => this.write(bytes, sync, onDone, true),
+      write: (bytes, sync, onDone, index) => this.write(bytes, sync, onDone, index, true),
     };
   }
 
-  write(representation: Uint8Array, sync: boolean, onDone: () => void, isLog = false): void {
+  write(
+    representation: Uint8Array,
+    sync: boolean,
+    onDone: () => void,
+    index?: BatchIndex,
+    isLog = false,
+  ): void {
     const { joined } = this;
     if (joined === undefined) {
-      this.port.write(representation, sync, onDone);
+      this.port.write(representation, sync, onDone, index);
       return;
     }
-    this.batch.addAll(representation);
+    this.batch.addAll(representation, index);
     if (isLog) joined.callbacks.unshift(onDone);
     else joined.callbacks.push(onDone);
     joined.sync ||= sync;
@@ -52,9 +58,10 @@ export class JoiningPort implements EnginePort {
     writes();
     this.joined = undefined;
     if (joined.callbacks.length === 0) return;
-    this.port.write(this.batch.bytes(), joined.sync, () => {
+    const onWritten = (): void => {
       for (const onDone of joined.callbacks) onDone();
-    });
+    };
+    this.port.write(this.batch.bytes(), joined.sync, onWritten, this.batch.index());
     this.batch.clear();
   }
 }

@@ -2,7 +2,7 @@
  * Queues of a peer: writes that are not proposed yet, and proposals that are not committed yet.
  * Pure.
  */
-import { assert } from "../../base/index.js";
+import { assert, lowerBound } from "../../base/index.js";
 import type { WriteCommand } from "../types/commands.js";
 import type { Proposal } from "../types/messages.js";
 
@@ -27,6 +27,12 @@ export class ProposalQueue {
       "proposals come in the order of the log",
     );
     this.queue.push(proposal);
+  }
+
+  /** Returns the proposal of an entry, if it is here. */
+  find(term: number, index: number): Proposal | undefined {
+    const found = this.queue[lowerBound(this.queue, (it) => !isAfter(it, term, index - 1))];
+    return found?.term === term && found.index === index ? found : undefined;
   }
 
   /**

@@ -3,7 +3,9 @@
  * once through `done`, from inside a poll round or before the call returns. Bytes in the log:
  * raftstore/log/cmd_codec.ts.
  */
+
 import type { Result } from "../../base/index.js";
+import type { BatchIndex } from "../../engine/index.js";
 import type { Entry } from "../../raft/index.js";
 import type { PeerChange, PeerInfo, Region, RegionError } from "../../region/index.js";
 import type { RequestHeader } from "../region/request_check.js";
@@ -22,6 +24,8 @@ export interface WriteCommand {
    * lie in the region at the header's epoch. The caller must not change it afterwards.
    */
   readonly data: Uint8Array;
+  /** The index of `data`. Without it, the peer walks the batch. */
+  readonly batchIndex?: BatchIndex;
   /** Accepted even while the disk is full, because deletes make room. */
   readonly frees: boolean;
   /** Called when the write is in this leader's log; it may still be lost with the leader. */

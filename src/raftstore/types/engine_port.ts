@@ -5,7 +5,7 @@
  * Not here: failures. A failed write or sync ends the process (engine `onFatal`) and never calls
  * back, because nothing may be acknowledged after it.
  */
-import type { Engine } from "../../engine/index.js";
+import type { BatchIndex, Engine } from "../../engine/index.js";
 
 export interface EnginePort {
   /** For reads, snapshots, sizes and batch builders. Do not call its write methods directly. */
@@ -14,9 +14,9 @@ export interface EnginePort {
    * Submits a write batch representation, which is copied before the call returns. Writes take
    * effect in the order of the calls. `onDone` is called when the write is applied; with `sync`,
    * when it and all earlier writes are durable. It is never called from inside `write`. No read sees
-   * a write with `sync` before it is durable.
+   * a write with `sync` before it is durable. With `index`, the engine need not walk the batch.
    */
-  write(representation: Uint8Array, sync: boolean, onDone: () => void): void;
+  write(representation: Uint8Array, sync: boolean, onDone: () => void, index?: BatchIndex): void;
 }
 
 /**
@@ -26,8 +26,8 @@ export interface EnginePort {
 export function enginePort(engine: Engine, onFatal: (error: Error) => void): EnginePort {
   return {
     engine,
-    write(representation, sync, onDone) {
-      engine.writeBytes(representation, { sync }).then(onDone, onFatal);
+    write(representation, sync, onDone, index) {
+      engine.writeBytes(representation, { sync, index }).then(onDone, onFatal);
     },
   };
 }

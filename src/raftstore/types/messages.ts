@@ -2,7 +2,7 @@
  * Messages of the two batch systems: peers and the store are FSMs of the raft system, delegates
  * those of the apply system. Both are addressed by region id, as a Number.
  */
-import type { DataChanges } from "../../engine/index.js";
+import type { BatchIndex, BatchRecords, DataChanges } from "../../engine/index.js";
 import type { Entry, FetchContext } from "../../raft/index.js";
 import type { Region, RegionOrder } from "../../region/index.js";
 import type { RaftMessage } from "../wire/message.js";
@@ -122,6 +122,8 @@ export type StoreMsg =
 export interface Proposal {
   readonly index: number;
   readonly term: number;
+  /** Of the records in its entry; only a write has one. */
+  readonly batchIndex?: BatchIndex | undefined;
   /** Called when its entry is committed, if it is then sure to take effect. */
   readonly onCommitted?: (() => void) | undefined;
   readonly done: ProposalDone;
@@ -171,9 +173,9 @@ export interface ApplyTask {
 
 /**
  * Gets each write of a region in the order of the log, once it is durable and in the engine, and in the
- * turn in which it is answered. `batch` is its write batch representation, a view into the entry.
+ * turn in which it is answered. The bytes of `batch` are a view into the entry, which never changes.
  */
-export type WriteTap = (index: number, batch: Uint8Array) => void;
+export type WriteTap = (index: number, batch: BatchRecords) => void;
 
 /** To an apply delegate. */
 export type ApplyMsg =

@@ -4,6 +4,7 @@
  * runs no timer and taps no region. Not here: rows (src/cdc), scans (scans.ts), resolved timestamps
  * (advance.ts). Source: tikv components/cdc/src/endpoint.rs.
  */
+
 import {
   type Clock,
   errorMessage,
@@ -22,6 +23,7 @@ import {
   textSpanOf,
 } from "../../cdc/index.js";
 import { API_VERSION, type ApiVersion } from "../../codec/index.js";
+import type { BatchRecords } from "../../engine/index.js";
 import type { JobScheduler } from "../../pace/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import {
@@ -151,7 +153,8 @@ export class ChangeFeed {
       metrics,
       quota,
       tap: (region, done) => {
-        const tap = (index: number, batch: Uint8Array): void => this.onWrite(region, index, batch);
+        const tap = (index: number, batch: BatchRecords): void =>
+          this.onWrite(region, index, batch);
         deps.router.tapWrites?.(region.peer.regionId, tap, done);
       },
       gcSafePoint: deps.router.gcSafePoint,
@@ -266,14 +269,13 @@ export class ChangeFeed {
     if (error !== undefined) this.endRegion(region, { type: "region", error });
   }
 
-  private onWrite(region: WatchedRegion, index: number, batch: Uint8Array): void {
+  private onWrite(region: WatchedRegion, index: number, batch: BatchRecords): void {
     // A write that comes before the delegate exists is in the snapshot that the delegate starts from.
     if (region.delegate === undefined) return;
     try {
-      // The rows may be read after the tap has returned.
-      const entry = region.delegate.onWrite(index, new Uint8Array(batch));
+      const entry = region.delegate.onWrite(index, batch);
       this.metrics.lateCommits += entry.lateCommits;
-      this.liveRows.send(region, entry, batch.length);
+      this.liveRows.send(region, entry, batch.bytes.length);
     } catch (error) {
       this.fail(region, error);
     }

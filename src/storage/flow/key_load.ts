@@ -7,7 +7,7 @@
  */
 import { type Clock, type Prng, type Timers, toHex } from "../../base/index.js";
 import { decodeBytesAt } from "../../codec/index.js";
-import { CF_PREFIX, visitRecords } from "../../engine/index.js";
+import { type BatchIndex, CF_PREFIX } from "../../engine/index.js";
 
 export const SAMPLES_MAX = 256;
 const WINDOW_MS = 60_000;
@@ -53,13 +53,13 @@ export interface KeyLoadDeps {
 }
 
 /** Returns where the key of each record of data begins and ends, and the length of its value. */
-function placesOf(representation: Uint8Array): number[] {
+function placesOf(representation: Uint8Array, batchIndex: BatchIndex): number[] {
   const places: number[] = [];
   const add = (at: number, end: number, valueBytes = 0): void => {
     // The marks of a bulk load are no data.
     if (representation[at] !== CF_PREFIX.raft) places.push(at, end, valueBytes);
   };
-  visitRecords(representation, {
+  batchIndex.visit({
     put: (at, end, valueAt, valueEnd) => add(at, end, valueEnd - valueAt),
     delete: add,
     deleteRange: (at, end) => add(at, end),
@@ -104,12 +104,13 @@ export class KeyLoad {
     }
   }
 
-  /** Notes the `count` records in the representation of a WriteBatch. */
-  onWritten(count: number, representation: Uint8Array): void {
+  /** Notes the records in the representation of a WriteBatch. */
+  onWritten(representation: Uint8Array, batchIndex: BatchIndex): void {
+    const { count } = batchIndex;
     const window = this.windows.written.at(-1) as Window;
     if (window.skip >= count) window.skip -= count;
     else {
-      const places = placesOf(representation);
+      const places = placesOf(representation, batchIndex);
       this.draw(window, places.length / 3, (index) => {
         const [at, end, valueBytes] = places.slice(3 * index, 3 * index + 3);
         return accessOf(representation.subarray(at, end), valueBytes);

@@ -1,11 +1,7 @@
 /** The way of all bulk loads into the log: in small entries, marked for the change feed, and patiently. */
 import { KIB, ok, type Timers } from "../../base/index.js";
 import { LOAD_BEGIN_KEY, LOAD_END_KEY } from "../../codec/index.js";
-import {
-  mergeRepresentations,
-  representationCount,
-  WriteBatchBuilder,
-} from "../../engine/index.js";
+import { BatchIndex, mergeRepresentations, WriteBatchBuilder } from "../../engine/index.js";
 import type { RequestHeader } from "../../raftstore/index.js";
 import { busyFailure, keyFailure } from "../errors.js";
 import type { StorageOptions } from "../options.js";
@@ -50,7 +46,7 @@ export async function writeLoad(
 ): Promise<Reply<void>> {
   const data = mergeRepresentations([BEGIN, records, END]);
   const changes = {
-    count: representationCount(records),
+    index: () => BatchIndex.of(data),
     sizeBytes: data.length,
     bytes: () => data,
   };

@@ -77,7 +77,7 @@ export interface LentRegion {
 }
 
 /** The changes that a write makes. */
-export type Changes = Pick<WriteBatch, "bytes" | "count" | "sizeBytes">;
+export type Changes = Pick<WriteBatch, "bytes" | "index" | "sizeBytes">;
 
 /** The options and callbacks of a write. */
 export interface WriteKind {

@@ -11,7 +11,12 @@
 
 import { assert, type Clock, ok, type Timers } from "../../base/index.js";
 import { dataKey } from "../../codec/index.js";
-import { ENGINE_SUPPORTS, type Engine, type WriteBatch } from "../../engine/index.js";
+import {
+  type BatchIndex,
+  ENGINE_SUPPORTS,
+  type Engine,
+  type WriteBatch,
+} from "../../engine/index.js";
 import {
   type CommandResult,
   checkRequest,
@@ -82,7 +87,7 @@ interface Admitted {
   readonly kind: WriteKind;
   readonly header: RequestHeader;
   readonly data: Uint8Array;
-  readonly count: number;
+  readonly batchIndex: BatchIndex;
   /** Whether it comes from the section for which the region's barrier is closed. */
   readonly isExclusive: boolean;
   readonly resolve: (reply: Reply<void>) => void;
@@ -199,10 +204,10 @@ export class RaftKv implements KvEngine {
     const refused = this.admit(peer, batch, kind);
     if (refused !== undefined) return Promise.resolve(refused);
     const { flow, quota } = this.deps;
-    const { count } = batch;
+    const batchIndex = batch.index();
     const data = batch.bytes();
     return new Promise((resolve) => {
-      const write = { peer, kind, header, data, count, isExclusive: false, resolve };
+      const write = { peer, kind, header, data, batchIndex, isExclusive: false, resolve };
       const mayGo = flow.pass(data.length, kind.frees, (refusal) => {
         if (refusal === undefined) {
           this.proposeInTurn(write);
@@ -301,10 +306,10 @@ export class RaftKv implements KvEngine {
     const kind = { frees: true };
     const refused = this.admit(peer, batch, kind);
     if (refused !== undefined) return Promise.resolve(refused);
-    const { count } = batch;
+    const batchIndex = batch.index();
     const [data, isExclusive] = [batch.bytes(), true];
     return new Promise((resolve) =>
-      this.propose({ peer, kind, header, data, count, isExclusive, resolve }),
+      this.propose({ peer, kind, header, data, batchIndex, isExclusive, resolve }),
     );
   }
 
@@ -340,7 +345,7 @@ export class RaftKv implements KvEngine {
 
   /** Sends a write to the region's peer, or keeps it until the region's barrier opens. */
   private propose(write: Admitted): void {
-    const { count, data, header, isExclusive, kind, peer, resolve } = write;
+    const { batchIndex, data, header, isExclusive, kind, peer, resolve } = write;
     const { admitted, frees, onCommitted, onProposed } = kind;
     const { regionId } = peer;
     const { quota, router } = this.deps;
@@ -359,19 +364,20 @@ export class RaftKv implements KvEngine {
       resolve(reply);
       this.barriers.end(regionId);
     };
-    this.deps.metrics.keyLoad?.onWritten(count, data);
+    this.deps.metrics.keyLoad?.onWritten(data, batchIndex);
     const sent = router.send(regionId, {
       kind: "write",
       command: {
         header,
         data,
+        batchIndex,
         frees,
         ...(onProposed && { onProposed }),
         ...(onCommitted && { onCommitted }),
         done: (result) => finish(result.ok ? DONE : this.refusal(result.error, header)),
       },
     });
-    if (sent === "sent") peer.onWritten(count, data.length);
+    if (sent === "sent") peer.onWritten(batchIndex.count, data.length);
     else finish(regionFailure(undelivered(sent, header.regionId)));
   }
 }

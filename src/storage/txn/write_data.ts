@@ -51,7 +51,7 @@ export function writesOf<K extends TxnCommandKind>(
       writes.push(last);
     }
     if (records === undefined) addModifies(last.batch, modifies);
-    else last.batch.addAll(records.batch);
+    else last.batch.addAll(records.batch, records.batchIndex);
     const keys =
       records?.replaced ?? modifies.filter(({ cf }) => cf === "lock").map(({ key }) => key);
     const replaced = memoryLocks.replacedBy(leader, keys);

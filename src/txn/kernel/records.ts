@@ -1,6 +1,6 @@
 /** What a kernel has written for one command. Objects for single keys are made only on request. */
 import { parseLock } from "../../codec/index.js";
-import { recordsOf } from "../../engine/index.js";
+import { BatchIndex } from "../../engine/index.js";
 import { MVCC_PREFIX_BYTES, TXN_NOTE_BYTES, TXN_NOTE_WAS_PESSIMISTIC } from "../../kernel/index.js";
 import type { KeyedLock, ReleasedLock } from "../../mvcc/index.js";
 
@@ -14,6 +14,7 @@ export interface Release {
 export class KernelRecords {
   /** The representation of a write batch. */
   readonly batch: Uint8Array;
+  readonly batchIndex: BatchIndex;
 
   /** `output` is a copy of the kernel's output. */
   constructor(
@@ -26,6 +27,7 @@ export class KernelRecords {
     private readonly release: Release | undefined,
   ) {
     this.batch = output.subarray(keys.length * TXN_NOTE_BYTES);
+    this.batchIndex = BatchIndex.of(this.batch);
   }
 
   /** Returns the TTL of the lock that a prewrite has given to key number `index`. */
@@ -45,8 +47,16 @@ export class KernelRecords {
 
   acquired(): KeyedLock[] {
     if (this.release !== undefined) return [];
-    return recordsOf(this.batch, "lock")
-      .filter((record) => record.kind === "put")
-      .map(({ key, value }) => ({ key: key.subarray(MVCC_PREFIX_BYTES), lock: parseLock(value) }));
+    const { batch } = this;
+    const locks: KeyedLock[] = [];
+    this.batchIndex.visitLocks(batch, {
+      put: (keyAt, keyEnd, valueAt, valueEnd) => {
+        const key = batch.subarray(keyAt + MVCC_PREFIX_BYTES, keyEnd);
+        locks.push({ key, lock: parseLock(batch.subarray(valueAt, valueEnd)) });
+      },
+      delete: () => {},
+      deleteRange: () => {},
+    });
+    return locks;
   }
 }

@@ -10,6 +10,7 @@ import * as assert from "uvu/assert";
 import { equalBytes, MIB, TikvError, utf8, utf8Decode } from "../../../src/base/index.js";
 import { lockDirectory } from "../../../src/engine/directory/lock.js";
 import type { Engine } from "../../../src/engine/index.js";
+import { BatchRecords, mergeRepresentations } from "../../../src/engine/index.js";
 import { RocksdbBridge } from "../../../src/engine/rocksdb/bridge.js";
 import {
   openRocksdbEngine,
@@ -19,6 +20,7 @@ import {
 import { codeOf, NO_BOUNDS } from "../../conformance/engine_case.js";
 import { tmpDir } from "../../support/tmp.js";
 
+const NO_RECORDS = new BatchRecords(mergeRepresentations([]));
 const SILENT = new URL("../../support/engine/silent_worker.js", import.meta.url);
 
 function open(tuning: Partial<RocksdbTuning> = {}): Promise<Engine> {
@@ -69,7 +71,7 @@ test("a read of a worker that gives no sign of life is fatal, once, for every la
     codeThrown(() => bridge.read(utf8("x"))),
     "RUTILE:Engine:Deadline",
   );
-  assert.is(await codeOf(() => bridge.write(utf8("x"), true, 0)), "RUTILE:Engine:Deadline");
+  assert.is(await codeOf(() => bridge.write(NO_RECORDS, true, 0)), "RUTILE:Engine:Deadline");
   assert.is(fatal.length, 1);
   await bridge.abandon();
 });
@@ -77,7 +79,7 @@ test("a read of a worker that gives no sign of life is fatal, once, for every la
 test("a write to a worker that gives no sign of life is fatal", async () => {
   const fatal: Error[] = [];
   const bridge = silentBridge(fatal);
-  assert.is(await codeOf(() => bridge.write(utf8("x"), true, 0)), "RUTILE:Engine:Deadline");
+  assert.is(await codeOf(() => bridge.write(NO_RECORDS, true, 0)), "RUTILE:Engine:Deadline");
   assert.match(fatal[0]?.message ?? "", "did not answer a write within 50 ms");
   await bridge.abandon();
 });
@@ -105,7 +107,7 @@ test("a worker that dies ends the wait for a write, and every later call", async
     writeDeadlineMs: 60_000,
     onFatal: (error) => fatal.push(error),
   });
-  const write = codeOf(() => bridge.write(utf8("x"), true, 0));
+  const write = codeOf(() => bridge.write(NO_RECORDS, true, 0));
   assert.is(await write, "KV:Engine:Engine");
   delete process.env.RUTILE_TEST_WORKER;
   assert.match(fatal[0]?.message ?? "", "the RocksDB worker is gone: thrown by the test's worker");

@@ -31,10 +31,10 @@ export const APPLY_BUGS: readonly Bug[] = [
     file: "src/raftstore/log/joining_port.ts",
     edits: [
       {
-        find: "this.batch.addAll(representation);",
+        find: "this.batch.addAll(representation, index);",
         replace:
           "if (!sync) return void (joined.late ??= []).push([representation.slice(), false, onDone]);" +
-          "this.batch.addAll(representation);",
+          "this.batch.addAll(representation, index);",
       },
       {
         find: "this.batch.clear();",

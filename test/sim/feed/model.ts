@@ -3,6 +3,7 @@
  * the feed: it reads the records of each write that an engine has finished, and all records that a
  * disk holds after a crash. So it also knows the versions that GC has deleted since.
  */
+
 import { compareBytes, toHex } from "../../../src/base/index.js";
 import {
   API_VERSION,
@@ -16,8 +17,9 @@ import {
   WRITE_TYPE,
   type Write,
 } from "../../../src/codec/index.js";
-import { CF_PREFIX, writeRecords } from "../../../src/engine/index.js";
+import { CF_PREFIX } from "../../../src/engine/index.js";
 import { TreeCursor, type TreeNode } from "../../../src/engine/memory/tree.js";
+import { writeRecords } from "../../support/engine/records.js";
 import type { StoreKind } from "../cluster/cluster.js";
 
 /** A change of one key. Keys and values are in hex; an undefined value is none. */

@@ -24,9 +24,9 @@ import { MemoryDisk, MemoryEngine } from "../../../src/engine/memory/engine.js";
 import { MemoryTree, type TreeNode } from "../../../src/engine/memory/tree.js";
 import { OpenHandles } from "../../../src/engine/open_handles.js";
 import { QueuedEngine } from "../../../src/engine/queued_engine.js";
-import { writeRecords } from "../../../src/engine/write_batch.js";
 import { WriteQueue } from "../../../src/engine/write_queue.js";
 import { ColdDisk } from "../../support/engine/cold_disk.js";
+import { writeRecords } from "../../support/engine/records.js";
 import { type ColdWeights, type DiskWeights, exponential } from "../options.js";
 import type { SimHost } from "./host.js";
 

@@ -1,4 +1,5 @@
 /** Orders of entries, snapshots and records that a running store produces too rarely to rely on. */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, MIB, utf8, utf8Decode } from "../../../src/base/index.js";
@@ -17,7 +18,7 @@ import {
   newWrite,
   WRITE_TYPE,
 } from "../../../src/codec/index.js";
-import { WriteBatchBuilder } from "../../../src/engine/index.js";
+import { BatchRecords, WriteBatchBuilder } from "../../../src/engine/index.js";
 import type { MvccCursor, MvccSnapshot } from "../../../src/mvcc/index.js";
 import type { Region } from "../../../src/region/index.js";
 
@@ -49,7 +50,9 @@ class Watched {
   readonly delegate = new FeedDelegate(10, this.quota);
 
   apply(index: number, entry: Entry): void {
-    for (const [to, rows] of this.delegate.onWrite(index, entry.bytes()).read(NO_DATA))
+    for (const [to, rows] of this.delegate
+      .onWrite(index, new BatchRecords(entry.bytes()))
+      .read(NO_DATA))
       to.send(rows);
   }
 

@@ -1,17 +1,19 @@
 /** The WriteBatch representation against hand-written bytes, and a reader that trusts nothing. */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fromHex, TikvError, toHex, utf8 } from "../../../src/base/index.js";
 import {
-  type CfName,
-  checkRepresentation,
+  BatchIndex,
   mergeRepresentations,
   representationCount,
   WriteBatchBuilder,
+} from "../../../src/engine/index.js";
+import {
+  checkRepresentation,
   type WriteRecord,
   writeRecords,
-} from "../../../src/engine/index.js";
-import { recordsOf } from "../../../src/engine/write_batch.js";
+} from "../../support/engine/records.js";
 
 function sample(): WriteBatchBuilder {
   const batch = new WriteBatchBuilder();
@@ -74,12 +76,26 @@ test("writeRecords yields what was put in", () => {
   ]);
 });
 
-test("recordsOf gives those of one CF, ranges too", () => {
-  const of = (cf: CfName): string[] => recordsOf(sample().bytes(), cf).map(show);
-  assert.equal(of("default"), ["put 646b 7676"]);
-  assert.equal(of("lock"), ["delete 6c6c"]);
-  assert.equal(of("write"), ["deleteRange 7761 7762"]);
-  assert.equal(of("raft"), ["deleteRange 72 73"]);
+test("a joined index finds what a walk of the whole batch finds, also in another thread", () => {
+  let batch = sample();
+  for (let depth = 0; depth < 4; depth++) {
+    const outer = new WriteBatchBuilder();
+    outer.addAll(batch.bytes(), batch.index());
+    outer.put("write", utf8("own"), new Uint8Array(100 * depth));
+    outer.addAll(mergeRepresentations([]), BatchIndex.join([]));
+    outer.addAll(batch.bytes());
+    batch = outer;
+  }
+  const [bytes, joined] = [batch.bytes().slice(), batch.index()];
+  batch.addAll(bytes, joined);
+  for (const index of [joined, BatchIndex.fromWords(joined.toWords())]) {
+    assert.equal(writeRecords(bytes, index).map(show), writeRecords(bytes).map(show));
+    assert.equal([index.count, index.hasLocks, index.hasRanges], [79, true, true]);
+    const locks: string[] = [];
+    const add = (at: number, end: number) => locks.push(toHex(bytes.subarray(at, end)));
+    index.visitLocks(bytes, { put: add, delete: add, deleteRange: add });
+    assert.equal(locks, Array(16).fill("6c6c"));
+  }
 });
 
 test("a batch grows, keeps long lengths, and clears", () => {

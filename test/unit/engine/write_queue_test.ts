@@ -1,8 +1,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TikvError, utf8, utf8Decode } from "../../../src/base/index.js";
-import { WriteBatchBuilder, writeRecords } from "../../../src/engine/index.js";
+import { WriteBatchBuilder } from "../../../src/engine/index.js";
 import { WriteQueue } from "../../../src/engine/write_queue.js";
+import { writeRecords } from "../../support/engine/records.js";
 
 const LIMITS = { groupBytesMax: 1000, pendingBytesMax: 2500 };
 

@@ -60,7 +60,7 @@ test("written keys are named as clients know them, raw or encoded", () => {
   const batch = new WriteBatchBuilder();
   batch.put("default", dataKey(utf8("a raw key of some length")), utf8("v"));
   batch.delete("write", dataKey(Uint8Array.of(...encodeBytes(utf8("txn")), ...new Uint8Array(8))));
-  load.onWritten(batch.count, batch.bytes());
+  load.onWritten(batch.bytes(), batch.index());
   const keys = load.report("written").samples.map(([, key]) => key);
   assert.equal(keys, [hex("a raw key of some length"), hex("txn")]);
 });

@@ -2,16 +2,17 @@
  * BatchCommands over several regions of one store: a write batch a region and turn, answers and
  * errors to exactly the commands of that region, and the same errors as unary calls give.
  */
+
 import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, NULL_LOGGER, NULL_METRICS, utf8 } from "../../../../src/base/index.js";
-import { writeRecords } from "../../../../src/engine/index.js";
 import { loadKernels } from "../../../../src/kernel/index.js";
 import { errorpb, type kvrpcpb } from "../../../../src/pb/index.js";
 import { SERVER_DEFAULTS, startTikvServer } from "../../../../src/server/index.js";
 import { STORAGE_DEFAULTS, type StorageOptions } from "../../../../src/storage/index.js";
 import { RaftStorage } from "../../../../src/storage/storage.js";
+import { writeRecords } from "../../../support/engine/records.js";
 import { eventually } from "../../../support/eventually.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";
 import { type FakePeer, FakeRegions } from "../../../support/raft/fake_regions.js";

@@ -1,9 +1,9 @@
 /** Entry data: the hand-written form against the static protobuf code; damage is an assertion. */
+
 import fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, utf8 } from "../../../../src/base/index.js";
-import { writeRecords } from "../../../../src/engine/index.js";
 import { raft_cmdpb } from "../../../../src/pb/index.js";
 import {
   type CommandHeader,
@@ -13,6 +13,7 @@ import {
   encodeWrites,
   type LoggedAdmin,
 } from "../../../../src/raftstore/log/cmd_codec.js";
+import { writeRecords } from "../../../support/engine/records.js";
 import { normalEntry, putBatch, testRegion } from "../../../support/raft/apply_harness.js";
 
 const HEADER: CommandHeader = {

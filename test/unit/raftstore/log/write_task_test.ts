@@ -1,10 +1,11 @@
 /** @variants KERNEL=debug,wasm */
 /** A round's rows as one write batch: its records, the twin's bytes, rounds that are too large. */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, toHex } from "../../../../src/base/index.js";
 import { raftLogKey, raftStateKey, regionStateKey } from "../../../../src/codec/index.js";
-import { cfKey, writeRecords } from "../../../../src/engine/index.js";
+import { cfKey } from "../../../../src/engine/index.js";
 import { type KernelOptions, loadKernels } from "../../../../src/kernel/index.js";
 import { eraftpb } from "../../../../src/pb/index.js";
 import { entryFromWire } from "../../../../src/raft/index.js";
@@ -16,6 +17,7 @@ import {
 } from "../../../../src/raftstore/log/write_task.js";
 import { decodeRaftLocalState } from "../../../../src/raftstore/types/local_state.js";
 import { TWINS } from "../../../diff/twins/index.js";
+import { writeRecords } from "../../../support/engine/records.js";
 
 function row(regionId: number, first: number, count: number, bytes = 20): WriteRow {
   const entries = Array.from({ length: count }, (_, i) => ({
