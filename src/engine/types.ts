@@ -379,6 +379,8 @@ export interface Engine {
   bytesInMemory?(): number;
   /** Returns the approximate bytes of a range of one CF; cheap, may be off by a memtable's size. */
   approximateSize(cf: CfName, range: KeyRange): number;
+  /** The same without blocking. Only where `approximateSize` waits for another thread. */
+  approximateSizeLater?(cf: CfName, range: KeyRange): Promise<number>;
   /** The files on disk, for those who decide what to compact. Absent in memory. */
   readonly tables?: TableFiles;
   /** Compacts the whole key space in one step; for benchmarks and tests. */

@@ -74,12 +74,12 @@ export class RegionLocator {
     });
   }
 
-  /** Replaces `old` by the regions that a store reports. */
-  replace(old: CachedRegion, error: errorpb.EpochNotMatch): void {
+  /** Replaces `old` by the regions that a store reports. Returns whether the store has a newer epoch of it. */
+  replace(old: CachedRegion, error: errorpb.EpochNotMatch): boolean {
     this.cache.invalidate(old);
-    for (const region of error.currentRegions) {
-      this.cache.insert(this.#fromStore(regionInfo(region), old));
-    }
+    const regions = error.currentRegions.map((region) => this.#fromStore(regionInfo(region), old));
+    for (const region of regions) this.cache.insert(region);
+    return regions.some(({ id, version }) => id === old.id && version > old.version);
   }
 
   async #find(

@@ -218,8 +218,9 @@ export class RegionSender {
         if (action.backoff !== undefined) await op.wait(action.backoff, text);
         return this.#reload(region, op, text);
       case "replace":
-        this.#deps.locator.replace(region, action.error);
-        await op.wait("regionMiss", text);
+        // Only a store that lags needs time.
+        if (this.#deps.locator.replace(region, action.error)) op.note(text);
+        else await op.wait("regionMiss", text);
         return RELOAD;
       case "reloadStore":
         this.#deps.stores.forget(peer.storeId);

@@ -57,11 +57,14 @@ const LATE_WAIT_MS = 1000;
 const LATE_WAITS_MAX = 900;
 
 interface Waiter {
-  readonly resolve: (answers?: FetchFrames | string) => void;
+  readonly resolve: (answers?: FetchFrames | string | number) => void;
   readonly reject: (error: Error) => void;
 }
 
-type Awaited = Exclude<ToWorker, { kind: "write" | "fetch" | "property" | "pin" | "unpin" }>;
+type Awaited = Exclude<
+  ToWorker,
+  { kind: "write" | "fetch" | "size" | "property" | "pin" | "unpin" }
+>;
 /** A message without its id, which the bridge adds. */
 export type Call = Awaited extends infer M
   ? M extends { id: number }
@@ -191,6 +194,12 @@ export class RocksdbBridge {
   propertyLater(name: string): Promise<string> {
     return this.answerTo((id) =>
       this.worker.postMessage({ kind: "property", id, name } satisfies ToWorker),
+    );
+  }
+
+  sizeLater(start: Uint8Array, end: Uint8Array): Promise<number> {
+    return this.answerTo((id) =>
+      this.worker.postMessage({ kind: "size", id, start, end } satisfies ToWorker),
     );
   }
 

@@ -233,6 +233,12 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     return new Float64Array(answer.buffer, 0, 1)[0] as number;
   }
 
+  async approximateSizeLater(cf: CfName, range: KeyRange): Promise<number> {
+    this.handles.mustBeOpen();
+    const [start, end] = [cfKey(cf, range.start), cfUpperBound(cf, range.end)];
+    return compareBytes(start, end) >= 0 ? 0 : this.bridge.sizeLater(start, end);
+  }
+
   compact(): Promise<void> {
     this.handles.mustBeOpen();
     return this.compactSpan(ALL_KEYS);

@@ -90,6 +90,12 @@ export type ToWorker =
   | ({ readonly kind: "write"; readonly id: number } & WriteRequest)
   | { readonly kind: "pin" | "unpin"; readonly pin: number }
   | { readonly kind: "property"; readonly id: number; readonly name: string }
+  | {
+      readonly kind: "size";
+      readonly id: number;
+      readonly start: Uint8Array;
+      readonly end: Uint8Array;
+    }
   | { readonly kind: "fetch"; readonly id: number; readonly needs: Uint8Array }
   | {
       readonly kind: "compact";
@@ -111,7 +117,7 @@ export type FetchFrames = [frame: Uint8Array, ...apart: Uint8Array[]];
 /** The answer to a message that carries an id: the id alone, unless the work has a result or has failed. */
 export type FromWorker =
   | number
-  | { readonly id: number; readonly answers: FetchFrames | string }
+  | { readonly id: number; readonly answers: FetchFrames | string | number }
   | { readonly id: number; readonly error: { readonly code: string; readonly message: string } };
 
 /** The worker's start data. */

@@ -291,7 +291,7 @@ function openPinSoon(id: number): void {
   opening.add(opened);
 }
 
-type Action = Exclude<ToWorker, { kind: "fetch" | "property" | "pin" | "unpin" }>;
+type Action = Exclude<ToWorker, { kind: "fetch" | "size" | "property" | "pin" | "unpin" }>;
 
 async function act(message: Action): Promise<void> {
   switch (message.kind) {
@@ -383,10 +383,18 @@ function fetchAndAnswer(id: number, needs: Uint8Array): void {
   );
 }
 
+function measureAndAnswer({ end, id, start }: Extract<ToWorker, { kind: "size" }>): void {
+  db.approximateSize(start, end).then(
+    (answers) => port.postMessage({ id, answers } satisfies FromWorker),
+    (error: unknown) => port.postMessage({ id, error: described(error) } satisfies FromWorker),
+  );
+}
+
 port.on("message", (message: ToWorker | number) => {
   if (message === WRITE) actAndAnswer(writeArea.take());
   else if (typeof message === "number") onWake();
   else if (message.kind === "fetch") fetchAndAnswer(message.id, message.needs);
+  else if (message.kind === "size") measureAndAnswer(message);
   else if (message.kind === "property")
     port.postMessage({ id: message.id, answers: db.property(message.name) } satisfies FromWorker);
   else if ("id" in message) actAndAnswer(message);

@@ -22,8 +22,8 @@ export interface DelegateDeps {
    * destroyed.
    */
   isBeforeMerge(region: Region): boolean;
-  /** Whether the engine holds a region state of this id, a tombstone too. */
-  hasRegionState(regionId: number): boolean;
+  /** Whether the engine holds a region state of each id, a tombstone too. */
+  haveRegionStates(regionIds: readonly number[]): boolean[];
 }
 
 /** The input of exec functions, which append to `states` only when they succeed. */

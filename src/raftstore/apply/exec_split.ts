@@ -26,9 +26,10 @@ export function execSplit(input: ExecInput<Split>): ExecOutcome {
   if (!split.ok) return split;
   const { regions, derived } = split.value;
   const notCreated: number[] = [];
-  for (const part of regions) {
+  const haveStates = input.deps.haveRegionStates(regions.map(({ id }) => id));
+  for (const [i, part] of regions.entries()) {
     if (part === derived) continue;
-    if (!claim(part, input)) {
+    if (!claim(part, haveStates[i] === true, input)) {
       notCreated.push(part.id);
       continue;
     }
@@ -53,13 +54,13 @@ function putRegionState({ states }: ExecInput<Split>, region: Region): void {
  * peer with another id, if the region already has a state, or if it has taken over another region since:
  * it has then moved on without this peer.
  */
-function claim(region: Region, { deps }: ExecInput<Split>): boolean {
+function claim(region: Region, hasState: boolean, { deps }: ExecInput<Split>): boolean {
   const own = region.peers.find((peer) => peer.storeId === deps.storeId);
   if (own === undefined || deps.isBeforeMerge(region)) return false;
   const [regionId, peerId] = [region.id, own.id];
   const claimed = deps.creates.claimForSplit(regionId, peerId);
   if (claimed === "taken") return false;
-  if (!deps.hasRegionState(region.id)) return true;
+  if (!hasState) return true;
   assert(claimed === "free", "an uninitialised peer has no region state");
   deps.creates.releaseSplit(regionId, peerId);
   return false;

@@ -8,6 +8,7 @@
  * the engine holds exactly its state. A delegate that must merge another region into its own leaves
  * it until that region's delegate has stopped.
  */
+
 import { assert, type Clock, err } from "../../base/index.js";
 import {
   type BatchConfig,
@@ -22,6 +23,7 @@ import {
   type Slot,
   stopAt,
 } from "../../batch/index.js";
+import { regionStateKey } from "../../codec/index.js";
 import type { Entry } from "../../raft/index.js";
 import { type Region, undetermined } from "../../region/index.js";
 import { confStateOf } from "../region/conf_state.js";
@@ -251,7 +253,8 @@ export class ApplySystem {
       storeId,
       creates,
       isBeforeMerge: deps.isBeforeMerge,
-      hasRegionState: (id) => readRegionLocalState(port.engine, id) !== undefined,
+      haveRegionStates: (ids) =>
+        port.engine.multiGet("raft", ids.map(regionStateKey)).map((state) => state !== undefined),
     };
     const resume = (regionId: number): void => this.resume(regionId);
     this.writer = new ApplyWriter({ port, notify, resume, clock, metrics });

@@ -169,11 +169,12 @@ function onSplit(
   peer.setRegion(derived);
   ctx.meta.setSpans(peer.regionId, [derived]);
   const leads = peer.rawNode.role === Role.Leader;
-  for (const region of regions) {
-    if (region === derived || notCreated.includes(region.id)) continue;
-    ctx.peers.createSplitPeer(ctx, region, leads);
-  }
-  peer.split.onSplit(regions.length);
+  const fresh = regions.filter((region) => region !== derived && !notCreated.includes(region.id));
+  const created = ctx.peers.createSplitPeers(ctx, fresh, leads);
+  peer.split.onSplit(
+    regions.length,
+    created.map(({ split }) => split),
+  );
   ctx.logger.info("region is split", { region_id: peer.regionId, regions: regions.length });
   ctx.peers.onViewChanged(peer);
   if (!leads) return;

@@ -31,6 +31,7 @@ import {
   type RaftLocalState,
   readRaftApplyState,
   readRaftLocalState,
+  type StateReader,
 } from "../types/local_state.js";
 import type { GeneratedSnapshot, SnapshotTask } from "../types/snapshot.js";
 import type { CacheReserve } from "./cache_reserve.js";
@@ -56,7 +57,7 @@ type Reader = Pick<Engine, "get" | "snapshot">;
  * uninitialised peer that it replaced, whose term and vote must be kept because they were promised
  * to others.
  */
-function loadRaftState(reader: Reader, region: Region, apply: RaftApplyState): RaftLocalState {
+function loadRaftState(reader: StateReader, region: Region, apply: RaftApplyState): RaftLocalState {
   const stored = readRaftLocalState(reader, region.id);
   if (region.peers.length === 0) return stored ?? EMPTY_RAFT_STATE;
   if (stored === undefined) return initialRaftState();
@@ -73,7 +74,7 @@ function loadRaftState(reader: Reader, region: Region, apply: RaftApplyState): R
  * Returns the raft state of a peer whose snapshot was being applied: the copy written with the
  * snapshot, if that is newer. It never is here, as one engine holds both, but the rule is TiKV's.
  */
-function loadApplyingState(reader: Reader, region: Region, apply: RaftApplyState) {
+function loadApplyingState(reader: StateReader, region: Region, apply: RaftApplyState) {
   const state = loadRaftState(reader, region, apply);
   const bytes = reader.get("raft", snapshotRaftStateKey(region.id));
   if (bytes === undefined) return state;
@@ -109,14 +110,15 @@ export class PeerStorage implements Storage {
     private readonly requestSnapshot: (task: SnapshotTask) => void,
     private readonly fetchDeps: FetchDeps,
     applying = false,
+    states: StateReader = engine,
   ) {
     this.regionId = region.id;
     this._region = region;
     const isEmpty = region.peers.length === 0;
-    const stored = readRaftApplyState(engine, region.id);
+    const stored = readRaftApplyState(states, region.id);
     this._applyState = stored ?? (isEmpty ? EMPTY_APPLY_STATE : initialApplyState());
     const load = applying ? loadApplyingState : loadRaftState;
-    this._raftState = load(engine, region, this._applyState);
+    this._raftState = load(states, region, this._applyState);
     const { truncatedIndex, truncatedTerm } = this._applyState;
     const { lastIndex } = this._raftState;
     const extent = { truncatedIndex, truncatedTerm, lastIndex };

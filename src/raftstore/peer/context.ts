@@ -46,7 +46,7 @@ export interface PeerTable {
   all(): Iterable<Peer>;
   onViewChanged(peer: Peer): void;
   onStoreUnreachable(storeId: number): void;
-  createSplitPeer(ctx: PeerContext, region: Region, campaign: boolean): void;
+  createSplitPeers(ctx: PeerContext, regions: readonly Region[], campaign: boolean): Peer[];
   createRecovered(ctx: PeerContext, region: Region): void;
   createByMessage(ctx: PeerContext, message: RaftMessage): void;
   close(peer: Peer): void;

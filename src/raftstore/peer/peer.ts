@@ -12,6 +12,7 @@ import type { PeerInfo, Region } from "../../region/index.js";
 import type { PeerStorage } from "../log/peer_storage.js";
 import { ReadyProgress } from "../log/ready.js";
 import { SplitController } from "../split/controller.js";
+import { RAFT_INIT_LOG_TERM } from "../types/local_state.js";
 import type { ReplicationOptions } from "../types/options.js";
 import { EpochBarrier } from "./epoch_barrier.js";
 import { FlowCounter } from "./flow.js";
@@ -31,6 +32,9 @@ import type { WritePace } from "./write_pace.js";
 
 /** Most bytes that an entry needs in addition to its command: header and framing of cmd_codec. */
 const ENTRY_FRAME_BYTES = 1024;
+
+/** Reads wait so long for the first election after a split. The first tick may come at once. */
+const FIRST_ELECTION_TICKS = 2;
 
 export interface PeerDeps {
   readonly options: ReplicationOptions;
@@ -57,6 +61,8 @@ export class Peer implements ReadDelegate {
   // The way of a read.
   readonly reads: ReadQueue;
   readonly lease: PeerLease;
+  /** Whether a split has created this peer beside the leader, so that it campaigns at once. */
+  inheritsLead = false;
 
   // The other members, and what PD is told.
   readonly followers = new Followers();
@@ -204,6 +210,15 @@ export class Peer implements ReadDelegate {
 
   get dataReady(): boolean {
     return this.isActive && this.storage.isInitialized && this.snapshot.incoming === undefined;
+  }
+
+  get isAboutToLead(): boolean {
+    return (
+      this._leader === undefined &&
+      this.inheritsLead &&
+      this.time.ticks < FIRST_ELECTION_TICKS &&
+      this.rawNode.term <= RAFT_INIT_LOG_TERM + 1
+    );
   }
 
   get leaseUntilMs(): number {

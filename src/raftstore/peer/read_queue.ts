@@ -36,7 +36,7 @@ export interface ReadGroup {
 }
 
 export class ReadQueue {
-  /** Reads that arrived in this poll. They are checked, and then answered or added, at its end. */
+  /** Reads that arrived in this poll. At its end they are answered or added, unless a split holds them. */
   readonly arrived: ReadCommand[] = [];
   /**
    * Distinguishes this incarnation of the peer from earlier ones, whose answers may still arrive.

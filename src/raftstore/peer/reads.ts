@@ -23,7 +23,7 @@ const READ_RETRY_TICKS = 4;
 
 /** Answers this poll's reads, or asks for a read index for them. */
 export function askReads(peer: Peer, ctx: PeerContext): void {
-  if (peer.reads.arrived.length === 0) return;
+  if (peer.reads.arrived.length === 0 || holdsReads(peer, ctx)) return;
   const asked: ReadCommand[] = [];
   for (const command of peer.reads.arrived.splice(0)) {
     const problem = checkRead(peer, ctx, command, asked.length);
@@ -35,6 +35,16 @@ export function askReads(peer: Peer, ctx: PeerContext): void {
     else askIndex(peer, ctx, [command], checkOf(peer, ctx, command));
   }
   if (asked.length > 0) askIndex(peer, ctx, asked);
+}
+
+/**
+ * Whether reads wait for the end of a split or of the election after it. That takes a write or two, while a
+ * client that is refused backs off and asks PD. Too many reads are refused all the same.
+ */
+function holdsReads(peer: Peer, ctx: PeerContext): boolean {
+  if (!peer.isAboutToLead && !(peer.isLeader && peer.isSplitting)) return false;
+  const isServing = peer.isActive && !peer.recovery.isFrozen && !ctx.peers.isStopped;
+  return isServing && peer.reads.arrived.length < READS_WAITING_MAX;
 }
 
 /** Returns what is sent with a read: its check, or on the leader the verdict on it. */

@@ -4,13 +4,12 @@
  * CheckPolicy::Approximate.
  */
 import { compareBytes, type KeyRange, MIB } from "../../base/index.js";
-import { dataRange, originKey } from "../../codec/index.js";
-import type { Engine, Snapshot } from "../../engine/index.js";
+import { originKey } from "../../codec/index.js";
+import type { Snapshot } from "../../engine/index.js";
 import { readPage } from "../../pace/index.js";
-import type { Region } from "../../region/index.js";
+import { SIZE_CFS } from "./approximate.js";
 import { type SplitOptions, withoutTimestamp } from "./check.js";
 
-const CFS = ["default", "write"] as const;
 /** A smaller region is scanned, which is exact and takes a few seconds. */
 const STORED_BYTES_MIN = 128 * MIB;
 /** Files that differ by more from the region's size are much compressed, or hold much dead data. */
@@ -19,8 +18,6 @@ const DEVIATION_MAX = 1 / 4;
 const TOLERANCE = 1 / 32;
 /** Keys that differ only after so many bytes are left to the scan. */
 const KEY_BYTES = 128;
-
-type Sizes = Pick<Engine, "approximateSize">;
 
 function numberOf(key: Uint8Array): bigint {
   const padded = Buffer.alloc(KEY_BYTES);
@@ -33,7 +30,6 @@ function keyOf(number: bigint): Uint8Array {
 }
 
 export class FileSplit {
-  private readonly range: KeyRange;
   /** The stored bytes in front of each cut. Empty if the files are no good measure of the region. */
   private readonly targets: number[] = [];
   /** Engine keys, which need not exist. */
@@ -42,15 +38,13 @@ export class FileSplit {
   private low: bigint;
   private readonly above: { readonly place: bigint; readonly bytes: number }[];
 
-  /** `sizeBytes` is the best guess of the region's size. */
+  /** `range` has `bytes` in files, and `sizeBytes` is the best guess of its size. */
   constructor(
-    private readonly engine: Sizes,
-    region: Region,
+    private readonly range: KeyRange,
+    bytes: number,
     sizeBytes: number,
     private readonly options: SplitOptions,
   ) {
-    this.range = dataRange(region.startKey, region.endKey);
-    const bytes = this.bytesBelow(this.range.end);
     this.low = numberOf(this.range.start);
     this.above = [{ place: numberOf(this.range.end), bytes }];
     if (bytes < STORED_BYTES_MIN || Math.abs(bytes - sizeBytes) > DEVIATION_MAX * sizeBytes) return;
@@ -64,18 +58,20 @@ export class FileSplit {
     return this.cuts.length === this.targets.length;
   }
 
+  /** The range whose bytes in files the next step needs. */
+  get probe(): KeyRange {
+    return { start: this.range.start, end: keyOf(this.middle) };
+  }
+
   /** Halves the range in which the next cut lies. */
-  step(): void {
-    const { above, cuts, low, targets } = this;
+  step(bytes: number): void {
+    const { above, cuts, low, middle: place, targets } = this;
     const target = targets[cuts.length] as number;
-    const high = above.findLast(({ bytes }) => bytes > target)?.place ?? low;
-    const place = (low + high) / 2n;
     if (place <= low) {
       // One key has too much data. What is left of the region gets its own check.
       targets.length = cuts.length;
       return;
     }
-    const bytes = this.bytesBelow(keyOf(place));
     const isCut = Math.abs(bytes - target) <= TOLERANCE * this.options.regionSplitSizeBytes;
     if (isCut) cuts.push(keyOf(place));
     if (isCut || bytes < target) this.low = place;
@@ -85,7 +81,7 @@ export class FileSplit {
   /** Returns the stored keys at the cuts, as ScanResult.splitKeys. Each part has data. */
   splitKeys(snapshot: Snapshot): Uint8Array[] {
     const keys = [this.range.start, ...this.cuts].flatMap((start) =>
-      CFS.flatMap(
+      SIZE_CFS.flatMap(
         (cf) => readPage(snapshot, cf, { ...this.range, start }, { items: 1, bytes: 1 }, true).keys,
       )
         .sort(compareBytes)
@@ -95,10 +91,9 @@ export class FileSplit {
     return keys.filter((key, i) => compareBytes(keys[i - 1] ?? key, key) < 0);
   }
 
-  private bytesBelow(end: Uint8Array): number {
-    return CFS.reduce(
-      (sum, cf) => sum + this.engine.approximateSize(cf, { ...this.range, end }),
-      0,
-    );
+  private get middle(): bigint {
+    const { above, cuts, low, targets } = this;
+    const target = targets[cuts.length] as number;
+    return (low + (above.findLast(({ bytes }) => bytes > target)?.place ?? low)) / 2n;
   }
 }

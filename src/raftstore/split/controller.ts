@@ -40,6 +40,8 @@ export class SplitController {
   /** Whether the sizes are based on a check or an estimate. */
   private known = false;
   private isCounted = false;
+  /** Into how many parts of like size the last check wants to split the region. */
+  private plannedParts = 1;
   /** What was deleted since the region was last counted. */
   private deletedBytes = 0;
   private deletedKeys = 0;
@@ -66,21 +68,20 @@ export class SplitController {
     return this.isCounted ? "counted" : "estimated";
   }
 
-  /**
-   * Returns the region's sizes for heartbeats. Before the first check they are based on `estimate`,
-   * which is called only once because it costs more than the rest of a heartbeat.
-   */
-  sizes(estimate: () => Approximate): Approximate {
-    if (!this.known) {
-      const { sizeBytes, keys } = estimate();
-      this.known = true;
-      this.sizeBytes = Math.max(this.sizeBytes, sizeBytes);
-      this.keys = Math.max(this.keys, keys);
-    }
-    return this.counted;
+  /** Takes the first estimate of the sizes, unless a check has come before it. */
+  onEstimated({ keys, sizeBytes }: Approximate): void {
+    if (this.known) return;
+    this.raiseTo(sizeBytes);
+    this.keys = Math.max(this.keys, keys);
+    this.known = true;
   }
 
-  /** Whether `sizes` needs no estimate. */
+  /** Takes a size that stands in until the estimate comes. */
+  raiseTo(sizeBytes: number): void {
+    if (!this.known) this.sizeBytes = Math.max(this.sizeBytes, sizeBytes);
+  }
+
+  /** Whether the sizes need no estimate. */
   get isKnown(): boolean {
     return this.known;
   }
@@ -149,6 +150,7 @@ export class SplitController {
       this.deletedBytes -= checking.deleted.sizeBytes;
       this.deletedKeys -= checking.deleted.keys;
     }
+    this.plannedParts = result.splitKeys.length + 1;
     return result.splitKeys;
   }
 
@@ -159,6 +161,7 @@ export class SplitController {
 
   /** Called when a requested split failed: check again at the next tick. */
   onSplitFailed(): void {
+    this.plannedParts = 1;
     this.grown = Math.max(this.grown, this.options.regionSplitCheckDiffBytes);
     this.isCounted = false;
   }
@@ -174,9 +177,12 @@ export class SplitController {
   }
 
   /** Called when the region was split into `parts`; the rest is checked at the next tick. */
-  onSplit(parts: number): void {
+  onSplit(parts: number, created: readonly SplitController[] = []): void {
     this.sizeBytes = Math.floor(this.sizeBytes / parts);
     this.keys = Math.floor(this.keys / parts);
+    // The parts of a split at a client's keys may have any size.
+    if (parts === this.plannedParts) for (const part of created) part.onEstimated(this.counted);
+    this.plannedParts = 1;
     this.isCounted = false;
     this.grown = this.options.regionSplitCheckDiffBytes;
   }

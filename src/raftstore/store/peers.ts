@@ -5,7 +5,7 @@
  * Source: tikv raftstore/store/fsm/store.rs.
  */
 import { assert, redact } from "../../base/index.js";
-import { regionStateKey } from "../../codec/index.js";
+import { applyStateKey, raftStateKey, regionStateKey } from "../../codec/index.js";
 import type { PeerInfo, Region } from "../../region/index.js";
 import { gapsBetween, spansWithin } from "../../region/index.js";
 import { uninitializedRegion } from "../fsm/create.js";
@@ -18,7 +18,12 @@ import { PeerStorage } from "../log/peer_storage.js";
 import type { PeerContext, PeerTable, StorageHooks } from "../peer/context.js";
 import { finishDestroy } from "../peer/destroy.js";
 import { Peer } from "../peer/peer.js";
-import { encodeRegionLocalState, PEER_STATE } from "../types/local_state.js";
+import {
+  encodeRegionLocalState,
+  PEER_STATE,
+  readTogether,
+  type StateReader,
+} from "../types/local_state.js";
 import type { SnapshotTask } from "../types/snapshot.js";
 import type { RaftMessage } from "../wire/message.js";
 import type { RaftRouter } from "./router.js";
@@ -146,18 +151,32 @@ export class StorePeers implements PeerTable {
     return peer;
   }
 
-  /** Creates the peer of a region that an applied split created; replaces an uninitialised one. */
-  createSplitPeer(ctx: PeerContext, region: Region, campaign: boolean): void {
+  /** Creates the peers of the regions that an applied split created; replaces uninitialised ones. */
+  createSplitPeers(ctx: PeerContext, regions: readonly Region[], campaign: boolean): Peer[] {
+    const keys = regions.flatMap(({ id }) => [applyStateKey(id), raftStateKey(id)]);
+    const states = readTogether(ctx.port.engine, keys);
+    return regions.map((region) => this.createSplitPeer(ctx, region, campaign, states));
+  }
+
+  private createSplitPeer(
+    ctx: PeerContext,
+    region: Region,
+    campaign: boolean,
+    states: StateReader,
+  ): Peer {
     const regionId = region.id;
     const before = this.fsms.get(regionId)?.peer;
     assert(before?.storage.isInitialized !== true, "a split creates regions that are new here");
     const self = ownPeer(ctx, region);
     ctx.meta.setSpans(regionId, [region]);
-    this.register(ctx, this.newStorage(ctx, region, false), region, before !== undefined);
+    const storage = this.newStorage(ctx, region, false, states);
+    const peer = this.register(ctx, storage, region, before !== undefined);
+    peer.inheritsLead = campaign;
     ctx.meta.creates.releaseSplit(regionId, self.id);
     this.router.notify(regionId, { kind: "start", campaign });
     const vote = ctx.meta.takeVote(regionId);
     if (vote !== undefined) this.router.notify(regionId, { kind: "raftMessage", message: vote });
+    return peer;
   }
 
   /** Creates the only peer of a region that an unsafe recovery has written. */
@@ -211,7 +230,12 @@ export class StorePeers implements PeerTable {
     }
   }
 
-  private newStorage(ctx: PeerContext, region: Region, applying: boolean): PeerStorage {
+  private newStorage(
+    ctx: PeerContext,
+    region: Region,
+    applying: boolean,
+    states?: StateReader,
+  ): PeerStorage {
     const request = (task: SnapshotTask): void => {
       ctx.apply.send(task.regionId, { kind: "snapshot", task });
     };
@@ -227,6 +251,7 @@ export class StorePeers implements PeerTable {
       request,
       fetch,
       applying,
+      states,
     );
   }
 

@@ -107,13 +107,19 @@ export class StoreReports implements HeartbeatReports {
     );
   }
 
+  prepare(regionId: number, done: () => void): void {
+    const peer = this.sources.peers.get(regionId);
+    if (peer !== undefined && isLed(peer)) this.sources.sizes.prepare(peer, done);
+    else done();
+  }
+
   /** Returns a leader's report of its region; resets the peer's flow counter. */
   regionReport(regionId: number, interval: TimeInterval): RegionReport | undefined {
     const { peers } = this.sources;
     const peer = peers.get(regionId);
     if (peer === undefined || !isLed(peer)) return undefined;
     const { region, self } = peer;
-    const { sizeBytes, keys } = this.sources.sizes.of(peer);
+    const { sizeBytes, keys } = peer.split.counted;
     peer.hibernation.reportedIndex =
       peer.isHibernating && peer.regionFlow.isEmpty ? peer.applied : 0;
     const pending = peer.pendingPeers();

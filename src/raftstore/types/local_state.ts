@@ -6,7 +6,7 @@
  * RaftLocalState is in CF raft like the others, because raft log and data share one engine here
  * (docs/architecture.md#storage-engine). TiKV keeps it in its raft engine under the same key.
  */
-import { TikvError } from "../../base/index.js";
+import { assert, TikvError, toHex } from "../../base/index.js";
 import {
   applyStateKey,
   PREPARE_BOOTSTRAP_KEY,
@@ -88,7 +88,7 @@ export interface RaftApplyState {
   readonly truncatedTerm: number;
 }
 
-type Reader = Pick<Engine | Snapshot, "get">;
+export type StateReader = Pick<Engine | Snapshot, "get">;
 
 /** Returns the result of `decode`; turns any exception into a TikvError that names the record. */
 function decoded<T>(what: string, decode: () => T): T {
@@ -105,7 +105,7 @@ function safeNumber(value: Wire64 | null | undefined): number {
 }
 
 /** Returns the StoreIdent, or undefined if no store has used this directory yet. */
-export function readStoreIdent(reader: Reader): StoreIdent | undefined {
+export function readStoreIdent(reader: StateReader): StoreIdent | undefined {
   const bytes = reader.get("default", STORE_IDENT_KEY);
   if (bytes === undefined) return undefined;
   return decoded("store ident", () => {
@@ -130,7 +130,7 @@ export function encodeStoreIdent(ident: StoreIdent): Uint8Array {
  * Returns the region that this store prepared for a bootstrap that is not finished; undefined
  * without one.
  */
-export function readPreparedRegion(reader: Reader): Region | undefined {
+export function readPreparedRegion(reader: StateReader): Region | undefined {
   const bytes = reader.get("default", PREPARE_BOOTSTRAP_KEY);
   if (bytes === undefined) return undefined;
   return decoded("prepare bootstrap", () => regionFromPb(metapb.Region.decode(bytes)));
@@ -206,7 +206,10 @@ export function decodeRaftLocalState(bytes: Uint8Array): RaftLocalState {
 }
 
 /** Returns the raft state of a region, or undefined when it was never written. */
-export function readRaftLocalState(reader: Reader, regionId: number): RaftLocalState | undefined {
+export function readRaftLocalState(
+  reader: StateReader,
+  regionId: number,
+): RaftLocalState | undefined {
   const bytes = reader.get("raft", raftStateKey(regionId));
   return bytes === undefined ? undefined : decodeRaftLocalState(bytes);
 }
@@ -245,12 +248,15 @@ export function encodeRaftApplyState(state: RaftApplyState): Uint8Array {
  * Returns the applied index of a region in the data of `reader`; undefined if the region is not
  * there.
  */
-export function appliedIndexOf(reader: Reader, regionId: number): number | undefined {
+export function appliedIndexOf(reader: StateReader, regionId: number): number | undefined {
   return readRaftApplyState(reader, regionId)?.appliedIndex;
 }
 
 /** Returns the apply state of a region, or undefined when it was never written. */
-export function readRaftApplyState(reader: Reader, regionId: number): RaftApplyState | undefined {
+export function readRaftApplyState(
+  reader: StateReader,
+  regionId: number,
+): RaftApplyState | undefined {
   const bytes = reader.get("raft", applyStateKey(regionId));
   if (bytes === undefined) return undefined;
   return decoded("apply state", () => {
@@ -267,7 +273,7 @@ export function readRaftApplyState(reader: Reader, regionId: number): RaftApplyS
 
 /** Returns the state of a region, or undefined when this store has no replica of it. */
 export function readRegionLocalState(
-  reader: Reader,
+  reader: StateReader,
   regionId: number,
 ): RegionLocalState | undefined {
   const bytes = reader.get("raft", regionStateKey(regionId));
@@ -279,4 +285,20 @@ export function putInitialStates(batch: Pick<WriteBatch, "put">, region: Region)
   const state = encodeRegionLocalState({ state: PEER_STATE.Normal, region });
   batch.put("raft", regionStateKey(region.id), state);
   batch.put("raft", applyStateKey(region.id), encodeRaftApplyState(initialApplyState()));
+}
+
+/** Returns a reader of these records. With the npm binding, each single read would wait for its worker. */
+export function readTogether(
+  engine: Pick<Engine, "multiGet">,
+  keys: readonly Uint8Array[],
+): StateReader {
+  const values = engine.multiGet("raft", keys);
+  const byKey = new Map(keys.map((key, i) => [toHex(key), values[i]]));
+  return {
+    get(_cf, key) {
+      const hex = toHex(key);
+      assert(byKey.has(hex), "the record was read with the others");
+      return byKey.get(hex);
+    },
+  };
 }

@@ -41,6 +41,8 @@ export interface HeartbeatReports {
   ledRegions(): readonly number[];
   /** Whether a region hibernates, and a report would repeat the last one. */
   isUnchanged?(regionId: number): boolean;
+  /** Calls back when the figures for the report of a region are at hand. */
+  prepare?(regionId: number, done: () => void): void;
   /** Returns the current report of a region; undefined if it is not led here. */
   regionReport(regionId: number, interval: TimeInterval): RegionReport | undefined;
 }
@@ -251,10 +253,13 @@ export class Heartbeats {
 
   /** Reports one region; returns false if PD did not get the report. */
   private async regionHeartbeat(regionId: number): Promise<boolean> {
-    const { metrics, pd } = this.deps;
+    const { metrics, pd, reports } = this.deps;
+    if (reports.prepare !== undefined)
+      await new Promise<void>((done) => reports.prepare?.(regionId, done));
+    if (this.isStopped) return true;
     const end = this.nowSeconds();
     const start = this.lastRegionSeconds.get(regionId) ?? this.startSeconds;
-    const report = this.deps.reports.regionReport(regionId, { start, end });
+    const report = reports.regionReport(regionId, { start, end });
     if (report === undefined) return true;
     const reply = await pd.regionHeartbeat(report);
     if (reply.ok) {

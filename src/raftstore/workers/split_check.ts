@@ -8,16 +8,25 @@
  * Bounded: each region has at most one size check under way (split/controller.ts); above
  * HALVE_REQUESTS_MAX waiting requests to halve a region, a new one is answered ServerIsBusy.
  */
-import { err, type MetricsRegistry, MIB, totalOf } from "../../base/index.js";
+
+import { err, type KeyRange, type MetricsRegistry, MIB, totalOf } from "../../base/index.js";
+import { dataRange } from "../../codec/index.js";
 import type { Engine } from "../../engine/index.js";
 import type { JobScheduler } from "../../pace/index.js";
 import { CLOSING, type Region, refusal, serverIsBusy } from "../../region/index.js";
-import { type Approximate, approximateIn, type Estimate, SAMPLE } from "../split/approximate.js";
+import {
+  type Approximate,
+  type Estimate,
+  SAMPLE,
+  type Sample,
+  samplesOf,
+} from "../split/approximate.js";
 import { FileSplit } from "../split/by_files.js";
 import { type ScanResult, type SplitOptions, SplitScan } from "../split/check.js";
 import type { SizeBasis } from "../split/controller.js";
 import type { SplitRequest } from "../types/commands.js";
 import type { Notify } from "../types/messages.js";
+import { estimateBy, sizeInFiles } from "./file_sizes.js";
 
 export interface SplitCheckDeps {
   readonly engine: Engine;
@@ -123,40 +132,61 @@ export class SplitCheckWorker {
     if (task === undefined) return;
     const { engine, scheduler } = this.deps;
     const { region, request } = task;
-    const snapshot = engine.snapshot();
+    const snapshot = engine.snapshotForSamples?.() ?? engine.snapshot();
     const scan = new SplitScan(
       snapshot,
       region,
       request === undefined ? "size" : "half",
       this.options,
     );
-    const read = (): Estimate | undefined =>
-      request === undefined ? bestGuess(task, approximateIn(engine, snapshot, region)) : undefined;
-    const use = (known: Estimate | undefined): void => {
-      const { regionMaxSizeBytes, regionMaxKeys } = this.options;
-      const isSmall =
-        known !== undefined && known.sizeBytes < regionMaxSizeBytes && known.keys < regionMaxKeys;
-      this.counts[isSmall ? "ignored" : "all"]++;
-      if (isSmall) this.finish(running, { ...known, splitKeys: [] });
-      else if (known === undefined) this.scanOn(running);
-      else {
-        const search = new FileSplit(engine, region, known.sizeBytes, this.options);
-        if (search.isDone) this.scanOn(running);
-        else this.searchOn(running, search, known);
-      }
+    const read = (): Sample[] | undefined =>
+      request === undefined ? samplesOf(snapshot, region) : undefined;
+    const use = (samples: Sample[] | undefined): void => {
+      if (samples === undefined) this.onGuessed(running, undefined);
+      else
+        estimateBy(engine, samples, (estimate) =>
+          this.onGuessed(running, bestGuess(task, estimate)),
+        );
     };
     const step = { snapshot, read, use, ahead: () => SAMPLE.items };
     const running = { task, scan, cancel: scheduler.scheduleRead("split_check", step) };
     this.running = running;
   }
 
+  private onGuessed(running: Running, known: Estimate | undefined): void {
+    if (this.isStopped) return;
+    const { regionMaxSizeBytes, regionMaxKeys } = this.options;
+    const isSmall =
+      known !== undefined && known.sizeBytes < regionMaxSizeBytes && known.keys < regionMaxKeys;
+    this.counts[isSmall ? "ignored" : "all"]++;
+    if (isSmall) this.finish(running, { ...known, splitKeys: [] });
+    else if (known === undefined) this.scanOn(running);
+    else {
+      const { endKey, startKey } = running.task.region;
+      const range = dataRange(startKey, endKey);
+      this.measure(range, (bytes) => {
+        const search = new FileSplit(range, bytes, known.sizeBytes, this.options);
+        if (search.isDone) this.scanOn(running);
+        else this.searchOn(running, search, known);
+      });
+    }
+  }
+
+  private measure(range: KeyRange, use: (bytes: number) => void): void {
+    sizeInFiles(this.deps.engine, range, (bytes) => {
+      if (!this.isStopped) use(bytes);
+    });
+  }
+
   private searchOn(running: Running, search: FileSplit, known: Estimate): void {
     const { scheduler } = this.deps;
     if (!search.isDone) {
-      running.cancel = scheduler.schedule("split_check", () => {
-        search.step();
-        this.searchOn(running, search, known);
-      });
+      running.cancel = scheduler.schedule("split_check", () =>
+        this.measure(search.probe, (bytes) => {
+          search.step(bytes);
+          this.searchOn(running, search, known);
+        }),
+      );
       return;
     }
     const { snapshot } = running.scan;

@@ -127,7 +127,9 @@ export class RaftKv implements KvEngine {
   ): Reply<T> | Promise<Reply<T>> {
     const { staleRead } = header;
     const by = header.replicaRead || staleRead ? "replica" : "leader";
-    const found = this.find(header, by);
+    const waits =
+      by === "leader" && this.deps.router.delegate(header.regionId)?.isAboutToLead === true;
+    const found = this.find(header, waits ? "replica" : by);
     if (!found.ok) return found;
     const peer = found.value;
     const { metrics } = this.deps;
@@ -158,7 +160,7 @@ export class RaftKv implements KvEngine {
           reject(error);
         }
       };
-      const asks = !peer.isLeader;
+      const asks = !peer.isLeader && !waits;
       this.confirms.ask(peer, asks, onConfirmed, asks ? check?.asked : undefined);
     });
   }

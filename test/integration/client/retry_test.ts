@@ -77,6 +77,17 @@ test("EpochNotMatch replaces the regions without asking PD", () =>
     assert.is(pd.count("GetRegion"), asked);
   }));
 
+test("a split costs no wait", () =>
+  withCluster(
+    async ({ client, cluster }) => {
+      await client.put("a", "1");
+      cluster.split(Buffer.from("b"));
+      await client.put("c", "2");
+      assert.is(cluster.pairs.size, 2);
+    },
+    { client: { backoffBudgetMs: 1 } },
+  ));
+
 test("errors that a retry or a reload repairs are not seen by callers", () =>
   withCluster(
     async ({ client, pd, stores }) => {

@@ -1,11 +1,12 @@
 /** Where regions are split: the walk against a naive twin, policies, slices, keys with versions. */
+
 import fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../../src/base/index.js";
-import { dataKey, keyAppendTs, keyFromRaw } from "../../../../src/codec/index.js";
+import { dataKey, dataRange, keyAppendTs, keyFromRaw } from "../../../../src/codec/index.js";
 import { type Engine, openMemoryEngine } from "../../../../src/engine/index.js";
-import { approximateIn } from "../../../../src/raftstore/split/approximate.js";
+import { type Estimate, samplesOf } from "../../../../src/raftstore/split/approximate.js";
 import { FileSplit } from "../../../../src/raftstore/split/by_files.js";
 import {
   type ScanResult,
@@ -16,6 +17,7 @@ import {
 import { SplitController } from "../../../../src/raftstore/split/controller.js";
 import type { SplitRequest } from "../../../../src/raftstore/types/commands.js";
 import type { PeerMsg } from "../../../../src/raftstore/types/messages.js";
+import { estimateBy, sizeInFiles } from "../../../../src/raftstore/workers/file_sizes.js";
 import { SplitCheckWorker } from "../../../../src/raftstore/workers/split_check.js";
 import { testRegion } from "../../../support/raft/apply_harness.js";
 import { FakeTimers } from "../../../support/time/fake_timers.js";
@@ -357,28 +359,25 @@ function applied(writtenBytes: number, putKeys = 1): Parameters<SplitController[
 
 test("controller: the engine is asked for an estimate once, then what is written counts", () => {
   const controller = new SplitController({ regionSplitCheckDiffBytes: 10 });
-  let asked = 0;
-  const estimate = (): { sizeBytes: number; keys: number } => {
-    asked++;
-    return { sizeBytes: 30, keys: 2 };
-  };
   controller.onApplied(applied(5, 4));
-  assert.equal(controller.sizes(estimate), { sizeBytes: 30, keys: 4 });
+  controller.onEstimated({ sizeBytes: 30, keys: 2 });
+  assert.equal(controller.counted, { sizeBytes: 30, keys: 4 });
   controller.onApplied(applied(5));
-  assert.equal(controller.sizes(estimate), { sizeBytes: 35, keys: 5 });
-  assert.is(asked, 1);
+  controller.onEstimated({ sizeBytes: 300, keys: 2 });
+  assert.equal(controller.counted, { sizeBytes: 35, keys: 5 });
 });
 
 test("controller: looks at first, then after growth, one look at a time", () => {
   const controller = new SplitController({ regionSplitCheckDiffBytes: 10 });
-  const estimate = () => ({ sizeBytes: 30, keys: 2 });
   assert.ok(controller.onTick());
-  assert.equal(controller.sizes(estimate), { sizeBytes: 30, keys: 2 }, "nobody has looked");
+  controller.onEstimated({ sizeBytes: 30, keys: 2 });
+  assert.equal(controller.counted, { sizeBytes: 30, keys: 2 }, "nobody has looked");
   controller.onApplied(applied(50));
   assert.not(controller.onTick(), "one look is under way");
   const result = { version: 4, sizeBytes: 100, keys: 7, isExact: true, splitKeys: [] };
   assert.equal(controller.onChecked(result, 4), []);
-  assert.equal(controller.sizes(estimate), { sizeBytes: 150, keys: 8 });
+  controller.onEstimated({ sizeBytes: 300, keys: 2 });
+  assert.equal(controller.counted, { sizeBytes: 150, keys: 8 });
   assert.ok(controller.onTick());
   controller.onChecked(result, 4);
   controller.onApplied(applied(9));
@@ -443,8 +442,8 @@ test("a large region is split by the sizes of its files, at stored keys without 
       regionMaxSizeBytes: 450 * MIB,
       batchSplitLimit,
     };
-    const search = new FileSplit(files, testRegion(), sizeMib * MIB, options);
-    while (!search.isDone) search.step();
+    const search = new FileSplit(dataRange(utf8(""), utf8("")), 1000 * MIB, sizeMib * MIB, options);
+    while (!search.isDone) sizeInFiles(files, search.probe, (bytes) => search.step(bytes));
     const snapshot = engine.snapshot();
     const keys = search.splitKeys(snapshot).map(dataKey);
     snapshot.close();
@@ -461,7 +460,9 @@ test("a large region is split by the sizes of its files, at stored keys without 
 function approximate(engine: Engine, region: ReturnType<typeof testRegion>) {
   const snapshot = engine.snapshot();
   try {
-    return approximateIn(engine, snapshot, region);
+    const found: Estimate[] = [];
+    estimateBy(engine, samplesOf(snapshot, region), (estimate) => found.push(estimate));
+    return found[0] as Estimate;
   } finally {
     snapshot.close();
   }

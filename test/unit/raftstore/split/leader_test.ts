@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
-import { RaftCluster } from "../../../support/raft/cluster.js";
+import { outcomes, RaftCluster } from "../../../support/raft/cluster.js";
 
 const PART = { splitKey: utf8("m"), newRegionId: 20, newPeerIds: [21, 22, 23] };
 
@@ -22,6 +22,46 @@ test("also if leadership moves while the split is applied", async () => {
   await cluster.settle();
   assert.is(cluster.leaderOf(2)?.id, 2);
   assert.is(cluster.leaderOf(20)?.id, 2);
+});
+
+for (const [wins, outcome] of [
+  [true, "ok"],
+  [false, "notLeader"],
+] as const) {
+  test(`a read waits for the first election, and ends with ${outcome}`, async () => {
+    const cluster = await RaftCluster.open();
+    const leader = await cluster.mustLead();
+    cluster.filter = (_from, _to, { regionId }) => {
+      if (wins && regionId === 20) cluster.holdMessages = true;
+      return wins || regionId === 2;
+    };
+    cluster.admin(leader, 2, { kind: "split", parts: [PART], rightDerive: true });
+    await cluster.settle();
+    const answers = cluster.read(leader, 20, false);
+    await cluster.settle();
+    assert.is(outcomes(answers), "");
+    cluster.heal();
+    cluster.holdMessages = false;
+    await (wins ? cluster.settle() : cluster.tick(2));
+    assert.is(outcomes(answers), outcome);
+  });
+}
+
+test("a read waits until the split is applied, and then learns the new epoch", async () => {
+  const cluster = await RaftCluster.open();
+  const leader = await cluster.mustLead();
+  cluster.onWritten = (store) => {
+    if (store === leader) leader.holdWrites = true;
+  };
+  cluster.admin(leader, 2, { kind: "split", parts: [PART], rightDerive: true });
+  await cluster.settle();
+  assert.ok(leader.peer(2)?.isSplitting);
+  const answers = cluster.read(leader, 2, false);
+  await cluster.settle();
+  assert.is(outcomes(answers), "");
+  for (const done of leader.held.splice(0)) done();
+  await cluster.settle();
+  assert.is(outcomes(answers), "epochNotMatch");
 });
 
 test.run();
