@@ -244,6 +244,10 @@ export const WRITE_CASES: readonly EngineCase[] = [
       assert.is(engine.approximateSize("write", all), 0);
       assert.is(engine.approximateSize("default", { start: utf8("b"), end: utf8("c") }), 0);
       assert.is(engine.approximateSize("default", { start: utf8("b"), end: utf8("a") }), 0);
+      for (const range of [all, { start: utf8("b"), end: utf8("a") }]) {
+        const bytes = engine.approximateSize("default", range);
+        assert.is((await engine.approximateSizeLater?.("default", range)) ?? bytes, bytes);
+      }
     },
   },
 ];

@@ -85,7 +85,7 @@ test("a split costs no wait", () =>
       await client.put("c", "2");
       assert.is(cluster.pairs.size, 2);
     },
-    { client: { backoffBudgetMs: 1 } },
+    { retryBudgetMs: 0 },
   ));
 
 test("errors that a retry or a reload repairs are not seen by callers", () =>
