@@ -9,6 +9,7 @@
  * each in the ELF symbol table: then the library's references bind to its own functions. The copy's
  * iterators are corrected too (edits.ts).
  */
+
 import {
   existsSync,
   mkdirSync,
@@ -27,6 +28,7 @@ import { errorMessage, TikvError } from "../../base/index.js";
 import { installCommand } from "../install_hint.js";
 import { correctIterators } from "./edits.js";
 import { damagedBinary, hideSymbols, renameImport } from "./elf.js";
+import { hasCrcInstruction, useCrcInstruction } from "./fast_crc.js";
 import { PACKED_FOLDER, packedFile, packedLibrary, prebuildFor } from "./packed.js";
 
 /** build/native: beside the published directory, so that no copy is ever published. */
@@ -146,7 +148,9 @@ export function loadBinding(file: string): unknown {
  * under `name`, in the build directory or, if that cannot be written, in the user's cache.
  */
 function adaptedCopy(name: string, read: () => Buffer): string {
-  const stem = `rocksdb-${process.arch}-${name}-v${COPY_VERSION}`;
+  // It is part of the name, because a directory may move to another machine.
+  const hasCrc = hasCrcInstruction();
+  const stem = `rocksdb-${process.arch}-${name}${hasCrc ? "-sse42" : ""}-v${COPY_VERSION}`;
   const cache = process.env.XDG_CACHE_HOME || join(homedir(), ".cache");
   const directories = [NATIVE_DIRECTORY, join(cache, "rutile")];
   const kept = directories
@@ -160,6 +164,7 @@ function adaptedCopy(name: string, read: () => Buffer): string {
   ) {
     throw damagedBinary("no symbols");
   }
+  if (hasCrc) useCrcInstruction(bytes);
   const file = stem + (correctIterators(bytes) ? CORRECTED : ".node");
   if (makesLatin1(file))
     renameImport(bytes, "napi_create_string_utf8", "napi_create_string_latin1");

@@ -39,12 +39,14 @@ const BUILDS: readonly (readonly Edit[])[] = [
 
 /** Corrects `bytes` in place. Returns false, and changes nothing, if the build is unknown. */
 export function correctIterators(bytes: Buffer): boolean {
-  for (const edits of BUILDS) {
-    if (!edits.every(([from]) => occursOnce(bytes, Buffer.from(from, "hex")))) continue;
-    for (const [from, to] of edits) bytes.write(to, bytes.indexOf(from, 0, "hex"), "hex");
-    return true;
-  }
-  return false;
+  return BUILDS.some((edits) => applyEdits(bytes, edits));
+}
+
+/** Applies all edits or none, and returns which. */
+export function applyEdits(bytes: Buffer, edits: readonly Edit[]): boolean {
+  if (!edits.every(([from]) => occursOnce(bytes, Buffer.from(from, "hex")))) return false;
+  for (const [from, to] of edits) bytes.write(to, bytes.indexOf(from, 0, "hex"), "hex");
+  return true;
 }
 
 function occursOnce(bytes: Buffer, part: Buffer): boolean {

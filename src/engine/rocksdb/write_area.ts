@@ -14,6 +14,11 @@ const BYTES_MAX = 8 * MIB;
 const HEAD_WORDS = 5;
 const HEAD_BYTES = 4 * HEAD_WORDS;
 
+/** V8 copies into shared memory byte by byte, unless source and target are aligned alike to 8 bytes. */
+function startAfter(indexWords: number): number {
+  return 4 * (indexWords + ((HEAD_WORDS + indexWords) % 2));
+}
+
 export class WriteArea {
   /** The write's id, its length, whether it syncs, its pin, and the length of its index. */
   private readonly head: Uint32Array;
@@ -29,7 +34,7 @@ export class WriteArea {
 
   /** Copies a write into the area. Returns false if it does not fit. */
   put(id: number, { bytes, index }: BatchRecords, sync: boolean, pin: number): boolean {
-    const at = 4 * index.wordCount;
+    const at = startAfter(index.wordCount);
     if (at + bytes.length > this.bytes.length) return false;
     const { head } = this;
     head[0] = id;
@@ -46,10 +51,8 @@ export class WriteArea {
   take(): Extract<ToWorker, { kind: "write" }> {
     const { head } = this;
     const index = this.words.subarray(0, head[4]);
-    const representation = this.bytes.subarray(
-      index.byteLength,
-      index.byteLength + (head[1] as number),
-    );
+    const at = startAfter(index.length);
+    const representation = this.bytes.subarray(at, at + (head[1] as number));
     const sync = head[2] === 1;
     return {
       kind: "write",

@@ -1,4 +1,5 @@
 /** The prebuilt RocksDB binary is changed in a few known bytes, and nowhere else. */
+
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
@@ -13,7 +14,9 @@ import {
 } from "../../../src/engine/rocksdb/binary.js";
 import { correctIterators } from "../../../src/engine/rocksdb/edits.js";
 import { hideSymbols, renameImport } from "../../../src/engine/rocksdb/elf.js";
+import { hasCrcInstruction, useCrcInstruction } from "../../../src/engine/rocksdb/fast_crc.js";
 import { PREBUILDS, packedLibrary, prebuildFor } from "../../../src/engine/rocksdb/packed.js";
+import { crc32c } from "../../../src/sst/crc32c.js";
 
 const require = createRequire(import.meta.url);
 const REGEX = /regex|St8__detail/;
@@ -94,6 +97,34 @@ test("the binding loads on this Node", () => {
   const exports = loadBinding(bindingFile()) as Record<string, unknown>;
   assert.type(exports.db_open, "function");
 });
+
+test("only the library for glibc gets the instruction for checksums", () => {
+  for (const [build, file] of Object.entries(PREBUILDS)) {
+    const bytes = readFileSync(require.resolve(`rocksdb/prebuilds/${file}`));
+    assert.is(useCrcInstruction(bytes), build === "linux-x64-glibc", build);
+  }
+});
+
+if (hasCrcInstruction()) {
+  test("the loaded copy computes CRC-32C for every length and alignment", async () => {
+    assert.match(readFileSync("/proc/cpuinfo", "latin1"), "sse4_2");
+    assert.not.ok(useCrcInstruction(readFileSync(bindingFile())), "it is changed already");
+    const { default: koffi } = await import("koffi");
+    const extend = koffi
+      .load(bindingFile())
+      .func("uint32_t _ZN7rocksdb6crc32c6ExtendEjPKcm(uint32_t, const void *, size_t)");
+    assert.is(extend(0, Buffer.from("123456789"), 9), 0xe306_9283);
+    const bytes = Buffer.from(Array.from({ length: 300 }, (_, i) => i * i + 7 * i));
+    let crc = 0;
+    for (let start = 0; start < 16; start++) {
+      for (let end = start; end <= bytes.length; end++) {
+        const next = crc32c(bytes, start, end, crc);
+        assert.is(extend(crc, bytes.subarray(start), end - start), next);
+        crc = next;
+      }
+    }
+  });
+}
 
 test("a file that is no library is refused with the code that says so", () => {
   assert.throws(() => hideSymbols(Buffer.alloc(100), () => true), "no 64-bit little-endian ELF");
