@@ -33,7 +33,7 @@ export const APPLY_BUGS: readonly Bug[] = [
       {
         find: "this.batch.addAll(representation, index);",
         replace:
-          "if (!sync) return void (joined.late ??= []).push([representation.slice(), false, onDone]);" +
+          "if (!isLog) return void (joined.late ??= []).push([representation.slice(), sync, onDone]);" +
           "this.batch.addAll(representation, index);",
       },
       {
