@@ -102,6 +102,8 @@ function getLines(
 ): Line[] {
   const [quiet, busy] = pairOf([`before ${what}`, `during ${what}`], async (node) => {
     await node.db.put("cached", "value");
+    // A job begins with such a call. The first one loads the code for HTTP, in this process and in the node.
+    await configure(node, "coprocessor.region-split-size", "1GiB");
     await fill(node);
     await getsDuring(node, sleep(1000 * seconds));
     return [await getsDuring(node, sleep(1000 * seconds)), await getsDuring(node, job(node))];
