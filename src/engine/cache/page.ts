@@ -2,7 +2,7 @@
  * A page of the range cache: all keys of one range, sorted. README.md states what a page promises.
  *
  *   one ArrayBuffer
- *   ┌ stamps: f64 per slot ┬ slots: u32 offset, key length, value length ┬ key value key value … ┐
+ *   ┌ stamps: f64 per slot ┬ slots: u32 offset, key length, value length, versions ┬ key value key value … ┐
  *
  * Keys carry the CF prefix byte and each value follows its key, as in the blocks that the kernels
  * read, so consecutive entries reach linear memory in one copy. Invariant: the bytes of an entry
@@ -19,7 +19,7 @@ export const TIMESTAMP_BYTES = 8;
 
 /** A loop copies so many bytes in less time than it takes to make a view of them. */
 const LOOP_BYTES_MAX = 64;
-const SLOT_WORDS = 3;
+const SLOT_WORDS = 4;
 const STAMP_BYTES = 8;
 export const SLOT_BYTES = STAMP_BYTES + 4 * SLOT_WORDS;
 /** What the objects of a page cost on the JavaScript heap, rounded up. */
@@ -129,8 +129,19 @@ export class CachePage {
     return true;
   }
 
-  /** Returns the last slot below `limit` that holds a version of the key in `slot`. */
+  /**
+   * Returns a slot below `limit` up to which all slots hold versions of the key in `slot`. The slot keeps
+   * their number for the next scan. That never becomes too large: a page loses no slot, and a key that is
+   * put between two versions is a version too.
+   */
   lastVersion(slot: number, limit: number): number {
+    const at = slot * SLOT_WORDS + 3;
+    this.slots[at] ||= this.countVersions(slot);
+    return Math.min(slot + (this.slots[at] as number), limit) - 1;
+  }
+
+  private countVersions(slot: number): number {
+    const limit = this.count;
     // Most keys have few versions, so the step doubles until it leaves the key, and then halves.
     let last = slot;
     let step = 1;
@@ -138,7 +149,7 @@ export class CachePage {
     for (step >>>= 1; step > 0; step >>>= 1) {
       if (last + step < limit && this.isVersionOf(slot, last + step)) last += step;
     }
-    return last;
+    return last + 1 - slot;
   }
 
   /**
@@ -257,6 +268,7 @@ export class CachePage {
     this.slots[slot * SLOT_WORDS] = at;
     this.slots[slot * SLOT_WORDS + 1] = keyLength;
     this.slots[slot * SLOT_WORDS + 2] = valueLength;
+    this.slots[slot * SLOT_WORDS + 3] = 0;
     this.stamps[slot] = stamp;
   }
 }

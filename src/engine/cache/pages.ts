@@ -9,8 +9,8 @@ export class Pages {
   private readonly sorted: CachePage[] = [];
   /** The place where the search for a page to evict goes on. */
   private hand = 0;
-  /** What the last search for a key has found. The keys of a batch are mostly neighbours. */
-  private last = 0;
+  /** What the last search has found, by CF prefix: in each CF, the keys of a batch are mostly neighbours. */
+  private readonly last = new Uint32Array(256);
   sizeBytes = 0;
   evictions = 0;
 
@@ -20,10 +20,21 @@ export class Pages {
 
   /** Returns the page whose range holds the key `source[at, end)`. */
   holding(source: Uint8Array, at: number, end: number): CachePage | undefined {
-    if (!this.isFirstEndingAfter(this.last, source, at, end))
-      this.last = this.firstEndingAfter(source, at, end);
-    if (this.last === this.sorted.length) return undefined;
-    const page = this.sorted[this.last] as CachePage;
+    const { last, sorted } = this;
+    const prefix = source[at] ?? 0;
+    let index = last[prefix] as number;
+    // A scan asks for the end of its page, and neighbours mostly share the array of that bound.
+    const following = index + 1 < sorted.length ? sorted[index + 1] : undefined;
+    if (following?.start === source && end - at === source.length) {
+      last[prefix] = index + 1;
+      return following;
+    }
+    if (!this.isFirstEndingAfter(index, source, at, end)) {
+      index = this.firstEndingAfter(source, at, end);
+      last[prefix] = index;
+    }
+    if (index === sorted.length) return undefined;
+    const page = sorted[index] as CachePage;
     const { start } = page;
     return compareParts(start, 0, start.length, source, at, end, 0) <= 0 ? page : undefined;
   }

@@ -98,7 +98,7 @@ export class Walk {
       if (following === undefined) return this.unknown(end);
       page = following;
       // It may begin earlier, if the page that was left has been evicted meanwhile.
-      this.enter(page, page.search(end, 0, end.length) - 1, false);
+      this.enter(page, page.start === end ? -1 : page.search(end, 0, end.length) - 1, false);
     }
   }
 

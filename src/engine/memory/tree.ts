@@ -106,6 +106,13 @@ function itemsOf(node: TreeNode): number {
 export class MemoryTree {
   private edit: Edit = { edit: true };
   private top: TreeNode;
+  /**
+   * The leaves of the last insertion and the last removal, where a sorted batch goes on without a search.
+   * Invariant: they are in the tree and belong to this edit, and `growing` may take keys below `growingEnd`.
+   */
+  private growing: Leaf | undefined;
+  private growingEnd: Uint8Array | undefined;
+  private shrinking: Leaf | undefined;
   /** Number of keys. */
   count = 0;
   /** Sum of the lengths of keys and values. */
@@ -123,11 +130,14 @@ export class MemoryTree {
   /** Returns the newest version and protects it from later edits. O(1). */
   freeze(): TreeNode {
     this.edit = { edit: true };
+    this.forgetLeaves();
     return this.top;
   }
 
   /** Sets `key`. The tree keeps both arrays, not copies. */
   set(key: Uint8Array, value: Uint8Array): void {
+    if (this.append(key, value)) return;
+    this.forgetLeaves();
     const top = this.own(this.top);
     this.top = top;
     const sibling = this.insert(top, key, value);
@@ -142,9 +152,12 @@ export class MemoryTree {
 
   /** Removes `key` if it exists. */
   delete(key: Uint8Array): void {
-    const top = this.own(this.top);
-    this.top = top;
-    const old = this.remove(top, key);
+    let old = this.removeFirst(key);
+    if (old === undefined) {
+      this.forgetLeaves();
+      this.top = this.own(this.top);
+      old = this.remove(this.top, key);
+    }
     if (old === undefined) return;
     this.count--;
     this.sizeBytes -= key.length + old.length;
@@ -164,6 +177,34 @@ export class MemoryTree {
     for (const key of doomed) this.delete(key);
   }
 
+  /** Adds a key at the end of the growing leaf, if that is its place and there is room. */
+  private append(key: Uint8Array, value: Uint8Array): boolean {
+    const { growing: leaf, growingEnd } = this;
+    if (leaf === undefined || itemsOf(leaf) === NODE_ITEMS_MAX) return false;
+    if (compareBytes(key, leaf.keys[itemsOf(leaf) - 1] as Uint8Array) <= 0) return false;
+    if (growingEnd !== undefined && compareBytes(key, growingEnd) >= 0) return false;
+    leaf.keys.push(key);
+    leaf.values.push(value);
+    this.count++;
+    this.sizeBytes += key.length + value.length;
+    return true;
+  }
+
+  /** Removes a key and returns its value, if it is the first of the shrinking leaf and no join is due. */
+  private removeFirst(key: Uint8Array): Uint8Array | undefined {
+    const leaf = this.shrinking;
+    if (leaf === undefined || itemsOf(leaf) <= NODE_ITEMS_MIN) return undefined;
+    if (compareBytes(key, firstKey(leaf)) !== 0) return undefined;
+    leaf.keys.shift();
+    return leaf.values.shift();
+  }
+
+  private forgetLeaves(): void {
+    this.growing = undefined;
+    this.growingEnd = undefined;
+    this.shrinking = undefined;
+  }
+
   private own(node: TreeNode): TreeNode {
     if (node.owner === this.edit) return node;
     return node.leaf
@@ -180,6 +221,7 @@ export class MemoryTree {
         node.values[index] = value;
         return undefined;
       }
+      this.growing = node;
       insertAt(node.keys, ~index, key);
       insertAt(node.values, ~index, value);
       this.count++;
@@ -188,6 +230,7 @@ export class MemoryTree {
       const index = childIndex(node, key);
       const child = this.own(node.children[index] as TreeNode);
       node.children[index] = child;
+      if (index + 1 < itemsOf(node)) this.growingEnd = node.keys[index + 1];
       const sibling = this.insert(child, key, value);
       node.keys[index] = firstKey(child);
       if (sibling !== undefined) {
@@ -200,6 +243,7 @@ export class MemoryTree {
 
   /** Moves the upper half of an owned node into a new sibling. */
   private split(node: TreeNode): TreeNode {
+    this.forgetLeaves();
     const from = itemsOf(node) >>> 1;
     const keys = node.keys.splice(from);
     return node.leaf
@@ -212,6 +256,7 @@ export class MemoryTree {
     if (node.leaf) {
       const index = find(node.keys, key);
       if (index < 0) return undefined;
+      this.shrinking = node;
       removeAt(node.keys, index);
       return removeAt(node.values, index);
     }
@@ -235,6 +280,7 @@ export class MemoryTree {
     const b = branch.children[left + 1];
     if (b === undefined || itemsOf(a) + itemsOf(b) > NODE_ITEMS_MAX) return;
     assert(a.leaf === b.leaf, "siblings are of one height");
+    this.forgetLeaves();
     const target = this.own(a);
     target.keys.push(...b.keys);
     if (target.leaf && b.leaf) target.values.push(...b.values);

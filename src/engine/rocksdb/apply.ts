@@ -1,7 +1,7 @@
 /**
  * Applies batch representations in the worker, through a binding without range deletes.
  *
- * All records go into one native batch, in order, so that they are atomic. A delete-range becomes
+ * All records go into one native batch, so that they are atomic. A delete-range becomes
  * single deletes of the existing keys: of stored ones, and of those that earlier records of the
  * same batch put. Up to CHUNK_KEYS deletes stay inside the batch. Of a larger range, all but the
  * last chunk are deleted before the batch, in separate unsynced native batches. The log keeps their
@@ -10,7 +10,7 @@
  * prefix missing; snapshots do not.
  */
 import { assert, compareBytes, EMPTY_BYTES } from "../../base/index.js";
-import type { BatchIndex } from "../batch_index.js";
+import type { BatchIndex, RecordVisitor } from "../batch_index.js";
 import { UnsyncedRecords } from "../check/unsynced.js";
 import type { NativeBatch, NativeDb } from "./native.js";
 import { Cursor, END_MARKER_KEY, MARKER_KEY } from "./pins.js";
@@ -59,18 +59,12 @@ export class Applier {
   }
 
   /** Applies a batch. Rejects with the binding's error. */
-  async apply({ buffer, byteOffset }: Uint8Array, index: BatchIndex, sync: boolean): Promise<void> {
+  async apply(bytes: Uint8Array, index: BatchIndex, sync: boolean): Promise<void> {
+    const { buffer, byteOffset } = bytes;
     const batch = this.db.batch();
     const view: View = (at, end) => new Uint8Array(buffer, byteOffset + at, end - at);
     if (index.hasRanges) await this.addWithRanges(batch, index, view);
-    else {
-      index.visit({
-        put: (keyAt, keyEnd, valueAt, valueEnd) =>
-          batch.put(view(keyAt, keyEnd), view(valueAt, valueEnd)),
-        delete: (keyAt, keyEnd) => batch.delete(view(keyAt, keyEnd)),
-        deleteRange: () => assert(false, "the batch has no range"),
-      });
-    }
+    else addByCf(batch, bytes, index, view);
     await this.write(batch, sync);
   }
 
@@ -134,6 +128,31 @@ export class Applier {
     await this.db.write(batch, sync);
     this.unsynced.wrote(batch.records, sync);
   }
+}
+
+/**
+ * Adds the records of one CF after those of the other; the records of a key keep their order. The memtable
+ * inserts a key next to the last one without a search, and a transaction's records alternate between CFs.
+ */
+function addByCf(batch: NativeBatch, bytes: Uint8Array, index: BatchIndex, view: View): void {
+  const prefixes: number[] = [];
+  let pass = 0;
+  const isDue = (keyAt: number): boolean => {
+    const prefix = bytes[keyAt] as number;
+    if (pass === 0 && !prefixes.includes(prefix)) prefixes.push(prefix);
+    return prefix === prefixes[pass];
+  };
+  const visitor: RecordVisitor = {
+    put: (keyAt, keyEnd, valueAt, valueEnd) => {
+      if (isDue(keyAt)) batch.put(view(keyAt, keyEnd), view(valueAt, valueEnd));
+    },
+    delete: (keyAt, keyEnd) => {
+      if (isDue(keyAt)) batch.delete(view(keyAt, keyEnd));
+    },
+    deleteRange: () => assert(false, "the batch has no range"),
+  };
+  do index.visit(visitor);
+  while (++pass < prefixes.length);
 }
 
 /** Returns the next keys before `end`: at most `max`, and none after CHUNK_BYTES are reached. */

@@ -2,6 +2,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { type Engine, MemoryDisk, openMemoryEngine } from "../../../src/engine/index.js";
+import { MemoryTree, TreeCursor, type TreeNode, treeGet } from "../../../src/engine/memory/tree.js";
+import { testPrng } from "../../support/seeds.js";
 
 function fatal(error: Error): void {
   throw error;
@@ -55,6 +57,37 @@ test("one engine at a time has the disk", async () => {
   assert.throws(() => openMemoryEngine(fatal, disk), /open/);
   await engine.close();
   openMemoryEngine(fatal, disk);
+});
+
+test("sorted runs of puts and deletes leave the tree right, and its frozen versions unchanged", () => {
+  const prng = testPrng(1);
+  const tree = new MemoryTree();
+  const model = new Set<number>();
+  const keys = Array.from({ length: 16_384 }, (_, i) => Uint8Array.of(i >>> 8, i));
+  const versions: [TreeNode, Set<number>][] = [];
+  for (let run = 0; run < 300; run++) {
+    const isPut = prng.below(2) === 0;
+    const step = prng.pick([1, 1, 3, 50]);
+    const from = prng.below(keys.length);
+    for (let i = from, left = prng.below(1500); left > 0 && i < keys.length; i += step, left--) {
+      const key = keys[i] as Uint8Array;
+      if (isPut) tree.set(key, key);
+      else tree.delete(key);
+      model[isPut ? "add" : "delete"](i);
+      if (prng.below(5000) === 0) versions.push([tree.freeze(), new Set(model)]);
+    }
+    assert.equal([tree.count, tree.sizeBytes], [model.size, 4 * model.size]);
+  }
+  versions.push([tree.root, model]);
+  for (const [root, held] of versions) {
+    const cursor = new TreeCursor(root);
+    cursor.seek(utf8(""));
+    for (const key of keys.filter((_, i) => held.has(i))) {
+      assert.ok(cursor.key === key && treeGet(root, key) === key);
+      cursor.next();
+    }
+    assert.not(cursor.valid);
+  }
 });
 
 test.run();
