@@ -44,6 +44,10 @@ interface Entry {
   readonly index: number;
 }
 
+/** Among so many entries, comparing references finds one sooner than comparing keys. */
+const FEW_ENTRIES = 512;
+const HELD_ONCE = "a key is held in memory by one command at a time";
+
 /** Keeps the keys in order; they are few at any time: those of prewrites that are being written. */
 export class ConcurrencyManager {
   private maxTsValue: bigint;
@@ -127,25 +131,19 @@ export class ConcurrencyManager {
     return least;
   }
 
-  /** Merges the keys into the table in one pass. Returns the function that takes them out again. */
+  /** Enters keys into the table. Returns the function that takes them out again. */
   private hold(keys: readonly Uint8Array[], holder: Holder): () => void {
     const { entries } = this;
-    const first = keys[0] as Uint8Array;
-    const later = entries.splice(this.lowerBound(first));
-    let next = 0;
-    for (let index = 0; index < keys.length; index++) {
-      const key = keys[index] as Uint8Array;
-      for (; next < later.length; next++) {
-        const order = compareBytes((later[next] as Entry).key, key);
-        assert(order !== 0, "a key is held in memory by one command at a time");
-        if (order > 0) break;
-        entries.push(later[next] as Entry);
-      }
-      entries.push({ key, holder, index });
-    }
-    for (; next < later.length; next++) entries.push(later[next] as Entry);
+    const head: Entry = { key: keys[0] as Uint8Array, holder, index: 0 };
+    const start = this.lowerBound(head.key);
+    assert(
+      start === entries.length || compareBytes((entries[start] as Entry).key, head.key) > 0,
+      HELD_ONCE,
+    );
+    entries.splice(start, 0, head);
+    if (keys.length > 1) this.mergeRest(keys, holder, start + 1);
     return () => {
-      let kept = this.lowerBound(first);
+      let kept = entries.length > FEW_ENTRIES ? this.lowerBound(head.key) : entries.indexOf(head);
       assert(entries[kept]?.holder === holder, "a memory lock is released once");
       for (let at = kept, left = keys.length; left > 0; at++) {
         const entry = entries[at] as Entry;
@@ -154,6 +152,24 @@ export class ConcurrencyManager {
       }
       entries.splice(kept, keys.length);
     };
+  }
+
+  /** Merges all keys but the first with the entries from `start` on, in one pass. */
+  private mergeRest(keys: readonly Uint8Array[], holder: Holder, start: number): void {
+    const { entries } = this;
+    const later = entries.splice(start);
+    let next = 0;
+    for (let index = 1; index < keys.length; index++) {
+      const key = keys[index] as Uint8Array;
+      for (; next < later.length; next++) {
+        const order = compareBytes((later[next] as Entry).key, key);
+        assert(order !== 0, HELD_ONCE);
+        if (order > 0) break;
+        entries.push(later[next] as Entry);
+      }
+      entries.push({ key, holder, index });
+    }
+    for (; next < later.length; next++) entries.push(later[next] as Entry);
   }
 
   private lowerBound(key: Uint8Array): number {

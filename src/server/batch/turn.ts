@@ -63,6 +63,8 @@ interface TxnGroups {
   readonly writes: GroupedTxnWrites;
 }
 
+const hasFrame = (stream: BatchStream): boolean => stream.peek(0) !== undefined;
+
 export class TurnRunner {
   private readonly sizes: TurnSizes;
   private readonly checker: ContextChecker;
@@ -91,16 +93,17 @@ export class TurnRunner {
     arena.enter();
     try {
       const tables = new TurnTables(arena, this.sizes, streams);
-      const prefix = this.describeStore(tables);
+      // About every second turn has only answers.
+      const prefix = streams.some(hasFrame) ? this.describeStore(tables) : undefined;
       if (!deps.enableRequestBatch) serveFrames(deps, this.sizes, streams);
-      else if (this.decode(tables)) {
+      else if (prefix !== undefined && this.decode(tables)) {
         this.checker.check(tables.layout, tables.get(BATCH_PARAM_CONTEXT_COUNT));
         batchCommandsPlan(deps.kernels, tables.layout.params);
         this.rawWrites.submit(tables, prefix, alone);
         txn = this.gatherRest(tables, alone);
       }
       addCompletions(deps, tables);
-      this.rawReads.serve(tables, prefix, alone);
+      if (prefix !== undefined) this.rawReads.serve(tables, prefix, alone);
       sendResponses(deps, tables);
     } finally {
       arena.leave();

@@ -121,11 +121,11 @@ async function answerOf(
     const ctx = { ...given, maxExecutionMs: given.maxExecutionMs || DEADLINE_DEFAULT_MS };
     const reply = await call.storage.readRanges(ctx, ranges, call.details, open);
     const execDetailsV2 = call.readDetails();
-    const details = { execDetailsV2, execDetails: oldDetails(execDetailsV2) };
-    if (!reply.ok) return { ...failed(reply.error), ...details };
+    const execDetails = oldDetails(execDetailsV2);
+    if (!reply.ok) return { execDetailsV2, execDetails, ...failed(reply.error) };
     const { canBeCached = false, data, dataVersion, isCacheHit = false, range } = reply.value;
-    const cache = { canBeCached, cacheLastVersion: dataVersion ?? 0, isCacheHit };
-    return { data, ...(range !== undefined && { range }), ...cache, ...details };
+    const cacheLastVersion = dataVersion ?? 0;
+    return { data, range, canBeCached, cacheLastVersion, isCacheHit, execDetailsV2, execDetails };
   } catch (error) {
     if (error instanceof RefusedRequest) return { otherError: errorMessage(error) };
     throw error;

@@ -75,12 +75,12 @@ export async function kvPessimisticLock(
   }
   const { results } = reply.value;
   const error = firstError(results);
-  const fields: kvrpcpb.IPessimisticLockResponse = {
-    ...(error !== undefined && { errors: [keyErrorToProto(error)] }),
-    execDetailsV2: call.writeDetails(),
-  };
-  if (isForced) return { ...fields, results: results.map(resultToProto) };
-  return error === undefined ? { ...fields, ...legacyFields(results) } : fields;
+  const errors = error === undefined ? [] : [keyErrorToProto(error)];
+  const execDetailsV2 = call.writeDetails();
+  if (isForced) return { errors, execDetailsV2, results: results.map(resultToProto) };
+  return error === undefined
+    ? { execDetailsV2, ...legacyFields(results) }
+    : { errors, execDetailsV2 };
 }
 
 /** Without keys, rolls back every pessimistic lock of the transaction in the region. */

@@ -141,7 +141,7 @@ function lockNew(
 ): KeyResult {
   if (!request.lockOnlyIfExists || value !== undefined) {
     const isLockedWithConflict = conflict !== undefined;
-    putLock(txn, reader, locked, lockOf(request, { ...target, isLockedWithConflict }));
+    putLock(txn, reader, locked, lockOf(request, { isLockedWithConflict, ...target }));
   } else if (conflict !== undefined) {
     return conflictError(request, locked.key, conflict);
   }

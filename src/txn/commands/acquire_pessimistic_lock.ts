@@ -74,7 +74,7 @@ function lockAll(
   // A shared lock is never kept in memory, so others see it only when it is applied.
   const isShared = request.keys.some((key) => key.isShared === true);
   const policy = isShared ? "onApplied" : "onProposed";
-  return ok({ ...outcome, policy, frees: false, pessimisticLocks });
+  return ok({ pessimisticLocks, ...outcome, policy, frees: false });
 }
 
 /**

@@ -18,6 +18,7 @@ import {
   TXN_ROWS,
   txnPack,
 } from "../../kernel/index.js";
+import { shortLivedCopy } from "./short_lived.js";
 
 /** A request with more keys is decoded in slices, so that other requests get their turns. */
 const KEYS_MAX = 1 << 16;
@@ -29,11 +30,11 @@ export class TxnBlock {
   private readonly view: DataView;
 
   private constructor(readonly bytes: Uint8Array) {
-    const { buffer } = bytes;
-    this.view = new DataView(buffer);
+    const { buffer, byteOffset } = bytes;
+    this.view = new DataView(buffer, byteOffset, bytes.length);
     const keys = new Array<Uint8Array>(this.u32(TXN_COUNT));
     for (let i = 0, row = this.u32(TXN_ROWS); i < keys.length; i++, row += TXN_ROW_BYTES) {
-      keys[i] = new Uint8Array(buffer, this.u32(row), this.u32(row + 4));
+      keys[i] = new Uint8Array(buffer, byteOffset + this.u32(row), this.u32(row + 4));
     }
     this.keys = keys;
   }
@@ -61,7 +62,7 @@ export class TxnBlock {
       done === count && arena.outEnd === outEnd,
       "the encoded keys fill their place in the block",
     );
-    return new TxnBlock(arena.u8.slice(block, outEnd));
+    return new TxnBlock(shortLivedCopy(arena.u8.subarray(block, outEnd)));
   }
 
   get message(): Uint8Array {

@@ -32,7 +32,10 @@ export class KernelRecords {
 
   /** Returns the TTL of the lock that a prewrite has given to key number `index`. */
   ttlOf(index: number): bigint {
-    return new DataView(this.output.buffer).getBigUint64(index * TXN_NOTE_BYTES, true);
+    return new DataView(this.output.buffer, this.output.byteOffset).getBigUint64(
+      index * TXN_NOTE_BYTES,
+      true,
+    );
   }
 
   released(): ReleasedLock[] {

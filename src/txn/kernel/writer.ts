@@ -29,6 +29,7 @@ import type {
 import type { TxnBlock } from "./block.js";
 import { BlockReader, NO_TABLE } from "./reader.js";
 import { KernelRecords, type Release } from "./records.js";
+import { shortLivedCopy } from "./short_lived.js";
 
 const NOTHING: readonly never[] = [];
 
@@ -139,7 +140,8 @@ export class KernelWriter {
     const { outEnd, output, u8 } = this.kernels.arena;
     statistics.lock.get += keys.length - heldInMemory.length;
     statistics.lock.processedKeys += storedLocks;
-    return new KernelRecords(u8.slice(output.next, outEnd), count, keys, heldInMemory, release);
+    const copy = shortLivedCopy(u8.subarray(output.next, outEnd));
+    return new KernelRecords(copy, count, keys, heldInMemory, release);
   }
 }
 
