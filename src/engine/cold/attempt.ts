@@ -19,6 +19,11 @@ export interface ColdReads {
   /** Whether the attempt before this one has missed. */
   readonly isRerun: boolean;
   attempt<T>(read: () => T, ahead?: number): T | Miss;
+  /**
+   * Keeps all that is fetched until the snapshot closes. A reader that repeats several attempts in a row
+   * needs that: the first would free what the second has waited for, each time.
+   */
+  keepFetched(): void;
   /** Returns the native writes that had not ended when the snapshot was taken; undefined if some are forgotten. */
   laterWrites(): readonly { readonly records: BatchRecords }[] | undefined;
 }

@@ -106,6 +106,10 @@ export class Fetched {
     this.keptBytes *= 2;
   }
 
+  keepAll(): void {
+    this.keptBytes = Number.POSITIVE_INFINITY;
+  }
+
   /** Fills the gaps between the spans that are there. */
   private addSpans(need: Need, found: Found): void {
     const { spans } = this;

@@ -99,6 +99,10 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     return new Miss(() => this.fetch());
   }
 
+  keepFetched(): void {
+    this.misses.fetched.keepAll();
+  }
+
   laterWrites(): readonly RecentWrite[] | undefined {
     return this.fetcher.writes.after(this.state);
   }

@@ -279,6 +279,7 @@ export class TxnScheduler {
     const { kv, memoryLocks } = this.deps;
     const { handovers } = memoryLocks;
     const deadlineMs = Math.max(...members.map(({ task }) => task.deadlineMs));
+    leader.snapshot.cold?.keepFetched();
     void kv.waits.wait(miss, deadlineMs).then((failure) => {
       const now = kv.check((members[0] as Member<K>).task.ctx);
       const isLeading = now.ok && now.value === leader.peer && now.value.term === leader.term;

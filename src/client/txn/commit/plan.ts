@@ -92,7 +92,10 @@ export function fitsAsyncCommit(mutations: readonly CommitMutation[]): boolean {
 
 /** The default of raftstore.raft-entry-max-size, less the header of an entry. */
 const ENTRY_BYTES_MAX = 8 * MIB - 1024;
-/** A store decides a request in one turn, and may have to fetch each key from its disk before the request times out. */
+/**
+ * A store may have to fetch each key from its disk. Many more keys then outlast the safe window, and the
+ * rules decide them all in one turn, for which every other request waits.
+ */
 export const ONE_PC_KEYS_MAX = 8192;
 /** What the records of a key take beside the key and its value, at most. */
 const RECORD_OVERHEAD_BYTES = 80;
