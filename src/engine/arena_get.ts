@@ -26,11 +26,36 @@ export function checkArenaGet(request: ArenaGet): void {
   assert(scratchEnd - scratch >= count * ARENA_SCRATCH_ITEM_BYTES, "scratch holds all items");
 }
 
+/** The views of the memories that hold tables. Making one for each call costs as much as several keys. */
+const views = new WeakMap<Uint8Array, DataView>();
+
+export function arenaView(memory: Uint8Array): DataView {
+  let view = views.get(memory);
+  if (view === undefined) {
+    view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
+    views.set(memory, view);
+  }
+  return view;
+}
+
 /** Returns a view of one key of the table. */
 export function arenaKey({ keyTable, memory }: ArenaGet, item: number): Uint8Array {
-  const row = new DataView(memory.buffer, memory.byteOffset + keyTable + item * ARENA_ROW_BYTES);
-  const at = row.getUint32(0, true);
-  return memory.subarray(at, at + row.getUint32(4, true));
+  const view = arenaView(memory);
+  const row = keyTable + item * ARENA_ROW_BYTES;
+  const at = view.getUint32(row, true);
+  return memory.subarray(at, at + view.getUint32(row + 4, true));
+}
+
+/** Returns the request for the items that `result` has left. */
+export function arenaRest(request: ArenaGet, { done, outUsedEnd }: ArenaGetResult): ArenaGet {
+  const rows = done * ARENA_ROW_BYTES;
+  return {
+    ...request,
+    count: request.count - done,
+    keyTable: request.keyTable + rows,
+    valueTable: request.valueTable + rows,
+    out: outUsedEnd,
+  };
 }
 
 /** Serves `request` with one `lookup` per item; keys carry the CF prefix byte. */
@@ -38,17 +63,25 @@ export function arenaGetByLookup(
   request: ArenaGet,
   lookup: (prefixedKey: Uint8Array) => Uint8Array | undefined,
 ): ArenaGetResult {
+  return arenaGetByPlace(request, (at, end) => lookup(request.memory.subarray(at, end)));
+}
+
+/** The same for a lookup that reads the key where it lies in the memory. */
+export function arenaGetByPlace(
+  request: ArenaGet,
+  lookup: (keyAt: number, keyEnd: number) => Uint8Array | undefined,
+): ArenaGetResult {
   checkArenaGet(request);
   const { memory, count, keyTable, valueTable, outEnd } = request;
-  const view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
+  const view = arenaView(memory);
   let end = request.out;
   for (let item = 0; item < count; item++) {
     const row = keyTable + item * ARENA_ROW_BYTES;
     const at = view.getUint32(row, true);
-    const value = lookup(memory.subarray(at, at + view.getUint32(row + 4, true)));
+    const value = lookup(at, at + view.getUint32(row + 4, true));
     const length = value === undefined ? 0 : value.length;
     if (end + length > outEnd) return { done: item, outUsedEnd: end };
-    if (value !== undefined) memory.set(value, end);
+    if (value !== undefined && length > 0) memory.set(value, end);
     const target = valueTable + item * ARENA_ROW_BYTES;
     view.setUint32(target, end, true);
     view.setUint32(target + 4, value === undefined ? ARENA_NOT_FOUND : length, true);

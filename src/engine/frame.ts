@@ -6,6 +6,7 @@
 export class FrameWriter {
   private buffer = new Uint8Array(64 * 1024);
   private view = new DataView(this.buffer.buffer);
+  private asBuffer = Buffer.from(this.buffer.buffer);
   private end = 0;
 
   get length(): number {
@@ -24,8 +25,9 @@ export class FrameWriter {
     return this;
   }
 
-  /** Appends u32 length and the bytes. */
-  sized(bytes: Uint8Array): this {
+  /** Appends u32 length and the bytes. A string has one character for each byte. */
+  sized(bytes: Uint8Array | string): this {
+    if (typeof bytes === "string") return this.sizedText(bytes);
     this.reserve(4 + bytes.length);
     this.view.setUint32(this.end, bytes.length, true);
     this.buffer.set(bytes, this.end + 4);
@@ -62,22 +64,35 @@ export class FrameWriter {
 
   /** Frees a very large buffer. Call it when the frame is no longer needed. */
   trim(): void {
-    if (this.buffer.length <= FRAME_KEPT_BYTES) return;
-    this.buffer = new Uint8Array(64 * 1024);
-    this.view = new DataView(this.buffer.buffer);
-    this.end = 0;
+    if (this.buffer.length > FRAME_KEPT_BYTES) this.start().resize(64 * 1024);
+  }
+
+  private sizedText(text: string): this {
+    const { length } = text;
+    this.u32(length).reserve(length);
+    const { buffer, end } = this;
+    if (length > LOOP_BYTES_MAX) this.asBuffer.write(text, end, length, "latin1");
+    else for (let i = 0; i < length; i++) buffer[end + i] = text.charCodeAt(i);
+    this.end += length;
+    return this;
   }
 
   private reserve(bytes: number): void {
     const needed = this.end + bytes;
-    if (needed <= this.buffer.length) return;
-    const larger = new Uint8Array(Math.max(needed, this.buffer.length * 2));
-    larger.set(this.buffer.subarray(0, this.end));
-    this.buffer = larger;
-    this.view = new DataView(larger.buffer);
+    if (needed > this.buffer.length) this.resize(Math.max(needed, this.buffer.length * 2));
+  }
+
+  private resize(bytes: number): void {
+    const buffer = new Uint8Array(bytes);
+    buffer.set(this.frame());
+    this.buffer = buffer;
+    this.view = new DataView(buffer.buffer);
+    this.asBuffer = Buffer.from(buffer.buffer);
   }
 }
 
+/** A loop copies so many characters in less time than a native call takes. */
+const LOOP_BYTES_MAX = 48;
 /** Larger frame buffers are not kept. A guess: a few times a usual batch. */
 const FRAME_KEPT_BYTES = 8 * 1024 * 1024;
 

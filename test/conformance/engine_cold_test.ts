@@ -69,10 +69,52 @@ function scan(
   }
 }
 
+/** Reads keys as the kernels do. */
+function getTable(snapshot: Snapshot, keys: readonly string[], areNeighbours: boolean) {
+  const memory = Buffer.alloc(128 * KIB);
+  const places = {
+    keyTable: 0,
+    valueTable: KIB,
+    scratch: 2 * KIB,
+    scratchEnd: 6 * KIB,
+    out: 8 * KIB,
+  };
+  keys.forEach((key, i) => {
+    const at = places.scratchEnd + 16 * i;
+    memory.writeUInt32LE(at, 8 * i);
+    memory.writeUInt32LE(memory.write(`d${key}`, at), 8 * i + 4);
+  });
+  const request = {
+    memory: new Uint8Array(memory.buffer),
+    count: keys.length,
+    outEnd: memory.length,
+  };
+  assert.is(snapshot.multiGetArena({ areNeighbours, ...request, ...places }).done, keys.length);
+  return keys.map((_, i) => {
+    const [at, length] = [memory.readUInt32LE(KIB + 8 * i), memory.readInt32LE(KIB + 8 * i + 4)];
+    return length === -1 ? undefined : memory.toString("utf8", at, at + length);
+  });
+}
+
 type State = ReadonlyMap<string, string>;
 
 /** Returns a read, and what it finds in a state. */
 function drawRead(prng: Prng): [(snapshot: Snapshot) => unknown, (state: State) => unknown] {
+  if (prng.ratio(1, 3)) {
+    // The hint may be wrong: some keys are absent, and others lie between them. Tables often begin alike.
+    const [first, gap, areNeighbours] = [
+      100 * prng.below(3),
+      prng.pick([1, 1, 3]),
+      prng.ratio(2, 3),
+    ];
+    const keys = Array.from({ length: prng.pick([1, 7, 12, 40]) }, (_, i) =>
+      keyOf(first + gap * i),
+    );
+    return [
+      (snapshot) => getTable(snapshot, keys, areNeighbours),
+      (state) => keys.map((key) => state.get(key)),
+    ];
+  }
   if (prng.ratio(1, 2)) {
     const keys = Array.from({ length: prng.pick([1, 5, 40]) }, () => keyOf(prng.below(KEYS)));
     return [
@@ -102,7 +144,7 @@ function drawWrite(prng: Prng, engine: Engine, state: Map<string, string>): Prom
       for (let i = 0; i < 20; i++) state.delete(keyOf(n + i));
       continue;
     }
-    const value = `${prng.below(1000)}`.repeat(prng.pick([0, 1, 1, 30, 30, 500]));
+    const value = `é${prng.below(1000)}`.repeat(prng.pick([0, 1, 1, 30, 30, 500]));
     batch.put("default", utf8(keyOf(n)), utf8(value));
     state.set(keyOf(n), value);
   }

@@ -1,4 +1,5 @@
 /** Point reads that ask the pages first, and the engine for all other keys at once. Hot path. */
+import { arenaKey } from "../arena_get.js";
 import { CF_PREFIX, cfKey } from "../cf.js";
 import type { ArenaGet, ArenaGetResult, CfName, PointReads } from "../types.js";
 import { type Finder, getTable } from "./arena.js";
@@ -41,6 +42,14 @@ export class CachedPoints implements PointReads, Finder {
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
+    if (request.areNeighbours === true && request.count > 1 / GET_WEIGHT) {
+      // The engine reads them all with one seek, so it is one miss, and pages of later keys save nothing.
+      const first = arenaKey(request, 0);
+      if (this.reader.holding(first, 0, first.length, "sought") === undefined) {
+        this.reader.onMiss("sought", first[0] as number);
+        return this.engine.multiGetArena(request);
+      }
+    }
     return getTable(request, this, (misses) => this.engine.multiGetArena(misses));
   }
 

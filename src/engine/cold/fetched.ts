@@ -46,20 +46,6 @@ export class FetchedSpan implements KeyRange {
     return low;
   }
 
-  /** Returns a function that finds a view of the value for keys that ascend, or undefined if no entry has the key. */
-  finderFrom(first: Uint8Array): (key: Uint8Array) => Uint8Array | undefined {
-    let entry = this.search(first);
-    return (key) => {
-      while (entry < this.limit) {
-        const order = this.compare(entry, key);
-        if (order > 0) break;
-        if (order === 0) return this.value(entry++);
-        entry++;
-      }
-      return undefined;
-    };
-  }
-
   /** Returns a view. */
   value(entry: number): Uint8Array {
     return this.found.bytes.subarray(this.place(entry, 2), this.place(entry, 3));
@@ -71,8 +57,37 @@ export class FetchedSpan implements KeyRange {
   }
 }
 
+/**
+ * Returns a function that finds the values of parts of `keys`, which must ascend, in a forward answer from
+ * entry number `first` on. It returns a view, or undefined if no entry has the key.
+ */
+export function finderOf(
+  { bytes, places }: Found,
+  keys: Uint8Array,
+  first = 0,
+): (at: number, end: number) => Uint8Array | undefined {
+  let next = PLACES * first;
+  return (at, end) => {
+    while (next < places.length) {
+      const order = compareParts(
+        bytes,
+        places[next] as number,
+        places[next + 1] as number,
+        keys,
+        at,
+        end,
+        0,
+      );
+      if (order > 0) break;
+      next += PLACES;
+      if (order === 0) return bytes.subarray(places[next - 2], places[next - 1]);
+    }
+    return undefined;
+  };
+}
+
 export class Fetched {
-  /** The answers to points, and all errors, by the name of their need. */
+  /** The answers for single keys and lists of keys, and all errors, by the name of their need. */
   readonly named = new Map<string, Found | Error>();
   /** In order, and without overlap. */
   private spans: FetchedSpan[] = [];
@@ -82,7 +97,8 @@ export class Fetched {
 
   add(name: string, need: Need, found: Found | Error): void {
     this.bytes += ANSWER_BYTES + (found instanceof Error ? 0 : sizeOf(found));
-    if (found instanceof Error || need.kind === "point") this.named.set(name, found);
+    if (found instanceof Error || need.kind === "point" || need.only.length > 0)
+      this.named.set(name, found);
     else this.addSpans(need, found);
   }
 

@@ -40,6 +40,8 @@ export interface Asked<S> {
 export interface DiskPort<S> {
   /** Most jobs at a time. */
   readonly jobsMax: number;
+  /** Gets of up to so many neighbours cost less than a seek and its steps. Absent: none. */
+  readonly getsMax?: number;
   read(job: readonly Asked<S>[]): Promise<JobAnswers>;
 }
 
@@ -67,6 +69,8 @@ export class Fetcher<S extends DiskSnapshot> {
   orders = 0;
   /** For snapshot.ts: so many further tables of keys are not taken for neighbours. */
   hintsToIgnore = 0;
+  /** For snapshot.ts: whether the binding's memory lacked most keys of the last table. */
+  isMissing = false;
   /** Orders with unsent needs, in the order of their turns. */
   private readonly queue = new Set<Order<S>>();
   private readonly jobs = new Set<Promise<void>>();
@@ -75,7 +79,7 @@ export class Fetcher<S extends DiskSnapshot> {
   private readonly past = { needs: 8, bytes: 0, ms: JOB_MS };
 
   constructor(
-    private readonly port: DiskPort<S>,
+    readonly port: DiskPort<S>,
     handles: Readonly<Pick<OpenHandles, "snapshots">>,
   ) {
     this.writes = new RecentWrites(handles);

@@ -2,10 +2,10 @@
  * Collects what the attempts of one snapshot miss, and decides how far each fetch reads ahead. A read
  * that keeps missing gets more each time, so that all its runs together cost a small multiple of the last.
  */
-import { compareBytes, KIB, latin1, MIB } from "../../base/index.js";
+import { compareBytes, KIB, latin1, MIB, nextKey } from "../../base/index.js";
 import { Fetched } from "./fetched.js";
 import type { Wanted } from "./iter.js";
-import { type Need, PLACES, pointNeed, sizeOf } from "./need.js";
+import { ALL_KEYS, type Need, PLACES, pointNeed, sizeOf } from "./need.js";
 
 /** The seeks of one fetch share these bytes, within the limits for each. */
 const SEEKS_BYTES = 4 * MIB;
@@ -34,6 +34,20 @@ export class Misses {
     this.needs.set(name, pointNeed(key.slice()));
   }
 
+  /** The keys ascend, and are not copied. */
+  addKeys(name: string, only: readonly Uint8Array[]): void {
+    const [key, bound] = [only[0] as Uint8Array, nextKey(only.at(-1) as Uint8Array)];
+    this.needs.set(name, {
+      kind: "forward",
+      key,
+      bound,
+      items: only.length,
+      bytes: BYTES_MAX,
+      skipMax: 0,
+      only,
+    });
+  }
+
   /** `expected`: the entries that the attempt expects after a seek. Throws the error of an earlier fetch. */
   addEntries({ after, ahead, bound, key, reverse, skipMax }: Wanted, expected: number): void {
     const name = `${skipMax}${reverse ? "<" : ">"}${latin1(key)}`;
@@ -47,6 +61,7 @@ export class Misses {
       items: 1,
       bytes: 1,
       skipMax,
+      only: ALL_KEYS,
     };
     this.needs.set(name, need);
     if (compareBytes(bound, need.bound) < 0 === reverse) need.bound = bound;

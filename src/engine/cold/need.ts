@@ -28,7 +28,11 @@ export interface Need {
   bytes: number;
   /** As in IterOptions; 0 = no limit. */
   readonly skipMax: number;
+  /** Forward: if there are any, the answer may leave out the entries of all other keys. They ascend. */
+  readonly only: readonly Uint8Array[];
 }
+
+export const ALL_KEYS: Need["only"] = [];
 
 /** A need in the thread that reads, with the binding's number for the snapshot. */
 export interface NeedAt extends Need {
@@ -61,7 +65,7 @@ const FAILED = 2;
 const APART = 3;
 
 export function pointNeed(key: Uint8Array): Need {
-  return { kind: "point", key, bound: EMPTY_BYTES, items: 0, bytes: 0, skipMax: 0 };
+  return { kind: "point", key, bound: EMPTY_BYTES, items: 0, bytes: 0, skipMax: 0, only: ALL_KEYS };
 }
 
 /** Returns the range of which `found` has all entries. */
@@ -89,8 +93,9 @@ export function encodeNeeds<A extends { readonly need: Need }>(
     const snapshot = snapshotOf(asked);
     frame.u32(snapshot % TWO_32).u32(Math.floor(snapshot / TWO_32));
     frame.u32(KINDS.indexOf(need.kind)).sized(need.key);
-    if (need.kind !== "point")
-      frame.sized(need.bound).u32(need.items).u32(need.bytes).u32(need.skipMax);
+    if (need.kind === "point") continue;
+    frame.sized(need.bound).u32(need.items).u32(need.bytes).u32(need.skipMax).u32(need.only.length);
+    for (const key of need.only) frame.sized(key);
   }
   return frame.frame().slice();
 }
@@ -102,13 +107,25 @@ export function decodeNeeds(bytes: Uint8Array): NeedAt[] {
     const snapshot = reader.u32() + reader.u32() * TWO_32;
     const kind = KINDS[reader.u32()] as Need["kind"];
     const key = reader.viewOf(reader.u32());
-    const need = { snapshot, kind, key, bound: EMPTY_BYTES, items: 0, bytes: 0, skipMax: 0 };
+    const need = {
+      snapshot,
+      kind,
+      key,
+      bound: EMPTY_BYTES,
+      items: 0,
+      bytes: 0,
+      skipMax: 0,
+      only: ALL_KEYS,
+    };
     needs.push(need);
     if (kind === "point") continue;
     need.bound = reader.viewOf(reader.u32());
     need.items = reader.u32();
     need.bytes = reader.u32();
     need.skipMax = reader.u32();
+    const only: Uint8Array[] = [];
+    for (let keys = reader.u32(); keys > 0; keys--) only.push(reader.viewOf(reader.u32()));
+    need.only = only;
   }
   return needs;
 }
@@ -128,7 +145,7 @@ export class AnswerWriter {
     return this.count > 0;
   }
 
-  entry(key: Uint8Array, value: Uint8Array): void {
+  entry(key: Uint8Array | string, value: Uint8Array | string): void {
     frame.sized(key).sized(value);
     this.count++;
   }
@@ -140,7 +157,7 @@ export class AnswerWriter {
   }
 
   /** Answers a point. */
-  value(value: Uint8Array | undefined): void {
+  value(value: Uint8Array | string | undefined): void {
     if (value !== undefined) this.entry(EMPTY_BYTES, value);
     this.end(true);
   }
@@ -162,10 +179,10 @@ export class AnswerWriter {
   }
 
   finish(tookMs: number): Uint8Array<ArrayBuffer> {
-    const bytes = frame
-      .patch(0, Math.round(tookMs * 1000))
-      .frame()
-      .slice(0, this.at);
+    frame.patch(0, Math.round(tookMs * 1000));
+    // Unlike `slice`, this does not write zeros first.
+    const bytes = new Uint8Array(Buffer.allocUnsafeSlow(this.at).buffer, 0, this.at);
+    bytes.set(frame.frame().subarray(0, this.at));
     frame.trim();
     return bytes;
   }

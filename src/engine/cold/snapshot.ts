@@ -8,7 +8,10 @@ import {
   ARENA_ROW_BYTES,
   ARENA_UNKNOWN,
   arenaGetByLookup,
+  arenaGetByPlace,
   arenaKey,
+  arenaRest,
+  arenaView,
   UNKNOWN,
 } from "../arena_get.js";
 import { CF_PREFIX, cfKey, cfOfPrefix } from "../cf.js";
@@ -19,10 +22,11 @@ import type {
   Iter,
   IterOptions,
   LentSnapshot,
+  PointReads,
   Snapshot,
 } from "../types.js";
 import { type ColdReads, Miss } from "./attempt.js";
-import type { FetchedSpan } from "./fetched.js";
+import { type FetchedSpan, finderOf } from "./fetched.js";
 import type { DiskSnapshot, Fetcher, Order } from "./fetcher.js";
 import { ColdIter, type SpanSource, type Wanted } from "./iter.js";
 import { Misses } from "./misses.js";
@@ -35,6 +39,9 @@ const AHEAD_DEFAULT = 2;
 const NEIGHBOURS_MIN = 6;
 /** Old values between the keys cost a further fetch. Other scans will meet them too, so this many use gets. */
 const HINTS_IGNORED = 16;
+
+/** The first keys of a table show whether the binding has the others in memory. */
+const SAMPLE_KEYS = 3;
 
 /** A value of this size is a good part of its job's answer, and a copy would cost more than its fetch. */
 const SHARED_BYTES_MIN = 64 * 1024;
@@ -126,22 +133,20 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
     if (!this.isAttempting) return this.source.multiGetArena(request);
-    if (request.areNeighbours === true && request.count >= NEIGHBOURS_MIN) {
-      const result = this.getNeighbours(request);
-      if (result !== undefined) return result;
-    }
+    const result = request.areNeighbours === true ? this.getNeighbours(request) : undefined;
+    if (result !== undefined) return result;
     const peek = this.firstPeek();
     if (peek === undefined) return arenaGetByLookup(request, (key) => this.lookUp(key));
-    const result = peek.multiGetArena(request);
-    const { keyTable, memory, valueTable } = request;
-    const view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
-    for (let row = 0; row < result.done * ARENA_ROW_BYTES; row += ARENA_ROW_BYTES) {
-      if (view.getUint32(valueTable + row + 4, true) !== ARENA_UNKNOWN) continue;
-      const at = view.getUint32(keyTable + row, true);
-      const value = this.miss(memory.subarray(at, at + view.getUint32(keyTable + row + 4, true)));
-      view.setUint32(valueTable + row + 4, value === undefined ? ARENA_NOT_FOUND : 0, true);
-    }
-    return result;
+    if (request.count < 2 * SAMPLE_KEYS || !this.fetcher.isMissing)
+      return this.peekTable(peek, request);
+    // A peek that fails costs half as much as the fetch. If the first ones fail, the read waits anyway.
+    const sample = this.peekTable(peek, { ...request, count: SAMPLE_KEYS });
+    if (sample.done < SAMPLE_KEYS) return sample;
+    const rest = arenaRest(request, sample);
+    const { done, outUsedEnd } = this.fetcher.isMissing
+      ? arenaGetByLookup(rest, (key) => this.miss(key))
+      : this.peekTable(peek, rest);
+    return { done: SAMPLE_KEYS + done, outUsedEnd };
   }
 
   iterate(cf: CfName, options: IterOptions): Iter {
@@ -198,16 +203,35 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     return (this._misses?.fetched.named.size ?? 0) === 0 ? this.source.peek : undefined;
   }
 
+  private peekTable(peek: PointReads, request: ArenaGet): ArenaGetResult {
+    const result = peek.multiGetArena(request);
+    const view = arenaView(request.memory);
+    const missesBefore = this.missCount;
+    for (let item = 0; item < result.done; item++) {
+      const lengthAt = request.valueTable + item * ARENA_ROW_BYTES + 4;
+      if (view.getUint32(lengthAt, true) !== ARENA_UNKNOWN) continue;
+      const value = this.miss(arenaKey(request, item));
+      view.setUint32(lengthAt, value === undefined ? ARENA_NOT_FOUND : 0, true);
+    }
+    this.fetcher.isMissing = this.missCount - missesBefore > result.done / 2;
+    return result;
+  }
+
   /** Fetches the keys as one span, and by themselves those that it lacks. Undefined: gets are better. */
   private getNeighbours(request: ArenaGet): ArenaGetResult | undefined {
-    const { count, out, outEnd } = request;
+    const { count, memory, out, outEnd } = request;
     const first = arenaKey(request, 0);
     const span = this._misses?.fetched.spanAt(first, false);
-    if (span !== undefined) {
+    if (span?.need.kind === "forward") {
       this.use(span);
-      const find = span.finderFrom(first);
-      return arenaGetByLookup(request, (key) => find(key) ?? this.lookUpStray(key));
+      const find = finderOf(span.found, memory, span.search(first));
+      return arenaGetByPlace(
+        request,
+        (at, end) => find(at, end) ?? this.lookUpStray(memory.subarray(at, end)),
+      );
     }
+    if (count <= (this.fetcher.port.getsMax ?? 0)) return this.getListed(request, first);
+    if (count < NEIGHBOURS_MIN || span !== undefined) return undefined;
     if (this._misses?.fetched.named.has(latin1(first)) === true) return undefined;
     if (this.fetcher.hintsToIgnore > 0) {
       this.fetcher.hintsToIgnore--;
@@ -222,7 +246,30 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
       ahead: { items: count, bytes: outEnd - out },
       after: undefined,
     });
-    return arenaGetByLookup(request, madeUp);
+    return arenaGetByPlace(request, () => madeUp(first));
+  }
+
+  /** Fetches the keys as one need, and by themselves those that its answer lacks. Undefined: it has failed. */
+  private getListed(request: ArenaGet, first: Uint8Array): ArenaGetResult | undefined {
+    const { count, memory } = request;
+    const name = `=${latin1(first)}`;
+    const found = this.misses.fetched.named.get(name);
+    if (found instanceof Error) return undefined;
+    if (found !== undefined) {
+      const find = finderOf(found, memory);
+      return arenaGetByPlace(
+        request,
+        (at, end) => find(at, end) ?? this.lookUp(memory.subarray(at, end)),
+      );
+    }
+    const keys: Uint8Array[] = [];
+    const result = arenaGetByPlace(request, (at, end) => {
+      keys.push(memory.slice(at, end));
+      return madeUp(first);
+    });
+    this.misses.addKeys(name, keys);
+    this.missCount += count;
+    return result;
   }
 
   private lookUpStray(key: Uint8Array): Uint8Array | undefined {

@@ -16,6 +16,7 @@ import {
   ARENA_ROW_BYTES,
   ARENA_SCRATCH_ITEM_BYTES,
   ARENA_UNKNOWN,
+  arenaRest,
   checkArenaGet,
   UNKNOWN,
 } from "../arena_get.js";
@@ -143,14 +144,7 @@ export class MultiGet {
       const { done, outUsedEnd } = this.gather(portion, words, address, readOptions);
       if (done < count || portion === rest)
         return { done: request.count - rest.count + done, outUsedEnd };
-      const rows = done * ARENA_ROW_BYTES;
-      rest = {
-        ...rest,
-        count: rest.count - done,
-        keyTable: rest.keyTable + rows,
-        valueTable: rest.valueTable + rows,
-        out: outUsedEnd,
-      };
+      rest = arenaRest(rest, { done, outUsedEnd });
     }
   }
 

@@ -1,10 +1,10 @@
 /** Answers the needs of one job (fetch_port.ts) in the worker, all at the same time. Hot path. */
 import { compareBytes } from "../../base/index.js";
-import { CF_PREFIX } from "../cf.js";
 import { AnswerWriter, decodeNeeds, type NeedAt } from "../cold/need.js";
-import type { NativeDb } from "./native.js";
+import type { NativeDb, OnChunk } from "./native.js";
 import { type Cursor, type Pins, unreadableBlock } from "./pins.js";
 import { type FetchFrames, PIN_NONE } from "./protocol.js";
+import { type Part, withBytes } from "./text_bytes.js";
 
 /** From this size on, the transfer of a value costs less than its copy. */
 const APART_BYTES_MIN = 32 * 1024;
@@ -12,8 +12,8 @@ const APART_BYTES_MIN = 32 * 1024;
 /** The answer to one need, while it is read. */
 class NeedReading {
   /** Keys and values in turns. */
-  readonly pairs: Uint8Array[] = [];
-  value: Uint8Array | undefined;
+  readonly pairs: Part[] = [];
+  value: Part | undefined;
   isWhole = false;
   error: unknown;
   private bytes = 0;
@@ -31,9 +31,24 @@ class NeedReading {
     return !this.isWhole;
   }
 
-  add(key: Uint8Array, value: Uint8Array): void {
+  add(key: Part, value: Part): void {
     this.pairs.push(key, value);
     this.bytes += key.length + value.length;
+  }
+
+  /** Adds a chunk of `NativeDb.iteratorFor`. */
+  addChunk(parts: Part[], finished: boolean): void {
+    if (this.need.kind === "forward") {
+      while (parts.length > 0) this.add(parts.pop() as Part, parts.pop() as Part);
+    } else if (parts.length + this.pairs.length === 0) {
+      // The marker lies below all keys. The binding loses the error of a reverse seek.
+      this.error = unreadableBlock();
+    } else {
+      const pairs = withBytes(parts);
+      while (pairs.length > 0 && this.reaches(pairs.at(-1)))
+        this.add(pairs.pop() as Part, pairs.pop() as Part);
+    }
+    if (finished && this.pairs.length < 2 * this.need.items) this.isWhole = true;
   }
 }
 
@@ -51,8 +66,9 @@ export class FetchJobs {
     const points = new Map<number, NeedReading[]>();
     const running: Promise<void>[] = [];
     for (const reading of readings) {
-      const { kind, snapshot } = reading.need;
-      if (kind !== "point") running.push(this.readEntries(reading));
+      const { kind, only, snapshot } = reading.need;
+      if (kind !== "point" && only.length === 0)
+        running.push(snapshot === PIN_NONE ? this.readNewest(reading) : this.readOlder(reading));
       else if (points.has(snapshot)) points.get(snapshot)?.push(reading);
       else points.set(snapshot, [reading]);
     }
@@ -62,10 +78,10 @@ export class FetchJobs {
     const apart: Uint8Array[] = [];
     for (const { error, isWhole, need, pairs, value } of readings) {
       for (let i = 0; i < pairs.length; i += 2)
-        answers.entry(pairs[i] as Uint8Array, pairs[i + 1] as Uint8Array);
+        answers.entry(pairs[i] as Part, pairs[i + 1] as Part);
       if (error !== undefined) answers.fail(this.described(error));
       else if (
-        value !== undefined &&
+        typeof value === "object" &&
         value.length >= APART_BYTES_MIN &&
         value.length === value.buffer.byteLength
       ) {
@@ -79,14 +95,24 @@ export class FetchJobs {
 
   private async readPoints(pin: number, readings: readonly NeedReading[]): Promise<void> {
     const { db, pins } = this;
-    const keys = readings.map(({ need }) => need.key);
+    const keys: Uint8Array[] = [];
+    for (const { need } of readings) {
+      if (need.kind === "point") keys.push(need.key);
+      else keys.push(...need.only);
+    }
     try {
       // For a pin this brings the blocks into the cache, so that its seeks do not hold up the worker.
-      let values = await db.getMany(keys);
+      let values = await db.getParts(keys);
       if (pin !== PIN_NONE) values = await pins.inTurn(pin, () => pins.getMany(pin, keys));
-      readings.forEach((reading, i) => {
-        reading.value = values[i];
-      });
+      let next = 0;
+      for (const reading of readings) {
+        if (reading.need.kind === "point") reading.value = values[next++];
+        for (const key of reading.need.only) {
+          const value = values[next++];
+          if (value !== undefined) reading.add(key, value);
+        }
+        reading.isWhole = true;
+      }
     } catch (error) {
       // A damaged block fails only the keys that lie in it.
       if (readings.length > 1)
@@ -95,13 +121,14 @@ export class FetchJobs {
     }
   }
 
-  private async readEntries(reading: NeedReading): Promise<void> {
+  private async readOlder(reading: NeedReading): Promise<void> {
     const { need } = reading;
     const { pins } = this;
+    // This brings the blocks of the seek into the system's cache.
+    const probe = new NeedReading({ ...need, items: 1 });
+    await this.readNewest(probe);
     try {
-      if (need.snapshot === PIN_NONE) return await this.readNewest(reading);
-      // This brings the blocks of the seek into the system's cache.
-      await this.readNewest(new NeedReading({ ...need, items: 1 }));
+      if (probe.error !== undefined) throw probe.error;
       await pins.inTurn(need.snapshot, () => {
         const { forward, reverse } = pins.get(need.snapshot);
         return readPinned(need.kind === "reverse" ? reverse : forward, reading);
@@ -111,24 +138,18 @@ export class FetchJobs {
     }
   }
 
-  private async readNewest(reading: NeedReading): Promise<void> {
-    const { need } = reading;
-    const iterator = this.db.iteratorFor(need);
-    try {
-      while (reading.wantsMore) {
-        const { finished, reversedPairs: pairs } = await iterator.next();
-        if (need.key[0] !== CF_PREFIX.write) this.db.onValues(pairs);
-        // The marker lies below all keys. The binding loses the error of a reverse seek.
-        if (need.kind === "reverse" && pairs.length + reading.pairs.length === 0)
-          throw unreadableBlock();
-        while (pairs.length > 0 && reading.reaches(pairs.at(-1))) {
-          reading.add(pairs.pop() as Uint8Array, pairs.pop() as Uint8Array);
-        }
-        if (finished && reading.pairs.length < 2 * need.items) reading.isWhole = true;
-      }
-    } finally {
-      void iterator.end();
-    }
+  private readNewest(reading: NeedReading): Promise<void> {
+    return new Promise((resolve) => {
+      const iterator = this.db.iteratorFor(reading.need);
+      const onChunk: OnChunk = (error, parts, finished) => {
+        if (error === undefined) reading.addChunk(parts, finished);
+        else reading.error = error;
+        if (reading.error === undefined && reading.wantsMore) return iterator.nextParts(onChunk);
+        iterator.drop();
+        resolve();
+      };
+      iterator.nextParts(onChunk);
+    });
   }
 }
 

@@ -20,6 +20,8 @@ const POOL_THREADS = Number(process.env["UV_THREADPOOL_SIZE"]) || 4;
 export class FetchPort implements DiskPort<RocksdbSnapshot> {
   /** One thread of the pool is left for writes. */
   readonly jobsMax = Math.max(1, POOL_THREADS - 1);
+  /** An iterator takes three trips to the pool, while all gets of a job share one. */
+  readonly getsMax = 16;
 
   constructor(
     private readonly bridge: RocksdbBridge,

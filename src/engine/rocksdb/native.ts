@@ -6,7 +6,7 @@
  * Behaviour of the binding that matters here (see its binding.cc):
  * - point reads verify block checksums; iterators do so only if the binary is corrected (edits.ts).
  *   Uncorrected iterators would put unverified blocks into the cache that point reads use, so
- *   `fillCache` stays off;
+ *   `fillCache` stays off, as it is by default;
  * - all keys of one `db_get_many` are read from one state;
  * - `seek` loses the error of an unreadable block; Cursor in pins.ts detects that;
  * - `next` on an iterator that has ended or failed aborts the process;
@@ -17,12 +17,11 @@
  */
 
 import { workerData } from "node:worker_threads";
-import { CF_PREFIX } from "../cf.js";
 import type { Need } from "../cold/need.js";
 import { syncDirectory } from "../directory/sync.js";
 import { loadBinding, makesLatin1 } from "./binary.js";
 import type { NativeOpenOptions, WorkerStart } from "./protocol.js";
-import { withBytes, withUtf8Message } from "./text_bytes.js";
+import { type Part, withBytes, withUtf8Message } from "./text_bytes.js";
 
 /** An opaque native handle. */
 export interface NativeHandle {
@@ -33,8 +32,7 @@ type Done = (error: Error | null) => void;
 type Bytes = Uint8Array;
 
 interface IteratorOptions {
-  readonly reverse: boolean;
-  readonly fillCache: false;
+  readonly reverse?: boolean;
   readonly highWaterMark: number;
   readonly keyAsBuffer: boolean;
   readonly valueAsBuffer?: boolean;
@@ -52,7 +50,7 @@ interface Native {
     db: NativeHandle,
     keys: readonly Bytes[],
     options: { readonly asBuffer: boolean; readonly fillCache: true },
-    done: (error: Error | null, values: (Bytes | string | undefined)[]) => void,
+    done: (error: Error | null, values: (Part | undefined)[]) => void,
   ): void;
   db_approximate_size(
     db: NativeHandle,
@@ -66,7 +64,7 @@ interface Native {
   iterator_seek(iterator: NativeHandle, target: Bytes): void;
   iterator_next(
     iterator: NativeHandle,
-    done: (error: Error | null, reversedPairs: (Bytes | string)[], finished: boolean) => void,
+    done: (error: Error | null, reversedPairs: Part[], finished: boolean) => void,
   ): void;
   iterator_end(iterator: NativeHandle, done: Done): void;
   batch_init(db: NativeHandle): NativeHandle;
@@ -88,6 +86,8 @@ const STRING_VALUE_BYTES_MAX = 4096;
  * makes small scans slower; with a smaller value long scans use the thread pool more often.
  */
 const ITERATOR_CHUNK_BYTES = 8 * 1024;
+/** The same for cold reads. An iterator that has ended keeps its last chunk until V8 collects it. */
+const NEED_CHUNK_BYTES = 64 * 1024;
 
 function promised(start: (done: Done) => void): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -100,6 +100,9 @@ export interface NativeChunk {
   readonly reversedPairs: Bytes[];
   readonly finished: boolean;
 }
+
+/** Gets the keys and values of one native `next` as the binding makes them (text_bytes.ts), last entry first. */
+export type OnChunk = (error: Error | undefined, reversedPairs: Part[], finished: boolean) => void;
 
 export class NativeIterator {
   private readonly handle: NativeHandle;
@@ -115,17 +118,31 @@ export class NativeIterator {
 
   next(): Promise<NativeChunk> {
     return new Promise((resolve, reject) => {
-      native.iterator_next(this.handle, (error, reversedPairs, finished) => {
-        if (error !== null && error !== undefined) reject(readable(error));
+      this.nextParts((error, reversedPairs, finished) => {
+        if (error !== undefined) reject(error);
         else resolve({ reversedPairs: withBytes(reversedPairs), finished });
       });
     });
   }
 
+  /** Like `next`, without a copy or a promise. */
+  nextParts(done: OnChunk): void {
+    native.iterator_next(this.handle, (error, reversedPairs, finished) =>
+      done(error ? readable(error) : undefined, reversedPairs, finished),
+    );
+  }
+
   end(): Promise<void> {
     return promised((done) => native.iterator_end(this.handle, done));
   }
+
+  /** Like `end`, for a caller that does not wait. */
+  drop(): void {
+    native.iterator_end(this.handle, ignore);
+  }
 }
+
+function ignore(): void {}
 
 /** A batch that has held more is not used again, because it keeps its memory. */
 const SPARE_BATCH_BYTES_MAX = 16 << 20;
@@ -155,10 +172,10 @@ export class NativeBatch {
 export class NativeDb {
   private readonly handle = native.db_init();
   private path = "";
-  /** Of recent reads; it halves with each call. */
+  /** Of recent gets; it halves with each call. */
   private longestValue = 0;
   /** The options of all iterators. */
-  private readonly common = { fillCache: false as const, keyAsBuffer: true };
+  private readonly common = { keyAsBuffer: true };
 
   /** An empty batch. Only a collection frees one, and V8 does not know how large they are. */
   private spareBatch: NativeHandle | undefined;
@@ -174,24 +191,21 @@ export class NativeDb {
   }
 
   getMany(keys: readonly Bytes[]): Promise<(Bytes | undefined)[]> {
+    return this.getParts(keys).then(withBytes);
+  }
+
+  /** Like `getMany`, without a copy. */
+  getParts(keys: readonly Bytes[]): Promise<(Part | undefined)[]> {
     return new Promise((resolve, reject) => {
-      const asBuffer = this.wantsBuffers;
+      const asBuffer = this.common.keyAsBuffer || this.longestValue > STRING_VALUE_BYTES_MAX;
       native.db_get_many(this.handle, keys, { asBuffer, fillCache: true }, (error, values) => {
         if (error !== null && error !== undefined) return reject(readable(error));
-        this.onValues(values);
-        resolve(asBuffer ? (values as (Bytes | undefined)[]) : withBytes(values));
+        this.longestValue >>>= 1;
+        for (const value of values)
+          this.longestValue = Math.max(this.longestValue, value?.length ?? 0);
+        resolve(values);
       });
     });
-  }
-
-  /** Notes what was read, to choose between strings and buffers for the next values. */
-  onValues(values: readonly (Bytes | string | undefined)[]): void {
-    this.longestValue >>>= 1;
-    for (const value of values) this.longestValue = Math.max(this.longestValue, value?.length ?? 0);
-  }
-
-  private get wantsBuffers(): boolean {
-    return this.common.keyAsBuffer || this.longestValue > STRING_VALUE_BYTES_MAX;
   }
 
   /** Lets iterators return strings, if a stored key that is no UTF-8 comes back whole under this runtime. */
@@ -222,21 +236,15 @@ export class NativeDb {
    * Returns an iterator over the newest state whose first `next` seeks, in the thread pool. In reverse
    * it does not end at the bound.
    */
-  iteratorFor({ bound, bytes: highWaterMark, items: limit, key, kind }: Need): NativeIterator {
-    // Records of versions are short.
-    const valueAsBuffer = key[0] === CF_PREFIX.write ? this.common.keyAsBuffer : this.wantsBuffers;
+  iteratorFor({ bound, bytes, items: limit, key, kind }: Need): NativeIterator {
+    // Entries are copied into a frame in any case, so even long values are cheaper as strings.
+    const { keyAsBuffer } = this.common;
+    const valueAsBuffer = keyAsBuffer;
+    const highWaterMark = Math.min(bytes, NEED_CHUNK_BYTES);
     const options: IteratorOptions =
       kind === "reverse"
-        ? { reverse: true, highWaterMark, limit, lt: key, ...this.common }
-        : {
-            reverse: false,
-            highWaterMark,
-            limit,
-            lt: bound,
-            gte: key,
-            valueAsBuffer,
-            ...this.common,
-          };
+        ? { highWaterMark, limit, keyAsBuffer, valueAsBuffer, lt: key, reverse: true }
+        : { highWaterMark, limit, keyAsBuffer, valueAsBuffer, lt: bound, gte: key };
     return new NativeIterator(native.iterator_init(this.handle, options));
   }
 

@@ -4,6 +4,9 @@
  * copies those are Latin-1, which loses no byte (binary.ts). Hot path.
  */
 
+/** A key or a value as the binding makes it. */
+export type Part = Uint8Array | string;
+
 /** Replaces the strings among `parts` by views of one array. */
 export function withBytes<Other extends Uint8Array | undefined>(
   parts: (string | Other)[],

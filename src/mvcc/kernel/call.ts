@@ -153,21 +153,24 @@ export class KernelCall {
     assert(false, "the kernel refuses what the codec refuses");
   }
 
-  /** Loads the long values of the last call in one batch, as far as there is room for them. */
-  loadLong(areNeighbours = false): void {
+  /**
+   * Loads the long values of the last call in one batch, as far as there is room for them. Returns false if
+   * they are the first thing that the running attempt has missed: then all that it has read so far is true.
+   */
+  loadLong(areNeighbours = false): boolean {
     const count = this.get(MVCC_DEFAULTS_DONE);
     const { snapshot, statistics } = this.source;
     this.values = 0;
     this.valuesDone = 0;
-    if (count === 0 || snapshot.multiGetBlock === undefined) return;
+    if (count === 0 || snapshot.multiGetBlock === undefined) return true;
     const { arena } = this.kernels;
     if (this.mark === 0) this.mark = arena.scratch.next;
     else arena.scratch.trim(this.mark);
     const values = arena.scratch.reserve(count * SLICE_BYTES);
     const scratch = arena.scratch.reserve(count * GET_SCRATCH_BYTES);
-    if (values === 0 || scratch === 0) return;
-    statistics.default.get += count;
-    statistics.default.processedKeys += count;
+    if (values === 0 || scratch === 0) return true;
+    const { cold } = snapshot;
+    const hadMissed = cold?.hasMissed;
     const { done } = snapshot.multiGetBlock({
       memory: arena.u8,
       count,
@@ -181,6 +184,10 @@ export class KernelCall {
     });
     this.values = values;
     this.valuesDone = done;
+    if (cold?.hasMissed !== hadMissed) return false;
+    statistics.default.get += count;
+    statistics.default.processedKeys += count;
+    return true;
   }
 
   /**

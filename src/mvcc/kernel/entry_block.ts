@@ -11,6 +11,7 @@ import {
   MVCC_PREFIX_BYTES,
 } from "../../kernel/index.js";
 import type { MvccCursor } from "../snapshot.js";
+import { KeptEntries } from "./kept_entries.js";
 import { TS_BYTES } from "./point_keys.js";
 
 /** Rows `[first, end)` are filled and not consumed. Invariant: their bytes lie in row order. */
@@ -65,6 +66,17 @@ export class EntryBlock {
     this.end += taken.items;
     this.usedEnd = taken.outUsedEnd;
     return taken.items;
+  }
+
+  keep(): KeptEntries {
+    return new KeptEntries(this.arena, this.rows, this.length, this.bytesStart, this.usedEnd);
+  }
+
+  /** Takes what a block of the same size has kept, in place of its own entries. */
+  restore(kept: KeptEntries): void {
+    this.usedEnd = kept.restore(this.arena, this.table, this.out);
+    this.first = 0;
+    this.end = kept.count;
   }
 
   /** Removes the first `count` entries. */

@@ -4,6 +4,7 @@
  * so it must not be called inside a scope of it. Hot path.
  */
 import { EMPTY_BYTES } from "../../base/index.js";
+import type { ArenaTakeResult } from "../../engine/index.js";
 import {
   type Arena,
   CORRUPT,
@@ -33,6 +34,7 @@ import {
 } from "../scanner/version_scan.js";
 import type { MvccCursor } from "../snapshot.js";
 import { KernelCall, type PointSink } from "./call.js";
+import { KeptEntries } from "./kept_entries.js";
 import {
   GET_SCRATCH_BYTES,
   LOCK_CF,
@@ -67,9 +69,12 @@ interface OtherRow {
   readonly row: VersionRow;
 }
 
-/** Reads over one snapshot. Close it before the snapshot. */
+/** Reads over one snapshot. Close it before the snapshot, and after a run that has missed. */
 export class KernelPoints {
   private cursor: MvccCursor | undefined;
+  private list: PointList | undefined;
+  /** The versions that earlier runs over `list` have found, by the first item of their scope. */
+  private kept: Map<number, KeptEntries> | undefined;
 
   /** `lockProbe` outlives the read: it learns whether probing for locks pays. */
   constructor(
@@ -91,6 +96,8 @@ export class KernelPoints {
   /** Passes what a reader sees of each item to `sink`: each item once, in any order. */
   readInto(list: PointList, sink: PointSink): void {
     const { arena } = this.kernels;
+    if (list !== this.list) this.kept = undefined;
+    this.list = list;
     const others: OtherRow[] = [];
     const mayHaveLocks = this.mayHaveLocks(list);
     // If not, the getter reads each item, and refuses those below the safe point.
@@ -149,7 +156,16 @@ export class KernelPoints {
     const locks = mayHaveLocks ? arena.scratch.reserve(count * SLICE_BYTES) : 0;
     if (rowTable === 0 || (mayHaveLocks && locks === 0)) return 0;
     let done = mayHaveLocks ? this.getLocks(placed, locks) : count;
-    done = this.seek(placed.seekKeys, done, rowTable);
+    const kept = this.kept?.get(from);
+    const out = arena.input.next;
+    let outEnd = 0;
+    this.source.statistics.write.seek += done;
+    if (kept === undefined)
+      ({ items: done, outUsedEnd: outEnd } = this.seek(placed.seekKeys, done, rowTable));
+    else {
+      kept.restore(arena, rowTable, out);
+      done = Math.min(done, kept.count);
+    }
     call.prepare(0, done);
     call.set(MVCC_WRITES, rowTable);
     call.set(MVCC_WRITES_COUNT, done);
@@ -158,7 +174,10 @@ export class KernelPoints {
     call.set(MVCC_ITEMS_COUNT, done);
     const code = mvccPoint(this.kernels, call.params);
     if (code === CORRUPT) this.refuse(call, rowTable, locks);
-    call.loadLong();
+    if (!call.loadLong() && kept === undefined) {
+      this.kept ??= new Map();
+      this.kept.set(from, new KeptEntries(arena, rowTable, done, out, outEnd));
+    }
     sink.onResults();
     for (let i = 0; i < code; i++) {
       if (call.emit(i, from + i, sink)) continue;
@@ -202,16 +221,15 @@ export class KernelPoints {
     return done;
   }
 
-  /** Seeks `count` keys; returns how many entries fitted. */
-  private seek(seekKeys: number, count: number, rowTable: number): number {
+  /** Seeks `count` keys, as far as their entries fit. */
+  private seek(seekKeys: number, count: number, rowTable: number): ArenaTakeResult {
     const { arena } = this.kernels;
-    const { snapshot, statistics } = this.source;
+    const { snapshot } = this.source;
     this.cursor ??= snapshot.cursor("write", { lower: EMPTY_BYTES, upper: EMPTY_BYTES });
     const out = arena.input.next;
     const outEnd = Math.min(arena.input.end, out + ENTRY_BYTES_MAX);
-    statistics.write.seek += count;
     const request = { memory: arena.u8, count, keyTable: seekKeys, table: rowTable, out, outEnd };
-    return this.cursor.seekBlock?.(request).items ?? 0;
+    return this.cursor.seekBlock?.(request) ?? { items: 0, outUsedEnd: out };
   }
 
   /** Throws the codec's error for the record that the kernel refused. */

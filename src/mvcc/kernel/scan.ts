@@ -48,6 +48,7 @@ import type { MvccCursor } from "../snapshot.js";
 import { AFTER_VERSIONS, versioned } from "../visible.js";
 import { KernelCall } from "./call.js";
 import { EntryBlock } from "./entry_block.js";
+import type { KeptEntries } from "./kept_entries.js";
 import { NeededVersions } from "./needed_versions.js";
 
 /** Rows and bytes of the blocks, at most; a smaller arena makes them smaller. */
@@ -108,6 +109,8 @@ class KernelVersionScan implements VersionScan {
   private forward: EntryCursor | undefined;
   /** The walk that reads the rest of the range. */
   private rest: VersionScan | undefined;
+  /** The versions whose long values it awaits. The cursor stands after them. */
+  private kept: KeptEntries | undefined;
   private started = false;
   private ended = false;
   /** A decided key whose entries may continue in the next block; empty = none. */
@@ -148,6 +151,10 @@ class KernelVersionScan implements VersionScan {
     return this.writes.takeBlock !== undefined;
   }
 
+  get awaitsValues(): boolean {
+    return this.kept !== undefined;
+  }
+
   get done(): boolean {
     return this.rest?.done ?? this.ended;
   }
@@ -171,9 +178,12 @@ class KernelVersionScan implements VersionScan {
       this.start();
       this.wanted = Math.max(FILL_MIN, Math.min(maxRows + 1, CALL_ROWS_MAX));
       const scope = this.openScope(maxEntries);
+      if (this.kept !== undefined) scope.writes.restore(this.kept);
+      this.kept = undefined;
       const last = first + maxRows;
       while (this.hasMore && rows.length < last && (scope.budget > 0 || !scope.progressed)) {
         this.advance(scope, rows, last - rows.length);
+        if (this.awaitsValues) return;
       }
       if (this.hasMore) this.leaveBlocks(scope);
     } finally {
@@ -191,6 +201,7 @@ class KernelVersionScan implements VersionScan {
   }
 
   remaining(): ScanRange {
+    assert(!this.awaitsValues, "the cursors stand at the first keys that are not decided");
     if (!this.started) return this.range;
     return this.rest?.remaining() ?? this.undecided();
   }
@@ -245,7 +256,11 @@ class KernelVersionScan implements VersionScan {
     const count = call.get(MVCC_ROWS_DONE);
     // Each row was decided by its first entry, and there were no others.
     if (call.get(MVCC_LOOKED_AT) !== count || locks.length > 0) this.sawOthers = true;
-    call.loadLong(!this.range.reverse && this.sawNewest);
+    const hasValues = call.loadLong(!this.range.reverse && this.sawNewest);
+    if (!hasValues && rows.canWait === true && rows.length + locks.length === 0) {
+      this.kept = writes.keep();
+      return;
+    }
     this.emit(scope, count, rows);
     const stop = call.get(MVCC_STOP);
     if (code === CORRUPT) {

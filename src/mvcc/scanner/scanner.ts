@@ -80,6 +80,11 @@ export class Scanner {
     return this.error !== undefined || this.scan.done || this.left <= 0;
   }
 
+  /** As in VersionScan. */
+  get awaitsValues(): boolean {
+    return this.scan.awaitsValues === true;
+  }
+
   /** Pairs that are still wanted. */
   private get left(): number {
     return this.options.limit - this.encoded - this.pairs.length;
@@ -126,6 +131,7 @@ export class Scanner {
     const rows: VersionRow[] = [];
     const sink = {
       length: 0,
+      canWait: true,
       push: (row: VersionRow): void => {
         rows.push(row);
         sink.length++;

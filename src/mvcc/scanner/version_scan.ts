@@ -80,6 +80,8 @@ const NO_KEY = Uint8Array.of(0);
 export interface RowSink {
   /** Rows that were taken. */
   readonly length: number;
+  /** See VersionScan.awaitsValues. */
+  readonly canWait?: boolean;
   push(row: VersionRow): void;
   /**
    * Takes a value without objects of its own: key and value are views into `bytes`, which nobody
@@ -117,7 +119,12 @@ export interface VersionScan {
   readonly sawNewest?: boolean;
   /** As `step`, for a sink that may spare objects. Absent where rows are objects anyway. */
   stepInto?(maxEntries: number, maxRows: number, sink: RowSink): void;
-  /** Returns the part of the range whose keys are not yet decided. Call it between two steps. */
+  /**
+   * Whether the last step has missed only long values (engine/cold), and has stopped without a row. Such a
+   * scan stays good: its next step goes on from there. Only a sink that `canWait` lets it stop so.
+   */
+  readonly awaitsValues?: boolean;
+  /** Returns the part of the range whose keys are not yet decided. Call it between two steps, unless it awaits values. */
   remaining(): ScanRange;
   /** Closes the cursors; before the snapshot, once. */
   close(): void;

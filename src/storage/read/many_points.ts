@@ -64,8 +64,14 @@ export class TxnPoints {
     if (opened instanceof Promise || !opened.ok || opened.value === undefined) return false;
     const snapshot = opened.value;
     run.onSnapshot(snapshot.peer);
-    const read = () =>
-      this.read(ctx, list, details, snapshot, blocked ? withBlocked(sink, blocked) : sink);
+    const points = this.pointsOf(ctx, details, snapshot);
+    const read = (): void => {
+      try {
+        points.readInto(list, blocked ? withBlocked(sink, blocked) : sink);
+      } finally {
+        points.close();
+      }
+    };
     const isRead = kv.waits.repeat(snapshot, kv.waits.deadlineOf(GROUP_WAIT), () => {
       const outcome = run.attempt(snapshot, read);
       return outcome instanceof Miss ? sink.onMiss() && outcome : this.end(run, list);
@@ -118,13 +124,11 @@ export class TxnPoints {
     return blocked;
   }
 
-  private read(
+  private pointsOf(
     ctx: TxnContext,
-    list: PointList,
     { statistics }: ExecDetails,
     snapshot: RegionSnapshot,
-    sink: PointSink,
-  ): void {
+  ): KernelPoints {
     const view = new TxnSnapshot(snapshot, ctx.fillCache);
     const reader = {
       isolation: ctx.isolation === "rc" ? "rc" : "si",
@@ -133,12 +137,7 @@ export class TxnPoints {
       isReplicaRead: false,
     } as const;
     const source = { snapshot: view, statistics };
-    const points = new KernelPoints(this.kernels, source, reader, this.lockProbe);
-    try {
-      points.readInto(list, sink);
-    } finally {
-      points.close();
-    }
+    return new KernelPoints(this.kernels, source, reader, this.lockProbe);
   }
 }
 

@@ -7,7 +7,7 @@
 
 import { assert, EMPTY_BYTES, ok } from "../../base/index.js";
 import { keyFromRaw, keyToRaw, type Lock } from "../../codec/index.js";
-import { Miss } from "../../engine/index.js";
+import { attempt, Miss } from "../../engine/index.js";
 import {
   holdersOf,
   MvccReader,
@@ -333,7 +333,7 @@ class BatchGetRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
 
 /** KvScan. */
 class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
-  /** Opened by a step, and again after a step that has missed. */
+  /** Opened by a step, and again after a step that has missed more than long values. */
   private scanner: Scanner | undefined;
   /** What earlier scanners have found. */
   private readonly found: ReadPair[] = [];
@@ -359,22 +359,24 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
     const { remaining } = this;
     const pairsBefore = this.scanner?.pairs.length ?? 0;
     const encodedBefore = encoder?.length;
-    const isDone = run.attempt(
-      this.snapshot,
-      () => this.scanOn(maxItems),
-      aheadOf(remaining.limit),
-    );
+    const { statistics } = run.details;
+    const counted = statistics.copy();
+    const isDone = attempt(this.snapshot, () => this.scanOn(maxItems), aheadOf(remaining.limit));
     if (!(isDone instanceof Miss)) return isDone;
-    for (const pair of this.scanner?.pairs.slice(0, pairsBefore) ?? []) this.found.push(pair);
-    encoder?.clear(encodedBefore);
-    this.scanner?.close();
-    this.scanner = undefined;
     this.options = remaining;
+    if (this.scanner?.awaitsValues !== true) {
+      statistics.resetTo(counted);
+      for (const pair of this.scanner?.pairs.slice(0, pairsBefore) ?? []) this.found.push(pair);
+      encoder?.clear(encodedBefore);
+      this.scanner?.close();
+      this.scanner = undefined;
+    }
     return run.wait(isDone);
   }
 
   private get remaining(): ScannerOptions {
-    return this.scanner?.remaining() ?? this.options;
+    const { scanner } = this;
+    return scanner === undefined || scanner.awaitsValues ? this.options : scanner.remaining();
   }
 
   private get pairs(): ReadPair[] {

@@ -8,7 +8,10 @@ import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, nextKey, toHex, utf8, utf8Decode } from "../../../src/base/index.js";
+import { ColdSnapshot } from "../../../src/engine/cold/snapshot.js";
 import { type Engine, rangeCacheLimits } from "../../../src/engine/index.js";
+import { PointList } from "../../../src/mvcc/index.js";
+import { EncodedRows, encodePairs } from "../../../src/server/pairs_wire.js";
 import type { RequestOf, TxnCommandKind } from "../../../src/txn/index.js";
 import { coldEngine } from "../../support/engine/cached_engine.js";
 import type { ColdDisk } from "../../support/engine/cold_disk.js";
@@ -80,6 +83,52 @@ function query({ ctx, storage }: TxnSetup, desc: boolean) {
   });
 }
 
+/** Scans as the server does, and returns the bytes of the answer. */
+async function encodedScan(
+  { ctx, storage }: TxnSetup,
+  from: string,
+  limit: number,
+  reverse = false,
+) {
+  const range = { startKey: enc(from), endKey: enc(reverse ? "a" : "b"), reverse, limit };
+  const request = { sampleStep: 0, keyOnly: false, version: 35n, ...range };
+  const [rows, details] = [new EncodedRows(), newDetails()];
+  const pairs = mustOk(await storage.txn.scan(ctx, request, details, rows));
+  return [
+    Buffer.concat([...rows.parts, encodePairs(pairs, false)]),
+    details.statistics.processedSize,
+  ];
+}
+
+/** Reads keys as gets that have arrived together. */
+async function groupOf({ ctx, storage }: TxnSetup, names: readonly string[]) {
+  const list = new PointList();
+  for (const name of names) list.add(enc(name), 35n);
+  const values = new Map<number, unknown>();
+  const isRead = await storage.txn.getMany(ctx, list, newDetails(), {
+    isFull: () => false,
+    onResults: () => {},
+    onMiss: () => true,
+    none: (item) => values.set(item, undefined),
+    value: (item, { u8 }, at, length) => values.set(item, utf8Decode(u8.slice(at, at + length))),
+    pair: (item, pair) => values.set(item, "value" in pair ? utf8Decode(pair.value) : pair.error),
+  });
+  assert.ok(isRead);
+  return values;
+}
+
+async function asServer(setup: TxnSetup): Promise<unknown[]> {
+  const answers: unknown[] = [];
+  for (const limit of [1, 10, 70, 1000]) {
+    answers.push(
+      await encodedScan(setup, "a1100", limit),
+      await encodedScan(setup, "a1900", limit, true),
+      await groupOf(setup, NAMES.slice(-limit)),
+    );
+  }
+  return answers;
+}
+
 async function answersOn(engine?: Engine): Promise<unknown[]> {
   const answers: unknown[] = [];
   await over(engine, async (setup) => {
@@ -91,6 +140,7 @@ async function answersOn(engine?: Engine): Promise<unknown[]> {
     await write(setup, NAMES, "short", 10n);
     await write(setup, every(3), LONG, 20n);
     await write(setup, every(7), "", 30n, "delete");
+    answers.push(await asServer(setup));
     mustOk(
       await run(
         setup,
@@ -118,6 +168,7 @@ async function answersOn(engine?: Engine): Promise<unknown[]> {
     }
     const locks = { startKey: EMPTY_BYTES, endKey: EMPTY_BYTES, maxVersion: 50n, limit: 0 };
     answers.push(
+      await asServer(setup),
       mustOk(await txn.batchGet(ctx, NAMES.map(enc), 50n, newDetails())),
       mustOk(await txn.batchGet(ctx, every(9).map(enc), 50n, newDetails())),
       mustOk(await txn.scanLock(ctx, locks, newDetails())),
@@ -200,6 +251,29 @@ test("a scan fetches its long values as one span, and finds them among those of 
     mustOk(await run(setup, prewriteOf(20n, mutations(LONG.toUpperCase()))));
     assert.is(await needsOfScan(), 2 + 20);
     assert.is(await needsOfScan(), 1 + 40);
+  });
+});
+
+test("a read that lacks only long values does not seek its versions again", async () => {
+  const engine = coldEngine({ hitPercent: 0, cutsShort: false }, NO_CACHE);
+  const { counts } = engine.disk as ColdDisk;
+  await over(engine, async (setup) => {
+    const names = NAMES.slice(0, 8);
+    await write(setup, names, LONG, 5n);
+    const opened = mock.method(ColdSnapshot.prototype, "iterate").mock;
+    const costOf = async (read: (setup: TxnSetup) => Promise<unknown>) => {
+      opened.resetCalls();
+      counts.needs = 0;
+      await read({ ...setup, ctx: { ...setup.ctx, isolation: "rc" } });
+      return { iterators: opened.callCount(), needs: counts.needs };
+    };
+    // Of three runs, the first misses the versions and the second the values.
+    assert.equal(await costOf((rc) => groupOf(rc, names)), {
+      iterators: 2,
+      needs: 2 * names.length,
+    });
+    assert.equal(await costOf((rc) => encodedScan(rc, "a", 10)), { iterators: 2, needs: 2 });
+    opened.restore();
   });
 });
 
