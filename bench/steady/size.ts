@@ -22,11 +22,11 @@ const SMALL_SHARE = 0.01;
 const P99: Metric = { unit: "us", better: "lower", of: (it) => it.p99Us ?? Number.NaN };
 
 /** The figure is the time from the spawn until the store is ready. */
-async function restart(store: LargeStore): Promise<Sample> {
+async function restart(store: LargeStore, memtable?: string): Promise<Sample> {
   await store.settle();
   await store.stop();
   const startMs = performance.now();
-  await store.start();
+  await store.start(memtable);
   const figure = performance.now() - startMs;
   return { figure, perSecond: 1000 / figure, serverUs: store.usage().cpuUs, clientUs: 0 };
 }
@@ -53,8 +53,8 @@ async function lifeOf(
     await load.growTo(Math.ceil(SMALL_SHARE * records));
     await stage("small start", restart(store));
     await load.growTo(records);
-    await stage("large start", restart(store));
-    await load.cachedGet();
+    await stage("large start", restart(store, "16MiB"));
+    await load.fillCaches();
     const loadedTs = await store.timestamp();
     await load.beside(rest());
     await store.settle();
@@ -63,6 +63,7 @@ async function lifeOf(
     await stage("GC", load.beside(store.collectGarbage(loadedTs)));
     await stage("a backup", load.beside(store.backUp(loadedTs)));
     await stage("a new replica", load.beside(store.replicate()));
+    await load.beside(rest());
     await stage("all jobs done", load.beside(rest()));
     return samples;
   } finally {
@@ -112,7 +113,8 @@ export function sizeRows(options: GoalOptions): Rows {
       { ...start("large start", 1), goals: [{ factor: 1.25, of: small.load }] },
       get(quiet),
       ...jobs.map((job) => ({ ...get(job), goals: [{ factor: 3, of: quiet }] })),
-      ...[quiet, ...jobs, loadOf("all jobs done")].map(memory),
+      ...[quiet, ...jobs].map(memory),
+      { ...memory(loadOf("all jobs done")), goals: [{ factor: 1.25, of: quiet }] },
     ],
   };
 }

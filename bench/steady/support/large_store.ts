@@ -19,7 +19,7 @@ const IDLE_SHARE = 0.1;
 /** BR's default. */
 const ZSTD = 3;
 
-/** The data stays in one Region until `split`. The caches are full early, so that they hide no growth. */
+/** The data stays in one Region until `split`. The caches are small, so that they can be filled first. */
 const CONFIG = {
   RUTILE_COPROCESSOR_REGION_SPLIT_SIZE: "1TiB",
   RUTILE_COPROCESSOR_BATCH_SPLIT_LIMIT: `${2 * REGIONS}`,
@@ -45,9 +45,12 @@ export class LargeStore {
   /** Throws if the store has ended. */
   readonly usage = (): ReturnType<typeof usageOf> => usageOf(this.process.child.pid);
 
-  async start(): Promise<void> {
+  /** A memtable that is still filling would pass for growth, but a small one would make loading slow. */
+  async start(memtable = "128MiB"): Promise<void> {
     this.port ??= await freePort();
-    this.process = this.spawn("large", this.port, []);
+    this.process = this.spawn("large", this.port, [], {
+      RUTILE_ROCKSDB_DEFAULTCF_WRITE_BUFFER_SIZE: memtable,
+    });
     this.ready = await this.process.ready();
   }
 
@@ -110,10 +113,10 @@ export class LargeStore {
     await this.until(async () => (await this.regions()).every(isCopied));
   }
 
-  private spawn(name: string, port: number, under: readonly string[]): Rutile {
+  private spawn(name: string, port: number, under: readonly string[], env = {}): Rutile {
     const addresses = ["--addr", `127.0.0.1:${port}`, "--status-addr", "127.0.0.1:0"];
     const args = ["store", "--pd-endpoints", this.pdAddress, ...addresses];
-    return this.members.spawn(name, args, { env: CONFIG, under });
+    return this.members.spawn(name, args, { env: { ...CONFIG, ...env }, under });
   }
 
   private async regions(): Promise<LocatedRegion[]> {

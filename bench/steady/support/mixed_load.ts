@@ -9,6 +9,8 @@ import type { LargeStore } from "./large_store.js";
 export const RECORD_BYTES = 40_000;
 const SMALL_BYTES = 100;
 const HOT_RECORDS = 100;
+/** More than the block cache holds. */
+const CACHED_RECORDS = 2500;
 const BATCH_RECORDS = 50;
 const LOADERS = 4;
 /** Each tick has a cached get. */
@@ -37,6 +39,13 @@ export class MixedLoad {
       }
     };
     await Promise.all(Array.from({ length: LOADERS }, loader));
+  }
+
+  /** Fills the caches, which would otherwise grow through all stages. */
+  async fillCaches(): Promise<void> {
+    for (let id = 0; id < Math.min(this.records, CACHED_RECORDS); id++)
+      await this.db.get(["large", id]);
+    for (let id = 0; id < this.records; id += HOT_RECORDS) await this.db.get(["small", id]);
   }
 
   /** Runs until `job` has ended. The latencies are those of cached gets, and the figure is the most memory in MB. */

@@ -15,6 +15,7 @@ import {
   type ProcessEnvironment,
   type RunOptions,
 } from "./environment.js";
+import { giveBackFreeMemory } from "./free_memory.js";
 import { keepHeapRoom } from "./heap_room.js";
 import { clearReadyFile, type ReadyInfo, writeReadyFile } from "./ready_file.js";
 import { isRemoval, leave } from "./removal.js";
@@ -46,7 +47,10 @@ export async function startAndAnnounce(
     if (env.shutdown.isRunning) return;
     throw error;
   }
-  if (info.store !== null) keepHeapRoom(usableMemoryBytes());
+  if (info.store !== null) {
+    keepHeapRoom(usableMemoryBytes());
+    giveBackFreeMemory();
+  }
   if (!env.shutdown.isRunning) announce(info, env);
 }
 

@@ -9,6 +9,8 @@ import { beginHelp } from "../../engine/index.js";
 import { LOADED } from "./task.js";
 
 const IDLE_MS = 30_000;
+/** Jobs with files come back to back or seldom, and an idle thread never collects their buffers. */
+const BACKGROUND_IDLE_MS = 3000;
 /** Tasks make many objects of a short life. A small young generation keeps the memory of a thread low. */
 const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 16 };
 
@@ -124,7 +126,8 @@ export class ThreadPool {
   private release(thread: Thread): void {
     thread.user = undefined;
     if (!this.threads.has(thread)) return;
-    thread.idleTimer = setTimeout(() => void this.end(thread), IDLE_MS).unref();
+    const idleMs = thread.isBackground ? BACKGROUND_IDLE_MS : IDLE_MS;
+    thread.idleTimer = setTimeout(() => void this.end(thread), idleMs).unref();
   }
 
   private forget(thread: Thread): void {

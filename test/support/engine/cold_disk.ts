@@ -32,7 +32,8 @@ export class ColdDisk {
         return inner.stats().snapshotsOpen;
       },
     };
-    this.fetcher = new Fetcher({ jobsMax: 3, read: (job) => this.read(job) }, handles);
+    const getsMax = options.hitPercent === 0 ? 8 : 0;
+    this.fetcher = new Fetcher({ jobsMax: 3, getsMax, read: (job) => this.read(job) }, handles);
   }
 
   snapshot(): Snapshot {

@@ -1,0 +1,63 @@
+/**
+ * Gives memory back that the process has freed. glibc's allocator keeps it in an arena for each thread, and
+ * returns only the end of an arena. So without this, a store would hold the sum of all its threads' peaks for good.
+ *
+ * The allocator serves the whole process, so a store inside an application leaves it alone.
+ */
+import { promisify } from "node:util";
+import { MIB } from "../../base/index.js";
+import { loadKoffi } from "../../engine/index.js";
+
+const CHECK_MS = 1000;
+/** Less is not worth the page faults when it is needed again. */
+const WORTH_BYTES = 16 * MIB;
+/** Memory can become free without a change in the size of the process. */
+const QUIET_MS = 30_000;
+/** A trim locks one arena after the other, so it rests this many times as long as it has taken. */
+const REST_PER_WORK = 100;
+
+/** The resident bytes of the process at one moment. */
+export interface Resident {
+  readonly bytes: number;
+  readonly atMs: number;
+}
+
+/** Returns whether to trim, given the beginning and the end of the last trim. */
+export function isTrimDue(before: Resident, after: Resident, now: Resident): boolean {
+  const restedMs = now.atMs - after.atMs;
+  if (restedMs >= QUIET_MS) return true;
+  if (restedMs < REST_PER_WORK * (after.atMs - before.atMs)) return false;
+  return Math.max(before.bytes, now.bytes) - after.bytes >= WORTH_BYTES;
+}
+
+/** Returns a function that runs malloc_trim off the event loop; undefined without glibc or koffi. */
+function loadTrim(): (() => Promise<unknown>) | undefined {
+  try {
+    const trim = promisify(loadKoffi().load(null).func("malloc_trim", "int", ["size_t"]).async);
+    return () => trim(0);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Goes on for the life of the process, and does not keep it alive. */
+export function giveBackFreeMemory(): void {
+  if (process.platform !== "linux" || "bun" in process.versions || "deno" in process.versions)
+    return;
+  const resident = (): Resident => ({ bytes: process.memoryUsage.rss(), atMs: performance.now() });
+  let before = resident();
+  let after = before;
+  let trim: ReturnType<typeof loadTrim>;
+  const check = async (): Promise<void> => {
+    const now = resident();
+    if (isTrimDue(before, after, now)) {
+      trim ??= loadTrim();
+      if (trim === undefined) return;
+      await trim();
+      [before, after] = [now, resident()];
+    }
+    timer.refresh();
+  };
+  // Reading the size needs a file descriptor, and a process that has none left must go on.
+  const timer = setTimeout(() => check().catch(() => timer.refresh()), CHECK_MS).unref();
+}
