@@ -2,7 +2,9 @@
  * The rows of `takeArena` and `seekArena`, and the simple implementation with one iterator move per
  * entry. The implementation with native pointers is in librocksdb/iter.ts.
  */
+
 import { assert } from "../base/index.js";
+import { arenaView } from "./arena_get.js";
 import { CF_PREFIX } from "./cf.js";
 import type { ArenaSeek, ArenaTake, ArenaTakeResult, CfName, Iter } from "./types.js";
 
@@ -30,7 +32,7 @@ export function arenaSeekByMoves(
 ): ArenaTakeResult {
   checkArenaSeek(request);
   const { memory, count, keyTable, table, outEnd } = request;
-  const view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
+  const view = arenaView(memory);
   let end = request.out;
   for (let items = 0; items < count; items++) {
     const keyAt = view.getUint32(keyTable + items * 8, true);
@@ -63,11 +65,22 @@ function fillRow(
   memory[at] = CF_PREFIX[cf];
   memory.set(key, at + 1);
   memory.set(value, valueAt);
+  return setEntryRow(view, row, at, key.length + 1, value.length);
+}
+
+/** Fills the row of an entry whose key lies at `at`, followed by its value. Returns the end of its bytes. */
+export function setEntryRow(
+  view: DataView,
+  row: number,
+  at: number,
+  keyLength: number,
+  valueLength: number,
+): number {
   view.setUint32(row, at, true);
-  view.setUint32(row + 4, key.length + 1, true);
-  view.setUint32(row + 8, valueAt, true);
-  view.setUint32(row + 12, value.length, true);
-  return valueAt + value.length;
+  view.setUint32(row + 4, keyLength, true);
+  view.setUint32(row + 8, at + keyLength, true);
+  view.setUint32(row + 12, valueLength, true);
+  return at + keyLength + valueLength;
 }
 
 /** Serves `request` with moves of `iter`, an iterator over `cf`. */
@@ -78,7 +91,7 @@ export function arenaTakeByMoves(
 ): ArenaTakeResult {
   checkArenaTake(request);
   const { memory, itemsMax, outEnd, reverse } = request;
-  const view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
+  const view = arenaView(memory);
   let end = request.out;
   let row = request.table;
   let items = 0;

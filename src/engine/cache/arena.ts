@@ -3,8 +3,8 @@
  * answer go to the engine in one call; its answers and the cache's are then laid out in the order of
  * the keys, as the engine alone would have laid them out. Hot path.
  */
-import { ARENA_NOT_FOUND, ARENA_ROW_BYTES, checkArenaGet } from "../arena_get.js";
-import { ARENA_ENTRY_BYTES, checkArenaSeek } from "../arena_take.js";
+import { ARENA_NOT_FOUND, ARENA_ROW_BYTES, arenaView, checkArenaGet } from "../arena_get.js";
+import { ARENA_ENTRY_BYTES, checkArenaSeek, setEntryRow } from "../arena_take.js";
 import type { ArenaGet, ArenaGetResult, ArenaSeek, ArenaTakeResult } from "../types.js";
 import type { CachePage } from "./page.js";
 import type { Outcome, Walk } from "./walk.js";
@@ -32,7 +32,7 @@ class Answers {
     versionsOnly = false,
   ) {
     const { count, keyTable, memory } = request;
-    this.view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
+    this.view = arenaView(memory);
     for (let item = 0; item < count; item++) {
       const at = this.view.getUint32(keyTable + item * ARENA_ROW_BYTES, true);
       const end = at + this.view.getUint32(keyTable + item * ARENA_ROW_BYTES + 4, true);
@@ -150,11 +150,7 @@ export function seekTable(
     if (end + length > outEnd) return { items: item, outUsedEnd: end };
     const source = sources[item];
     if (source !== undefined) memory.set(source.subarray(keyAt, keyAt + length), end);
-    view.setUint32(row, end, true);
-    view.setUint32(row + 4, keyLength, true);
-    view.setUint32(row + 8, end + keyLength, true);
-    view.setUint32(row + 12, length - keyLength, true);
-    end += length;
+    end = setEntryRow(view, row, end, keyLength, length - keyLength);
   }
   return { items: known, outUsedEnd: end };
 }

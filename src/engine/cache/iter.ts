@@ -2,8 +2,10 @@
  * An iterator that reads pages where the cache knows its snapshot's state, and the engine's iterator
  * elsewhere. It opens the engine's iterator at the first miss. Hot path.
  */
+
 import { assert, EMPTY_BYTES, nextKey } from "../../base/index.js";
-import { ARENA_ENTRY_BYTES, checkArenaTake } from "../arena_take.js";
+import { arenaView } from "../arena_get.js";
+import { ARENA_ENTRY_BYTES, checkArenaTake, setEntryRow } from "../arena_take.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import type {
   ArenaSeek,
@@ -123,7 +125,7 @@ export class CachedIter implements Iter {
     checkArenaTake(request);
     const { itemsMax, memory, outEnd, reverse } = request;
     this.leaveEngine(reverse);
-    const view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
+    const view = arenaView(memory);
     let end = request.out;
     let row = request.table;
     let items = 0;
@@ -141,11 +143,7 @@ export class CachedIter implements Iter {
         runAt = keyAt;
       }
       runEnd = valueEnd;
-      view.setUint32(row, end, true);
-      view.setUint32(row + 4, valueAt - keyAt, true);
-      view.setUint32(row + 8, end + valueAt - keyAt, true);
-      view.setUint32(row + 12, valueEnd - valueAt, true);
-      end += valueEnd - keyAt;
+      end = setEntryRow(view, row, end, valueAt - keyAt, valueEnd - valueAt);
       // If the walk's slot is out of date, `step` seeks by the key, and this has no effect.
       if (hidesOlder?.(bytes, valueAt, valueEnd) === true) this.walk.passVersions();
       this.step(reverse);

@@ -8,7 +8,7 @@
  * read, so consecutive entries reach linear memory in one copy. Invariant: the bytes of an entry
  * never change. A write appends, and a page without room is replaced. Hot path.
  */
-import { assert, compareParts } from "../../base/index.js";
+import { assert, compareParts, copyPart } from "../../base/index.js";
 
 /** The value length of a key that was deleted. */
 export const DELETED = 0xffff_ffff;
@@ -17,8 +17,6 @@ export const NEVER_KNOWN = Number.POSITIVE_INFINITY;
 /** The length of the timestamp at the end of a key that has versions. */
 export const TIMESTAMP_BYTES = 8;
 
-/** A loop copies so many bytes in less time than it takes to make a view of them. */
-const LOOP_BYTES_MAX = 64;
 const SLOT_WORDS = 4;
 const STAMP_BYTES = 8;
 export const SLOT_BYTES = STAMP_BYTES + 4 * SLOT_WORDS;
@@ -195,9 +193,7 @@ export class CachePage {
   }
 
   appendBytes(source: Uint8Array, at: number, end: number): void {
-    const { bytes, used } = this;
-    if (end - at > LOOP_BYTES_MAX) bytes.set(source.subarray(at, end), used);
-    else for (let i = 0; i < end - at; i++) bytes[used + i] = source[at + i] as number;
+    copyPart(source, at, end - at, this.bytes, this.used);
     this.used += end - at;
   }
 

@@ -1,6 +1,7 @@
 /** An iterator over the spans that were fetched for a snapshot. Where none is, it misses and ends. Hot path. */
-import { assert, compareBytes, EMPTY_BYTES, nextKey } from "../../base/index.js";
-import { arenaSeekByMoves, arenaTakeByMoves } from "../arena_take.js";
+import { assert, compareBytes, copyPart, EMPTY_BYTES, nextKey } from "../../base/index.js";
+import { arenaView } from "../arena_get.js";
+import { ARENA_ENTRY_BYTES, arenaSeekByMoves, checkArenaTake, setEntryRow } from "../arena_take.js";
 import { TIMESTAMP_BYTES } from "../cache/page.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import type {
@@ -115,18 +116,28 @@ export class ColdIter implements Iter {
   }
 
   takeArena(request: ArenaTake): ArenaTakeResult {
-    const views = {
-      valid: this.valid,
-      key: () => this.keyView(),
-      value: () => this.valueView(),
-      next: () => move(false),
-      prev: () => move(true),
-    };
-    const move = (reverse: boolean): boolean => {
-      views.valid = this.move(reverse);
-      return views.valid;
-    };
-    return arenaTakeByMoves(request, this.cf, views);
+    checkArenaTake(request);
+    const { itemsMax, memory, outEnd, reverse } = request;
+    const view = arenaView(memory);
+    let end = request.out;
+    let items = 0;
+    for (
+      let row = request.table;
+      this.span !== undefined && items < itemsMax;
+      row += ARENA_ENTRY_BYTES
+    ) {
+      const { entry, span } = this;
+      const keyLength = span.place(entry, 1) - span.place(entry, 0);
+      const valueLength =
+        this.options.keysOnly === true ? 0 : span.place(entry, 3) - span.place(entry, 2);
+      if (end + keyLength + valueLength > outEnd) break;
+      copyPart(span.found.bytes, span.place(entry, 0), keyLength, memory, end);
+      copyPart(span.found.bytes, span.place(entry, 2), valueLength, memory, end + keyLength);
+      end = setEntryRow(view, row, end, keyLength, valueLength);
+      items++;
+      this.move(reverse);
+    }
+    return { items, outUsedEnd: end };
   }
 
   seekArena(request: ArenaSeek): ArenaTakeResult {

@@ -3,8 +3,9 @@
  * engine only for keys in the tree, since all others have no lock, and only if values.ts does not
  * know their record. Hot path.
  */
+
 import { assert, latin1 } from "../../base/index.js";
-import { ARENA_NOT_FOUND, ARENA_ROW_BYTES, checkArenaGet } from "../arena_get.js";
+import { ARENA_NOT_FOUND, ARENA_ROW_BYTES, arenaView, checkArenaGet } from "../arena_get.js";
 import { CF_PREFIX, cfKey, cfUpperBound } from "../cf.js";
 import type { ColdReads } from "../cold/attempt.js";
 import { type TreeNode, treeGet, treeIsEmpty } from "../memory/tree.js";
@@ -148,7 +149,7 @@ export class LockSnapshot implements Snapshot {
 
 /** Returns whether all keys of a request belong to the lock CF. */
 export function isForLocks({ memory, count, keyTable }: ArenaGet): boolean {
-  const view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
+  const view = arenaView(memory);
   for (let item = 0; item < count; item++) {
     if (memory[view.getUint32(keyTable + item * ARENA_ROW_BYTES, true)] !== CF_PREFIX.lock)
       return false;

@@ -56,6 +56,9 @@ export interface BridgeOptions {
 const LATE_WAIT_MS = 1000;
 const LATE_WAITS_MAX = 900;
 
+/** After one long read, V8 would keep a young generation of 32 MiB for good. */
+const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 12 };
+
 interface Waiter {
   readonly resolve: (answers?: FetchFrames | string | number) => void;
   readonly reject: (error: Error) => void;
@@ -104,7 +107,11 @@ export class RocksdbBridge {
     });
     const start: WorkerStart = { shared, writes: this.writeArea.memory, binding };
     // Not the flags of a program that embeds the store: some, such as --input-type, stop a thread.
-    this.worker = new Worker(workerUrl, { workerData: start, execArgv: [] });
+    this.worker = new Worker(workerUrl, {
+      workerData: start,
+      execArgv: [],
+      resourceLimits: RESOURCE_LIMITS,
+    });
     // An idle engine does not keep the process alive; a pending call does.
     this.worker.unref();
     this.worker.on("message", (answer: FromWorker) => this.onAnswer(answer));

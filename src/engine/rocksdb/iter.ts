@@ -4,7 +4,9 @@
  * after the last one. The worker keeps no state for it except the read-ahead of the pin; each
  * request names the key from which to continue. Hot path.
  */
+
 import { assert, compareBytes, EMPTY_BYTES, U32_MAX } from "../../base/index.js";
+import { arenaView } from "../arena_get.js";
 import { ARENA_ENTRY_BYTES, checkArenaSeek, checkArenaTake } from "../arena_take.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import { FrameReader, type FrameWriter } from "../frame.js";
@@ -153,7 +155,7 @@ export class RocksdbIter implements Iter {
     assert(!this.closed, "the iterator is open");
     checkArenaTake(request);
     const { itemsMax, memory, outEnd, reverse } = request;
-    const view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
+    const view = arenaView(memory);
     let end = request.out;
     let items = 0;
     for (let row = request.table; this.valid && items < itemsMax; row += ARENA_ENTRY_BYTES) {
@@ -177,7 +179,7 @@ export class RocksdbIter implements Iter {
     assert(!this.closed, "the iterator is open");
     checkArenaSeek(request);
     const { memory, count, keyTable, table, outEnd } = request;
-    const view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
+    const view = arenaView(memory);
     this.clear();
     const frame = this.request(OP_SEEK_MANY, 0)
       .u32(outEnd - request.out)

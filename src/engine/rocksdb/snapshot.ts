@@ -9,8 +9,9 @@
  * it. Its first read decides which, so it costs nothing either if the range cache answers all its
  * reads. Hot path.
  */
+
 import { assert, TikvError } from "../../base/index.js";
-import { ARENA_NOT_FOUND, ARENA_ROW_BYTES, checkArenaGet } from "../arena_get.js";
+import { ARENA_NOT_FOUND, ARENA_ROW_BYTES, arenaView, checkArenaGet } from "../arena_get.js";
 import { CF_PREFIX } from "../cf.js";
 import { FrameReader, FrameWriter } from "../frame.js";
 import type { OpenHandles } from "../open_handles.js";
@@ -50,7 +51,7 @@ export function readManyArena(
   checkArenaGet(request);
   const { memory, count, keyTable } = request;
   if (count === 0) return { done: 0, outUsedEnd: request.out };
-  const view = new DataView(memory.buffer, memory.byteOffset, memory.byteLength);
+  const view = arenaView(memory);
   frame.start().u32(OP_GET_MANY).u32(pin).u32(count);
   for (let item = 0; item < count; item++) {
     const row = keyTable + item * ARENA_ROW_BYTES;

@@ -124,7 +124,7 @@ export interface VersionScan {
    * scan stays good: its next step goes on from there. Only a sink that `canWait` lets it stop so.
    */
   readonly awaitsValues?: boolean;
-  /** Returns the part of the range whose keys are not yet decided. Call it between two steps, unless it awaits values. */
+  /** Returns the part of the range whose keys are not yet decided. Not in a step, nor while it awaits values. */
   remaining(): ScanRange;
   /** Closes the cursors; before the snapshot, once. */
   close(): void;

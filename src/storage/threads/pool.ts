@@ -126,8 +126,11 @@ export class ThreadPool {
   private release(thread: Thread): void {
     thread.user = undefined;
     if (!this.threads.has(thread)) return;
-    const idleMs = thread.isBackground ? BACKGROUND_IDLE_MS : IDLE_MS;
-    thread.idleTimer = setTimeout(() => void this.end(thread), idleMs).unref();
+    const end = (): void => void this.end(thread);
+    thread.idleTimer = thread.isBackground
+      ? setTimeout(end, BACKGROUND_IDLE_MS)
+      : setTimeout(end, IDLE_MS);
+    thread.idleTimer.unref();
   }
 
   private forget(thread: Thread): void {

@@ -91,7 +91,7 @@ async function encodedScan(
   reverse = false,
 ) {
   const range = { startKey: enc(from), endKey: enc(reverse ? "a" : "b"), reverse, limit };
-  const request = { sampleStep: 0, keyOnly: false, version: 35n, ...range };
+  const request = { sampleStep: 0, keyOnly: false, version: 50n, ...range };
   const [rows, details] = [new EncodedRows(), newDetails()];
   const pairs = mustOk(await storage.txn.scan(ctx, request, details, rows));
   return [
@@ -103,7 +103,7 @@ async function encodedScan(
 /** Reads keys as gets that have arrived together. */
 async function groupOf({ ctx, storage }: TxnSetup, names: readonly string[]) {
   const list = new PointList();
-  for (const name of names) list.add(enc(name), 35n);
+  for (const name of names) list.add(enc(name), 50n);
   const values = new Map<number, unknown>();
   const isRead = await storage.txn.getMany(ctx, list, newDetails(), {
     isFull: () => false,
