@@ -135,6 +135,6 @@ export class DeadSpans {
 export interface DeadView {
   readonly findings: number;
   readonly spans: DeadSpans;
-  /** Up to when the time of its scans is counted. A scan has no iterator while it waits for the disk. */
+  /** Up to when the time of its scans is counted. A scan may close its iterator while it waits for the disk. */
   countedMs: number | undefined;
 }
