@@ -22,14 +22,20 @@ const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 4 };
 interface Reader {
   readonly worker: Worker;
   readonly idle: NodeJS.Timeout;
+  hasAnswered: boolean;
   job: { resolve(answers: JobAnswers): void; reject(error: Error): void } | undefined;
 }
 
 export class DiskReaders implements DiskPort<LibrocksdbSnapshot> {
-  readonly jobsMax = THREADS_MAX;
   private readers: Reader[] = [];
 
   constructor(private readonly database: ReaderStart) {}
+
+  /** Beyond two, threads start one by one: each costs a tenth of a second, and the disk may turn out to be fast. */
+  get jobsMax(): number {
+    const proven = this.readers.filter(({ hasAnswered }) => hasAnswered).length;
+    return Math.min(THREADS_MAX, Math.max(2, proven + 1));
+  }
 
   read(job: readonly Asked<LibrocksdbSnapshot>[]): Promise<JobAnswers> {
     return helped((resolve, reject) => {
@@ -58,10 +64,11 @@ export class DiskReaders implements DiskPort<LibrocksdbSnapshot> {
       () => void (reader.job === undefined && this.end(reader)),
       IDLE_MS,
     ).unref();
-    const reader: Reader = { worker, idle, job: undefined };
+    const reader: Reader = { worker, idle, hasAnswered: false, job: undefined };
     worker.on("message", (answers: Uint8Array) => {
       reader.job?.resolve(decodeAnswers(answers));
       reader.job = undefined;
+      reader.hasAnswered = true;
       worker.unref();
       idle.refresh();
     });
