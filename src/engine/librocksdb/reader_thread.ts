@@ -1,17 +1,19 @@
 /** A thread of readers.ts. It answers one job at a time, from snapshots that the event loop keeps open. */
+
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "../../base/index.js";
 import { AnswerWriter, decodeNeeds, type NeedAt } from "../cold/need.js";
 import { serveNeeds } from "../cold/serve.js";
 import type { LentSnapshot } from "../types.js";
 import { loadLibrocksdb } from "./api.js";
+import { throughExitGate } from "./exit_gate.js";
 import { openLentSnapshot } from "./snapshot.js";
 
 const { db, library, path } = workerData as Omit<LentSnapshot, "snapshot">;
 const port = parentPort;
 assert(port !== null, "this program is a thread");
 // Before the first job, whose time is taken for that of the disk.
-loadLibrocksdb(library);
+throughExitGate(() => loadLibrocksdb(library));
 
 port.on("message", (job: Uint8Array) => {
   const startedMs = performance.now();
