@@ -43,11 +43,26 @@ export function understands(buildId: string, capability: string): boolean {
   return names?.split(".").includes(capability) === true;
 }
 
-/** Returns why a capability is off, given the stores that lack it. */
-export function heldBackText(capability: string, storeIds: readonly number[]): string {
-  const [who, them] =
-    storeIds.length === 1
-      ? [`store ${storeIds[0]} runs`, "it"]
-      : [`stores ${storeIds.join(", ")} run`, "them"];
-  return `${capability} is off because ${who} an older version of Rutile: upgrade or remove ${them}`;
+/** The stores that are not known to understand a capability. */
+export interface Lacking {
+  readonly lackingStoreIds: readonly number[];
+  /** Those of them whose version PD does not know, because it was rebuilt. */
+  readonly unregisteredStoreIds: readonly number[];
+}
+
+export function olderStoreIds({ lackingStoreIds, unregisteredStoreIds }: Lacking): number[] {
+  return lackingStoreIds.filter((id) => !unregisteredStoreIds.includes(id));
+}
+
+/** Returns why a capability is off, given at least one store that lacks it. */
+export function heldBackText(capability: string, lacking: Lacking): string {
+  const older = olderStoreIds(lacking);
+  const ids = older.length > 0 ? older : lacking.unregisteredStoreIds;
+  const [who, run, them] =
+    ids.length === 1
+      ? [`store ${ids[0]}`, "runs", "it"]
+      : [`stores ${ids.join(", ")}`, "run", "them"];
+  return older.length > 0
+    ? `${capability} is off because ${who} ${run} an older version of Rutile: upgrade or remove ${them}`
+    : `${capability} waits for ${who} to register with the rebuilt PD: start or remove ${them}`;
 }

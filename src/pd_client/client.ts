@@ -124,10 +124,11 @@ export class PdClient {
     const reply = await this.caller.call(AGREE, (header) => ({ header, wanted }));
     if (!reply.ok) return reply;
     return converted(() =>
-      reply.value.capabilities.map(({ name, isInUse, lackingStoreIds }) => ({
+      reply.value.capabilities.map(({ name, isInUse, lackingStoreIds, unregisteredStoreIds }) => ({
         name,
         isInUse,
         lackingStoreIds: lackingStoreIds.map((id) => idFromPb(id)),
+        unregisteredStoreIds: unregisteredStoreIds.map((id) => idFromPb(id)),
       })),
     );
   }

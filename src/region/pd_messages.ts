@@ -2,7 +2,7 @@
  * The messages between PD and the stores, as values. PD's scheduling, its client and raftstore share
  * these types. Not here: their conversion to pdpb and back (pd_client, pd/server/grpc).
  */
-import type { Result } from "../base/index.js";
+import type { Lacking, Result } from "../base/index.js";
 import type { PeerInfo, Region } from "./region.js";
 
 /**
@@ -135,9 +135,8 @@ export interface StoreAddress {
 }
 
 /** What PD knows about a capability; see base/capabilities.ts. */
-export interface CapabilityState {
+export interface CapabilityState extends Lacking {
   readonly name: string;
   /** PD refuses stores that lack it. */
   readonly isInUse: boolean;
-  readonly lackingStoreIds: readonly number[];
 }

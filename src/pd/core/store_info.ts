@@ -146,6 +146,11 @@ export function isRemoved(meta: StoreDescriptor): boolean {
   return meta.nodeState === NODE_STATE.removed || meta.state === STORE_STATE.tombstone;
 }
 
+/** A PD that was rebuilt knows only the id of a store, until that store registers. */
+export function hasRegistered(meta: StoreDescriptor): boolean {
+  return meta.address !== "";
+}
+
 /** Returns the name of `nodeState` as PD's HTTP API has it. */
 function nodeStateName(nodeState: number): string {
   return ["Preparing", "Serving", "Removing", "Removed"][nodeState] ?? String(nodeState);

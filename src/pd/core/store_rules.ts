@@ -11,6 +11,7 @@
  */
 import type { Region } from "../../region/index.js";
 import {
+  hasRegistered,
   isRemoved,
   mergeLabels,
   NODE_STATE,
@@ -147,7 +148,7 @@ export function storeAfterHeartbeat(
   if (known === undefined) return { kind: "unknown", message: `store ${id} not found` };
   if (isRemoved(known.meta)) return { kind: "tombstone", message: "store is tombstone" };
   // The record was rebuilt from the store's data; the refusal makes the store register.
-  if (known.meta.address === "")
+  if (!hasRegistered(known.meta))
     return { kind: "unknown", message: `store ${id} must register again` };
   if (stats.startTime !== 0 && stats.startTime < known.instanceStartTime) {
     const message =

@@ -8,6 +8,7 @@
  * - A store hears that a capability is in use only when that is on disk.
  */
 import { BUILD_ID, type Logger, OWN_CAPABILITIES, understands } from "../../base/index.js";
+import type { CapabilityState } from "../../region/index.js";
 import {
   type BasicCluster,
   checkCapabilities,
@@ -23,13 +24,6 @@ export interface CapabilityDeps {
   readonly basic: BasicCluster;
   readonly logger: Logger;
   readonly onFatal: (error: Error) => void;
-}
-
-/** What PD knows about one of its own capabilities. */
-export interface CapabilityState {
-  readonly name: string;
-  readonly isInUse: boolean;
-  readonly lackingStoreIds: number[];
 }
 
 export class ClusterCapabilities {
@@ -60,7 +54,7 @@ export class ClusterCapabilities {
       (name) =>
         !this.inUse.has(name) &&
         understands(BUILD_ID, name) &&
-        storesLacking(stores, name).length === 0,
+        storesLacking(stores, name).lackingStoreIds.length === 0,
     );
     for (const name of fresh) {
       this.inUse.add(name);
@@ -69,7 +63,7 @@ export class ClusterCapabilities {
     const states = OWN_CAPABILITIES.map((name) => ({
       name,
       isInUse: this.inUse.has(name),
-      lackingStoreIds: storesLacking(stores, name),
+      ...storesLacking(stores, name),
     }));
     await this.kvWriter.save(fresh.map((name) => recordChange(this.prefix, name, {})));
     return states;

@@ -13,6 +13,7 @@ import {
   errorMessage,
   heldBackText,
   OWN_CAPABILITIES,
+  olderStoreIds,
   type Timers,
 } from "../../base/index.js";
 import type { CapabilityState, PdFailure } from "../../region/index.js";
@@ -66,20 +67,27 @@ export class StoreCapabilities {
   allows(capability: Capability): boolean {
     if (this.deps.pd.agreeOnCapabilities === undefined) return true;
     const state = this.stateOf(capability);
-    if (state === undefined || state.lackingStoreIds.length > 0) return false;
-    return state.isInUse || !CAPABILITIES[capability].isLasting;
+    if (state === undefined) return false;
+    // Every store understood it at its first use, also one that a rebuilt PD has not heard from.
+    if (state.isInUse) return olderStoreIds(state).length === 0;
+    return state.lackingStoreIds.length === 0 && !CAPABILITIES[capability].isLasting;
   }
 
   /** Returns why the capability may not be used now, or undefined. */
   heldBack(capability: Capability): HeldBack | undefined {
     if (this.allows(capability)) return undefined;
     const { failure } = this;
-    const lacking = this.stateOf(capability)?.lackingStoreIds ?? [];
-    if (lacking.length > 0) return { message: heldBackText(capability, lacking), isPassing: false };
+    const state = this.stateOf(capability);
+    if (state !== undefined && state.lackingStoreIds.length > 0) {
+      return {
+        message: heldBackText(capability, state),
+        isPassing: olderStoreIds(state).length === 0,
+      };
+    }
     if (failure?.kind === "unavailable") {
       return { message: `${capability} needs PD's consent: ${failure.message}`, isPassing: true };
     }
-    if (this.stateOf(capability) !== undefined) {
+    if (state !== undefined) {
       return { message: `${capability} needs PD's consent`, isPassing: true };
     }
     const answer = failure === undefined ? "" : ` (${failure.message})`;

@@ -42,6 +42,14 @@ export class Consent {
     this.capabilities = this.newAccount();
   }
 
+  /** Leaves of a store what `pd recover` writes. */
+  rebuild(id: number, isLost = false): void {
+    const store = scheduleStore(id, {});
+    const meta = { ...store.meta, address: "", gitHash: "", physicallyDestroyed: isLost };
+    this.basic.putStore({ ...store, meta });
+    this.forget();
+  }
+
   private newAccount(): ClusterCapabilities {
     const deps = { kv: EMPTY_KV, basic: this.basic, logger: NULL_LOGGER, onFatal: () => {} };
     return new ClusterCapabilities(1n, deps);

@@ -132,6 +132,41 @@ test("a store registers again with a PD that remembers it from before its upgrad
   assert.equal([...cluster.pd.stores.keys()], [2]);
 });
 
+function capabilitiesUnder(pd: FakePd, onInUse?: (name: string) => void): StoreCapabilities {
+  const deps = {
+    pd: pd as StoreCapabilityDeps["pd"],
+    timers: new FakeTimers(),
+    register: async () => {},
+    onInUse,
+  };
+  return new StoreCapabilities({ storeId: 1, intervalMs: 1000 }, deps);
+}
+
+test("a store that a rebuilt PD has not heard from delays a first use, and nothing else", async () => {
+  const pd = new FakePd();
+  const consent = new Consent(pd);
+  const capabilities = capabilitiesUnder(pd);
+  assert.is(await capabilities.acquire("txn-expiry"), undefined);
+  consent.rebuild(2);
+  consent.rebuild(3, true);
+  assert.equal(await capabilities.acquire("merge"), {
+    message: "merge waits for store 2 to register with the rebuilt PD: start or remove it",
+    isPassing: true,
+  });
+  assert.equal(
+    [capabilities.allows("txn-expiry"), capabilities.allows("hibernate")],
+    [true, false],
+  );
+  consent.register(4, "oldest");
+  assert.equal(await capabilities.acquire("merge"), {
+    message: "merge is off because store 4 runs an older version of Rutile: upgrade or remove it",
+    isPassing: false,
+  });
+  assert.not.ok(capabilities.allows("txn-expiry"));
+  for (const id of [2, 4]) consent.register(id, "this");
+  assert.is(await capabilities.acquire("merge"), undefined, "the lost store does not count");
+});
+
 test("a store uses a lasting capability only after it has noted that on its disk", async () => {
   const pd = new FakePd();
   new Consent(pd);
@@ -141,13 +176,7 @@ test("a store uses a lasting capability only after it has noted that on its disk
     if (isFull) throw new Error("no space left");
     noted.push(name);
   };
-  const deps = {
-    pd: pd as StoreCapabilityDeps["pd"],
-    timers: new FakeTimers(),
-    register: async () => {},
-    onInUse,
-  };
-  const capabilities = new StoreCapabilities({ storeId: 1, intervalMs: 1000 }, deps);
+  const capabilities = capabilitiesUnder(pd, onInUse);
   const heldBack = await capabilities.acquire("txn-expiry");
   assert.equal([heldBack?.isPassing, capabilities.allows("txn-expiry")], [true, false]);
   assert.match(heldBack?.message ?? "", "cannot note it in its data directory: no space left");

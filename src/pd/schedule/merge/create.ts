@@ -20,7 +20,7 @@ export function mergeRegionsOperator(
   info: { readonly desc: string; readonly kind: "admin" | "merge" },
 ): Built {
   const lacking = storesLacking(context.cluster.basic.getStores(), "merge");
-  if (lacking.length > 0) return err(heldBackText("merge", lacking));
+  if (lacking.lackingStoreIds.length > 0) return err(heldBackText("merge", lacking));
   for (const { leader, meta } of [source, target]) {
     if (leader === undefined) return err(`region ${meta.id} has no leader`);
     if (inJointState(meta.peers)) return err(`region ${meta.id} is in a joint state`);
