@@ -13,6 +13,11 @@ export class FrameWriter {
     return this.end;
   }
 
+  /** The whole buffer, of whole words. Each write may replace it. */
+  get memory(): Uint8Array {
+    return this.buffer;
+  }
+
   start(): this {
     this.end = 0;
     return this;
@@ -33,6 +38,13 @@ export class FrameWriter {
     this.buffer.set(bytes, this.end + 4);
     this.end += 4 + bytes.length;
     return this;
+  }
+
+  /** As `sized`, for bytes that the caller writes into `memory`. Returns their offset. */
+  room(length: number): number {
+    this.u32(length).reserve(length);
+    this.end += length;
+    return this.end - length;
   }
 
   /** Appends u32 length + 1, the byte `prefix` and the bytes. */
@@ -83,7 +95,7 @@ export class FrameWriter {
   }
 
   private resize(bytes: number): void {
-    const buffer = new Uint8Array(bytes);
+    const buffer = new Uint8Array(4 * Math.ceil(bytes / 4));
     buffer.set(this.frame());
     this.buffer = buffer;
     this.view = new DataView(buffer.buffer);

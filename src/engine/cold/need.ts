@@ -54,7 +54,7 @@ export interface Found {
 /** The answers to a list of needs, in its order. */
 export interface JobAnswers {
   readonly found: (Found | Error)[];
-  /** The time in the thread that has read. */
+  /** The time in the thread that has read; 0 if it knows that it has not waited for the disk. */
   readonly tookMs: number;
 }
 
@@ -141,8 +141,19 @@ export class AnswerWriter {
     this.begin();
   }
 
-  get hasEntries(): boolean {
-    return this.count > 0;
+  /** Where the rooms lie, until the next call. */
+  get memory(): Uint8Array {
+    return frame.memory;
+  }
+
+  /** With `valueRoom` after it, adds an entry whose bytes the caller writes. Both return their offset. */
+  keyRoom(length: number): number {
+    return frame.room(length);
+  }
+
+  valueRoom(length: number): number {
+    this.count++;
+    return frame.room(length);
   }
 
   entry(key: Uint8Array | string, value: Uint8Array | string): void {
@@ -170,7 +181,7 @@ export class AnswerWriter {
 
   /** Ends an answer with an error. After entries it is left out: the reader may not come that far. */
   fail({ code, message }: { readonly code: string; readonly message: string }): void {
-    if (this.hasEntries) {
+    if (this.count > 0) {
       this.end(false);
       return;
     }

@@ -25,6 +25,9 @@ const LIBROCKSDB = {
   rocksdb_free: ["void", POINTER],
   rocksdb_cancel_all_background_work: ["void", POINTER, BYTE],
   rocksdb_get: [POINTER, POINTER, POINTER, POINTER, SIZE, POINTER, POINTER],
+  rocksdb_get_pinned: [POINTER, POINTER, POINTER, POINTER, SIZE, POINTER],
+  rocksdb_pinnableslice_value: [POINTER, POINTER, POINTER],
+  rocksdb_pinnableslice_destroy: ["void", POINTER],
   rocksdb_key_may_exist: [
     BYTE,
     POINTER,
@@ -117,6 +120,7 @@ const LIBROCKSDB = {
 } as const satisfies Record<string, Signature>;
 
 const LIBC = {
+  getrusage: [INT, INT, POINTER],
   memcpy: [POINTER, POINTER, POINTER, SIZE],
   strnlen: [SIZE, POINTER, SIZE],
 } as const satisfies Record<string, Signature>;

@@ -1,11 +1,16 @@
 /** Makes the snapshots of an engine in memory miss as those of a binding on disk do (src/engine/cold). */
-import type { Prng } from "../../../src/base/index.js";
+import type { Prng, TikvError } from "../../../src/base/index.js";
 import { ARENA_UNKNOWN, UNKNOWN } from "../../../src/engine/arena_get.js";
+import { cfKey, cfOfPrefix } from "../../../src/engine/cf.js";
 import { type Asked, type DiskSnapshot, Fetcher } from "../../../src/engine/cold/fetcher.js";
-import { AnswerWriter, decodeAnswers, type JobAnswers } from "../../../src/engine/cold/need.js";
-import { serveNeeds } from "../../../src/engine/cold/serve.js";
+import {
+  AnswerWriter,
+  decodeAnswers,
+  type JobAnswers,
+  type Need,
+} from "../../../src/engine/cold/need.js";
 import { ColdSnapshot } from "../../../src/engine/cold/snapshot.js";
-import type { Engine, PointReads, Snapshot } from "../../../src/engine/index.js";
+import type { CfName, Engine, PointReads, Snapshot } from "../../../src/engine/index.js";
 
 export interface ColdDiskOptions {
   readonly prng: Prng;
@@ -15,6 +20,34 @@ export interface ColdDiskOptions {
   readonly cutsShort: boolean;
   /** Resolves when the disk answers a job. */
   readonly delay: () => Promise<unknown>;
+}
+
+function serve(snapshot: Snapshot, need: Need, answers: AnswerWriter): void {
+  const reverse = need.kind === "reverse";
+  const [start, end] = reverse ? [need.bound, need.key] : [need.key, need.bound];
+  const cf = cfOfPrefix(start[0]) as CfName;
+  const [lower, upper] = [start.subarray(1), end.subarray(1)];
+  if (need.kind === "point") {
+    answers.value(snapshot.get(cf, lower));
+    return;
+  }
+  const iter = snapshot.iterate(cf, { lower, upper, skipMax: need.skipMax || undefined });
+  try {
+    let { bytes, items } = need;
+    for (
+      reverse ? iter.seekToLast() : iter.seekToFirst();
+      iter.valid;
+      reverse ? iter.prev() : iter.next()
+    ) {
+      const [key, value] = [cfKey(cf, iter.key()), iter.value()];
+      answers.entry(key, value);
+      bytes -= key.length + value.length;
+      if (--items <= 0 || bytes <= 0) break;
+    }
+    answers.end(!iter.valid);
+  } finally {
+    iter.close();
+  }
 }
 
 export class ColdDisk {
@@ -76,7 +109,12 @@ export class ColdDisk {
     this.isFetching = true;
     for (const { need, order } of job) {
       const items = cutsShort ? Math.min(need.items, prng.pick([1, 3, 40, 700])) : need.items;
-      serveNeeds(order.source, [{ ...need, items }], answers);
+      try {
+        serve(order.source, { ...need, items }, answers);
+      } catch (error) {
+        const { code = "", message } = error as TikvError;
+        answers.fail({ code, message });
+      }
     }
     this.isFetching = false;
     const bytes = answers.finish(1);
