@@ -6,16 +6,14 @@
  * work, so the call could free its memory. A thread that ends then keeps its directory locked.
  */
 import { isMainThread } from "node:worker_threads";
-import { LIBC_NAME, loadKoffi } from "./koffi.js";
+import { IS_NODE } from "../host/index.js";
+import { LIBC_NAME, loadLibrary } from "./koffi.js";
 
 const WORD = "uintptr_t";
 const RTLD_NOW = 2;
 
 /** Whether atThreadExit() has an effect. */
-export const HAS_THREAD_EXIT =
-  !isMainThread &&
-  process.platform === "linux" &&
-  ("bun" in process.versions || "deno" in process.versions);
+export const HAS_THREAD_EXIT = !isMainThread && process.platform === "linux" && !IS_NODE;
 
 interface ExitCall {
   readonly address: number;
@@ -29,7 +27,7 @@ const keys: number[] = [];
 let helpers = 0;
 
 function loadLibc() {
-  const library = loadKoffi().load(LIBC_NAME);
+  const library = loadLibrary(LIBC_NAME);
   return {
     open: library.func("dlopen", WORD, ["const char *", "int"]),
     addressOf: library.func("dlsym", WORD, [WORD, "const char *"]),

@@ -8,6 +8,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   base: 0,
   pb: 1,
   timers: 1,
+  host: 1,
   kernel: 1,
   config: 1,
   sst: 1,

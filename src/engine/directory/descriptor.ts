@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { closeSync, constants, openSync } from "node:fs";
 import { constants as system } from "node:os";
 import { getSystemErrorName } from "node:util";
-import { LIBC_NAME, loadKoffi } from "../koffi.js";
+import { LIBC_NAME, loadKoffi, loadLibrary } from "../koffi.js";
 import { atThreadExit, HAS_THREAD_EXIT } from "../thread_exit.js";
 
 /** Means nothing for a directory. It tells an owner's descriptor from that of a program that lists files. */
@@ -105,7 +105,7 @@ function lockByProgram(fd: number): Attempt {
 function loadLibc(): Libc | undefined {
   try {
     const koffi = loadKoffi();
-    const library = koffi.load(LIBC_NAME);
+    const library = loadLibrary(LIBC_NAME);
     return {
       open: library.func("open", "int", ["const char *", "int"]),
       close: library.func("close", "int", ["int"]),

@@ -7,7 +7,7 @@
 import { readFileSync } from "node:fs";
 import { errorMessage, TikvError } from "../../base/index.js";
 import { installCommand } from "../install_hint.js";
-import { type Koffi, LIBC_NAME, loadKoffi } from "../koffi.js";
+import { type Koffi, LIBC_NAME, loadKoffi, loadLibrary } from "../koffi.js";
 import { libraryCandidates } from "./find.js";
 
 const POINTER = "uintptr_t";
@@ -216,15 +216,15 @@ function load(file?: string): Librocksdb {
 function bind(name: string): Librocksdb {
   const functions: Record<string, NativeCall> = {};
   const declare = (
-    library: ReturnType<typeof koffi.load>,
+    library: ReturnType<typeof loadLibrary>,
     table: Readonly<Record<string, Signature>>,
   ): void => {
     for (const [symbol, [result, ...parameters]] of Object.entries(table)) {
       functions[symbol] = library.func(symbol, result, [...parameters]) as NativeCall;
     }
   };
-  declare(koffi.load(name), LIBROCKSDB);
-  declare(koffi.load(LIBC_NAME), LIBC);
+  declare(loadLibrary(name), LIBROCKSDB);
+  declare(loadLibrary(LIBC_NAME), LIBC);
   return { ...functions, file: name, version: versionOf(name) } as Librocksdb;
 }
 

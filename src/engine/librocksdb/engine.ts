@@ -6,8 +6,8 @@
  * Not here: the marker of the directory (format.ts) and its checks (check/). Hot path.
  */
 
-import { isMainThread } from "node:worker_threads";
 import { compareBytes, type KeyRange, KIB } from "../../base/index.js";
+import { guardExit } from "../../host/index.js";
 import { representationCount } from "../batch_index.js";
 import { RangeCache } from "../cache/range_cache.js";
 import { cfKey, cfUpperBound } from "../cf.js";
@@ -40,7 +40,6 @@ import type {
 import { WriteQueue } from "../write_queue.js";
 import { allocateFixed, type Librocksdb, loadLibrocksdb } from "./api.js";
 import { Compactor } from "./compactor.js";
-import { openExitGate } from "./exit_gate.js";
 import { MultiGet } from "./multi_get.js";
 import { loadU64, NativeDatabase, statusError, storeU64, takeText } from "./native.js";
 import { withNativeOptions } from "./options.js";
@@ -118,12 +117,8 @@ function stopAtExit(database: NativeDatabase): void {
   openDatabases.add(database);
   if (exitHooked) return;
   exitHooked = true;
-  const closeGate =
-    isMainThread && !("bun" in process.versions || "deno" in process.versions)
-      ? openExitGate()
-      : undefined;
+  guardExit();
   process.on("exit", () => {
-    closeGate?.();
     for (const { api, db } of openDatabases) api.rocksdb_cancel_all_background_work(db, 1);
   });
 }

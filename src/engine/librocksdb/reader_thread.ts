@@ -4,7 +4,6 @@ import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "../../base/index.js";
 import type { LentSnapshot } from "../types.js";
 import { loadLibrocksdb } from "./api.js";
-import { throughExitGate } from "./exit_gate.js";
 import { FetchJob } from "./fetch_job.js";
 import { NativeDatabase } from "./native.js";
 
@@ -12,7 +11,7 @@ const { db, library, path } = workerData as Omit<LentSnapshot, "snapshot">;
 const port = parentPort;
 assert(port !== null, "this program is a thread");
 // Before the first job, whose time is taken for that of the disk.
-const database = throughExitGate(() => new NativeDatabase(loadLibrocksdb(library), path, db));
+const database = new NativeDatabase(loadLibrocksdb(library), path, db);
 
 port.on("message", (job: Uint8Array) => {
   const bytes = new FetchJob(database, job).answer();

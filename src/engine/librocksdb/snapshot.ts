@@ -17,7 +17,6 @@ import type {
   Snapshot,
 } from "../types.js";
 import { loadLibrocksdb } from "./api.js";
-import { throughExitGate } from "./exit_gate.js";
 import { LibrocksdbIter } from "./iter.js";
 import { MultiGet } from "./multi_get.js";
 import { NativeDatabase } from "./native.js";
@@ -159,7 +158,7 @@ const borrowed = new Map<number, { database: NativeDatabase; multi: MultiGet }>(
 export function openLentSnapshot({ db, library, path, snapshot }: LentSnapshot): Snapshot {
   let known = borrowed.get(db);
   if (known === undefined) {
-    const database = throughExitGate(() => new NativeDatabase(loadLibrocksdb(library), path, db));
+    const database = new NativeDatabase(loadLibrocksdb(library), path, db);
     known = { database, multi: new MultiGet(database) };
     borrowed.set(db, known);
   }

@@ -5,7 +5,8 @@
  */
 
 import { isMainThread } from "node:worker_threads";
-import { LIBC_NAME, loadKoffi } from "../koffi.js";
+import { IS_NODE } from "../../host/index.js";
+import { LIBC_NAME, loadLibrary } from "../koffi.js";
 import { atThreadExit, HAS_THREAD_EXIT } from "../thread_exit.js";
 
 const RTLD_NOW = 2;
@@ -26,10 +27,9 @@ const NEVER: AtThreadEnd = () => () => {};
 /** `library` stays loaded from here on. Without effect on the main thread. */
 export function threadEndOf(library: string): AtThreadEnd {
   if (HAS_THREAD_EXIT) return (name, argument) => atThreadExit(library, name, argument);
-  if (isMainThread || "bun" in process.versions || "deno" in process.versions) return NEVER;
+  if (isMainThread || !IS_NODE) return NEVER;
   try {
-    const koffi = loadKoffi();
-    const [libc, node] = [koffi.load(LIBC_NAME), koffi.load(null)];
+    const [libc, node] = [loadLibrary(LIBC_NAME), loadLibrary(null)];
     const handle = libc.func("dlopen", WORD, ["const char *", "int"])(library, RTLD_NOW);
     const addressOf = libc.func("dlsym", WORD, [WORD, "const char *"]);
     const isolate = node.func(CURRENT_ISOLATE, WORD, [])();

@@ -7,6 +7,7 @@
 import { promisify } from "node:util";
 import { MIB } from "../../base/index.js";
 import { loadKoffi } from "../../engine/index.js";
+import { IS_NODE } from "../../host/index.js";
 
 const CHECK_MS = 1000;
 /** Less is not worth the page faults when it is needed again. */
@@ -42,8 +43,7 @@ function loadTrim(): (() => Promise<unknown>) | undefined {
 
 /** Goes on for the life of the process, and does not keep it alive. */
 export function giveBackFreeMemory(): void {
-  if (process.platform !== "linux" || "bun" in process.versions || "deno" in process.versions)
-    return;
+  if (process.platform !== "linux" || !IS_NODE) return;
   const resident = (): Resident => ({ bytes: process.memoryUsage.rss(), atMs: performance.now() });
   let before = resident();
   let after = before;

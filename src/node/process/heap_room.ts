@@ -8,6 +8,7 @@
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from "node:perf_hooks";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { MIB } from "../../base/index.js";
+import { IS_NODE } from "../../host/index.js";
 
 /** V8 collects the young generation at 32 MiB of new buffers, and frees them somewhat later. */
 const ROOM_BYTES = 128 * MIB;
@@ -23,7 +24,7 @@ export function growingPercent(heapBytes: number, memoryBytes: number): number {
 
 /** Call it after the start: V8 rejects cached code once a flag has changed. */
 export function keepHeapRoom(memoryBytes: number): void {
-  if ("bun" in process.versions || "deno" in process.versions) return;
+  if (!IS_NODE) return;
   if (process.execArgv.some((flag) => /^--heap.growing.percent/.test(flag))) return;
   let percent = 0;
   const adjust = (): void => {

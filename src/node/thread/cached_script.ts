@@ -18,6 +18,7 @@ import { dirname, join } from "node:path";
 import { runInThisContext, Script } from "node:vm";
 import { threadId } from "node:worker_threads";
 import { crc32 } from "node:zlib";
+import { IS_NODE } from "../../host/index.js";
 
 export interface CachedScript {
   readonly name: string;
@@ -35,7 +36,7 @@ export function runCached(folder: string, { cacheFolder, hash, name }: CachedScr
   const filename = join(folder, name);
   const load = createRequire(filename);
   const source = readFileSync(filename, "latin1");
-  if ("bun" in process.versions || "deno" in process.versions) {
+  if (!IS_NODE) {
     runInThisContext(source, filename)(load, filename);
     return;
   }

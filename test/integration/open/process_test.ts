@@ -2,7 +2,7 @@
  * What open() does to the process of a user, and to a directory that other processes use too.
  *
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @seconds 8
+ * @seconds 11
  * @full
  */
 import { readFileSync } from "node:fs";
@@ -44,6 +44,21 @@ each(
     assert.is(await program.output(), "true 1 v");
   },
 );
+
+each("a program that exits while its store loads C libraries keeps its exit code", async () => {
+  for (const library of ["koffi", binding === "librocksdb" ? binding : ".node"]) {
+    for (const delayMs of [0, 2, 5]) {
+      const program = new UserProgram(
+        `import { readFileSync } from "node:fs";
+        const exit = () => setTimeout(() => process.exit(3), ${delayMs});
+        setInterval(() => readFileSync("/proc/self/maps", "utf8").includes("${library}") && exit(), 1);
+        ${OPEN} exit();`,
+        tmpDir("open"),
+      );
+      assert.equal([await program.ended, program.stderr], [3, ""]);
+    }
+  }
+});
 
 each(
   "a second process is told what to do; what was acknowledged outlives kill -9 and exit",

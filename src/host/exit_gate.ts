@@ -1,8 +1,9 @@
 /**
- * Keeps the exit of the process apart from threads that load the library. An exit terminates all threads,
- * and koffi aborts the process if that happens while it declares functions.
+ * Keeps the exit of the process apart from threads that load a C library. An exit terminates all threads,
+ * and koffi aborts the process if that happens while it loads or declares functions.
  */
-import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
+import { getEnvironmentData, isMainThread, setEnvironmentData } from "node:worker_threads";
+import { IS_NODE } from "./runtime.js";
 
 const NAME = "rutile.exit-gate";
 /** The shared words: the number of threads that load, and 1 once the process exits. */
@@ -11,21 +12,23 @@ const CLOSED = 1;
 /** A thread that was terminated never leaves. */
 const WAIT_MS = 2000;
 
-/** Guards the threads that this one starts from here on. Returns the function to call at the exit. */
-export function openExitGate(): () => void {
+/** Guards the threads that this one starts from here on. Idempotent. */
+export function guardExit(): void {
+  if (!IS_NODE || getEnvironmentData(NAME) !== undefined) return;
   const gate = new Int32Array(new SharedArrayBuffer(8));
   setEnvironmentData(NAME, gate);
-  return () => {
+  process.on("exit", () => {
     Atomics.store(gate, CLOSED, 1);
     for (let count = Atomics.load(gate, LOADING); count > 0; count = Atomics.load(gate, LOADING)) {
       if (Atomics.wait(gate, LOADING, count, WAIT_MS) === "timed-out") return;
     }
-  };
+  });
 }
 
 /** Runs `load`, and an exit waits for it. Throws if the exit has begun. */
 export function throughExitGate<T>(load: () => T): T {
-  const gate = getEnvironmentData(NAME) as Int32Array | undefined;
+  const gate =
+    IS_NODE && !isMainThread ? (getEnvironmentData(NAME) as Int32Array | undefined) : undefined;
   if (gate === undefined) return load();
   Atomics.add(gate, LOADING, 1);
   try {
