@@ -13,14 +13,11 @@ import {
   FOOTER_MAGIC_AT,
   FOOTER_VERSION_AT,
   type Handle,
-  KEY_TRAILER_BYTES,
   MAGIC,
   PROPERTIES_BLOCK,
   TRAILER,
 } from "./format.js";
-
-/** The higher types of index have two levels, or first keys. */
-const INDEX_TYPE_MAX = 1;
+import { handleOf, IndexCursor } from "./index_cursor.js";
 
 /** Bytes that lie inside the file. */
 export interface Span {
@@ -51,6 +48,19 @@ export class TableReader {
 
   /** Yields each span that it needs, takes its bytes, and returns the index. Call it first. */
   *readIndex(): Generator<Span, TableIndex, Uint8Array> {
+    const { cursor, metaBlocks } = yield* this.openIndex();
+    const blocks: IndexEntry[] = [];
+    while (cursor.next())
+      blocks.push({ offset: cursor.offset, size: cursor.size, bound: cursor.bound() });
+    return { blocks, metaBlocks };
+  }
+
+  /** As `readIndex`, for a caller that walks a large index a part at a time. */
+  *openIndex(): Generator<
+    Span,
+    { cursor: IndexCursor } & Pick<TableIndex, "metaBlocks">,
+    Uint8Array
+  > {
     try {
       const at = this.sizeBytes - FOOTER;
       if (at < 0) throw damaged(this.file, 0, "it is shorter than a footer");
@@ -61,7 +71,7 @@ export class TableReader {
       if (place === undefined) throw damaged(this.file, metaIndex.offset, "it has no properties");
       const properties = yield* this.readNamed(place);
       const block = this.contents(index, yield this.spanOf(index));
-      return { blocks: this.blocksOf(block, index.offset, properties), metaBlocks };
+      return { cursor: new IndexCursor(this.file, block, index.offset, properties), metaBlocks };
     } catch (error) {
       throw namingFile(this.file, error);
     }
@@ -131,38 +141,4 @@ export class TableReader {
     while (cursor.next()) values.set(utf8Decode(cursor.key), new ByteReader(cursor.value));
     return values;
   }
-
-  private blocksOf(
-    index: Uint8Array,
-    indexAt: number,
-    properties: ReadonlyMap<string, ByteReader>,
-  ): IndexEntry[] {
-    const number = (name: string): number | undefined =>
-      properties.get(`rocksdb.${name}`)?.varint();
-    const type = properties.get("rocksdb.block.based.table.index.type")?.u32() ?? 0;
-    if (type > INDEX_TYPE_MAX) throw damaged(this.file, indexAt, `index type ${type}`);
-    const isDeltaEncoded = number("index.value.is.delta.encoded") === 1;
-    const trailer = number("index.key.is.user.key") === 1 ? 0 : KEY_TRAILER_BYTES;
-    const cursor = new BlockCursor(index, !isDeltaEncoded);
-    const blocks: IndexEntry[] = [];
-    let end = 0;
-    while (cursor.next()) {
-      const reader = isDeltaEncoded ? cursor.reader : new ByteReader(cursor.value);
-      const { offset, size } =
-        isDeltaEncoded && cursor.shared > 0
-          ? { offset: end, size: (blocks.at(-1)?.size ?? 0) + reader.signedVarint() }
-          : handleOf(reader);
-      if (offset !== end || size < 0) throw damaged(this.file, indexAt, "its index has a gap");
-      end += size + TRAILER;
-      const { key } = cursor;
-      blocks.push({ offset, size, bound: key.slice(0, key.length - trailer) });
-    }
-    const dataBytes = number("data.size") ?? end;
-    if (end === dataBytes) return blocks;
-    throw damaged(this.file, indexAt, `its index covers ${end} of ${dataBytes} bytes`);
-  }
-}
-
-function handleOf(reader: ByteReader): Handle {
-  return { offset: reader.varint(), size: reader.varint() };
 }

@@ -12,7 +12,6 @@ import {
   KIND_PUT,
   type Span,
   TableReader,
-  TRAILER,
 } from "../../sst/index.js";
 import { cfOfPrefix } from "../cf.js";
 import type { TableSample } from "../types.js";
@@ -56,7 +55,7 @@ export async function* sampleTable(
       await handle.read(bytes, 0, length, offset);
       return bytes;
     };
-    yield* drawFrom(new TableReader(file, sizeBytes, ENGINE_TABLES), read, sizeBytes / DRAWS);
+    yield* drawFrom(new TableReader(file, sizeBytes, ENGINE_TABLES), read, sizeBytes);
   } finally {
     await handle.close();
   }
@@ -65,25 +64,25 @@ export async function* sampleTable(
 async function* drawFrom(
   table: TableReader,
   read: (span: Span) => Promise<Uint8Array>,
-  partBytes: number,
+  sizeBytes: number,
 ): AsyncGenerator<TableSample, void> {
-  const steps = table.readIndex();
+  const steps = table.openIndex();
   let step = steps.next();
   while (step.done !== true) step = steps.next(await read(step.value));
-  const { blocks } = step.value;
-  const dataBytes = blocks.reduce((sum, { size }) => sum + size + TRAILER, 0);
+  const { cursor } = step.value;
+  const { dataBytes = sizeBytes } = cursor;
   const placeOf = (draw: number): number =>
     ((draw + (((draw + 1) * GOLDEN_RATIO) % 1)) / DRAWS) * dataBytes;
-  let draw = 0;
-  for (const handle of blocks) {
-    const storedBytes = handle.size + TRAILER;
+  // An index has tens of thousands of entries. The reads cut its walk into short turns of the event loop.
+  for (let draw = 0, place = placeOf(0); cursor.next(); ) {
+    if (draw === DRAWS || place >= cursor.end) continue;
+    const storedBytes = cursor.end - cursor.offset;
     const shares: number[] = [];
-    for (; draw < DRAWS && placeOf(draw) < handle.offset + storedBytes; draw++) {
-      shares.push((placeOf(draw) - handle.offset) / storedBytes);
+    for (; draw < DRAWS && place < cursor.end; place = placeOf(++draw)) {
+      shares.push((place - cursor.offset) / storedBytes);
     }
-    if (shares.length === 0) continue;
-    const block = table.contents(handle, await read(table.spanOf(handle)));
-    yield* drawInBlock(block, shares, storedBytes, partBytes);
+    const block = table.contents(cursor, await read(table.spanOf(cursor)));
+    yield* drawInBlock(block, shares, storedBytes, sizeBytes / DRAWS);
   }
 }
 
