@@ -217,6 +217,35 @@ check("a read that is larger than the caches needs few runs", async () => {
   await engine.close();
 });
 
+check(
+  "seeks load more pages of versions at a time only while they want different ones",
+  async () => {
+    const engine = await open(4 * MIB);
+    const batch = engine.newWriteBatch();
+    for (let n = 0; n < 20_000; n++) batch.put("write", utf8(keyOf(n)), new Uint8Array(20));
+    await engine.write(batch, { sync: false });
+    let next = 0;
+    /** Returns the pages that 40 seeks load. A page has 16 entries. */
+    const loadsOf = async (gap: number): Promise<number> => {
+      const keys = Array.from({ length: 40 }, (_, i) => utf8(keyOf(next + gap * i)));
+      next += 40 * gap + 50;
+      const [snapshot, before] = [engine.snapshot(), engine.stats().rangeCache?.loads ?? 0];
+      await readThrough(snapshot, () => {
+        const iter = snapshot.iterate("write", { lower: EMPTY_BYTES, upper: EMPTY_BYTES });
+        for (const key of keys) iter.seek(key);
+        iter.close();
+      });
+      snapshot.close();
+      return (engine.stats().rangeCache?.loads ?? 0) - before;
+    };
+    for (let round = 0; round < 3; round++) await loadsOf(50);
+    assert.is(await loadsOf(50), 24);
+    await loadsOf(1);
+    assert.is(await loadsOf(50), 4);
+    await engine.close();
+  },
+);
+
 check("a snapshot that is read in slices frees what it has passed", async () => {
   const engine = await filled(4000, 1000);
   const snapshot = engine.snapshot();

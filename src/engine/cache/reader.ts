@@ -45,10 +45,6 @@ export interface Bounds extends KeyRange {
 /** Whether a miss may load a page: never, at a place that was sought, or as a scan goes on. */
 export type Loading = "never" | "sought" | "onward";
 
-/** Most pages that one snapshot loads at places that it seeks; each load holds up the event loop. */
-const SOUGHT_LOADS_MAX = 4;
-/** While so many loads wait, a seek begins no other: readers that miss together often want the same page. */
-const WAITING_LOADS_MAX = 4;
 /** One snapshot loads at most this share of the capacity, so that one scan cannot fill the cache. */
 const CAPACITY_SHARE_MAX = 1 / 4;
 /** Most deleted entries that a load passes outside the reader's bounds, where the binding can tell. */
@@ -60,6 +56,7 @@ const READER_NUMBERS = 1 << 30;
 export class CacheReader {
   private soughtLoads = 0;
   private loads = 0;
+  private neededLoads = 0;
   private readonly number: number;
   /** The keys of the loads that are paid for and wait for the disk. The reader's next run finishes them. */
   private waiting: Uint8Array[] | undefined;
@@ -113,7 +110,9 @@ export class CacheReader {
 
   /** Gives up the loads that wait. */
   close(): void {
-    this.host.waitingLoads -= this.waiting?.length ?? 0;
+    if (this.waiting === undefined) return;
+    this.host.waitingLoads -= this.waiting.length;
+    this.host.credit.onWaitsEnded(this.neededLoads, this.waiting.length);
     this.waiting = undefined;
   }
 
@@ -136,13 +135,14 @@ export class CacheReader {
     if (index < 0) return false;
     waiting.splice(index, 1);
     this.host.waitingLoads--;
+    this.neededLoads++;
     return true;
   }
 
   private mayLoad(loading: Loading, prefix: number): boolean {
     if (loading === "never" || this.source === undefined) return false;
-    if (loading === "sought" && this.soughtLoads >= SOUGHT_LOADS_MAX) return false;
-    if (loading === "sought" && this.host.waitingLoads >= WAITING_LOADS_MAX) return false;
+    const sought = Math.max(this.soughtLoads, this.host.waitingLoads);
+    if (loading === "sought" && sought >= this.host.credit.loadsAtOnce(prefix)) return false;
     const { capacityBytes, pageBytes } = this.host.limits;
     if (this.loads * pageBytes > capacityBytes * CAPACITY_SHARE_MAX) return false;
     const { credit, hasRoom } = this.host;
