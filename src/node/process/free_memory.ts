@@ -9,7 +9,8 @@ import { MIB } from "../../base/index.js";
 import { loadKoffi } from "../../engine/index.js";
 import { IS_NODE } from "../../host/index.js";
 
-const CHECK_MS = 1000;
+/** A busy store soon needs again what it has given back, and pays a page fault for each 4 KiB. */
+const CHECK_MS = 10_000;
 /** Less is not worth the page faults when it is needed again. */
 const WORTH_BYTES = 16 * MIB;
 /** Memory can become free without a change in the size of the process. */
@@ -42,7 +43,7 @@ function loadTrim(): (() => Promise<unknown>) | undefined {
 }
 
 /** Goes on for the life of the process, and does not keep it alive. */
-export function giveBackFreeMemory(): void {
+export function giveBackFreeMemory(checkMs = CHECK_MS): void {
   if (process.platform !== "linux" || !IS_NODE) return;
   const resident = (): Resident => ({ bytes: process.memoryUsage.rss(), atMs: performance.now() });
   let before = resident();
@@ -59,5 +60,5 @@ export function giveBackFreeMemory(): void {
     timer.refresh();
   };
   // Reading the size needs a file descriptor, and a process that has none left must go on.
-  const timer = setTimeout(() => check().catch(() => timer.refresh()), CHECK_MS).unref();
+  const timer = setTimeout(() => check().catch(() => timer.refresh()), checkMs).unref();
 }

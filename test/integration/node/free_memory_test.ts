@@ -26,7 +26,7 @@ withGlibc("the holes between live buffers leave the process", () => {
   const program = `
     import { setTimeout as sleep } from "node:timers/promises";
     import { giveBackFreeMemory } from "${source}";
-    giveBackFreeMemory();
+    giveBackFreeMemory(200);
     let buffers = Array.from({ length: 4000 }, () => Buffer.alloc(40_000, 1));
     const most = process.memoryUsage.rss();
     buffers = buffers.filter((_, i) => i % 20 === 19);
