@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import { MIB } from "../../base/index.js";
 import { loadKoffi } from "../../engine/index.js";
 import { IS_NODE } from "../../host/index.js";
+import { startTimer } from "../../timers/index.js";
 
 /** A busy store soon needs again what it has given back, and pays a page fault for each 4 KiB. */
 const CHECK_MS = 10_000;
@@ -57,8 +58,9 @@ export function giveBackFreeMemory(checkMs = CHECK_MS): void {
       await trim();
       [before, after] = [now, resident()];
     }
-    timer.refresh();
+    checkLater();
   };
   // Reading the size needs a file descriptor, and a process that has none left must go on.
-  const timer = setTimeout(() => check().catch(() => timer.refresh()), checkMs).unref();
+  const checkLater = (): void => void startTimer(() => check().catch(checkLater), checkMs).unref();
+  checkLater();
 }
