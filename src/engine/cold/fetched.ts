@@ -117,6 +117,12 @@ export class Fetched {
     this.spans = this.spans.filter(({ usedBy }) => usedBy === attempt);
   }
 
+  /** Frees all. The objects of a read that has waited often stay until a full collection; its bytes must not. */
+  clear(): void {
+    if (this.named.size > 0) this.named.clear();
+    this.spans = [];
+  }
+
   /** Makes `trim` wait for twice the bytes: the reader has come back to something that was freed. */
   keepMore(): void {
     this.keptBytes *= 2;

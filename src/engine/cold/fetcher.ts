@@ -200,6 +200,7 @@ export class Fetcher<S extends DiskSnapshot> {
     for (const { resolve } of order.waiters.splice(0)) resolve();
     if (!order.isReleased) return;
     this.orders--;
+    order.fetched.clear();
     order.source.close();
   }
 }
