@@ -1,11 +1,11 @@
 /**
  * Hands a message to its reader at once, if it lies within one chunk and the reader waits. That is
- * how most messages of long streams arrive. grpc-js would pause the stream, await a promise and resume
+ * how most messages arrive. grpc-js would pause the stream, await a promise and resume
  * the stream for each. It still gets all other bytes, and reports every error. Hot path.
  */
 import type { ServerInterceptor } from "@grpc/grpc-js";
 import { FRAME_HEADER_BYTES, firstMessageOf } from "./grpc_frames.js";
-import { BETWEEN_MESSAGES, type ReadingCall, readingCall } from "./grpc_internals.js";
+import { BETWEEN_MESSAGES, forgetChunks, type ReadingCall, readingCall } from "./grpc_internals.js";
 
 /** Returns the bytes of the first message; 0, without any effect, if grpc-js must handle it. */
 function deliver(call: ReadingCall, chunk: Buffer): number {
@@ -29,18 +29,17 @@ function deliver(call: ReadingCall, chunk: Buffer): number {
 }
 
 /** Must be the first interceptor of a server. */
-export const directRead: ServerInterceptor = (method, call) => {
-  if (method.requestStream) {
-    const reading = readingCall(call);
-    const { handleDataFrame } = reading;
-    reading.handleDataFrame = (chunk) => {
-      let rest = chunk;
-      for (let taken = deliver(reading, rest); taken > 0; taken = deliver(reading, rest)) {
-        if (taken === rest.length) return;
-        rest = rest.subarray(taken);
-      }
-      handleDataFrame.call(reading, rest);
-    };
-  }
+export const directRead: ServerInterceptor = (_method, call) => {
+  const reading = readingCall(call);
+  const { handleDataFrame } = reading;
+  reading.handleDataFrame = (chunk) => {
+    let rest = chunk;
+    for (let taken = deliver(reading, rest); taken > 0; taken = deliver(reading, rest)) {
+      if (taken === rest.length) return;
+      rest = rest.subarray(taken);
+    }
+    handleDataFrame.call(reading, rest);
+    forgetChunks(reading);
+  };
   return call as never;
 };

@@ -64,7 +64,11 @@ export const BETWEEN_MESSAGES = 0;
 
 /** The members of a grpc-js call that turn chunks into messages. */
 export interface ReadingCall {
-  readonly decoder: { readonly readState: number };
+  readonly decoder: {
+    readonly readState: number;
+    readCompressFlag: Buffer;
+    readPartialMessage: Buffer[];
+  };
   readonly readQueue: readonly unknown[];
   readonly listener: { onReceiveMessage(message: unknown): void } | null;
   readonly handler: { deserialize(bytes: Buffer): unknown };
@@ -73,6 +77,18 @@ export interface ReadingCall {
   isReadPending: boolean;
   checkCancelled(): boolean;
   handleDataFrame(chunk: Buffer): void;
+}
+
+const NO_FLAG = Buffer.alloc(1);
+
+/**
+ * Frees the chunks of the last message, which grpc-js has copied but keeps until the next. A call would
+ * hold its request twice or more, and for long enough that only a full collection frees it.
+ */
+export function forgetChunks({ decoder }: ReadingCall): void {
+  if (decoder.readState !== BETWEEN_MESSAGES) return;
+  decoder.readCompressFlag = NO_FLAG;
+  decoder.readPartialMessage = [];
 }
 
 /** For a new call that no interceptor has wrapped. */

@@ -76,9 +76,10 @@ function guardUnary(call: ServerInterceptingCallInterface, entryBytesMax: number
   };
   let held: Buffer | undefined;
   reading.handleDataFrame = (chunk) => {
-    held = held === undefined ? chunk : Buffer.concat([held, chunk]);
-    if (held.length < FRAME_HEAD_BYTES) return;
-    const bytes = held.readUInt32BE(1);
+    const first = held === undefined ? chunk : Buffer.concat([held, chunk]);
+    held = first.length < FRAME_HEAD_BYTES ? first : undefined;
+    if (held !== undefined) return;
+    const bytes = first.readUInt32BE(1);
     reading.handleDataFrame = bytes > bytesMax ? discard : handleDataFrame;
     if (bytes > bytesMax) {
       call.sendMessage(
@@ -86,7 +87,7 @@ function guardUnary(call: ServerInterceptingCallInterface, entryBytesMax: number
         ignore,
       );
       call.sendStatus(OK);
-    } else reading.handleDataFrame(held);
+    } else reading.handleDataFrame(first);
   };
 }
 

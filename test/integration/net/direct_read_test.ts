@@ -12,6 +12,9 @@ import { REAL_CLOCK } from "../../support/time/clocks.js";
 
 const frame = (text: string): Buffer => frameOf(Buffer.from(text));
 
+/** The call of the last exchange. */
+let served: ServerDuplexStream<string, string> | undefined;
+
 /** Sends each chunk as a DATA frame of its own. `direct` counts what skipped the queue. */
 async function exchange(chunks: readonly Buffer[], readsLate = false) {
   const seen: string[] = [];
@@ -28,7 +31,7 @@ async function exchange(chunks: readonly Buffer[], readsLate = false) {
     responseDeserialize: parse,
   };
   const server = new Server({ interceptors: [directRead], "grpc.max_receive_message_length": 100 });
-  let served: ServerDuplexStream<string, string> | undefined;
+  served = undefined;
   server.addService(
     { Talk: { path: "/t/Talk", requestStream: true, responseStream: true, ...codec } },
     {
@@ -94,6 +97,15 @@ test("the rest of a message is no message, even if it looks like one", async () 
   const inner = frame("a");
   const { seen } = await exchange([frameOf(inner).subarray(0, 5), inner]);
   assert.equal(seen, [String(inner)]);
+});
+
+test("a call keeps no chunk of a message that it has put together", async () => {
+  const bytes = frame("abc");
+  assert.equal((await exchange([bytes.subarray(0, 6), bytes.subarray(6)])).seen, ["abc"]);
+  const { decoder } = (served as unknown as { call: { decoder: object } }).call;
+  for (const part of Object.values(decoder).flat().filter(Buffer.isBuffer)) {
+    assert.ok(part.buffer.byteLength < 5, "only the head of a frame has its own buffers");
+  }
 });
 
 test("a reader that pauses is not flooded, and loses nothing", async () => {
