@@ -42,7 +42,10 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   ],
   [/^src\/sst\//, ["integration/engine/"]],
   [/^test\/support\/backup\//, ["integration/backup/", "interop/tidb/backup", "interop/tidb/br"]],
-  [/^src\/(door|link|open)\//, ["integration/open/", "integration/watch/", "integration/docs/"]],
+  [
+    /^src\/(door|host|link|open)\//,
+    ["integration/open/", "integration/watch/", "integration/docs/"],
+  ],
   [/^src\/copr\//, ["integration/server/copr", "interop/expressions", "interop/tidb/"]],
   [
     /^src\/engine\//,
