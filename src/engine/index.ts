@@ -10,7 +10,7 @@ export { noSpaceError } from "./disk_full.js";
 export { EngineFaults, FaultEngine } from "./fault.js";
 export { markExpiryFormat } from "./format.js";
 export { speedHint } from "./install_hint.js";
-export { loadKoffi } from "./koffi.js";
+export { loadLibrary } from "./koffi.js";
 export { librocksdbPresent } from "./librocksdb/api.js";
 export { openLentSnapshot } from "./librocksdb/snapshot.js";
 export { MemoryDisk, openMemoryEngine } from "./memory/engine.js";

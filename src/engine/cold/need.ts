@@ -141,7 +141,7 @@ export class AnswerWriter {
     this.begin();
   }
 
-  /** Where the rooms lie, until the next call. */
+  /** The buffer for the offsets of `keyRoom` and `valueRoom`. Each write may replace it. */
   get memory(): Uint8Array {
     return frame.memory;
   }

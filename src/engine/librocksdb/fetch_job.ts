@@ -12,8 +12,8 @@ import { watchWaits } from "./waits.js";
 /** A longer scan must not displace the blocks of point reads. */
 const CACHED_ITEMS_MAX = 256;
 /**
- * The share of shorter ones whose blocks enter the cache. That costs an eighth of a scan, and blocks that
- * are read often still get there soon.
+ * The share of shorter ones whose blocks enter the cache. Displacing blocks slows a scan, and those
+ * that are read often still get there soon.
  */
 const CACHED_SHARE = 1 / 8;
 

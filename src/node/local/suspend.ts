@@ -1,6 +1,6 @@
 /** What SIGSTOP and SIGCONT do, for Windows, which has neither. */
 import { errorMessage, TikvError } from "../../base/index.js";
-import { loadKoffi } from "../../engine/index.js";
+import { loadLibrary } from "../../engine/index.js";
 
 const PROCESS_SUSPEND_RESUME = 0x800;
 const HANDLE = "uintptr_t";
@@ -8,12 +8,11 @@ const HANDLE = "uintptr_t";
 /** Suspends or resumes all threads of a process. Windows counts the calls. Throws RUTILE:Start:Child. */
 export function setSuspended(pid: number, isSuspended: boolean): void {
   try {
-    const koffi = loadKoffi();
-    const kernel = koffi.load("kernel32.dll");
+    const kernel = loadLibrary("kernel32.dll");
     const open = kernel.func("OpenProcess", HANDLE, ["uint32_t", "int", "uint32_t"]);
     const name = isSuspended ? "NtSuspendProcess" : "NtResumeProcess";
     const handle: number = open(PROCESS_SUSPEND_RESUME, 0, pid);
-    const status: number = koffi.load("ntdll.dll").func(name, "uint32_t", [HANDLE])(handle);
+    const status: number = loadLibrary("ntdll.dll").func(name, "uint32_t", [HANDLE])(handle);
     kernel.func("CloseHandle", "int", [HANDLE])(handle);
     if (status !== 0) throw new Error(`${name} returned 0x${status.toString(16)}`);
   } catch (cause) {

@@ -6,7 +6,7 @@
  */
 import { promisify } from "node:util";
 import { MIB } from "../../base/index.js";
-import { loadKoffi } from "../../engine/index.js";
+import { loadLibrary } from "../../engine/index.js";
 import { IS_NODE } from "../../host/index.js";
 import { startTimer } from "../../timers/index.js";
 
@@ -36,7 +36,7 @@ export function isTrimDue(before: Resident, after: Resident, now: Resident): boo
 /** Returns a function that runs malloc_trim off the event loop; undefined without glibc or koffi. */
 function loadTrim(): (() => Promise<unknown>) | undefined {
   try {
-    const trim = promisify(loadKoffi().load(null).func("malloc_trim", "int", ["size_t"]).async);
+    const trim = promisify(loadLibrary(null).func("malloc_trim", "int", ["size_t"]).async);
     return () => trim(0);
   } catch {
     return undefined;
