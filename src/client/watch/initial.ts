@@ -5,6 +5,7 @@ import { SCAN_PAGE_DEFAULT } from "../options.js";
 import { earlierEnd } from "../region/locator.js";
 import { scanForward } from "../region/scan.js";
 import { SnapshotReader } from "../txn/snapshot_reader.js";
+import { pauseAfter, tolerate } from "./patience.js";
 import { type FeedDeps, RangeFeed } from "./range_feed.js";
 import { changeBytes, type FeedChange } from "./types.js";
 
@@ -24,8 +25,30 @@ export interface InitialPair {
 /** A page, or an earlier end for a range that has proved too large. */
 type RawPage = { readonly pairs: readonly InitialPair[] } | { readonly end: Uint8Array };
 
-export function initialPairs(read: InitialRead, deps: FeedDeps): AsyncGenerator<InitialPair, void> {
-  if (deps.isRaw) return rawPairs(read, deps);
+type Pairs = AsyncGenerator<InitialPair, void>;
+
+/** After an outage or a lock that has outlasted one read, the next read goes on behind the last pair. */
+export async function* initialPairs(read: InitialRead, deps: FeedDeps): Pairs {
+  const { end } = read.range;
+  let { start } = read.range;
+  let failures = 0;
+  while (end.length === 0 || compareBytes(start, end) < 0) {
+    const rest = { ...read, range: { start, end } };
+    try {
+      for await (const pair of deps.isRaw ? rawPairs(rest, deps) : txnPairs(rest, deps)) {
+        start = nextKey(pair.key);
+        failures = 0;
+        yield pair;
+      }
+      return;
+    } catch (error) {
+      tolerate(error, deps.context);
+      await pauseAfter(++failures, deps.context, read.signal);
+    }
+  }
+}
+
+function txnPairs(read: InitialRead, deps: FeedDeps): Pairs {
   const { range, signal, ts } = read;
   const { context, resolver } = deps;
   const reader = new SnapshotReader(ts, context, resolver);
@@ -37,7 +60,7 @@ export function initialPairs(read: InitialRead, deps: FeedDeps): AsyncGenerator<
 }
 
 /** Raw requests read only the present. The change feed is the one way to raw pairs at a timestamp. */
-async function* rawPairs(read: InitialRead, deps: FeedDeps): AsyncGenerator<InitialPair, void> {
+async function* rawPairs(read: InitialRead, deps: FeedDeps): Pairs {
   const { range, signal } = read;
   for (let { start } = range; ; ) {
     const region = await deps.parts.locator.locate(start, deps.context.newOp({ signal }));

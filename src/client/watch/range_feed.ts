@@ -6,12 +6,12 @@
  * nothing, so the owner's checkpoint stands still until the span has caught up.
  */
 import { setMaxListeners } from "node:events";
-import { compareBytes, errorMessage } from "../../base/index.js";
+import { compareBytes } from "../../base/index.js";
 import { TS_MAX } from "../../codec/index.js";
 import type { ClientParts } from "../connect.js";
-import { ClientError, refusal } from "../errors.js";
+import { refusal } from "../errors.js";
 import type { WireRange } from "../key_mode.js";
-import { BACKOFFS, type Backoffer, backoffMs } from "../region/backoff.js";
+import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { earlierEnd } from "../region/locator.js";
 import { RELOAD } from "../region/request.js";
@@ -19,6 +19,7 @@ import type { TxnClientContext } from "../txn/context.js";
 import type { LockResolver } from "../txn/lock/resolver.js";
 import { lockPages } from "../txn/lock/scan.js";
 import { WatchTooOldError, watchUnsupported } from "./errors.js";
+import { pauseAfter, tolerate } from "./patience.js";
 import type {
   FeedStreams,
   StoreSubscription,
@@ -66,15 +67,6 @@ interface Span {
   /** Subscriptions in a row that have ended before they were initialized. */
   failures: number;
 }
-
-/** Errors of a cluster that may recover. */
-const PASSING: ReadonlySet<string> = new Set([
-  "RUTILE:Client:Timeout",
-  "RUTILE:Client:StoreUnavailable",
-  "RUTILE:Client:RegionUnavailable",
-  "RUTILE:Client:PdUnavailable",
-  "RUTILE:Client:TooManyPending",
-]);
 
 /** A store refuses a whole stream for one of its watches. The others get through at a later try. */
 const REFUSALS_MAX = 5;
@@ -180,19 +172,15 @@ export class RangeFeed {
   }
 
   async #keepTrying(span: Span): Promise<void> {
-    const { context, parts } = this.#deps;
+    const { context } = this.#deps;
     const { signal } = this.#stopping;
     for (;;) {
-      if (span.failures > 0) {
-        const ms = backoffMs(BACKOFFS.regionMiss, span.failures, parts.time.random());
-        await parts.time.sleep(ms, [signal]);
-      }
+      if (span.failures > 0) await pauseAfter(span.failures, context, signal);
       try {
         return await this.#subscribe(span, this.#owner.newOp(signal));
       } catch (error) {
-        const isPassing = error instanceof ClientError && PASSING.has(error.code);
-        if (!isPassing || !this.#owner.isPatient()) throw error;
-        context.options.log.warn("a watch waits for the cluster", { message: errorMessage(error) });
+        if (!this.#owner.isPatient()) throw error;
+        tolerate(error, context);
         span.failures++;
       }
     }

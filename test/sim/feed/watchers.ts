@@ -83,12 +83,7 @@ class Watcher {
           this.counts.tooOld++;
           since = undefined;
         } else if (!(error instanceof ClientError && UNAVAILABLE.test(error.code))) throw error;
-        else if (
-          this.watch?.checkpoint !== undefined &&
-          this.readings.at(-1)?.watch === this.watch
-        ) {
-          throw error;
-        }
+        else if (this.readings.at(-1)?.watch === this.watch) throw error;
       }
     }
   }
