@@ -17,13 +17,15 @@
  *     --single                          runs the single calls of open(), and --late
  *     --serializable                    runs serializable transactions, and --late; odd seeds have GC
  *     --late                            delivers some requests after their repeats were answered
+ *     --mixed                           lets each seed choose one of these workloads
  *     --bug NAME                        plants a bug; every seed is expected to pass without it
  */
 import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { headCommit } from "../support/commit.js";
 import { plant } from "./bugs/plant.js";
-import { describeCluster, flagsOf, runOptions } from "./draw/draw.js";
+import { describeCluster, type RunKind, replayCommand, runOptions } from "./draw/draw.js";
+import { workloadOf } from "./draw/workloads.js";
 import { describeReport, poorness, SimFailure, type SimReport } from "./report.js";
 
 const { values } = parseArgs({
@@ -44,6 +46,7 @@ const { values } = parseArgs({
     single: { type: "boolean", default: false },
     serializable: { type: "boolean", default: false },
     late: { type: "boolean", default: false },
+    mixed: { type: "boolean", default: false },
     bug: { type: "string" },
   },
 });
@@ -52,6 +55,10 @@ function seeds(): bigint[] {
   if (values.seed !== undefined) return [BigInt(values.seed)];
   const [from, to] = (values.seeds ?? "0..10").split("..").map(BigInt) as [bigint, bigint];
   return [...Array(Number(to - from)).keys()].map((i) => from + BigInt(i));
+}
+
+function kindOf(seed: bigint): RunKind {
+  return values.mixed ? workloadOf(seed) : values;
 }
 
 function jsonOf(value: unknown): string {
@@ -71,9 +78,8 @@ function printFailure(failure: SimFailure): void {
   }
   for (const line of lines) console.log(line);
   console.log(failure.cause instanceof Error ? failure.cause.stack : message);
-  console.log(`cluster: ${describeCluster(runOptions(seed, values))}`);
-  const flags = flagsOf(values).map((flag) => ` ${flag}`);
-  console.log(`SEED=${seed} COMMIT=${headCommit()} npm run sim -- --seed ${seed}${flags.join("")}`);
+  console.log(`cluster: ${describeCluster(runOptions(seed, kindOf(seed)))}`);
+  console.log(`SEED=${seed} COMMIT=${headCommit()} ${replayCommand(seed, kindOf(seed))}`);
 }
 
 type Run = (seed: bigint) => Promise<SimReport>;
@@ -92,7 +98,7 @@ async function runSeed(seed: bigint, run: Run): Promise<boolean> {
   try {
     const report = await runOnce(seed, run);
     // A disaster ends the faults early.
-    const poor = runOptions(seed, values).disaster !== undefined ? [] : poorness(report);
+    const poor = runOptions(seed, kindOf(seed)).disaster !== undefined ? [] : poorness(report);
     record({ ...report, poor });
     if (values.json) console.log(jsonOf({ ...report, poor }));
     else console.log(describeReport(report));
@@ -110,7 +116,8 @@ async function main(): Promise<void> {
   if (values.bug !== undefined) plant(values.bug);
   // Production code must be loaded after the bug is planted.
   const { Vopr } = await import("./vopr.js");
-  const run: Run = (seed) => new Vopr(seed, { options: () => runOptions(seed, values) }).run();
+  const run: Run = (seed) =>
+    new Vopr(seed, { options: () => runOptions(seed, kindOf(seed)) }).run();
   let failed = 0;
   for (const seed of seeds()) {
     if (await runSeed(seed, run)) continue;

@@ -1,26 +1,18 @@
 /** The lane of the simulator: new seeds, with the workloads in turn. */
 import { constants } from "node:os";
+import { flagsOf, replayCommand } from "../sim/draw/draw.js";
+import { workloadOf } from "../sim/draw/workloads.js";
 import { isFailure, runRange } from "../sim/gates/fleet.js";
 import { failedLine, type Ledger } from "./ledger.js";
-
-const WORKLOADS = [
-  "raw",
-  "txn",
-  "gc",
-  "lose",
-  "expiry",
-  "single",
-  "raw-watch",
-  "serializable",
-] as const;
 
 /** Runs one seed at least. */
 export async function soakSimulator(ledger: Ledger, stopMs: number): Promise<void> {
   const lane = "simulator";
   do {
     const seed = ledger.nextSeed(lane);
-    const workload = WORKLOADS[seed % WORKLOADS.length] as string;
-    const args = workload === "raw" ? [] : [`--${workload}`];
+    const kind = workloadOf(BigInt(seed));
+    const args = flagsOf(kind);
+    const workload = Object.keys(kind).join(" ") || "raw";
     // Simulated time can wait; the timeouts of real processes cannot.
     const priority = constants.priority.PRIORITY_LOW;
     const crashed = {
@@ -30,7 +22,7 @@ export async function soakSimulator(ledger: Ledger, stopMs: number): Promise<voi
     };
     const [line = crashed] = await runRange(seed, seed + 1, { args, priority }).catch(() => []);
     if (isFailure(line)) {
-      const replay = ["npm run sim -- --seed", seed, ...args].join(" ");
+      const replay = replayCommand(BigInt(seed), kind);
       ledger.add(failedLine(lane, seed, `${replay}: ${line.failure}`));
     } else {
       const { acknowledged, faults, simulatedSeconds: seconds } = line;

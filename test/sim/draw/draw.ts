@@ -61,6 +61,11 @@ export function flagsOf(kind: RunKind): string[] {
   return FLAGS.filter((flag) => kind[flag]).map((flag) => `--${flag}`);
 }
 
+/** Returns the command that replays a run. */
+export function replayCommand(seed: bigint, kind: RunKind): string {
+  return ["npm run sim -- --seed", seed, ...flagsOf(kind)].join(" ");
+}
+
 /** Keys expire by the wall clocks of stores. With more skew the model could say little about expiry. */
 const TTL_SKEW_MAX_MS = 500;
 /** An operator of PD that cannot finish is given up after a minute; only then does the next begin. */

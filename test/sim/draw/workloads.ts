@@ -1,0 +1,21 @@
+/** The kinds of run among which long runs alternate. */
+import type { RunKind } from "./draw.js";
+
+/** Their number is prime: runs vary with their seed modulo 2, 3 and 8, and each kind must meet all of that. */
+export const WORKLOADS: readonly RunKind[] = [
+  {},
+  { txn: true },
+  { gc: true },
+  { expiry: true },
+  { lose: true },
+  { feed: true },
+  { watch: true },
+  { "raw-watch": true },
+  { single: true },
+  { serializable: true },
+  { gc: true, late: true },
+];
+
+export function workloadOf(seed: bigint): RunKind {
+  return WORKLOADS[Number(seed % BigInt(WORKLOADS.length))] as RunKind;
+}
