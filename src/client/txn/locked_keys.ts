@@ -29,10 +29,16 @@ export interface LockedKeysDeps {
 export class LockedKeys {
   readonly locks: PessimisticLocks;
   readonly #deps: LockedKeysDeps;
+  readonly #unchanged = new Map<string, Uint8Array>();
 
   constructor(locks: PessimisticLocks, deps: LockedKeysDeps) {
     this.locks = locks;
     this.#deps = deps;
+  }
+
+  /** The locked keys that `checkNotStale` has found as the snapshot has them. */
+  get unchanged(): Uint8Array[] {
+    return [...this.#unchanged.values()];
   }
 
   /** Locks keys; returns their newest values with `returnValues`, and otherwise none. */
@@ -59,16 +65,19 @@ export class LockedKeys {
   }
 
   /**
-   * Throws WriteConflict if the transaction knows a locked key only from its snapshot, and the key has changed
+   * Throws WriteConflict if the latest read of a locked key was from the snapshot, and the key has changed
    * since. A write that is computed from the old value would undo that change.
    */
   async checkNotStale(key: Uint8Array, op: Backoffer): Promise<void> {
     const { context, own, readerAt, reads } = this.#deps;
     const { forUpdateTs, startTs } = this.locks;
+    if (own.get(key) !== undefined || !reads?.mayBeStale(key)) return;
     // A lock at start_ts has shown that there is no newer version.
-    if (forUpdateTs === startTs || own.get(key) !== undefined || !reads?.mayBeStale(key)) return;
-    const { mode } = context.parts;
-    await checkKey(key, { earlier: readerAt(startTs), later: readerAt(forUpdateTs), mode }, op);
+    if (forUpdateTs !== startTs) {
+      const { mode } = context.parts;
+      await checkKey(key, { earlier: readerAt(startTs), later: readerAt(forUpdateTs), mode }, op);
+    }
+    this.#unchanged.set(mapKey(key), key);
   }
 
   /**

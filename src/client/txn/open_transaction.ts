@@ -252,6 +252,8 @@ export class OpenTransaction {
   ): Promise<bigint | undefined> {
     try {
       if (this.#changes.size > 0) await this.#awaitChanges(op);
+      const undone = this.#own.keepLocksOfUndoneInserts();
+      if (undone.length > 0) await this.#checkAbsent(undone, op);
       const input = this.#commitInput(options, isSingleCall);
       if (input === undefined) {
         this.#state = "committed";
@@ -297,6 +299,13 @@ export class OpenTransaction {
     }
   }
 
+  /** Throws KeyExists if a read finds one of the keys. */
+  async #checkAbsent(keys: readonly Uint8Array[], op: Backoffer): Promise<void> {
+    const found = await (await this.#reader(op)).batchGet(keys, op);
+    const taken = keys.find((key) => found.has(mapKey(key)));
+    if (taken !== undefined) throw new KeyExistsError(this.#context.parts.mode.fromWire(taken));
+  }
+
   async #discard(): Promise<void> {
     this.#state = "rolledBack";
     this.#heartbeat.stop();
@@ -334,11 +343,10 @@ export class OpenTransaction {
   #serialCheck(mutations: readonly CommitMutation[]): SerialCheck | undefined {
     const reads = this.#reads;
     if (this.#isolation !== "serializable" || reads === undefined) return undefined;
-    const locked = mutations.filter(leavesLock).map(({ key }) => key);
-    // An optimistic prewrite checks each key that it locks; checkNotStale() has checked these.
-    const isChecked = (key: Uint8Array): boolean =>
-      this.#own.get(key) !== undefined && reads.mayBeStale(key);
-    const open = reads.without(this.isPessimistic ? locked.filter(isChecked) : locked);
+    // An optimistic prewrite checks each key that it locks.
+    const open = reads.without(
+      this.#locked?.unchanged ?? mutations.filter(leavesLock).map(({ key }) => key),
+    );
     return new SerialCheck(open, this.startTs, this.#context, this.#resolver);
   }
 
@@ -366,6 +374,12 @@ export class OpenTransaction {
       await locked.checkNotStale(key, op);
       write();
     });
+  }
+
+  /** Returns the snapshot of a read that begins now. */
+  async #reader(op: Backoffer): Promise<SnapshotReader> {
+    if (this.#isolation !== "readCommitted") return this.#snapshot;
+    return this.#readerAt(await this.#context.timestamp(op));
   }
 
   #readerAt(ts: bigint): SnapshotReader {
@@ -399,13 +413,11 @@ export class OpenTransaction {
   /** Returns the view through which one read reads. A read that has begun goes on after the end. */
   readView(options: OperationOptions): ReadView {
     this.#checkActive();
-    const newest = this.#isolation === "readCommitted";
     return {
       mode: this.#context.parts.mode,
       own: (span, op, look) => this.#step(span, op, () => look(this.#own)),
       reads: this.#reads,
-      reader: async (op) =>
-        newest ? this.#readerAt(await this.#context.timestamp(op)) : this.#snapshot,
+      reader: (op) => this.#reader(op),
       newOp: () => this.#newOp(options),
     };
   }

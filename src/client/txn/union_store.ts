@@ -36,6 +36,8 @@ export class UnionStore {
   readonly #writes = new Map<string, OwnWrite>();
   /** Sorted map keys; created by the first scan and kept up to date from then on. */
   #order: string[] | undefined;
+  /** Map keys for which `lock` was called, whatever has been written to them. */
+  #locked: Set<string> | undefined;
   #bytes = 0;
   #changes = 0;
 
@@ -90,7 +92,25 @@ export class UnionStore {
    * Adds a key that others must not change before the commit. Not needed for keys that are written.
    */
   lock(key: Uint8Array): void {
-    if (!this.#writes.has(mapKey(key))) this.#set(key, "lock", EMPTY_BYTES, UNKNOWN);
+    const name = mapKey(key);
+    this.#locked ??= new Set();
+    this.#locked.add(name);
+    if (!this.#writes.has(name)) this.#set(key, "lock", EMPTY_BYTES, UNKNOWN);
+  }
+
+  /**
+   * Turns the locked keys that were inserted and deleted again into plain locks, and returns them. The
+   * caller must check that they are absent: no mutation both does that and locks without writing.
+   */
+  keepLocksOfUndoneInserts(): Uint8Array[] {
+    const keys: Uint8Array[] = [];
+    for (const name of this.#locked ?? []) {
+      const { key, kind, mustBeAbsent } = this.#writes.get(name) as OwnWrite;
+      if (kind !== "delete" || !mustBeAbsent) continue;
+      this.#set(key, "lock", EMPTY_BYTES, UNKNOWN);
+      keys.push(key);
+    }
+    return keys;
   }
 
   /** Returns the puts and deletes in a range, in key order or against it. */

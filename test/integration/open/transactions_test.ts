@@ -66,6 +66,20 @@ test("pessimistic: other writes are no conflict", async () => {
   for (const given of cases) assert.is(await written(...given), "resolved", given.join("; "));
 });
 
+test("pessimistic: a scan is the latest read of a key from the moment when it passes that key", async () => {
+  for (const direction of ["scan", "reverseScan"] as const) {
+    const lockingAt =
+      (at: string): Call =>
+      async (txn) => {
+        for await (const { key } of txn[direction]()) if (key === at) await txn.getForUpdate("m");
+        await put(txn);
+      };
+    const [first, last] = direction === "scan" ? ["a", "z"] : ["z", "a"];
+    assert.match(await written(get, put, lockingAt(first)), CONFLICT, direction);
+    for (const at of ["m", last]) assert.is(await written(get, put, lockingAt(at)), "resolved");
+  }
+});
+
 for (const pessimistic of [false, true]) {
   const key = (name: string) => [name, pessimistic];
 
@@ -74,6 +88,15 @@ for (const pessimistic of [false, true]) {
       json.put(key("sum"), ((await json.get<number>(key("sum"))) ?? 0) + 1);
     await Promise.all(Array.from({ length: 10 }, () => db.transaction(add, { pessimistic })));
     assert.is(await db.get(key("sum")), "10");
+  });
+
+  test(`pessimistic ${pessimistic}: so do ten that call getForUpdate first`, async () => {
+    const add: Call = async ({ json }) => {
+      await json.getForUpdate(key("locked"));
+      await json.put(key("locked"), ((await json.get<number>(key("locked"))) ?? 0) + 1);
+    };
+    await Promise.all(Array.from({ length: 10 }, () => db.transaction(add, { pessimistic })));
+    assert.is(await db.get(key("locked")), "10");
   });
 
   test(`pessimistic ${pessimistic}: those that lose on a hot key queue, and seldom lose again`, async () => {

@@ -31,12 +31,19 @@ export class ReadSet {
   readonly #ranges = new RangeMap<true>();
   /** How far scans have come since #ranges was last asked. A pair of a scan costs only this entry. */
   readonly #scans = new Map<TrackedScan, Uint8Array | undefined>();
-  /** Locked keys whose newest value the transaction has seen. */
-  readonly #fresh = new Set<string>();
+  /** Locked keys whose newest value the transaction has seen since its last get, with #refreshes at that time. */
+  readonly #fresh = new Map<string, number>();
+  #refreshes = 0;
+  /** For each key, #refreshes at the time when a scan last passed it. */
+  readonly #passedAt = new RangeMap<number>();
+  /** The part of each scan's range that it had not passed when it was last settled. */
+  readonly #ahead = new WeakMap<TrackedScan, WireRange>();
   #firstExpiry: ReadExpiry | undefined;
 
   add(key: Uint8Array): void {
-    this.#keys.set(mapKey(key), key);
+    const name = mapKey(key);
+    this.#keys.set(name, key);
+    this.#fresh.delete(name);
   }
 
   /**
@@ -53,6 +60,11 @@ export class ReadSet {
     if (!this.#scans.delete(scan)) return;
     const part = key && (scan.reverse ? { start: key } : { end: nextKey(key) });
     this.#ranges.set(namedRange({ ...scan.range, ...part }), true);
+    const ahead = this.#ahead.get(scan) ?? scan.range;
+    this.#passedAt.set(namedRange({ ...ahead, ...part }), this.#refreshes);
+    if (key === undefined) return;
+    const rest = scan.reverse ? { end: new Uint8Array(key) } : { start: nextKey(key) };
+    this.#ahead.set(scan, { ...ahead, ...rest });
   }
 
   readonly onExpiry: OnExpiry = (key, expiresTs) => {
@@ -63,19 +75,23 @@ export class ReadSet {
 
   /** Records that the transaction has read locked keys at their newest. */
   refresh(keys: readonly Uint8Array[]): void {
-    for (const key of keys) this.#fresh.add(mapKey(key));
+    this.#settleAll();
+    this.#refreshes++;
+    for (const key of keys) this.#fresh.set(mapKey(key), this.#refreshes);
   }
 
-  /** Returns whether the transaction knows a key only from its snapshot. */
+  /** Returns whether the transaction's latest read of a key was from its snapshot. */
   mayBeStale(key: Uint8Array): boolean {
-    for (const scan of this.#scans.keys()) this.settle(scan);
+    this.#settleAll();
     const name = mapKey(key);
-    return !this.#fresh.has(name) && (this.#keys.has(name) || this.#ranges.get(name) === true);
+    const [freshAt, passedAt] = [this.#fresh.get(name), this.#passedAt.get(name)];
+    if (freshAt === undefined) return this.#keys.has(name) || passedAt !== undefined;
+    return passedAt !== undefined && passedAt >= freshAt;
   }
 
   /** Returns the reads, except those of keys that are known to be unchanged and stay locked. */
   without(guarded: readonly Uint8Array[]): OpenReads {
-    for (const scan of this.#scans.keys()) this.settle(scan);
+    this.#settleAll();
     const keys = new Map(this.#keys);
     for (const key of guarded) keys.delete(mapKey(key));
     return {
@@ -83,5 +99,9 @@ export class ReadSet {
       ranges: this.#ranges.ranges(),
       firstExpiry: this.#firstExpiry,
     };
+  }
+
+  #settleAll(): void {
+    for (const scan of this.#scans.keys()) this.settle(scan);
   }
 }
