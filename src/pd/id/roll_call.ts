@@ -17,9 +17,8 @@ import type { Marks } from "../../region/index.js";
 
 /** Stores hear of each new window of ids within moments; this is a thousand windows. */
 const ID_LEAP = 1_000_000;
-/** Stores hear of the window of timestamps before it has moved by TIMESTAMP_UNTOLD_MAX_MS. */
+/** Stores hear of each window of timestamps that is used; this allows for several lost messages. */
 export const TIMESTAMP_LEAP_MS = 30_000;
-export const TIMESTAMP_UNTOLD_MAX_MS = 20_000;
 /** Far more revisions than PD can make between two heartbeats of a store. */
 export const REVISION_LEAP = 1_000_000_000n;
 

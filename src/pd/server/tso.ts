@@ -49,7 +49,9 @@ export class TsoService {
   /** Whether a request came since the last tick. */
   private isUsed = false;
   private isResting = false;
-  private onSaved = (): void => {};
+  private onWindowUsed = (): void => {};
+  /** End of the newest window from which a timestamp has been given. */
+  private usedWindowEndMs = 0;
   private saving: Promise<void> = Promise.resolve();
   /** Ends the calls of `next` that wait; undefined after the stop. */
   private waiting: Set<(none: undefined) => void> | undefined = new Set();
@@ -93,9 +95,9 @@ export class TsoService {
     return this.allocator.windowEndMs;
   }
 
-  /** Sets what runs when a new window is on disk. */
+  /** Sets what runs when a window gives its first timestamp. */
   watch(listener: () => void): void {
-    this.onSaved = listener;
+    this.onWindowUsed = listener;
   }
 
   /** Gives only timestamps after `ms` from now on, whatever the wall clock shows. */
@@ -201,13 +203,14 @@ export class TsoService {
 
   private perform(effects: TsoEffects<Reply>): void {
     for (const { token: reply, answer } of effects.answers) reply(answer);
+    if (effects.answers.length > 0 && this.usedWindowEndMs < this.windowEndMs) {
+      this.usedWindowEndMs = this.windowEndMs;
+      this.onWindowUsed();
+    }
     if (effects.save === undefined) return;
     const untilMs = effects.save;
     this.saving = saveTimestamp(this.kv, this.clusterId, untilMs).then(
-      () => {
-        this.perform(this.allocator.saved(untilMs, this.now()));
-        this.onSaved();
-      },
+      () => this.perform(this.allocator.saved(untilMs, this.now())),
       (error: Error) => this.onFatal(error),
     );
   }

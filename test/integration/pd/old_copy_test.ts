@@ -144,17 +144,35 @@ test("a PD from its copy, with a clock that is behind, repeats no number of the 
   }
 });
 
+/** Asks store 1 for the marks that it remembers. */
+async function marksOn(address: string, { pd: { clusterId } }: TestPd) {
+  const client = new PdTestClient(address, clusterId);
+  const request = { clusterId: fromBigInt(clusterId), storeId: 1 };
+  const answer = client.callRaw("rutilepb.StoreMarks", "Recall", request);
+  return (await answer.finally(() => client.close())).marks;
+}
+
 /** Returns the function that asks store 1 for the names of the keyspaces that it remembers. */
 function keyspacesOn(address: string): (pd: TestPd) => Promise<string[]> {
-  return async ({ pd: { clusterId } }) => {
-    const client = new PdTestClient(address, clusterId);
-    const request = { clusterId: fromBigInt(clusterId), storeId: 1 };
-    const { marks } = await client
-      .callRaw("rutilepb.StoreMarks", "Recall", request)
-      .finally(() => client.close());
-    return marks?.keyspaces.map(({ name }) => name) ?? [];
-  };
+  return async (pd) => (await marksOn(address, pd))?.keyspaces.map(({ name }) => name) ?? [];
 }
+
+test("a store hears of each window of timestamps that is used, and so recognizes a recent copy", async () => {
+  const [pdDir, storeDir] = [tmpDir("pd"), tmpDir("store")];
+  const store = await withPd(pdDir, 0, ({ pd }) => startStore(storeDir, pd.address));
+  const address = (await store.ready()).store as string;
+  let nowMs = Date.now() + HOUR_MS;
+  // Only the test moves the time, so no later window makes up for one that was not told.
+  const clock = { ...REAL_CLOCK, nowMs: () => nowMs, monotonicMs: () => 0 };
+  const pd = await startTestPd({ options: { dataDir: pdDir }, deps: { clock } });
+  running.push(pd);
+  for (let windows = 0; windows < 3; windows++, nowMs += 6000) {
+    await eventually("the store knows of the window", async () => {
+      await pd.client.timestamp();
+      return toBigInt((await marksOn(address, pd))?.timestampMs ?? 0) > nowMs;
+    });
+  }
+});
 
 test("pd recover begins above the id of a region that was merged away", async () => {
   const [pdDir, storeDir] = [tmpDir("pd"), tmpDir("store")];

@@ -4,7 +4,7 @@
  * take timestamps until PD has heard the stores.
  */
 import { tsPhysical } from "../../../src/codec/index.js";
-import { TIMESTAMP_UNTOLD_MAX_MS } from "../../../src/pd/id/index.js";
+import { TIMESTAMP_LEAP_MS } from "../../../src/pd/id/index.js";
 import type { RaftCluster } from "../../../src/pd/server/cluster.js";
 import { readStoreMemory } from "../../../src/raftstore/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
@@ -19,7 +19,7 @@ export class TimestampGate {
   close(): boolean {
     const knows = this.cluster.stores.some(({ engine, isLeaving }) => {
       if (engine === undefined || isLeaving) return false;
-      return readStoreMemory(engine).marks.timestampMs + TIMESTAMP_UNTOLD_MAX_MS >= this.newestMs;
+      return readStoreMemory(engine).marks.timestampMs + TIMESTAMP_LEAP_MS >= this.newestMs;
     });
     this.isClosed ||= knows;
     return knows;

@@ -1,6 +1,6 @@
 /**
  * Calls the stores where marks cannot wait for their next report: a term asks them what they remember
- * before it serves, and tells them at once of a new window of ids, a new keyspace or a jump of the clock.
+ * before it serves, and tells them at once of a new window of ids or timestamps, or a new keyspace.
  * A call that fails is not repeated, because the store's own report follows.
  */
 import { setMaxListeners } from "node:events";
@@ -14,7 +14,6 @@ import {
 import { startTimer, type Timer } from "../../../timers/index.js";
 import type { ClientTls } from "../../../tls/index.js";
 import { type BasicCluster, isRemoved, type StoreDescriptor } from "../../core/index.js";
-import { TIMESTAMP_UNTOLD_MAX_MS } from "../../id/index.js";
 import { callStore } from "../grpc/store_call.js";
 import type { MarkKeeper } from "./keeper.js";
 
@@ -35,7 +34,7 @@ function isOutdated(told: Marks | undefined, marks: Marks): boolean {
     told.idEnd < marks.idEnd ||
     told.keyspaces !== marks.keyspaces ||
     told.removedStoreIds.join() !== marks.removedStoreIds.join() ||
-    told.timestampMs + TIMESTAMP_UNTOLD_MAX_MS < marks.timestampMs
+    told.timestampMs < marks.timestampMs
   );
 }
 
