@@ -7,10 +7,11 @@
 import { assert, type Clock, type Logger, type Timers } from "../../base/index.js";
 import { composeTs, TS_MAX, tsPhysical } from "../../codec/index.js";
 import type { PdPort, ReadDelegate } from "../../raftstore/index.js";
+import { serverIsBusy } from "../../region/index.js";
 import type { ConcurrencyManager } from "../../txn/index.js";
 import { type Failure, regionFailure } from "../errors.js";
 import type { TxnOptions } from "../options/txn.js";
-import { invalidMaxTsFailure, type TxnFailure } from "./errors.js";
+import { invalidMaxTsFailure, type TxnFailure, txnRegionFailure } from "./errors.js";
 
 export interface MaxTsDeps {
   readonly concurrencyManager: ConcurrencyManager;
@@ -33,6 +34,8 @@ interface Leadership {
 
 /** Leaderships that are remembered; beyond that all are forgotten, and PD is asked again. */
 const LEADERSHIPS_MAX = 65_536;
+
+const PD_SILENT = "pd has not confirmed a timestamp that is far ahead of its last one";
 
 export class MaxTs {
   private readonly regions = new Map<number, Leadership>();
@@ -84,9 +87,11 @@ export class MaxTs {
 
   private async raiseBeyond(ts: bigint): Promise<TxnFailure | undefined> {
     const { concurrencyManager, logger } = this.deps;
-    await this.timestamp();
+    const hasAnswered = (await this.timestamp()) !== undefined;
     const limit = this.limit ?? ts;
     if (ts > limit) {
+      // PD's timestamps may have leapt, so only PD can show that this one is invalid.
+      if (!hasAnswered) return txnRegionFailure(serverIsBusy(PD_SILENT, PD_SILENT));
       logger.warn("a read is too far ahead of pd's clock", { ts, limit });
       return invalidMaxTsFailure(ts, limit);
     }

@@ -1,7 +1,8 @@
 /** Timestamps of the far future do not get into max_ts, whichever request brings them. */
+import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { NULL_LOGGER, ok, utf8 } from "../../../../src/base/index.js";
+import { err, NULL_LOGGER, ok, utf8 } from "../../../../src/base/index.js";
 import { composeTs, TS_MAX } from "../../../../src/codec/index.js";
 import type { ReadDelegate } from "../../../../src/raftstore/index.js";
 import { STORAGE_DEFAULTS } from "../../../../src/storage/index.js";
@@ -113,6 +114,19 @@ test("a region that has taken over another asks PD before it trusts max_ts again
   assert.is(maxTsOf.isSynced(leader(5)), false, "the merge has raised the version");
   await settle();
   assert.equal([maxTsOf.isSynced(leader(5)), maxTs], [true, 200n]);
+});
+
+test("a timestamp beyond the limit is not called invalid while PD does not answer", async () => {
+  await withTxnRegions(async ({ storage, ctx, pd }) => {
+    await storage.txn.maxTs.timestamp();
+    pd.nextTs = composeTs(5_000_000n, 0n);
+    const get = () => storage.txn.get(ctx, encode("k"), pd.nextTs, newDetails());
+    const silent = async () => err({ kind: "unavailable", message: "no answer" } as const);
+    mock.method(pd, "getTimestamps", silent, { times: 1 });
+    assert.is(mustRefuse(await get()).kind, "serverIsBusy");
+    assert.ok(storage.txn.concurrencyManager.maxTs < pd.nextTs);
+    assert.ok((await get()).ok);
+  });
 });
 
 test.run();
