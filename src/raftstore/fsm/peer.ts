@@ -57,7 +57,7 @@ function handleMessage(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
       addWrite(peer, ctx, message.command);
       return;
     case "read":
-      peer.hibernation.onUsed();
+      peer.hibernation.onReadAsked();
       peer.reads.arrived.push(message.command);
       return;
     case "admin":

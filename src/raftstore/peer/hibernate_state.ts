@@ -26,6 +26,14 @@ export class HibernateState {
     this.lastIndex = lastIndex;
   }
 
+  /**
+   * A read's heartbeats wake the followers that have agreed. But only a read of data counts as a use: a store
+   * asks a leader without a lease at intervals, which would keep it awake for the rest of its term.
+   */
+  onReadAsked(): void {
+    this.undecided = undefined;
+  }
+
   onUsed(): void {
     this.idleTicks = 0;
     this.undecided = undefined;

@@ -84,6 +84,15 @@ test("reads under the lease keep a leader awake", async () => {
   }
 });
 
+test("a leader sleeps although its store has the log confirm it at intervals", async () => {
+  const cluster = await led();
+  for (let i = 0; i < 10 && hibernated(cluster).length === 0; i++) {
+    cluster.read(cluster.store(1), 2, false);
+    await cluster.tick(7);
+  }
+  assert.equal(hibernated(cluster), [1, 2, 3]);
+});
+
 for (const [fault, cause] of Object.entries({
   dies: (cluster: RaftCluster) => cluster.store(1).crash(),
   restarts: (cluster: RaftCluster) => cluster.restart(1),
