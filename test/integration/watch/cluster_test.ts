@@ -145,6 +145,36 @@ test("a watch finishes the transactions of dead writers, which nobody else meets
   }
 });
 
+test("the initial pairs wait out an outage that outlasts the retries of a call", async () => {
+  const { cluster, stop } = await startTxnCluster();
+  const warnings: string[] = [];
+  const log = {
+    debug: () => {},
+    info: () => {},
+    error: () => {},
+    warn: (...line: unknown[]) => warnings.push(JSON.stringify(line)),
+  };
+  const writer = (await open(cluster.pdEndpoints, OPTIONS)).text;
+  const db = (await open(cluster.pdEndpoints, { ...OPTIONS, retryBudgetMs: 200, log })).text;
+  try {
+    await splitAt(cluster, "c");
+    for (const key of "abcd") await writer.put(key, "v");
+    const watch = db.watch({ initial: true });
+    assert.equal(await lines(watch, 1), ["a=v"]);
+    cluster.injectRegionError(0, "staleCommand");
+    const rest = lines(watch, 3);
+    await Promise.race([
+      rest,
+      eventually("it waits", () => warnings.join().includes("watch waits")),
+    ]);
+    cluster.clearRequestFaults();
+    assert.equal(await rest, ["b=v", "c=v", "d=v"]);
+  } finally {
+    await Promise.all([db.close(), writer.close()]);
+    await stop();
+  }
+});
+
 test("a slow reader holds GC back, and a timestamp that GC has passed is an error of its own", async () => {
   const clock = new HeldClock();
   // Timestamps go on while the clock is held, and the client sets its barrier only after two seconds. So the
