@@ -17,6 +17,7 @@ import {
 import { type ServiceName, serviceDefinition } from "../../pb/index.js";
 import type { PdDeps } from "./deps.js";
 import { withLogLevel } from "./http/log_level.js";
+import { EndlessStreams } from "./open_calls.js";
 import type { PdLimits, PdOptions } from "./options.js";
 
 export interface ClientPort {
@@ -39,6 +40,7 @@ export async function openClientPort(
 ): Promise<ClientPort> {
   const { access } = deps;
   const { advertiseClientUrls, allowedHosts = [], host, port } = options;
+  const endless = new EndlessStreams();
   const server = new Server({
     "grpc.max_receive_message_length": limits.messageSizeMaxBytes,
     "grpc.max_send_message_length": -1,
@@ -47,6 +49,7 @@ export async function openClientPort(
     interceptors: [
       directRead,
       ...(access === undefined ? [] : [accessInterceptor(access)]),
+      endless.interceptor,
       ...(services.interceptors ?? []),
     ],
   });
@@ -76,7 +79,9 @@ export async function openClientPort(
     stop: async () => {
       await front.stopListening();
       http.shutdown();
-      await grpc.shutdown(limits.shutdownGraceMs);
+      const drained = grpc.shutdown(limits.shutdownGraceMs);
+      endless.end();
+      await drained;
       await front.destroy();
     },
   };

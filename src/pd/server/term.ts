@@ -211,6 +211,8 @@ export async function startTerm(
   await tso.start();
   messenger.tell();
   for (const source of [ids, tso, keyspaces]) source.watch(() => messenger.tell());
+  // Nobody could renew a lease while this PD loaded its data and waited for the stores.
+  lessor.renewAll();
   const tick = (): void => {
     ticks = startTimer(tick, cluster.isAtRest && lessor.isEmpty ? tickAtRestMs : TICK_MS);
     cluster.tick();

@@ -4,7 +4,6 @@
  */
 import type { RequestListener } from "node:http";
 import { type ServerInterceptor, status, type UntypedServiceImplementation } from "@grpc/grpc-js";
-import { forwardCall } from "../../../net/index.js";
 import { methodsOf, type ServiceName } from "../../../pb/index.js";
 import type { PdDeps } from "../deps.js";
 import type { ClientPortServices } from "../front.js";
@@ -14,6 +13,7 @@ import { unaryService } from "../grpc/unary.js";
 import { sendJson, sendMetrics } from "../http/api.js";
 import { withProbes } from "../http/probes.js";
 import { pdMetrics } from "../metrics.js";
+import { listedCall } from "../open_calls.js";
 import type { Candidate } from "./candidate.js";
 import { type AnyCall, type Reply, refuse } from "./forward.js";
 
@@ -50,18 +50,7 @@ function leaseGuard(candidate: Candidate): ServerInterceptor {
     if (/^\/(grpc\.health|diagnosticspb)\.|\/(GetMembers|GetClusterInfo)$/.test(path))
       return call as never;
     const end = (): void => call.sendStatus(NOT_LEADER);
-    const guarded = forwardCall(call, (listener) => {
-      leadership?.calls.add(end);
-      call.start({
-        onReceiveMetadata: (metadata) => listener.onReceiveMetadata(metadata),
-        onReceiveMessage: (message) => listener.onReceiveMessage(message),
-        onReceiveHalfClose: () => listener.onReceiveHalfClose(),
-        onCancel: () => {
-          leadership?.calls.delete(end);
-          listener.onCancel();
-        },
-      });
-    });
+    const guarded = listedCall(call, leadership?.calls, end);
     guarded.sendMessage = (message, callback) => {
       if (leadership !== candidate.leadership || leadership?.lease.isValid === false) end();
       else call.sendMessage(message, callback);

@@ -84,6 +84,11 @@ export class Lessor {
     return lease;
   }
 
+  /** Begins the time of all leases anew. */
+  renewAll(): void {
+    for (const id of this.leases.keys()) this.renew(id);
+  }
+
   /** Returns a lease and the whole seconds that it has left. */
   find(id: bigint): { readonly lease: EtcdLease; readonly leftSeconds: bigint } | undefined {
     const lease = this.leases.get(id);

@@ -19,6 +19,8 @@ export interface EtcdStreamDeps {
 
 /** How often quiet watches hear where the store is, if they asked for it. */
 const NOTIFY_MS = 10 * 60 * 1000;
+/** Answers to renewals that may wait in a stream; beyond them PD stops reading it. */
+const RENEWALS_WAITING_MAX = 1024;
 
 type WatchCall = ServerDuplexStream<etcdserverpb.WatchRequest, etcdserverpb.IWatchResponse>;
 type KeepAliveCall = ServerDuplexStream<
@@ -47,30 +49,35 @@ function watch(call: WatchCall, { changes, header, store }: EtcdStreamDeps): voi
     watches.request(request);
     if (!stream.isFree) call.pause();
   });
-  call.on("end", () => {
-    end();
-    call.end();
-  });
+  // As in etcd, a client that has closed its sending half still gets its events.
   call.on("cancelled", end);
   call.on("error", end);
 }
 
+/** Answers leave in the order of the requests. After a half-close the stream ends behind the last one. */
 function keepAlive(call: KeepAliveCall, { header, lessor, kvWriter }: EtcdStreamDeps): void {
-  call.on("drain", () => call.resume());
-  const answer = (response: etcdserverpb.ILeaseKeepAliveResponse): void => {
-    if (!call.write({ header: header(), ...response })) call.pause();
+  let answered = Promise.resolve();
+  let waiting = 0;
+  const inTurn = (step: () => void | Promise<void>): void => {
+    answered = answered.then(step);
+    // `kvWriter` reports a failed write as fatal.
+    answered.catch(() => {});
+  };
+  const onSent = (): void => {
+    if (--waiting < RENEWALS_WAITING_MAX) call.resume();
   };
   call.on("data", ({ ID }: etcdserverpb.LeaseKeepAliveRequest) => {
+    if (++waiting >= RENEWALS_WAITING_MAX) call.pause();
     const lease = lessor.renew(toBigInt(ID));
-    if (lease !== undefined) answer({ ID, TTL: fromSignedBigInt(lease.ttlSeconds) });
-    // 0 seconds: there is no such lease. `kvWriter` reports a failed write as fatal.
-    else
-      kvWriter.settled().then(
-        () => answer({ ID, TTL: 0 }),
-        () => {},
-      );
+    // 0 seconds say that there is no such lease, which a crash must not undo.
+    const TTL = fromSignedBigInt(lease?.ttlSeconds ?? 0n);
+    const saved = lease === undefined ? kvWriter.settled() : undefined;
+    inTurn(async () => {
+      await saved;
+      call.write({ header: header(), ID, TTL }, onSent);
+    });
   });
-  call.on("end", () => call.end());
+  call.on("end", () => inTurn(() => void call.end()));
   call.on("error", () => {});
 }
 

@@ -13,7 +13,9 @@ import { toBigInt } from "../../../../src/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { type PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { EtcdWatch } from "../../../support/pd/etcd_watch.js";
+import { startStores } from "../../../support/pd/leader.js";
 import { spawnPd } from "../../../support/pd/process.js";
+import { FakeClock } from "../../../support/time/fake_clock.js";
 import { tmpDir } from "../../../support/tmp.js";
 
 const KV = "etcdserverpb.KV";
@@ -140,6 +142,38 @@ test("a directory without history opens with its keys; a watch of its past is to
     if (revision === 7) await put(pd.client, "new", "1");
     assert.equal(await watch.take(2, 2), ["created", "put new=1 8,8,1,0"]);
     watch.close();
+    await pd.stop();
+  }
+});
+
+test("a lease does not age while a new PD waits for its stores", async () => {
+  const clock = new FakeClock();
+  const options = { dataDir: tmpDir("pd") };
+  const start = (waitMs: number) => {
+    const callStore = async () => {
+      clock.advance(waitMs);
+      return "unimplemented" as const;
+    };
+    return startTestPd({ options, deps: { clock, callStore } });
+  };
+  let pd = await start(0);
+  try {
+    await startStores(pd, 1);
+    await pd.client.callRaw("rutilepb.PdMarks", "Exchange", {
+      header: pd.client.header,
+      storeId: 1,
+    });
+    await pd.client.callRaw(LEASE, "LeaseGrant", { ID: 7, TTL: 2 });
+    await pd.stop();
+    const stoppedMs = clock.monotonicMs();
+    pd = await start(2000);
+    assert.is(clock.monotonicMs() - stoppedMs, 2000);
+    const left = async () =>
+      Number((await pd.client.callRaw(LEASE, "LeaseTimeToLive", { ID: 7 })).TTL);
+    assert.is(await left(), 2);
+    clock.advance(2000);
+    await eventually("the end of the lease", async () => (await left()) === -1);
+  } finally {
     await pd.stop();
   }
 });
