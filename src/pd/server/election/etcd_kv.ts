@@ -4,11 +4,12 @@
  * large save goes to a journal first, from which the next leader can finish it.
  */
 import { createHash } from "node:crypto";
-import { EMPTY_BYTES, errorMessage, MIB, utf8, utf8Decode } from "../../../base/index.js";
+import { EMPTY_BYTES, errorMessage, TikvError, utf8, utf8Decode } from "../../../base/index.js";
 import { etcdserverpb, mvccpb } from "../../../pb/index.js";
 import { decodeValue, type Kv, type KvChange } from "../../storage/index.js";
 import type { EtcdOp } from "./etcd_link.js";
 import type { LeaderLease } from "./leader_lease.js";
+import { bytesOf, TxnLimits } from "./txn_limits.js";
 
 /** PERSISTED: records under their paths; pieces of large ones under a hash; an unfinished save. */
 export const DATA_FOLDER = "/data";
@@ -17,10 +18,10 @@ const JOURNAL_FOLDER = "/journal";
 /** Written last: a journal without it does not count. */
 const JOURNAL_END = `${JOURNAL_FOLDER}/end`;
 
-/** Below etcd's defaults of 128 operations and 1.5 MiB. */
-const TXN_OPS_MAX = 120;
-const TXN_BYTES_MAX = MIB;
+/** PERSISTED: every version computes from it which pieces go with a record. */
 const PIECE_BYTES = 256 * 1024;
+/** A journal may be cut anywhere. With smaller pieces a long one would run out of names. */
+const JOURNAL_PIECE_MIN_BYTES = 4096;
 /** With more saves waiting, etcd does not keep up and the leader steps down. */
 const WAITING_MAX = 1_000_000;
 
@@ -34,10 +35,10 @@ interface Group {
   saveCount: number;
 }
 
-function piecesOf(folder: string, bytes: Uint8Array): [string, Uint8Array][] {
-  return Array.from({ length: Math.ceil(bytes.length / PIECE_BYTES) }, (_, i) => [
+function piecesOf(folder: string, bytes: Uint8Array, size: number): [string, Uint8Array][] {
+  return Array.from({ length: Math.ceil(bytes.length / size) }, (_, i) => [
     `${folder}/${String(i).padStart(6, "0")}`,
-    bytes.subarray(i * PIECE_BYTES, (i + 1) * PIECE_BYTES),
+    bytes.subarray(i * size, (i + 1) * size),
   ]);
 }
 
@@ -47,23 +48,7 @@ function entriesOf(key: string, value: Uint8Array | undefined): [string, Uint8Ar
   if (key.length + value.length <= PIECE_BYTES) return [[DATA_FOLDER + key, value]];
   const hash = createHash("sha256").update(key).digest("hex");
   const record = mvccpb.KeyValue.encode({ key: utf8(key), value }).finish();
-  return piecesOf(`${LARGE_FOLDER}/${hash}`, record);
-}
-
-/** Cuts operations into transactions that etcd accepts. */
-function transactionsOf(ops: readonly EtcdOp[]): EtcdOp[][] {
-  const all: EtcdOp[][] = [];
-  let bytes = 0;
-  for (const op of ops) {
-    const { key } = op.requestPut ?? op.requestDeleteRange ?? {};
-    const size = (key?.length ?? 0) + (op.requestPut?.value?.length ?? 0);
-    const last = all.at(-1);
-    const fits = last !== undefined && last.length < TXN_OPS_MAX && bytes + size <= TXN_BYTES_MAX;
-    if (fits) last.push(op);
-    else all.push([op]);
-    bytes = fits ? bytes + size : size;
-  }
-  return all;
+  return piecesOf(`${LARGE_FOLDER}/${hash}`, record, PIECE_BYTES);
 }
 
 export class EtcdKv implements Kv {
@@ -73,6 +58,7 @@ export class EtcdKv implements Kv {
   /** Settles when the newest group is written. After a failure nothing is written any more. */
   private written: Promise<void> = Promise.resolve();
   private waiting = 0;
+  private readonly limits = new TxnLimits();
 
   private constructor(private readonly lease: LeaderLease) {}
 
@@ -114,7 +100,7 @@ export class EtcdKv implements Kv {
   /** A group closes half full, so that the save that closes it seldom needs the journal. */
   private groupWithRoom(): Group {
     const { open } = this;
-    if (open && 2 * open.entries.size < TXN_OPS_MAX && 2 * open.bytes < TXN_BYTES_MAX) return open;
+    if (open && this.limits.allow(2 * open.entries.size + 1, 2 * open.bytes + 1)) return open;
     const group: Group = { entries: new Map(), bytes: 0, saveCount: 0 };
     this.open = group;
     this.written = this.written.then(() => {
@@ -129,15 +115,53 @@ export class EtcdKv implements Kv {
   private async commit(entries: Entries): Promise<void> {
     const { link } = this.lease;
     const ops = [...entries].map(([path, value]) => link.set(path, value));
-    if (transactionsOf(ops).length <= 1) return this.writeAll(ops);
-    const journal = etcdserverpb.TxnRequest.encode({ success: ops }).finish();
-    const pieces = piecesOf(JOURNAL_FOLDER, journal).map(([path, piece]) => link.set(path, piece));
-    await this.writeAll([...pieces, link.set(JOURNAL_END, EMPTY_BYTES)]);
-    await this.writeAll([...ops, link.clear(JOURNAL_FOLDER)]);
+    if (ops.length === 0) return;
+    const mayFit = this.limits.take(ops, 0).length === ops.length;
+    if (mayFit && (await this.write(ops)) === undefined) return;
+    await this.writeJournal(ops);
+    await this.applyJournal(ops);
   }
 
-  private async writeAll(ops: readonly EtcdOp[]): Promise<void> {
-    for (const part of transactionsOf(ops)) await this.lease.write(part);
+  /**
+   * The first piece is no smaller than any operation. So an etcd that has taken the journal takes each
+   * of them too, and a save that no leader could finish fails before it counts.
+   */
+  private async writeJournal(ops: readonly EtcdOp[]): Promise<void> {
+    const { link } = this.lease;
+    const journal = etcdserverpb.TxnRequest.encode({ success: [...ops] }).finish();
+    const least = ops.reduce((most, op) => Math.max(most, bytesOf(op)), JOURNAL_PIECE_MIN_BYTES);
+    for (let size = PIECE_BYTES; ; size /= 2) {
+      const pieces = piecesOf(JOURNAL_FOLDER, journal, Math.max(size, least));
+      const puts = pieces.map(([path, piece]) => link.set(path, piece));
+      const refusal = await this.writeAll([...puts, link.set(JOURNAL_END, EMPTY_BYTES)]);
+      if (refusal === undefined) return;
+      if (size <= least) throw new TikvError("RUTILE:Pd:Etcd", refusal);
+      // Pieces of two sizes must never be read as one journal.
+      await this.applyJournal([]);
+    }
+  }
+
+  /** Carries out operations, which may have happened already, and then removes the journal. */
+  private async applyJournal(ops: readonly EtcdOp[]): Promise<void> {
+    const refusal = await this.writeAll([...ops, this.lease.link.clear(JOURNAL_FOLDER)]);
+    if (refusal !== undefined) throw new TikvError("RUTILE:Pd:Etcd", refusal);
+  }
+
+  /** Writes as many transactions as it takes. Stops with etcd's words if one operation is too much. */
+  private async writeAll(ops: readonly EtcdOp[]): Promise<string | undefined> {
+    for (let done = 0; done < ops.length; ) {
+      const part = this.limits.take(ops, done);
+      const refusal = await this.write(part);
+      if (refusal === undefined) done += part.length;
+      else if (part.length === 1) return refusal;
+    }
+    return undefined;
+  }
+
+  private async write(ops: readonly EtcdOp[]): Promise<string | undefined> {
+    const refusal = await this.lease.write(ops);
+    if (refusal !== undefined) this.limits.lower(ops, refusal);
+    return refusal;
   }
 
   private async replayJournal(): Promise<void> {
@@ -148,7 +172,7 @@ export class EtcdKv implements Kv {
     const { success } = decodeValue(JOURNAL_FOLDER, journal, (bytes) =>
       etcdserverpb.TxnRequest.decode(bytes),
     );
-    await this.writeAll([...success, link.clear(JOURNAL_FOLDER)]);
+    await this.applyJournal(success);
   }
 
   private async read(): Promise<void> {

@@ -12,6 +12,7 @@ import { etcdserverpb, type MethodInfo, methodInfo, type mvccpb } from "../../..
 import { type CallFailure, callUnary, openChannel } from "../../../pd_client/index.js";
 import type { ClientTls } from "../../../tls/index.js";
 import { EtcdLogin, type EtcdUser } from "./etcd_login.js";
+import { TOO_MANY_BYTES, TOO_MANY_OPS } from "./txn_limits.js";
 
 export interface EtcdOptions {
   /** host:port of its members. */
@@ -39,6 +40,8 @@ const ADVICE: readonly (readonly [refusal: RegExp, advice: string])[] = [
   [/database space exceeded/, MAKE_ROOM],
   [/user name is empty|authentication failed/, "check etcd.username and etcd.password-path"],
   [/permission denied/, "give PD's user a role with readwrite for the keys below etcd.prefix"],
+  [TOO_MANY_OPS, "start etcd with a --max-txn-ops of 4 or more"],
+  [TOO_MANY_BYTES, "start etcd with a --max-request-bytes of 300000 or more"],
 ];
 
 export type EtcdOp = etcdserverpb.IRequestOp;
@@ -81,13 +84,12 @@ export class EtcdLink {
     this.current = (this.current + 1) % this.channels.length;
   }
 
-  /** Asks the member with this index in `endpoints`; returns undefined if it does not tell. */
-  async status(
+  /** Asks the member with this index in `endpoints`. */
+  status(
     member: number,
     timeoutMs: number,
-  ): Promise<etcdserverpb.StatusResponse | undefined> {
-    const reply = await this.call(member, STATUS, {}, timeoutMs);
-    return reply.ok ? reply.value : undefined;
+  ): Promise<Result<etcdserverpb.StatusResponse, CallFailure>> {
+    return this.call(member, STATUS, {}, timeoutMs);
   }
 
   /** Returns the values in a folder by path, in order. Nobody may change them meanwhile. */

@@ -3,7 +3,8 @@
  * its history reaches its quota and then refuses every write. PD does not compact it: compaction takes
  * the history of all users of that etcd.
  */
-import type { Gauge } from "../../../base/index.js";
+import { status } from "@grpc/grpc-js";
+import type { Gauge, LogFields } from "../../../base/index.js";
 import { toBigInt } from "../../../pb/index.js";
 import { startTimer, type Timer } from "../../../timers/index.js";
 import { askHttp } from "../../../tls/index.js";
@@ -18,7 +19,19 @@ const REPEAT_MS = 600_000;
 const WARN_SHARE = 0.5;
 const DEFAULT_QUOTA_BYTES = 2 ** 31;
 const QUOTA_LINE = /^etcd_server_quota_backend_bytes (\S+)$/m;
+const SIZE_LINE = /^etcd_mvcc_db_total_size_in_bytes (\S+)$/m;
 const METRICS_BYTES_MAX = 2 ** 24;
+
+/** These say that a member is away, not that it refuses. */
+const SILENCES: readonly status[] = [
+  status.UNAVAILABLE,
+  status.DEADLINE_EXCEEDED,
+  status.CANCELLED,
+];
+
+function quotaIn(metrics: string): number {
+  return Number(QUOTA_LINE.exec(metrics)?.[1]) || DEFAULT_QUOTA_BYTES;
+}
 
 export class EtcdSpace {
   private readonly size: Gauge;
@@ -57,26 +70,41 @@ export class EtcdSpace {
   }
 
   private async check(endpoint: string, member: number): Promise<void> {
-    const status = await this.link.status(member, TIMEOUT_MS);
-    if (status === undefined) {
-      // It may come back with another quota.
-      this.quotas.delete(endpoint);
-      return;
+    const reply = await this.link.status(member, TIMEOUT_MS);
+    if (reply.ok) {
+      const quota = Number(toBigInt(reply.value.dbSizeQuota)) || (await this.quotaOf(endpoint));
+      return this.judge(endpoint, Number(toBigInt(reply.value.dbSize)), quota);
     }
-    const size = Number(toBigInt(status.dbSize));
-    const quota = Number(toBigInt(status.dbSizeQuota)) || (await this.quotaOf(endpoint));
+    // It may come back with another quota.
+    this.quotas.delete(endpoint);
+    if (SILENCES.some((code) => code === reply.error.status)) return;
+    // Some releases answer Status only to root. Their metrics need no user.
+    const metrics = (await this.metricsOf(endpoint)) ?? "";
+    const size = Number(SIZE_LINE.exec(metrics)?.[1]);
+    if (size >= 0) return this.judge(endpoint, size, quotaIn(metrics));
+    this.warn(endpoint, "pd cannot see how full etcd is, and will not warn before its quota", {
+      err: reply.error.message,
+      advice: "let PD read /metrics at this endpoint, or watch etcd's size by other means",
+    });
+  }
+
+  private judge(endpoint: string, size: number, quota: number): void {
     this.size.set(size, { endpoint });
     this.quota.set(quota, { endpoint });
-    const nowMs = this.deps.clock.monotonicMs();
-    const warnedMs = this.warnedMs.get(endpoint) ?? Number.NEGATIVE_INFINITY;
-    if (quota < 0 || size < quota * WARN_SHARE || nowMs - warnedMs < REPEAT_MS) return;
-    this.warnedMs.set(endpoint, nowMs);
-    this.deps.logger.warn("etcd nears its quota, at which pd stops serving", {
-      endpoint,
+    if (quota < 0 || size < quota * WARN_SHARE) return;
+    this.warn(endpoint, "etcd nears its quota, at which pd stops serving", {
       size_bytes: size,
       quota_bytes: quota,
       advice: MAKE_ROOM,
     });
+  }
+
+  private warn(endpoint: string, message: string, fields: LogFields): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    const topic = `${endpoint} ${message}`;
+    if (nowMs - (this.warnedMs.get(topic) ?? Number.NEGATIVE_INFINITY) < REPEAT_MS) return;
+    this.warnedMs.set(topic, nowMs);
+    this.deps.logger.warn(message, { endpoint, ...fields });
   }
 
   /** Before 3.6, etcd tells its quota only among its metrics. A negative quota means no limit. */
@@ -84,14 +112,19 @@ export class EtcdSpace {
     const readMs = this.deps.clock.monotonicMs();
     const known = this.quotas.get(endpoint);
     if (known !== undefined && readMs - known.readMs < REPEAT_MS) return known.bytes;
+    const metrics = await this.metricsOf(endpoint);
+    if (metrics === undefined) return known?.bytes ?? DEFAULT_QUOTA_BYTES;
+    const bytes = quotaIn(metrics);
+    this.quotas.set(endpoint, { bytes, readMs });
+    return bytes;
+  }
+
+  private async metricsOf(endpoint: string): Promise<string | undefined> {
     const request = { signal: AbortSignal.timeout(TIMEOUT_MS), bytesMax: METRICS_BYTES_MAX };
     try {
-      const { text } = await askHttp(endpoint, "/metrics", request, this.link.options.tls);
-      const bytes = Number(QUOTA_LINE.exec(text)?.[1]) || DEFAULT_QUOTA_BYTES;
-      this.quotas.set(endpoint, { bytes, readMs });
-      return bytes;
+      return (await askHttp(endpoint, "/metrics", request, this.link.options.tls)).text;
     } catch {
-      return known?.bytes ?? DEFAULT_QUOTA_BYTES;
+      return undefined;
     }
   }
 }

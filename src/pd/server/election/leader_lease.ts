@@ -16,6 +16,7 @@ import {
 import type { mvccpb } from "../../../pb/index.js";
 import { sleep, startTimer, type Timer } from "../../../timers/index.js";
 import type { EtcdLink, EtcdOp } from "./etcd_link.js";
+import { TOO_MANY_BYTES, TOO_MANY_OPS } from "./txn_limits.js";
 
 /** PERSISTED, as JSON: the value of the lease's key. */
 export type LeaseRecord =
@@ -76,33 +77,42 @@ export class LeaderLease {
 
   /**
    * Carries out operations exactly once; one call at a time. Rejects when the lease is lost; they may
-   * have happened then, but not after the next leader has taken the lease.
+   * have happened then, but not after the next leader has taken the lease. Resolves with etcd's words
+   * if they are too much for it; a member with other limits may have taken them, but none will later.
    */
-  async write(ops: readonly EtcdOp[]): Promise<void> {
+  async write(ops: readonly EtcdOp[]): Promise<string | undefined> {
     assert(!this.isWriting, "saves take effect in order, one write at a time");
     this.isWriting = true;
     try {
-      await this.writeFenced(ops);
+      return await this.writeFenced(ops);
     } finally {
       this.isWriting = false;
     }
   }
 
-  private async writeFenced(ops: readonly EtcdOp[]): Promise<void> {
+  private async writeFenced(ops: readonly EtcdOp[]): Promise<string | undefined> {
     const { clock, leaseMs, link } = this;
     const compare = [link.holds(FENCE_PATH, this.fence())];
     this.writes++;
-    const success = [...ops, link.set(FENCE_PATH, this.fence())];
-    const request = { compare, success, failure: [link.get(FENCE_PATH)] };
+    const moveFence = link.set(FENCE_PATH, this.fence());
+    const request = { compare, success: [...ops, moveFence], failure: [link.get(FENCE_PATH)] };
+    let refusal: string | undefined;
     const endMs = clock.monotonicMs() + 3 * leaseMs;
     while (!this.isLost) {
       try {
         const { responses, succeeded } = await link.txn(request, leaseMs / 2);
         const fence = responses[0]?.responseRange?.kvs[0]?.value;
-        if (succeeded || (fence !== undefined && equalBytes(fence, this.fence()))) return;
+        if (succeeded || (fence !== undefined && equalBytes(fence, this.fence()))) return refusal;
         this.lose("another pd has taken over");
       } catch (error) {
-        if (clock.monotonicMs() > endMs) this.lose(errorMessage(error));
+        const message = errorMessage(error);
+        if (refusal === undefined && (TOO_MANY_OPS.test(message) || TOO_MANY_BYTES.test(message))) {
+          // The fence moves all the same, because an earlier attempt may still be on its way.
+          refusal = message;
+          request.success = [moveFence];
+          continue;
+        }
+        if (clock.monotonicMs() > endMs) this.lose(message);
         await sleep(RETRY_MS);
       }
     }

@@ -97,7 +97,9 @@ test("PD logs in, also when users come later or its token ends, and names a wron
   await etcdctl(etcd, "--user root:top auth disable");
   await etcdctl(etcd, "auth enable");
   await saves(pd);
-  assert.ok((await metric(pd, "pd_etcd_db_size_bytes")) > 0);
+  // The first PD has seen the size before there were users.
+  const later = startPd(etcd.address, `name = "later"\n${as("secret")}`);
+  assert.ok((await metric(later, "pd_etcd_db_size_bytes")) > 0);
   const shown = await (await fetch(`http://${(await pd.ready()).pd}/pd/api/v1/config`)).text();
   assert.not.match(shown + pd.stderr, "secret");
 

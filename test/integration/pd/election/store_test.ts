@@ -1,15 +1,18 @@
 /**
  * The lease and PD's data in etcd, beside failures at each write. PD's own etcd API, which has etcd's
- * limits, stands in for it.
+ * limits, stands in for it, except where the limits are lowered.
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { MIB, TikvError } from "../../../../src/base/index.js";
+import { KIB, MIB, TikvError } from "../../../../src/base/index.js";
 import { ElectionState } from "../../../../src/pd/server/election/election_state.js";
 import { EtcdKv } from "../../../../src/pd/server/election/etcd_kv.js";
 import { EtcdLink } from "../../../../src/pd/server/election/etcd_link.js";
 import { LeaderLease } from "../../../../src/pd/server/election/leader_lease.js";
+import type { KvChange } from "../../../../src/pd/storage/index.js";
 import { startTestPd } from "../../../support/pd/embedded.js";
+import { type EtcdProcess, spawnEtcd } from "../../../support/pd/etcd_process.js";
+import { hasProgram, requires } from "../../../support/requires.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 
 const LEASE_MS = 60_000;
@@ -17,12 +20,12 @@ const etcd = await startTestPd();
 const clock = new FakeClock();
 const leases: LeaderLease[] = [];
 
-const linkTo = (prefix: string) =>
-  new EtcdLink({ endpoints: [etcd.pd.address], prefix, leaseMs: LEASE_MS, tls: undefined });
+const linkTo = (prefix: string, address: string) =>
+  new EtcdLink({ endpoints: [address], prefix, leaseMs: LEASE_MS, tls: undefined });
 
 /** Takes the lease from whoever has it. */
-async function seize(prefix: string) {
-  const link = linkTo(prefix);
+async function seize(prefix: string, address = etcd.pd.address) {
+  const link = linkTo(prefix, address);
   const election = new ElectionState(link, clock);
   const lease = new LeaderLease(link, "a", clock);
   leases.push(lease);
@@ -44,12 +47,44 @@ const record = (key: string, fill: number, bytes = 1) => ({
   value: Buffer.alloc(bytes, fill),
 });
 
+const hasEtcd = requires("etcd", () => hasProgram("etcd"));
+let narrow: EtcdProcess | undefined;
+
+/** Takes the lease in a real etcd with low limits. */
+async function seizeNarrow(prefix: string) {
+  const limits = ["--max-txn-ops", "8", "--max-request-bytes", `${64 * KIB}`];
+  narrow ??= await spawnEtcd(undefined, ["--listen-peer-urls", "http://127.0.0.1:0", ...limits]);
+  return seize(prefix, narrow.address);
+}
+
+const records = (count: number, bytes = 1) =>
+  Array.from({ length: count }, (_, i) => record(`/n/${i}`, i, bytes));
+
+/** Returns how many records the next leader finds if the leader dies after 0, 1, 2 … writes. */
+async function countsAfterDeaths(changes: readonly KvChange[], take: typeof seizeNarrow) {
+  const counts: number[] = [];
+  for (let isSaved = false; !isSaved; ) {
+    const prefix = `/dies${leases.length}`;
+    const { kv, lease } = await take(prefix);
+    const write = lease.write.bind(lease);
+    let left = counts.length;
+    lease.write = (ops) => (left-- > 0 ? write(ops) : Promise.reject(new Error("dead")));
+    isSaved = await kv.save(changes).then(
+      () => true,
+      () => false,
+    );
+    counts.push(contentOf((await take(prefix)).kv).length);
+  }
+  return counts;
+}
+
 test.after(async () => {
   for (const lease of leases) {
     lease.lose("the test is over");
     lease.link.close();
   }
   await etcd.stop();
+  await narrow?.stop();
 });
 
 test("records of any size and number come back, and leave nothing when they go", async () => {
@@ -73,24 +108,47 @@ test("records of any size and number come back, and leave nothing when they go",
 });
 
 test("a large save is whole or absent, wherever its leader dies", async () => {
-  const changes = [
-    record("/big", 1, 1.2 * MIB),
-    ...Array.from({ length: 200 }, (_, i) => record(`/n/${i}`, 1)),
-  ];
-  const counts: number[] = [];
-  for (let isSaved = false; !isSaved; ) {
-    const prefix = `/dies${counts.length}`;
-    const { kv, lease } = await seize(prefix);
-    const write = lease.write.bind(lease);
-    let left = counts.length;
-    lease.write = (ops) => (left-- > 0 ? write(ops) : Promise.reject(new Error("dead")));
-    isSaved = await kv.save(changes).then(
-      () => true,
-      () => false,
-    );
-    counts.push(contentOf((await seize(prefix)).kv).length);
+  const changes = [record("/big", 1, 1.2 * MIB), ...records(200)];
+  assert.equal(await countsAfterDeaths(changes, seize), [0, 0, 201, 201, 201, 201]);
+});
+
+test("with lowered limits of etcd too, a save is whole or absent", async () => {
+  if (!hasEtcd) return;
+  for (const changes of [records(20), records(3, 40 * KIB)]) {
+    const counts = await countsAfterDeaths(changes, seizeNarrow);
+    assert.match(counts.join(" "), new RegExp(`^0( 0)*( ${changes.length})+$`));
   }
-  assert.equal(counts, [0, 0, 201, 201, 201, 201]);
+  // gRPC refuses this much before etcd sees it.
+  const { kv } = await seizeNarrow("/much");
+  await kv.save(records(200, 4 * KIB));
+  assert.equal(contentOf((await seizeNarrow("/much")).kv), contentOf(kv));
+});
+
+test("a record that etcd cannot take names the flag, and leaves no journal to replay", async () => {
+  if (!hasEtcd) return;
+  const { kv } = await seizeNarrow("/beyond");
+  const failure = await kv.save([...records(200), record("/big", 1, 64 * KIB)]).catch(String);
+  assert.match(String(failure), /too large.*--max-request-bytes/);
+  assert.equal(contentOf((await seizeNarrow("/beyond")).kv), []);
+});
+
+test("a write that one member refuses may have happened on another, or reach it late", async () => {
+  for (const hasHappened of [true, false]) {
+    const { kv, link } = await seize(`/mixed-${hasHappened}`);
+    const txn = link.txn.bind(link);
+    let copy: Parameters<typeof txn> | undefined;
+    link.txn = async (...request) => {
+      if ((request[0].success?.length ?? 0) <= 8) return txn(...request);
+      copy = structuredClone(request);
+      if (hasHappened) await txn(...request);
+      throw new TikvError("RUTILE:Pd:Etcd", "etcdserver: too many operations in txn request");
+    };
+    await kv.save(records(10));
+    await kv.save([record("/n/0", 99)]);
+    assert.ok(copy);
+    await txn(...copy);
+    assert.equal(contentOf((await seize(`/mixed-${hasHappened}`)).kv), contentOf(kv));
+  }
 });
 
 test("a deposed leader writes nothing", async () => {
