@@ -10,8 +10,11 @@ import type { Row } from "./output.js";
 interface OperatorJson {
   readonly region_id: number;
   readonly desc: string;
-  readonly kind: string;
-  readonly status: string;
+  /** Where these two are PD's numbers, their names stand beside them. */
+  readonly kind: string | number;
+  readonly status: string | number;
+  readonly kind_name?: string;
+  readonly status_name?: string;
   readonly reason: string;
   readonly steps: readonly string[];
   readonly current_step: number;
@@ -67,8 +70,8 @@ function operatorRow(operator: OperatorJson): Row {
   return {
     region: operator.region_id,
     operator: operator.desc,
-    kind: operator.kind,
-    status: operator.status,
+    kind: operator.kind_name ?? operator.kind,
+    status: operator.status_name ?? operator.status,
     step: `${Math.min(operator.current_step + 1, operator.steps.length)}/${operator.steps.length}`,
     now: operator.steps[operator.current_step],
     seconds: operator.seconds.toFixed(1),
@@ -112,7 +115,7 @@ export function addOperatorCommands(ctl: Command, context: CtlContext): void {
     .argument("<region>", "region id", idOf)
     .action((region: number) =>
       context.withPd(async (pd) => {
-        const path = `operators/${region}`;
+        const path = `operators/${region}?object=true`;
         const shown = (await askPd(pd, "GET", path)) as OperatorJson;
         return shown.steps.map((step, at) => ({
           step: at + 1,

@@ -178,6 +178,11 @@ export class Operator {
     return `${this.desc} {${this.brief}} (${parts.join(", ")})`;
   }
 
+  /** How long all steps together may take. */
+  get timeoutMs(): number {
+    return this.steps.reduce((sum, step) => sum + stepTimeoutMs(step, this.sizeMiB), 0);
+  }
+
   private isLate(step: OpStep, nowMs: number): boolean {
     const startedMs = this.stepStartedMs[this.currentStep] ?? nowMs;
     return nowMs - startedMs > stepTimeoutMs(step, this.sizeMiB);

@@ -37,7 +37,7 @@ import { markedState } from "./marks/state.js";
 import type { Membership } from "./member.js";
 import { bindStateMetrics, type PdMetrics, pdMetrics } from "./metrics.js";
 import { PD_VERSION, type PdOptions } from "./options.js";
-import { configSection } from "./scheduling/config.js";
+import { configSection, quotedSection } from "./scheduling/config.js";
 import { loadSharedState, type SharedState } from "./shared_state.js";
 import { TsoService } from "./tso.js";
 import { pdView } from "./view.js";
@@ -68,7 +68,10 @@ export async function ownClusterId(kv: Kv, deps: PdDeps): Promise<bigint> {
 }
 
 /** Returns the configuration in effect, under PD's names. */
-function configJson({ cluster, deps, membership, options }: TermParts): Json {
+function configJson(
+  { cluster, deps, membership, options }: TermParts,
+  section: typeof configSection,
+): Json {
   const { clientUrls } = membership.self();
   return {
     ...(deps.settings?.() as { readonly [key: string]: Json } | undefined),
@@ -78,8 +81,8 @@ function configJson({ cluster, deps, membership, options }: TermParts): Json {
     "advertise-client-urls": clientUrls.join(","),
     "tso-save-interval": durationText(options.tsoSaveIntervalMs),
     "tso-update-physical-interval": durationText(options.tsoUpdateIntervalMs),
-    schedule: configSection(cluster.config, "schedule"),
-    replication: configSection(cluster.config, "replication"),
+    schedule: section(cluster.config, "schedule"),
+    replication: section(cluster.config, "replication"),
     "cluster-version": PD_VERSION,
   };
 }
@@ -125,14 +128,14 @@ function grpcServices(parts: TermParts): ClientPortServices["grpc"] {
 
 function httpListener(parts: TermParts): RequestListener {
   const { deps } = parts;
-  const config = (): Json => configJson(parts);
+  const config = (): Json => configJson(parts, configSection);
   const nowMs = (): number => deps.clock.nowMs();
   return httpApi({
     ...parts,
     nowMs,
     startedSeconds: Math.floor(nowMs() / 1000),
     monotonicMs: () => deps.clock.monotonicMs(),
-    config,
+    config: () => configJson(parts, quotedSection),
     metricsText: deps.metricsText,
     setLogLevel: deps.setLogLevel,
     page: deps.page?.(

@@ -18,7 +18,7 @@ import type { EtcdStore } from "../storage/index.js";
 import type { RaftCluster } from "./cluster.js";
 import type { GcManager } from "./gc_manager.js";
 import type { Json } from "./http/json.js";
-import { operatorJson } from "./http/operators.js";
+import { operatorJson } from "./http/operator_answers.js";
 import { allRegions, REGION_CHECKS } from "./http/regions.js";
 import type { Member } from "./member.js";
 import type { TemporaryValue } from "./scheduling/temporary_config.js";

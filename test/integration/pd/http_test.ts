@@ -94,7 +94,12 @@ test("members, leader, health: the cluster id is exact beyond 2^53", () =>
 
 test("version, status, cluster, cluster/status, config, metrics", () =>
   withCluster(async (pd) => {
-    assert.equal((await get(pd, "/pd/api/v1/version")).json, { version: "8.5.0" });
+    assert.equal((await get(pd, "/pd/api/v1/version")).json, {
+      version: "8.5.0",
+      build_time: "",
+      hash: "",
+      branch: "",
+    });
     const status = (await get(pd, "/pd/api/v1/status")).json;
     assert.is(status.version, "8.5.0");
     assert.ok(Number(status.start_timestamp) > 1_600_000_000);
@@ -264,7 +269,7 @@ test("regions of a key range, with keys that are no text; neighbours; figures by
     assert.equal(await ids("regions/key?key=&end_key=k&limit=-1"), [1, ""]);
     assert.equal(await ids(`regions/sibling/${LAST_ID}`), [1, ""]);
     const counted = await get(pd, "/pd/api/v1/stats/region?start_key=%FF&end_key=&count");
-    assert.equal(counted.json, { count: 1 });
+    assert.match(JSON.stringify(counted.json), /^{"count":1,"empty_count":0,"storage_size":0,/);
     const figures = (
       await get(pd, "/pd/api/v1/stats/region?use_hot&start_key=&end_key=&engine=tikv")
     ).json;

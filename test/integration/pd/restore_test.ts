@@ -49,7 +49,7 @@ test("config/schedule?ttlSecond: the values end by themselves", () =>
   withHeldClock(async (pd, clock) => {
     const before = await schedule(pd);
     await mustAsk(pd, "POST", "v1/config/schedule?ttlSecond=300", PAUSED);
-    const paused = { ...(before as object), ...PAUSED, "enable-location-replacement": false };
+    const paused = { ...(before as object), ...PAUSED };
     assert.equal(await schedule(pd), paused);
     clock.advance(300_000);
     await eventually("they end", async () => (await schedule(pd))["max-snapshot-count"] !== 40);

@@ -22,10 +22,18 @@ export async function temporaryValues(pd: PdClient): Promise<readonly TemporaryV
   return layers?.temporary_values ?? [];
 }
 
+/** PD writes its switches in quotes; --json shows them as booleans. */
+function unquoted(value: Row[string]): Row[string] {
+  return value === "true" || value === "false" ? value === "true" : value;
+}
+
 async function show(pd: PdClient): Promise<Row[]> {
   const all = (await askPd(pd, "GET", "config")) as Record<string, Row>;
   return ["replication", "schedule"].flatMap((section) =>
-    Object.entries(all[section] ?? {}).map(([key, value]) => ({ key: `${section}.${key}`, value })),
+    Object.entries(all[section] ?? {}).map(([key, value]) => ({
+      key: `${section}.${key}`,
+      value: unquoted(value),
+    })),
   );
 }
 

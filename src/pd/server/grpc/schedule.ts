@@ -13,7 +13,7 @@ import { bootstrapped } from "./guards.js";
 import { errorHeader, okHeader } from "./header.js";
 import type { Handlers } from "./unary.js";
 
-const STATUS: Readonly<Record<OperatorStatus, pdpb.OperatorStatus>> = {
+export const OPERATOR_STATUS: Readonly<Record<OperatorStatus, pdpb.OperatorStatus>> = {
   created: pdpb.OperatorStatus.RUNNING,
   started: pdpb.OperatorStatus.RUNNING,
   success: pdpb.OperatorStatus.SUCCESS,
@@ -122,7 +122,7 @@ function requestHandlers(cluster: RaftCluster): Handlers<"pdpb.PD"> {
         }
         const { desc, kinds, status } = operator;
         const kind = utf8(kinds.join(","));
-        return { header, regionId, desc: utf8(desc), kind, status: STATUS[status] };
+        return { header, regionId, desc: utf8(desc), kind, status: OPERATOR_STATUS[status] };
       },
     ),
   };

@@ -30,7 +30,7 @@ const JSON_MAX_BYTES = 32 * MIB;
 
 const METHODS = ["GET", "POST", "PUT", "PATCH", "DELETE"];
 
-const V1: Routes = {
+export const V1_ROUTES: Routes = {
   ...READ_ROUTES,
   ...MEMBER_ROUTES,
   ...REGION_ROUTES,
@@ -76,7 +76,7 @@ function patternsOf(routes: Routes): readonly Pattern[] {
 }
 
 const APIS = [
-  { prefix: "/pd/api/v1/", patterns: patternsOf(V1) },
+  { prefix: "/pd/api/v1/", patterns: patternsOf(V1_ROUTES) },
   { prefix: "/pd/api/v2/", patterns: patternsOf(KEYSPACE_ROUTES) },
 ];
 

@@ -2,7 +2,12 @@
 
 import { err, type Result } from "../../../base/index.js";
 import { type LogLevel, PD_FIELDS } from "../../../config/index.js";
-import { type ConfigChanges, type ConfigSection, configSection } from "../scheduling/config.js";
+import {
+  type ConfigChanges,
+  type ConfigSection,
+  configSection,
+  quotedSection,
+} from "../scheduling/config.js";
 import { timeText } from "./answers.js";
 import {
   type Answer,
@@ -92,8 +97,8 @@ export const CONFIG_ROUTES: Routes = {
   "GET config/label-property": () => ok({}),
   "POST config/label-property": () =>
     fail(501, "label properties are not kept: use a placement rule, or the weight of a store"),
-  "GET config/schedule": ({ cluster }) => ok(configSection(cluster.config, "schedule")),
+  "GET config/schedule": ({ cluster }) => ok(quotedSection(cluster.config, "schedule")),
   "POST config/schedule": changeSection("schedule"),
-  "GET config/replicate": ({ cluster }) => ok(configSection(cluster.config, "replication")),
+  "GET config/replicate": ({ cluster }) => ok(quotedSection(cluster.config, "replication")),
   "POST config/replicate": changeSection("replication"),
 };

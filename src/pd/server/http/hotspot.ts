@@ -21,6 +21,8 @@ function statistic(
     flow_bytes: bytes,
     flow_keys: keys,
     flow_query: 0,
+    flow_cpu: 0,
+    anti_count: 0,
     last_update_time: new Date(nowMs() + atMs - monotonicMs()).toISOString(),
   };
 }
@@ -63,9 +65,11 @@ function byStore(
       store_bytes: store.bytes,
       store_keys: store.keys,
       store_query: 0,
+      store_cpu: 0,
       total_flow_bytes: sum(({ bytes }) => bytes),
       total_flow_keys: sum(({ keys }) => keys),
       total_flow_query: 0,
+      total_flow_cpu: 0,
     };
     const statistics = here.map((region) => statistic(deps, region, storeId));
     return [`${storeId}`, { ...totals, regions_count: here.length, statistics }] as const;

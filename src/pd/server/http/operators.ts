@@ -15,10 +15,9 @@ import {
   type Operator,
   removePeerOperator,
   splitRegionOperator,
-  stepText,
   transferLeaderOperator,
 } from "../../schedule/index.js";
-import type { Json } from "./json.js";
+import { operatorJson, operatorText, opObjectJson, opWithStatusText } from "./operator_answers.js";
 import { allRegions } from "./regions.js";
 import {
   type Answer,
@@ -156,44 +155,15 @@ function add({ cluster }: HttpDeps, { body }: RouteRequest): Answer {
   return ok("The operator is created.");
 }
 
-/** Returns a monotonic time as wall time. */
-function timeText({ monotonicMs, nowMs }: OperatorClock, atMs: number): string {
-  return new Date(nowMs() - (monotonicMs() - atMs)).toISOString();
-}
-
-/** The clocks that the times of operators refer to. */
-export type OperatorClock = Pick<HttpDeps, "monotonicMs" | "nowMs">;
-
-/** Returns an operator with its state and steps. */
-export function operatorJson(deps: OperatorClock, operator: Operator): Json {
-  const { finishedMs } = operator;
-  return {
-    region_id: operator.regionId,
-    desc: operator.desc,
-    brief: operator.brief,
-    kind: operator.kinds.join(","),
-    status: operator.status,
-    reason: operator.reason,
-    steps: operator.steps.map(stepText),
-    current_step: operator.currentStep,
-    region_epoch: { conf_ver: operator.confVer, version: operator.version },
-    details: operator.details,
-    start_time: timeText(deps, operator.startedMs),
-    finish_time: finishedMs === 0 ? undefined : timeText(deps, finishedMs),
-    seconds: ((finishedMs === 0 ? deps.monotonicMs() : finishedMs) - operator.startedMs) / 1000,
-  };
-}
-
 /** Returns operators as text, as pd-ctl shows them; with ?object=true as JSON objects. */
-function shown(deps: HttpDeps, { query }: RouteRequest, operators: readonly Operator[]): Answer {
-  if (query.has("object")) return ok(operators.map((operator) => operatorJson(deps, operator)));
-  return ok(
-    operators.map((operator) => {
-      const { finishedMs, reason, status } = operator;
-      const end = finishedMs === 0 ? "" : ` at ${timeText(deps, finishedMs)}`;
-      return `${operator} ${status}${end}${reason === "" ? "" : `: ${reason}`}`;
-    }),
-  );
+function shown(
+  deps: HttpDeps,
+  { query }: RouteRequest,
+  operators: readonly Operator[],
+  asObject: typeof opObjectJson = operatorJson,
+): Answer {
+  const show = query.has("object") ? asObject : operatorText;
+  return ok(operators.map((operator) => show(deps, operator)));
 }
 
 export const OPERATOR_ROUTES: Routes = bootstrapped({
@@ -203,7 +173,7 @@ export const OPERATOR_ROUTES: Routes = bootstrapped({
     const wanted = all.filter(
       (operator) => kinds.length === 0 || operator.kinds.some((kind) => kinds.includes(kind)),
     );
-    return shown(deps, request, wanted);
+    return shown(deps, request, wanted, opObjectJson);
   },
   "POST operators": add,
   "DELETE operators": ({ cluster }) => {
@@ -230,14 +200,13 @@ export const OPERATOR_ROUTES: Routes = bootstrapped({
       checkers.repairReasonFor(region_id) !== undefined;
     return ok([...reasons.filter(isRepair), ...reasons.filter((reason) => !isRepair(reason))]);
   },
-  "GET operators/{}": (deps, { args: [text = ""] }) => {
+  "GET operators/{}": (deps, { args: [text = ""], query }) => {
     const id = parseId(text);
     if (id === undefined) return badId(text);
     const { operators } = deps.cluster.coordinator;
     const operator = operators.get(id) ?? operators.finished(id);
-    return operator === undefined
-      ? fail(404, "operator not found")
-      : ok(operatorJson(deps, operator));
+    const show = query.has("object") ? operatorJson : opWithStatusText;
+    return operator === undefined ? fail(404, "operator not found") : ok(show(deps, operator));
   },
   "DELETE operators/{}": ({ cluster }, { args: [text = ""] }) => {
     const id = parseId(text);

@@ -37,7 +37,7 @@ function showRegions(regions: readonly RegionInfo[]): Json {
 const CLUSTER: Routes = {
   "GET ping": () => ok(""),
   "GET config/cluster-version": () => ok(PD_VERSION),
-  "GET version": () => ok({ version: PD_VERSION }),
+  "GET version": () => ok({ version: PD_VERSION, build_time: "", hash: "", branch: "" }),
   "GET status": ({ startedSeconds }) =>
     ok({
       build_ts: "",

@@ -68,7 +68,11 @@ function perStore(
   return sums;
 }
 
-function figures({ basic }: RaftCluster, regions: readonly RegionInfo[], engine: string): Json {
+function figures(
+  { basic }: RaftCluster,
+  regions: readonly RegionInfo[],
+  engine: string,
+): Readonly<Record<string, Json>> {
   const sum = (of: (region: RegionInfo) => bigint): bigint =>
     regions.reduce((total, region) => total + of(region), 0n);
   const engineOf = (id: number): string =>
@@ -85,6 +89,7 @@ function figures({ basic }: RaftCluster, regions: readonly RegionInfo[], engine:
     count: regions.length,
     empty_count: regions.filter(({ stats }) => stats.approximateSizeMiB <= 1n).length,
     storage_size: sum(size),
+    user_storage_size: 0,
     storage_keys: sum(keys),
     store_leader_count: perStore(regions, leader, () => 1n),
     store_peer_count: perStore(regions, peers, () => 1n),
@@ -156,7 +161,7 @@ export const REGION_ROUTES: Routes = bootstrapped({
     if (limit === 0 && Number(text) === 0) return ok(showRegions([]));
     return ok(showRegions(cluster.basic.scanRegions(start, end, limit) as RegionInfo[]));
   },
-  "GET regions/count": ({ cluster }) => ok({ count: cluster.basic.regionCount }),
+  "GET regions/count": ({ cluster }) => ok({ count: cluster.basic.regionCount, regions: null }),
   "GET regions/sibling/{}": ({ cluster }, { args: [text = ""] }) => {
     const id = parseId(text);
     if (id === undefined) return badId(text);
@@ -182,7 +187,8 @@ export const REGION_ROUTES: Routes = bootstrapped({
     const [start, end] = [queryKey(request, "start_key"), queryKey(request, "end_key")];
     if (start === undefined || end === undefined) return fail(400, "invalid key");
     const regions = cluster.basic.scanRegions(start, end, 0) as RegionInfo[];
-    if (request.query.has("count")) return ok({ count: regions.length });
+    if (request.query.has("count"))
+      return ok({ ...figures(cluster, [], ""), count: regions.length });
     return ok(figures(cluster, regions, request.query.get("engine") ?? ""));
   },
 });

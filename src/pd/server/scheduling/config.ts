@@ -154,7 +154,7 @@ export function changedConfig(
   return ok(changed);
 }
 
-/** Returns the keys of a section as PD shows them. */
+/** Returns the keys of a section, with switches as booleans: so backups store them. */
 export function configSection(
   config: ScheduleConfig,
   section: ConfigSection,
@@ -167,4 +167,15 @@ export function configSection(
     if (fixed.section === section) shown[name] = fixed.value;
   }
   return shown;
+}
+
+/** Returns a section as PD's routes show it. Its switches are tagged `,string`, so Go reads no booleans. */
+export function quotedSection(
+  config: ScheduleConfig,
+  section: ConfigSection,
+): { readonly [key: string]: Json } {
+  const items = Object.entries(configSection(config, section));
+  return Object.fromEntries(
+    items.map(([name, value]) => [name, typeof value === "boolean" ? `${value}` : value]),
+  );
 }

@@ -74,7 +74,7 @@ test("which items may be temporary is PD's list; what is no good changes nothing
     const shown = await schedule(pd);
     assert.equal(
       [shown["leader-schedule-limit"], shown["enable-location-replacement"]],
-      [40, false],
+      [40, "false"],
     );
     const cases: [object, string, RegExp][] = [
       [{ [KEY]: 1, "replication.max-replicas": 5 }, "60", /^400 unsupported ttl config repl/],

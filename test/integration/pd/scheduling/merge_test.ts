@@ -63,7 +63,7 @@ test("small regions merge once they have rested; metrics count it", () =>
     );
     const hot = await mustAsk(pd, "GET", "v1/hotspot/regions/write");
     assert.is(hot.as_peer?.["1"]?.regions_count, 1, "what is gone is not hot");
-    const gone = await ask(pd, "GET", `v1/operators/${source}`);
+    const gone = await ask(pd, "GET", `v1/operators/${source}?object`);
     assert.is((gone.json as AnyJson).status, "success", "the history knows the source");
     const metrics = await (await fetch(`http://${pd.pd.address}/metrics`)).text();
     for (const line of [
@@ -115,12 +115,12 @@ test("the configuration is shown and obeyed, also for a while", () =>
         "enable-cross-table-merge",
       ].map((key) => schedule?.[key]);
     };
-    assert.equal(await shown(), [8, 54, 0, "1h0m0s", false, true]);
+    assert.equal(await shown(), [8, 54, 0, "1h0m0s", "false", "true"]);
     // What BR and Lightning send while they restore.
     const pause = { "schedule.max-merge-region-size": 0, "schedule.max-merge-region-keys": 0 };
     await mustAsk(pd, "POST", "v1/config?ttlSecond=600", pause);
     await set(pd, { "split-merge-interval": "0s", "enable-one-way-merge": "true" });
-    assert.equal(await shown(), [8, 0, 0, "0s", true, true]);
+    assert.equal(await shown(), [8, 0, 0, "0s", "true", "true"]);
     await leader.report({ ...LEFT, endKey: BORDER, confVer: 6 });
     assert.equal(leader.orders, []);
     await mustAsk(pd, "POST", "v1/config?ttlSecond=0", pause);

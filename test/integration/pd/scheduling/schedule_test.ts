@@ -138,7 +138,7 @@ test("a joint change over the wire: enter, leave, remove the learner", () =>
     await leader.report(
       voting([], { leader: to, confVer: 11, peers: [peer2, peer3, { ...peer4, role: 0 }] }),
     );
-    const shown = await http(pd, "GET", "operators/2");
+    const shown = await http(pd, "GET", "operators/2?object");
     assert.is(shown.at("status"), "success");
     assert.is(shown.at("steps", "length"), 5);
   }));
@@ -150,7 +150,7 @@ test("an operator ends when the region changed by more than its steps", () =>
     await http(pd, "POST", "operators", { name: "remove-peer", region_id: 2, store_id: 3 });
     await leader.report(voting([1, 2, 3], { confVer: 7 }));
     const reason = await eventually("cancelled", async () => {
-      const shown = await http(pd, "GET", "operators/2");
+      const shown = await http(pd, "GET", "operators/2?object");
       return shown.at("status") === "cancelled" ? String(shown.at("reason")) : undefined;
     });
     assert.match(reason, /conf_ver moved by 2, the steps explain 0/);
