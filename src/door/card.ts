@@ -8,6 +8,7 @@ import { createHash } from "node:crypto";
 import { readFileSync, readlinkSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fieldsOf } from "./handshake.js";
+import { isOfStranger } from "./rights.js";
 
 export const CARD_FILE = "OWNER";
 
@@ -64,9 +65,10 @@ export function directoryIdentity(dir: string): string | undefined {
   }
 }
 
-/** Returns the card of this directory; undefined if it is missing, half written, or that of another. */
+/** Returns the card of this directory; undefined if it is missing, half written, a copy, or a stranger's. */
 export function readCard(dir: string): Card | undefined {
   try {
+    if (isOfStranger(dir, CARD_FILE)) return undefined;
     const text = readFileSync(join(dir, CARD_FILE), "utf8");
     const card = fieldsOf(text, ["key", "directory", "scope", "kind", "pid"]);
     return card?.directory === directoryIdentity(dir) ? card : undefined;

@@ -1,4 +1,4 @@
-/** The owner's side: listens, and lets in whoever shows that it may write the directory. */
+/** The owner's side: listens, and lets in whoever shows that it may read and write the store's files. */
 import { generateKeyPairSync, randomBytes, sign, timingSafeEqual } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readdirSync } from "node:fs";
@@ -16,6 +16,7 @@ import {
   type Service,
   writeLine,
 } from "./handshake.js";
+import { Knock, knockFolders } from "./rights.js";
 
 /** Every user of the machine can connect. Above this many who are not let in yet, the oldest is closed. */
 export const STRANGERS_MAX = 128;
@@ -94,8 +95,10 @@ export class Door {
     const former = readCard(dir);
     const left = former === undefined ? "" : socketPath(former.key, "");
     if (isFile(left)) tidyAway(left);
-    for (const name of readdirSync(dir)) {
-      if (name.startsWith(KNOCK_PREFIX)) tidyAway(join(dir, name));
+    for (const folder of knockFolders(dir).filter((it) => existsSync(it))) {
+      for (const name of readdirSync(folder)) {
+        if (name.startsWith(KNOCK_PREFIX)) tidyAway(join(folder, name));
+      }
     }
     writeCard(dir, this.pass.key, this.options.owner.kind);
   }
@@ -116,21 +119,29 @@ export class Door {
 
   /** Returns the service that a visitor asks for. Throws why it is not let in. */
   private async examine(socket: Socket): Promise<string> {
-    const { dir, onVisit } = this.options;
     const hello = fieldsOf(await readLine(socket), ["nonce"]);
     if (hello === undefined) throw new Error("the first line is not Rutile's");
     const signature = sign(null, Buffer.from(hello.nonce), this.keys.privateKey).toString("base64");
     const knock = secret();
     writeLine(socket, { signature, version: VERSION, protocols: PROTOCOL, knock });
     const request = fieldsOf(await readLine(socket), ["service", "ticket"]);
-    const file = join(dir, KNOCK_PREFIX + knock);
-    const hasKnocked = dir !== "" && existsSync(file);
-    if (hasKnocked) tidyAway(file);
-    onVisit?.();
+    const hasKnocked = this.hears(knock);
+    this.options.onVisit?.();
     if (request !== undefined && (hasKnocked || this.isTicket(request.ticket))) {
       return request.service;
     }
     throw new Error("the visitor has not written to the directory that is open here");
+  }
+
+  private hears(name: string): boolean {
+    const { dir, owner } = this.options;
+    if (dir === "") return false;
+    const knock = new Knock(dir, name, owner.kind);
+    try {
+      return knock.isHeard();
+    } finally {
+      knock.files.forEach(tidyAway);
+    }
   }
 
   private isTicket(text: string): boolean {

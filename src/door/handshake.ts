@@ -4,7 +4,7 @@
  *
  *   visitor  { nonce }
  *   owner    { signature, version, protocols, knock }   it has signed the nonce with the key of its card
- *   visitor  { service, ticket }                        it has a ticket, or has made the file of `knock`
+ *   visitor  { service, ticket }                        it has a ticket, or has made the files of `knock`
  *   owner    { ticket, kind, pdAddress, keyMode } or { refused }
  *
  * Every version must keep the first two lines: by them, two that cannot work together find that out.

@@ -1,6 +1,7 @@
 /** Waits until a directory can be had in one of two ways: from its owner, or as its owner. */
 import { err, errorMessage, ok, type Result, TikvError } from "../base/index.js";
 import { sleep, startAwakeTimer } from "../timers/index.js";
+import type { KnownStore } from "./known_store.js";
 
 const PAUSE_MIN_MS = 10;
 const PAUSE_MAX_MS = 250;
@@ -10,6 +11,8 @@ export interface Ways<T> {
   visit(): Promise<Result<T, string>>;
   /** Opens the directory; throws RUTILE:Engine:Locked if another has it. */
   own(): Promise<T>;
+  /** Who has been here must neither make a new store in place of this one, nor go on in another. */
+  readonly known: KnownStore | undefined;
 }
 
 export interface Waiting {
@@ -43,10 +46,12 @@ export async function visitOrOwn<T>(
   }, patienceMs);
   try {
     for (let pauseMs = PAUSE_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
+      ways.known?.check();
       const visit = await ways.visit();
       if (visit.ok) return visit.value;
       if (signal?.aborted)
         throw new TikvError("RUTILE:Client:Aborted", "aborted", { cause: signal.reason });
+      ways.known?.check();
       const owned = await unlessLocked(ways.own);
       if (owned.ok) return owned.value;
       const text = `${dir} is open in ${holderIn(owned.error)}, which ${visit.error}; ${advice}`;

@@ -1,16 +1,13 @@
 /** The visitor's side: finds the owner of a directory, makes sure that it is the owner, and gets in. */
 
 import { createPublicKey, randomBytes, verify } from "node:crypto";
-import { writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
-import { join } from "node:path";
 import { err, errorMessage, ok, type Result, TikvError, VERSION } from "../base/index.js";
 import { startAwakeTimer } from "../timers/index.js";
 import { type Card, networkScope, readCard, socketPath, socketScope, tidyAway } from "./card.js";
 import { dial } from "./dial.js";
 import {
   fieldsOf,
-  KNOCK_PREFIX,
   type Owner,
   type Pass,
   PROTOCOL,
@@ -18,6 +15,7 @@ import {
   type Service,
   writeLine,
 } from "./handshake.js";
+import { Knock } from "./rights.js";
 
 /** A directory, whoever owns it; or one owner. */
 export type Way = string | Pass;
@@ -50,7 +48,7 @@ export class Visitor {
 
   /**
    * Returns a connection to the owner, or why there is none at the moment. Throws TikvError if waiting
-   * would not help: the versions do not fit, or this process may not write the directory.
+   * would not help: the versions do not fit, or this process may not use the store's files.
    */
   async enter(service: Service, signal?: AbortSignal): Promise<Result<Entry, string>> {
     const found = this.findOwner();
@@ -64,7 +62,7 @@ export class Visitor {
     signal?.addEventListener("abort", giveUp);
     let owner: Result<Owner, string> | undefined;
     try {
-      owner = await this.shakeHands(socket, key, service);
+      owner = await this.shakeHands(socket, found.value, service);
       return owner.ok ? ok({ socket, owner: owner.value }) : owner;
     } finally {
       timer.stop();
@@ -73,20 +71,20 @@ export class Visitor {
     }
   }
 
-  private findOwner(): Result<Pick<Card, "key" | "scope">, string> {
+  private findOwner(): Result<Pick<Card, "key" | "kind" | "scope">, string> {
     const scope = networkScope();
     if (this.dir === "" && this.pass !== undefined)
-      return ok({ key: this.pass.key, scope: socketScope() });
+      return ok({ key: this.pass.key, kind: "", scope: socketScope() });
     const card = readCard(this.dir);
     if (card === undefined) return err(UNANNOUNCED);
     if (card.scope === "" || card.scope === scope) return ok(card);
-    if (card.kind === "tool") return ok({ key: card.key, scope: "" });
+    if (card.kind === "tool") return ok({ ...card, scope: "" });
     return err(scope === "" ? ABSTRACT : ELSEWHERE);
   }
 
   private async shakeHands(
     socket: Socket,
-    key: string,
+    { key, kind }: Pick<Card, "key" | "kind">,
     service: Service,
   ): Promise<Result<Owner, string>> {
     const nonce = randomBytes(16).toString("hex");
@@ -100,10 +98,10 @@ export class Visitor {
       throw new TikvError("RUTILE:Engine:Locked", `${what}; ${fix}`);
     }
     const ticket = this.pass?.key === key ? this.pass.ticket : "";
-    const file = ticket === "" ? this.knock(proof.knock) : undefined;
+    const files = ticket === "" ? this.knock(proof.knock, kind) : [];
     writeLine(socket, { service, ticket });
     const line = await readLine(socket);
-    if (file !== undefined) tidyAway(file);
+    files.forEach(tidyAway);
     const welcome = fieldsOf(line, ["ticket", "kind", "pdAddress", "keyMode"]);
     if (welcome === undefined) {
       const refusal = fieldsOf(line, ["refused"]);
@@ -114,15 +112,17 @@ export class Visitor {
     return ok(owner);
   }
 
-  /** Makes the empty file that the owner has asked for, and returns its path. */
-  private knock(name: string): string {
-    const file = join(this.dir, KNOCK_PREFIX + name.replace(/\W/g, ""));
+  /** Makes the empty files that the owner has asked for, and returns their paths. */
+  private knock(name: string, ownerKind: string): readonly string[] {
+    const knock = new Knock(this.dir, name, ownerKind);
     try {
-      writeFileSync(file, "", { flag: "wx" });
-      return file;
+      knock.make();
+      return knock.files;
     } catch (cause) {
-      const what = `only a process that may write ${this.dir} can share it: ${errorMessage(cause)}`;
-      const fix = "make it writable, or run as the user of the program that has it open";
+      knock.files.forEach(tidyAway);
+      const who = `only a process that may write ${this.dir} can share it`;
+      const what = `${who}, and only if it may read and write the store's files: ${errorMessage(cause)}`;
+      const fix = "run as the user of those files, or give your group these rights on all of them";
       throw new TikvError("RUTILE:Engine:Io", `${what}; ${fix}`, { cause });
     }
   }

@@ -56,8 +56,14 @@ export async function holdStore(
     // A symbolic link on the way may lead elsewhere by the time of a takeover.
     const real = realpathSync(dir);
     const lease = (): Promise<Lease> => leaseAtTakeover(real, wanted);
-    const { failed, link, release } = new Guest({ dir: real, patienceMs, lease }, found.pipe);
-    const backupSource = async (): Promise<BackupSource> => ({ way: real });
+    const { failed, link, release, store } = new Guest(
+      { dir: real, patienceMs, lease },
+      found.pipe,
+    );
+    const backupSource = async (): Promise<BackupSource> => {
+      store.check();
+      return { way: real };
+    };
     return { link, keyMode: found.keyMode, failed, release, stampsWrites: false, backupSource };
   } catch (error) {
     found.pipe.close();

@@ -3,12 +3,10 @@
  * or dies. Then all guests race for the lock of the directory, and the losers become guests of the winner.
  * To the client this is the restart of a store: it repeats its calls, and knows each write by its start_ts.
  */
-import { existsSync } from "node:fs";
-import { join } from "node:path";
 import { err, errorMessage, ok, type Result, TikvError } from "../base/index.js";
 import {
-  directoryIdentity,
   isLocked,
+  KnownStore,
   readCard,
   SocketPipe,
   unlessLocked,
@@ -37,9 +35,13 @@ export interface Sharing {
 const ADVICE = "stop that process, or raise connectTimeoutMs";
 
 /** Becomes a guest of the owner, or the owner. Throws TikvError. */
-export function visitOrLease(sharing: Sharing, signal?: AbortSignal): Promise<Lease | Visit> {
+export function visitOrLease(
+  sharing: Sharing,
+  signal?: AbortSignal,
+  known?: KnownStore,
+): Promise<Lease | Visit> {
   const { dir, lease, patienceMs } = sharing;
-  const ways = { visit: () => visit(dir, signal), own: lease };
+  const ways = { visit: () => visit(dir, signal), own: lease, known };
   return visitOrOwn<Lease | Visit>(dir, ways, { patienceMs, signal, advice: ADVICE });
 }
 
@@ -77,7 +79,7 @@ export class Guest {
   /** Fires with the cause when the directory is gone, or this process has it and its store fails. */
   readonly failed: AbortSignal = this.failure.signal;
   private readonly closing = new AbortController();
-  private readonly identity: string | undefined;
+  readonly store: KnownStore;
   private next = this.attachNext();
   private seeking: Promise<void> | undefined;
   /** Set once this process has taken over. It then stays the owner until the client is closed. */
@@ -87,7 +89,7 @@ export class Guest {
     private readonly sharing: Sharing,
     first: Pipe,
   ) {
-    this.identity = directoryIdentity(sharing.dir);
+    this.store = new KnownStore(sharing.dir);
     this.next.connect(first);
   }
 
@@ -96,6 +98,7 @@ export class Guest {
     this.closing.abort();
     this.link.close();
     await this.seeking;
+    this.store.close();
     await this.lease?.release();
   };
 
@@ -115,18 +118,16 @@ export class Guest {
   }
 
   private async findOwner(): Promise<void> {
-    const lease = (): Promise<Lease> => {
-      this.checkPlace();
-      return this.sharing.lease();
-    };
     let found: Lease | Visit | undefined;
     try {
-      found = await visitOrLease({ ...this.sharing, lease }, this.closing.signal);
+      found = await visitOrLease(this.sharing, this.closing.signal, this.store);
+      // The directory may have been replaced while this process opened it.
+      this.store.check();
       if ("release" in found) this.takeOver(found);
-      else this.checkPlace();
       this.next.connect(found.pipe);
     } catch (error) {
-      found?.pipe.close();
+      if (found !== undefined && "release" in found) await found.release();
+      else found?.pipe.close();
       // Whoever has the directory may leave it: the calls that wait learn why, and their retries seek again.
       if (isLocked(error)) this.next.end(errorMessage(error));
       else this.failure.abort(error);
@@ -139,13 +140,5 @@ export class Guest {
     this.lease = lease;
     lease.failed.addEventListener("abort", onFailure);
     if (lease.failed.aborted) onFailure();
-  }
-
-  /** A guest must neither make a new directory in place of its own, nor go on in another. */
-  private checkPlace(): void {
-    const { dir } = this.sharing;
-    if (directoryIdentity(dir) === this.identity && existsSync(join(dir, "pd"))) return;
-    const what = `${dir} was removed, moved or replaced while it was open`;
-    throw new TikvError("RUTILE:Engine:Io", `${what}; open the directory again where it is now`);
   }
 }

@@ -5,7 +5,7 @@
 import { existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { NULL_LOGGER, TikvError } from "../../base/index.js";
-import { type Entry, type Service, Visitor, visitOrOwn } from "../../door/index.js";
+import { type Entry, KnownStore, type Service, Visitor, visitOrOwn } from "../../door/index.js";
 import type { EmbeddedNode } from "../../node/index.js";
 import { sleep } from "../../timers/index.js";
 import { OwnerRoutes } from "./routes.js";
@@ -34,6 +34,7 @@ export class DataDir {
   private readonly routes = new OwnerRoutes((service) => this.enter(service));
   private readonly closing = new AbortController();
   private node: Promise<EmbeddedNode> | undefined;
+  private known: KnownStore | undefined;
   private makesWayUntilMs = 0;
 
   /** Throws TikvError if `path` has no data: a mistyped path must not become a new directory. */
@@ -49,12 +50,16 @@ export class DataDir {
 
   /** Returns host:port of the directory's PD, which works in this thread until close(). */
   async pdAddress(): Promise<string> {
-    return (await this.routes.owner()).pdAddress;
+    const { kind, pdAddress } = await this.routes.owner();
+    // The client of a server comes by the port, and needs no right to the files.
+    if (kind !== "server") this.known ??= new KnownStore(this.dir);
+    return pdAddress;
   }
 
   async close(): Promise<void> {
     this.closing.abort();
     this.routes.close();
+    this.known?.close();
     const node = await this.node?.catch(() => undefined);
     for (let left = LINGER_POLLS; left > 0 && (await node?.hasVisitors()); left--)
       await sleep(POLL_MS);
@@ -70,7 +75,7 @@ export class DataDir {
       if (!entry.ok) throw this.givenUp();
       return entry.value;
     };
-    const ways = { visit: () => this.visitor.enter(service, signal), own };
+    const ways = { visit: () => this.visitor.enter(service, signal), own, known: this.known };
     return visitOrOwn(this.dir, ways, { patienceMs: this.timeoutMs, signal, advice: ADVICE });
   }
 

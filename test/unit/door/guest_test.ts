@@ -1,5 +1,5 @@
 /** A guest between two owners, with leases that the test grants or refuses. */
-import { mkdirSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -7,6 +7,7 @@ import { MIB, TikvError, utf8, utf8Decode } from "../../../src/base/index.js";
 import { Door, SocketPipe, Visitor } from "../../../src/door/index.js";
 import { LinkServer, pipePair, timestampRoutes } from "../../../src/link/index.js";
 import { Guest } from "../../../src/open/shared.js";
+import type { Lease } from "../../../src/open/thread.js";
 import { eventually } from "../../support/eventually.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -71,6 +72,29 @@ test("any other failure of a takeover ends the client, and release() ends a sear
   const waiting = seeking.echo();
   await Promise.all([guest.release(), seeking.guest.release()]);
   assert.match(await waiting, "closed");
+});
+
+test("a directory that is replaced during the takeover is given back", async () => {
+  const dir = tmpDir("guest");
+  mkdirSync(join(dir, "pd"));
+  writeFileSync(join(dir, "pd", "IDENTITY"), "one");
+  let isHeld = false;
+  const lease = async (): Promise<Lease> => {
+    writeFileSync(join(dir, "pd", "IDENTITY"), "two");
+    isHeld = true;
+    const release = async (): Promise<void> => {
+      isHeld = false;
+    };
+    const failed = new AbortController().signal;
+    return { pipe: pipePair()[0], keyMode: "V1", failed, pass: () => Promise.reject(), release };
+  };
+  const [own, owners] = pipePair();
+  const guest = new Guest({ dir, patienceMs: Infinity, lease }, own);
+  owners.close();
+  await eventually("the end of the takeover", () => isHeld || guest.failed.aborted);
+  assert.match(`${guest.failed.reason}`, "replaced");
+  assert.not(isHeld);
+  await guest.release();
 });
 
 test("a call and its answer have the bytes of protocol 1, which other versions rely on", async () => {

@@ -1,0 +1,133 @@
+/**
+ * Who may use the files of a store. A socket does not tell who is at its other end, but a file that
+ * the visitor has made does. The right to make one is not enough: in a sticky directory everybody has it.
+ */
+import { accessSync, constants, lstatSync, type Stats, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { KNOCK_PREFIX } from "./handshake.js";
+import { engineFolders, LOCK_FILE, unlessMissing } from "./store_files.js";
+
+/** These are also the bits of one class in a file's mode. */
+const { R_OK, W_OK, X_OK } = constants;
+const GROUP_SHIFT = 3;
+const USER_SHIFT = 6;
+const STICKY = 0o1000;
+const ROOT = 0;
+
+type Need = readonly [path: string, rights: number];
+type IsMember = (gid: number) => boolean;
+
+/**
+ * Returns what it takes to open the store. RocksDB writes no old file but LOCK. It makes CURRENT anew at
+ * each start, so that file stands for all that the present owner makes.
+ */
+function needsOf(dir: string): Need[] {
+  const [pd, store] = engineFolders(dir);
+  return [
+    ...[pd, dirname(store), store].map((folder): Need => [folder, R_OK | W_OK | X_OK]),
+    ...[pd, store].flatMap((folder): Need[] => [
+      [join(folder, LOCK_FILE), R_OK | W_OK],
+      [join(folder, "CURRENT"), R_OK],
+    ]),
+  ];
+}
+
+/** On Windows all files seem to be root's; there the pipe keeps other users out. */
+function ownsStore(dir: string, uid: number): boolean {
+  const owns = (folder: string): boolean =>
+    (unlessMissing(() => statSync(join(folder, LOCK_FILE)).uid) ?? uid) === uid;
+  return uid === ROOT || engineFolders(dir).every(owns);
+}
+
+function grants([path, rights]: Need, uid: number, isMember: IsMember): boolean {
+  const file = unlessMissing(() => statSync(path));
+  // An owner that has lost its files closes the door by itself.
+  if (file === undefined) return true;
+  const allows = (shift: number): boolean => ((file.mode >> shift) & rights) === rights;
+  if (file.uid === uid) return allows(USER_SHIFT);
+  // There nobody can replace the files of another.
+  if (file.isDirectory() && (file.mode & STICKY) !== 0) return false;
+  return allows(isMember(file.gid) ? GROUP_SHIFT : 0);
+}
+
+/** Returns a path of the store on which a user lacks a right. */
+function closedTo(dir: string, uid: number, isMember: IsMember): string | undefined {
+  if (ownsStore(dir, uid)) return undefined;
+  return needsOf(dir).find((need) => !grants(need, uid, isMember))?.[0];
+}
+
+/** Returns whether a file in a sticky directory is of a user who cannot have opened its store. */
+export function isOfStranger(dir: string, name: string): boolean {
+  if ((statSync(dir).mode & STICKY) === 0) return false;
+  return closedTo(dir, lstatSync(join(dir, name)).uid, () => true) !== undefined;
+}
+
+/** Returns the folders in which visitors make files. */
+export function knockFolders(dir: string): string[] {
+  return [dir, ...engineFolders(dir)];
+}
+
+/** Returns a file that was made under this name. A link would show the user of another file. */
+function madeFile(path: string): Stats | undefined {
+  try {
+    const file = lstatSync(path);
+    return file.isFile() && file.size === 0 && file.nlink <= 1 ? file : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** The empty files by which one visitor shows who it is. */
+export class Knock {
+  /** Whoever is done with them removes them. */
+  readonly files: readonly string[];
+  private readonly first: string;
+  /** A server only tells the address of its port. */
+  private readonly guardsStore: boolean;
+
+  constructor(
+    private readonly dir: string,
+    name: string,
+    ownerKind: string,
+  ) {
+    const file = KNOCK_PREFIX + name.replace(/\W/g, "");
+    this.first = join(dir, file);
+    this.files = knockFolders(dir).map((folder) => join(folder, file));
+    this.guardsStore = ownerKind !== "server";
+  }
+
+  /** Makes the files. Throws why this process would not get in, or could not take over. */
+  make(): void {
+    const { dir, files, first } = this;
+    writeFileSync(first, "", { flag: "wx" });
+    // An owner that starts clears such files away; the visitor is then refused, and comes again.
+    const uid = madeFile(first)?.uid;
+    if (!this.guardsStore || uid === undefined) return;
+    // Not by opening them: a process that closes LOCK loses RocksDB's lock.
+    for (const need of needsOf(dir)) unlessMissing(() => accessSync(...need));
+    if (ownsStore(dir, uid)) return;
+    for (const file of files.slice(1)) writeFileSync(file, "", { flag: "wx" });
+    this.checkRights(uid);
+  }
+
+  /** Returns whether the visitor has knocked. Throws if it has, but may not use the store's files. */
+  isHeard(): boolean {
+    const uid = madeFile(this.first)?.uid;
+    if (uid !== undefined && this.guardsStore) this.checkRights(uid);
+    return uid !== undefined;
+  }
+
+  /**
+   * The group of a file proves nothing, because it may be inherited. But who makes a file in the folder
+   * of another that is closed to the public is in its group, or on its access list.
+   */
+  private checkRights(uid: number): void {
+    const groups = this.files
+      .filter((file) => madeFile(file)?.uid === uid)
+      .map((file) => statSync(dirname(file)))
+      .filter((folder) => folder.uid !== uid && (folder.mode & W_OK) === 0)
+      .map(({ gid }) => gid);
+    const closed = closedTo(this.dir, uid, (gid) => groups.includes(gid));
+    if (closed !== undefined) throw new Error(`user ${uid} lacks rights on ${closed}`);
+  }
+}
