@@ -121,6 +121,11 @@ export const ERROR_CODES = {
     cause: "The data directory was made by another command, and this one cannot serve its data.",
     remedy: "Run the command that the message names, or choose another --data-dir.",
   },
+  "RUTILE:Start:Unsupported": {
+    cause:
+      "A new member's configuration asks for secrecy, durability or membership by a key that Rutile does not use.",
+    remedy: "Follow the advice in the message, and remove the key.",
+  },
   "RUTILE:Start:Child": {
     cause: "A process that this one started ended before it served requests.",
     remedy: "Read its last line, which the message ends with, and the lines above.",

@@ -48,7 +48,12 @@ export function prepare<R extends Role>(
     return undefined;
   }
   if (flags.configCheck) {
-    console.log("rutile: the configuration is valid");
+    // The check may run on another machine than the member, so it does not look at directories.
+    const { unmet } = loaded.config;
+    for (const demand of unmet) console.error(`rutile: warning: ${formatProblem(demand)}`);
+    const limit =
+      unmet.length > 0 ? " only for a directory that has data; a new one is refused" : "";
+    console.log(`rutile: the configuration is valid${limit}`);
     return undefined;
   }
   return loaded.config;

@@ -103,8 +103,12 @@ async function up(command: Command): Promise<void> {
     ports: portsFrom(flags.basePort),
     labels: flags.labels,
   };
-  const { CHOSEN_KEYS, checkUpDir, runUp, writeCertificates } = await import("../node/index.js");
+  const { CHOSEN_KEYS, checkDemands, checkUpDir, dataState, runUp, writeCertificates } =
+    await import("../node/index.js");
   if (!inMemory) checkUpDir(options.dataDir);
+  const state = dataState("up", options.dataDir);
+  const error = (text: string): void => console.error(`rutile: error: ${text}`);
+  checkDemands(config.unmet, { pd: state, store: state }, { error });
   if (tlsDir !== undefined) writeCertificates({ ...CERTIFICATES, dir: tlsDir });
   const unused = [...config.given].filter((key) => CHOSEN_KEYS.has(key));
   if (unused.length > 0) {

@@ -1,6 +1,5 @@
 export { ACCESS_RIGHTS, type AccessRight, type AccessRule } from "./access.js";
 export { cpuCoresQuota, systemText, unescapedPath } from "./cgroup.js";
-export { KNOWN_KEYS } from "./known_keys.js";
 export { type LogLevel, type LogOptions, logOptions } from "./log.js";
 export { blockCacheBytes, usableMemoryBytes } from "./memory.js";
 export { checkPd, PD_FIELDS, type PdConfig } from "./pd.js";
@@ -33,5 +32,7 @@ export {
 export { checkTikv, keyModeName, TIKV_FIELDS, type TikvConfig } from "./tikv.js";
 export { checkTls, type TlsPaths, tlsPaths } from "./tls.js";
 export { formatProblem, type Problem, parseToml, readTomlFile, type TomlDocument } from "./toml.js";
+export type { Member, UnmetDemand } from "./unused/demands.js";
+export { KNOWN_KEYS } from "./unused/known_keys.js";
 export { type FlagValue, type Sources, type Validated, validate } from "./validate.js";
 export { DATA_DIR_VARIABLE, type Variables, withoutKeyVariables } from "./variables.js";

@@ -1,6 +1,7 @@
 /** A configuration that a program gives as an object, with the keys of the file. */
 import { err, nearestName, ok, type Result } from "../base/index.js";
-import { type Loaded, loadConfig, START_FIELDS } from "./roles.js";
+import { type Loaded, loadConfig, ROLE_MEMBERS, START_FIELDS } from "./roles.js";
+import { unmetDemands } from "./unused/demands.js";
 import type { FlagValue } from "./validate.js";
 
 type GivenValue = string | number | boolean | readonly string[];
@@ -21,10 +22,17 @@ export function loadProgramKeys(
 ): Result<Loaded<"start">, string> {
   const given = Object.entries(keys);
   const known = Object.keys(START_FIELDS);
-  const unknown = given
-    .filter(([key]) => !known.includes(key))
-    .map(([key]) => withNearest(key, known));
-  if (unknown.length > 0) return err(`unknown keys: ${unknown.join(", ")}`);
+  const unknown = given.filter(([key]) => !known.includes(key));
+  if (unknown.length > 0) {
+    const names = unknown.map(([key]) => withNearest(key, known));
+    const unused = unknown.map(([key, value]) => ({
+      key,
+      value: toml(value ?? ""),
+      where: "config",
+    }));
+    const advice = unmetDemands(unused, ROLE_MEMBERS.start, {}).map(({ text }) => text);
+    return err([`unknown keys: ${names.join(", ")}`, ...advice].join(". "));
+  }
   const missing = given.find(([, value]) => value === null);
   if (missing !== undefined)
     return err(`${missing[0]}: given null; leave the key out for its default`);

@@ -10,8 +10,9 @@ import { type Values, withoutScheme } from "./schema.js";
 import { checkTikv, TIKV_FIELDS, type TikvConfig } from "./tikv.js";
 import { checkTls, URL_KEYS } from "./tls.js";
 import { type Problem, readTomlFile, type TomlDocument } from "./toml.js";
+import { type Member, type UnmetDemand, unmetDemands } from "./unused/demands.js";
 import { type FlagValue, type Validated, validate } from "./validate.js";
-import { readVariables, type Variables } from "./variables.js";
+import { demandingVariables, readVariables, type Variables } from "./variables.js";
 
 /** Keys of PD and of a store in one file. */
 export const START_FIELDS = { ...PD_FIELDS, ...TIKV_FIELDS } as const;
@@ -29,6 +30,12 @@ interface FieldsOf {
 /** The fields of each role, for --print-default-config. */
 export const ROLE_FIELDS: FieldsOf = { start: START_FIELDS, store: TIKV_FIELDS, pd: PD_FIELDS };
 
+export const ROLE_MEMBERS: Readonly<Record<Role, readonly Member[]>> = {
+  start: ["pd", "store"],
+  store: ["store"],
+  pd: ["pd"],
+};
+
 /** Where `start` keeps its data, unless the file says otherwise. */
 export const DATA_DIR_DEFAULT = "./rutile-data";
 
@@ -36,6 +43,7 @@ export interface Loaded<R extends Role> {
   readonly values: Values<FieldsOf[R]>;
   readonly given: ReadonlySet<string>;
   readonly warnings: readonly Problem[];
+  readonly unmet: readonly UnmetDemand[];
 }
 
 export type LoadResult<R extends Role> =
@@ -71,7 +79,10 @@ export function loadConfig<R extends Role>(
   const { given } = checked;
   const warnings = [...checked.warnings, ...environment.warnings];
   if (problems.length > 0) return { ok: false, problems, warnings };
-  return { ok: true, config: { values: filled(role, checked), given, warnings } };
+  const values = filled(role, checked);
+  const unused = [...checked.unused, ...demandingVariables(fields, variables)];
+  const unmet = unmetDemands(unused, ROLE_MEMBERS[role], values);
+  return { ok: true, config: { values, given, warnings, unmet } };
 }
 
 /**

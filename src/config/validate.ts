@@ -4,9 +4,10 @@
  * one warning each.
  */
 import { nearestName } from "../base/index.js";
-import { KNOWN_KEYS } from "./known_keys.js";
 import { type Fields, isTable, type TomlValue, type Values } from "./schema.js";
 import { type Problem, showValue, type TomlDocument } from "./toml.js";
+import type { UnusedKey } from "./unused/demands.js";
+import { KNOWN_KEYS } from "./unused/known_keys.js";
 
 /** A value from the command line, and the flag that gave it. */
 export interface FlagValue {
@@ -37,6 +38,7 @@ class Validation {
   readonly places = new Map<string, string>();
   readonly problems: Problem[] = [];
   readonly warnings: Problem[] = [];
+  readonly unusedKeys: UnusedKey[] = [];
   private readonly _fields: Fields;
   private readonly unused: ReadonlySet<string>;
   private readonly others: ReadonlySet<string>;
@@ -63,7 +65,7 @@ class Validation {
       const key = `${prefix}${name}`;
       const where = document.where(key);
       if (Object.hasOwn(this._fields, key)) this.set(key, value, where);
-      else if (this.unused.has(key)) this.warn(key, where);
+      else if (this.unused.has(key)) this.warn(key, value, where);
       else if (isTable(value) && (this.sections.has(key) || Object.keys(value).length > 0)) {
         this.table(document, value, `${key}.`);
       } else this.unknown(key, value, where);
@@ -83,7 +85,8 @@ class Validation {
     this.problems.push({ where, text });
   }
 
-  private warn(key: string, where: string): void {
+  private warn(key: string, value: TomlValue, where: string): void {
+    this.unusedKeys.push({ key, value, where });
     const text = this.others.has(key)
       ? `${key} is used by another command, not by this one`
       : `${key} is a key of TiKV or PD that Rutile does not use`;
@@ -113,7 +116,7 @@ export function validate<F extends Fields>(
   fields: F,
   sources: Sources,
   otherKeys: Iterable<string> = [],
-): Validated<F> {
+): Validated<F> & { readonly unused: readonly UnusedKey[] } {
   const validation = new Validation(fields, otherKeys);
   const { document, flags } = sources;
   if (document !== undefined) validation.table(document, document.values, "");
@@ -127,6 +130,7 @@ export function validate<F extends Fields>(
     given: new Set(validation.found.keys()),
     problems: validation.problems,
     warnings: validation.warnings,
+    unused: validation.unusedKeys,
     where: (key) => validation.places.get(key) ?? "default",
   };
 }

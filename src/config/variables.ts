@@ -4,11 +4,12 @@
  */
 import { join } from "node:path";
 import { nearestName } from "../base/index.js";
-import { KNOWN_KEYS } from "./known_keys.js";
 import { PD_FIELDS } from "./pd.js";
 import type { Field, Fields, TomlValue } from "./schema.js";
 import { TIKV_FIELDS } from "./tikv.js";
 import { type Problem, parseToml } from "./toml.js";
+import { DEMANDING_KEYS, type UnusedKey } from "./unused/demands.js";
+import { KNOWN_KEYS } from "./unused/known_keys.js";
 import type { FlagValue } from "./validate.js";
 
 /** The environment of a process, as `process.env` has it. */
@@ -30,7 +31,8 @@ const KEYS: ReadonlyMap<string, string> = new Map(
 
 /** Returns `variables` without those that set keys: for a child that gets its keys in a file. */
 export function withoutKeyVariables(variables: Variables): Variables {
-  return Object.fromEntries(Object.entries(variables).filter(([name]) => !KEYS.has(name)));
+  const names = new Set([...KEYS.keys(), ...DEMANDING_KEYS.map(variableOf)]);
+  return Object.fromEntries(Object.entries(variables).filter(([name]) => !names.has(name)));
 }
 
 /** Reads `text` as the right side of a line of TOML; undefined if it is not one. */
@@ -58,6 +60,15 @@ function dataDirValues(fields: Fields, given: TomlValue): FlagValue[] {
     { flag, key: "data-dir", value: join(String(given), "pd") },
     { flag, key: "storage.data-dir", value: join(String(given), "store") },
   ];
+}
+
+/** Returns what `variables` give to those keys of demands.ts that are not among `fields`. */
+export function demandingVariables(fields: Fields, variables: Variables): UnusedKey[] {
+  return DEMANDING_KEYS.flatMap((key) => {
+    const where = variableOf(key);
+    const text = variables[where] ?? "";
+    return text === "" || key in fields ? [] : [{ key, where, value: tomlValueOf(text) ?? text }];
+  });
 }
 
 /** Kubernetes adds such variables for each service, and a service may be named rutile-pd. */

@@ -4,8 +4,9 @@ export {
   SERVER_NAME,
   writeCertificates,
 } from "./certificate_folder.js";
+export { checkDemands } from "./demands.js";
 export { type EmbeddedNode, embeddedConfig, startEmbedded } from "./embedded.js";
-export { checkUpDir, claimUpStoreDir, upStoreDir } from "./layout.js";
+export { checkUpDir, claimUpStoreDir, dataState, upStoreDir } from "./layout.js";
 export * from "./local/index.js";
 export type { RootLogger } from "./log/logger.js";
 export { movePdToEtcd } from "./pd_move.js";

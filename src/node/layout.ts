@@ -20,6 +20,8 @@ import { ENGINE_DIR, SNAP_DIR } from "./tikv_node.js";
 /** The name of the member that stands in for etcd: a PD without stores, for its etcd API. */
 export const ETCD_NAME = "etcd";
 const SOLE_STORE = "store";
+/** All that a PD beside an etcd keeps in its directory. */
+const PD_NOTE_FILE = "CLUSTER_IN_ETCD";
 const GROWN_FILE = "GROWN_BY_UP";
 
 /** Where `start` and `open` keep their data. The directories of store and PD usually lie below `base`. */
@@ -92,6 +94,20 @@ function refuseCluster(dir: string): void {
   if (!isOfUp(dir) && !(hasEngine(dir, "pd") && has(dir, SOLE_STORE))) return;
   const whole = isOfUp(dir) ? upAdvice(dir) : `serve it with rutile start --data-dir ${dir}`;
   throw refusal(dir, "a whole cluster", `${whole}, or name the directory of one member in it`);
+}
+
+/** Whether a member that starts has run before. */
+export type DataState = "new" | "existing" | "memory";
+
+/** Returns the state of the directory of a member, or of that of `up`; "" is in memory. */
+export function dataState(kind: "pd" | "store" | "up", dir: string): DataState {
+  if (dir === "") return "memory";
+  const hasData = {
+    pd: () => hasEngine(dir) || has(dir, PD_NOTE_FILE),
+    store: () => hasEngine(dir, ENGINE_DIR),
+    up: () => storesIn(dir).some((name) => hasEngine(dir, name, ENGINE_DIR)),
+  };
+  return hasData[kind]() ? "existing" : "new";
 }
 
 /** Throws RUTILE:Start:Directory if `dir` has the data of something else than a PD. */

@@ -6,8 +6,9 @@ import { resolve } from "node:path";
 import { type Loaded, type LogOptions, logOptions } from "../config/index.js";
 import { requireWebAssembly } from "../kernel/index.js";
 import { sleep } from "../timers/index.js";
+import { checkDemands } from "./demands.js";
 import { openServerDoor } from "./door.js";
-import { type NodeDirs, nodeDirs } from "./layout.js";
+import { dataState, type NodeDirs, nodeDirs } from "./layout.js";
 import { missingMajority } from "./local/majority.js";
 import { startPdNode } from "./pd_node.js";
 import type { Environment, RunOptions } from "./process/environment.js";
@@ -53,6 +54,8 @@ export async function runPlayground(
   };
   const inMemory = run.memory || values["engine.binding"] === "memory";
   const dirs = inMemory ? IN_MEMORY : nodeDirs(wanted);
+  const states = { pd: dataState("pd", dirs.pd), store: dataState("store", dirs.store) };
+  checkDemands(config.unmet, states, env.logger);
   await startAndAnnounce(env, async () => {
     // While PD opens its directory, Node 22 would fail by itself, with a message that names no remedy.
     requireWebAssembly();

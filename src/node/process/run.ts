@@ -5,7 +5,8 @@
 import { resolve } from "node:path";
 import { type Loaded, type LogOptions, logOptions, usableMemoryBytes } from "../../config/index.js";
 import { speedHint } from "../../engine/index.js";
-import { checkPdDir, checkStoreDir } from "../layout.js";
+import { checkDemands } from "../demands.js";
+import { checkPdDir, checkStoreDir, dataState } from "../layout.js";
 import { type PdNode, startPdNode } from "../pd_node.js";
 import { startTikvNode, type TikvNode } from "../tikv_node.js";
 import { shownTls, warnOfOpenPorts } from "../tls.js";
@@ -106,6 +107,7 @@ export async function runStore(config: Loaded<"store">, run: RunOptions): Promis
   const inMemory = run.memory || values["engine.binding"] === "memory";
   const dataDir = inMemory ? "" : values["storage.data-dir"];
   if (dataDir !== "") checkStoreDir(dataDir);
+  checkDemands(config.unmet, { store: dataState("store", dataDir) }, env.logger);
   const pdEndpoints = values["pd.endpoints"];
   const fatal = (error: unknown): void => {
     if (isRemoval(error)) void leave(env, error);
@@ -139,6 +141,8 @@ export async function runPd(config: Loaded<"pd">, run: RunOptions): Promise<void
   const hasNone = values["etcd.endpoints"].length > 0 && !config.given.has("data-dir");
   const dataDir = inMemory || hasNone ? "" : values["data-dir"];
   if (dataDir !== "" && values["etcd.endpoints"].length === 0) checkPdDir(dataDir);
+  // Without a directory, nothing tells a first start from a restart, which must not fail.
+  checkDemands(config.unmet, { pd: hasNone ? "existing" : dataState("pd", dataDir) }, env.logger);
   await startAndAnnounce(env, async () => {
     const pd = await startPdNode(values, dataDir, "--client-urls", env);
     warnOfOpenPorts(values, env.logger);
