@@ -46,6 +46,7 @@ export {
   type RawValue,
   rawValueSuffix,
 } from "./raw_value.js";
+export { isMainlyTransactional, STRAY_PAIRS_LIMIT } from "./stray_pairs.js";
 export * from "./timestamp.js";
 export {
   encodeWrite,

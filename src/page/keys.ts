@@ -21,12 +21,14 @@ import {
   arrayKeyText,
   arrayPrefixRange,
   encodeArrayKey,
+  isMainlyTransactional,
   type KeyKind,
   parseArrayKey,
+  STRAY_PAIRS_LIMIT,
 } from "../codec/index.js";
 import { kvrpcpb, toBigInt } from "../pb/index.js";
 import { startTimer } from "../timers/index.js";
-import type { ClientTls } from "../tls/index.js";
+import { type ClientTls, isPortless } from "../tls/index.js";
 import type { ChangedJson, KeysJson, PairJson, ValueJson, VersionJson } from "./web/types.js";
 
 /** Which keys are meant. */
@@ -114,13 +116,19 @@ export class ClientKeyReader implements KeyReader {
 
   /** In API V1, raw requests also see the long values of transactions: there they prove nothing. */
   private async usualKind(keyspace: string | undefined): Promise<KeyKind> {
-    const first = { limit: 1, keyOnly: true };
-    const hasOnlyTransactional = async (client: Client): Promise<boolean> => {
-      if (client.apiVersion === "V2" && (await client.count(first)) > 0) return false;
-      return (await client.transaction((txn) => txn.scan(first).toArray())).length > 0;
+    const isTransactional = async (client: Client): Promise<boolean> => {
+      const some = { limit: STRAY_PAIRS_LIMIT, keyOnly: true };
+      const raw = client.apiVersion === "V2" ? await client.count(some) : 0;
+      if (raw === some.limit) return false;
+      // Past locks, as the list reads.
+      const keys = await client.transaction(
+        (txn) => txn.scan({ ...some, limit: raw + 1 }).toArray(),
+        { isolation: "readCommitted" },
+      );
+      return isMainlyTransactional(keys.length, raw, isPortless(this.deps.endpoint()));
     };
     try {
-      return (await this.withClient(keyspace, hasOnlyTransactional)) ? "txn" : "raw";
+      return (await this.withClient(keyspace, isTransactional)) ? "txn" : "raw";
     } catch (error) {
       // Stores that hold raw keys may refuse the question.
       if (error instanceof TikvError) return "raw";

@@ -81,7 +81,8 @@ export async function boundariesAt(
   const kinds = await kindsOf(context);
   let prefix = EMPTY_BYTES;
   if (kinds?.mode === "V2") {
-    const isTxn = flags.txn ?? !(await kinds.seemsToHaveRaw({}));
+    const isTxn =
+      flags.txn ?? (!(await kinds.seemsToHaveRaw({})) || (await kinds.isTransactional()));
     prefix = await prefixOf(context, pd, isTxn ? "txn" : "raw");
   } else if (kinds?.mode === "V1TTL") {
     if (flags.txn === true) checkTransactional(kinds.mode, "leave --txn out");

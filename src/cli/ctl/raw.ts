@@ -116,13 +116,12 @@ function keyIn({ kinds }: Site, given: Uint8Array, flags: SideFlags): Promise<Ui
 
 /**
  * Returns whether a read without a flag takes transactional keys. It does only in a cluster that has no
- * raw key: elsewhere a script must be able to rely on "not found".
+ * raw keys but strays: elsewhere a script must be able to rely on "not found".
  */
 async function readsTransactional(site: Site, { txn }: SideFlags): Promise<boolean> {
   // Who names a column family asks for what is stored there.
   if (txn !== undefined || site.config.cf) return false;
-  const kinds = await site.kinds();
-  return (await kinds.hasTransactional({})) && !(await kinds.hasRaw({}, PASSED_MAX));
+  return (await site.kinds()).isTransactional(PASSED_MAX);
 }
 
 /** Runs `work` with the cluster of a command that reads. */
@@ -162,16 +161,14 @@ async function checkRawWrite(site: Site, key: Uint8Array): Promise<string | unde
   if (kinds === undefined) return undefined;
   const own = rangeOfKey(key);
   if (!(await kinds.hasTransactional(own))) {
-    const isDoubtful =
-      kinds.showsVersions ||
-      (!(await kinds.seemsToHaveRaw({})) && (await kinds.hasTransactional({})));
+    const isDoubtful = kinds.showsVersions || (await kinds.isTransactional());
     return isDoubtful ? "the cluster holds transactional keys, which need --txn" : undefined;
   }
   // A client with the rights for a prefix can ask only about its key.
   const usesRaw =
     site.config.cf ||
     (await kinds.seemsToHaveRaw(own)) ||
-    (await kinds.seemsToHaveRaw({}, PASSED_MAX));
+    ((await kinds.seemsToHaveRaw({}, PASSED_MAX)) && !(await kinds.isTransactional(PASSED_MAX)));
   if (usesRaw) return otherKeyText({});
   throw new CtlError(
     `${quoteKey(key)} is a transactional key, as those of open() are, and stays as it is; ` +
@@ -212,6 +209,12 @@ function get(context: CtlContext, given: Uint8Array, flags: GetFlags): Promise<v
   return reading(context, flags, async (site) => {
     const key = await keyIn(site, given, flags);
     let value = await read(site, flags, (client) => client.get(key));
+    // A server is spared the question: scripts on raw keys ask it often.
+    const mayHide =
+      value !== undefined && flags.txn === undefined && context.dataPath() !== undefined;
+    if (mayHide && (await hasOtherKind(site, flags, rangeOfKey(key)))) {
+      context.note(`this is a raw key; ${otherKeyText(flags)}`);
+    }
     let isOther = value === undefined && (await hasOtherKind(site, flags, rangeOfKey(key)));
     if (isOther && (await readsTransactional(site, flags))) {
       value = await read(site, { txn: true }, (client) => client.get(key));
@@ -238,12 +241,17 @@ function get(context: CtlContext, given: Uint8Array, flags: GetFlags): Promise<v
 
 function scan(context: CtlContext, given: Bounds, flags: ScanFlags): Promise<void> {
   return reading(context, flags, async (site) => {
-    const range = await rangeNamed(given, flags, async (it) =>
-      (await site.kinds()).hasKeys(it, flags.txn),
-    );
-    const isTxn = await readsTransactional(site, flags);
+    const range = await rangeNamed(given, flags, async (it) => {
+      const kinds = await site.kinds();
+      return it.prefix.length > 0 ? kinds.hasTexts(it, flags.txn) : kinds.hasKeys(it, flags.txn);
+    });
+    const prefersTxn = await readsTransactional(site, flags);
+    const hasStrays = prefersTxn && (await (await site.kinds()).seemsToHaveRaw(range, PASSED_MAX));
+    const isTxn = hasStrays ? await hasOtherKind(site, flags, range) : prefersTxn;
     const chosen = isTxn ? { ...flags, txn: true } : flags;
     await read(site, chosen, (client) => printScan(context, site, client, range, chosen));
+    if (isTxn && hasStrays)
+      context.note("the range also has a few raw keys, which a scan with --no-txn shows");
   });
 }
 

@@ -40,7 +40,10 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
     .description("writes pairs into a file")
     .argument("<file>", "where to; - for standard output")
     .addOption(formatOption())
-    .option("--txn", "transactional keys, as of one timestamp (default: if there are no raw ones)")
+    .option(
+      "--txn",
+      "transactional keys, as of one timestamp (default: if raw ones are absent or stray)",
+    )
     .option("--no-txn", "raw keys, also if there are only transactional ones")
     .option("--at <timestamp>", "with --txn: the timestamp (default: now)", timestampOf)
     .option("--no-ttl", "leaves expiry times out")
@@ -128,7 +131,7 @@ async function rangeOf(context: CtlContext, flags: DataFlags): Promise<KeyRange<
   const named = await rangeNamed(given, flags, async (range) => {
     kinds ??= await ClusterKinds.of(await context.patientOptions());
     // Only texts speak against the arrays: a question that fails must not lead to an empty export.
-    return range.prefix.length === 0 || kinds.hasKeys(range, txn);
+    return range.prefix.length === 0 || kinds.hasTexts(range, txn);
   });
   if (named !== given) return { start: named.start, end: named.end };
   return {

@@ -35,7 +35,7 @@ export interface ExportOrder {
   readonly progress: ProgressLine;
 }
 
-/** Without a flag, an export takes transactional keys if its range has no others. */
+/** Without a flag, an export takes transactional keys if its range has no others, or only strays. */
 async function chooseTxn(
   context: CtlContext,
   kinds: ClusterKinds,
@@ -43,14 +43,17 @@ async function chooseTxn(
 ): Promise<boolean> {
   if (txn !== undefined) return txn;
   if (context.options.cf !== "" || !(await kinds.hasTransactional(range))) return false;
-  if (await kinds.hasRaw(range)) {
-    context.note(
-      "this export has the raw keys; there are also transactional ones, which need an export with --txn",
-    );
-    return false;
+  if (!(await kinds.hasRaw(range))) {
+    context.note("there are only transactional keys, so this export has them, as with --txn");
+    return true;
   }
-  context.note("there are only transactional keys, so this export has them, as with --txn");
-  return true;
+  const isTxn = await kinds.isTransactional(Infinity);
+  context.note(
+    isTxn
+      ? "this export has the transactional keys; there are also a few raw ones, which need an export with --no-txn"
+      : "this export has the raw keys; there are also transactional ones, which need an export with --txn",
+  );
+  return isTxn;
 }
 
 /** Returns a function that gives the share of the range's Regions before a key. */

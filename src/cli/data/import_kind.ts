@@ -23,8 +23,7 @@ export class ImportKindCheck {
   static async before(config: RawClientConfig, side: ImportSide): Promise<ImportKindCheck> {
     const kinds = await ClusterKinds.of(config);
     const isOpen = side.isTxn === undefined;
-    const hadOnlyTxn =
-      isOpen && (await kinds.hasTransactional({})) && !(await kinds.seemsToHaveRaw({}));
+    const hadOnlyTxn = isOpen && (await kinds.isTransactional());
     return new ImportKindCheck(side, kinds, isOpen, hadOnlyTxn);
   }
 

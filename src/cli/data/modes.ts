@@ -1,6 +1,7 @@
 /** Finds out how a cluster's stores keep keys and values, and which kinds of keys they hold. */
 import { TikvError } from "../../base/index.js";
 import type { ApiVersionName, KeyRange, RawClientConfig } from "../../client/index.js";
+import { isMainlyTransactional, STRAY_PAIRS_LIMIT } from "../../codec/index.js";
 import { CtlError } from "../ctl/context.js";
 import { withRawClient, withTxnClient } from "./sides.js";
 import { hasRecords, rawPairs } from "./versions.js";
@@ -27,13 +28,19 @@ export function checkTransactional(mode: ApiVersionName, fix: string): void {
 }
 
 /** Returns what `ask` returns; `otherwise` if the cluster refuses or does not answer. */
-async function unlessRefused(ask: Promise<boolean>, otherwise: boolean): Promise<boolean> {
+async function unlessRefused<T>(ask: Promise<T>, otherwise: T): Promise<T> {
   try {
     return await ask;
   } catch (error) {
     if (error instanceof TikvError) return otherwise;
     throw error;
   }
+}
+
+async function countUpTo(limit: number, pairs: AsyncIterable<unknown>): Promise<number> {
+  let count = 0;
+  for await (const _ of pairs) if (++count === limit) break;
+  return count;
 }
 
 /** The kinds of keys that a cluster holds; in API V2, those of one keyspace. */
@@ -75,28 +82,55 @@ export class ClusterKinds {
     );
   }
 
-  private askTransactional(range: KeyRange<Uint8Array>): Promise<boolean> {
+  /** As hasKeys, for the choice between texts and arrays: a stray text must not hide all arrays. */
+  async hasTexts(range: KeyRange<Uint8Array>, txn: boolean | undefined): Promise<boolean> {
+    if (!(await this.hasKeys(range, txn))) return false;
+    return txn !== undefined || !(await this.isTransactional()) || this.askTransactional(range);
+  }
+
+  /**
+   * Returns whether the cluster is one of transactional keys: it has some, and no raw ones but strays.
+   * Servers of API V2 are meant to hold both kinds, so no raw pair is a stray there. `passedMax` is that
+   * of hasRaw.
+   */
+  async isTransactional(passedMax = PROBED_PAIRS): Promise<boolean> {
+    if (this.mode !== "V2" && !this.showsVersions) return false;
+    const { isPortless } = await import("../../tls/index.js");
+    const isDirectory = [this.config.pdEndpoints ?? []].flat().some(isPortless);
+    const limit = this.mode === "V2" && !isDirectory ? 1 : STRAY_PAIRS_LIMIT;
+    const raw = await unlessRefused(this.countRaw({}, limit, passedMax), limit);
+    if (raw === limit) return false;
+    return isMainlyTransactional(await this.countTransactional({}, raw + 1), raw, isDirectory);
+  }
+
+  private async askTransactional(range: KeyRange<Uint8Array>): Promise<boolean> {
+    return (await this.countTransactional(range, 1)) > 0;
+  }
+
+  private countTransactional(range: KeyRange<Uint8Array>, limit: number): Promise<number> {
     // A call of its own: a server without transactions then answers UNIMPLEMENTED.
     const config = { ...this.config, cf: "", timeoutMs: HINT_MS, batchCommands: false };
-    const asked = withTxnClient(config, async (client) => {
-      const pairs = (await client.snapshot()).scan({ ...range, keyOnly: true, limit: 1 });
-      return (await pairs.next()).done !== true;
-    });
-    return unlessRefused(asked, this.showsVersions);
+    const asked = withTxnClient(config, async (client) =>
+      countUpTo(limit, (await client.snapshot()).scan({ ...range, keyOnly: true, limit })),
+    );
+    return unlessRefused(asked, this.showsVersions ? limit : 0);
   }
 
   /**
    * Returns whether `range` has a raw key. In API V1 it may have to pass all long values of
    * transactions first; after `passedMax` of them the answer is false.
    */
-  hasRaw(range: KeyRange<Uint8Array>, passedMax = Infinity): Promise<boolean> {
+  async hasRaw(range: KeyRange<Uint8Array>, passedMax = Infinity): Promise<boolean> {
+    return (await this.countRaw(range, 1, passedMax)) > 0;
+  }
+
+  private countRaw(range: KeyRange<Uint8Array>, limit: number, passedMax: number): Promise<number> {
     return withRawClient(this.config, async (client) => {
       const options = { ...range, keyOnly: true };
       const pairs = this.showsVersions
-        ? rawPairs(this.config, client, client.scan({ ...options, limit: passedMax + 1 }))
-        : client.scan({ ...options, limit: 1 });
-      for await (const _ of pairs) return true;
-      return false;
+        ? rawPairs(this.config, client, client.scan({ ...options, limit: passedMax + limit }))
+        : client.scan({ ...options, limit });
+      return countUpTo(limit, pairs);
     });
   }
 

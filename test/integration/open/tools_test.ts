@@ -82,10 +82,11 @@ for (const version of ["1", "2"]) {
           (await ctl("delete", "hello")).error,
           /^error: "hello" is a transactional key/,
         );
-        // A new key without a flag is raw, and beside a raw key so is a read.
+        // A new key without a flag is raw. In V1 it is a stray; in V2 reads are raw beside it.
         assert.match((await ctl("put", "plain", "1")).out, "ok");
         assert.is(await db.text.get("plain"), undefined);
-        assert.match((await ctl("get", "hello")).error, /^not found; .* --txn$/);
+        const { error, out } = await ctl("get", "hello");
+        assert.match(out + error, version === "1" ? /^world$/ : /^not found; .* --txn$/);
       } finally {
         await db.close();
       }
