@@ -4,7 +4,6 @@ import { setMaxListeners } from "node:events";
 import type { Link } from "../link/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
 import type { PdReply } from "../region/index.js";
-import { graceMs } from "../timers/index.js";
 import { ClientError, invalidArgument } from "./errors.js";
 import { type KeyMode, keyModeOf } from "./key_mode.js";
 import { checkEndpoints } from "./option_kinds.js";
@@ -13,7 +12,7 @@ import type { ClientPd, ClientTime, PdPort, StoreRpc } from "./ports.js";
 import { numberedPd } from "./published_pd.js";
 import { awakeTime, REAL_TIME } from "./real_time.js";
 import { AnswerSizes } from "./region/answer_sizes.js";
-import { Backoffer } from "./region/backoff.js";
+import { Backoffer, beforeEnd } from "./region/backoff.js";
 import { onPdFailure, RegionLocator } from "./region/locator.js";
 import { RegionSender } from "./region/request.js";
 import { StoreCache } from "./region/store_cache.js";
@@ -23,6 +22,8 @@ import { RpcPool } from "./rpc/pool.js";
 import { Spans } from "./spans.js";
 import { openTls } from "./tls.js";
 import type { OperationOptions } from "./types.js";
+
+export { beforeEnd };
 
 /** A client's interfaces to the outside, after PD has named the cluster and keyspace. */
 export interface ClientPorts<Id extends bigint | number = bigint> {
@@ -156,27 +157,6 @@ async function keyspaceIdOf(name: string, pd: PdClient, op: Backoffer): Promise<
   const meta = await untilAnswered(op, () => pd.loadKeyspace(name));
   if (meta.enabled) return meta.id;
   throw new ClientError("RUTILE:Client:PdRefused", `keyspace "${name}" is not enabled`);
-}
-
-/** Returns what `work` returns; throws Timeout, Aborted or Closed when the operation ends first. */
-export async function beforeEnd<T>(op: Backoffer, time: ClientTime, work: Promise<T>): Promise<T> {
-  const settled = new AbortController();
-  const signals = op.signal ? [op.signal, settled.signal] : [settled.signal];
-  const dueMs = time.nowMs() + op.leftMs();
-  const end = time.sleep(op.leftMs(), signals).then(async () => {
-    if (settled.signal.aborted) return work;
-    // After a stall of this process, the answer may be waiting in a socket.
-    await time.sleep(graceMs(time.nowMs() - dueMs), signals);
-    if (settled.signal.aborted) return work;
-    op.check();
-    throw op.error("RUTILE:Client:Timeout", "timed out");
-  });
-  try {
-    return await Promise.race([work, end]);
-  } finally {
-    // With a reason, no error with its stack is made.
-    settled.abort(null);
-  }
 }
 
 /** As openConnection, and builds the parts. `kind`: whether keys are raw or transactional. */

@@ -6,7 +6,8 @@ import { assert, EMPTY_BYTES, utf8 } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import { beforeEnd } from "../connect.js";
 import { ClientError } from "../errors.js";
-import { type Addend, addUp, type Sums } from "../pairs/sums.js";
+import { type Increment, Increments } from "../pairs/increments.js";
+import { addUp, type Sums } from "../pairs/sums.js";
 import { BACKOFFS, backoffMs } from "../region/backoff.js";
 import { traced } from "../spans.js";
 import type { PutOptions } from "../types.js";
@@ -15,7 +16,8 @@ import type { RawRequests } from "./requests.js";
 
 interface Counter {
   readonly key: Uint8Array;
-  readonly waiting: Addend[];
+  /** Those of the swap under way too. */
+  readonly waiting: Increments;
   isServed: boolean;
   /** The value that the key most likely has; undefined: none. */
   value: Uint8Array | undefined;
@@ -41,29 +43,29 @@ export class Counters {
     const ttl = options.ttlSeconds ?? undefined;
     return traced(parts.spans, "Increment", () => {
       const sum = new Promise<number>((resolve, reject) => {
-        this.#enqueue(key, { by, ttl, resolve, reject });
+        this.#enqueue(key, { by, ttl, op, resolve, reject });
       });
       const hasOwnEnd = options.signal || options.timeoutMs !== undefined;
       return hasOwnEnd ? beforeEnd(op, parts.time, sum) : sum;
     });
   }
 
-  #enqueue(key: Uint8Array, waiter: Addend): void {
+  #enqueue(key: Uint8Array, waiter: Increment): void {
     const name = mapKey(key);
     const counter = this.#counters.get(name) ?? {
       key,
-      waiting: [],
+      waiting: new Increments(this.#requests.parts.time),
       isServed: false,
       value: undefined,
     };
     const { pendingMax } = this.#requests.options;
-    if (counter.waiting.length >= pendingMax) {
+    if (counter.waiting.size >= pendingMax) {
       const text = `${pendingMax} increments of one key wait already (pendingMax)`;
       throw new ClientError("RUTILE:Client:TooManyPending", text);
     }
-    counter.waiting.push(waiter);
+    counter.waiting.add(waiter);
     if (counter.isServed) return;
-    assert(counter.waiting.length === 1, "increments wait only while a round of their key runs");
+    assert(counter.waiting.size === 1, "increments wait only while a round of their key runs");
     counter.isServed = true;
     // Sets it last, because the first is the one to forget.
     this.#counters.delete(name);
@@ -82,61 +84,68 @@ export class Counters {
   async #serve(counter: Counter): Promise<void> {
     // Increments of the same turn join the first round.
     await Promise.resolve();
-    while (counter.waiting.length > 0) {
-      const round = counter.waiting.splice(0);
+    const { closing, parts } = this.#requests;
+    const { waiting } = counter;
+    let lost = 0;
+    for (let round = waiting.living(); round.length > 0; round = waiting.living()) {
       try {
-        (await this.#round(counter, round)).answer();
+        const sums = await this.#swap(counter, round);
+        if (sums !== undefined) {
+          lost = 0;
+          waiting.remove(round);
+          sums.answer();
+        } else if (lost++ > 0) {
+          // The first failed swap only reads the value; later ones mean contention, so back off.
+          const pauseMs = backoffMs(
+            BACKOFFS.txnLockFast,
+            Math.min(lost - 1, 5),
+            parts.time.random(),
+          );
+          await parts.time.sleep(pauseMs, [closing]);
+        }
       } catch (error) {
+        lost = 0;
         counter.value = undefined;
-        for (const waiter of round) waiter.reject(error);
+        waiting.fail(error, round);
       }
     }
     counter.isServed = false;
     this.#forgetOldest();
   }
 
-  /** Repeats the swap until it succeeds; adds waiters that arrive meanwhile to `round`. */
-  async #round(counter: Counter, round: Addend[]): Promise<Sums> {
-    const { closing, options, parts } = this.#requests;
-    const { cf } = options;
-    const op = this.#requests.op({});
-    for (let lost = 0; ; lost++) {
-      for (const waiter of counter.waiting.splice(0)) round.push(waiter);
-      const sums = addUp(counter.value, round);
-      const value = utf8(String(sums.total));
-      const given = sums.ttl;
-      const isKept = given === undefined && counter.value !== undefined;
-      const ttl = isKept ? await this.#expiry.secondsLeft(counter.key, op) : (given ?? 0);
-      if (ttl === undefined) {
-        // The key has expired or was deleted.
-        counter.value = undefined;
-        continue;
-      }
-      const body = {
-        key: counter.key,
-        value,
-        previousNotExist: counter.value === undefined,
-        previousValue: counter.value ?? EMPTY_BYTES,
-        cf,
-        ttl,
-      };
-      const attempts = isKept ? keepingAttempts() : undefined;
-      const answer = await parts.sender.sendTo(
-        counter.key,
-        "RawCompareAndSwap",
-        body,
-        op,
-        attempts,
-      );
-      if (answer.succeed) {
-        counter.value = value;
-        return sums;
-      }
-      counter.value = answer.previousNotExist ? undefined : new Uint8Array(answer.previousValue);
-      // The first failed swap only reads the value; later ones mean contention, so back off.
-      if (lost === 0) continue;
-      const pauseMs = backoffMs(BACKOFFS.txnLockFast, Math.min(lost, 5), parts.time.random());
-      await parts.time.sleep(pauseMs, [closing]);
+  /** Tries one swap. Returns undefined if the key has another value, which `counter` then holds. */
+  async #swap(counter: Counter, round: readonly Increment[]): Promise<Sums | undefined> {
+    const { options, parts } = this.#requests;
+    const { key } = counter;
+    const lastMs = round.reduce((ms, { op }) => Math.max(ms, op.deadlineMs), 0);
+    // An impatient call leaves by itself. The next swap must still wait for the outcome of this one.
+    const timeoutMs = Math.max(options.timeoutMs, lastMs - parts.time.nowMs());
+    const op = this.#requests.op({ timeoutMs });
+    counter.waiting.onWrite(op);
+    const sums = addUp(counter.value, round);
+    const value = utf8(String(sums.total));
+    const isKept = sums.ttl === undefined && counter.value !== undefined;
+    const ttl = isKept ? await this.#expiry.secondsLeft(key, op) : (sums.ttl ?? 0);
+    if (ttl === undefined) {
+      // The key has expired or was deleted.
+      counter.value = undefined;
+      return undefined;
     }
+    const body = {
+      key,
+      value,
+      previousNotExist: counter.value === undefined,
+      previousValue: counter.value ?? EMPTY_BYTES,
+      cf: options.cf,
+      ttl,
+    };
+    const attempts = isKept ? keepingAttempts() : undefined;
+    const answer = await parts.sender.sendTo(key, "RawCompareAndSwap", body, op, attempts);
+    if (answer.succeed) {
+      counter.value = value;
+      return sums;
+    }
+    counter.value = answer.previousNotExist ? undefined : new Uint8Array(answer.previousValue);
+    return undefined;
   }
 }

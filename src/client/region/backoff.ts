@@ -5,6 +5,7 @@
  */
 
 import type { ErrorCode } from "../../base/index.js";
+import { graceMs } from "../../timers/index.js";
 import { ClientError } from "../errors.js";
 import type { BackoffDeps } from "../ports.js";
 
@@ -66,6 +67,27 @@ export function backoffMs(kind: BackoffKind, n: number, random: number): number 
   return kind.jitter === "none" ? full : full / 2 + random * (full / 2);
 }
 
+/** Returns what `work` returns; throws Timeout, Aborted or Closed when the operation ends first. */
+export async function beforeEnd<T>(op: Backoffer, time: BackoffDeps, work: Promise<T>): Promise<T> {
+  const settled = new AbortController();
+  const signals = op.signal ? [op.signal, settled.signal] : [settled.signal];
+  const dueMs = time.nowMs() + op.leftMs();
+  const end = time.sleep(op.leftMs(), signals).then(async () => {
+    if (settled.signal.aborted) return work;
+    // After a stall of this process, the answer may be waiting in a socket.
+    await time.sleep(graceMs(time.nowMs() - dueMs), signals);
+    if (settled.signal.aborted) return work;
+    op.check();
+    throw op.error("RUTILE:Client:Timeout", "timed out");
+  });
+  try {
+    return await Promise.race([work, end]);
+  } finally {
+    // With a reason, no error with its stack is made.
+    settled.abort(null);
+  }
+}
+
 /**
  * The retries of one operation, or of one of its parts. Invariant: the waits of kinds that are not
  * excluded add up to at most budgetMs, and no wait ends after the deadline.
@@ -97,6 +119,16 @@ export class Backoffer {
     this.#deadlineMs = deps.nowMs() + options.timeoutMs;
     this.signal = options.signal;
     this.#closing = options.closing;
+  }
+
+  /** When the operation times out, by the monotonic clock. */
+  get deadlineMs(): number {
+    return this.#deadlineMs;
+  }
+
+  /** Waits for a request that is shared with other operations, but not beyond the end of this one. */
+  join<T>(shared: Promise<T>): Promise<T> {
+    return beforeEnd(this, this.#deps, shared);
   }
 
   /** Milliseconds until the operation's timeout; at least 0. */

@@ -93,7 +93,7 @@ export class RegionLocator {
       op.check();
       const most = this.cache.size === 0 ? 1 : LOADS_MAX;
       if (this.#loads.size >= most) {
-        await Promise.race(this.#loads);
+        await op.join(Promise.race(this.#loads));
         continue;
       }
       const load = this.#load(ask, op);

@@ -24,7 +24,7 @@ export class StoreCache {
     for (;;) {
       const known = this.#addresses.get(storeId);
       if (known !== undefined) return known;
-      const reply = await this.#ask(storeId);
+      const reply = await op.join(this.#ask(storeId));
       op.check();
       if (!reply.ok) {
         await onPdFailure(op, reply.error);

@@ -1,6 +1,7 @@
 /** What all transactions of one client share. */
 
 import { tsPhysical } from "../../codec/index.js";
+import { PD_CLIENT_DEFAULTS } from "../../pd_client/index.js";
 import { beforeEnd, type ClientParts, newBackoffer, untilAnswered } from "../connect.js";
 import { invalidArgument } from "../errors.js";
 import { TXN_BATCH_BYTES_MAX, type TxnClientOptions } from "../options/txn.js";
@@ -111,7 +112,12 @@ export class TxnClientContext {
   }
 
   async #askTimestamp(op: Backoffer): Promise<bigint> {
-    const ts = await untilAnswered(op, () => this.parts.pd.getTimestamps(1));
+    const ts = await untilAnswered(op, () => {
+      const asked = this.parts.pd.getTimestamps(1);
+      // Most operations outlast the time-out of the shared request, and need no timer of their own.
+      const sharedMs = this.options.pdTimeoutMs ?? PD_CLIENT_DEFAULTS.requestTimeoutMs;
+      return op.signal || op.leftMs() < sharedMs ? op.join(asked) : asked;
+    });
     if (ts > this.#newestTs) this.#newestTs = ts;
     this.gcHold.onTimestamp(ts);
     return ts;

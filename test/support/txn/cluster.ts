@@ -3,13 +3,15 @@
  * loses or answers itself.
  */
 import { err, utf8 } from "../../../src/base/index.js";
-import { connectParts } from "../../../src/client/connect.js";
+import { assembleParts, type ClientParts, connectParts } from "../../../src/client/connect.js";
 import { TxnClient, type TxnClientOptions } from "../../../src/client/index.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
 import { publishedPd } from "../../../src/client/published_pd.js";
 import type { SendReply } from "../../../src/client/rpc/batch_conn.js";
 import type { CommandName, RequestOf, ResponseOf } from "../../../src/client/rpc/commands.js";
+import type { TxnPairs } from "../../../src/client/txn/single/pairs.js";
+import { Transactions } from "../../../src/client/txn/transactions.js";
 import { encodeBytes } from "../../../src/codec/index.js";
 import { Cluster, type ClusterOptions } from "../../../src/testing/index.js";
 import { NO_DEADLINES } from "../client/cluster.js";
@@ -94,6 +96,26 @@ export async function wiredClient(
     { ...parts, time, pd: publishedPd(pd), rpc: wire.over(parts.rpc) },
     options,
   );
+}
+
+/** Runs `body` with the single calls of open(), over the ports that `change` replaces. */
+export async function withSingleCalls(
+  { pdEndpoints }: Cluster,
+  config: Partial<TxnClientOptions>,
+  change: (real: ClientParts) => Partial<Pick<ClientParts, "rpc" | "time">>,
+  body: (calls: TxnPairs, parts: ClientParts) => Promise<void>,
+): Promise<void> {
+  const options = { ...TXN_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints, ...config };
+  const real = await connectParts(options, "txn");
+  const parts = assembleParts({ ...real, ...change(real) }, options);
+  const transactions = new Transactions(parts, options);
+  try {
+    await body(transactions.newPairs(), parts);
+  } finally {
+    await transactions.close();
+    real.rpc.close();
+    real.pd.close();
+  }
 }
 
 export interface TxnCluster {

@@ -4,20 +4,36 @@
  */
 import { utf8 } from "../../../base/index.js";
 import { mapKey } from "../../arguments.js";
-import { type Addend, addUp } from "../../pairs/sums.js";
+import { Increments } from "../../pairs/increments.js";
+import { addUp } from "../../pairs/sums.js";
 import type { PutOptions } from "../../types.js";
+import type { TxnClientContext } from "../context.js";
+import { CommitUndeterminedError } from "../errors.js";
 import { expiryAfter } from "../expiry.js";
 import type { OpenTransaction } from "../open_transaction.js";
 import type { OneTrip } from "./one_trip.js";
-import type { Shortcut, SingleWriter } from "./writer.js";
+import type { Commit, Shortcut, SingleWriter, WriteWork } from "./writer.js";
+
+/** Increments that share a transaction. */
+interface Round {
+  readonly calls: Increments;
+  /** The latest attempt that has added them up. */
+  attempt: Pick<OpenTransaction, "startTs" | "state"> | undefined;
+}
+
+const DIRECT_ATTEMPT = { startTs: 0n, state: "committing" } as const;
+/** A shared round waits for its turn as long as it takes, because later calls may join it. */
+const SHARED = { timeoutMs: Infinity };
 
 export class TxnCounters {
+  readonly #context: TxnClientContext;
   readonly #writer: SingleWriter;
   readonly #oneTrip: OneTrip | undefined;
-  /** By map key: the round that has not read its key yet, and so takes more increments. */
-  readonly #gathering = new Map<string, Addend[]>();
+  /** By map key: the round whose turn has not come yet, and so takes more increments. */
+  readonly #gathering = new Map<string, Round>();
 
-  constructor(writer: SingleWriter, oneTrip?: OneTrip) {
+  constructor(context: TxnClientContext, writer: SingleWriter, oneTrip?: OneTrip) {
+    this.#context = context;
     this.#oneTrip = oneTrip;
     this.#writer = writer;
   }
@@ -25,19 +41,18 @@ export class TxnCounters {
   /** Adds `by` to the number of a key, 0 if it has none; returns the sum. */
   add(key: Uint8Array, by: number, options: PutOptions): Promise<number> {
     return new Promise((resolve, reject) => {
-      const addend = { by, ttl: options.ttlSeconds ?? undefined, resolve, reject };
+      const op = this.#context.newOp(options);
       // In a shared round, an increment that has timed out or was aborted could still be committed.
-      if (Object.keys(options).some((name) => name !== "ttlSeconds")) {
-        this.endRound(key);
-        void this.#run(key, [addend], options);
-        return;
-      }
+      const isAlone = Object.keys(options).some((name) => name !== "ttlSeconds");
+      if (isAlone) this.endRound(key);
       const name = mapKey(key);
-      const round = this.#gathering.get(name) ?? [];
-      this.#writer.admit(round.length);
-      if (round.push(addend) > 1) return;
-      this.#gathering.set(name, round);
-      void this.#run(key, round, {});
+      const gathering = this.#gathering.get(name);
+      const round = gathering ?? this.#newRound();
+      this.#writer.admit(round.calls.size);
+      round.calls.add({ by, ttl: options.ttlSeconds ?? undefined, op, resolve, reject });
+      if (gathering !== undefined) return;
+      if (!isAlone) this.#gathering.set(name, round);
+      void this.#run(key, round, isAlone ? options : SHARED);
     });
   }
 
@@ -51,30 +66,59 @@ export class TxnCounters {
     this.#gathering.clear();
   }
 
-  async #run(key: Uint8Array, round: readonly Addend[], options: PutOptions): Promise<void> {
+  #newRound(): Round {
+    const errorOf = (end: unknown): unknown =>
+      round.attempt === undefined || round.attempt.state === "rolledBack"
+        ? end
+        : new CommitUndeterminedError(round.attempt.startTs, end);
+    const round: Round = {
+      calls: new Increments(this.#context.parts.time, errorOf),
+      attempt: undefined,
+    };
+    return round;
+  }
+
+  async #run(key: Uint8Array, round: Round, options: PutOptions): Promise<void> {
     const close = (): void => {
       if (this.#gathering.get(mapKey(key)) === round) this.endRound(key);
     };
-    const work = async (txn: OpenTransaction) => {
-      close();
-      const entry = await txn.entryForUpdate(key);
-      const { answer, total, ttl } = addUp(entry?.value, round);
-      const expiry = ttl === undefined ? entry?.expiry : expiryAfter(ttl);
-      await txn.put(key, utf8(String(total)), {}, expiry);
-      return { result: answer, isChanged: true };
-    };
-    const shortcut: Shortcut<() => void> = async (op) => {
-      // The increments that are called before the next await join the round.
-      await undefined;
-      close();
-      return this.#oneTrip?.add(key, round, op);
-    };
     try {
-      const answer = await this.#writer.run([key], options, work, this.#oneTrip && shortcut);
-      answer();
+      const answer = await this.#writer.inTurn([key], options, async (commit) => {
+        // The increments that are called before the next await join the round.
+        await undefined;
+        close();
+        return this.#write(key, round, commit);
+      });
+      round.calls.remove();
+      answer?.();
     } catch (error) {
       close();
-      for (const { reject } of round) reject(error);
+      round.calls.fail(error);
     }
+  }
+
+  /** Writes within the time of the round's last call. The result gives each increment its sum. */
+  #write(key: Uint8Array, round: Round, commit: Commit): Promise<() => void> | undefined {
+    const { calls } = round;
+    const op = calls.living().at(-1)?.op;
+    if (op === undefined) return undefined;
+    calls.onWrite(op);
+    const work: WriteWork<() => void> = async (txn) => {
+      const entry = await txn.entryForUpdate(key);
+      const addends = calls.living();
+      const { answer, total, ttl } = addUp(entry?.value, addends);
+      round.attempt = txn;
+      const expiry = ttl === undefined ? entry?.expiry : expiryAfter(ttl);
+      await txn.put(key, utf8(String(total)), {}, expiry);
+      return { result: answer, isChanged: addends.length > 0 };
+    };
+    const shortcut: Shortcut<() => void> = async () => {
+      const addends = calls.living();
+      round.attempt = DIRECT_ATTEMPT;
+      const done = await this.#oneTrip?.add(key, addends, op);
+      if (done === undefined) round.attempt = undefined;
+      return done;
+    };
+    return commit([key], work, this.#oneTrip && shortcut, op);
   }
 }

@@ -13,6 +13,7 @@ type GetAlone = (key: Uint8Array, op: Backoffer) => Promise<Value>;
 
 interface GetGroup {
   readonly keys: Uint8Array[];
+  readonly ops: Backoffer[];
   readonly answers: ((value: Value | Promise<Value>) => void)[];
 }
 
@@ -32,20 +33,22 @@ export class GetGroups {
   get(key: Uint8Array): Promise<Value> | undefined {
     const region = directContext(this.#context, [key]);
     if (region === undefined || this.#gets >= WINDOW_CALLS) return undefined;
+    const op = this.#context.newOp();
     let group = this.#groups.get(region);
     if (group === undefined || group.keys.length >= this.#context.parts.sizes.fit(GROUP_MAX)) {
-      const op = this.#context.newOp();
-      group = { keys: [], answers: [] };
+      group = { keys: [], ops: [], answers: [] };
       this.#groups.set(region, group);
       void this.#serve(region, group, op);
     }
-    const { answers, keys } = group;
+    const { answers, keys, ops } = group;
     this.#gets++;
     keys.push(key);
+    ops.push(op);
     return new Promise((resolve) => answers.push(resolve));
   }
 
-  async #serve(region: Uint8Array, { answers, keys }: GetGroup, op: Backoffer): Promise<void> {
+  /** `op` is that of the first get, which ends first. The others then go on alone. */
+  async #serve(region: Uint8Array, { answers, keys, ops }: GetGroup, op: Backoffer): Promise<void> {
     await undefined;
     this.#groups.delete(region);
     let values: Value[] | undefined;
@@ -56,7 +59,7 @@ export class GetGroups {
     }
     this.#gets -= keys.length;
     for (let i = 0; i < keys.length; i++) {
-      answers[i]?.(values ? values[i] : this.#getAlone(keys[i] as Uint8Array, op.fork()));
+      answers[i]?.(values ? values[i] : this.#getAlone(keys[i] as Uint8Array, ops[i] as Backoffer));
     }
   }
 }

@@ -50,7 +50,7 @@ export class TxnPairs implements PairAccess {
     this.#resolver = resolver;
     this.#writer = new SingleWriter(context, resolver);
     this.#oneTrip = hasDirectCalls(context) ? new OneTrip(context, resolver) : undefined;
-    this.#counters = new TxnCounters(this.#writer, this.#oneTrip);
+    this.#counters = new TxnCounters(context, this.#writer, this.#oneTrip);
     this.#gets =
       this.#oneTrip &&
       new GetGroups(context, (key, op) =>
@@ -65,7 +65,7 @@ export class TxnPairs implements PairAccess {
   get(key: Uint8Array, options: OperationOptions): Promise<Uint8Array | undefined> {
     const gets = this.#gets;
     if (gets === undefined) return this.#read("Get", options, (reader, op) => reader.get(key, op));
-    // The gets of a group end together.
+    // A group relies on its first get being the first to end.
     const isPlain = !options.signal && options.timeoutMs === undefined;
     return this.#traced(
       "Get",

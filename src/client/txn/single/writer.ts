@@ -29,11 +29,12 @@ export interface Worked<T> {
 /** Reads and writes in `txn`, whose keys are locked if it is pessimistic. It may run several times. */
 export type WriteWork<T> = (txn: OpenTransaction) => Promise<Worked<T>>;
 
-/** Runs `work`, which writes no other keys than `keys`, and commits it. */
+/** Runs `work`, which writes no other keys than `keys`, and commits it; within `op`, if that is given. */
 export type Commit = <T>(
   keys: readonly Uint8Array[],
   work: WriteWork<T>,
   shortcut?: Shortcut<T>,
+  op?: Backoffer,
 ) => Promise<T>;
 
 /** Has the effect of a work and its commit, without a transaction in the client. */
@@ -71,9 +72,9 @@ export class SingleWriter {
   ): Promise<T> {
     // A copy: the caller may change its object while the write waits.
     const options = { ...given };
-    const op = this.#context.newOp(options);
+    const turnOp = this.#context.newOp(options);
     this.admit(0);
-    const commit: Commit = (keys, work, shortcut) =>
+    const commit: Commit = (keys, work, shortcut, op = turnOp) =>
       this.#context.window.run(op, () => {
         const complete = () => this.#commit(keys, options, work, op.fork());
         if (options.pessimistic || !(options.onePc ?? this.#context.options.onePc))
@@ -82,8 +83,8 @@ export class SingleWriter {
       });
     return this.#turns.run(
       span,
-      () => write(commit, op),
-      (ready) => beforeEnd(op, this.#context.parts.time, ready),
+      () => write(commit, turnOp),
+      (ready) => beforeEnd(turnOp, this.#context.parts.time, ready),
     );
   }
 

@@ -1,0 +1,83 @@
+/**
+ * Increments of one key that share their writes, while each keeps its own time-out. A write may take as long
+ * as the most patient of them allows, and the others leave when their time is over. One timer serves all.
+ */
+import type { ClientTime } from "../ports.js";
+import type { Backoffer } from "../region/backoff.js";
+import type { Addend } from "./sums.js";
+
+export interface Increment extends Addend {
+  readonly op: Backoffer;
+}
+
+/** The timer is so much late. Calls of one moment then end with their write, whose error tells more. */
+const LATE_MS = 50;
+
+export class Increments {
+  readonly #time: ClientTime;
+  readonly #errorOf: (end: unknown) => unknown;
+  /** In the order of their calls. */
+  readonly #calls = new Set<Increment>();
+  #timer: { readonly dueMs: number; readonly cancel: () => void } | undefined;
+  #writeOp: Backoffer | undefined;
+
+  /** `errorOf` returns what a call throws whose operation has ended with `end`. */
+  constructor(time: ClientTime, errorOf = (end: unknown): unknown => end) {
+    this.#time = time;
+    this.#errorOf = errorOf;
+  }
+
+  get size(): number {
+    return this.#calls.size;
+  }
+
+  add(call: Increment): void {
+    this.#calls.add(call);
+    this.#wakeAt(call.op.deadlineMs + LATE_MS);
+  }
+
+  /** Ends the calls whose operation is over, and returns the others. */
+  living(): Increment[] {
+    for (const call of this.#calls) {
+      try {
+        call.op.check();
+      } catch (end) {
+        this.remove([call]);
+        call.reject(this.#errorOf(end));
+      }
+    }
+    return [...this.#calls];
+  }
+
+  /** Notes the operation of the write that begins. */
+  onWrite(op: Backoffer): void {
+    this.#writeOp = op;
+  }
+
+  /** Forgets calls that get their answer. */
+  remove(calls: Iterable<Increment> = this.#calls): void {
+    for (const call of calls) this.#calls.delete(call);
+    if (this.#calls.size > 0) return;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  fail(error: unknown, calls: Iterable<Increment> = this.#calls): void {
+    for (const { reject } of calls) reject(error);
+    this.remove(calls);
+  }
+
+  #wakeAt(dueMs: number): void {
+    if (dueMs >= (this.#timer?.dueMs ?? Infinity)) return;
+    this.#timer?.cancel();
+    const delayMs = Math.max(LATE_MS, Math.ceil(dueMs - this.#time.nowMs()));
+    this.#timer = { dueMs, cancel: this.#time.after(delayMs, () => this.#wake()) };
+  }
+
+  #wake(): void {
+    this.#timer = undefined;
+    // A write whose time is over is about to tell what has become of it.
+    const calls = this.#writeOp?.leftMs() === 0 ? [...this.#calls] : this.living();
+    this.#wakeAt(calls.reduce((ms, { op }) => Math.min(ms, op.deadlineMs), Infinity) + LATE_MS);
+  }
+}
