@@ -125,7 +125,7 @@ export class FeedDelegate {
     const held = this.locks.get(text);
     const isOwn = held?.startTs === lock.startTs;
     // A heartbeat or a reader has rewritten the lock. Its row has been sent, live or by the scan.
-    if (isOwn && held.generation === lock.generation) return;
+    if (isOwn && held.generation === lock.generation && held.expiresTs === lock.expiresTs) return;
     if (!isOwn) this.dropLock(entry, key.encoded);
     this.locks.set(text, trackedLock(lock, isOwn));
     let read: RowsRead | undefined;

@@ -16,6 +16,7 @@ export interface TrackedLock {
   /** Where the old value of its prewrite was read. */
   readonly readTs: bigint;
   readonly generation: bigint;
+  readonly expiresTs: bigint;
   /** Whether it has replaced another lock of its transaction, with other content. */
   readonly isRevised: boolean;
 }
@@ -24,7 +25,8 @@ export interface TrackedLock {
 const LOCK_OVERHEAD_BYTES = 160;
 
 export function trackedLock(lock: Lock, isRevised = false): TrackedLock {
-  return { startTs: lock.startTs, readTs: readTsOf(lock), generation: lock.generation, isRevised };
+  const { expiresTs, generation, startTs } = lock;
+  return { startTs, readTs: readTsOf(lock), generation, expiresTs, isRevised };
 }
 
 export class FeedLockTable {

@@ -146,7 +146,8 @@ export interface CheckSecondaryLocksRequest {
 export type SecondaryLocksStatus =
   | { readonly type: "locked"; readonly locks: readonly LockInfo[] }
   | { readonly type: "committed"; readonly commitTs: bigint }
-  | { readonly type: "rolledBack" };
+  /** With `gcSafePoint`: or committed, and collected since. */
+  | { readonly type: "rolledBack"; readonly gcSafePoint?: bigint };
 
 export interface TxnHeartBeatRequest {
   readonly kind: "txnHeartBeat";

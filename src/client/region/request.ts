@@ -46,6 +46,12 @@ interface MadeContext {
   encoded?: Uint8Array;
 }
 
+/** Makes the body of each attempt just before it leaves; RELOAD ends the attempts. */
+export type MakeBody<C extends CommandName> = () =>
+  | Promise<RequestOf<C>>
+  | RequestOf<C>
+  | typeof RELOAD;
+
 type Step = "again" | typeof RELOAD;
 
 /** Callers' own ports read ids as they read all 64-bit fields. */
@@ -68,7 +74,7 @@ export class RegionSender {
   async send<C extends CommandName>(
     region: CachedRegion,
     command: C,
-    body: RequestOf<C>,
+    given: RequestOf<C> | MakeBody<C>,
     op: Backoffer,
     attempts?: Attempts,
   ): Promise<ResponseOf<C> | typeof RELOAD> {
@@ -84,6 +90,9 @@ export class RegionSender {
         selector.giveUp(peer);
         continue;
       }
+      const made = typeof given === "function" ? given() : given;
+      if (made === RELOAD) return RELOAD;
+      const body = made instanceof Promise ? await made : made;
       const request = { context: this.#attempt(region, peer, attempts), ...body };
       const mostMs = op.leftMs();
       const timeoutMs = Math.min(requestTimeoutMs, mostMs);

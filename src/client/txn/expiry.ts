@@ -6,7 +6,7 @@ import { composeTs, TS_MAX, tsPhysical } from "../../codec/index.js";
 
 /** When a value expires; undefined: never. */
 export type Expiry =
-  /** That long after the commit begins, however long the transaction has run until then. */
+  /** That long after the attempt that commits (commit/expiry_origin.ts). */
   { readonly afterSeconds: number } | { readonly atTs: bigint } | undefined;
 
 /** A value with its expiry. */
@@ -26,7 +26,7 @@ export function expiryAt(expiresTs: bigint): Expiry {
 }
 
 /**
- * Returns the timestamp of an expiry, for a commit that begins at `nowTs`. A time beyond all timestamps
+ * Returns the timestamp of an expiry that counts from `nowTs`. A time beyond all timestamps
  * becomes the last one.
  */
 export function expiresTsOf(expiry: NonNullable<Expiry>, nowTs: bigint): bigint {

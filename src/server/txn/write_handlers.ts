@@ -211,7 +211,8 @@ export async function kvCheckTxnStatus(
 /** Neither locks nor a commit_ts means that the transaction was rolled back. */
 function secondaryFields(status: SecondaryLocksStatus): kvrpcpb.ICheckSecondaryLocksResponse {
   if (status.type === "locked") return { locks: status.locks.map(lockInfoToProto) };
-  return status.type === "committed" ? { commitTs: fromBigInt(status.commitTs) } : {};
+  if (status.type === "committed") return { commitTs: fromBigInt(status.commitTs) };
+  return status.gcSafePoint ? { gcSafePoint: fromBigInt(status.gcSafePoint) } : {};
 }
 
 export async function kvCheckSecondaryLocks(

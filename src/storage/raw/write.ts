@@ -161,9 +161,10 @@ export class RawWrites {
     request: CasRequest,
   ): Promise<Reply<CasResult> | "expired"> {
     const { format, clock } = this.deps;
-    const now = nowSeconds(clock);
     const read = await this.readForCas(ctx, checked);
     if (!read.ok) return read;
+    // After the read, whose wait for a quorum or the disk must not shorten the life of the new value.
+    const now = nowSeconds(clock);
     const { stored, term } = read.value;
     const { swapped, previous, write } = decideCas(format, stored, request, now);
     if (write === "none") return ok({ swapped, previous });

@@ -23,7 +23,7 @@ export type LockStatus =
   | { readonly type: "pessimistic"; readonly shared?: Lock }
   | { readonly type: "flushed"; readonly lock: Lock }
   /** 0n: not an async commit, or no longer. */
-  | { readonly type: "duplicate"; readonly minCommitTs: bigint };
+  | { readonly type: "duplicate"; readonly lock: Lock; readonly minCommitTs: bigint };
 
 /**
  * Checks the lock on the key; raises TTL and timestamps of `key` to those of the transaction's own
@@ -112,7 +112,7 @@ function duplicate(key: PrewriteKey, lock: Lock): Result<LockStatus, TxnError> {
     key.minCommitTs = larger(key.minCommitTs, lock.minCommitTs);
     return ok({ type: "flushed", lock });
   }
-  return ok({ type: "duplicate", minCommitTs: lock.useAsyncCommit ? lock.minCommitTs : 0n });
+  return ok({ type: "duplicate", lock, minCommitTs: lock.useAsyncCommit ? lock.minCommitTs : 0n });
 }
 
 /**

@@ -45,18 +45,29 @@ export function prewriteKey(
   if (shouldNotExist(mutation)) txn.concurrencyManager.updateMaxTs(props.startTs);
   const key = newPrewriteKey(props, mutation);
   const status = checkExistingLock(reader, key);
-  if (!status.ok) return status;
+  // Newer versions, and the record of how this transaction has ended, may be gone.
+  const tooEarly = belowSafePoint(reader.snapshot, props.startTs);
+  // Any other refusal of a repetition would say that the first attempt has not committed.
+  if (!status.ok) return props.isRetryRequest && tooEarly ? err(tooEarly) : status;
   if (status.value.type === "duplicate") {
+    if (props.commitKind === "twoPc") renewExpiry(txn, mutation, status.value.lock);
     // A key that is already locked cannot be committed in one phase.
     return ok(props.commitKind === "onePc" ? 0n : status.value.minCommitTs);
   }
-  // Newer versions, and the record that this transaction was rolled back, may be gone.
-  const tooEarly = belowSafePoint(reader.snapshot, props.startTs);
   if (tooEarly !== undefined) return err(tooEarly);
   const checked = checkVersions(reader, key, status.value);
   if (!checked.ok) return checked;
   if (mutation.op === "checkNotExists") return ok(minCommitTsOfCheck(props));
   return writeLock(txn, key, status.value, secondaries);
+}
+
+/**
+ * Gives a lock the later expiry of a repeated prewrite, whose client has had to wait. An expiry only rises, so
+ * an earlier request that arrives late changes nothing.
+ */
+function renewExpiry(txn: PrewriteTxn, { expiresTs = 0n, key }: Mutation, lock: Lock): void {
+  if (lock.expiresTs !== 0n && expiresTs > lock.expiresTs)
+    txn.mvcc.putLock(key, { ...lock, expiresTs });
 }
 
 /** Steps B and C. */

@@ -5,6 +5,7 @@
  */
 import { keyToRaw, LOCK_TYPE, type Lock } from "../../codec/index.js";
 import {
+  belowSafePoint,
   collapsePrevRollback,
   type MvccReader,
   MvccTxn,
@@ -62,7 +63,8 @@ function decide(
   const isOwn = lock?.startTs === startTs && lock.type === LOCK_TYPE.pessimistic;
   if (isOwn) released.push(txn.unlockKey(key, true, 0n));
   const status: DeterminedStatus = determinedStatus(reader, key, startTs);
-  if (status.type !== "undecided") return status;
+  if (status.type === "committed") return status;
+  if (status.type === "rolledBack") return rolledBack(reader, startTs);
   if (lock !== undefined && !isOwn && lock.type !== LOCK_TYPE.shared) {
     markRollbackOnMismatchingLock(txn, key, lock, true);
   }
@@ -71,5 +73,17 @@ function decide(
     txn.putWrite(key, startTs, rollback);
     collapsePrevRollback(txn, reader, key);
   }
-  return { type: "rolledBack" };
+  return rolledBack(reader, startTs);
+}
+
+/**
+ * Below the safe point even a rollback record proves nothing: an earlier check may have written it after GC
+ * had removed the commit. That is no error, because whoever has met a lock must still be able to resolve it.
+ */
+function rolledBack(
+  reader: MvccReader,
+  startTs: bigint,
+): Extract<SecondaryLocksStatus, { readonly type: "rolledBack" }> {
+  const tooEarly = belowSafePoint(reader.snapshot, startTs);
+  return { type: "rolledBack", ...(tooEarly && { gcSafePoint: tooEarly.gcSafePoint }) };
 }

@@ -1,6 +1,6 @@
 /** The second phase: locks become commit records. Source: tikv src/storage/txn/commands/commit.rs. */
 import { err, ok } from "../../base/index.js";
-import { MvccTxn, type ReleasedLock } from "../../mvcc/index.js";
+import { belowSafePoint, MvccTxn, type ReleasedLock } from "../../mvcc/index.js";
 import { commitKey } from "../actions/commit.js";
 import type { Effects, TxnCommand, WriteOutcome } from "../command.js";
 import type { CommitResult } from "../requests.js";
@@ -17,7 +17,12 @@ export const commitCommand: TxnCommand<"commit"> = {
       const released: ReleasedLock[] = [];
       for (const key of keys) {
         const result = commitKey(txn, reader, key, commitTs);
-        if (!result.ok) return result;
+        if (!result.ok) {
+          // Clients take a missing lock for a rollback and write again, but GC may have removed the commit.
+          const isMissing = result.error.kind === "txnLockNotFound";
+          const tooEarly = isMissing && belowSafePoint(context.snapshot, startTs);
+          return tooEarly ? err(tooEarly) : result;
+        }
         if (result.value !== undefined) released.push(result.value);
       }
       return ok(committed(startTs, commitTs, { modifies: txn.modifies, released }));

@@ -12,8 +12,10 @@ import { concatBytes, EMPTY_BYTES, utf8, utf8Decode } from "../../../src/base/in
 import { TxnClient } from "../../../src/client/index.js";
 import { keyspacePrefix, tsPhysical } from "../../../src/codec/index.js";
 import { fromBigInt, type kvrpcpb, methodInfo } from "../../../src/pb/index.js";
+import { tipb } from "../../../src/pb/tipb/index.js";
 import { callStore } from "../../../src/pd/server/grpc/store_call.js";
 import type { PdClient } from "../../../src/pd_client/index.js";
+import { REQUEST } from "../../../src/storage/query_request.js";
 import type { Cluster } from "../../../src/testing/index.js";
 import { backupCall, filesOf, responsesOf } from "../../support/backup/rig.js";
 import { NO_DEADLINES } from "../../support/client/cluster.js";
@@ -43,6 +45,13 @@ const scan: Read = async (rpc, { key, ...rest }) => {
 
 const READS: Readonly<Record<string, Read>> = {
   scan,
+  // A checksum tells only that the pair is there.
+  query: async (rpc, { context, key, version }) => {
+    const ranges = [{ start: key, end: concatBytes(key, utf8("z")) }];
+    const request = { context, tp: REQUEST.checksum, startTs: version, ranges };
+    const { data } = await unary(rpc, "Coprocessor", request);
+    return Number(tipb.ChecksumResponse.decode(data).totalKvs) === 1 ? utf8("old") : undefined;
+  },
   get: async (rpc, request) => (await unary(rpc, "KvGet", request)).value,
   "batch get": async (rpc, { key, ...rest }) =>
     (await unary(rpc, "KvBatchGet", { ...rest, keys: [key] })).pairs[0]?.value,

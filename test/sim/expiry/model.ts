@@ -10,8 +10,8 @@ export interface ModelWrite {
   readonly key: string;
   /** Undefined: the key is deleted. */
   readonly value: string | undefined;
-  /** 0n: never. */
-  readonly expiresTs: bigint;
+  /** Those of the attempts that may have committed it; reads rule out the wrong ones. 0n: never. */
+  expiries: readonly bigint[];
   /** If the write was committed, no other write of its key lies between this and its commit_ts. */
   readonly readTs: bigint;
   /** Undefined: the client has not learnt the outcome. */
@@ -41,22 +41,27 @@ export interface ModelRead extends ReadTime {
 
 export const at = (ts: bigint): ReadTime => ({ versionTs: ts, fromTs: ts, toTs: ts });
 
-const isGone = ({ expiresTs, value }: ModelWrite, ts: bigint): boolean =>
-  value === undefined || (expiresTs !== 0n && expiresTs <= ts);
+/** Returns the expiries with which a write explains a read. */
+function fitting({ expiries, value }: ModelWrite, read: ModelRead): bigint[] {
+  return expiries.filter((expiresTs) => {
+    const isGone = (ts: bigint): boolean =>
+      value === undefined || (expiresTs !== 0n && expiresTs <= ts);
+    if (read.value === undefined) return isGone(read.toTs);
+    if (isGone(read.fromTs) || (read.value !== SOME_VALUE && read.value !== value)) return false;
+    const leftMs = Number(tsPhysical(expiresTs) - tsPhysical(read.toTs));
+    const seconds = expiresTs === 0n ? 0 : Math.ceil(leftMs / 1000);
+    return read.ttlSeconds === undefined || read.ttlSeconds === seconds;
+  });
+}
 
 function explains(write: ModelWrite | undefined, read: ModelRead): boolean {
-  if (read.value === undefined) return write === undefined || isGone(write, read.toTs);
-  if (write === undefined || isGone(write, read.fromTs)) return false;
-  if (read.value !== SOME_VALUE && read.value !== write.value) return false;
-  const leftMs = Number(tsPhysical(write.expiresTs) - tsPhysical(read.toTs));
-  const seconds = write.expiresTs === 0n ? 0 : Math.ceil(leftMs / 1000);
-  return read.ttlSeconds === undefined || read.ttlSeconds === seconds;
+  return write === undefined ? read.value === undefined : fitting(write, read).length > 0;
 }
 
 function textOf(write: ModelWrite | undefined): string {
   if (write === undefined) return "no write";
-  const { commitTs, expiresTs, value } = write;
-  return `${value?.slice(0, 8) ?? "a delete"} at ${commitTs ?? "?"} until ${expiresTs}`;
+  const { commitTs, expiries, value } = write;
+  return `${value?.slice(0, 8) ?? "a delete"} at ${commitTs ?? "?"} until ${expiries.join(" or ")}`;
 }
 
 export class ExpiryModel {
@@ -66,13 +71,17 @@ export class ExpiryModel {
 
   /** Notes a write that was asked to live for `ttlSeconds` (0: for ever), by a transaction of `startTs`. */
   write(write: ModelWrite, ttlSeconds: number, startTs: bigint): void {
-    const { commitTs, expiresTs, key } = write;
-    this.writes.set(key, [...(this.writes.get(key) ?? []), write]);
-    const countedFromMs = tsPhysical(expiresTs) - BigInt(ttlSeconds * 1000);
-    const isInTime =
-      countedFromMs >= tsPhysical(startTs) &&
-      (commitTs === undefined || countedFromMs <= tsPhysical(commitTs));
-    if (ttlSeconds === 0 ? expiresTs === 0n : isInTime) return;
+    const { commitTs, key } = write;
+    const expiries = write.expiries.filter((expiresTs) => {
+      if (ttlSeconds === 0) return expiresTs === 0n;
+      const countedFromMs = tsPhysical(expiresTs) - BigInt(ttlSeconds * 1000);
+      return (
+        countedFromMs >= tsPhysical(startTs) &&
+        (commitTs === undefined || countedFromMs <= tsPhysical(commitTs))
+      );
+    });
+    this.writes.set(key, [...(this.writes.get(key) ?? []), { ...write, expiries }]);
+    if (expiries.length > 0) return;
     this.wrongExpiries.push(`${key} was to live for ${ttlSeconds} s: ${textOf(write)}`);
   }
 
@@ -94,7 +103,9 @@ export class ExpiryModel {
       const candidates = this.candidates(read);
       const isExpiry = candidates.every((write) => write?.value !== undefined);
       if (read.value === undefined && isExpiry) expired++;
-      if (candidates.some((write) => explains(write, read))) continue;
+      const causes = candidates.filter((write) => explains(write, read));
+      if (causes.length === 1 && causes[0]) causes[0].expiries = fitting(causes[0], read);
+      if (causes.length > 0) continue;
       const { fromTs, how, key, toTs, ttlSeconds, value } = read;
       const seen = `${value?.slice(0, 10) ?? "nothing"} (ttl ${ttlSeconds ?? "not asked"})`;
       const known = candidates.map(textOf).join("; ");

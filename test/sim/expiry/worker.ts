@@ -11,7 +11,7 @@ import { CommitUndeterminedError, KeyExistsError } from "../../../src/client/txn
 import type { Transaction } from "../../../src/client/txn/transaction.js";
 import { TxnClient } from "../../../src/client/txn/txn_client.js";
 import { composeTs, TS_MAX } from "../../../src/codec/index.js";
-import { fromBigInt, type kvrpcpb, toBigInt } from "../../../src/pb/index.js";
+import { fromBigInt, kvrpcpb, toBigInt } from "../../../src/pb/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimOptions } from "../options.js";
@@ -44,7 +44,8 @@ interface Intent {
 /** What the prewrites of a transaction have said: the client alone chooses these. */
 interface Sent {
   readTs: bigint;
-  readonly expiries: Map<string, bigint>;
+  /** By key: those that may be committed, oldest first. */
+  readonly expiries: Map<string, bigint[]>;
 }
 
 export interface ExpiryShared {
@@ -101,6 +102,7 @@ export class ExpiryWorker {
   private clientOver(rpc: StoreRpc): TxnClient {
     const send: StoreRpc["send"] = (address, command, request, ...rest) => {
       if (command === "Prewrite") this.notePrewrite(request as kvrpcpb.IPrewriteRequest);
+      if (command === "Commit") this.noteCommit(request as kvrpcpb.ICommitRequest);
       return rpc.send(address, command, request, ...rest);
     };
     const ports = { ...this.ports, rpc: { send, close: () => rpc.close() } };
@@ -113,8 +115,15 @@ export class ExpiryWorker {
     if (toBigInt(forUpdateTs ?? 0) > sent.readTs) sent.readTs = toBigInt(forUpdateTs ?? 0);
     for (const { expiresTs, key } of mutations ?? []) {
       const name = utf8Decode(this.ports.mode.fromWire(key as Uint8Array));
-      sent.expiries.set(name, toBigInt(expiresTs ?? 0));
+      sent.expiries.set(name, [...(sent.expiries.get(name) ?? []), toBigInt(expiresTs ?? 0)]);
     }
+  }
+
+  /** When two phases decide, each lock must have the expiry of its last prewrite. */
+  private noteCommit({ commitRole, startVersion }: kvrpcpb.ICommitRequest): void {
+    if (commitRole !== kvrpcpb.CommitRole.Primary) return;
+    const sent = this.sent.get(toBigInt(startVersion ?? 0));
+    for (const expiries of sent?.expiries.values() ?? []) expiries.splice(0, expiries.length - 1);
   }
 
   private someKey(): string {
@@ -145,8 +154,8 @@ export class ExpiryWorker {
     const note = (commitTs: bigint | undefined): void => {
       const { expiries, readTs } = sent;
       for (const { isInsert, key, ttlSeconds, value } of intents) {
-        const expiresTs = expiries.get(key) ?? 0n;
-        shared.model.write({ key, value, expiresTs, readTs, commitTs }, ttlSeconds, txn.startTs);
+        const write = { key, value, expiries: expiries.get(key) ?? [0n], readTs, commitTs };
+        shared.model.write(write, ttlSeconds, txn.startTs);
         if (isInsert && commitTs !== undefined) this.saw("an insert", key, undefined, at(readTs));
       }
     };

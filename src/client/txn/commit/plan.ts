@@ -121,8 +121,8 @@ export function lockTtlMs(bytes: number, elapsedMs: number, managedTtlMs: number
 }
 
 /** Returns the latest commit_ts that a store may choose for a prewrite sent at `nowTs`. */
-export function maxCommitTs(nowTs: bigint): bigint {
-  return composeTs(tsPhysical(nowTs) + BigInt(SAFE_WINDOW_MS), 0n);
+export function maxCommitTs(nowTs: bigint, withinMs = SAFE_WINDOW_MS): bigint {
+  return composeTs(tsPhysical(nowTs) + BigInt(Math.min(withinMs, SAFE_WINDOW_MS)), 0n);
 }
 
 /** What determines commit_ts: one store, all stores together, or the TSO after all prewrites. */

@@ -13,7 +13,7 @@ import {
 import type { Backoffer } from "../../region/backoff.js";
 import type { CachedRegion } from "../../region/cache.js";
 import { type ChunkLimit, sendChunks } from "../../region/chunks.js";
-import { RELOAD } from "../../region/request.js";
+import { type MakeBody, RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
 import { WriteConflictError } from "../errors.js";
 import { expiresTsOf } from "../expiry.js";
@@ -21,6 +21,7 @@ import type { SerialCheck } from "../isolation/serial_check.js";
 import { locksOf } from "../key_error.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { LockView } from "../lock/view.js";
+import { ExpiryOrigin } from "./expiry_origin.js";
 import {
   type CommitMutation,
   fitsOneEntry,
@@ -33,7 +34,7 @@ import {
 /** The input of a commit. */
 export interface CommitInput {
   readonly startTs: bigint;
-  /** A timestamp from after the caller asked for the commit, if there is one already. */
+  /** start_ts, if that was taken after the caller asked for the commit. */
   readonly nowTs?: bigint | undefined;
   /** In key order, not empty. */
   readonly mutations: readonly CommitMutation[];
@@ -76,17 +77,19 @@ export class PrewritePhase {
   readonly #input: CommitInput;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
-  /** The time at which the commit began, if it needs one. Expiries count from it, in each attempt. */
-  #nowTs = 0n;
+  readonly #origin: ExpiryOrigin;
   #minCommitTs = 0n;
   #maxCommitTs = 0n;
   #isRetry = false;
+  /** Whether each request so far has held all keys. */
+  #isWhole = true;
 
   constructor(input: CommitInput, context: TxnClientContext, resolver: LockResolver) {
     this.#input = input;
     this.#context = context;
     this.#resolver = resolver;
     this.progress = new PrewriteProgress(input.mutations.length, input.modes);
+    this.#origin = new ExpiryOrigin(input.mutations, input.sizeBytes, input.elapsedMs);
   }
 
   /** Prewrites all keys. When it throws, it waits for no answer any more. */
@@ -101,20 +104,15 @@ export class PrewritePhase {
       this.progress.leaveOnePc();
     }
     if (this.progress.mode !== "twoPhase" || expiring !== undefined) {
-      // Snapshots that exist already must not see this commit: commit_ts is above all timestamps
-      // that were given out so far.
-      const nowTs = this.#input.nowTs ?? (await this.#context.timestamp(op));
-      this.#nowTs = nowTs;
-      this.#minCommitTs = nowTs + 1n;
-      this.#maxCommitTs = this.#input.serialCheck?.cap(maxCommitTs(nowTs)) ?? maxCommitTs(nowTs);
+      const { nowTs } = this.#input;
+      if (nowTs !== undefined) this.#origin.set(nowTs, 0);
+      if (nowTs === undefined || this.#origin.isStale)
+        this.#origin.set(await this.#context.timestamp(op));
+      this.#boundCommitTs();
     }
-    const { locator } = this.#context.parts;
-    const { concurrencyMax } = this.#context.options;
-    const deps = { locator, op, concurrencyMax, settle: true };
-    const send = this.#send.bind(this);
     if (this.#outgrowsChunk()) {
       try {
-        return await sendChunks(this.#input.mutations, ONE_REQUEST, deps, send);
+        return await this.#sendAll(this.#input.mutations, ONE_REQUEST, op);
       } catch (error) {
         // The store has a smaller limit than the default. It has written nothing of that request.
         if (!(error instanceof TikvError && error.code === "KV:Raftstore:EntryTooLarge"))
@@ -122,7 +120,58 @@ export class PrewritePhase {
         this.#isRetry = true;
       }
     }
-    await sendChunks(this.#primaryFirst(), MUTATION_LIMIT, deps, send);
+    await this.#sendAll(this.#primaryFirst(), MUTATION_LIMIT, op);
+  }
+
+  /** Whether values would lose too much of their lifetime if the locks were committed as they are. */
+  get needsRenewal(): boolean {
+    return this.#origin.needsRenewal;
+  }
+
+  /**
+   * Lets the lifetimes in the locks begin anew, if they need it. Only between two phases, while no request
+   * can commit the primary: readers take the values of a committed transaction from its locks.
+   */
+  async renew(op: Backoffer): Promise<void> {
+    while (this.#origin.needsRenewal) {
+      this.#isRetry = true;
+      this.#origin.renew(await this.#context.timestamp(op));
+      await this.#sendAll(this.#origin.mutations, MUTATION_LIMIT, op);
+    }
+  }
+
+  #sendAll(
+    mutations: readonly CommitMutation[],
+    limit: ChunkLimit<CommitMutation>,
+    op: Backoffer,
+  ): Promise<void> {
+    const { locator } = this.#context.parts;
+    const { concurrencyMax } = this.#context.options;
+    const deps = { locator, op, concurrencyMax, settle: true };
+    return sendChunks(mutations, limit, deps, this.#send.bind(this));
+  }
+
+  /** Snapshots that exist already must not see this commit, so commit_ts is above all timestamps so far. */
+  #boundCommitTs(): void {
+    const { slackMs, ts } = this.#origin;
+    const latestTs = maxCommitTs(ts, slackMs);
+    this.#minCommitTs = ts + 1n;
+    this.#maxCommitTs = this.#input.serialCheck?.cap(latestTs) ?? latestTs;
+  }
+
+  /**
+   * Brings a prewrite that has waited, and that could commit, up to the present. One of several requests must
+   * keep the origin of the others. If that is too old, its bounds make the store fall back to two phases.
+   */
+  async #catchUp(op: Backoffer): Promise<void> {
+    const nowTs = await this.#context.timestamp(op);
+    op.check();
+    if (this.#isWhole) {
+      this.#origin.move(nowTs);
+      this.#boundCommitTs();
+    } else if (nowTs >= this.#minCommitTs) {
+      this.#minCommitTs = nowTs + 1n;
+    }
   }
 
   /** Returns whether one phase is possible only by a request that is larger than the usual ones. */
@@ -157,11 +206,14 @@ export class PrewritePhase {
     op: Backoffer,
   ): Promise<object | typeof RELOAD> {
     const keys = part.map(({ key }) => key);
-    if (part.length < this.#input.mutations.length) this.progress.leaveOnePc();
+    if (part.length < this.#input.mutations.length) {
+      this.#isWhole = false;
+      this.progress.leaveOnePc();
+    }
     const attempts = { ...freshAttempts(), sent: this.#isRetry ? 1 : 0 };
     const beganMs = this.#input.elapsedMs();
     for (;;) {
-      const body = this.#body(part);
+      const body = this.#bodies(part, op);
       const response = await this.#context.parts.sender
         .send(region, "Prewrite", body, op, attempts)
         .catch((error: unknown) => {
@@ -183,6 +235,17 @@ export class PrewritePhase {
     }
   }
 
+  /** Returns the body of a request; one for each attempt if it could commit values that expire. */
+  #bodies(
+    part: readonly CommitMutation[],
+    op: Backoffer,
+  ): kvrpcpb.IPrewriteRequest | MakeBody<"Prewrite"> {
+    if (this.#origin.mutations.length === 0 || this.progress.mode === "twoPhase")
+      return this.#body(part);
+    return () =>
+      this.#origin.isStale ? this.#catchUp(op).then(() => this.#body(part)) : this.#body(part);
+  }
+
   #body(part: readonly CommitMutation[]): kvrpcpb.IPrewriteRequest {
     const { assertions, forUpdateTs, isPessimistic, mutations, primary, startTs } = this.#input;
     const { isAsync, mode } = this.progress;
@@ -193,7 +256,7 @@ export class PrewritePhase {
     const least = isPushable ? (forUpdateTs > startTs ? forUpdateTs : startTs) + 1n : 0n;
     const hasPrimary = part.some(({ key }) => key === primary);
     return {
-      mutations: part.map((mutation) => toProto(mutation, this.#nowTs)),
+      mutations: part.map((mutation) => toProto(mutation, this.#origin.ts)),
       primaryLock: primary,
       startVersion: fromBigInt(startTs),
       lockTtl: this.#ttlMs(),

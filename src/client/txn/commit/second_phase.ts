@@ -12,7 +12,7 @@ import { freshAttempts, type TxnClientContext } from "../context.js";
 import { CommitUndeterminedError, TxnAbortedError } from "../errors.js";
 import { errorOf } from "../key_error.js";
 import { type CommitMutation, leavesLock } from "./plan.js";
-import { type CommitInput, MUTATION_LIMIT } from "./prewrite.js";
+import { type CommitInput, MUTATION_LIMIT, type PrewritePhase } from "./prewrite.js";
 
 export class Committer {
   readonly #input: CommitInput;
@@ -30,10 +30,10 @@ export class Committer {
    * when the outcome is unknown; after any other error the transaction is not and never will be
    * committed.
    */
-  async commitPrimary(op: Backoffer): Promise<bigint> {
+  async commitPrimary(locks: PrewritePhase, op: Backoffer): Promise<bigint> {
     const attempts = freshAttempts();
     try {
-      return await this.#commitPrimary(attempts, op);
+      return await this.#commitPrimary(locks, attempts, op);
     } catch (error) {
       if (attempts.isOpen) throw new CommitUndeterminedError(this.#input.startTs, error);
       throw error;
@@ -49,16 +49,25 @@ export class Committer {
     return this.#context.background.run("commit secondaries", () => this.#all(rest, commitTs));
   }
 
-  async #commitPrimary(attempts: Attempts, op: Backoffer): Promise<bigint> {
+  async #commitPrimary(locks: PrewritePhase, attempts: Attempts, op: Backoffer): Promise<bigint> {
     const { primary, startTs } = this.#input;
     const { locator, mode, sender } = this.#context.parts;
-    let commitTs = await this.#newCommitTs(op);
+    let commitTs = await this.#newCommitTs(locks, op);
+    let barredTs = 0n;
+    const isLate = (): boolean => locks.needsRenewal && barredTs !== commitTs;
     for (;;) {
+      if (isLate()) {
+        await this.#bar(commitTs, op);
+        barredTs = commitTs;
+        // Only its repetition tells whether a request without an answer has committed.
+        if (!attempts.isOpen) commitTs = await this.#newCommitTs(locks, op);
+      }
       const region = await locator.locate(primary, op);
       const keys = this.#primaryBatch(region);
       assert(keys[0] === primary, "the first commit request carries the primary");
       const body = this.#body(keys, commitTs, kvrpcpb.CommitRole.Primary);
-      const response = await sender.send(region, "Commit", body, op, attempts);
+      const inTime = () => (isLate() ? RELOAD : body);
+      const response = await sender.send(region, "Commit", inTime, op, attempts);
       if (response === RELOAD) continue;
       const { error } = response;
       if (error === null) {
@@ -73,12 +82,28 @@ export class Committer {
       }
       attempts.isOpen = false;
       const least = toBigInt(error.commitTsExpired.minCommitTs);
-      op.note(`a reader has pushed commit_ts to ${least}`);
-      commitTs = await this.#newCommitTs(op);
+      op.note(`commit_ts was pushed to ${least}`);
+      commitTs = await this.#newCommitTs(locks, op);
     }
   }
 
-  async #newCommitTs(op: Backoffer): Promise<bigint> {
+  /**
+   * Waits until the primary's region answers, and pushes its lock above `commitTs` as a reader would. The next
+   * Commit shows what has come of that. Without current_ts the lock cannot count as expired.
+   */
+  async #bar(commitTs: bigint, op: Backoffer): Promise<void> {
+    const { primary, startTs } = this.#input;
+    const body = {
+      primaryKey: primary,
+      lockTs: fromBigInt(startTs),
+      callerStartTs: fromBigInt(commitTs),
+      forceSyncCommit: true,
+    };
+    await this.#context.parts.sender.sendTo(primary, "CheckTxnStatus", body, op);
+  }
+
+  async #newCommitTs(locks: PrewritePhase, op: Backoffer): Promise<bigint> {
+    await locks.renew(op);
     const commitTs = await this.#context.timestamp(op);
     await this.#input.serialCheck?.run(commitTs, op);
     return commitTs;

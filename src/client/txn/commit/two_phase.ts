@@ -14,7 +14,7 @@ import { freshAttempts, type TxnClientContext } from "../context.js";
 import { type DirectOutcome, writeDirect, writeParts } from "../direct.js";
 import { CommitUndeterminedError, GcTooEarlyError } from "../errors.js";
 import { errorOf } from "../key_error.js";
-import { fence } from "../lock/fence.js";
+import { fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { type CommitMutation, leavesLock } from "./plan.js";
 import { type CommitInput, MUTATION_LIMIT, PrewritePhase } from "./prewrite.js";
@@ -64,7 +64,7 @@ export async function commitTwoPhase(
   const earlierTs = progress.isRisky ? await settle(input, context, op) : undefined;
   if (earlierTs !== undefined) return earlierTs;
   try {
-    const commitTs = await committer.commitPrimary(op);
+    const commitTs = await committer.commitPrimary(prewriter, op);
     await committer.commitRest(commitTs);
     return commitTs;
   } catch (error) {
@@ -99,11 +99,7 @@ async function settle(
 ): Promise<bigint | undefined> {
   const { mutations, startTs } = input;
   const keys = mutations.filter(leavesLock).map(({ key }) => key);
-  const commitTs = await fence({ startTs, keys, minCommitTs: 0n }, context, op).catch(
-    (error: unknown) => {
-      throw new CommitUndeterminedError(startTs, error);
-    },
-  );
+  const commitTs = await fenceOwn(startTs, keys, context, op);
   if (commitTs === undefined || commitTs === 0n) return undefined;
   await new Committer(input, context).commitRest(commitTs);
   return commitTs;

@@ -7,6 +7,7 @@ import { fromBigInt, toBigInt } from "../../../pb/index.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { RELOAD } from "../../region/request.js";
 import type { TxnClientContext } from "../context.js";
+import { CommitUndeterminedError, GcTooEarlyError } from "../errors.js";
 import { errorOf } from "../key_error.js";
 import { lockView } from "./view.js";
 
@@ -18,30 +19,61 @@ export interface FencedTxn {
   readonly minCommitTs: bigint;
 }
 
-/**
- * Returns commit_ts; 0n if the transaction is not committed and never will be; undefined if all keys are
- * locked for a commit in two phases, which the primary decides.
- */
+interface Fate {
+  /**
+   * 0n if no commit was found, and none can follow; undefined if all keys are locked for a commit in two
+   * phases, which the primary decides.
+   */
+  readonly commitTs: bigint | undefined;
+  /**
+   * Not 0n if GC may have removed a commit. That cannot be so for a transaction that still has a lock, because
+   * GC resolves the locks of committed transactions first.
+   */
+  readonly gcSafePoint: bigint;
+}
+
 export async function fence(
   { keys, minCommitTs, startTs }: FencedTxn,
   context: TxnClientContext,
   op: Backoffer,
-): Promise<bigint | undefined> {
+): Promise<Fate> {
   const { mode, sender } = context.parts;
   let commitTs = minCommitTs;
   let decided: bigint | undefined;
+  let gcSafePoint = 0n;
   let isAsync = true;
   await context.sendKeys(keys, op, async (region, part, partOp) => {
     const body = { keys: part, startVersion: fromBigInt(startTs) };
     const response = await sender.send(region, "CheckSecondaryLocks", body, partOp);
     if (response === RELOAD) return RELOAD;
     if (response.error !== null) throw errorOf(response.error, startTs, mode);
-    if (response.locks.length < part.length) decided = toBigInt(response.commitTs);
+    // One region may still have the commit that another has collected.
+    if (response.locks.length < part.length) decided ||= toBigInt(response.commitTs);
+    gcSafePoint ||= toBigInt(response.gcSafePoint);
     for (const lock of response.locks.map(lockView)) {
       isAsync &&= lock.isAsync;
       if (lock.minCommitTs > commitTs) commitTs = lock.minCommitTs;
     }
     return response;
   });
-  return decided ?? (isAsync ? commitTs : undefined);
+  return { commitTs: decided ?? (isAsync ? commitTs : undefined), gcSafePoint };
+}
+
+/**
+ * Fences all keys of the caller's own transaction, and returns Fate.commitTs; after 0n it is safe to write
+ * again. Throws CommitUndetermined.
+ */
+export async function fenceOwn(
+  startTs: bigint,
+  keys: readonly Uint8Array[],
+  context: TxnClientContext,
+  op: Backoffer,
+): Promise<bigint | undefined> {
+  try {
+    const { commitTs, gcSafePoint } = await fence({ startTs, keys, minCommitTs: 0n }, context, op);
+    if (commitTs === 0n && gcSafePoint !== 0n) throw new GcTooEarlyError(startTs, gcSafePoint);
+    return commitTs;
+  } catch (error) {
+    throw new CommitUndeterminedError(startTs, error);
+  }
 }

@@ -136,7 +136,11 @@ export class LockResolver {
     op: Backoffer,
   ): Promise<TxnStatus> {
     const { minCommitTs, secondaries: keys } = primary;
-    const ts = await fence({ startTs: lock.startTs, keys, minCommitTs }, this.#context, op);
+    const { commitTs: ts } = await fence(
+      { startTs: lock.startTs, keys, minCommitTs },
+      this.#context,
+      op,
+    );
     if (ts === undefined) return this.#ask(lock, callerTs, true, op);
     const status: TxnStatus = ts === 0n ? ROLLED_BACK : { kind: "committed", commitTs: ts };
     await this.#context.background.run("finish an async commit", () =>

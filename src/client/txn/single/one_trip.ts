@@ -19,7 +19,7 @@ import {
 } from "../direct.js";
 import { CommitUndeterminedError } from "../errors.js";
 import { expiresTsOf, expiryAt, secondsLeft } from "../expiry.js";
-import { fence } from "../lock/fence.js";
+import { fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import type { DirectMutation } from "./prewrite_bytes.js";
@@ -138,12 +138,8 @@ export class OneTrip {
     if (outcome.parts?.[1]) this.#spare = { ts: u64Of(outcome.parts[1]), atMs: time.nowMs() };
     if (outcome.doubt === undefined) return outcome;
     if (startTs === 0n) throw undetermined(op, outcome.doubt);
-    try {
-      const keys = written.map(({ key }) => key);
-      return { commitTs: (await fence({ startTs, keys, minCommitTs: 0n }, context, op)) ?? 0n };
-    } catch (error) {
-      throw new CommitUndeterminedError(startTs, error);
-    }
+    const keys = written.map(({ key }) => key);
+    return { commitTs: (await fenceOwn(startTs, keys, context, op)) ?? 0n };
   }
 
   #takeSpare(): bigint | undefined {

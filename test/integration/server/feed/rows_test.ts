@@ -233,6 +233,24 @@ test("a key that a pipelined transaction writes twice ends with its last content
     await feed.reaches(commitTs);
   }));
 
+test("a lock whose expiry was renewed is committed as a whole row with the later expiry", () =>
+  withRig({}, async (rig) => {
+    const feed = await rig.liveFeed();
+    const startTs = rig.ts();
+    for (const ms of [70_000n, 90_000n, 80_000n]) {
+      const put = { op: kvrpcpb.Op.PutExpiring, key: utf8("k"), value: utf8("v") };
+      const mutations = [{ expiresTs: fromBigInt(composeTs(ms, 0n)), ...put }];
+      await rig.prewrite({ k: "" }, { mutations, startVersion: fromBigInt(startTs) });
+    }
+    const commitTs = await rig.commit(startTs, ["k"]);
+    assert.equal((await feed.take()).slice(2), [
+      `ROLLBACK k ${startTs}`,
+      `COMMITTED put k=v ${startTs}-${commitTs}`,
+    ]);
+    const row = feed.rows.find((found) => toBigInt(found.commitTs) === commitTs);
+    assert.is(toBigInt(row?.expiresTs ?? 0), composeTs(90_000n, 0n));
+  }));
+
 test("rows carry their expiry, and a value that has expired at the commit is no old value", () =>
   withRig({}, async (rig) => {
     const expiresTs = composeTs(5_500n, 0n);
