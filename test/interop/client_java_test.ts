@@ -110,6 +110,22 @@ function changesOf(lines: readonly string[]): string[] {
   }
 });
 
+function loadWithTtl(pd: string) {
+  const args = [join(ROOT, "test/interop/java/Load.java"), pd, "2000", "100000"];
+  return runAsync("java", ["-XX:TieredStopAtLevel=1", "-cp", classPath, ...args], process.env, 0);
+}
+
+(present ? test : test.skip)("RawKVClient hears of a load that was refused", async () => {
+  const { cluster, stop } = await startTxnCluster({ stores: 1, config: KEY_MODES.V1 });
+  try {
+    const ran = await loadWithTtl(cluster.pdEndpoints[0] as string);
+    assert.is(ran.code, 1);
+    assert.match(ran.stderr, "ttl is not enabled");
+  } finally {
+    await stop();
+  }
+});
+
 (present ? test : test.skip)(
   "RawKVClient loads pairs with a TTL into two regions of three stores",
   async () => {
@@ -118,18 +134,7 @@ function changesOf(lines: readonly string[]): string[] {
     try {
       await cluster.splitAt("k11000");
       await cluster.ready();
-      const args = [
-        join(ROOT, "test/interop/java/Load.java"),
-        cluster.pdEndpoints[0] as string,
-        "2000",
-        "100000",
-      ];
-      const ran = await runAsync(
-        "java",
-        ["-XX:TieredStopAtLevel=1", "-cp", classPath, ...args],
-        process.env,
-        0,
-      );
+      const ran = await loadWithTtl(cluster.pdEndpoints[0] as string);
       assert.is(ran.code, 0, ran.stderr);
       const pairs = await client.text.scan({}).toArray();
       const wanted = Array.from({ length: 2000 }, (_, i) => `k${10_000 + i}=v${i}`);

@@ -69,14 +69,15 @@ const RAW_LOAD: LoadKind<import_sstpb.RawWriteBatch> = {
     }),
 };
 
+const NO_META = `the first message needs a meta with a uuid of ${UUID_BYTES} bytes`;
+
 function begin(
   importer: Importer,
   { context, meta }: LoadRequest<unknown>,
   caller: Caller,
 ): Reply<Load> {
   if (meta?.uuid.length !== UUID_BYTES) {
-    const message = `the first message needs a meta with a uuid of ${UUID_BYTES} bytes`;
-    return { ok: false, error: { type: "key", message } };
+    return { ok: false, error: { type: "key", message: NO_META } };
   }
   return importer.begin({
     txnSource: toBigInt(context?.txnSource ?? 0),
@@ -86,8 +87,8 @@ function begin(
 }
 
 /**
- * An error in the answer of any replica ends the loader's whole job. An answer without metas is ignored
- * if it is a follower's; after the leader's the loader asks PD for the region and writes again.
+ * An error in the answer of any replica ends the loader's whole job. So a changed region or leader is none:
+ * the Ingest reports it, as in TiKV 7.1. Later ones refuse another epoch here, which only later loaders expect.
  */
 function failedWrite(error: StorageError): import_sstpb.IWriteResponse {
   if (error.type === "key") return { error: { message: error.message } };
@@ -96,7 +97,11 @@ function failedWrite(error: StorageError): import_sstpb.IWriteResponse {
   return isFinal ? { error: { message, storeError: regionErrorToProto(error.error) } } : {};
 }
 
-/** Reads the stream to its end even after a failure: a loader takes an early answer for an error. */
+/**
+ * Reads the stream to its end even after a failure: a loader takes an early answer for an error. The answer
+ * names the file also after a failure. Without one Lightning 7.1 gives up, and client-java, which never reads
+ * `error`, ingests no files and reports success.
+ */
 async function write<B>(
   importer: Importer,
   stream: LoadStream<B>,
@@ -114,10 +119,13 @@ async function write<B>(
       if (!added.ok) load = added;
     }
   }
-  if (load?.ok === false) return failedWrite(load.error);
-  if (load === undefined || meta === null || stream.cancelled) return {};
-  const finished = await importer.finish(load.value, meta.uuid);
-  return finished.ok ? { metas: [{ ...meta, cfName }] } : failedWrite(finished.error);
+  if (stream.cancelled) return {};
+  if (load === undefined || meta === null) return { error: { message: NO_META } };
+  const metas = [{ ...meta, cfName }];
+  // `finish` would remember the uuid, however long it is.
+  if (meta.uuid.length !== UUID_BYTES) return { metas, error: { message: NO_META } };
+  const finished = await importer.finish(sstMetaOf(meta), load);
+  return { metas, ...(!finished.ok && failedWrite(finished.error)) };
 }
 
 async function download(

@@ -5,9 +5,10 @@
  * leave behind, and a loader cannot be faster than the log.
  *
  * So a load that breaks off leaves a part of its pairs. Loaders repeat it at the same timestamp, which
- * writes the same records again. The rules are in txn/import.ts. Files come in through downloads.ts.
+ * writes the same records again. They learn of the need from the Ingest, which succeeds only on a store that
+ * has written the whole load. The rules are in txn/import.ts. Files come in through downloads.ts.
  */
-import { ok, toHex } from "../../base/index.js";
+import { err, ok, type Result, toHex } from "../../base/index.js";
 import { API_VERSION, encodeRawKey } from "../../codec/index.js";
 import { type Modify, MvccTxn } from "../../mvcc/index.js";
 import type { RequestHeader } from "../../raftstore/index.js";
@@ -18,7 +19,7 @@ import {
   TTL_NOT_ENABLED,
   V2_TOMBSTONE,
 } from "../../raw/index.js";
-import { regionNotFound } from "../../region/index.js";
+import { regionNotFound, STALE } from "../../region/index.js";
 import {
   type DuplicatesPage,
   type DuplicatesRequest,
@@ -30,7 +31,7 @@ import { keyFailure, regionFailure } from "../errors.js";
 import type { StorageOptions } from "../options.js";
 import { keysFailure, scanStartFailure } from "../region/key_check.js";
 import { addModifies, modifiesBytes } from "../region/modifies.js";
-import type { Caller, Reply, RequestContext } from "../request.js";
+import type { Caller, Reply, RequestContext, StorageError } from "../request.js";
 import { checkTxnKeySize, checkTxnVersion, textOfInvalid } from "../txn/check.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import { Downloads, type DownloadsDeps, type SstMeta } from "./downloads.js";
@@ -52,8 +53,17 @@ export interface RawLoadBatch {
   readonly ts: bigint;
 }
 
-/** Complete loads that are remembered. The loader of a forgotten one writes it again. */
-const COMPLETE_MAX = 4096;
+/** Ended loads that are remembered. The loader of a forgotten one writes it again. */
+const ENDED_MAX = 4096;
+
+/** A loader may use one uuid for several regions, and again after a split. */
+function idOf({ regionId, uuid, version }: SstMeta): string {
+  return `${toHex(uuid)} ${regionId} ${version}`;
+}
+
+function textOf(error: StorageError): string {
+  return error.type === "key" ? error.message : error.error.message;
+}
 
 /** The pairs of one stream. One call at a time; after a failure it must not be used. */
 export class Load {
@@ -120,7 +130,7 @@ export class Load {
     return writeLoad(this.deps, this.header, batch.bytes(), this.target.caller);
   }
 
-  /** A follower says that it is one, whatever else is wrong: loaders ignore that answer. */
+  /** A follower says that it is one, whatever else is wrong: only the leader judges a load. */
   private refusal(
     keys: readonly Uint8Array[],
     problem: string | undefined,
@@ -151,8 +161,8 @@ export class Load {
 
 export class Importer {
   readonly downloads: Downloads;
-  /** Ids in hex, oldest first. */
-  private readonly complete = new Set<string>();
+  /** Whether each load is whole, or why not; oldest first. */
+  private readonly ended = new Map<string, Result<void, string>>();
 
   constructor(
     private readonly options: StorageOptions,
@@ -172,26 +182,40 @@ export class Importer {
     return ok(new Load(target, header, this.options, this.deps));
   }
 
-  /** Writes the rest of a load, and remembers it under the loader's `id`. */
-  async finish(load: Load, id: Uint8Array): Promise<Reply<void>> {
-    const written = await load.flush();
-    if (!written.ok) return written;
-    this.complete.add(toHex(id));
-    for (const oldest of this.complete) {
-      if (this.complete.size <= COMPLETE_MAX) break;
-      this.complete.delete(oldest);
-    }
+  /** Writes the rest of a load unless it has failed, and remembers the outcome for its Ingest. */
+  async finish(meta: SstMeta, load: Reply<Load>): Promise<Reply<void>> {
+    const written = load.ok ? await load.value.flush() : load;
+    const id = idOf(meta);
+    this.ended.delete(id);
+    this.ended.set(id, written.ok ? written : err(textOf(written.error)));
+    const [oldest = id] = this.ended.keys();
+    if (this.ended.size > ENDED_MAX) this.ended.delete(oldest);
     return written;
   }
 
-  /** Writes downloads. The pairs of a load are in the log already, whatever has become of the region since. */
+  /** Writes downloads. The pairs of a whole load are in the log already, whatever has become of the region since. */
   async ingest(
     header: RequestHeader,
     metas: readonly SstMeta[],
     caller: Caller,
   ): Promise<Reply<void>> {
-    const left = metas.filter(({ uuid }) => !this.complete.has(toHex(uuid)));
+    const left: SstMeta[] = [];
+    for (const meta of metas) {
+      const outcome = this.ended.get(idOf(meta));
+      if (outcome === undefined) left.push(meta);
+      else if (!outcome.ok) return this.refuseIngest(header, meta, outcome.error);
+    }
     return left.length === 0 ? ok(undefined) : this.downloads.ingest(header, left, caller);
+  }
+
+  /**
+   * Says what has become of the region, or else StaleCommand, at which a loader writes again. The load's own
+   * error may have passed, and at ServerIsBusy a loader would repeat only the Ingest.
+   */
+  private refuseIngest(header: RequestHeader, { uuid }: SstMeta, cause: string): Reply<void> {
+    const peer = this.deps.kv.check(header);
+    const message = `sst ${toHex(uuid)} was not written whole, write it again: ${cause}`;
+    return peer.ok ? regionFailure({ ...STALE, message }) : peer;
   }
 
   /** Returns a page of duplicates, from a snapshot of its own. */

@@ -8,15 +8,14 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { API_VERSION, type ApiVersion } from "../../../src/codec/index.js";
+import { type backup, fromBigInt, import_sstpb, toBigInt } from "../../../src/pb/index.js";
 import {
-  type backup,
-  fromBigInt,
-  import_sstpb,
-  methodDefinition,
-  methodInfo,
-  toBigInt,
-} from "../../../src/pb/index.js";
-import { type BackupRig, filesOf, withBackupRig, withTwoStores } from "../../support/backup/rig.js";
+  type BackupRig,
+  filesOf,
+  loadCall,
+  withBackupRig,
+  withTwoStores,
+} from "../../support/backup/rig.js";
 import { bindingOfEnvironment, bindingPresent } from "../../support/engine/harness.js";
 import { unary } from "../../support/store/tikv_server.js";
 import type { FakeClock } from "../../support/time/fake_clock.js";
@@ -83,33 +82,25 @@ class Raw {
 
   /** Loads pairs by RawWrite, and returns the text of an error. */
   async load(pairs: Record<string, string | null>, batch: import_sstpb.IRawWriteBatch = {}) {
-    const { path, requestSerialize, responseDeserialize } = methodDefinition(
-      methodInfo("import_sstpb.ImportSST", "RawWrite"),
-    );
     const { regionEpoch = null, regionId = 0 } = this.context;
-    const { error, metas } = await new Promise<import_sstpb.RawWriteResponse>((resolve, reject) => {
-      const call = this.rig.store.client.makeClientStreamRequest(
-        path,
-        requestSerialize,
-        responseDeserialize,
-        (failure, response) => (response === undefined ? reject(failure) : resolve(response)),
-      );
-      call.write({ meta: { uuid: randomBytes(16), regionId, regionEpoch, apiVersion: this.mode } });
-      const loaded = Object.entries(pairs).map(([key, value]) => {
-        return {
-          key: this.key(key),
-          value: utf8(value ?? ""),
-          op: import_sstpb.Pair.OP[value === null ? "Delete" : "Put"],
-        };
-      });
-      call.end({ batch: { pairs: loaded, ts: fromBigInt(this.rig.store.ts()), ...batch } });
+    const meta = { uuid: randomBytes(16), regionId, regionEpoch, apiVersion: this.mode };
+    const call = loadCall(this.rig.store.client, "RawWrite", meta);
+    const loaded = Object.entries(pairs).map(([key, value]) => {
+      return {
+        key: this.key(key),
+        value: utf8(value ?? ""),
+        op: import_sstpb.Pair.OP[value === null ? "Delete" : "Put"],
+      };
     });
-    if (error !== null) return error.message;
+    call.send({ pairs: loaded, ts: fromBigInt(this.rig.store.ts()), ...batch });
+    const { error, metas } = await call.end();
     assert.equal(
       metas.map(({ cfName }) => cfName),
       ["default"],
     );
-    return (await this.rig.ingest(metas))?.message;
+    const refusal = (await this.rig.ingest(metas))?.message;
+    if (error !== null) assert.match(refusal ?? "", error.message);
+    return error?.message ?? refusal;
   }
 }
 

@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.List;
 import org.tikv.common.TiConfiguration;
 import org.tikv.common.TiSession;
+import org.tikv.common.exception.RegionException;
 import org.tikv.common.util.Pair;
 import org.tikv.shade.com.google.protobuf.ByteString;
 
@@ -22,7 +23,12 @@ public class Load {
       ByteString key = ByteString.copyFromUtf8("k" + (10_000 + i));
       pairs.add(Pair.create(key, ByteString.copyFromUtf8("v" + i)));
     }
-    TiSession.create(configuration).createRawClient().ingest(pairs, Long.parseLong(args[2]));
+    try {
+      TiSession.create(configuration).createRawClient().ingest(pairs, Long.parseLong(args[2]));
+    } catch (RegionException refusal) {
+      System.err.println(refusal.getRegionErr());
+      System.exit(1);
+    }
     System.exit(0);
   }
 }

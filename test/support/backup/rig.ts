@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Client, ClientReadableStream } from "@grpc/grpc-js";
+import type { Client, ClientReadableStream, ClientWritableStream } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8Decode } from "../../../src/base/index.js";
 import { DATA_MAX_KEY, DATA_MIN_KEY, dataKey } from "../../../src/codec/index.js";
@@ -46,6 +46,35 @@ export function importCall<M extends Unary>(client: Client, method: M, request: 
       (error, response) => (error === null ? resolve(response as ResponseOf<M>) : reject(error)),
     );
   });
+}
+
+/** Begins a Write or a RawWrite. Their answers have the same fields. */
+export function loadCall(
+  client: Client,
+  method: "Write" | "RawWrite",
+  meta: import_sstpb.ISSTMeta,
+) {
+  const info = methodInfo("import_sstpb.ImportSST", method) as MethodOf<Import, "Write">;
+  const { path, requestSerialize, responseDeserialize } = methodDefinition(info);
+  let call: ClientWritableStream<import_sstpb.IWriteRequest>;
+  const answer = new Promise<import_sstpb.WriteResponse>((resolve, reject) => {
+    call = client.makeClientStreamRequest(
+      path,
+      requestSerialize,
+      responseDeserialize,
+      (error, response) => (response === undefined ? reject(error) : resolve(response)),
+    );
+    call.write({ meta });
+  });
+  return {
+    send(batch: import_sstpb.IWriteBatch & import_sstpb.IRawWriteBatch): void {
+      call.write({ batch });
+    },
+    end(): Promise<import_sstpb.WriteResponse> {
+      call.end();
+      return answer;
+    },
+  };
 }
 
 export function backupCall(client: Client, request: backup.IBackupRequest) {

@@ -5,6 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../src/base/index.js";
 import { import_sstpb, methodDefinition, methodInfo, toBigInt } from "../../../../src/pb/index.js";
+import { loadCall } from "../../../support/backup/rig.js";
 import {
   type Served,
   type ServedOptions,
@@ -27,28 +28,17 @@ class Loader {
   }
 
   write(commitTs: number, batches: readonly Pairs[], changed: import_sstpb.ISSTMeta = {}) {
-    const { path, requestSerialize, responseDeserialize } = methodDefinition(
-      methodInfo(SERVICE, "Write"),
-    );
     const { regionEpoch = null, regionId = 0 } = this.served.context;
     const uuid = new Uint8Array(16).fill(++this.loads);
-    return new Promise<import_sstpb.WriteResponse>((resolve, reject) => {
-      const call = this.client.makeClientStreamRequest(
-        path,
-        requestSerialize,
-        responseDeserialize,
-        (error, response) => (response === undefined ? reject(error) : resolve(response)),
-      );
-      call.write({ meta: { uuid, regionId, regionEpoch, ...changed } });
-      for (const batch of batches) {
-        const pairs = Object.entries(batch).map(([key, value]) => {
-          const op = import_sstpb.Pair.OP[value === undefined ? "Delete" : "Put"];
-          return { key: utf8(key), value: utf8(value ?? ""), op };
-        });
-        call.write({ batch: { commitTs, pairs } });
-      }
-      call.end();
-    });
+    const call = loadCall(this.client, "Write", { uuid, regionId, regionEpoch, ...changed });
+    for (const batch of batches) {
+      const pairs = Object.entries(batch).map(([key, value]) => {
+        const op = import_sstpb.Pair.OP[value === undefined ? "Delete" : "Put"];
+        return { key: utf8(key), value: utf8(value ?? ""), op };
+      });
+      call.send({ commitTs, pairs });
+    }
+    return call.end();
   }
 
   /** Returns the text of the error, if there is one. */
@@ -140,20 +130,36 @@ test("a load is cut into entries that the log takes; a pair that none can hold i
     { storage: { raftEntryMaxSizeBytes: 64 * 1024 } },
   ));
 
-test("a store that cannot write the region reads the stream, and answers neither file nor error", () =>
+test("a store that cannot write the region reads the stream, names a file, and refuses its ingest", () =>
   withLoader(async (loader) => {
     const batches = Array.from({ length: 20 }, () => many(100, LONG));
     for (const changed of [{ regionId: 999 }, { regionEpoch: { confVer: 1, version: 99 } }]) {
       const { error, metas } = await loader.write(10, batches, changed);
-      assert.equal([error, metas], [null, []]);
+      assert.equal([error, metas.length], [null, 1]);
+      assert.match((await loader.ingest(metas)) ?? "", /write it again/);
     }
     assert.equal(await loader.contents(10), []);
   }));
 
-test("invalid loads are refused with a reason", () =>
+test("a whole load does not vouch for another with its uuid", () =>
   withLoader(async (loader) => {
-    const reason = async (...args: Parameters<Loader["write"]>): Promise<string> =>
-      (await loader.write(...args)).error?.message ?? "";
+    const uuid = new Uint8Array(16);
+    for (const changed of [{ regionId: 999 }, { regionEpoch: { confVer: 1, version: 99 } }]) {
+      const failed = await loader.write(10, [{ a: "1" }], { uuid, ...changed });
+      const whole = await loader.write(10, [{ b: "1" }], { uuid });
+      assert.ok(await loader.ingest([...whole.metas, ...failed.metas]));
+      assert.is(await loader.ingest(whole.metas), undefined);
+    }
+    assert.ok(await loader.ingest((await loader.write(0, [{ c: "1" }], { uuid })).metas));
+  }));
+
+test("invalid loads are refused with a reason, which the ingest repeats", () =>
+  withLoader(async (loader) => {
+    const reason = async (...args: Parameters<Loader["write"]>): Promise<string> => {
+      const { error, metas } = await loader.write(...args);
+      assert.ok(error?.message);
+      return (await loader.ingest(metas)) ?? "";
+    };
     assert.match(await reason(0, [{ a: "1" }]), /commit_ts/);
     assert.match(await reason(10, [{ a: "1" }], { uuid: utf8("short") }), /uuid/);
     assert.match(await reason(10, [{ a: "1" }], { apiVersion: 2 }), /Api version/);
