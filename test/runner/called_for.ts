@@ -84,11 +84,11 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
 
 /**
  * Returns the filters of the tests that `paths` call for. A changed test calls for itself, unless it
- * needs the hosts, which only the full gate installs.
+ * needs the hosts or the applications, which only the full gate installs.
  */
 export function calledFor(paths: readonly string[]): string[] {
   const filters = paths.flatMap((path) => [
-    ...(/^test\/(?!hosts\/)(.+_test)\.ts$/.exec(path)?.slice(1) ?? []),
+    ...(/^test\/(?!hosts\/|applications\/)(.+_test)\.ts$/.exec(path)?.slice(1) ?? []),
     ...CALLED_FOR.flatMap(([changed, tests]) => (changed.test(path) ? tests : [])),
   ]);
   return [...new Set(filters)];

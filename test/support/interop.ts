@@ -67,6 +67,13 @@ export async function buildYcsb(): Promise<string> {
   return program;
 }
 
+/** Builds the checks with SeaweedFS's filer store, unless they are up to date; returns the path. */
+export async function buildFiler(): Promise<string> {
+  const program = join(BINARIES, "filer");
+  await build("../applications/filer", "go", ["build", "-tags", "tikv", "-o", program, "."]);
+  return program;
+}
+
 /** Builds the checks with the Rust client, unless they are up to date; returns the path. */
 export async function buildRust(): Promise<string> {
   const target = join(BINARIES, "rust");

@@ -80,6 +80,19 @@ test("each folder of src calls for tests, and each filter finds some", () => {
   assert.equal(calledFor(["test/unit/run_test.ts", "LICENSE"]), ["unit/run_test"]);
 });
 
+test("no change calls for a test whose programs only the full gate installs", () => {
+  const fullOnly = namesOf().filter((name) => /^(hosts|applications)\//.test(name));
+  const filters = [
+    ...CALLED_FOR.flatMap(([, tests]) => tests),
+    ...calledFor(fullOnly.map((name) => `test/${name}.ts`)),
+  ];
+  assert.ok(fullOnly.length > 0);
+  assert.equal(
+    namesOf(...filters).filter((name) => fullOnly.includes(name)),
+    [],
+  );
+});
+
 test("a stack trace points at the line of the source", () => {
   const trace = withSourcePositions(new Error("thrown here").stack as string);
   const [, file, line] = /(\/\S+\.ts):(\d+):/.exec(trace) ?? [];
