@@ -4,6 +4,7 @@ import { constants } from "node:fs";
 import { type FileHandle, mkdir, open, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { errorMessage, TikvError } from "../base/index.js";
+import { syncFile, syncFileData } from "../host/index.js";
 import { type AllowedStorage, allowedPath } from "./allowed.js";
 import { partsOfName, storageFailure } from "./errors.js";
 import type { ExternalStorage, FileReader, FileWriter } from "./types.js";
@@ -23,7 +24,7 @@ async function syncFolders(folder: string, top: string): Promise<void> {
   // Windows cannot open a folder, and needs no such sync.
   if (process.platform === "win32") return;
   const handle = await open(folder, "r");
-  await handle.sync().finally(() => handle.close());
+  await syncFile(handle).finally(() => handle.close());
   if (folder !== top) await syncFolders(dirname(folder), top);
 }
 
@@ -47,7 +48,7 @@ export class LocalStorage implements ExternalStorage {
       write: (bytes) => writing(() => file.appendFile(bytes)),
       finish: () =>
         writing(async () => {
-          await file.datasync();
+          await syncFileData(file);
           await file.close();
           await rename(unfinished, path);
           await syncFolders(dirname(path), dirname(made ?? path));

@@ -1,6 +1,5 @@
 /** `db.backup()`: starts and ends the threads that write backups. */
 import { resolve } from "node:path";
-import { Worker } from "node:worker_threads";
 import { errorMessage, invalidValueText, withoutSecrets } from "../base/index.js";
 import { type BackupOptions, type BackupResult, ClientError } from "../client/index.js";
 import {
@@ -11,6 +10,7 @@ import {
   checkKinds,
   invalidArgument,
 } from "../client/internal.js";
+import { startWorker } from "../host/index.js";
 import { startTimer, type Timer } from "../timers/index.js";
 import { pathOf } from "./target.js";
 
@@ -77,10 +77,8 @@ function targetOf(given: unknown): string {
 
 async function inThread(task: BackupTask, end: AbortSignal): Promise<BackupResult> {
   end.throwIfAborted();
-  const worker = new Worker(new URL("../cli/data/backup/thread.js", import.meta.url), {
+  const worker = startWorker(new URL("../cli/data/backup/thread.js", import.meta.url), {
     workerData: task,
-    // Not the flags of the program: some, such as --input-type, stop a thread.
-    execArgv: [],
   });
   let grace: Timer | undefined;
   const outcome = await new Promise<BackupOutcome>((settle) => {

@@ -8,7 +8,7 @@ import { MessageChannel, Worker } from "node:worker_threads";
 import { errorMessage, type Logger, NULL_LOGGER, TikvError, VERSION } from "../base/index.js";
 import { invalidArgument } from "../client/internal.js";
 import type { Pass } from "../door/index.js";
-import { guardExit } from "../host/index.js";
+import { guardExit, startWorker } from "../host/index.js";
 import { type Pipe, PortPipe } from "../link/index.js";
 import type { FromNode, LeaseRequest, SentError, ToNode } from "../node/internal.js";
 import { offAbort, onAbort } from "../timers/index.js";
@@ -35,8 +35,7 @@ const shelf = Worker as { [THREAD]?: Worker | undefined };
 
 function startThread(): Worker {
   guardExit();
-  // Not the flags of the program: some, such as --input-type, stop a thread.
-  const worker = new Worker(new URL("../node/thread/main.js", import.meta.url), { execArgv: [] });
+  const worker = startWorker(new URL("../node/thread/main.js", import.meta.url));
   const forget = (): void => {
     if (shelf[THREAD] === worker) shelf[THREAD] = undefined;
   };

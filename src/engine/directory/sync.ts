@@ -2,6 +2,7 @@
 import { closeSync, fsyncSync, openSync, realpathSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
+import { syncFile } from "../../host/index.js";
 
 /** Windows syncs only files, and only those that are open for writing. NTFS keeps names in its journal. */
 const IS_WINDOWS = process.platform === "win32";
@@ -21,7 +22,7 @@ export function syncPath(path: string): void {
 export async function syncDirectory(path: string): Promise<void> {
   if (IS_WINDOWS) return;
   const directory = await open(path, "r");
-  await directory.sync().finally(() => directory.close());
+  await syncFile(directory).finally(() => directory.close());
 }
 
 /** Makes the names that lead to a directory durable: each of them may be as new as the directory. */

@@ -3,8 +3,9 @@
  * none free, and end after a while without one.
  */
 
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import { errorMessage, TikvError } from "../../base/index.js";
+import { startWorker } from "../../host/index.js";
 import type { Asked, DiskPort } from "../cold/fetcher.js";
 import { decodeAnswers, encodeNeeds, type JobAnswers } from "../cold/need.js";
 import { helped } from "../thread_exit.js";
@@ -54,10 +55,8 @@ export class DiskReaders implements DiskPort<LibrocksdbSnapshot> {
 
   private start(): Reader {
     const url = new URL("./reader_thread.js", import.meta.url);
-    // Not the flags of a program that embeds the store: some, such as --input-type, stop a thread.
-    const worker = new Worker(url, {
+    const worker = startWorker(url, {
       workerData: this.database,
-      execArgv: [],
       resourceLimits: RESOURCE_LIMITS,
     });
     const idle = setTimeout(

@@ -8,8 +8,9 @@
  * with the first error. Hot path.
  */
 
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import { assert, errorMessage, TikvError, utf8, utf8Decode } from "../../base/index.js";
+import { startWorker } from "../../host/index.js";
 import { AwakeTimeouts } from "../../timers/index.js";
 import type { BatchRecords } from "../batch_records.js";
 import { knownCode } from "../cold/need.js";
@@ -106,10 +107,8 @@ export class RocksdbBridge {
       else this.fail(this.missed("a write", options.writeDeadlineMs));
     });
     const start: WorkerStart = { shared, writes: this.writeArea.memory, binding };
-    // Not the flags of a program that embeds the store: some, such as --input-type, stop a thread.
-    this.worker = new Worker(workerUrl, {
+    this.worker = startWorker(workerUrl, {
       workerData: start,
-      execArgv: [],
       resourceLimits: RESOURCE_LIMITS,
     });
     // An idle engine does not keep the process alive; a pending call does.

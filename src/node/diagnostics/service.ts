@@ -5,7 +5,7 @@
  * Source: tikv src/server/service/diagnostics.
  */
 import { once } from "node:events";
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import {
   type ServerUnaryCall,
   type ServerWritableStream,
@@ -15,6 +15,7 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { errorMessage } from "../../base/index.js";
+import { startWorker } from "../../host/index.js";
 import { pacedWrite } from "../../net/index.js";
 import { diagnosticspb, toBigInt, type Wire64 } from "../../pb/index.js";
 import type {
@@ -28,7 +29,7 @@ import type {
 
 /** Requests at a time; further ones are refused. */
 export const DIAGNOSTICS_THREADS_MAX = 8;
-/** A thread that needs more, as for a monstrous pattern, ends with an error for its request. */
+/** A second guard, where V8 heeds it: a thread that needs more ends with an error for its request. */
 const THREAD_HEAP_MIB = 128;
 
 const { All, HardwareInfo, LoadInfo, SystemInfo } = diagnosticspb.ServerInfoType;
@@ -80,10 +81,8 @@ class Threads {
     call.once("cancelled", () => request.abort());
     let worker: Worker | undefined;
     try {
-      worker = new Worker(new URL("./thread.js", import.meta.url), {
+      worker = startWorker(new URL("./thread.js", import.meta.url), {
         workerData: task,
-        // Not the flags of a program that embeds the store: some, such as --input-type, stop a thread.
-        execArgv: [],
         resourceLimits: { maxOldGenerationSizeMb: THREAD_HEAP_MIB },
       });
       // `once` below reports an error while a part is awaited; at other times nobody needs it.

@@ -10,6 +10,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { TikvError } from "../../base/index.js";
 import { withoutKeyVariables } from "../../config/index.js";
+import { nodeOptionsText, ownNodeOptions } from "../../host/index.js";
 import { startTimer } from "../../timers/index.js";
 import { clearReadyFile, type ReadyInfo } from "../process/ready_file.js";
 import { REMOVED_TEXT } from "../process/removal.js";
@@ -64,11 +65,12 @@ export class ChildServer {
     // The file of an earlier process must not be taken for this one's.
     clearReadyFile(this.readyFile);
     const line = [MAIN, ...args, "--ready-file", this.readyFile, "--stop-with-stdin"];
+    const NODE_OPTIONS = nodeOptionsText(ownNodeOptions(process));
     this.process = spawn(process.execPath, line, {
       detached: true,
       windowsHide: true,
       // Its keys are in its file. A variable would win over that, and give all members the same value.
-      env: withoutKeyVariables(process.env),
+      env: { ...withoutKeyVariables(process.env), NODE_OPTIONS },
       stdio: ["pipe", "ignore", "pipe"],
     });
     if (this.process.pid === undefined) {

@@ -9,6 +9,7 @@
 import { open, readFile, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { errorMessage, isJsonObject, type JsonObject, type Logger } from "../../base/index.js";
+import { syncFile } from "../../host/index.js";
 import {
   type Changes,
   type Configured,
@@ -28,7 +29,7 @@ async function sync(path: string, flags: string, text?: string): Promise<void> {
   const file = await open(path, flags);
   try {
     if (text !== undefined) await file.writeFile(text);
-    await file.sync();
+    await syncFile(file);
   } finally {
     await file.close();
   }

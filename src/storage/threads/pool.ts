@@ -3,9 +3,10 @@
  * while. Each has one task at a time. The users of the pool bound how many they take (reads.ts, files.ts).
  */
 
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import { assert, errorMessage } from "../../base/index.js";
 import { beginHelp } from "../../engine/index.js";
+import { startWorker } from "../../host/index.js";
 import { LOADED } from "./task.js";
 
 const IDLE_MS = 30_000;
@@ -88,10 +89,8 @@ export class ThreadPool {
   private start(): Thread {
     const stop = new Int32Array(new SharedArrayBuffer(4));
     const program = new URL("./thread.js", import.meta.url);
-    // Not the flags of a program that embeds the store: some, such as --input-type, stop a thread.
-    const worker = new Worker(program, {
+    const worker = startWorker(program, {
       workerData: stop,
-      execArgv: [],
       resourceLimits: RESOURCE_LIMITS,
     });
     const thread: Thread = {

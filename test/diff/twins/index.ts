@@ -35,9 +35,12 @@ export const TWINS: KernelBackend = {
   },
 };
 
+const PRELOAD = `--import=${new URL("preload.js", import.meta.url)}`;
+
 /** Variables with which a Node process, threads included, runs the twins in place of WebAssembly. */
 export const ON_TWINS_ENV = {
-  NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ""} --import=${new URL("preload.js", import.meta.url)}`,
+  NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ""} ${PRELOAD}`,
+  RUTILE_NODE_OPTIONS: PRELOAD,
 };
 
 /** Binds all twins to one memory, which gives them the signatures of the WebAssembly exports. */

@@ -30,7 +30,8 @@ const each =
   bindingPresent(binding) && requires("flock", () => hasProgram("flock")) ? test : test.skip;
 const LOCKED = "RUTILE:Engine:Locked";
 const SUPPORT = new URL("../../support/engine/", import.meta.url).href;
-const NO_KOFFI = ["env", `NODE_OPTIONS=--import=${SUPPORT}without_koffi.js`];
+const HIDES_KOFFI = `--import=${SUPPORT}without_koffi.js`;
+const NO_KOFFI = ["env", `NODE_OPTIONS=${HIDES_KOFFI}`, `RUTILE_NODE_OPTIONS=${HIDES_KOFFI}`];
 
 const SYSTEMS = [
   { name: "with koffi", before: [], hasFlock: true },
