@@ -1,5 +1,6 @@
 /** Says how to install RocksDB's own library on this system, for errors and for the block of a start. */
 import { readFileSync } from "node:fs";
+import { VERSION_MIN } from "./librocksdb/find.js";
 
 export interface System {
   readonly platform: string;
@@ -9,7 +10,7 @@ export interface System {
 
 const FROM_CONDA =
   "micromamba create -p DIR -c conda-forge rocksdb, with LD_LIBRARY_PATH=DIR/lib for Rutile";
-const TOO_OLD = `${FROM_CONDA} (this system's own package is older than version 7)`;
+const TOO_OLD = `${FROM_CONDA} (this system's own package is older than version ${VERSION_MIN})`;
 
 /** By ID and VERSION_ID of os-release, then by ID alone, then by the systems in ID_LIKE. */
 const COMMANDS: ReadonlyMap<string, string> = new Map([

@@ -281,6 +281,24 @@ check("the engine can close while a range delete waits for its flanks", async ()
 });
 
 if (binding === "librocksdb") {
+  check("no kind of get reads a table file on the event loop", async () => {
+    const engine = await filled(KEYS, 1000);
+    const keys = [0, 100, 200].map(keyOf);
+    const reads: ((snapshot: Snapshot) => unknown)[] = [
+      (snapshot) => snapshot.get("default", utf8(keyOf(300))),
+      (snapshot) => snapshot.multiGet("default", keys.map(utf8)),
+      (snapshot) => getTable(snapshot, keys, false),
+    ];
+    const missed = reads.map((read) => {
+      const snapshot = engine.snapshot();
+      const found = attempt(snapshot, () => read(snapshot));
+      snapshot.close();
+      return found instanceof Miss;
+    });
+    await engine.close();
+    assert.equal(missed, [true, true, true], engine.description);
+  });
+
   check("a get that the memtable answers does not wait, even for an empty value", async () => {
     const engine = await open(0);
     const batch = engine.newWriteBatch();

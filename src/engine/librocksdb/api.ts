@@ -8,7 +8,7 @@ import { readFileSync } from "node:fs";
 import { errorMessage, TikvError } from "../../base/index.js";
 import { installCommand } from "../install_hint.js";
 import { type Koffi, LIBC_NAME, loadKoffi, loadLibrary } from "../koffi.js";
-import { libraryCandidates } from "./find.js";
+import { libraryCandidates, tooOldFile, VERSION_MIN } from "./find.js";
 
 const POINTER = "uintptr_t";
 const SIZE = "size_t";
@@ -143,9 +143,13 @@ export type Librocksdb = Readonly<
   readonly version: string;
   /** The path or name by which it was loaded. */
   readonly file: string;
+  /** Whether rocksdb_multi_get is known to stay off the disk if its options say so. From 9.0 on it does not. */
+  readonly multiGetHeedsTier: boolean;
 };
 
 let loaded: Librocksdb | TikvError | undefined;
+/** A library that lacked a function. It stays in the process, and loading a second RocksDB can end that. */
+let unfit: string | undefined;
 /** An optional package; set by load(), before any function can be called. */
 let koffi: Koffi;
 
@@ -202,10 +206,11 @@ function load(file?: string): Librocksdb {
     }
   }
   const tried = failures.join(", ");
+  const wanted = `librocksdb of version ${VERSION_MIN} or newer`;
   const problem =
     file === undefined
-      ? `no librocksdb of version 7 or newer loads; install it with ${installCommand()}, or set engine.binding`
-      : "engine.library must name the file of a librocksdb of version 7 or newer";
+      ? `no ${wanted} loads; install it with ${installCommand()}, or set engine.binding`
+      : `engine.library must name the file of a ${wanted}`;
   // A process has one C++ library: the one with which Node has started.
   const remedy = /GLIBCXX|CXXABI/.test(tried)
     ? "; for a library with a newer libstdc++ beside it, as under conda, put its folder in LD_LIBRARY_PATH"
@@ -214,6 +219,9 @@ function load(file?: string): Librocksdb {
 }
 
 function bind(name: string): Librocksdb {
+  const old = tooOldFile(name);
+  if (old !== undefined) throw new Error(`${old} is too old`);
+  if (unfit !== undefined && unfit !== name) throw new Error(`this process has loaded ${unfit}`);
   const functions: Record<string, NativeCall> = {};
   const declare = (
     library: ReturnType<typeof loadLibrary>,
@@ -223,9 +231,23 @@ function bind(name: string): Librocksdb {
       functions[symbol] = library.func(symbol, result, [...parameters]) as NativeCall;
     }
   };
-  declare(loadLibrary(name), LIBROCKSDB);
+  const library = loadLibrary(name);
+  // Any other file that was named by mistake does no harm.
+  library.func("rocksdb_free", "void", [POINTER]);
+  try {
+    declare(library, LIBROCKSDB);
+  } catch (error) {
+    unfit = name;
+    throw error;
+  }
   declare(loadLibrary(LIBC_NAME), LIBC);
-  return { ...functions, file: name, version: versionOf(name) } as Librocksdb;
+  const version = versionOf(name);
+  return {
+    ...functions,
+    file: name,
+    version,
+    multiGetHeedsTier: /^[78]\./.test(version),
+  } as Librocksdb;
 }
 
 /** Returns the version from the name of the mapped file, which is more exact than `name`. */

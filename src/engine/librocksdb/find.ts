@@ -2,10 +2,11 @@
  * Finds the librocksdb files of a system. The file's name has the version in it, and every release of a
  * distribution has another one, so a list of names would soon be out of date.
  */
-import { readdirSync, readFileSync } from "node:fs";
-import { delimiter, join, resolve } from "node:path";
+import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
+import { basename, delimiter, isAbsolute, join, resolve } from "node:path";
 
-const MAJOR_MIN = 7;
+/** The first with all functions of api.ts; the last to come was rocksdb_block_based_options_set_checksum. */
+export const VERSION_MIN = "7.7";
 const VERSIONED = /librocksdb\.so\.\d+(?:\.\d+)*/g;
 /** The link that a development package adds. It may lead to any version, so it comes last. */
 const UNVERSIONED = "librocksdb.so";
@@ -52,7 +53,7 @@ function versionedNames(list: () => string): string[] {
     return [];
   }
   return [...new Set(listing.match(VERSIONED))]
-    .filter((name) => versionOf(name) >= MAJOR_MIN * 1000)
+    .filter(mayBeUsable)
     .sort((a, b) => versionOf(a) - versionOf(b));
 }
 
@@ -60,6 +61,19 @@ function versionedNames(list: () => string): string[] {
 function versionOf(name: string): number {
   const [major = 0, minor = 0] = name.split(".").slice(2).map(Number);
   return major * 1000 + minor;
+}
+
+/** A name with a major version alone may lead to any of its minor versions. */
+function mayBeUsable(name: string): boolean {
+  return versionOf(`${name}.999`) >= versionOf(`${UNVERSIONED}.${VERSION_MIN}`);
+}
+
+/** Returns the name of the file to which a path leads, if that name shows a version that is too old. */
+export function tooOldFile(path: string): string | undefined {
+  if (!isAbsolute(path) || !existsSync(path)) return undefined;
+  return basename(realpathSync(path))
+    .match(VERSIONED)
+    ?.find((name) => !mayBeUsable(name));
 }
 
 function librariesIn(directory: string): string[] {

@@ -162,6 +162,10 @@ export class MultiGet {
     }
     const base = address + scratch;
     const { api, db } = this.database;
+    if (this.isPeek && !api.multiGetHeedsTier) {
+      this.fetchEach(request, words, address, readOptions);
+      return;
+    }
     api.rocksdb_multi_get(
       db,
       readOptions,
@@ -172,6 +176,30 @@ export class MultiGet {
       base + 3 * column,
       base + 4 * column,
     );
+  }
+
+  /** Fills the same arrays as rocksdb_multi_get, by single gets. */
+  private fetchEach(
+    request: ArenaGet,
+    words: Uint32Array,
+    address: number,
+    readOptions: number,
+  ): void {
+    const { api, db } = this.database;
+    const column = request.count * 8;
+    for (let at = request.scratch; at < request.scratch + column; at += 8) {
+      // RocksDB frees an error that it finds there, and writes none after a success.
+      storeU64(words, at + 4 * column, 0);
+      const value = api.rocksdb_get(
+        db,
+        readOptions,
+        loadU64(words, at),
+        loadU64(words, at + column),
+        address + at + 3 * column,
+        address + at + 4 * column,
+      );
+      storeU64(words, at + 2 * column, value);
+    }
   }
 
   /** Copies values until the out area is full, and frees all of RocksDB's buffers. */
