@@ -4,6 +4,7 @@ import {
   type AbstractGetOptions,
   AbstractIterator,
   AbstractLevel,
+  type AbstractOpenOptions,
   AbstractSnapshot,
 } from "abstract-level";
 import {
@@ -16,6 +17,7 @@ import {
 } from "../base/index.js";
 import type { Client, Scan, ScanOptions, Snapshot } from "../client/index.js";
 import { CLIENT_DEFAULTS, invalidArgument, type KeySpan, KeyTurns } from "../client/internal.js";
+import { checkExistence, directoryOf, openForLevel } from "./level_open.js";
 import { AdapterClient, type Source } from "./source.js";
 import { IN_MEMORY, type OpenOptions } from "./target.js";
 
@@ -85,6 +87,7 @@ async function closeTaken(taking: Promise<Snapshot>): Promise<void> {
 
 export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Array | string, K, V> {
   private readonly source: AdapterClient;
+  private readonly directory: string | undefined;
   private readonly start: Uint8Array;
   /** abstract-level passes calls on only after _open() has set it. */
   private client!: Client;
@@ -95,6 +98,8 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
   private earlierReads: Promise<unknown> = Promise.resolve();
   /** Keeps writes in the order of their calls; clear() is many calls of the client. */
   private readonly writes: KeyTurns;
+  /** The calls of approximateSize() that run. close() waits for them, and writes do not. */
+  private readonly sizings = new Set<Promise<number>>();
 
   constructor(source: Source, options: RutileLevelOptions<K, V> = {}) {
     const { client, prefix = "level/", shared, ...others } = options;
@@ -103,9 +108,12 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
       throw invalidArgument(invalidValueText("prefix", prefix, "a text that is not empty"));
     }
     const supports = { has: true, explicitSnapshots: true, permanence: source !== IN_MEMORY };
+    const directory = directoryOf(source);
     super(
       {
         ...supports,
+        createIfMissing: directory !== undefined,
+        errorIfExists: directory !== undefined,
         encodings: { view: true, utf8: true },
         additionalMethods: { approximateSize: true },
       },
@@ -113,6 +121,7 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     );
     this.source = new AdapterClient(source, shared === undefined ? client : { ...client, shared });
     this.writes = new KeyTurns(client?.pendingMax ?? CLIENT_DEFAULTS.pendingMax);
+    this.directory = directory;
     this.start = utf8(prefix);
   }
 
@@ -125,6 +134,8 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     end: Key,
     options: Pick<AbstractGetOptions<Key, V>, "keyEncoding"> = {},
   ): Promise<number> {
+    if (this.status === "opening")
+      return this.deferAsync(() => this.approximateSize(start, end, options));
     if (this.status !== "open") await this.open({ passive: true });
     const encoding = this.keyEncoding<Key, Key>(options.keyEncoding as never);
     const bytesOf = (what: string, key: Key): Encoded => {
@@ -133,6 +144,12 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
       return encoding.encode(key) as Encoded;
     };
     const range = this.rangeOf({ gte: bytesOf("start", start), lt: bytesOf("end", end) });
+    const sizing = this.sizeOf(range);
+    this.sizings.add(sizing);
+    return sizing.finally(() => this.sizings.delete(sizing));
+  }
+
+  private async sizeOf(range: KeyRange): Promise<number> {
     let [pairs, bytes] = [0, 0];
     for await (const { key, value } of this.client.scan(range, { limit: SAMPLED_PAIRS })) {
       pairs++;
@@ -142,12 +159,13 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     return Math.round((bytes / pairs) * (await this.client.count(range)));
   }
 
-  protected async _open(): Promise<void> {
-    this.client = await this.source.get();
+  protected async _open(options: AbstractOpenOptions): Promise<void> {
+    if (this.directory !== undefined) checkExistence(this.directory, options);
+    this.client = await openForLevel(this.source);
   }
 
   protected async _close(): Promise<void> {
-    await Promise.all([this.earlierReads, this.writes.idle()]);
+    await Promise.all([this.earlierReads, this.writes.idle(), Promise.allSettled(this.sizings)]);
     await this.source.close();
   }
 

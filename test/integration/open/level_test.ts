@@ -4,7 +4,9 @@
  * @seconds 15
  * @full
  */
+import { existsSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -12,6 +14,7 @@ import { open } from "../../../src/open/index.js";
 import { RutileLevel } from "../../../src/open/level.js";
 import { rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
+import { UserProgram } from "../../support/open/program.js";
 import { tmpDir } from "../../support/tmp.js";
 
 interface Harness {
@@ -65,6 +68,61 @@ test("approximateSize gives the bytes of a range, in any encoding of its ends", 
   assert.match(await rejection(level.approximateSize("a", undefined)), /end: given undefined/);
   await level.close();
   assert.match(await rejection(level.approximateSize("a", "z")), /LEVEL_DATABASE_NOT_OPEN/);
+});
+
+test("close() waits for an approximateSize that runs, or that waits for the opening", async () => {
+  const level = new RutileLevel(tmpDir("level"));
+  const keys = Array.from({ length: 1000 }, (_, i) => `k${1000 + i}`);
+  await level.batch(keys.map((key) => ({ type: "put", key, value: "12345" })));
+  const sizeAtClose = async () =>
+    (await Promise.all([level.approximateSize("a", "z"), level.close()]))[0];
+  assert.is(await sizeAtClose(), 10_000);
+  assert.equal(await Promise.all([level.open(), sizeAtClose()]), [undefined, 10_000]);
+});
+
+/** Returns the codes and messages below LEVEL_DATABASE_NOT_OPEN. */
+async function opening(source: string, options: object = {}): Promise<string> {
+  const level = new RutileLevel(source, options);
+  const causesOf = ({ cause }: Error): string =>
+    cause instanceof Error
+      ? `${Reflect.get(cause, "code")} ${cause.message} ${causesOf(cause)}`
+      : "";
+  return level
+    .open()
+    .then(() => "opened", causesOf)
+    .finally(() => level.close());
+}
+
+test("createIfMissing and errorIfExists hold for a directory", async () => {
+  const empty = tmpDir("level");
+  const dir = join(empty, "db");
+  for (const path of [empty, dir])
+    assert.match(await opening(path, { createIfMissing: false }), "does not exist");
+  assert.not.ok(existsSync(dir));
+  assert.is(await opening(dir, { errorIfExists: true }), "opened");
+  assert.match(await opening(dir, { errorIfExists: true }), `exists at ${dir}`);
+  assert.is(await opening(dir, { createIfMissing: false }), "opened");
+  for (const source of [dir, ":memory:"]) {
+    const level = new RutileLevel(source);
+    await level.close();
+    assert.is(level.supports.createIfMissing, source === dir);
+    assert.is(level.supports.errorIfExists, source === dir);
+  }
+});
+
+test("a directory that is locked or damaged gives Level's codes", async () => {
+  const dir = tmpDir("level");
+  const owner = new UserProgram('await open(args[0]); console.log("open");', dir);
+  try {
+    await owner.printed("open");
+    assert.match(await opening(dir), /^LEVEL_LOCKED .* is open in process .* RUTILE:Engine:Locked/);
+    assert.is(await opening(dir, { shared: true }), "opened");
+  } finally {
+    owner.child.kill("SIGKILL");
+    await owner.ended;
+  }
+  writeFileSync(join(dir, "pd/CURRENT"), "damaged");
+  assert.match(await opening(dir), /^LEVEL_CORRUPTION /);
 });
 
 test.run();

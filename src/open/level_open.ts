@@ -1,0 +1,56 @@
+/** Opens the client of `rutile/level`, with the conditions and the error codes of classic-level. */
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import type { AbstractOpenOptions } from "abstract-level";
+import { errorMessage, TikvError } from "../base/index.js";
+import type { Client } from "../client/index.js";
+import { invalidArgument } from "../client/internal.js";
+import { type AdapterClient, isClient, type Source } from "./source.js";
+import { IN_MEMORY, placeOf } from "./target.js";
+
+/** Returns the directory that a source names, if it names one. */
+export function directoryOf(source: Source): string | undefined {
+  if (isClient(source) || source === IN_MEMORY) return undefined;
+  try {
+    const place = placeOf(source);
+    return "path" in place ? place.path : undefined;
+  } catch {
+    // Opening it says what is wrong with it.
+    return undefined;
+  }
+}
+
+/** Throws InvalidArgument if the options forbid what is at `directory`. It changes nothing there. */
+export function checkExistence(directory: string, options: AbstractOpenOptions): void {
+  const { createIfMissing, errorIfExists } = options;
+  if (createIfMissing && !errorIfExists) return;
+  // PD's engine is the first that a new directory gets (node/layout.ts).
+  const exists = statSync(join(directory, "pd", "CURRENT"), { throwIfNoEntry: false });
+  if (exists && errorIfExists) {
+    throw invalidArgument(
+      `errorIfExists: a database exists at ${directory}; choose another path, or leave the option out`,
+    );
+  }
+  if (!exists && !createIfMissing) {
+    throw invalidArgument(
+      `createIfMissing: the database at ${directory} does not exist; check the path, or leave the option out`,
+    );
+  }
+}
+
+const LEVEL_CODES: ReadonlyMap<string, string> = new Map([
+  ["RUTILE:Engine:Locked", "LEVEL_LOCKED"],
+  ["RUTILE:Engine:Corruption", "LEVEL_CORRUPTION"],
+  ["RUTILE:Engine:Io", "LEVEL_IO_ERROR"],
+]);
+
+/** Where Level has a code for a failure, throws that, with Rutile's error as the cause. */
+export async function openForLevel(source: AdapterClient): Promise<Client> {
+  try {
+    return await source.get();
+  } catch (cause) {
+    const code = cause instanceof TikvError ? LEVEL_CODES.get(cause.code) : undefined;
+    if (code === undefined) throw cause;
+    throw Object.assign(new Error(errorMessage(cause), { cause }), { code });
+  }
+}
