@@ -4,9 +4,9 @@
  */
 import { closeSync, fstatSync, openSync, readdirSync, readSync, statSync } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
-import { RE2JS, RE2JSException } from "re2js";
 import { KIB, MIB } from "../../base/index.js";
 import { textLine } from "../log/format.js";
+import { matcherOfAll } from "./patterns.js";
 import { type FoundLine, InvalidTask, type LogSearch } from "./tasks.js";
 
 /** Lines of one response, as in TiKV, and characters: Go's clients take 4 MiB in a message. */
@@ -15,8 +15,6 @@ const BATCH_CHARS = MIB / 2;
 const CHUNK_BYTES = 256 * KIB;
 /** The rest of a longer line is left out. */
 export const LINE_MAX_BYTES = 64 * KIB;
-const PATTERNS_MAX = 64;
-const PATTERN_MAX_CHARS = 4096;
 /** File systems keep times more coarsely than the log does, and a remote one by another clock. */
 const FILE_TIME_SLACK_MS = 60_000;
 
@@ -137,30 +135,17 @@ function* filesOf({ log: { filename }, startMs }: LogSearch): Generator<number> 
   }
 }
 
-function compiled(patterns: readonly string[]): RE2JS[] {
-  if (patterns.length > PATTERNS_MAX || patterns.some(({ length }) => length > PATTERN_MAX_CHARS))
-    throw new InvalidTask(
-      `a search has at most ${PATTERNS_MAX} patterns of ${PATTERN_MAX_CHARS} characters each`,
-    );
-  try {
-    return patterns.map((pattern) => RE2JS.compile(pattern));
-  } catch (error) {
-    if (!(error instanceof RE2JSException)) throw error;
-    throw new InvalidTask(`illegal regular expression: ${error.message.slice(0, 200)}`);
-  }
-}
-
 /** Yields the lines that a search asks for, in batches that are not empty. Throws InvalidTask. */
 export function* searchLog(search: LogSearch): Generator<FoundLine[]> {
   const { endMs, levels, log, onlySlow, startMs } = search;
-  const patterns = compiled(search.patterns);
+  const matches = matcherOfAll(search.patterns);
   const isWanted = ({ level, message, time }: FoundLine): boolean =>
     time >= startMs &&
     time <= endMs &&
     (levels.length === 0 || levels.includes(level)) &&
     (log.part === "all" || OF_PD.test(message) === (log.part === "pd")) &&
     (!onlySlow || SLOW.test(message)) &&
-    patterns.every((pattern) => pattern.test(message));
+    matches(message);
   let batch: FoundLine[] = [];
   let chars = 0;
   for (const file of filesOf(search)) {

@@ -151,4 +151,27 @@ test("wrong patterns and a log that is no file are refused; a nested pattern tak
     );
 });
 
+test("patterns that would fill the heap are refused, however they write their repeats", () => {
+  const { logger, messages } = fixture("text");
+  logger.info("id 2024-01 a{1000}");
+  const long = "a".repeat(300);
+  for (const patterns of [
+    [`(${long}){1000}`],
+    [`((?:${long}){0,30}){30,}`],
+    [`(${long}[(][](][[:alpha:](]\\(\\Q(\\E)(?i)\\Q\\E{1000}`],
+    Array(64).fill("(abcde){1000}"),
+  ]) {
+    assert.throws(() => messages({ patterns }), /repeats written out/, patterns[0]);
+  }
+  const fitting = [
+    `${long}b{1000}|id`,
+    "\\d{4}-\\d{2}",
+    "a\\{1000}",
+    `(${long})\\x{1000}|i`,
+    "d 2+",
+  ];
+  assert.is(messages({ patterns: fitting }).length, 1);
+  assert.is(messages({ patterns: [...fitting, "d 3+"] }).length, 0);
+});
+
 test.run();
