@@ -18,6 +18,12 @@ const STREAM_MAX_BYTES = 64 * MIB;
 const STREAMS_PER_CONNECTION = 2;
 /** Bytes that arrive between two looks at the clock. */
 const STEP_BYTES = 8 * KIB;
+/**
+ * Bun before 1.5 cannot lower a window: it throws, stalls the stream, or grants the difference again at the
+ * next rise, until the peer's count overflows. It also renews a stream's window by the size of the
+ * connection's, which must therefore not be the larger one.
+ */
+const ONLY_GROWS = /^1\.[0-4]\./.test(process.versions.bun ?? "");
 
 export class ReceiveWindows {
   private readonly rate = new ArrivalRate();
@@ -32,7 +38,8 @@ export class ReceiveWindows {
   /** Sets the window of all streams, also of those that are open. */
   setStreamWindow(bytes: number): void {
     assert(bytes >= 0, "a window has a size");
-    this.streamBytes = Math.min(STREAM_MAX_BYTES, Math.max(STREAM_MIN_BYTES, Math.floor(bytes)));
+    const least = Math.max(STREAM_MIN_BYTES, ONLY_GROWS ? this.streamBytes : 0);
+    this.streamBytes = Math.min(STREAM_MAX_BYTES, Math.max(least, Math.floor(bytes)));
     this.announce();
   }
 
@@ -52,9 +59,10 @@ export class ReceiveWindows {
     if (this.uncountedBytes < STEP_BYTES) return;
     const perSecond = this.rate.add(this.uncountedBytes, performance.now());
     this.uncountedBytes = 0;
-    const most = STREAMS_PER_CONNECTION * this.streamBytes;
+    const most = ONLY_GROWS ? this.announcedBytes : STREAMS_PER_CONNECTION * this.streamBytes;
     const wanted = Math.min(most, HTTP2_WINDOW_BYTES + perSecond);
     if (wanted === this.connectionBytes || this.session.destroyed) return;
+    if (ONLY_GROWS && wanted < this.connectionBytes) return;
     this.connectionBytes = wanted;
     this.session.setLocalWindowSize(wanted);
   }
