@@ -35,6 +35,16 @@ recipe_npm() {
   npm ci --silent --ignore-scripts --no-audit --no-fund
 }
 
+# Each of these mishandles HTTP/2's windows in its own way.
+recipe_old_bun() {
+  npm install --silent --ignore-scripts --no-save --no-package-lock --prefix . \
+    bun-1.3@npm:@oven/bun-linux-x64@1.3.14 bun-1.4@npm:@oven/bun-linux-x64@1.4.5
+}
+
+recipe_yarn() {
+  npm install --silent --ignore-scripts --no-save --no-package-lock --prefix . @yarnpkg/cli-dist@4.19.0
+}
+
 recipe_windows() {
   micromamba create -y -q -p "$PWD/node" --platform win-64 -c conda-forge nodejs=22
 }
@@ -58,7 +68,7 @@ recipe_musl() {
   ln -s libgcc_s-* libgcc_s.so.1
 }
 
-[ $# -gt 0 ] || set -- npm windows conda arm64 musl
+[ $# -gt 0 ] || set -- npm old_bun yarn windows conda arm64 musl
 for host in "$@"; do
   recipe=$(declare -f "recipe_$host") || { echo "there is no host $host" >&2 && exit 2; }
   case $host in

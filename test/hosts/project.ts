@@ -8,6 +8,7 @@ import {
   mkdirSync,
   openSync,
   readFileSync,
+  rmSync,
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
@@ -67,14 +68,12 @@ function npm(cwd: string, ...args: string[]): string {
   return execFileSync("npm", [...args, ...flags], { cwd, env: USERS_ENV, encoding: "utf8" }).trim();
 }
 
-let tarball: string | undefined;
-
-function pack(): string {
+const tarball = lazy(() => {
   const folder = tmpDir("tarball");
   // The runner renews only the ES modules.
   npm(ROOT, "run", "build:commonjs");
   return join(folder, npm(ROOT, "pack", "--pack-destination", folder));
-}
+});
 
 export class Project {
   readonly folder: string;
@@ -88,8 +87,7 @@ export class Project {
       const name = fileNameOf(block);
       if (name !== undefined) this.write(name, block.text);
     }
-    tarball ??= pack();
-    npm(this.folder, "install", "--prefer-offline", "--no-package-lock", ...flags, tarball);
+    npm(this.folder, "install", "--prefer-offline", "--no-package-lock", ...flags, tarball());
   }
 
   /** Adds the packages of test/hosts, one folder up. */
@@ -98,6 +96,22 @@ export class Project {
     const places = [`${HOSTS}/npm/.`, dirname(this.folder)];
     if (spawnSync("cp", ["-al", ...places]).status !== 0) execFileSync("cp", ["-a", ...places]);
     return this;
+  }
+
+  /** Installs the package anew with Plug'n'Play, and returns the host `yarn node`. */
+  async withYarn(): Promise<Host> {
+    rmSync(join(this.folder, "node_modules"), { recursive: true });
+    this.write("yarn.lock", "");
+    const line = [process.execPath, join(HOSTS, "yarn/node_modules/.bin/yarn")];
+    const registry = npm(ROOT, "config", "get", "registry");
+    const env = {
+      NODE_EXTRA_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS,
+      YARN_ENABLE_TELEMETRY: "0",
+      YARN_GLOBAL_FOLDER: tmpDir("yarn"),
+      YARN_NPM_REGISTRY_SERVER: registry,
+    };
+    await this.run({ line, env }, "install", "--no-immutable");
+    return { line: [...line, "node"], env };
   }
 
   write(name: string, contents: string | Uint8Array): void {
@@ -164,9 +178,19 @@ export class Project {
   }
 
   /** Runs the engine's own test of damaged blocks, which only a corrected binary passes. */
-  async assertNoticesDamage({ env, line }: Host, drive = ""): Promise<void> {
-    const file = join(drive, ROOT, "build/js/test/integration/engine/unreadable_block_test.js");
-    const output = await this.run({ line, env: { ...env, RUTILE_ENGINE: "rocksdb" } }, file);
+  async assertNoticesDamage(host: Host, drive = ""): Promise<void> {
+    await this.assertPasses(host, "integration/engine/unreadable_block", "rocksdb", drive);
+  }
+
+  /** Runs a test file of the checkout on a binding. */
+  async assertPasses(
+    { env, line }: Host,
+    name: string,
+    binding: string,
+    drive = "",
+  ): Promise<void> {
+    const file = join(drive, ROOT, `build/js/test/${name}_test.js`);
+    const output = await this.run({ line, env: { ...env, RUTILE_ENGINE: binding } }, file);
     assert.match(output, /Passed: +[1-9]/);
   }
 }

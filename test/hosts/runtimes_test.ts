@@ -3,13 +3,15 @@
  * @full
  * @registry
  * @timeout 900
- * @seconds 80
+ * @seconds 110
  */
 import { cpSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { librocksdbPresent } from "../../src/engine/index.js";
+import { withCluster } from "../support/client/cluster.js";
+import { SlowLink } from "../support/client/slow_link.js";
 import { ANY_PORTS } from "../support/process/rutile.js";
 import { requires } from "../support/requires.js";
 import { ROOT } from "../tidy/sources.js";
@@ -71,6 +73,28 @@ for (const [name, host] of Object.entries(RUNTIMES)) {
   });
 }
 
+const oldBun = (version: string): Host => ({
+  line: [join(HOSTS, `old_bun/node_modules/bun-${version}/bin/bun`), "--no-install"],
+});
+
+for (const [name, host, run] of [
+  ["Bun", RUNTIMES.Bun as Host, withTools],
+  ["Bun 1.4", oldBun("1.4"), testWith("old_bun")],
+  ["Bun 1.3", oldBun("1.3"), testWith("old_bun")],
+] as const) {
+  run(`${name}: a client reads large values over a slow link`, () =>
+    withCluster(async ({ cluster, pd, stores }) => {
+      const link = await SlowLink.open(stores[0]?.port as number, 4_000_000);
+      cluster.addresses.set(1, `127.0.0.1:${link.port}`);
+      try {
+        await project().run(host, "large.mjs", pd.address);
+      } finally {
+        await link.close();
+      }
+    }),
+  );
+}
+
 withTools("Deno: many connections close without aborting the process", async () => {
   assert.is(await project().run(RUNTIMES.Deno as Host, "backups.mjs"), "50 pairs");
 });
@@ -123,6 +147,13 @@ testWith("conda")("conda: its librocksdb is found, and is taken by its path", as
     await project().run(NODE, "count.mjs", "./conda", JSON.stringify(ON_NPM)),
     /^4 on rocksdb/,
   );
+});
+
+testWith("conda")("conda: cold reads and damaged blocks on its newer librocksdb", async () => {
+  const prefix = join(HOSTS, "conda/env");
+  const host = { line: [join(prefix, "bin/node")], env: { CONDA_PREFIX: prefix } };
+  for (const name of ["conformance/engine_cold", "integration/engine/unreadable_block"])
+    await project().assertPasses(host, name, "librocksdb");
 });
 
 testWith("arm64", "qemu-aarch64")(

@@ -3,7 +3,7 @@
  * @full
  * @registry
  * @timeout 900
- * @seconds 70
+ * @seconds 85
  */
 import { appendFileSync, cpSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -100,6 +100,23 @@ withTools(
 withTools("node:cluster: workers share a directory, and outlive its owner", async () => {
   assert.is(await project().run(NODE, "workers.mjs"), "1 2 3 4 5");
 });
+
+testWith("yarn")(
+  "Yarn's Plug'n'Play: threads find their packages, and no other preload",
+  async () => {
+    const own = new Project();
+    const { env, line } = await own.withYarn();
+    // Node's own thread for loaders runs it too, so it looks for the worker of the npm binding.
+    own.write(
+      "once.cjs",
+      'if (require("node:worker_threads").workerData?.binding) throw new Error("preloaded again");',
+    );
+    const yarn = { line, env: { ...env, NODE_OPTIONS: "--require ./once.cjs" } };
+    assert.match(await own.run(yarn, "visits.mjs"), /^3 visits$/m);
+    const flags = ["-r", "./.pnp.cjs", "--loader", "./.pnp.loader.mjs"];
+    assert.match(await own.run(NODE, ...flags, "visits.mjs"), /^3 visits$/m);
+  },
+);
 
 type Get = (path: string) => Promise<string>;
 
