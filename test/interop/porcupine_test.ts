@@ -77,9 +77,8 @@ if (BINDING === "rocksdb") {
   (present ? test : test.skip)(
     "porcupine refuses the history of stores with a planted bug",
     async () => {
-      const { NODE_OPTIONS = "" } = process.env;
       const preload = new URL("../sim/bugs/preload.js", import.meta.url).href;
-      process.env.NODE_OPTIONS = `${NODE_OPTIONS} --import ${preload}`;
+      process.env.RUTILE_NODE_OPTIONS = `--import ${preload}`;
       process.env.PLANTED_BUG = "timestamps_outlive_the_term";
       try {
         const { failed, passed } = await recorded("V2", (faults) => faults.passLeadersAround());
@@ -89,7 +88,7 @@ if (BINDING === "rocksdb") {
         );
         assert.equal(passed, ["txn"]);
       } finally {
-        process.env.NODE_OPTIONS = NODE_OPTIONS;
+        delete process.env.RUTILE_NODE_OPTIONS;
       }
     },
   );

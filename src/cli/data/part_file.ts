@@ -15,6 +15,7 @@ import {
 } from "node:fs/promises";
 import { isatty } from "node:tty";
 import { isJsonObject } from "../../base/index.js";
+import { syncFileData } from "../../host/index.js";
 import { CtlError } from "../ctl/context.js";
 
 /** Interval at which a command saves its progress, ms. */
@@ -40,7 +41,7 @@ export async function replaceFile(path: string, text: string): Promise<void> {
   const file = await open(`${path}.new`, "w");
   try {
     await file.writeFile(text);
-    await file.datasync();
+    await syncFileData(file);
   } finally {
     await file.close();
   }
@@ -114,7 +115,7 @@ class PartFile<S> implements Output<S> {
     await this.file.appendFile(bytes);
     this.size += bytes.length;
     if (Date.now() - this.savedMs < this.saveMs) return;
-    await this.file.datasync();
+    await syncFileData(this.file);
     const saved: Saved<S> = { identity: this.identity, size: this.size, state: state() };
     await replaceFile(`${this.path}.part.json`, JSON.stringify(saved));
     this.savedMs = Date.now();
@@ -122,7 +123,7 @@ class PartFile<S> implements Output<S> {
 
   async finish(last: Uint8Array): Promise<void> {
     await this.file.appendFile(last);
-    await this.file.datasync();
+    await syncFileData(this.file);
     await rename(`${this.path}.part`, this.path);
     await rm(`${this.path}.part.json`, { force: true });
     await this.close();

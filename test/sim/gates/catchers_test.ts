@@ -26,6 +26,7 @@ for (const [bug, { file, title }] of CATCHERS) {
     const env = {
       ...process.env,
       NODE_OPTIONS,
+      RUTILE_NODE_OPTIONS: NODE_OPTIONS,
       PLANTED_BUG: bug,
       RUTILE_TEST_TITLE: title,
       RUTILE_TEST_LIMIT_MS,
