@@ -28,6 +28,8 @@ import { tmpDir } from "../../support/tmp.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 
 const HOUR_MS = 3_600_000;
+/** Queries read only keys that begin as those of tables do. */
+const KEY = "t12345678_rk";
 
 interface Request {
   readonly context: kvrpcpb.IContext;
@@ -78,9 +80,9 @@ class Rig {
   async overwritten(): Promise<bigint> {
     const { pdEndpoints } = this.cluster;
     const client = await TxnClient.connect({ pdEndpoints, apiVersion: this.mode, ...NO_DEADLINES });
-    await client.transaction((txn) => txn.put("k", "old"));
+    await client.transaction((txn) => txn.put(KEY, "old"));
     const ts = await client.timestamp();
-    await client.transaction((txn) => txn.put("k", "new"));
+    await client.transaction((txn) => txn.put(KEY, "new"));
     await client.close();
     return ts;
   }
@@ -92,7 +94,7 @@ class Rig {
   /** Reads the key on its leader, as a client of TiKV does. */
   async read(read: Read, ts: bigint, requestSource = ""): Promise<string> {
     const isV2 = this.mode === "V2";
-    const key = concatBytes(isV2 ? keyspacePrefix("txn", 0) : EMPTY_BYTES, utf8("k"));
+    const key = concatBytes(isV2 ? keyspacePrefix("txn", 0) : EMPTY_BYTES, utf8(KEY));
     return eventually("a value", async () => {
       const found = await this.pd.getRegion(key);
       if (!found.ok || found.value?.leader === undefined) return undefined;

@@ -49,7 +49,7 @@ function withRig(body: (rig: Rig) => Promise<void>): Promise<void> {
   return run(({ cluster }) =>
     withSingleCalls(
       cluster,
-      { timeoutMs },
+      { timeoutMs, regionTtlMs: 10 * timeoutMs },
       ({ rpc }) => ({ rpc: { direct, ...wire.over(rpc) }, time }),
       (calls, parts) => body({ calls, parts, wire, pass }),
     ),
