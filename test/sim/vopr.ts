@@ -16,6 +16,7 @@ import {
   type Checker,
   CheckFailed,
   type ClusterView,
+  isSameState,
   type PeerView,
 } from "./cluster/view.js";
 import { describeCluster } from "./draw/draw.js";
@@ -107,6 +108,8 @@ export class Vopr {
   private readonly nemesis: Nemesis;
   private readonly workload: Workload;
   private readonly prng: Prng;
+  /** The peers of each store as the checkers have last seen them. */
+  private readonly checked = new Map<object, readonly PeerView[]>();
   private glancedUs = 0;
   private sweptUs = 0;
   private faultsAsleep = 0;
@@ -189,7 +192,10 @@ export class Vopr {
     this.nemesis.heal();
     this.workload.stop();
     // Survivors may commit other entries than the lost stores did.
-    if (this.options.disaster === "lossy") this.checkers = [this.leaders, ...newCheckers()];
+    if (this.options.disaster === "lossy") {
+      this.checkers = [this.leaders, ...newCheckers()];
+      this.checked.clear();
+    }
     await recover(cluster, lost, prng, this.runUntil);
   }
 
@@ -251,7 +257,10 @@ export class Vopr {
 
   private afterEvent(): void {
     const store = this.cluster.touchedStore();
-    if (store !== undefined) for (const checker of this.checkers) checker.afterEvent?.(store);
+    if (store !== undefined && !isSameState(store.peers, this.checked.get(store) ?? [])) {
+      this.checked.set(store, store.peers);
+      for (const checker of this.checkers) checker.afterEvent?.(store);
+    }
     const { nowUs } = this.loop;
     if (nowUs - this.glancedUs < GLANCE_US) return;
     this.glancedUs = nowUs;

@@ -75,10 +75,21 @@ export interface ClusterView {
   readonly pdTerm?: object | undefined;
 }
 
+/** Returns whether two views of a store's peers agree in all that `afterEvent` looks at. */
+export function isSameState(a: readonly PeerView[], b: readonly PeerView[]): boolean {
+  const isSame = (peer: PeerView, other: PeerView | undefined): boolean =>
+    peer.peerId === other?.peerId &&
+    peer.term === other.term &&
+    peer.isLeader === other.isLeader &&
+    peer.committed === other.committed &&
+    peer.region === other.region;
+  return a.length === b.length && a.every((peer, i) => isSame(peer, b[i]));
+}
+
 /** Checks a property that must hold. Every method throws CheckFailed if it does not. */
 export interface Checker {
   readonly name: string;
-  /** Called after each event of a store. */
+  /** Called after each event that has changed the role, term, commit index or region of a store's peer. */
   afterEvent?(store: StoreView): void;
   /** Called often, for quick checks of the whole cluster. */
   glance?(view: ClusterView): void;
