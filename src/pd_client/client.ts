@@ -124,12 +124,15 @@ export class PdClient {
     const reply = await this.caller.call(AGREE, (header) => ({ header, wanted }));
     if (!reply.ok) return reply;
     return converted(() =>
-      reply.value.capabilities.map(({ name, isInUse, lackingStoreIds, unregisteredStoreIds }) => ({
-        name,
-        isInUse,
-        lackingStoreIds: lackingStoreIds.map((id) => idFromPb(id)),
-        unregisteredStoreIds: unregisteredStoreIds.map((id) => idFromPb(id)),
-      })),
+      reply.value.capabilities.map(
+        ({ name, isInUse, isUncertain, lackingStoreIds, unregisteredStoreIds }) => ({
+          name,
+          isInUse,
+          ...(isUncertain && { isUncertain }),
+          lackingStoreIds: lackingStoreIds.map((id) => idFromPb(id)),
+          unregisteredStoreIds: unregisteredStoreIds.map((id) => idFromPb(id)),
+        }),
+      ),
     );
   }
 

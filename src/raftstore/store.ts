@@ -150,7 +150,7 @@ export class Store implements RegionRouter {
     this.gcSafePoint = new GcSafePoint(port);
     const capabilities = new StoreCapabilities(
       { storeId: ident.storeId, intervalMs: options.pdStoreHeartbeatTickIntervalMs },
-      { pd, timers, register: () => this.register(), onInUse: deps.onCapabilityInUse },
+      { pd, timers, marks, register: () => this.register(), onInUse: deps.onCapabilityInUse },
     );
     this.capabilities = capabilities;
     this.ticker = new Ticker(replication.raftBaseTickIntervalMs, { clock, timers }, () => {

@@ -50,6 +50,8 @@ export interface StoreMemory {
   /** Of all stores, regions and peers that the store has seen, removed ones included. */
   readonly highestId: number;
   readonly marks: Marks;
+  /** The lasting capabilities that the store knows to be in use. */
+  readonly usedCapabilities?: readonly string[];
 }
 
 export const NO_MEMORY: StoreMemory = { generation: 0, highestId: 0, marks: NO_MARKS };
@@ -114,8 +116,13 @@ export function marksFromPb(marks: rutilepb.Marks | null): Marks {
 }
 
 export function storeMemoryToPb(memory: StoreMemory): rutilepb.IStoreMemory {
-  const { generation, highestId, marks } = memory;
-  return { generation, highestId, marks: marksToPb(marks) };
+  const { generation, highestId, marks, usedCapabilities = [] } = memory;
+  return {
+    generation,
+    highestId,
+    marks: marksToPb(marks),
+    usedCapabilities: [...usedCapabilities],
+  };
 }
 
 /** Throws MalformedWire as idFromPb. */
@@ -125,5 +132,6 @@ export function storeMemoryFromPb(memory: rutilepb.StoreMemory | null): StoreMem
     generation: idFromPb(memory.generation),
     highestId: idFromPb(memory.highestId),
     marks: marksFromPb(memory.marks),
+    ...(memory.usedCapabilities.length > 0 && { usedCapabilities: memory.usedCapabilities }),
   };
 }

@@ -139,4 +139,6 @@ export interface CapabilityState extends Lacking {
   readonly name: string;
   /** PD refuses stores that lack it. */
   readonly isInUse: boolean;
+  /** PD runs on an old copy, and a store that it has not heard may know of a use. */
+  readonly isUncertain?: boolean;
 }

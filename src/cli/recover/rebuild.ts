@@ -17,7 +17,9 @@ import {
   clusterChange,
   EtcdStore,
   gcStateChanges,
+  keyPath,
   loadGcState,
+  recordChange,
   regionChange,
   storeChange,
 } from "../../pd/storage/index.js";
@@ -122,11 +124,13 @@ export async function rebuildWith(
   const lastId = ids.reduce((a, b) => Math.max(a, b)) + IDS_AHEAD;
   const usedMs = [highest("mvcc.max_ts"), safePoint].map((ts) => Number(tsPhysical(ts)));
   const untilMs = Math.max(nowMs, marks.timestampMs, ...usedMs) + TIMESTAMP_LEAP_MS;
+  const used = new Set(memories.flatMap(({ usedCapabilities = [] }) => usedCapabilities));
   await write({ clusterId, lastId, untilMs }, (kv) => {
     const gc = loadGcState(kv, clusterId);
     return [
       clusterChange({ id: clusterId, maxPeerCount: PD_DEFAULTS.schedule.maxReplicas }),
       ...gcStateChanges(clusterId, gc, { ...gc, gcSafePoint: safePoint, txnSafePoint: safePoint }),
+      ...[...used].map((name) => recordChange(keyPath.capabilityPrefix(clusterId), name, {})),
       ...new EtcdStore(kv).skipTo(marks.etcdRevision + REVISION_LEAP),
       ...storeIds.map((id) => storeChange(clusterId, storeRecord(id, lost.includes(id), nowMs))),
       ...marks.removedStoreIds

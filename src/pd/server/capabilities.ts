@@ -23,6 +23,8 @@ export interface CapabilityDeps {
   readonly kv: Kv;
   readonly basic: BasicCluster;
   readonly logger: Logger;
+  /** Whether a store may know of a use that PD's data lacks. */
+  readonly mayHaveForgotten: () => boolean;
   readonly onFatal: (error: Error) => void;
 }
 
@@ -46,9 +48,16 @@ export class ClusterCapabilities {
     return checkCapabilities(store, this.inUse);
   }
 
+  /** Takes over the uses that a store remembers, which an old copy of PD's data may lack. */
+  adopt(used: readonly string[]): void {
+    const lacking = OWN_CAPABILITIES.filter((name) => used.includes(name) && !this.inUse.has(name));
+    // `kvWriter` reports a failed write as fatal, and every answer waits for it.
+    if (lacking.length > 0) this.use(lacking).catch(() => {});
+  }
+
   /** Takes those of `wanted` into use that all members understand. Returns the state of each one. */
   async agree(wanted: readonly string[]): Promise<CapabilityState[]> {
-    const { basic, logger } = this.deps;
+    const { basic, mayHaveForgotten } = this.deps;
     const stores = basic.getStores();
     const fresh = [...new Set(wanted)].filter(
       (name) =>
@@ -56,16 +65,24 @@ export class ClusterCapabilities {
         understands(BUILD_ID, name) &&
         storesLacking(stores, name).lackingStoreIds.length === 0,
     );
-    for (const name of fresh) {
-      this.inUse.add(name);
-      logger.info("capability is in use: stores that lack it can no longer join", { name });
-    }
+    const saved = this.use(fresh);
     const states = OWN_CAPABILITIES.map((name) => ({
       name,
       isInUse: this.inUse.has(name),
+      ...(mayHaveForgotten() && { isUncertain: true }),
       ...storesLacking(stores, name),
     }));
-    await this.kvWriter.save(fresh.map((name) => recordChange(this.prefix, name, {})));
+    await saved;
     return states;
+  }
+
+  private use(names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      this.inUse.add(name);
+      this.deps.logger.info("capability is in use: stores that lack it can no longer join", {
+        name,
+      });
+    }
+    return this.kvWriter.save(names.map((name) => recordChange(this.prefix, name, {})));
   }
 }

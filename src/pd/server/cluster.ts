@@ -167,8 +167,17 @@ export class RaftCluster {
       this.basic.putRegion(regionFromMeta(meta));
     });
     this.hasLoadedRegions = this.basic.regionCount > 0;
-    this.capabilities = new ClusterCapabilities(id, { ...deps, basic: this.basic });
-    this.marks = new MarkKeeper(id, { ...deps, basic: this.basic, save: (all) => this.save(all) });
+    this.capabilities = new ClusterCapabilities(id, {
+      ...deps,
+      basic: this.basic,
+      mayHaveForgotten: () => this.marks.awaitsStores,
+    });
+    this.marks = new MarkKeeper(id, {
+      ...deps,
+      basic: this.basic,
+      capabilities: this.capabilities,
+      save: (all) => this.save(all),
+    });
     this.settings = new ConfigManager(kv, id, options.schedule, deps);
     const { ids, prng, sendOrder } = deps;
     this.scheduling = new Scheduling(this.basic, this.settings.current(), {

@@ -65,6 +65,18 @@ export class StoreMarks {
     this.write(isSynced, done);
   }
 
+  hasUsed(capability: string): boolean {
+    return this.current.usedCapabilities?.includes(capability) === true;
+  }
+
+  /** Notes that a lasting capability is in use, so that neither a restart nor the loss of PD's data undoes that. */
+  noteUse(capability: string): void {
+    if (this.hasUsed(capability)) return;
+    const usedCapabilities = [...(this.current.usedCapabilities ?? []), capability];
+    this.current = { ...this.current, usedCapabilities };
+    this.write(true, () => {});
+  }
+
   /** Begins the next generation; calls `done` when it is durable and may be reported. */
   advance(done: () => void): void {
     const generation = ++this.written;

@@ -17,11 +17,13 @@ import {
   type Timers,
 } from "../../base/index.js";
 import type { CapabilityState, PdFailure } from "../../region/index.js";
+import type { StoreMarks } from "../shared/marks.js";
 import type { SchedulePort } from "../types/pd_port.js";
 
 export interface StoreCapabilityDeps {
   readonly pd: Pick<SchedulePort, "agreeOnCapabilities">;
   readonly timers: Timers;
+  readonly marks: Pick<StoreMarks, "hasUsed" | "noteUse">;
   /** Registers the store with PD again. */
   register(): Promise<void>;
   /** See StoreDeps. */
@@ -106,12 +108,13 @@ export class StoreCapabilities {
     return this.heldBack(capability);
   }
 
-  /** Asks PD whether any member has used a capability. Resolves with undefined without an answer. */
+  /** Asks PD whether any member has used a capability. Resolves with undefined if PD cannot tell. */
   async isInUse(capability: Capability): Promise<boolean | undefined> {
     if (this.deps.pd.agreeOnCapabilities === undefined) return false;
     if (this.stateOf(capability)?.isInUse !== true) await this.ask([]);
     if (this.stateOf(capability)?.isInUse === true) return true;
-    return this.failure?.kind === "unavailable" ? undefined : false;
+    const isOpen = this.failure?.kind === "unavailable" || this.stateOf(capability)?.isUncertain;
+    return isOpen ? undefined : false;
   }
 
   private stateOf(capability: Capability): CapabilityState | undefined {
@@ -123,6 +126,7 @@ export class StoreCapabilities {
     const capability = OWN_CAPABILITIES.find((own) => own === name);
     try {
       if (capability !== undefined) this.deps.onInUse?.(capability);
+      this.deps.marks.noteUse(name);
       return true;
     } catch (error) {
       const message = `this store cannot note it in its data directory: ${errorMessage(error)}`;
@@ -133,7 +137,7 @@ export class StoreCapabilities {
 
   private async ask(wanted: readonly Capability[]): Promise<void> {
     // A PD that was rebuilt, or put back from a copy, learns again what the cluster has used.
-    const used = OWN_CAPABILITIES.filter((name) => this.stateOf(name)?.isInUse === true);
+    const used = OWN_CAPABILITIES.filter((name) => this.deps.marks.hasUsed(name));
     const reply = await this.deps.pd.agreeOnCapabilities?.([...used, ...wanted]);
     if (reply === undefined || this.isStopped) return;
     this.failure = reply.ok ? undefined : reply.error;
@@ -141,7 +145,8 @@ export class StoreCapabilities {
     // A use is never taken back, whichever answer comes last.
     this.states = reply.value.map((state) => {
       const wasInUse = this.states.some(({ isInUse, name }) => isInUse && name === state.name);
-      return { ...state, isInUse: wasInUse || (state.isInUse && this.noteUse(state.name)) };
+      const isUsed = state.isInUse || this.deps.marks.hasUsed(state.name);
+      return { ...state, isInUse: wasInUse || (isUsed && this.noteUse(state.name)) };
     });
     // Such a PD may also hold a record of this store from before its upgrade.
     const isMisjudged = OWN_CAPABILITIES.some((name) =>

@@ -28,7 +28,7 @@ export class RawHistory {
     return isInUse === true ? undefined : heldBack;
   }
 
-  /** Learns whether another store has had a subscription. Resolves to false if PD does not answer. */
+  /** Learns whether another store has had a subscription. Resolves to false if PD cannot tell. */
   async refresh(): Promise<boolean> {
     if (this.isKept || this.router.capabilities === undefined) return true;
     const isInUse = await this.router.capabilities.isInUse("raw-feed");

@@ -52,6 +52,6 @@ export class Consent {
 
   private newAccount(): ClusterCapabilities {
     const deps = { kv: EMPTY_KV, basic: this.basic, logger: NULL_LOGGER, onFatal: () => {} };
-    return new ClusterCapabilities(1n, deps);
+    return new ClusterCapabilities(1n, { ...deps, mayHaveForgotten: () => false });
   }
 }

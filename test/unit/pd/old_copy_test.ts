@@ -283,4 +283,21 @@ test("a store that is declared destroyed does not wait for the regions", async (
   assert.ok((await removalOnCopy(true)).isBuried());
 });
 
+test("an old copy denies no use of a capability while a store is silent, and takes it back from that store", async () => {
+  const world = await World.open(2);
+  const [first, second] = [...world.stores.keys()] as [number, number];
+  await world.start();
+  const state = async () => {
+    const found = (await world.pd.capabilities.agree([])).find(({ name }) => name === "raw-feed");
+    return found?.isUncertain ? "uncertain" : found?.isInUse;
+  };
+  assert.is(await state(), false, "after an ordinary start");
+  world.pd.marks.hear(first, { ...NO_MEMORY, marks: { ...NO_MEMORY.marks, idEnd: 1e6 } });
+  assert.is(await state(), "uncertain");
+  world.pd.marks.hear(second, { ...NO_MEMORY, usedCapabilities: ["raw-feed"] });
+  assert.is(await state(), true);
+  await world.start();
+  assert.is(await state(), true);
+});
+
 test.run();

@@ -132,8 +132,22 @@ test("a store registers again with a PD that remembers it from before its upgrad
   assert.equal([...cluster.pd.stores.keys()], [2]);
 });
 
+test("a store knows of a use after its restart, although PD has been rebuilt", async () => {
+  const { cluster, consent } = await mixed();
+  consent.register(4, "this");
+  const capabilities = () => cluster.store(1).store?.capabilities as StoreCapabilities;
+  assert.is(await capabilities().acquire("raw-feed"), undefined);
+  await cluster.settle();
+  consent.rebuild(2);
+  await cluster.restart(1);
+  assert.is(await capabilities().isInUse("raw-feed"), true);
+  assert.is(await capabilities().isInUse("flashback"), false);
+});
+
 function capabilitiesUnder(pd: FakePd, onInUse?: (name: string) => void): StoreCapabilities {
+  const used = new Set<string>();
   const deps = {
+    marks: { hasUsed: (name: string) => used.has(name), noteUse: (name: string) => used.add(name) },
     pd: pd as StoreCapabilityDeps["pd"],
     timers: new FakeTimers(),
     register: async () => {},

@@ -23,6 +23,7 @@ import {
   loadTimestamp,
   storeChange,
 } from "../../storage/index.js";
+import type { ClusterCapabilities } from "../capabilities.js";
 import type { IdService } from "../id.js";
 
 /** What PD has besides ids that an old copy turns back. */
@@ -41,6 +42,7 @@ export interface MarkKeeperDeps {
   readonly logger: Logger;
   readonly ids: IdService;
   readonly basic: BasicCluster;
+  readonly capabilities: Pick<ClusterCapabilities, "adopt">;
   readonly save: (changes: readonly KvChange[]) => Promise<void>;
 }
 
@@ -84,8 +86,17 @@ export class MarkKeeper {
     return this.generations.has(storeId);
   }
 
+  /** Whether PD runs on an old copy, and has not yet heard all stores that may know more. */
+  get awaitsStores(): boolean {
+    const mayReport = (id: number): boolean => {
+      const store = this.deps.basic.getStore(id);
+      return store !== undefined && !isRemoved(store.meta) && this.isReporter(id);
+    };
+    return this.rollCall.isOldCopy && this.rollCall.silentStores.some(mayReport);
+  }
+
   /** Takes what a store remembers, and moves PD's numbers beyond it. */
-  hear(storeId: number, { highestId, marks }: StoreMemory): void {
+  hear(storeId: number, { highestId, marks, usedCapabilities = [] }: StoreMemory): void {
     const { basic, ids, logger } = this.deps;
     const { rollCall } = this;
     const wasKnown = rollCall.isOldCopy;
@@ -98,6 +109,7 @@ export class MarkKeeper {
       if (!wasKnown) logger.warn("pd runs on an old copy of its data; its numbers leap", fields);
     }
     if (!rollCall.hasHeard(storeId)) this.state?.adopt(marks);
+    this.deps.capabilities.adopt(usedCapabilities);
     this.passId(highestId);
     if (basic.getStore(storeId) !== undefined) rollCall.noteHeard(storeId);
   }
