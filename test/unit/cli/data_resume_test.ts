@@ -1,7 +1,15 @@
 /** Exports and imports that stop midway go on there, and a file under its name is complete. */
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { type FileHandle, open as openFile } from "node:fs/promises";
+import fs, {
+  existsSync,
+  fstatSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
+import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, utf8 } from "../../../src/base/index.js";
@@ -220,22 +228,21 @@ test("a batch keeps to the writer's bytes; a larger pair goes alone", async () =
 test("bytes are synced before progress counts them, and before the file gets its name", async () => {
   const path = join(tmpDir("export"), "a.bin");
   const output = await openOutput<number>(path, "same", 0);
-  const probe = await openFile(`${path}.part`, "r");
-  const handles = Object.getPrototypeOf(probe) as FileHandle;
-  const { ino } = await probe.stat();
-  await probe.close();
-  const { datasync } = handles;
+  const { ino } = statSync(`${path}.part`);
   const syncs: unknown[] = [];
-  handles.datasync = async function (this: FileHandle): Promise<void> {
-    const file = await this.stat();
+  const sync = mock.method(fs, "fdatasync", (fd: number, done: () => void) => {
+    const file = fstatSync(fd);
     if (file.ino === ino)
       syncs.push([file.size, existsSync(`${path}.part.json`), existsSync(path)]);
-  };
+    done();
+  });
+  syncBuiltinESMExports();
   try {
     await output.write(utf8("abc"), () => 1);
     await output.finish(utf8("d"));
   } finally {
-    handles.datasync = datasync;
+    sync.mock.restore();
+    syncBuiltinESMExports();
   }
   assert.equal(syncs, [
     [3, false, false],

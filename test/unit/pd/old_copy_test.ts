@@ -283,7 +283,7 @@ test("a store that is declared destroyed does not wait for the regions", async (
   assert.ok((await removalOnCopy(true)).isBuried());
 });
 
-test("an old copy denies no use of a capability while a store is silent, and takes it back from that store", async () => {
+test("an old copy denies no use of a capability while a store is silent, and learns it again", async () => {
   const world = await World.open(2);
   const [first, second] = [...world.stores.keys()] as [number, number];
   await world.start();
