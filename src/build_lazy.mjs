@@ -5,12 +5,15 @@
  * The sources import them as usual. Here each imported name becomes a stand-in, which takes the real
  * value from a CommonJS file: only `require` loads on demand without a promise, and bundlers follow it.
  */
+import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { build } from "esbuild";
 
 /** Functions, classes and objects by package. The build fails at a name that is missing here. */
 const LAZY = {
   "@grpc/grpc-js": ["Client", "Metadata", "Server", "ServerCredentials", "ServerInterceptingCall", "credentials"],
   "@rgrove/parse-xml": ["parseXml", "XmlElement"],
+  cborg: ["encode", "Token", "Tokenizer", "Type"],
   "node:child_process": ["spawn", "spawnSync"],
   "node:http": ["createServer", "request"],
   "node:http2": ["connect", "constants", "createSecureServer", "createServer"],
@@ -26,6 +29,8 @@ const LAZY = {
 const COPIED = { "@grpc/grpc-js": ["status", "connectivityState", "compressionAlgorithms"] };
 /** Classes that every store uses, from their own files: the index of the package loads ten times as much. */
 const PARTS = { "prom-client": ["Counter", "Gauge", "Histogram", "Registry"] };
+/** The package that `require` cannot load, as it has only ES modules. It gets a copy in CommonJS. */
+const CONVERTED = "cborg";
 
 const STAND_IN = `
 import { loaders } from "#lazy";
@@ -64,10 +69,24 @@ export const LAZY_IMPORTS = {
   },
 };
 
-const loaders = Object.keys(LAZY).map((from) => `  "${from}": () => require("${from}"),\n`);
+const license = readFileSync(new URL(`../node_modules/${CONVERTED}/LICENSE`, import.meta.url), "utf8");
+const converted = await build({
+  write: false,
+  stdin: { contents: `export { ${LAZY[CONVERTED]} } from "${CONVERTED}";`, resolveDir: import.meta.dirname },
+  bundle: true,
+  format: "cjs",
+  target: "node20",
+  minifyWhitespace: true,
+  lineLimit: 200,
+  banner: { js: `/*! ${CONVERTED}\n${license}*/"use strict";` },
+});
+
+const pathOf = (from) => (from === CONVERTED ? `./${from}.js` : from);
+const loaders = Object.keys(LAZY).map((from) => `  "${from}": () => require("${pathOf(from)}"),\n`);
 
 /** The texts of the files behind "#lazy", by their paths in build/app. */
 export const LAZY_FILES = {
   "lazy/index.js": `exports.loaders = {\n${loaders.join("")}};\n`,
+  [`lazy/${CONVERTED}.js`]: converted.outputFiles[0].text,
   "lazy/package.json": '{ "type": "commonjs" }\n',
 };

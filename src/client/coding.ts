@@ -1,14 +1,18 @@
 /**
- * What callers see of keys and values: bytes, text or JSON. Operations work on bytes; a coding is
+ * What callers see of keys and values: bytes, text, JSON or CBOR. Operations work on bytes; a coding is
  * applied where arguments come in and results go out, the same for raw pairs and transactions.
  */
-import { EMPTY_BYTES, equalBytes } from "../base/index.js";
+import { isDeepStrictEqual } from "node:util";
+import { EMPTY_BYTES, equalBytes, errorMessage } from "../base/index.js";
 import { decodeArrayKey, type KeyPart, quoteKey } from "../codec/index.js";
 import { type ScanCall, toBytes } from "./arguments.js";
 import { ClientError } from "./errors.js";
 import { jsonText } from "./json_text.js";
 import type { KeyMode } from "./key_mode.js";
 import type { BytesLike, KvPair } from "./types.js";
+import { isUndefined } from "./values/layout.js";
+import { readValue } from "./values/read.js";
+import { writeValue } from "./values/write.js";
 
 /** The types of the keys and values of a view. */
 export interface Form {
@@ -37,6 +41,11 @@ export interface JsonForm extends Form {
   readonly key: string;
 }
 
+/** Keys are text, values those of JSON and also Date, bytes, bigint, Map, Set and undefined. */
+export interface ValuesForm extends Form {
+  readonly key: string;
+}
+
 export interface Coding<F extends Form> {
   /** Returns a key for the caller. Throws Undecodable. */
   readonly key: (wireKey: Uint8Array, mode: KeyMode) => F["key"];
@@ -48,6 +57,8 @@ export interface Coding<F extends Form> {
   readonly bytes: (what: string, given: F["given"]) => Uint8Array;
   /** Returns whether `stored` reads as the value of which bytes() has made `given`. */
   readonly isSame: (stored: Uint8Array, given: Uint8Array) => boolean;
+  /** In a view that can store undefined: returns whether `stored` reads as a missing key does. */
+  readonly isUndefined?: (stored: Uint8Array) => boolean;
 }
 
 /** A key or value is not what its view expects. */
@@ -96,9 +107,12 @@ function read<T>(what: string, wireKey: Uint8Array, mode: KeyMode, parse: () => 
   try {
     return parse();
   } catch (cause) {
-    const key = mode.fromWire(wireKey);
-    throw new UndecodableError(`the value of ${quoteKey(key)} is no ${what}`, key, cause);
+    throw undecodable(what, mode.fromWire(wireKey), cause);
   }
+}
+
+function undecodable(what: string, key: Uint8Array, cause: unknown): UndecodableError {
+  return new UndecodableError(`the value of ${quoteKey(key)} is no ${what}`, key, cause);
 }
 
 /** Returns a key for the caller: with `givesArrays` an array if it is one. Throws Undecodable. */
@@ -157,4 +171,33 @@ export const JSON_TEXT: Coding<JsonForm> = {
   noValue: undefined,
   bytes: (what, given) => toBytes(what, jsonText(what, given)),
   isSame: isSameJson,
+};
+
+/** Equal values differ in their bytes by the order of keys, and by the choices of other encoders. */
+function isSameValue(stored: Uint8Array, given: Uint8Array): boolean {
+  if (equalBytes(stored, given)) return true;
+  try {
+    return isDeepStrictEqual(readValue(stored), readValue(given));
+  } catch {
+    return false;
+  }
+}
+
+export const VALUES: Coding<ValuesForm> = {
+  key: textKey,
+  value: (bytes, key, mode) => {
+    try {
+      return readValue(bytes);
+    } catch (cause) {
+      throw undecodable(
+        `CBOR of the view values (${errorMessage(cause)})`,
+        mode.fromWire(key),
+        cause,
+      );
+    }
+  },
+  noValue: undefined,
+  bytes: writeValue,
+  isSame: isSameValue,
+  isUndefined,
 };

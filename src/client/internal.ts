@@ -21,3 +21,4 @@ export type { GcLocksResult } from "./txn/lock/gc_locks.js";
 export type { LockView } from "./txn/lock/view.js";
 export { type KeySpan, KeyTurns } from "./txn/order/key_turns.js";
 export { putUntil } from "./txn/transaction.js";
+export { valueText } from "./values/text.js";

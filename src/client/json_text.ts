@@ -83,12 +83,16 @@ function problemWithObject(value: object): Problem | undefined {
   return isHidden ? refused(value, "copy its fields into a plain object") : undefined;
 }
 
+/** Returns the access to a property as a program spells it: `.name` or `["first name"]`. */
+export function propertyText(name: string): string {
+  return IDENTIFIER.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
+}
+
 /** Returns a place such as `the value.users[2].tags`. */
 function placeOf(what: string, path: readonly Step[], last: string): string {
   const steps = path.map(({ value }, i) => {
     const name = path[i + 1]?.name ?? last;
-    if (Array.isArray(value)) return `[${name}]`;
-    return IDENTIFIER.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
+    return Array.isArray(value) ? `[${name}]` : propertyText(name);
   });
   return `${what}${steps.join("")}`;
 }
