@@ -301,7 +301,7 @@ export const ERROR_CODES = {
   },
   "RUTILE:Client:Undecodable": {
     cause: "A key is no text, or a value is not the text or JSON that the call asked for.",
-    remedy: "Read it as bytes: without .text or .json.",
+    remedy: "Read it as bytes: without .text, .json or .values.",
   },
   "RUTILE:Client:WatchTooOld": {
     cause: "GC has deleted changes that a watch would have to report.",

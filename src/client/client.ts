@@ -13,6 +13,8 @@ import {
   type JsonForm,
   TEXT,
   type TextForm,
+  VALUES,
+  type ValuesForm,
 } from "./coding.js";
 import { invalidArgument } from "./errors.js";
 import type { BackupOptions, BackupResult, Backups } from "./options/backup.js";
@@ -50,6 +52,7 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   readonly #coding: Coding<F>;
   #text: Client<TextForm> | undefined;
   #json: Client<JsonForm> | undefined;
+  #values: Client<ValuesForm> | undefined;
 
   /** Not for applications: open() and connect() return clients. */
   constructor(shared: Shared, coding: Coding<F>) {
@@ -68,6 +71,12 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   get json(): Client<JsonForm> {
     this.#json ??= new Client(this.#shared, JSON_TEXT);
     return this.#json;
+  }
+
+  /** The same client, with keys as text and values that keep Date, bytes, bigint, Map and Set. */
+  get values(): Client<ValuesForm> {
+    this.#values ??= new Client(this.#shared, VALUES);
+    return this.#values;
   }
 
   /** How the stores keep keys. */

@@ -6,6 +6,7 @@ export {
   type JsonForm,
   type TextForm,
   UndecodableError,
+  type ValuesForm,
 } from "./coding.js";
 export type { ClientPorts } from "./connect.js";
 export { ClientError } from "./errors.js";

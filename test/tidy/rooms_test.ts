@@ -31,7 +31,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   client: [
     ["errors.ts", "types.ts", "logger.ts", "tls.ts", "options.ts"],
     ["key_mode.ts", "json_text.ts", "spans.ts", "options", "rpc"],
-    ["ports.ts", "published_pd.ts", "real_time.ts"],
+    ["ports.ts", "published_pd.ts", "real_time.ts", "values"],
     ["region"],
     ["option_kinds.ts", "option_rules.ts", "arguments.ts", "coding.ts", "scans.ts"],
     ["connect.ts", "patient_pd.ts"],

@@ -10,6 +10,8 @@ import {
   type JsonForm,
   TEXT,
   type TextForm,
+  VALUES,
+  type ValuesForm,
 } from "../coding.js";
 import { OF_SNAPSHOT } from "../option_rules.js";
 import type { OperationOptions } from "../types.js";
@@ -61,6 +63,11 @@ export class Snapshot<F extends Form = BytesForm> extends KeyReads<F> {
   /** The same snapshot, with keys as text and values as JSON. */
   get json(): Snapshot<JsonForm> {
     return new Snapshot(this.#reader, this.#release, this.#context, JSON_TEXT);
+  }
+
+  /** The same snapshot, with keys as text and values that keep Date, bytes, bigint, Map and Set. */
+  get values(): Snapshot<ValuesForm> {
+    return new Snapshot(this.#reader, this.#release, this.#context, VALUES);
   }
 
   /** Lets GC go on; later reads may throw GcTooEarly. Without it that takes until the object is gone. */

@@ -18,6 +18,8 @@ import {
   type JsonForm,
   TEXT,
   type TextForm,
+  VALUES,
+  type ValuesForm,
 } from "../coding.js";
 import type { KeyMode } from "../key_mode.js";
 import { checkOptions, NO_EXPIRY, NO_RANGE, WITH_VALUES } from "../option_rules.js";
@@ -71,6 +73,11 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   /** The same transaction, with keys as text and values as JSON. */
   get json(): Transaction<JsonForm> {
     return new Transaction(this.#open, this.#parts, JSON_TEXT);
+  }
+
+  /** The same transaction, with keys as text and values that keep Date, bytes, bigint, Map and Set. */
+  get values(): Transaction<ValuesForm> {
+    return new Transaction(this.#open, this.#parts, VALUES);
   }
 
   /**
