@@ -40,6 +40,9 @@ export function toWirePair<F extends Form>(
   const ttl = ttlSeconds ?? undefined;
   const problem = ttl === undefined ? undefined : problemOf(`${at}.ttlSeconds`, ttl, TTL_SECONDS);
   if (problem !== undefined) throw invalidArgument(problem);
+  if (coding.isUndefined !== undefined && !("value" in pair)) {
+    throw invalidArgument(`${at} has no "value"; to store undefined, write value: undefined`);
+  }
   return { key: toWireKey(mode, key, `${at}.key`), value: coding.bytes(`${at}.value`, value), ttl };
 }
 

@@ -52,8 +52,6 @@ const READABLE = utf8("0");
 
 type Condition = Pick<Swap, "expected" | "matches">;
 
-const IF_ABSENT: Condition = { expected: undefined, matches: (present) => present === undefined };
-
 export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F> {
   readonly #pairs: PairAccess;
   readonly #coding: Coding<F>;
@@ -168,7 +166,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     const swap = {
       key: this.#key(key, options),
       value: this.#coding.bytes("the value", value),
-      ...(expected === undefined ? IF_ABSENT : this.#ifEqual(expected)),
+      ...(expected === undefined ? this.#ifUndefined() : this.#ifEqual(expected)),
     };
     return this.#swap(swap, options);
   }
@@ -196,7 +194,11 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   ): Promise<NoInfer<V> | undefined> {
     checkOptions(options, WITH_VALUES);
     const wire = this.#key(key, options);
-    const matches: Swap["matches"] = (present) => this.#value(present, wire) !== undefined;
+    const matches: Swap["matches"] = (present) => {
+      // This throws at a value that the view cannot read.
+      this.#value(present, wire);
+      return present !== undefined;
+    };
     const swap = { key: wire, matches, expected: READABLE, value: undefined };
     return (await this.#swap(swap, { ...options, ttlSeconds: 0 })).previous as V | undefined;
   }
@@ -257,6 +259,14 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
 
   #key(key: KeyLike, options: OperationOptions): Uint8Array {
     return toCoveredKey(this.#pairs.mode, key, options);
+  }
+
+  /** A stored undefined matches too, or a loop of get and swap would never end on it. */
+  #ifUndefined(): Condition {
+    return {
+      expected: undefined,
+      matches: (present) => present === undefined || this.#coding.isUndefined?.(present) === true,
+    };
   }
 
   #ifEqual(given: F["given"]): Condition {

@@ -1,5 +1,6 @@
 /** The arithmetic of increments that are written together, on numbers in decimal text. Pure. */
 import { ClientError } from "../errors.js";
+import { counterIn } from "../values/read.js";
 
 /** An increment that waits for its sum. */
 export interface Addend {
@@ -19,8 +20,6 @@ export interface Sums {
   /** Gives each increment its sum; to be called when the total is written. */
   readonly answer: () => void;
 }
-
-const DECIMAL = /^-?\d{1,16}$/;
 
 /**
  * Adds a round to a key's value, 0 if it has none. An increment whose sum is too large adds nothing and
@@ -46,9 +45,8 @@ export function addUp(value: Uint8Array | undefined, round: readonly Addend[]): 
 
 function numberOf(value: Uint8Array | undefined): number {
   if (value === undefined) return 0;
-  const text = Buffer.from(value).toString("latin1");
-  const number = DECIMAL.test(text) ? Number(text) : Number.NaN;
-  if (Number.isSafeInteger(number)) return number;
+  const number = counterIn(value);
+  if (number !== undefined) return number;
   throw notANumber(`the value (${value.length} bytes) is no whole number`);
 }
 
