@@ -29,6 +29,7 @@ import {
 import { kvrpcpb, toBigInt } from "../pb/index.js";
 import { startTimer } from "../timers/index.js";
 import { type ClientTls, isPortless } from "../tls/index.js";
+import { previewOf, shownAlone } from "./values.js";
 import type { ChangedJson, KeysJson, PairJson, ValueJson, VersionJson } from "./web/types.js";
 
 /** Which keys are meant. */
@@ -59,9 +60,6 @@ export interface KeyReader {
   changed?(place: KeyPlace, range: KeyRange<Uint8Array>, since: bigint): Promise<ChangedJson>;
 }
 
-/** Bytes of each value in a list, and of one that is shown alone. */
-const PREVIEW_BYTES = 200;
-const VALUE_BYTES = 64 * 1024;
 /** A list ends after this many bytes of values. */
 const LIST_BYTES = MIB;
 /** Pairs that one request asks for: their values may be long. */
@@ -204,7 +202,7 @@ export class ClientKeyReader implements KeyReader {
     return this.withClient(keyspace, async (client) => {
       const [value, ttl] = await Promise.all([client.get(key), ttlOf(client, key)]);
       if (value === undefined) return { valueBytes: 0, versions: [] };
-      return { ...shown(value), ...ttl, versions: [] };
+      return { ...shownAlone(value, 1), ...ttl, versions: [] };
     });
   }
 
@@ -254,10 +252,6 @@ function followOf(
 function arrayOf(key: Uint8Array): { array?: string } {
   const array = arrayKeyText(key);
   return array === undefined ? {} : { array };
-}
-
-function shown(value: Uint8Array, bytes = VALUE_BYTES): { value: string; valueBytes: number } {
-  return { value: toHex(value.subarray(0, bytes)), valueBytes: value.length };
 }
 
 /** Returns how long a raw key has left; nothing where keys cannot expire, or if it is gone. */
@@ -313,7 +307,7 @@ export async function pageOf(
     examinedBytes += key.length + value.length;
     if (!includes(key, contains) && !includes(value, contains)) continue;
     bytes += value.length;
-    page.push({ key: toHex(key), ...arrayOf(key), ...shown(value, PREVIEW_BYTES) });
+    page.push({ key: toHex(key), ...arrayOf(key), ...previewOf(value, limit) });
   }
   return { pairs: page, examined };
 }
@@ -327,9 +321,10 @@ function versionsOf(info: kvrpcpb.IMvccInfo): VersionJson[] {
       return [toBigInt(startTs), value] as const;
     }),
   );
+  const count = Math.min(writes.length, VERSIONS_MAX) + (lock == null ? 0 : 1);
   const valueIn = (type: kvrpcpb.Op, short: Uint8Array, startTs: bigint) =>
     type === kvrpcpb.Op.Put
-      ? shown(short.length > 0 ? short : (long.get(startTs) ?? short))
+      ? shownAlone(short.length > 0 ? short : (long.get(startTs) ?? short), count)
       : { valueBytes: 0 };
   const expiryIn = (expiresTs: bigint) => (expiresTs === 0n ? {} : { expiresTs: `${expiresTs}` });
   const shownLock = lock == null ? [] : [kvrpcpb.MvccLock.create(lock)];

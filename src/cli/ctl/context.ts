@@ -23,6 +23,7 @@ import { withFlags } from "./advice.js";
 import {
   bytesText,
   type CtlIo,
+  decodedText,
   forTerminal,
   json,
   piecesOf,
@@ -205,8 +206,12 @@ export class CtlContext {
     return { ...(await this.rawOptions()), ...patience, requestTimeoutMs: timeout * 1000 };
   }
 
-  /** Returns a key or value as text, or as hex with --hex. A property, so that it can be passed on. */
-  readonly show = (bytes: Uint8Array): string => bytesText(bytes, this.options.hex === true);
+  /** Returns a value as text, or as hex with --hex. A property, so that it can be passed on. */
+  readonly show = (bytes: Uint8Array): string => {
+    const { hex, json: isJson } = this.options;
+    // Programs that read JSON get the bytes, which they can write back.
+    return (isJson === true ? undefined : decodedText(bytes, hex)) ?? bytesText(bytes, hex);
+  };
 
   /** As `show`, for a key, which may be an array. */
   readonly showKey = (key: Uint8Array): string => shownKey(key, this.options.hex === true);

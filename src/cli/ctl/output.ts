@@ -1,5 +1,6 @@
 /** How `rutile ctl` prints: aligned columns for people, one JSON document with --json. */
 import { escapeControls, toHex } from "../../base/index.js";
+import { valueText } from "../../client/internal.js";
 import { printKey, textOrHex } from "../../codec/index.js";
 
 /** Where output goes and how the process will exit; tests bring their own. */
@@ -147,6 +148,12 @@ export function forTerminal(text: string): string {
 /** Returns bytes as text on one line if they are printable UTF-8, otherwise, or with `hex`, as 0x… */
 export function bytesText(bytes: Uint8Array, hex = false): string {
   return textUnless(escapeControls, bytes, hex);
+}
+
+/** Returns a value of the view `values` on one line; undefined for other bytes, and with `hex`. */
+export function decodedText(bytes: Uint8Array, hex = false): string | undefined {
+  const text = hex ? undefined : valueText(bytes);
+  return text && escapeControls(text);
 }
 
 /** As `show`, but a key that is an array is shown as one. */

@@ -28,7 +28,7 @@ import {
   rangeNamed,
 } from "./array_keys.js";
 import { type CtlContext, CtlError } from "./context.js";
-import { bytesText, linesText, type Row, shownKey, wholeText } from "./output.js";
+import { bytesText, decodedText, linesText, type Row, shownKey, wholeText } from "./output.js";
 
 interface SideFlags extends ArrayFlags {
   /** True with --txn, false with --no-txn, undefined without either. */
@@ -231,10 +231,12 @@ function get(context: CtlContext, given: Uint8Array, flags: GetFlags): Promise<v
     }
     if (flags.raw === true) return context.printBytes(value);
     const { hex } = context.options;
-    context.printOne(linesText(value, hex), {
+    const decoded = decodedText(value, hex);
+    context.printOne(decoded ?? linesText(value, hex), {
       found: true,
       key: name,
       value: wholeText(value, hex),
+      decoded,
     });
   });
 }
@@ -359,8 +361,10 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
 }
 
 /** A table has one line for each pair; JSON carries any text. */
-function pairRow(pair: KvPair, keyOnly: boolean, { options }: CtlContext): Row {
-  const show = options.json === true ? wholeText : bytesText;
-  const key = shownKey(pair.key, options.hex, show);
-  return keyOnly ? { key } : { key, value: show(pair.value, options.hex) };
+function pairRow(pair: KvPair, keyOnly: boolean, { options, show }: CtlContext): Row {
+  const { hex, json } = options;
+  const key = shownKey(pair.key, hex, json === true ? wholeText : bytesText);
+  if (keyOnly) return { key };
+  if (json !== true) return { key, value: show(pair.value) };
+  return { key, value: wholeText(pair.value, hex), decoded: decodedText(pair.value, hex) };
 }

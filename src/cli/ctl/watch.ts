@@ -5,7 +5,7 @@ import type { Change, Client } from "../../client/index.js";
 import { bytesOf, countFrom, keyOf, timestampOf } from "./arguments.js";
 import { type Bounds, isSpelledAsArray, keyNamed, rangeNamed } from "./array_keys.js";
 import type { CtlContext } from "./context.js";
-import { shownKey, wholeText } from "./output.js";
+import { decodedText, shownKey, wholeText } from "./output.js";
 
 const WATCH_HELP = `
 Prints one line of JSON for each change, in the order of the commits, until it is interrupted. Keys and
@@ -100,7 +100,9 @@ function lineOf(change: Change, checkpoint: bigint | undefined, hex: boolean): s
     type,
     key: shownKey(key, hex, wholeText),
     value: value && wholeText(value, hex),
+    decoded: value && decodedText(value, hex),
     previous: previous && wholeText(previous, hex),
+    previous_decoded: previous && decodedText(previous, hex),
     timestamp: timestamp.toString(),
     checkpoint: checkpoint?.toString(),
   });

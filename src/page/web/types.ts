@@ -241,6 +241,8 @@ export interface PairJson {
   readonly array?: string;
   /** The first bytes of the value. */
   readonly value: string;
+  /** The value as text, not hex, if the view `values` has written it. */
+  readonly decoded?: string;
   readonly valueBytes: number;
   /** Until it expires; 0 = never. Missing where keys cannot expire, or no transactional one of a list does. */
   readonly ttlSeconds?: number;
@@ -277,6 +279,8 @@ export interface VersionJson {
   /** Of a value that expires: reads from this timestamp on do not see it. */
   readonly expiresTs?: string;
   readonly value?: string;
+  /** As in PairJson. */
+  readonly decoded?: string;
   readonly valueBytes: number;
 }
 
@@ -285,6 +289,8 @@ export interface ValueJson {
   readonly array?: string;
   /** Of a raw key; missing when there is none. */
   readonly value?: string;
+  /** As in PairJson. */
+  readonly decoded?: string;
   readonly valueBytes: number;
   /** As in PairJson. */
   readonly ttlSeconds?: number;

@@ -11,6 +11,10 @@ module.exports = ({ test, expect, timers, rutile, client, level, keyv, testing }
     expect(await db.json.scan().toArray()).toStrictEqual([{ key: ["k", 1], value: { list: [1] } }]);
     await db.put(Buffer.from("bytes"), Uint8Array.of(1));
     expect(await db.get("bytes")).toStrictEqual(Uint8Array.of(1));
+    const value = { at: new Date(1), map: new Map([[1, new Set([Uint8Array.of(1)])]]) };
+    await db.values.put("value", structuredClone(value));
+    expect(await db.values.get("value")).toStrictEqual(value);
+    expect((await db.values.compareAndSwap("value", { map: value.map, at: value.at }, Buffer.of(1))).swapped).toBe(true);
     await expect(db.get(null)).rejects.toBeInstanceOf(client.ClientError);
     await db.close();
   });

@@ -168,6 +168,18 @@ test("a filter finds a value, and its JSON is indented and stays text", async (c
   assert.is(await page.locator("main b").count(), 0);
 });
 
+test("a value of the view values is decoded, and stays text", async (context) => {
+  const client = await connect(context.address, { connectTimeoutMs: 60_000 });
+  await client.values.put("cbor", new Set([10n, "<b>\u202e"])).finally(() => client.close());
+  const page = await open(context, "keys?prefix=cbor");
+  const text = "Set(2) { 10n, '<b>\\u{202e}' }";
+  await shows(page, text);
+  await page.locator("main td a", { hasText: "cbor" }).click();
+  assert.is(await page.locator(".panel .value").textContent(), text);
+  await page.getByRole("link", { name: "As stored" }).click();
+  await page.locator(".panel .value", { hasNotText: "Set(2)" }).waitFor();
+});
+
 test("a key that is an array is shown as one, and found by its first parts", async (context) => {
   const client = await connect(context.address, { connectTimeoutMs: 60_000 });
   await client.put(["user", 10], "Ada").finally(() => client.close());

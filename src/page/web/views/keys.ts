@@ -91,7 +91,10 @@ function columns(page: Page, pairs: readonly PairJson[]): readonly Column<PairJs
       cell: ({ array, key }) =>
         h("a", { class: "key", href: hrefOf("keys", given(page, { key })) }, keyText(key, array)),
     },
-    { title: "Value", cell: (pair) => bytes(pair.value) },
+    {
+      title: "Value",
+      cell: ({ decoded, value }) => (decoded === undefined ? bytes(value) : textLines([decoded])),
+    },
     ...(pairs.some(({ ttlSeconds }) => ttlSeconds !== undefined) ? [expires] : []),
     { title: "Size", isNumber: true, cell: ({ valueBytes }) => size(valueBytes) },
   ];
@@ -102,9 +105,9 @@ function timeCell(ts: string | undefined): Child {
   return ms === undefined ? "–" : [dateTime(ms), h("small", { class: "label" }, ts)];
 }
 
-/** Returns a value that is shown alone: JSON indented, unless the reader wants it as it is stored. */
-function wholeValue(page: Page, hex: string, length: number): Child {
-  const lines = page.query.has("stored") ? undefined : jsonLines(hex);
+/** Returns a value that is shown alone: JSON and CBOR indented, unless the reader wants it as it is stored. */
+function wholeValue(page: Page, hex: string, length: number, decoded?: string): Child {
+  const lines = page.query.has("stored") ? undefined : (decoded?.split("\n") ?? jsonLines(hex));
   const shown = lines === undefined ? bytes(hex, VALUE_BYTES, length) : textLines(lines);
   return h("div", { class: "value" }, shown);
 }
@@ -124,8 +127,8 @@ function versionColumns(
     },
     {
       title: "Value",
-      cell: ({ value, valueBytes }) =>
-        value === undefined ? "–" : wholeValue(page, value, valueBytes),
+      cell: ({ decoded, value, valueBytes }) =>
+        value === undefined ? "–" : wholeValue(page, value, valueBytes, decoded),
     },
     { title: "Committed", cell: ({ commitTs }) => timeCell(commitTs) },
     { title: "Began", cell: ({ startTs }) => timeCell(startTs) },
@@ -133,9 +136,11 @@ function versionColumns(
   ];
 }
 
-function layouts(page: Page, { value, versions }: ValueJson): Child {
-  const values = [value, ...versions.map((version) => version.value)];
-  if (values.every((hex) => hex === undefined || jsonLines(hex) === undefined)) return undefined;
+function layouts(page: Page, shown: ValueJson): Child {
+  const hasLayout = [shown, ...shown.versions].some(
+    ({ decoded, value = "" }) => (decoded ?? jsonLines(value)) !== undefined,
+  );
+  if (!hasLayout) return undefined;
   const isStored = page.query.has("stored");
   const href = (stored: number | undefined): string => hrefOf("keys", given(page, { stored }));
   return h(
@@ -149,14 +154,14 @@ function layouts(page: Page, { value, versions }: ValueJson): Child {
 }
 
 function content(page: Page, shown: ValueJson): Child {
-  const { ttlSeconds, value, valueBytes, versions } = shown;
+  const { decoded, ttlSeconds, value, valueBytes, versions } = shown;
   if (kindOf(page) === "txn") {
     const keyOf = ({ kind, startTs }: VersionJson): string => kind + startTs;
     return table("Versions", versionColumns(page, versions), versions, keyOf, "No version.");
   }
   if (value === undefined) return h("p", {}, "This key is gone.");
   return [
-    wholeValue(page, value, valueBytes),
+    wholeValue(page, value, valueBytes, decoded),
     h(
       "p",
       { class: "muted small" },
