@@ -1,4 +1,5 @@
 /** The arguments of watch(), and their checks. */
+
 import {
   BOOLEAN,
   compareBytes,
@@ -8,6 +9,7 @@ import {
   type OptionKind,
   optionsProblem,
 } from "../../base/index.js";
+import { TS_MAX } from "../../codec/index.js";
 import { givesArrays, isArrayKey, isBytes, toWireKey, toWireRange } from "../arguments.js";
 import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
@@ -28,10 +30,10 @@ export interface WatchOptions<B extends KeyLike = KeyLike> extends KeyRange<B> {
    */
   readonly initial?: boolean;
   /**
-   * Reports the changes after this timestamp, such as the `checkpoint` of an earlier watch.
+   * Reports the changes after this timestamp, such as the `checkpoint` or `checkpointText` of an earlier watch.
    * @default the moment of the call
    */
-  readonly since?: bigint | undefined;
+  readonly since?: bigint | string | undefined;
   /** Ends the watch. The loop over it then ends without an error. */
   readonly signal?: AbortSignal;
   /**
@@ -55,8 +57,12 @@ export type WatchArguments<B extends KeyLike = KeyLike> = [
 ];
 
 const TIMESTAMP: OptionKind = {
-  expected: "a bigint, such as the checkpoint of a watch or what timestamp() returns",
-  accepts: (given) => typeof given === "bigint" && given >= 0n,
+  expected:
+    "a bigint, such as the checkpoint of a watch or what timestamp() returns, or a checkpointText",
+  accepts: (given) =>
+    typeof given === "string"
+      ? /^\d{1,20}$/.test(given) && BigInt(given) <= TS_MAX
+      : typeof given === "bigint" && given >= 0n,
 };
 
 const WATCH_KINDS = {
@@ -111,8 +117,16 @@ export function toWatchCall(
   const { bufferBytes = BUFFER_BYTES_DEFAULT, initial = false, key, since, ...shared } = options;
   checkOptions(shared, WITH_VALUES, NO_AFTER, IN_COMMIT_ORDER);
   const { signal, timeoutMs } = shared;
+  const sinceTs = since === undefined ? undefined : BigInt(since);
   return {
-    plan: { range: rangeOf(mode, options), initial, since, bufferBytes, signal, timeoutMs },
+    plan: {
+      range: rangeOf(mode, options),
+      initial,
+      since: sinceTs,
+      bufferBytes,
+      signal,
+      timeoutMs,
+    },
     givesArrays: givesArrays(mode, key === undefined ? shared : { prefix: key }),
   };
 }

@@ -33,6 +33,8 @@ export interface Watch<K = Uint8Array, V = Uint8Array>
    * while nothing changes. It is undefined before the watch has begun, and until `initial` is complete.
    */
   readonly checkpoint: bigint | undefined;
+  /** The checkpoint in decimal digits, which JSON can store and `since` takes too. */
+  readonly checkpointText: string | undefined;
   next(): Promise<IteratorResult<Change<K, V>, undefined>>;
   /** Ends the watch, also while a call of next() waits. */
   return(): Promise<IteratorResult<Change<K, V>, undefined>>;
@@ -105,6 +107,9 @@ export function beginWatch<F extends Form>(
     ready: source.ready,
     get checkpoint() {
       return source.checkpoint();
+    },
+    get checkpointText() {
+      return source.checkpoint()?.toString();
     },
     next: () => source.changes.next() as Step,
     return: () => {

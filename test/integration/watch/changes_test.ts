@@ -237,6 +237,20 @@ const suites = KINDS.map(({ reach, title, version }) => {
     assert.is(await count(db.watch({ initial: true, signal: AbortSignal.abort() })), 0);
   });
 
+  test("a watch goes on from a checkpoint that json has stored", async () => {
+    const first = db.watch("resumed");
+    assert.is(first.checkpointText, undefined);
+    await db.put("resumed", "1");
+    await first.next();
+    await first.return();
+    await db.put("resumed", "2");
+    await db.json.put("resumed/at", first.checkpointText);
+    const second = db.watch("resumed", { since: await db.json.get<string>("resumed/at") });
+    assert.is(await second.ready, first.checkpoint);
+    assert.equal(await lines(second, 1), ["resumed=2 was 1"]);
+    await second.return();
+  });
+
   test("what a watch cannot obey is refused", async () => {
     const refused: [unknown, RegExp][] = [
       [{ key: undefined }, /the key/],
@@ -245,6 +259,8 @@ const suites = KINDS.map(({ reach, title, version }) => {
       [{ key: "a", prefix: "a" }, /key: /],
       [{ start: "b", end: "a" }, /holds no key/],
       [{ since: 5 }, /since/],
+      [{ since: "" }, /since/],
+      [{ since: "0x10" }, /since/],
       [{ since: 1n << 70n }, /after the cluster's present/],
       [{ limit: 1 }, /limit: /],
       [{ reverse: true }, /reverse: /],
