@@ -2,7 +2,9 @@
  * What a client throws. The code says what happened and is stable; the message is for people and
  * ends with the remedy; `attempts` lists what was tried before the client gave up.
  */
+import { isUtf8 } from "node:buffer";
 import { ERROR_CODES, type ErrorCode, TikvError } from "../base/index.js";
+import { decodeArrayKey, type KeyPart } from "../codec/index.js";
 
 /** A failed operation of a client. */
 export class ClientError extends TikvError {
@@ -29,6 +31,48 @@ export class ClientError extends TikvError {
     this.attempts = attempts;
     this.withoutRemedy = `${message}${tried}`;
   }
+}
+
+/** A key as programs write it. */
+export type UserKey = KeyPart[] | string | Uint8Array;
+
+/** Returns the array or else the text that names the same key as these bytes; the bytes if there is neither. */
+export function userKeyOf(key: Uint8Array): UserKey {
+  return decodeArrayKey(key) ?? (isUtf8(key) ? Buffer.from(key).toString() : key);
+}
+
+/** Ends the message of an error with another remedy. */
+export function replaceRemedy(error: ClientError, remedy: string): void {
+  const { message, stack = "" } = error;
+  error.message = `${error.withoutRemedy}. ${remedy}`;
+  error.stack = stack.replace(message, () => error.message);
+}
+
+/** The errors that have been given a caller, with their stacks before that. */
+const FIRST_STACKS = new WeakMap<ClientError, string>();
+
+/**
+ * Adds the functions that await the running one to the stack of an error, once. An error is made far below its
+ * call, or in work that calls share. Taking the stack when the call begins would slow the calls that succeed.
+ */
+export function withCaller(error: unknown): unknown {
+  if (!(error instanceof ClientError) || FIRST_STACKS.has(error)) return error;
+  const here = { stack: "" };
+  Error.captureStackTrace(here, withCaller);
+  const first = String(error.stack);
+  const callers = String(here.stack).split("\n").slice(1);
+  const below = first.split("\n").filter((line) => !callers.includes(line));
+  FIRST_STACKS.set(error, first);
+  error.stack = [...below, ...callers].join("\n");
+  return error;
+}
+
+/** Throws the error of a single call with its caller. Calls that fail by the same error get copies of it. */
+export function throwToCaller(error: unknown): never {
+  if (!(error instanceof ClientError && FIRST_STACKS.has(error))) throw withCaller(error);
+  const copy = new Error(error.message, { cause: error.cause });
+  Object.setPrototypeOf(copy, Object.getPrototypeOf(error));
+  throw withCaller(Object.assign(copy, error, { stack: FIRST_STACKS.get(error) }));
 }
 
 /** Returns an error for an argument that cannot be sent. */

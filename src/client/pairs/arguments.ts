@@ -1,13 +1,28 @@
 /** Arguments of the calls in operations.ts: pairs with TTLs, and the ranges of deleteRange and checksum. */
-import { compareBytes, invalidValueText, nearestName, problemOf } from "../../base/index.js";
-import { isArrayKey, isBytes, mapKey, toKeyBytes, toWireKey, toWireRange } from "../arguments.js";
+import {
+  compareBytes,
+  integerFrom,
+  invalidValueText,
+  nearestName,
+  problemOf,
+} from "../../base/index.js";
+import {
+  checkCovered,
+  isArrayKey,
+  isBytes,
+  mapKey,
+  readList,
+  toKeyBytes,
+  toWireKey,
+  toWireRange,
+} from "../arguments.js";
 import type { Coding, Form } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import { TTL_SECONDS } from "../option_kinds.js";
 import { checkOptions, isGiven, joinOptions, NO_AFTER, type OptionRule } from "../option_rules.js";
 import type { Keyed } from "../region/chunks.js";
-import type { KeyLike, OrNull } from "../types.js";
+import type { KeyLike, OperationOptions, OrNull } from "../types.js";
 import type { RangeOptions, RawPair, SummedRange } from "./types.js";
 
 /** A pair as requests carry it. */
@@ -51,12 +66,35 @@ function isMisnamed(name: string): boolean {
   return nearestName(name, ["ttlSeconds"]) !== undefined;
 }
 
-/** Returns the last pair of each key. */
-export function lastOfEachKey(pairs: readonly WirePair[]): readonly WirePair[] {
+/** Returns the pairs of batchPut as requests carry them, the last of each key. Throws InvalidArgument. */
+export function toCoveredPairs<F extends Form>(
+  mode: KeyMode,
+  pairs: readonly RawPair<KeyLike, F["given"]>[],
+  coding: Coding<F>,
+  options: OperationOptions,
+): readonly WirePair[] {
+  const all = readList("pairs", pairs, (pair, i) => toWirePair(pair, i, mode, coding));
+  checkCovered(
+    mode,
+    all.map(({ key }) => key),
+    options,
+  );
+  return lastOfEachKey(all);
+}
+
+function lastOfEachKey(pairs: readonly WirePair[]): readonly WirePair[] {
   const ascends = pairs.every(
     ({ key }, i) => i === 0 || compareBytes((pairs[i - 1] as WirePair).key, key) < 0,
   );
   return ascends ? pairs : [...new Map(pairs.map((pair) => [mapKey(pair.key), pair])).values()];
+}
+
+const SAFE_INTEGER = integerFrom(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+
+/** Throws InvalidArgument unless an increment can add `by`. */
+export function checkAddend(by: number): void {
+  const problem = problemOf("by", by, SAFE_INTEGER);
+  if (problem !== undefined) throw invalidArgument(problem);
 }
 
 const isObject = (given: unknown): given is object =>

@@ -1,6 +1,8 @@
 /** Collects writes, and sends them together. */
+
 import { checkCovered, mapKey, toCoveredKey } from "../arguments.js";
 import type { Coding, Form } from "../coding.js";
+import { throwToCaller } from "../errors.js";
 import { checkOptions, NO_RANGE } from "../option_rules.js";
 import type { Keyed } from "../region/chunks.js";
 import type { KeyLike, OperationOptions, PutOptions } from "../types.js";
@@ -65,7 +67,9 @@ export class Batch<F extends Form> {
     );
     const ttlSeconds = options.ttlSeconds ?? this.#ttlSeconds;
     const deletes = writes.filter((write) => !isPut(write));
-    await this.#pairs.write(writes.filter(isPut), deletes, { ...options, ttlSeconds });
+    await this.#pairs
+      .write(writes.filter(isPut), deletes, { ...options, ttlSeconds })
+      .catch(throwToCaller);
     // What was added meanwhile stays.
     for (const [i, name] of names.entries()) {
       if (this.#writes.get(name) === writes[i]) this.#writes.delete(name);

@@ -7,12 +7,10 @@
  * copies: the caller may keep and change them.
  */
 
-import { integerFrom, problemOf, utf8 } from "../../base/index.js";
+import { utf8 } from "../../base/index.js";
 import {
-  checkCovered,
   limitOf,
   mapKey,
-  readList,
   type ScanCall,
   toCoveredKey,
   toCoveredKeys,
@@ -20,18 +18,18 @@ import {
   toReadRange,
 } from "../arguments.js";
 import { type BytesForm, type Coding, type Form, pairReader } from "../coding.js";
-import { invalidArgument } from "../errors.js";
+import { throwToCaller } from "../errors.js";
 import { checkOptions, FROM_FIRST, NO_TTL_OPTION, WITH_VALUES } from "../option_rules.js";
 import type { PagePair } from "../region/scan.js";
 import { Scans } from "../scans.js";
 import type { KeyLike, KvPair, OperationOptions, OrNull, PutOptions } from "../types.js";
 import type { PairAccess, Swap } from "./access.js";
 import {
+  checkAddend,
   checkNoLoneKey,
-  lastOfEachKey,
   rangeCall,
+  toCoveredPairs,
   toDeletedRange,
-  toWirePair,
 } from "./arguments.js";
 import { Batch } from "./batch.js";
 import { itemsOfPages } from "./page_items.js";
@@ -44,8 +42,6 @@ import type {
   RawPair,
   SummedRange,
 } from "./types.js";
-
-const SAFE_INTEGER = integerFrom(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
 
 /** A value that every view can read. */
 const READABLE = utf8("0");
@@ -77,13 +73,21 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   async put(key: KeyLike, value: F["given"], options: PutOptions = {}): Promise<void> {
     checkOptions(options);
     const wire = this.#key(key, options);
-    await this.#pairs.put(wire, this.#coding.bytes("the value", value), options);
+    try {
+      await this.#pairs.put(wire, this.#coding.bytes("the value", value), options);
+    } catch (error) {
+      throwToCaller(error);
+    }
   }
 
   /** Deletes a key; a missing key is not an error. */
   async delete(key: KeyLike, options: OperationOptions = {}): Promise<void> {
     checkOptions(options);
-    await this.#pairs.delete(this.#key(key, options), options);
+    try {
+      await this.#pairs.delete(this.#key(key, options), options);
+    } catch (error) {
+      throwToCaller(error);
+    }
   }
 
   /** Returns one value for each key, in the same order; undefined where there is none. */
@@ -107,21 +111,15 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     options: PutOptions = {},
   ): Promise<void> {
     checkOptions(options);
-    const { mode } = this.#pairs;
-    const all = readList("pairs", pairs, (pair, i) => toWirePair(pair, i, mode, this.#coding));
-    checkCovered(
-      mode,
-      all.map(({ key }) => key),
-      options,
-    );
-    await this.#pairs.write(lastOfEachKey(all), [], options);
+    const puts = toCoveredPairs(this.#pairs.mode, pairs, this.#coding, options);
+    await this.#pairs.write(puts, [], options).catch(throwToCaller);
   }
 
   /** Deletes keys: after open() all at once, while raw keys are not deleted atomically. */
   async batchDelete(keys: readonly KeyLike[], options: OperationOptions = {}): Promise<void> {
     checkOptions(options);
     const deletes = toCoveredKeys(this.#pairs.mode, keys, options).map((key) => ({ key }));
-    await this.#pairs.write([], deletes, options);
+    await this.#pairs.write([], deletes, options).catch(throwToCaller);
   }
 
   /** Returns an empty batch of writes: `batch().put("a", 1).delete("b").write()`. */
@@ -136,9 +134,8 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
    */
   async increment(key: KeyLike, by = 1, options: PutOptions = {}): Promise<number> {
     checkOptions(options);
-    const problem = problemOf("by", by, SAFE_INTEGER);
-    if (problem !== undefined) throw invalidArgument(problem);
-    return this.#pairs.increment(this.#key(key, options), by, options);
+    checkAddend(by);
+    return await this.#pairs.increment(this.#key(key, options), by, options).catch(throwToCaller);
   }
 
   /**
@@ -148,7 +145,9 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
    */
   async deleteRange(...given: RangeArguments<DeletedRange>): Promise<void> {
     const call = rangeCall(given, FROM_FIRST);
-    await this.#pairs.deleteRange(toDeletedRange(this.#pairs.mode, call), limitOf(call), call);
+    await this.#pairs
+      .deleteRange(toDeletedRange(this.#pairs.mode, call), limitOf(call), call)
+      .catch(throwToCaller);
   }
 
   /**
@@ -224,7 +223,9 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     options: OperationOptions = {},
   ): Promise<boolean> {
     checkOptions(options, NO_TTL_OPTION);
-    return this.#pairs.expire(this.#key(key, options), toExpirySeconds(seconds), options);
+    return await this.#pairs
+      .expire(this.#key(key, options), toExpirySeconds(seconds), options)
+      .catch(throwToCaller);
   }
 
   /** Returns how many keys a range has, at most `limit`; without a range, how many there are. */
@@ -282,7 +283,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 
   async #swap(swap: Swap, options: PutOptions): Promise<CasResult<F["value"]>> {
-    const { previous, swapped } = await this.#pairs.swap(swap, options);
+    const { previous, swapped } = await this.#pairs.swap(swap, options).catch(throwToCaller);
     return { swapped, previous: this.#value(previous, swap.key) };
   }
 }

@@ -2,6 +2,8 @@
 import { ClientError } from "../errors.js";
 import { counterIn } from "../values/read.js";
 
+const TOO_LARGE = "the sum is too large for a number";
+
 /** An increment that waits for its sum. */
 export interface Addend {
   readonly by: number;
@@ -31,7 +33,7 @@ export function addUp(value: Uint8Array | undefined, round: readonly Addend[]): 
   const answers = round.map((addend) => {
     const sum = total + addend.by;
     if (!Number.isSafeInteger(sum)) {
-      return () => addend.reject(notANumber("the sum is too large for a number"));
+      return () => addend.reject(notANumber(TOO_LARGE));
     }
     total = sum;
     ttl = addend.ttl ?? ttl;
@@ -41,6 +43,13 @@ export function addUp(value: Uint8Array | undefined, round: readonly Addend[]): 
     for (const give of answers) give();
   };
   return { total, ttl, answer };
+}
+
+/** Adds one increment to a key's value, 0 if it has none. Throws NotANumber. */
+export function sumOf(value: Uint8Array | undefined, by: number): number {
+  const sum = numberOf(value) + by;
+  if (Number.isSafeInteger(sum)) return sum;
+  throw notANumber(TOO_LARGE);
 }
 
 function numberOf(value: Uint8Array | undefined): number {

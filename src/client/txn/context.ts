@@ -15,6 +15,7 @@ import { Background } from "./commit/background.js";
 import { ExpirySupport } from "./commit/expiry_support.js";
 import { RunningCommits } from "./commit/running.js";
 import { GcHold } from "./gc_hold.js";
+import { OwnCalls } from "./order/own_calls.js";
 import { CallWindow } from "./order/window.js";
 
 const KEYS_LIMIT: ChunkLimit<Keyed> = {
@@ -38,6 +39,7 @@ export class TxnClientContext {
   readonly options: TxnClientOptions;
   readonly background: Background;
   readonly commits = new RunningCommits();
+  readonly ownCalls = new OwnCalls();
   readonly window: CallWindow;
   readonly gcHold: GcHold;
   readonly expirySupport: ExpirySupport;

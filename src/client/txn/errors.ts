@@ -4,15 +4,18 @@
  */
 import { type ErrorCode, errorMessage } from "../../base/index.js";
 import { quoteKey } from "../../codec/index.js";
-import { ClientError } from "../errors.js";
+import { ClientError, type UserKey, userKeyOf } from "../errors.js";
 
 /** An error about a key of a transaction. */
 class KeyedError extends ClientError {
   readonly key: Uint8Array;
+  /** The same key as an array or as text, if it is one. */
+  readonly userKey: UserKey;
 
   constructor(code: ErrorCode, key: Uint8Array, message: string) {
     super(code, `key ${quoteKey(key)}: ${message}`);
     this.key = key;
+    this.userKey = userKeyOf(key);
   }
 }
 

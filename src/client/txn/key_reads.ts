@@ -1,12 +1,16 @@
 /** The public reads that snapshots and transactions share. */
-import { type ScanCall, toCoveredKey, toCoveredKeys } from "../arguments.js";
+
+import { limitOf, type ScanCall, toCoveredKey, toCoveredKeys, toReadRange } from "../arguments.js";
 import type { BytesForm, Coding, Form } from "../coding.js";
 import { checkOptions, type OptionRule, WITH_VALUES } from "../option_rules.js";
+import { checkNoLoneKey, rangeCall } from "../pairs/arguments.js";
+import type { RangeArguments, SummedRange } from "../pairs/types.js";
 import { Scans } from "../scans.js";
 import { type Spans, traced } from "../spans.js";
-import type { KeyLike, KvPair, OperationOptions } from "../types.js";
+import type { KeyLike, KvPair, OperationOptions, OrNull } from "../types.js";
 import type { TxnClientContext } from "./context.js";
 import { type ReadView, readEntry, readMany, readOne, readRange } from "./own_reads.js";
+import { countKeys } from "./range_keys.js";
 
 /** Returns the view through which a snapshot or a transaction reads; not for applications. */
 export let readViewOf: (reads: KeyReads) => ReadView;
@@ -67,6 +71,17 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     return values.map(
       (value, i) => value && (this.#coding.value(value, wires[i] as Uint8Array, view.mode) as V),
     );
+  }
+
+  /** Returns how many keys a scan of a range would find, at most `limit`; without a range, of all keys. */
+  async count(
+    ...given: RangeArguments<OrNull<SummedRange>> | [range?: OrNull<SummedRange>]
+  ): Promise<number> {
+    checkNoLoneKey(given);
+    const call = rangeCall(given, this.#rule);
+    const view = this.readView(call);
+    const range = toReadRange(view.mode, call);
+    return traced(this.#spans, "Count", () => countKeys(view, range, limitOf(call)));
   }
 
   protected override readPairs(

@@ -2,17 +2,23 @@
  * What the calls of a pessimistic transaction do under locks: take them, read the newest values, and refuse a
  * write that would undo another's. One call runs at a time; pessimistic.ts has the requests.
  */
+
 import { mapKey } from "../arguments.js";
 import type { LockKeysOptions, LockOptions } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
+import type { Keyed } from "../region/chunks.js";
 import type { Heartbeat } from "./commit/heartbeat.js";
 import type { TxnClientContext } from "./context.js";
 import { KeyExistsError } from "./errors.js";
+import type { Entry } from "./expiry.js";
 import { changed, checkKey } from "./isolation/changes.js";
 import type { ReadSet } from "./isolation/read_set.js";
 import type { LockedValues, PessimisticLocks } from "./pessimistic.js";
 import type { SnapshotReader } from "./snapshot_reader.js";
 import type { UnionStore } from "./union_store.js";
+
+/** The keys of a batch whose versions are compared at the same time. */
+const CHECKS_AT_ONCE = 64;
 
 /** The parts of the transaction. */
 export interface LockedKeysDeps {
@@ -21,6 +27,8 @@ export interface LockedKeysDeps {
   readonly reads: ReadSet | undefined;
   readonly heartbeat: Heartbeat;
   readonly readerAt: (ts: bigint) => SnapshotReader;
+  /** Lets transactions go first that have lost on one of these keys. */
+  readonly giveWay: (keys: readonly Keyed[]) => Promise<void> | undefined;
   readonly isSerializable: boolean;
   /** For calls that name none. */
   readonly lockWaitMs: number;
@@ -49,6 +57,42 @@ export class LockedKeys {
   ): Promise<(Uint8Array | undefined)[]> {
     const known = await this.#lock(keys, options, false, op);
     return options.returnValues ? this.#newest(keys, known, op) : [];
+  }
+
+  /** Locks a key, and returns its newest value with the expiry. Throws what `checkNotStale` throws. */
+  async lockEntry(
+    key: Uint8Array,
+    options: LockOptions,
+    op: Backoffer,
+  ): Promise<Entry | undefined> {
+    const { own, readerAt } = this.#deps;
+    await this.giveWay([key]);
+    const [value] = await this.lock([key], { ...options, returnValues: true }, op);
+    await this.checkNotStale(key, op);
+    if (value === undefined) return undefined;
+    if (own.get(key) !== undefined) return { value, expiry: own.expiryOf(key) };
+    return readerAt(this.locks.forUpdateTs).getEntry(key, op);
+  }
+
+  /** Before a write of keys that were read without a lock, waits for transactions that have lost on them. */
+  giveWay(keys: readonly Uint8Array[]): Promise<void> | undefined {
+    const read = keys.filter((key) => !this.locks.has(key) && this.#deps.reads?.mayBeStale(key));
+    return this.#deps.giveWay(read.map((key) => ({ key })));
+  }
+
+  /** Locks the keys of a batch. Throws what `checkNotStale` throws. */
+  async lockToWrite(
+    keys: readonly Uint8Array[],
+    options: LockOptions,
+    op: Backoffer,
+  ): Promise<void> {
+    await this.giveWay(keys);
+    await this.#lock(keys, options, false, op);
+    for (let at = 0; at < keys.length; at += CHECKS_AT_ONCE) {
+      await Promise.all(
+        keys.slice(at, at + CHECKS_AT_ONCE).map((key) => this.checkNotStale(key, op)),
+      );
+    }
   }
 
   /** Locks a key that must have no value. Throws KeyExists, and WriteConflict if serializable. */

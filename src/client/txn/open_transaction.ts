@@ -9,7 +9,7 @@
 import { withDefaults } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import { beforeEnd } from "../connect.js";
-import { ClientError } from "../errors.js";
+import { ClientError, withCaller } from "../errors.js";
 import { fixedAs, type OptionRule } from "../option_rules.js";
 import {
   type BeginOptions,
@@ -31,6 +31,7 @@ import {
 } from "./commit/plan.js";
 import type { CommitInput } from "./commit/prewrite.js";
 import { commitTwoPhase } from "./commit/two_phase.js";
+import type { WriteTurn } from "./compound_writes.js";
 import type { TxnClientContext } from "./context.js";
 import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError } from "./errors.js";
 import type { Entry, Expiry } from "./expiry.js";
@@ -113,9 +114,11 @@ export class OpenTransaction {
       reads: this.#reads,
       heartbeat: this.#heartbeat,
       readerAt: (ts) => this.#readerAt(ts),
+      giveWay: (keys) => hotKeys?.giveWay(keys, elapsedMs()),
       isSerializable,
       lockWaitMs: options.lockWaitMs ?? context.options.lockWaitMs,
     });
+    context.ownCalls.addHolder(this.#locked.locks);
   }
 
   get state(): TxnState {
@@ -128,9 +131,24 @@ export class OpenTransaction {
     this.#changes.add(running);
     try {
       return await running;
+    } catch (error) {
+      throw withCaller(error);
     } finally {
       this.#changes.delete(running);
     }
+  }
+
+  /** Runs a write of several steps in the turn of `span`; see compound_writes.ts. */
+  inTurn<T>(span: KeySpan, given: LockOptions, write: (turn: WriteTurn) => Promise<T>): Promise<T> {
+    const [own, locked, options] = [this.#own, this.#locked, { ...given }];
+    const outer = this.readView(options);
+    const run = (op: Backoffer): Promise<T> => {
+      const view: ReadView = { ...outer, own: (_, _op, look) => look(own), newOp: () => op.fork() };
+      return write({ view, own, locked, options, checkSize: this.#checkSize.bind(this) });
+    };
+    if (locked !== undefined) return this.#locking(span, options, run);
+    const op = this.#newOp(options);
+    return this.#turns.run(span, () => run(op), op.join.bind(op));
   }
 
   /**
@@ -268,14 +286,19 @@ export class OpenTransaction {
       const passes = isSingleCall || this.isPessimistic;
       const commitTs = await (passes ? commit() : this.#context.window.run(op, commit));
       this.#state = "committed";
+      const { ownCalls } = this.#context;
+      if (ownCalls.hasSuspects)
+        ownCalls.onWrite(
+          input.mutations.map(({ key }) => key),
+          this.startTs,
+        );
       return this.#own.isReadOnly ? undefined : commitTs;
     } catch (error) {
       const isOpen = error instanceof CommitUndeterminedError;
       this.#state = isOpen ? "undetermined" : "rolledBack";
       throw error;
     } finally {
-      this.#heartbeat.stop();
-      this.#releaseGc();
+      this.#end();
       this.#context.commits.end();
     }
   }
@@ -306,10 +329,15 @@ export class OpenTransaction {
     if (taken !== undefined) throw new KeyExistsError(this.#context.parts.mode.fromWire(taken));
   }
 
-  async #discard(): Promise<void> {
-    this.#state = "rolledBack";
+  #end(): void {
     this.#heartbeat.stop();
     this.#releaseGc();
+    this.#context.ownCalls.removeHolder(this.#locked?.locks);
+  }
+
+  async #discard(): Promise<void> {
+    this.#state = "rolledBack";
+    this.#end();
     await this.#lastLocking;
     await this.#locked?.locks.release();
   }
@@ -367,9 +395,7 @@ export class OpenTransaction {
     }
     return this.#locking([key], options, async (op) => {
       this.#checkSize(key, valueBytes);
-      if (!locked.locks.has(key) && this.#reads?.mayBeStale(key)) {
-        await this.#hotKeys?.giveWay([{ key }], this.#elapsedMs());
-      }
+      if (this.#reads?.mayBeStale(key)) await locked.giveWay([key]);
       await (isInsert ? locked.lockAbsent(key, options, op) : locked.lock([key], options, op));
       await locked.checkNotStale(key, op);
       write();
@@ -389,7 +415,7 @@ export class OpenTransaction {
 
   /** Runs `work` in the turn of `keys`, after all earlier lock calls have ended. */
   #locking<T>(
-    keys: readonly Uint8Array[],
+    keys: KeySpan,
     options: OperationOptions,
     work: (op: Backoffer) => Promise<T>,
   ): Promise<T> {
@@ -442,14 +468,15 @@ export class OpenTransaction {
     return this.#context.newOp({ timeoutMs, signal });
   }
 
-  #checkSize(key: Uint8Array, valueBytes: number): void {
+  #checkSize(key: Uint8Array, valueBytes: number, earlierBytes = 0): number {
     const { entryBytesMax, txnBytesMax } = this.#context.options;
     const entry = key.length + valueBytes;
     if (entry > entryBytesMax) {
       throw new TxnTooLargeError("a pair", entry, entryBytesMax, "entryBytesMax");
     }
-    const all = this.#own.sizeBytes + entry;
+    const all = this.#own.sizeBytes + earlierBytes + entry;
     if (all > txnBytesMax) throw new TxnTooLargeError("the transaction", all, txnBytesMax);
+    return earlierBytes + entry;
   }
 
   #elapsedMs(): number {

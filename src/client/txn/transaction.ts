@@ -9,7 +9,8 @@
  *
  * Calls take effect in their order, awaited or not.
  */
-import { toCoveredKey, toCoveredKeys, toExpirySeconds } from "../arguments.js";
+
+import { limitOf, toCoveredKey, toCoveredKeys, toExpirySeconds } from "../arguments.js";
 import {
   type BytesForm,
   type Coding,
@@ -21,11 +22,15 @@ import {
   VALUES,
   type ValuesForm,
 } from "../coding.js";
+import { withCaller } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
-import { checkOptions, NO_EXPIRY, NO_RANGE, WITH_VALUES } from "../option_rules.js";
+import { checkOptions, FROM_FIRST, NO_EXPIRY, NO_RANGE, WITH_VALUES } from "../option_rules.js";
 import type { CommitOptions, LockKeysOptions, LockOptions, TxnPutOptions } from "../options/txn.js";
+import { checkAddend, rangeCall, toCoveredPairs, toDeletedRange } from "../pairs/arguments.js";
+import type { DeletedRange, RangeArguments, RawPair } from "../pairs/types.js";
 import { traced } from "../spans.js";
 import type { KeyLike, OperationOptions } from "../types.js";
+import { addTo, deleteFirst, type KeyWrite, writeAll } from "./compound_writes.js";
 import type { TxnClientContext } from "./context.js";
 import { expiryAfter } from "./expiry.js";
 import { KeyReads } from "./key_reads.js";
@@ -166,6 +171,62 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   /**
+   * Writes all pairs, or none if it throws; of two with the same key the later wins. `ttlSeconds` is for the
+   * pairs that have none of their own. Throws what put throws.
+   */
+  batchPut(
+    pairs: readonly RawPair<KeyLike, F["given"]>[],
+    options: TxnPutOptions = {},
+  ): Promise<void> {
+    return this.#open.change(async () => {
+      checkOptions(options, this.#open.rule);
+      const puts = toCoveredPairs(this.#mode, pairs, this.#coding, options).map(
+        ({ key, ttl, value }) => ({ key, value, expiry: expiryAfter(ttl ?? options.ttlSeconds) }),
+      );
+      return this.#writeAll(puts, options);
+    });
+  }
+
+  /** Deletes all keys, or none if it throws. Throws what put throws. */
+  batchDelete(keys: readonly KeyLike[], options: LockOptions = {}): Promise<void> {
+    return this.#open.change(async () => {
+      checkOptions(options, this.#open.rule);
+      const deletes = toCoveredKeys(this.#mode, keys, options).map((key) => ({ key }));
+      return this.#writeAll(deletes, options);
+    });
+  }
+
+  /**
+   * Deletes the keys that a scan of `[start, end)` or of a prefix would find; with `limit`, the first so many.
+   * Only a serializable transaction conflicts with keys that others add meanwhile. Throws what put throws.
+   */
+  deleteRange(...given: RangeArguments<DeletedRange & LockOptions>): Promise<void> {
+    return this.#open.change(async () => {
+      const call = rangeCall(given, this.#open.rule, FROM_FIRST);
+      const [range, limit] = [toDeletedRange(this.#mode, call), limitOf(call)];
+      return this.#traced("DeleteRange", () =>
+        this.#open.inTurn(range, call, (turn) => deleteFirst(turn, range, limit)),
+      );
+    });
+  }
+
+  /**
+   * Adds `by`, a whole number, to the number that a key holds as decimal text, 0 if it has none; returns the
+   * sum. It reads as getForUpdate does. The key keeps its expiry unless `ttlSeconds` is given. Throws NotANumber,
+   * and what put throws.
+   */
+  increment(key: KeyLike, by = 1, options: TxnPutOptions = {}): Promise<number> {
+    return this.#open.change(async () => {
+      checkOptions(options, this.#open.rule);
+      checkAddend(by);
+      const [wire, ttl] = [this.#key(key, options), options.ttlSeconds ?? undefined];
+      return this.#traced("Increment", () =>
+        this.#open.inTurn([wire], options, (turn) => addTo(turn, wire, by, ttl)),
+      );
+    });
+  }
+
+  /**
    * Makes all writes visible at once; returns commit_ts, undefined if there was nothing to write.
    * Keys that were only locked, or inserted and deleted again, are still checked. After
    * WriteConflict, KeyExists, TxnAborted or AssertionFailed the transaction is rolled back; after
@@ -174,7 +235,11 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    */
   async commit(options: CommitOptions = {}): Promise<bigint | undefined> {
     checkOptions(options, this.#open.rule, NO_EXPIRY, NO_RANGE);
-    return this.#traced("Commit", () => this.#open.commit(options));
+    try {
+      return await this.#traced("Commit", () => this.#open.commit(options));
+    } catch (error) {
+      throw withCaller(error);
+    }
   }
 
   /** Discards all writes and releases all locks. Has no effect on a transaction that has ended. */
@@ -206,6 +271,13 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   /** An optimistic transaction only remembers its writes until the commit: no span. */
   #write(operation: string, run: () => Promise<void>): Promise<void> {
     return this.isPessimistic ? this.#traced(operation, run) : run();
+  }
+
+  #writeAll(writes: readonly KeyWrite[], options: LockOptions): Promise<void> {
+    const keys = writes.map(({ key }) => key);
+    return this.#write("Batch", () =>
+      this.#open.inTurn(keys, options, (turn) => writeAll(turn, writes)),
+    );
   }
 
   async #lock(

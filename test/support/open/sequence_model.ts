@@ -2,7 +2,7 @@
  * What docs/transactions.md promises for the calls of one transaction on one key, while another commits
  * to that key. It knows values, and nothing of timestamps, requests or read sets.
  */
-export const CALLS = [
+export const BASIC_CALLS = [
   "get",
   "scan",
   "getForUpdate",
@@ -12,6 +12,7 @@ export const CALLS = [
   "insert",
   "expire",
 ] as const;
+export const CALLS = [...BASIC_CALLS, "increment", "count", "deleteRange"] as const;
 export type CallName = (typeof CALLS)[number];
 export type Value = string | undefined;
 
@@ -77,6 +78,14 @@ export class SequenceModel {
         return this.write(undefined);
       case "insert":
         return this.insert(value);
+      case "increment": {
+        const sum = String(Number(this.lock() ?? 0) + 1);
+        return this.write(sum) === DONE ? sum : CONFLICT;
+      }
+      case "count":
+        return this.call("scan", value) === undefined ? "0" : "1";
+      case "deleteRange":
+        return this.call("scan", value) === undefined ? DONE : this.write(undefined);
       case "expire": {
         const found = this.lock();
         if (this.wouldLoseUpdate) return CONFLICT;

@@ -2,6 +2,7 @@
 import * as assert from "uvu/assert";
 import type { Client, TextForm, Transaction } from "../../../src/open/index.js";
 import {
+  BASIC_CALLS,
   CALLS,
   type CallName,
   CONFLICT,
@@ -24,6 +25,9 @@ export const MODES: readonly Mode[] = [true, false].flatMap((pessimistic) =>
 
 /** Cases that run in step, each on its own key. Their rivals share one commit. */
 const TOGETHER = 256;
+/** Values are numbers, so far apart that no increments turn one into another. */
+const [OLD, THEIRS] = ["100", "200"];
+const ours = (at: number): string => `${at + 3}00`;
 const done = (): string => DONE;
 const nameOf = (error: Error): string => error.constructor.name;
 
@@ -39,10 +43,22 @@ const WAYS: Readonly<Record<CallName, readonly Call[]>> = {
     async (txn, key) => (await txn.lockKeys([key], { returnValues: true }))[0],
   ],
   lock: [(txn, key) => txn.lockKeys([key]).then(done)],
-  put: [(txn, key, value) => txn.put(key, value).then(done)],
-  delete: [(txn, key) => txn.delete(key).then(done)],
+  put: [
+    (txn, key, value) => txn.put(key, value).then(done),
+    (txn, key, value) => txn.batchPut([{ key, value }]).then(done),
+  ],
+  delete: [
+    (txn, key) => txn.delete(key).then(done),
+    (txn, key) => txn.batchDelete([key]).then(done),
+  ],
   insert: [(txn, key, value) => txn.insert(key, value).then(done)],
   expire: [(txn, key) => txn.expire(key, 100_000)],
+  increment: [(txn, key) => txn.increment(key).then(String)],
+  count: [(txn, prefix) => txn.count({ prefix }).then(String)],
+  deleteRange: [
+    (txn, prefix) => txn.deleteRange({ prefix }).then(done),
+    (txn, key) => txn.deleteRange(key, `${key}~`, { limit: 1 }).then(done),
+  ],
 };
 
 interface Case {
@@ -52,9 +68,9 @@ interface Case {
   readonly rival: { readonly gap: number; readonly value: Value } | undefined;
 }
 
-function sequencesOf(length: number): CallName[][] {
+function sequencesOf(length: number, calls: readonly CallName[]): CallName[][] {
   if (length === 0) return [[]];
-  return sequencesOf(length - 1).flatMap((head) => CALLS.map((call) => [...head, call]));
+  return sequencesOf(length - 1, calls).flatMap((head) => calls.map((call) => [...head, call]));
 }
 
 /** Leaves out the gaps in which the key is locked. The case without a rival shows that nobody gets in there. */
@@ -63,7 +79,7 @@ function casesOf(calls: readonly CallName[], initial: Value, mode: Mode): Case[]
   const model = new SequenceModel(mode, initial);
   for (const [gap, call] of [...calls, undefined].entries()) {
     if (mode.pessimistic && model.isClaimed) break;
-    for (const value of ["theirs", undefined]) {
+    for (const value of [THEIRS, undefined]) {
       if (value !== initial) cases.push({ calls, initial, rival: { gap, value } });
     }
     if (call !== undefined) model.call(call, "");
@@ -89,8 +105,8 @@ class Trial {
   async call(txn: Txn, at: number): Promise<void> {
     const name = this.given.calls[at] as CallName;
     const call = WAYS[name][(this.id >> at) % WAYS[name].length] as Call;
-    const result = await call(txn, this.key, `ours ${at}`).catch(nameOf);
-    assert.is(result, this.model.call(name, `ours ${at}`), `call ${at} of ${this.title}`);
+    const result = await call(txn, this.key, ours(at)).catch(nameOf);
+    assert.is(result, this.model.call(name, ours(at)), `call ${at} of ${this.title}`);
   }
 
   async commit(txn: Txn, db: Db): Promise<void> {
@@ -152,8 +168,9 @@ async function runInStep(
 
 /** Checks all sequences of `length` calls, on a key that has a value and on one that has none. */
 export async function checkSequences(db: Db, mode: Mode, length: number): Promise<void> {
-  const cases = sequencesOf(length).flatMap((calls) =>
-    ["old", undefined].flatMap((initial) => casesOf(calls, initial, mode)),
+  // Four of all calls would take over three times as long.
+  const cases = sequencesOf(length, length < 4 ? CALLS : BASIC_CALLS).flatMap((calls) =>
+    [OLD, undefined].flatMap((initial) => casesOf(calls, initial, mode)),
   );
   for (let at = 0; at < cases.length; at += TOGETHER) {
     await runInStep(db, mode, cases.slice(at, at + TOGETHER), length);

@@ -74,6 +74,7 @@ export class SingleWriter {
     const options = { ...given };
     const turnOp = this.#context.newOp(options);
     this.admit(0);
+    if (this.#context.ownCalls.hasSuspects) this.#context.ownCalls.onWrite(span);
     const commit: Commit = (keys, work, shortcut, op = turnOp) =>
       this.#context.window.run(op, () => {
         const complete = () => this.#commit(keys, options, work, op.fork());
@@ -117,6 +118,7 @@ export class SingleWriter {
       try {
         return await this.#attempt(keys, { ...options, pessimistic }, work, op);
       } catch (error) {
+        this.#context.ownCalls.explainWait(error, keys, this.#context.parts.mode);
         if (!isRetryable(error)) throw error;
         const reason = (error as ClientError).withoutRemedy;
         // Locks lose too, in a deadlock; the pause lets the other transaction get ahead.

@@ -1,0 +1,76 @@
+/**
+ * The writes of a transaction that take several steps. Each runs in one turn, so no other call on its keys
+ * comes between the steps.
+ *
+ * Invariant: a call that throws has written nothing, though it may keep locks.
+ */
+import { compareBytes, utf8 } from "../../base/index.js";
+import type { WireRange } from "../key_mode.js";
+import type { LockOptions } from "../options/txn.js";
+import { sumOf } from "../pairs/sums.js";
+import { type Entry, type Expiry, expiryAfter } from "./expiry.js";
+import type { LockedKeys } from "./locked_keys.js";
+import { type ReadView, readEntry } from "./own_reads.js";
+import { keysIn } from "./range_keys.js";
+import type { UnionStore } from "./union_store.js";
+
+/** The transaction, as a call has it during its turn. */
+export interface WriteTurn {
+  /** Its reads wait for no turn, and share the time of the call. */
+  readonly view: ReadView;
+  readonly own: UnionStore;
+  readonly locked: LockedKeys | undefined;
+  readonly options: LockOptions;
+  /** Returns `earlierBytes` of the same call plus those of the pair. Throws TxnTooLarge. */
+  readonly checkSize: (key: Uint8Array, valueBytes: number, earlierBytes?: number) => number;
+}
+
+/** Without a value, it deletes the key. */
+export interface KeyWrite {
+  readonly key: Uint8Array;
+  readonly value?: Uint8Array;
+  readonly expiry?: Expiry;
+}
+
+export async function writeAll(turn: WriteTurn, writes: readonly KeyWrite[]): Promise<void> {
+  const { checkSize, locked, options, own, view } = turn;
+  let bytes = 0;
+  for (const { key, value } of writes) bytes = checkSize(key, value?.length ?? 0, bytes);
+  if (locked !== undefined) {
+    // In key order, so that batches seldom deadlock each other.
+    const keys = writes.map(({ key }) => key).sort(compareBytes);
+    await locked.lockToWrite(keys, options, view.newOp());
+  }
+  for (const { expiry, key, value } of writes) {
+    if (value === undefined) own.delete(key);
+    else own.put(key, value, expiry);
+  }
+}
+
+export async function deleteFirst(turn: WriteTurn, range: WireRange, limit: number): Promise<void> {
+  const deletes: KeyWrite[] = [];
+  let bytes = 0;
+  for await (const { key } of keysIn(turn.view, range, limit)) {
+    // A range that is too large must fail before it fills the memory.
+    bytes = turn.checkSize(key, 0, bytes);
+    deletes.push({ key: new Uint8Array(key) });
+  }
+  await writeAll(turn, deletes);
+}
+
+/** Returns the sum. Without `ttlSeconds`, the key keeps its expiry. */
+export async function addTo(
+  { checkSize, locked, options, own, view }: WriteTurn,
+  key: Uint8Array,
+  by: number,
+  ttlSeconds: number | undefined,
+): Promise<number> {
+  const entry: Entry | undefined = await (locked?.lockEntry(key, options, view.newOp()) ??
+    readEntry(view, key));
+  own.lock(key);
+  const sum = sumOf(entry?.value, by);
+  const value = utf8(String(sum));
+  checkSize(key, value.length);
+  own.put(key, value, ttlSeconds === undefined ? entry?.expiry : expiryAfter(ttlSeconds));
+  return sum;
+}

@@ -1,0 +1,25 @@
+/** The keys that a transaction or snapshot sees in a range, for the calls that count or delete them. */
+import { BYTES, type BytesForm, type Coding } from "../coding.js";
+import type { WireRange } from "../key_mode.js";
+import type { KvPair } from "../types.js";
+import { type ReadView, readRange } from "./own_reads.js";
+
+const PAGE_KEYS = 1024;
+const WIRE_KEYS: Coding<BytesForm> = { ...BYTES, key: (wireKey) => wireKey };
+
+/** Yields the first `limit` keys as requests carry them, not copies. All pages share one time-out. */
+export function keysIn(view: ReadView, range: WireRange, limit: number): AsyncIterable<KvPair> {
+  const op = view.newOp();
+  const plan = { range, limit, keyOnly: true, pageSize: PAGE_KEYS };
+  return readRange(
+    () => ({ ...view, newOp: () => op.fork() }),
+    () => ({ plan, options: {}, reverse: false, givesArrays: false }),
+    WIRE_KEYS,
+  ) as AsyncIterable<KvPair>;
+}
+
+export async function countKeys(view: ReadView, range: WireRange, limit: number): Promise<number> {
+  let count = 0;
+  for await (const _ of keysIn(view, range, limit)) count++;
+  return count;
+}

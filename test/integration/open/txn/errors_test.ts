@@ -1,0 +1,130 @@
+/**
+ * What the error of a write tells: its caller, its key, and a call on the client inside its own transaction.
+ *
+ * @seconds 3
+ */
+import { AsyncLocalStorage } from "node:async_hooks";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import {
+  type Client,
+  ClientError,
+  type JsonForm,
+  type KeyExistsError,
+  open,
+  type Transaction,
+} from "../../../../src/open/index.js";
+import { usePlace } from "../../../support/open/places.js";
+
+type Txn = Transaction<JsonForm>;
+const MISTAKE = /on db inside its own transaction/;
+const { each, options, target } = usePlace();
+const { run } = AsyncLocalStorage.prototype;
+let db: Client<JsonForm>;
+let traces = 0;
+test.before.each(async () => {
+  db = (await open(target(), options())).json;
+  traces = 0;
+  AsyncLocalStorage.prototype.run = function (this: unknown, ...given: unknown[]) {
+    traces++;
+    return Reflect.apply(run, this, given);
+  };
+});
+test.after.each(() => {
+  AsyncLocalStorage.prototype.run = run;
+  return db.close();
+});
+
+async function failureOf(call: Promise<unknown>): Promise<ClientError> {
+  try {
+    await call;
+  } catch (error) {
+    assert.instance(error, ClientError);
+    return error as ClientError;
+  }
+  throw new Error("the call has succeeded");
+}
+
+each("a failed write has its own caller in its stack, and no other", async () => {
+  const key = "k".repeat(9000);
+  const writes = [
+    () => db.put(key, 1),
+    () => db.delete(key),
+    () => db.batchPut([{ key, value: 1 }]),
+    () => db.batchDelete([key]),
+    () => db.batch().put(key, 1).write(),
+    () => db.increment(key),
+    () => db.compareAndSwap(key, undefined, 1),
+    () => db.transaction((txn) => txn.put(key, 1)),
+    () => db.transaction((txn) => txn.increment(key), { pessimistic: true }),
+  ];
+  for (const write of writes) {
+    const alice = async () => void (await write());
+    const bob = async () => void (await write());
+    const errors = await Promise.all([failureOf(alice()), failureOf(bob())]);
+    const callers = errors.map(({ stack }) => stack?.match(/(?<=async )(alice|bob)/g));
+    assert.equal(callers, [["alice"], ["bob"]], `${write}`);
+    for (const { code } of errors) assert.is(code, "KV:Storage:KeyTooLarge");
+  }
+});
+
+each("an error has its key as it was written", async () => {
+  for (const key of ["grüße", "a\0b", "&", ["user", 1, 2n], [true], Uint8Array.of(255, 0)]) {
+    await db.put(key, 1);
+    const error = (await failureOf(db.transaction((txn) => txn.insert(key, 2)))) as KeyExistsError;
+    assert.equal(error.userKey, key);
+    assert.instance(error.key, Uint8Array);
+  }
+});
+
+each("a conflict with the function's own call names the mistake", async () => {
+  for (const write of [() => db.increment("k"), () => db.transaction((txn) => txn.put("k", 1))]) {
+    const error = await failureOf(db.transaction((txn) => txn.put("k", 0).then<unknown>(write)));
+    assert.is(error.code, "KV:Storage:WriteConflict");
+    assert.match(error.message, MISTAKE);
+    assert.match(String(error.stack), MISTAKE);
+  }
+});
+
+each("a wait for the lock of the own transaction names the mistake", async () => {
+  const hasty = { pessimistic: true, lockWaitMs: 0, ttlSeconds: 0 };
+  const nested = async (txn: Txn) => {
+    await txn.put("held", 0);
+    assert.match((await failureOf(db.put("held", 1, hasty))).message, MISTAKE);
+    await db.transaction((inner) => inner.put("held", 1), hasty);
+  };
+  assert.match((await failureOf(db.transaction(nested, { pessimistic: true }))).message, MISTAKE);
+});
+
+each("such a call works in some runs only, or if nobody awaits it", async () => {
+  for (const times of [1, 2, 16]) {
+    assert.is(traces, 0);
+    let runs = 0;
+    await db.transaction(async (txn) => {
+      await txn.put("k", times);
+      if (runs++ < times) await db.put("k", 0);
+    });
+    assert.is(await db.get("k"), times);
+  }
+  const txn = await db.begin({ pessimistic: true });
+  await txn.put("k", 100);
+  const later = db.increment("k");
+  await txn.commit();
+  assert.is(await later, 101);
+});
+
+each("writes from elsewhere in the program are not blamed on the function", async () => {
+  const asks: (() => void)[] = [];
+  const writes = Array.from({ length: 6 }, () =>
+    new Promise<void>((ask) => asks.push(ask)).then(() => db.put("k", 1)),
+  );
+  const work = async (txn: Txn) => {
+    await txn.put("k", 0);
+    asks.pop()?.();
+    await writes.pop();
+  };
+  assert.not.match((await failureOf(db.transaction(work, { retry: 5 }))).message, MISTAKE);
+  assert.is(traces, 1);
+});
+
+test.run();
