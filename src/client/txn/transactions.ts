@@ -19,6 +19,7 @@ import { isRetryable, WriteConflictError } from "./errors.js";
 import { LockResolver } from "./lock/resolver.js";
 import { OpenTransaction } from "./open_transaction.js";
 import { HotKeys } from "./order/hot_keys.js";
+import { explainFailure, type Suspect } from "./order/own_calls.js";
 import { TxnPairs } from "./single/pairs.js";
 import { Snapshot } from "./snapshot.js";
 import { Transaction } from "./transaction.js";
@@ -91,6 +92,7 @@ export class Transactions {
     const retry = options.retry ?? RETRIES_DEFAULT;
     const { parts } = this.#context;
     let turn: { readonly key: Uint8Array; readonly end: () => void } | undefined;
+    let suspect: Suspect | undefined;
     try {
       for (let count = 0; ; count++) {
         const beganMs = parts.time.nowMs();
@@ -100,14 +102,18 @@ export class Transactions {
         );
         const txn = new Transaction(open, parts, coding);
         try {
-          const result = await work(txn);
+          const result = await (suspect?.follow(txn.startTs, () => work(txn)) ?? work(txn));
           await (txn.state === "active" ? txn.commit() : open.awaitCommit());
           return result;
         } catch (error) {
           await txn.rollback();
-          if (txn.state !== "rolledBack" || !isRetryable(error) || count >= retry) throw error;
-          const runMs = parts.time.nowMs() - beganMs;
           const key = error instanceof WriteConflictError && parts.mode.toWire(error.key);
+          suspect = key ? this.#context.ownCalls.suspect(key, suspect) : undefined;
+          explainFailure(error, txn.startTs, suspect);
+          if (txn.state !== "rolledBack" || !isRetryable(error) || count >= retry) throw error;
+          // No pause helps a function that is in its own way.
+          if (suspect?.isProven) continue;
+          const runMs = parts.time.nowMs() - beganMs;
           // The queue keeps apart the transactions of this client, and the pause those of others.
           if (!key || count > 0) await this.#pause(count, options);
           if (!key || (turn !== undefined && equalBytes(turn.key, key))) continue;
