@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import { EMPTY_BYTES, equalBytes, errorMessage } from "../base/index.js";
 import { decodeArrayKey, type KeyPart, quoteKey } from "../codec/index.js";
 import { type ScanCall, toBytes } from "./arguments.js";
-import { ClientError } from "./errors.js";
+import { ClientError, type UserKey, userKeyOf } from "./errors.js";
 import { jsonText } from "./json_text.js";
 import type { KeyMode } from "./key_mode.js";
 import type { BytesLike, KvPair } from "./types.js";
@@ -65,10 +65,13 @@ export interface Coding<F extends Form> {
 export class UndecodableError extends ClientError {
   override readonly name: string = "UndecodableError";
   readonly key: Uint8Array;
+  /** The same key as an array or as text, if it is one. */
+  readonly userKey: UserKey;
 
   constructor(message: string, key: Uint8Array, cause: unknown) {
     super("RUTILE:Client:Undecodable", message, { cause });
     this.key = key;
+    this.userKey = userKeyOf(key);
   }
 }
 

@@ -9,7 +9,7 @@ export {
   type ValuesForm,
 } from "./coding.js";
 export type { ClientPorts } from "./connect.js";
-export { ClientError } from "./errors.js";
+export { ClientError, type UserKey } from "./errors.js";
 export type { AnyLogger } from "./logger.js";
 export type { BackupOptions, BackupResult } from "./options/backup.js";
 export type { ConnectOptions, ConnectTarget } from "./options/connect.js";

@@ -118,6 +118,7 @@ const TABLE = {
     timestamp:      ["oo  .  ...   .     .       .    .     .     .      .....  .       .", none],
   },
   reads: {
+    count:          ["oo  .  ooo   o     .       .    r     r     .      .....  .       r", range],
     ttl:            ["oo  .  rrr   .     .       .    r     r     .      .....  .       r", key],
     get:            ["oo  .  rrr   .     r       .    r     r     .      .....  .       r", key],
     batchGet:       ["oo  .  rrr   r     r       .    r     r     .      .....  .       r", keys],
@@ -131,6 +132,10 @@ const TABLE = {
     insert:         ["oo  o  rrr   .     .       .    r     r     .      .....  .       r", (p) => [`${p}b2`, "7"]],
     delete:         ["oo  .  rrr   .     .       .    r     r     .      .....  .       r", key],
     expire:         ["oo  r  rrr   .     .       .    r     r     .      .....  .       r", (p) => [`${p}b`, 600]],
+    batchPut:       ["oo  o  rrr   r     .       .    r     r     .      .....  .       r", pairs],
+    increment:      ["oo  o  rrr   .     .       .    r     r     .      .....  .       r", pair],
+    batchDelete:    ["oo  .  rrr   r     .       .    r     r     .      .....  .       r", keys],
+    deleteRange:    ["oo  .  ooo   o     .       .    r     r     .      .....  .       r", range],
     commit:         ["oo  r  rrr   r     .       .    r     r     .      .....  .       r", none],
   },
 } satisfies Record<string, Rows>;
