@@ -54,7 +54,7 @@ export const LIMIT_FIELDS = {
     "256MiB",
     "1KiB",
     "64GiB",
-    "Responses that all reads share. If waiting reads ask for more, the answer is ServerIsBusy. " +
+    "Bytes of responses that all reads share. If waiting reads ask for more, the answer is ServerIsBusy. " +
       "If not set, at most 1/8 of the memory.",
   ),
   "limits.connection-buffered-size": size(

@@ -13,7 +13,8 @@ export const SHARED_FIELDS = {
   "engine.binding": oneOf(
     ENGINE_BINDINGS,
     "auto",
-    "auto = librocksdb if the library loads, else the npm package; memory keeps no data.",
+    "librocksdb = the system's library; rocksdb = the npm binding; memory = nothing is written to disk; " +
+      "auto = librocksdb if it loads, else rocksdb.",
   ),
   "engine.library": filePath("The file of librocksdb; empty = look for it."),
   "security.redact-info-log": bool(false, "Whether the log shows ? instead of keys."),

@@ -127,7 +127,7 @@ export const TIKV_FIELDS = {
     "256MiB",
     "1MiB",
     "64GiB",
-    "Most memory for those ranges. If not set, at most 1/16 of the memory.",
+    "Most memory for the cached key ranges. If not set, at most 1/16 of the memory.",
   ),
   "rocksdb.defaultcf.write-buffer-size": size(
     "128MiB",
@@ -154,7 +154,7 @@ export const TIKV_FIELDS = {
     "Whether replicas learn up to which timestamp they may answer stale reads.",
   ),
   "resolved-ts.advance-ts-interval": online(
-    duration("20s", "10ms", "1d", "How often that timestamp advances."),
+    duration("20s", "10ms", "1d", "How often the timestamp for stale reads advances."),
   ),
   "pd.endpoints": addresses(["127.0.0.1:2379"], "PD's client addresses.", "list"),
   "pd.retry-interval": duration("300ms", "1ms", "1h", "Wait between attempts to reach PD."),

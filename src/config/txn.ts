@@ -51,11 +51,16 @@ export const TXN_FIELDS = {
       "192GiB",
       "1MiB",
       "1PiB",
-      "Above it a share of the writes is refused (ServerIsBusy), which grows up to the hard limit.",
+      "Bytes awaiting compaction above which a growing share of writes is refused (ServerIsBusy).",
     ),
   ),
   "storage.flow-control.hard-pending-compaction-bytes-limit": online(
-    size("1TiB", "1MiB", "1PiB", "Above it all writes are refused, except those that free space."),
+    size(
+      "1TiB",
+      "1MiB",
+      "1PiB",
+      "Bytes awaiting compaction above which all writes are refused, except those that free space.",
+    ),
   ),
   "pessimistic-txn.wait-for-lock-timeout": online(
     duration(

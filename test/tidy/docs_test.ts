@@ -98,13 +98,16 @@ test("comments refer to pages and headings that exist", () => {
   assert.is(problems.join("\n"), "");
 });
 
-test("the README has every page in its table, and leaves figures to the page on performance", () => {
+test("the README has every page in its table, and takes its figures from the page on performance", () => {
   const readme = textOf("README.md");
   const lost = filesBelow("docs", ".md").filter((page) => !readme.includes(`](${page}) |`));
   assert.is(lost.join("\n"), "");
   const speed = readme.split("\n## ").find((part) => part.startsWith("Speed\n")) ?? "";
   assert.match(speed, "](docs/performance.md)");
-  assert.not.match(speed, /\d/, "a measured figure stands once");
+  const figures = speed.match(/(?<=\| )\d[^|]*(?= \|)/g) ?? [];
+  assert.ok(figures.length > 0, "the README has headline figures");
+  const measured = textOf("docs/performance.md");
+  assert.is(figures.filter((figure) => !measured.includes(`| ${figure} |`)).join("\n"), "");
 });
 
 test("npm scripts exist", () => {
