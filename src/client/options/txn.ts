@@ -2,6 +2,7 @@
 import { MIB } from "../../base/index.js";
 import { CLIENT_DEFAULTS, type Complete, type GivenOptions } from "../options.js";
 import type { OperationOptions } from "../types.js";
+import type { Lock } from "./lock.js";
 
 /**
  * How thoroughly prewrites check the transaction's assertions about keys: "fast" only where the
@@ -124,6 +125,8 @@ export interface BeginOptions {
   readonly isolation?: IsolationName;
   readonly assertions?: AssertionLevelName;
   readonly lockWaitMs?: number;
+  /** The transaction commits only while this lock is held; otherwise it throws LockLost. */
+  readonly lock?: Lock;
   /** Ends each operation of the transaction, the commit included. */
   readonly signal?: AbortSignal;
   /** Longest time for each operation of the transaction that names none itself, ms. */

@@ -6,6 +6,7 @@ import type { Coding, Form } from "../coding.js";
 import type { ClientParts } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import { checkOptions, NO_EXPIRY, NO_RANGE, OF_SNAPSHOT, WITH_VALUES } from "../option_rules.js";
+import type { Lock } from "../options/lock.js";
 import {
   type BeginOptions,
   RETRIES_DEFAULT,
@@ -16,6 +17,7 @@ import { BACKOFFS, backoffMs } from "../region/backoff.js";
 import type { OperationOptions } from "../types.js";
 import { TxnClientContext } from "./context.js";
 import { isRetryable, WriteConflictError } from "./errors.js";
+import { type Guard, splitGuard } from "./isolation/guard.js";
 import { LockResolver } from "./lock/resolver.js";
 import { OpenTransaction } from "./open_transaction.js";
 import { HotKeys } from "./order/hot_keys.js";
@@ -25,6 +27,8 @@ import { Snapshot } from "./snapshot.js";
 import { Transaction } from "./transaction.js";
 
 export class Transactions {
+  /** The locks that the option `lock` accepts. */
+  readonly guards = new WeakMap<Lock, Guard>();
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #hotKeys: HotKeys;
@@ -68,26 +72,29 @@ export class Transactions {
   }
 
   /** Begins a transaction. */
-  async begin<F extends Form>(coding: Coding<F>, options: BeginOptions): Promise<Transaction<F>> {
-    return new Transaction(await this.#open(options), this.#context.parts, coding);
+  async begin<F extends Form>(coding: Coding<F>, given: BeginOptions): Promise<Transaction<F>> {
+    const { guard, options } = splitGuard(given, this.guards);
+    return new Transaction(await this.#open(options, guard), this.#context.parts, coding);
   }
 
-  async #open(options: BeginOptions, hotKeys?: HotKeys): Promise<OpenTransaction> {
+  async #open(options: BeginOptions, guard?: Guard, hotKeys?: HotKeys): Promise<OpenTransaction> {
     checkOptions(options, NO_EXPIRY, NO_RANGE, WITH_VALUES);
     if (this.#closed !== undefined)
       throw new ClientError("RUTILE:Client:Closed", "the client was closed");
+    guard?.check();
     const startTs = await this.timestamp(options);
-    return new OpenTransaction(startTs, options, this.#context, this.#resolver, hotKeys);
+    return new OpenTransaction(startTs, options, this.#context, this.#resolver, hotKeys, guard);
   }
 
   /** Runs `work` in a transaction and commits it; see TxnClient.transaction(). */
   async run<F extends Form, T>(
     coding: Coding<F>,
     work: (txn: Transaction<F>) => Promise<T>,
-    options: TransactionOptions,
+    given: TransactionOptions,
   ): Promise<T> {
     const problem = problemOf("the work", work, FUNCTION);
     if (problem !== undefined) throw invalidArgument(problem);
+    const { guard, options } = splitGuard(given, this.guards);
     checkOptions(options);
     const retry = options.retry ?? RETRIES_DEFAULT;
     const { parts } = this.#context;
@@ -98,6 +105,7 @@ export class Transactions {
         const beganMs = parts.time.nowMs();
         const open = await this.#open(
           options,
+          guard,
           count === 0 && retry > 0 ? this.#hotKeys : undefined,
         );
         const txn = new Transaction(open, parts, coding);
@@ -124,6 +132,25 @@ export class Transactions {
       }
     } finally {
       turn?.end();
+    }
+  }
+
+  /**
+   * Runs `work` once and commits it, without queueing behind the other commits of the client. It is for
+   * small transactions that have a deadline; the caller bounds their number.
+   */
+  async runAhead<F extends Form, T>(
+    coding: Coding<F>,
+    signal: AbortSignal,
+    work: (txn: Transaction<F>) => Promise<T>,
+  ): Promise<T> {
+    const open = await this.#open({ isolation: "snapshot", signal });
+    try {
+      const result = await work(new Transaction(open, this.#context.parts, coding));
+      await open.commit({}, true);
+      return result;
+    } finally {
+      await open.rollback();
     }
   }
 

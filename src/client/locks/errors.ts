@@ -1,0 +1,39 @@
+/** The errors of locks, and which failures a waiter outlasts. */
+import type { ErrorCode } from "../../base/index.js";
+import { ClientError } from "../errors.js";
+import { isRetryable } from "../txn/errors.js";
+
+/** A lock of lock() is no longer held. A transaction that throws this is not committed. */
+export class LockLostError extends ClientError {
+  override readonly name = "LockLostError";
+
+  constructor(lockName: string, why: string, cause?: unknown) {
+    super("RUTILE:Client:LockLost", `the lock ${lockName} ${why}`, { cause });
+  }
+}
+
+const PASSING: readonly ErrorCode[] = [
+  "KV:Storage:KeyIsLocked",
+  "RUTILE:Client:CommitUndetermined",
+  "RUTILE:Client:GcTooEarly",
+  "RUTILE:Client:LockTimeout",
+  "RUTILE:Client:PdUnavailable",
+  "RUTILE:Client:RegionUnavailable",
+  "RUTILE:Client:StoreUnavailable",
+  "RUTILE:Client:Timeout",
+  "RUTILE:Client:TooManyPending",
+  "RUTILE:Client:WatchTooOld",
+];
+
+/** Returns whether a failure may end without anybody's help. */
+export function isPassing(error: unknown): boolean {
+  return isRetryable(error) || (error instanceof ClientError && PASSING.includes(error.code));
+}
+
+/** Replaces the refusal of an expiry, whose advice a caller of lock() cannot follow. */
+export function forCaller(cause: unknown): unknown {
+  const isRefusal = cause instanceof ClientError && cause.code === "RUTILE:Client:Refused";
+  if (!isRefusal || !cause.message.includes("a value that expires")) return cause;
+  const text = "lock() needs keys that expire, which TiKV and Rutile before 0.3.0 do not have";
+  return new ClientError(cause.code, text, { cause, remedy: "Use Rutile 0.3.0 or later." });
+}

@@ -1,0 +1,86 @@
+/** Holds a lock: renews it, and gives it up by its own clock. Its timers do not keep the process alive. */
+import { setMaxListeners } from "node:events";
+import { utf8Decode } from "../../base/index.js";
+import type { KeyMode } from "../key_mode.js";
+import type { Guard } from "../txn/isolation/guard.js";
+import type { Claim, Taken } from "./claim.js";
+import { LockLostError } from "./errors.js";
+import { renewalMs, retryMs, trustMs } from "./times.js";
+
+const GONE = "was taken by another, or its keys were deleted";
+
+export class Holder implements Guard {
+  readonly key: Uint8Array;
+  readonly #claim: Claim;
+  readonly #token: bigint;
+  readonly #ended = new AbortController();
+  #untilMs = 0;
+  /** Of the latest renewal, if that has failed. */
+  #failure: unknown;
+  #cancelEnd: (() => void) | undefined;
+  #cancelRenewal: (() => void) | undefined;
+
+  constructor(claim: Claim, { sentMs, token }: Taken, mode: KeyMode) {
+    this.key = mode.toWire(claim.keys.token);
+    this.#claim = claim;
+    this.#token = token;
+    setMaxListeners(0, this.#ended.signal);
+    this.#trustFrom(sentMs);
+  }
+
+  /** After a stall of the process, other code can run before the timer does. */
+  get signal(): AbortSignal {
+    if (this.#claim.time.nowMs() >= this.#untilMs) this.#runOut();
+    return this.#ended.signal;
+  }
+
+  check(): void {
+    this.signal.throwIfAborted();
+  }
+
+  confirm(value: Uint8Array | undefined): void {
+    if (value === undefined || utf8Decode(value) !== `"${this.#token}"`) this.end(GONE);
+    this.check();
+  }
+
+  /** Stops the renewals and aborts the signal. */
+  end(why: string, cause?: unknown): void {
+    if (this.#ended.signal.aborted) return;
+    this.#cancelEnd?.();
+    this.#cancelRenewal?.();
+    this.#ended.abort(new LockLostError(this.#claim.keys.shown, why, cause));
+  }
+
+  #runOut(): void {
+    this.end(`was not renewed in time (ttlSeconds is ${this.#claim.ttlSeconds})`, this.#failure);
+  }
+
+  #trustFrom(sentMs: number): void {
+    const { ttlSeconds } = this.#claim;
+    this.#failure = undefined;
+    this.#untilMs = sentMs + trustMs(ttlSeconds);
+    this.#cancelEnd?.();
+    this.#cancelEnd = this.#at(this.#untilMs, () => this.#runOut());
+    this.#cancelRenewal = this.#at(sentMs + renewalMs(ttlSeconds), () => void this.#renew(0));
+  }
+
+  /** A renewal with an unknown outcome gains no time, like one that has failed. */
+  async #renew(failures: number): Promise<void> {
+    const { time, ttlSeconds } = this.#claim;
+    try {
+      const sentMs = await this.#claim.renew(this.signal);
+      if (sentMs === undefined) this.end(GONE);
+      else if (!this.signal.aborted) this.#trustFrom(sentMs);
+    } catch (error) {
+      if (this.signal.aborted) return;
+      this.#failure = error;
+      const dueMs = time.nowMs() + retryMs(ttlSeconds, failures, time.random());
+      this.#cancelRenewal = this.#at(dueMs, () => void this.#renew(failures + 1));
+    }
+  }
+
+  #at(dueMs: number, callback: () => void): () => void {
+    const { time } = this.#claim;
+    return time.after(Math.max(0, dueMs - time.nowMs()), callback, true);
+  }
+}

@@ -1,0 +1,144 @@
+/** The locks of one client: leads each from the wait to the release, and ends them with the client. */
+import { setMaxListeners } from "node:events";
+import { ClientError } from "../errors.js";
+import type { AcquireOptions, Lock } from "../options/lock.js";
+import { UNDO_WAIT_MS } from "../options/txn.js";
+import type { TxnClientContext } from "../txn/context.js";
+import type { Transactions } from "../txn/transactions.js";
+import type { KeyLike } from "../types.js";
+import { Watches } from "../watch/watches.js";
+import { checkAcquireOptions, toLockKeys } from "./arguments.js";
+import { Claim, type Taken } from "./claim.js";
+import { isPassing } from "./errors.js";
+import { Holder } from "./holder.js";
+import { Sightings } from "./sightings.js";
+import { TTL_DEFAULT_SECONDS } from "./times.js";
+import { Waiter } from "./waiter.js";
+
+export class Locks {
+  readonly #transactions: Transactions;
+  readonly #context: TxnClientContext;
+  /** Not those of the client, which follow raw pairs after connect(). */
+  readonly #watches: Watches;
+  readonly #sightings = new Sightings();
+  /** The claims that wait, hold or leave, each with the way to end it. */
+  readonly #open = new Map<Claim, ((reason: ClientError) => void) | undefined>();
+  /** Fires when the client is closing and the last claim has left. */
+  readonly #drained = new AbortController();
+  #closedBy: ClientError | undefined;
+
+  constructor(transactions: Transactions) {
+    this.#transactions = transactions;
+    this.#context = transactions.machinery.context;
+    this.#watches = new Watches(transactions);
+    const { closing } = this.#context;
+    closing.addEventListener("abort", () => this.#endAll(closing.reason));
+  }
+
+  /** Whether close() has nothing to do. */
+  get isIdle(): boolean {
+    return this.#open.size === 0;
+  }
+
+  /** See Client.lock(). */
+  async acquire(name: KeyLike, options: AcquireOptions): Promise<Lock> {
+    const keys = toLockKeys(this.#context.parts.mode, name);
+    checkAcquireOptions(options);
+    this.#checkOpen();
+    if (this.#open.size >= this.#context.options.pendingMax) {
+      const text = `this client holds or waits for ${this.#open.size} locks`;
+      throw new ClientError("RUTILE:Client:TooManyPending", text);
+    }
+    const { signal, timeoutMs, ttlSeconds } = options;
+    if (signal instanceof EventTarget) setMaxListeners(0, signal);
+    const claim = new Claim(this.#transactions, keys, ttlSeconds ?? TTL_DEFAULT_SECONDS);
+    const waiter = new Waiter(claim, this.#watches, this.#sightings);
+    this.#open.set(claim, (reason) => waiter.end(reason));
+    try {
+      const taken = await waiter.wait(timeoutMs ?? Infinity, signal);
+      this.#checkOpen();
+      return this.#hold(claim, taken);
+    } catch (error) {
+      await this.#leave(claim, UNDO_WAIT_MS);
+      throw error;
+    }
+  }
+
+  /** Ends all waits and releases all locks. It waits at most closeTimeoutMs for the stores. */
+  async close(): Promise<void> {
+    const { options, parts } = this.#context;
+    this.#endAll();
+    if (!this.isIdle) await parts.time.sleep(options.closeTimeoutMs, [this.#drained.signal]);
+  }
+
+  #checkOpen(): void {
+    if (this.#closedBy !== undefined) throw this.#closedBy;
+  }
+
+  #endAll(reason?: unknown): void {
+    if (reason instanceof ClientError) this.#closedBy ??= reason;
+    this.#closedBy ??= new ClientError("RUTILE:Client:Closed", "the client was closed");
+    for (const end of [...this.#open.values()]) end?.(this.#closedBy);
+  }
+
+  #hold(claim: Claim, taken: Taken): Lock {
+    const { options, parts } = this.#context;
+    const holder = new Holder(claim, taken, parts.mode);
+    let left: Promise<void> | undefined;
+    const release = (why: string, cause?: unknown): Promise<void> => {
+      // The order lets a listener close the client. No write is sent before the signal has aborted.
+      left ??= this.#leave(claim, options.closeTimeoutMs);
+      holder.end(why, cause);
+      return left;
+    };
+    const onEnded = (): void => {
+      if (left === undefined) this.#forget(claim);
+    };
+    this.#open.set(claim, (reason) => void release("has ended with its client", reason));
+    const { signal } = holder;
+    if (signal.aborted) onEnded();
+    signal.addEventListener("abort", onEnded);
+    const lock: Lock = {
+      token: taken.token,
+      get signal() {
+        return holder.signal;
+      },
+      release: () => release("was released"),
+      [Symbol.asyncDispose]: () => lock.release(),
+    };
+    this.#transactions.guards.set(lock, holder);
+    return lock;
+  }
+
+  /** Removes the keys of a claim. After `waitMs` it returns, and goes on in the background. */
+  #leave(claim: Claim, waitMs: number): Promise<void> {
+    const left = new AbortController();
+    this.#open.set(claim, undefined);
+    void this.#keepLeaving(claim).then(() => {
+      this.#forget(claim);
+      left.abort(null);
+    });
+    return claim.time.sleep(waitMs, [left.signal]);
+  }
+
+  /** Gives up after the lock's time, when waiters no longer need it. Never rejects. */
+  async #keepLeaving(claim: Claim): Promise<void> {
+    const { closing, options } = this.#context;
+    const untilMs = claim.time.nowMs() + claim.ttlSeconds * 1000;
+    for (let failures = 0; !closing.aborted; failures++) {
+      try {
+        return await claim.leave(closing);
+      } catch (error) {
+        if (!isPassing(error) || claim.time.nowMs() >= untilMs) {
+          return options.log.warn("a lock is left to run out", { lock: claim.keys.shown }, error);
+        }
+        await claim.pause(failures, closing);
+      }
+    }
+  }
+
+  #forget(claim: Claim): void {
+    this.#open.delete(claim);
+    if (this.#closedBy !== undefined && this.isIdle) this.#drained.abort(null);
+  }
+}

@@ -1,0 +1,20 @@
+/** Since when a client has seen the leases of others. It outlives calls, so that short waits add up. Pure. */
+import type { Lease } from "./layout.js";
+
+/** Beyond it, the lease that was not seen for the longest time is forgotten. That only lengthens a wait. */
+const SIGHTINGS_MAX = 16_384;
+
+export class Sightings {
+  readonly #sinceMs = new Map<string, number>();
+
+  /** Returns the time from which the holder of a lease, which was read before `nowMs`, has given it up. */
+  endMs({ renewed, ttlSeconds }: Lease, nowMs: number): number {
+    const sinceMs = this.#sinceMs.get(renewed) ?? nowMs;
+    this.#sinceMs.delete(renewed);
+    this.#sinceMs.set(renewed, sinceMs);
+    if (this.#sinceMs.size > SIGHTINGS_MAX) {
+      this.#sinceMs.delete(this.#sinceMs.keys().next().value as string);
+    }
+    return sinceMs + ttlSeconds * 1000;
+  }
+}

@@ -1,0 +1,30 @@
+/** The times of a lock, all derived from its `ttlSeconds`. */
+
+/** Leaves a renewal 71 s. The loss of a host can stall a call for more than 40 s. */
+export const TTL_DEFAULT_SECONDS = 90;
+export const TTL_MAX_SECONDS = 86_400;
+
+/**
+ * A lease expires so long after its time, for callers that never wait long enough to see it stand still.
+ * It must exceed each leap of PD's time, which is 30 s after a recovery.
+ */
+export const LEAP_MAX_SECONDS = 120;
+
+/** The rest allows for clocks that run at different rates, and for timers that fire late. */
+const TRUSTED_SHARE = 0.9;
+const RENEWAL_MAX_MS = 10_000;
+
+/** Returns how long a holder trusts a lease, from before it has sent it. */
+export function trustMs(ttlSeconds: number): number {
+  return ttlSeconds * 1000 * TRUSTED_SHARE;
+}
+
+/** Returns the time between two writes of a lease, or of a place in the line. */
+export function renewalMs(ttlSeconds: number): number {
+  return Math.min((ttlSeconds * 1000) / 4, RENEWAL_MAX_MS);
+}
+
+/** Returns the wait after a failure that follows `failures` others. */
+export function retryMs(ttlSeconds: number, failures: number, random: number): number {
+  return (Math.min(4 * 2 ** failures, ttlSeconds * 100, 1000) * (1 + random)) / 2;
+}

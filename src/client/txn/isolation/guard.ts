@@ -1,0 +1,32 @@
+/** The condition that the option `lock` puts on a transaction. */
+import { invalidValueText } from "../../../base/index.js";
+import { invalidArgument } from "../../errors.js";
+import { isGiven } from "../../option_rules.js";
+import type { Lock } from "../../options/lock.js";
+import type { BeginOptions } from "../../options/txn.js";
+
+/** A guard only reads its key, so the transactions that share one have no conflict over it. */
+export interface Guard {
+  /** In the form of requests. */
+  readonly key: Uint8Array;
+  /** Throws if the client knows by itself that the condition has ended. */
+  check(): void;
+  /** The same, and throws unless `value`, which the key has at commit_ts, allows the commit. */
+  confirm(value: Uint8Array | undefined): void;
+}
+
+/**
+ * Separates the option `lock` from the others. It is not among the options that all calls share, so that
+ * a call which cannot obey it refuses it. Throws InvalidArgument.
+ */
+export function splitGuard<O extends BeginOptions>(
+  given: O,
+  guards: WeakMap<Lock, Guard>,
+): { readonly options: Omit<O, "lock">; readonly guard?: Guard | undefined } {
+  if (typeof given !== "object" || given === null || !("lock" in given)) return { options: given };
+  const { lock, ...options } = given;
+  if (!isGiven(lock)) return { options };
+  const guard = guards.get(lock);
+  if (guard !== undefined) return { options, guard };
+  throw invalidArgument(invalidValueText("lock", lock, "what await lock() of this client returns"));
+}
