@@ -35,6 +35,7 @@ import type { WriteTurn } from "./compound_writes.js";
 import type { TxnClientContext } from "./context.js";
 import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError } from "./errors.js";
 import type { Entry, Expiry } from "./expiry.js";
+import type { Guard } from "./isolation/guard.js";
 import { ReadSet } from "./isolation/read_set.js";
 import { SerialCheck } from "./isolation/serial_check.js";
 import type { LockResolver } from "./lock/resolver.js";
@@ -64,6 +65,7 @@ export class OpenTransaction {
   readonly #options: BeginOptions;
   readonly #isolation: IsolationName;
   readonly #hotKeys: HotKeys | undefined;
+  readonly #guard: Guard | undefined;
   readonly #own = new UnionStore();
   readonly #snapshot: SnapshotReader;
   readonly #beganMs: number;
@@ -88,6 +90,7 @@ export class OpenTransaction {
     context: TxnClientContext,
     resolver: LockResolver,
     hotKeys?: HotKeys,
+    guard?: Guard,
   ) {
     this.startTs = startTs;
     this.isPessimistic = options.pessimistic ?? false;
@@ -97,6 +100,7 @@ export class OpenTransaction {
     const checksReads = isSerializable || (this.isPessimistic && this.#isolation === "snapshot");
     this.#reads = checksReads ? new ReadSet() : undefined;
     this.#hotKeys = hotKeys;
+    this.#guard = guard;
     // A copy: the caller may change its object for the next transaction.
     this.#options = { ...options };
     this.#context = context;
@@ -274,6 +278,7 @@ export class OpenTransaction {
       if (undone.length > 0) await this.#checkAbsent(undone, op);
       const input = this.#commitInput(options, isSingleCall);
       if (input === undefined) {
+        this.#guard?.check();
         this.#state = "committed";
         return undefined;
       }
@@ -369,13 +374,13 @@ export class OpenTransaction {
   }
 
   #serialCheck(mutations: readonly CommitMutation[]): SerialCheck | undefined {
-    const reads = this.#reads;
-    if (this.#isolation !== "serializable" || reads === undefined) return undefined;
+    const reads = this.#isolation === "serializable" ? this.#reads : this.#guard && new ReadSet();
+    if (reads === undefined) return undefined;
     // An optimistic prewrite checks each key that it locks.
     const open = reads.without(
       this.#locked?.unchanged ?? mutations.filter(leavesLock).map(({ key }) => key),
     );
-    return new SerialCheck(open, this.startTs, this.#context, this.#resolver);
+    return new SerialCheck(open, this.startTs, this.#context, this.#resolver, this.#guard);
   }
 
   /** Makes a write in its turn; a pessimistic transaction locks the key first. */

@@ -4,12 +4,15 @@
  *
  * The result lasts, because a read at commit_ts keeps every later commit above that timestamp. Two transactions
  * that have read each other's keys cannot both pass, because each has locked its keys before it took commit_ts.
+ *
+ * The guard of a transaction, whatever its isolation, is checked at the same moment.
  */
 import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { changed, checkKey, checkRange } from "./changes.js";
+import type { Guard } from "./guard.js";
 import type { OpenReads } from "./read_set.js";
 
 export class SerialCheck {
@@ -17,22 +20,27 @@ export class SerialCheck {
   readonly #startTs: bigint;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
+  readonly #guard: Guard | undefined;
 
   constructor(
     reads: OpenReads,
     startTs: bigint,
     context: TxnClientContext,
     resolver: LockResolver,
+    guard?: Guard,
   ) {
     this.#reads = reads;
     this.#startTs = startTs;
     this.#context = context;
     this.#resolver = resolver;
+    this.#guard = guard;
   }
 
   /** Whether stores must be asked, so that no prewrite may commit by itself. */
   get needsTwoPhases(): boolean {
-    return this.#reads.keys.length > 0 || this.#reads.ranges.length > 0;
+    return (
+      this.#reads.keys.length > 0 || this.#reads.ranges.length > 0 || this.#guard !== undefined
+    );
   }
 
   /** Returns `ts`, or the last timestamp before a value expires that was read, if that is earlier. */
@@ -51,6 +59,8 @@ export class SerialCheck {
     const readerAt = (ts: bigint): SnapshotReader =>
       new SnapshotReader(ts, this.#context, this.#resolver, { ofTxn: this.#startTs });
     const times = { earlier: readerAt(this.#startTs), later: readerAt(commitTs), mode };
+    this.#guard?.check();
+    this.#guard?.confirm(await times.later.get(this.#guard.key, op));
     const checks = [
       ...keys.map((key) => () => checkKey(key, times, op)),
       ...ranges.map((range) => () => checkRange(range, times, op)),
