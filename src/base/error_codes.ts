@@ -311,6 +311,10 @@ export const ERROR_CODES = {
     cause: "The stores, or this kind of keys, have no change feed for a watch.",
     remedy: "Upgrade all stores to Rutile 0.3.0 or later; raw pairs also need API V2.",
   },
+  "RUTILE:Client:LockLost": {
+    cause: "A lock of lock() was released, was not renewed in time, or has another holder.",
+    remedy: "Stop the work that it protects, and take the lock again.",
+  },
   "RUTILE:Client:NotANumber": {
     cause: "A value that was to be incremented is no whole number, or the sum is too large.",
     remedy: "Use another key, or put a number of decimal digits within ±9,007,199,254,740,991.",

@@ -17,7 +17,9 @@ import {
   type ValuesForm,
 } from "./coding.js";
 import { invalidArgument } from "./errors.js";
+import type { Locks } from "./locks/locks.js";
 import type { BackupOptions, BackupResult, Backups } from "./options/backup.js";
+import type { AcquireOptions, Lock } from "./options/lock.js";
 import type { BeginOptions, TransactionOptions } from "./options/txn.js";
 import type { ApiVersionName } from "./options.js";
 import type { PairAccess } from "./pairs/access.js";
@@ -25,7 +27,7 @@ import { PairOperations } from "./pairs/operations.js";
 import type { Snapshot } from "./txn/snapshot.js";
 import type { Transaction } from "./txn/transaction.js";
 import type { Transactions } from "./txn/transactions.js";
-import type { BytesLike, OperationOptions } from "./types.js";
+import type { BytesLike, KeyLike, OperationOptions } from "./types.js";
 import type { WatchArguments } from "./watch/arguments.js";
 import { beginWatch, type Watch } from "./watch/watch.js";
 import type { Watches } from "./watch/watches.js";
@@ -35,6 +37,7 @@ export interface Shared {
   readonly pairs: PairAccess;
   readonly transactions: Transactions;
   readonly watches: Watches;
+  readonly locks: Locks;
   /** Only clients of open() have them. */
   readonly backups?: Backups | undefined;
   /** Throws if this client cannot use transactions. */
@@ -131,6 +134,15 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   ): Watch<NoInfer<K>, NoInfer<V>>;
   watch(...given: WatchArguments): Watch<unknown, unknown> {
     return beginWatch(this.#shared.watches, this.#coding, given);
+  }
+
+  /**
+   * Waits until this caller alone holds the lock of that name; waiters take turns. The lock renews itself
+   * until release() or close(). Give it to transactions as `{ lock }`. Throws Timeout, Aborted or Closed.
+   */
+  async lock(name: KeyLike, options: AcquireOptions = {}): Promise<Lock> {
+    this.#shared.admitTransactions();
+    return this.#shared.locks.acquire(name, options);
   }
 
   /**

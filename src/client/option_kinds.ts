@@ -24,7 +24,10 @@ import { type ClientOptions, type GivenOptions, SCAN_PAGE_MAX } from "./options.
 import type { KeyLike, PutOptions, ScanOptions } from "./types.js";
 
 /** The options of all calls. */
-export type CallOptions = PutOptions & ScanOptions<KeyLike> & LockKeysOptions & TransactionOptions;
+export type CallOptions = PutOptions &
+  ScanOptions<KeyLike> &
+  LockKeysOptions &
+  Omit<TransactionOptions, "lock">;
 
 /** arguments.ts checks ranges: it knows what a missing key means. */
 const ANYTHING: OptionKind = { expected: "", accepts: () => true };

@@ -38,6 +38,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["pairs"],
     ["raw", "txn"],
     ["watch"],
+    ["locks"],
     ["client.ts"],
     ["setup"],
     [TOP],

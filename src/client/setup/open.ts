@@ -7,6 +7,7 @@ import { BYTES } from "../coding.js";
 import { assembleParts, type Connection, newBackoffer, openConnection } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import { type KeyMode, keyModeOf } from "../key_mode.js";
+import { Locks } from "../locks/locks.js";
 import { clientOptions } from "../option_kinds.js";
 import { checkNoColumnFamily, isDefaultCf } from "../option_rules.js";
 import type { Backups } from "../options/backup.js";
@@ -199,8 +200,11 @@ function clientOn(
       );
   };
   const watches = new Watches(transactions, { parts: rawParts, gate, admit: admitWatch });
+  const locks = new Locks(transactions);
   const close = async (): Promise<void> => {
     watches.close();
+    // Without locks, transactions are refused from this very turn on.
+    if (!locks.isIdle) await locks.close();
     await transactions.close();
     closing.abort();
     hold(true);
@@ -213,7 +217,7 @@ function clientOn(
     kinds.admit("transactions");
   };
   return new Client(
-    { pairs, transactions, watches, admitTransactions, apiVersion, pd, hold, close },
+    { pairs, transactions, watches, locks, admitTransactions, apiVersion, pd, hold, close },
     BYTES,
   );
 }
@@ -247,6 +251,7 @@ function transactionalOn(
   const transactions = new Transactions(assembleParts(ports, txn, spans), txn);
   const pairs = transactions.newPairs();
   const watches = new Watches(transactions);
+  const locks = new Locks(transactions);
   const onFailure = (): void => {
     const failure = storeFailure(store?.failed.reason);
     watches.abort(failure);
@@ -258,6 +263,7 @@ function transactionalOn(
   const finish = async (): Promise<void> => {
     watches.close();
     await Promise.all([pairs.close(), backups?.close()]);
+    await locks.close();
     await transactions.close();
     disconnect();
     store?.failed.removeEventListener("abort", onFailure);
@@ -267,7 +273,18 @@ function transactionalOn(
   const close = (): Promise<void> => (closed ??= finish());
   const admitTransactions = (): void => {};
   return new Client(
-    { pairs, transactions, watches, backups, admitTransactions, apiVersion, pd, hold, close },
+    {
+      pairs,
+      transactions,
+      watches,
+      locks,
+      backups,
+      admitTransactions,
+      apiVersion,
+      pd,
+      hold,
+      close,
+    },
     BYTES,
   );
 }

@@ -229,6 +229,7 @@ const PUBLISHED = [
   "DeadlockError",
   "GcTooEarlyError",
   "KeyExistsError",
+  "LockLostError",
   "LockTimeoutError",
   "RawClient",
   "TxnAbortedError",

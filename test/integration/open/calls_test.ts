@@ -11,6 +11,7 @@ import { Client } from "../../../src/client/client.js";
 import { BYTES } from "../../../src/client/coding.js";
 import { assembleParts, connectParts } from "../../../src/client/connect.js";
 import { keyModeOf } from "../../../src/client/key_mode.js";
+import { Locks } from "../../../src/client/locks/locks.js";
 import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../../../src/client/options/txn.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import { Watches } from "../../../src/client/watch/watches.js";
@@ -64,6 +65,7 @@ async function onWire(
         {
           ...shared,
           watches: new Watches(transactions),
+          locks: new Locks(transactions),
           apiVersion: "V2",
           pd,
           hold: () => {},
