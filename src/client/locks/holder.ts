@@ -7,8 +7,6 @@ import type { Claim, Taken } from "./claim.js";
 import { LockLostError } from "./errors.js";
 import { renewalMs, retryMs, trustMs } from "./times.js";
 
-const GONE = "was taken by another, or its keys were deleted";
-
 export class Holder implements Guard {
   readonly key: Uint8Array;
   readonly #claim: Claim;
@@ -39,7 +37,7 @@ export class Holder implements Guard {
   }
 
   confirm(value: Uint8Array | undefined): void {
-    if (value === undefined || utf8Decode(value) !== `"${this.#token}"`) this.end(GONE);
+    if (value === undefined || utf8Decode(value) !== `"${this.#token}"`) this.#onGone();
     this.check();
   }
 
@@ -49,6 +47,11 @@ export class Holder implements Guard {
     this.#cancelEnd?.();
     this.#cancelRenewal?.();
     this.#ended.abort(new LockLostError(this.#claim.keys.shown, why, cause));
+  }
+
+  /** If the time has run out too, that is the cause. */
+  #onGone(): void {
+    if (!this.signal.aborted) this.end("was taken by another, or its keys were deleted");
   }
 
   #runOut(): void {
@@ -69,7 +72,7 @@ export class Holder implements Guard {
     const { time, ttlSeconds } = this.#claim;
     try {
       const sentMs = await this.#claim.renew(this.signal);
-      if (sentMs === undefined) this.end(GONE);
+      if (sentMs === undefined) this.#onGone();
       else if (!this.signal.aborted) this.#trustFrom(sentMs);
     } catch (error) {
       if (this.signal.aborted) return;
