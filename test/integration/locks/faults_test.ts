@@ -1,0 +1,196 @@
+/**
+ * Locks on a real store, with clients whose clocks and requests the test controls.
+ *
+ * @seconds 4
+ */
+import { readFileSync } from "node:fs";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { TEXT } from "../../../src/client/coding.js";
+import { assembleParts, connectParts } from "../../../src/client/connect.js";
+import { Locks } from "../../../src/client/locks/locks.js";
+import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
+import { WINDOW_CALLS } from "../../../src/client/txn/order/window.js";
+import { Transactions } from "../../../src/client/txn/transactions.js";
+import { tsPhysical } from "../../../src/codec/index.js";
+import { type Client, connect, open } from "../../../src/open/index.js";
+import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
+import { eventually } from "../../support/eventually.js";
+import { FakeTimers } from "../../support/time/fake_timers.js";
+import { HeldClock } from "../../support/time/held_clock.js";
+import { startTxnCluster, Wire } from "../../support/txn/cluster.js";
+
+const OPTIONS = { ...PATIENT, ...NO_DEADLINES };
+const ONCE = { timeoutMs: 0 };
+const pdClock = new HeldClock();
+let started: Awaited<ReturnType<typeof startTxnCluster>>;
+let db: Client;
+
+test.before(async () => {
+  started = await startTxnCluster({ nowMs: pdClock.nowMs });
+  db = await open(started.cluster.pdEndpoints, OPTIONS);
+});
+test.after(() => db.close().then(started.stop));
+
+/** Returns a client whose clock and timers stand still until the test lets time pass. */
+async function newUser(config = {}) {
+  const { pdEndpoints } = started.cluster;
+  const options = { ...TXN_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints, ...config };
+  const real = await connectParts(options, "txn");
+  const [wire, timers] = [new Wire(), new FakeTimers()];
+  let nowMs = 0;
+  const time = { ...real.time, nowMs: () => nowMs, after: timers.after.bind(timers) };
+  const { openFeed } = real.rpc;
+  const rpc = { ...wire.over(real.rpc), ...(openFeed && { openFeed: openFeed.bind(real.rpc) }) };
+  const mode = { ...real.mode, arrayKeys: "found" } as const;
+  const transactions = new Transactions(
+    assembleParts({ ...real, mode, rpc, time }, options),
+    options,
+  );
+  const locks = new Locks(transactions);
+  const pass = (seconds: number): void => {
+    nowMs += seconds * 1000;
+    timers.advance(seconds * 1000);
+  };
+  const close = async (): Promise<void> => {
+    await locks.close();
+    await transactions.close();
+    real.rpc.close();
+    real.pd.close();
+  };
+  return { locks, pass, transactions, wire, [Symbol.asyncDispose]: close };
+}
+
+async function leap(seconds: number): Promise<void> {
+  pdClock.advance(seconds * 1000);
+  await eventually("PD follows", async () => tsPhysical(await db.timestamp()) >= pdClock.nowMs());
+}
+
+function keysOf(name: string, ...rest: string[]) {
+  return ["rutile", "lock", Buffer.from(name), ...rest];
+}
+
+test("a leap of PD's time frees no lock, and a client's short waits add up", async () => {
+  await using holder = await newUser();
+  await using other = await newUser();
+  for (const name of ["leap", "old"]) await holder.locks.acquire(name, { ttlSeconds: 10 });
+  await leap(40);
+  for (const seconds of [9, 1]) {
+    assert.match(await rejection(other.locks.acquire("leap", ONCE)), "Timeout");
+    other.pass(seconds);
+  }
+  await other.locks.acquire("leap", ONCE);
+  await leap(1000);
+  await other.locks.acquire("old", ONCE);
+});
+
+test("the default outlasts a renewal of 60 s, whose time counts from before it was sent", async () => {
+  await using user = await newUser();
+  const { signal } = await user.locks.acquire("slow", {});
+  let resume = (): void => {};
+  user.wire.answer("Prewrite", () => {
+    user.pass(60);
+    user.wire.after = () => {};
+    user.wire.before = () => stalled;
+  });
+  const stalled = new Promise<void>((resolve) => (resume = resolve));
+  const gets = user.wire.sent("Get");
+  user.pass(10);
+  await eventually("the next renewal begins", () => {
+    user.pass(0);
+    return user.wire.sent("Get") > gets + 1;
+  });
+  const aborted = [15, 10].map((seconds) => {
+    user.pass(seconds);
+    return signal.aborted;
+  });
+  resume();
+  assert.equal(aborted, [false, true]);
+});
+
+test("a release wakes a waiter whose timers never fire", async () => {
+  await using user = await newUser();
+  const lock = await db.lock("wake");
+  const looks = (): number => user.wire.of("Scan").filter(({ reverse }) => reverse).length;
+  const waiting = user.locks.acquire("wake", {});
+  await eventually("it waits", () => looks() >= 2);
+  await lock.release();
+  await waiting;
+  assert.is(looks(), 3);
+});
+
+test("a renewal passes guarded commits that fill the client's window", async () => {
+  await using user = await newUser();
+  const lock = await user.locks.acquire("busy", {});
+  const lease = () => db.text.get(keysOf("busy", "lease"));
+  const before = await lease();
+  let resume = (): void => {};
+  const stalled = new Promise<void>((resolve) => (resume = resolve));
+  user.wire.before = (command) => (command === "Commit" ? stalled : undefined);
+  const writes = Array.from({ length: WINDOW_CALLS + 20 }, (_, i) =>
+    user.transactions.run(TEXT, (txn) => txn.put(`busy${i}`, ""), { lock }),
+  );
+  await eventually("the window is full", () => user.wire.sent("Commit") >= WINDOW_CALLS);
+  user.pass(10);
+  await eventually("it is renewed", async () => (await lease()) !== before);
+  resume();
+  await Promise.all(writes);
+});
+
+test("a call finds its own lock after an unknown outcome", async () => {
+  await using user = await newUser({ retryBudgetMs: 0 });
+  user.wire.unanswered.add("Prewrite");
+  user.wire.before = () => {
+    if (user.wire.sent("Scan") > 1) user.wire.unanswered.clear();
+  };
+  const lock = await user.locks.acquire("unknown", ONCE);
+  assert.is(await db.json.get(keysOf("unknown", "token")), `${lock.token}`);
+});
+
+test("a call that has given up is not made the holder by its late request", async () => {
+  await using user = await newUser();
+  const stopping = new AbortController();
+  user.wire.lost.add("Prewrite");
+  user.wire.before = (command) => {
+    if (stopping.signal.aborted) user.wire.lost.clear();
+    else if (command === "Prewrite") stopping.abort();
+  };
+  assert.match(await rejection(user.locks.acquire("late", { signal: stopping.signal })), "Aborted");
+  await eventually("it has left", () => user.locks.isIdle);
+  assert.is((await Promise.all(user.wire.late.map((deliver) => deliver()))).length, 1);
+  assert.is(await db.count({ prefix: keysOf("late") }), 0);
+});
+
+test("connect() has locks where it has transactions, and stores without expiry are refused", async () => {
+  await using client = await connect(started.cluster.pdEndpoints, OPTIONS);
+  await Promise.all([1, 2, 3].map(async () => (await client.lock("connect")).release()));
+  await using raw = await connect(started.cluster.pdEndpoints, OPTIONS);
+  await raw.get("k");
+  assert.match(await rejection(raw.lock("connect")), "ApiVersionNotMatched");
+  await using user = await newUser();
+  user.wire.answer("Get", (response) => void Object.assign(response, { keepsExpiry: false }));
+  assert.match(await rejection(user.locks.acquire("tikv", {})), /Refused: lock\(\) needs/);
+});
+
+test("the stored layout is that of the fixture, whose holder and waiter are respected", async () => {
+  const file = new URL("../../../../../test/fixtures/locks/layout_1.tsv", import.meta.url);
+  const rows = readFileSync(file, "utf8")
+    .trim()
+    .split("\n")
+    .map((line) => line.split("\t") as [string, string]);
+  await db.batchPut(rows.map(([key, value]) => ({ key: Buffer.from(key, "hex"), value })));
+  await using user = await newUser();
+  const attempt = () => rejection(user.locks.acquire("leader", ONCE));
+  assert.match(await attempt(), "Timeout");
+  user.pass(90);
+  assert.match(await attempt(), "Timeout");
+  await db.delete([...keysOf("leader", "line"), 2n]);
+  const { token } = await user.locks.acquire("leader", ONCE);
+  for (const [key, value] of rows.slice(0, 2)) {
+    assert.is(await db.text.get(Buffer.from(key, "hex")), value.replaceAll('"1"', `"${token}"`));
+  }
+  await db.json.put(keysOf("junk", "lease"), 5);
+  assert.match(await rejection(db.lock("junk")), /Undecodable.*no lease/);
+});
+
+test.run();

@@ -1,0 +1,59 @@
+/** Bugs of the client's locks. */
+import type { Bug } from "./bug.js";
+
+export const LOCK_BUGS: readonly Bug[] = [
+  {
+    name: "lock_taken_too_soon",
+    what: "a waiter takes a lock after a fifth of its holder's time",
+    file: "src/client/locks/sightings.ts",
+    edits: [{ find: "ttlSeconds * 1000", replace: "ttlSeconds * 200" }],
+    workload: "locks",
+  },
+  {
+    name: "lock_trusts_pd_time",
+    what: "a lease expires by PD's time, without a margin for its leaps",
+    file: "src/client/locks/claim.ts",
+    edits: [{ find: "ttlSeconds + LEAP_MAX_SECONDS", replace: "ttlSeconds" }],
+    workload: "locks",
+  },
+  {
+    name: "lock_counts_from_answer",
+    what: "a holder counts its time from the answer to a renewal",
+    file: "src/client/locks/holder.ts",
+    edits: [
+      {
+        find: "sentMs + trustMs(ttlSeconds)",
+        replace: "this.#claim.time.nowMs() + trustMs(ttlSeconds)",
+      },
+    ],
+    workload: "locks",
+  },
+  {
+    name: "lock_guard_trusts_clock",
+    what: "a guarded commit asks only the holder's clock",
+    file: "src/client/txn/isolation/serial_check.ts",
+    edits: [{ find: "this.#guard?.confirm(", replace: "void (" }],
+    workload: "locks",
+  },
+  {
+    name: "lock_release_of_another",
+    what: "a release deletes the lease without a look at its owner",
+    file: "src/client/locks/claim.ts",
+    edits: [{ find: "!this.#owns(await readLease(txn, keys.lease))", replace: "false" }],
+    workload: "locks",
+  },
+  {
+    name: "lock_line_ignored",
+    what: "a waiter passes those ahead of it",
+    file: "src/client/locks/claim.ts",
+    edits: [{ find: "ahead !== undefined", replace: "false" }],
+    workload: "locks",
+  },
+  {
+    name: "lock_leaves_without_fence",
+    what: "a call that gives up lets its late request take the lock",
+    file: "src/client/locks/claim.ts",
+    edits: [{ find: "await txn.lockKeys([keys.lease]);", replace: "" }],
+    workload: "locks",
+  },
+];

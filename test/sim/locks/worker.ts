@@ -1,0 +1,150 @@
+/** A user of production's locks, whose process pauses and whose clock drifts or stands still. */
+import type { Prng } from "../../../src/base/index.js";
+import { TEXT } from "../../../src/client/coding.js";
+import { partsOver } from "../../../src/client/connect.js";
+import {
+  ClientError,
+  type ClientTime,
+  CommitUndeterminedError,
+  type Lock,
+  LockLostError,
+  type TextForm,
+  type Transaction,
+} from "../../../src/client/index.js";
+import { Locks } from "../../../src/client/locks/locks.js";
+import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
+import { Transactions } from "../../../src/client/txn/transactions.js";
+import type { SimCluster } from "../cluster/cluster.js";
+import { withOpenFeed } from "../feed/watchers.js";
+import type { SimHost } from "../machine/host.js";
+import { clientConfig } from "../txn/client.js";
+import { LISTS } from "../txn/keys.js";
+import { clientPorts } from "../txn/ports.js";
+import type { StepWorker } from "../workload/steps.js";
+import { NAMES } from "./keys.js";
+import type { LockModel, Tenure } from "./model.js";
+
+const DRIFTS_PPM = [-40_000, 0, 40_000];
+/** PD's time leaps by more than the time of any lock, while one is held. */
+const PD_LEAP_MS = 5_000;
+const FATES = [
+  "brief",
+  "brief",
+  "brief",
+  "brief",
+  "long",
+  "paused",
+  "paused",
+  "suspended",
+] as const;
+
+export class LockWorker implements StepWorker {
+  readonly locks: Locks;
+  readonly transactions: Transactions;
+  readonly sleep: (ms: number) => Promise<void>;
+  /** While it is set, the clock shows this time and nothing is renewed, as on a suspended machine. */
+  private frozenMs: number | undefined;
+
+  constructor(
+    private readonly cluster: SimCluster,
+    private readonly host: SimHost,
+    private readonly prng: Prng,
+    private readonly model: LockModel,
+  ) {
+    const ports = clientPorts(cluster, host, prng, "txn");
+    const time: ClientTime = {
+      ...ports.time,
+      nowMs: () => this.frozenMs ?? ports.time.nowMs(),
+      after: (ms, callback, isUpkeep) =>
+        host.after(ms, () => {
+          if (!isUpkeep || this.frozenMs === undefined) callback();
+        }),
+    };
+    const options = {
+      ...TXN_CLIENT_DEFAULTS,
+      ...clientConfig(cluster.deps.options),
+      ...{ pdEndpoints: [], onePc: prng.ratio(3, 4), asyncCommit: prng.ratio(3, 4) },
+      // A small budget leaves the outcomes of many commits unknown.
+      retryBudgetMs: prng.pick([100, 15_000]),
+    };
+    const mode = { ...ports.mode, arrayKeys: "found" } as const;
+    const rpc = withOpenFeed(ports.rpc, cluster, host);
+    this.transactions = new Transactions(
+      partsOver({ ...ports, mode, rpc, time }, options),
+      options,
+    );
+    this.locks = new Locks(this.transactions);
+    this.sleep = (ms) => time.sleep(ms, []);
+  }
+
+  async anything(): Promise<boolean> {
+    const { host, model, prng } = this;
+    host.setRatePpm(prng.pick(DRIFTS_PPM));
+    const name = prng.pick(NAMES);
+    const ttlSeconds = prng.pick([1, 2, 3]);
+    const timeoutMs = prng.pick([0, prng.range(1, 100), 5_000, 20_000, 20_000]);
+    if (prng.ratio(1, 8)) host.pauseAtRead(prng.below(100), ttlSeconds * 1_200_000);
+    try {
+      const lock = await this.locks.acquire(name, { timeoutMs, ttlSeconds });
+      await this.hold(name, lock, ttlSeconds * 1000);
+      return true;
+    } catch (error) {
+      const isExpected =
+        error instanceof ClientError && (timeoutMs === 0 || error.code === "RUTILE:Client:Timeout");
+      if (isExpected) model.counts.gaveUp++;
+      else model.problem ??= error;
+      return false;
+    } finally {
+      // An event that throws ends the run at once.
+      host.afterUs(0, () => model.check());
+    }
+  }
+
+  /** Every lock can be had again, whatever its users have left behind. */
+  async readAll(): Promise<boolean> {
+    for (const name of NAMES) await (await this.locks.acquire(name, {})).release();
+    return true;
+  }
+
+  private async hold(name: string, lock: Lock, ttlMs: number): Promise<void> {
+    const { cluster, host, model, prng } = this;
+    const fate = prng.pick(FATES);
+    const believes = (): boolean => fate !== "suspended" && !host.peek(() => lock.signal.aborted);
+    const tenure = { token: lock.token, fromTs: cluster.timestamps.newest, commits: [], believes };
+    model.onTaken(name, tenure);
+    if (fate === "suspended") this.frozenMs = host.monotonicMs();
+    if (fate === "paused") for (const pd of cluster.pds) pd.host.setWallSkewMs(PD_LEAP_MS);
+    if (fate === "paused") host.pauseAtRead(prng.below(40), prng.range(700, 1500) * ttlMs);
+    const untilUs = host.localUs + (fate === "brief" ? 0 : 1500 * ttlMs);
+    const keepWriting = async (list: string): Promise<void> => {
+      do {
+        await this.write(`${list}/${lock.token}`, lock, tenure);
+        await this.sleep(prng.below(fate === "brief" ? 100 : 600));
+      } while (host.localUs < untilUs && !lock.signal.aborted);
+    };
+    await Promise.all(LISTS.map(keepWriting));
+    this.frozenMs = undefined;
+    if (lock.signal.aborted) model.onLost(lock.signal.reason, fate !== "suspended");
+    // Some that have lost the lock never release it, like a process that has died.
+    if (!lock.signal.aborted || prng.ratio(1, 2)) await lock.release();
+  }
+
+  /** No other holder writes `key`, so only the guard can stop the commit. */
+  private async write(key: string, lock: Lock, { commits }: Tenure): Promise<void> {
+    const { model, prng } = this;
+    const isolation = prng.pick(["snapshot", "serializable", "readCommitted"] as const);
+    const work = async (txn: Transaction<TextForm>): Promise<bigint | undefined> => {
+      await txn.put(key, "written");
+      return txn.commit();
+    };
+    try {
+      const options = { lock, isolation, pessimistic: prng.ratio(1, 4), retry: 0 };
+      commits.push((await this.transactions.run(TEXT, work, options)) as bigint);
+      model.counts.commits++;
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error;
+      if (error instanceof LockLostError) model.counts.refused++;
+      if (error instanceof CommitUndeterminedError) model.counts.open++;
+    }
+  }
+}
