@@ -17,6 +17,7 @@
  *     --single                          runs the single calls of open(), and --late
  *     --serializable                    runs serializable transactions, and --late; odd seeds have GC
  *     --late                            delivers some requests after their repeats were answered
+ *     --locks                           runs users of lock(), and --late; odd seeds have GC
  *     --mixed                           lets each seed choose one of these workloads
  *     --bug NAME                        plants a bug; every seed is expected to pass without it
  */
@@ -45,6 +46,7 @@ const { values } = parseArgs({
     "raw-watch": { type: "boolean", default: false },
     single: { type: "boolean", default: false },
     serializable: { type: "boolean", default: false },
+    locks: { type: "boolean", default: false },
     late: { type: "boolean", default: false },
     mixed: { type: "boolean", default: false },
     bug: { type: "string" },

@@ -111,6 +111,8 @@ export interface SimOptions {
   readonly isSingle?: boolean;
   /** Whether the transactions are the serializable ones of serial/. */
   readonly isSerializable?: boolean;
+  /** Whether the clients are the users of locks/. */
+  readonly hasLocks?: boolean;
   /** Whether some requests of production's clients arrive after their repeats; see calls/late_rpc.ts. */
   readonly deliversLate?: boolean;
   /** Undefined for the plain cluster; see draw/draw.ts. */

@@ -25,6 +25,7 @@ import { CommitLog } from "./feed/model.js";
 import { feedStream } from "./feed/options.js";
 import { WatchWorkload } from "./feed/watchers.js";
 import { FeedWorkload } from "./feed/workload.js";
+import { LockWorkload } from "./locks/workload.js";
 import { SimLoop } from "./machine/loop.js";
 import { useVirtualTimers } from "./machine/timers.js";
 import { setTraps } from "./machine/traps.js";
@@ -78,6 +79,7 @@ function newWorkload(
   if (!isTxn && drawn === undefined) return new RawWorkload(cluster, options, streams);
   if (!isTxn || options.isSingle) return new CallsWorkload(cluster, hosts, prng);
   if (options.isSerializable) return new SerialWorkload(cluster, hosts, prng);
+  if (options.hasLocks) return new LockWorkload(cluster, hosts, prng);
   const hasRawKeys = drawn?.mode === "V2" && options.hasExpiry !== true;
   const txnHosts = hasRawKeys ? hosts.length >>> 1 : hosts.length;
   const Txns = options.hasExpiry === true ? ExpiryWorkload : TxnWorkload;

@@ -26,6 +26,7 @@ export interface Bug {
     | "raw-watch"
     | "single"
     | "serializable"
+    | "locks"
     | "lose";
   /** Further files whose asserts would find it before a checker does. */
   readonly quiet?: readonly string[];

@@ -25,6 +25,11 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     backup_drops_raw_keys: "API V1: raw keys that look like versions stay",
     backup_keeps_temporary_config: "PD: what lasts comes back",
   }),
+  ...inFile("integration/locks/faults", {
+    lock_counts_from_answer: "the default outlasts a renewal of 60 s",
+    lock_leaves_without_fence: "a call that has given up",
+    lock_trusts_pd_time: "a leap of PD's time frees no lock",
+  }),
   ...inFile("integration/client/key_modes", {
     delete_range_without_limit: "V1: a limit keeps a call to the first keys",
     increment_moves_expiry: "V2: increments keep the expiry exactly",

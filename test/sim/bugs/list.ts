@@ -8,6 +8,7 @@ import { DEAD_SPAN_BUGS } from "./dead_spans.js";
 import { EXPIRY_BUGS } from "./expiry.js";
 import { FEED_BUGS } from "./feed.js";
 import { HIBERNATE_BUGS } from "./hibernate.js";
+import { LOCK_BUGS } from "./locks.js";
 import { MERGE_BUGS } from "./merge.js";
 import { OPERATION_BUGS } from "./operations.js";
 import { RAFT_BUGS } from "./raft.js";
@@ -35,4 +36,5 @@ export const BUGS: readonly Bug[] = [
   ...CLIENT_BUGS,
   ...FEED_BUGS,
   ...WATCH_BUGS,
+  ...LOCK_BUGS,
 ];

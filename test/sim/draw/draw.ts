@@ -40,6 +40,7 @@ export interface RunKind {
   readonly "raw-watch"?: boolean;
   readonly single?: boolean;
   readonly serializable?: boolean;
+  readonly locks?: boolean;
   readonly late?: boolean;
 }
 
@@ -53,6 +54,7 @@ const FLAGS = [
   "raw-watch",
   "single",
   "serializable",
+  "locks",
   "late",
 ] as const;
 
@@ -77,6 +79,12 @@ const LOSES_EVERY = 10;
 export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
   if (kind.late === true)
     return { ...runOptions(seed, { ...kind, late: false }), deliversLate: true };
+  if (kind.locks === true) {
+    const own = { isTxn: true, hasLocks: true, deliversLate: true, hasGc: seed % 2n === 1n };
+    return withFeed(
+      drawCluster({ ...optionsOf(seed), ...own }, kind.lose === true, streamsOf(seed).cluster),
+    );
+  }
   if (kind.serializable === true) {
     const hasGc = kind.gc === true || seed % 2n === 1n;
     const own = { isTxn: true, isSerializable: true, deliversLate: true, hasGc };

@@ -27,6 +27,18 @@ const TIMEOUT_MS = 10_000;
 /** The codes with which a watch may fail to begin. Once it is ready, only GC may end it. */
 const UNAVAILABLE = /Timeout|Unavailable/;
 
+/** Returns a port over which a client can watch. */
+export function withOpenFeed(rpc: StoreRpc, cluster: SimCluster, host: SimHost): StoreRpc {
+  return {
+    ...rpc,
+    openFeed: (address, { onBroken, onMessage }) =>
+      openFeed(cluster, host, Number(address), "Watch", {
+        onMessage,
+        onBroken: () => onBroken({ kind: "interrupted", message: "the store is silent" }),
+      }),
+  };
+}
+
 class Watcher {
   readonly readings: Reading[] = [];
   readonly counts = { tooOld: 0, resumed: 0 };
@@ -46,14 +58,7 @@ class Watcher {
     private readonly prng: Prng,
   ) {
     const ports = clientPorts(cluster, host, prng, "txn");
-    const rpc: StoreRpc = {
-      ...ports.rpc,
-      openFeed: (address, { onBroken, onMessage }) =>
-        openFeed(cluster, host, Number(address), "Watch", {
-          onMessage,
-          onBroken: () => onBroken({ kind: "interrupted", message: "the store is silent" }),
-        }),
-    };
+    const rpc = withOpenFeed(ports.rpc, cluster, host);
     const options = {
       ...TXN_CLIENT_DEFAULTS,
       ...{ pdEndpoints: [], timeoutMs: TIMEOUT_MS, retryBudgetMs: TIMEOUT_MS },

@@ -94,6 +94,7 @@ export const GATE_SEEDS = {
   "raw-watch": 2,
   single: 2,
   serializable: 2,
+  locks: 1,
   lose: 12,
 } as const;
 
