@@ -8,7 +8,7 @@ import type { ClientTime } from "../ports.js";
 import type { Transaction } from "../txn/transaction.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { KeyLike } from "../types.js";
-import { type Lease, type LockKeys, readLease } from "./layout.js";
+import { type Lease, type LockLayout, readLease } from "./layout.js";
 import type { Sightings } from "./sightings.js";
 import { LEAP_MAX_SECONDS, retryMs } from "./times.js";
 
@@ -30,8 +30,8 @@ export interface Obstacle {
   readonly endMs: number;
 }
 
-export class Claim {
-  readonly keys: LockKeys;
+export class LockClaim {
+  readonly keys: LockLayout;
   readonly ttlSeconds: number;
   readonly time: ClientTime;
   readonly #transactions: Transactions;
@@ -40,7 +40,7 @@ export class Claim {
   #mayWait = false;
   #mayHold = false;
 
-  constructor(transactions: Transactions, keys: LockKeys, ttlSeconds: number) {
+  constructor(transactions: Transactions, keys: LockLayout, ttlSeconds: number) {
     this.keys = keys;
     this.ttlSeconds = ttlSeconds;
     this.time = transactions.machinery.context.parts.time;

@@ -3,13 +3,13 @@ import { setMaxListeners } from "node:events";
 import { utf8Decode } from "../../base/index.js";
 import type { KeyMode } from "../key_mode.js";
 import type { Guard } from "../txn/isolation/guard.js";
-import type { Claim, Taken } from "./claim.js";
+import type { LockClaim, Taken } from "./claim.js";
 import { LockLostError } from "./errors.js";
 import { renewalMs, retryMs, trustMs } from "./times.js";
 
 export class Holder implements Guard {
   readonly key: Uint8Array;
-  readonly #claim: Claim;
+  readonly #claim: LockClaim;
   readonly #token: bigint;
   readonly #ended = new AbortController();
   #untilMs = 0;
@@ -18,7 +18,7 @@ export class Holder implements Guard {
   #cancelEnd: (() => void) | undefined;
   #cancelRenewal: (() => void) | undefined;
 
-  constructor(claim: Claim, { sentMs, token }: Taken, mode: KeyMode) {
+  constructor(claim: LockClaim, { sentMs, token }: Taken, mode: KeyMode) {
     this.key = mode.toWire(claim.keys.token);
     this.#claim = claim;
     this.#token = token;

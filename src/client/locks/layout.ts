@@ -11,7 +11,7 @@ export interface Lease {
   readonly renewed: string;
 }
 
-export class LockKeys {
+export class LockLayout {
   /** The lock's name, for messages. */
   readonly shown: string;
   /** Guarded transactions read it. Renewals leave it alone, so neither waits for the other. */

@@ -7,8 +7,8 @@ import type { TxnClientContext } from "../txn/context.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { KeyLike } from "../types.js";
 import { Watches } from "../watch/watches.js";
-import { checkAcquireOptions, toLockKeys } from "./arguments.js";
-import { Claim, type Taken } from "./claim.js";
+import { checkAcquireOptions, toLockLayout } from "./arguments.js";
+import { LockClaim, type Taken } from "./claim.js";
 import { isPassing } from "./errors.js";
 import { Holder } from "./holder.js";
 import { Sightings } from "./sightings.js";
@@ -22,7 +22,7 @@ export class Locks {
   readonly #watches: Watches;
   readonly #sightings = new Sightings();
   /** The claims that wait, hold or leave, each with the way to end it. */
-  readonly #open = new Map<Claim, ((reason: ClientError) => void) | undefined>();
+  readonly #open = new Map<LockClaim, ((reason: ClientError) => void) | undefined>();
   /** Fires when the client is closing and the last claim has left. */
   readonly #drained = new AbortController();
   #closedBy: ClientError | undefined;
@@ -42,7 +42,7 @@ export class Locks {
 
   /** See Client.lock(). */
   async acquire(name: KeyLike, options: AcquireOptions): Promise<Lock> {
-    const keys = toLockKeys(this.#context.parts.mode, name);
+    const keys = toLockLayout(this.#context.parts.mode, name);
     checkAcquireOptions(options);
     this.#checkOpen();
     if (this.#open.size >= this.#context.options.pendingMax) {
@@ -51,7 +51,7 @@ export class Locks {
     }
     const { signal, timeoutMs, ttlSeconds } = options;
     if (signal instanceof EventTarget) setMaxListeners(0, signal);
-    const claim = new Claim(this.#transactions, keys, ttlSeconds ?? TTL_DEFAULT_SECONDS);
+    const claim = new LockClaim(this.#transactions, keys, ttlSeconds ?? TTL_DEFAULT_SECONDS);
     const waiter = new Waiter(claim, this.#watches, this.#sightings);
     this.#open.set(claim, (reason) => waiter.end(reason));
     try {
@@ -81,7 +81,7 @@ export class Locks {
     for (const end of [...this.#open.values()]) end?.(this.#closedBy);
   }
 
-  #hold(claim: Claim, taken: Taken): Lock {
+  #hold(claim: LockClaim, taken: Taken): Lock {
     const { options, parts } = this.#context;
     const holder = new Holder(claim, taken, parts.mode);
     let left: Promise<void> | undefined;
@@ -111,7 +111,7 @@ export class Locks {
   }
 
   /** Removes the keys of a claim. After `waitMs` it returns, and goes on in the background. */
-  #leave(claim: Claim, waitMs: number): Promise<void> {
+  #leave(claim: LockClaim, waitMs: number): Promise<void> {
     const left = new AbortController();
     this.#open.set(claim, undefined);
     void this.#keepLeaving(claim).then(() => {
@@ -122,7 +122,7 @@ export class Locks {
   }
 
   /** Gives up after the lock's time, when waiters no longer need it. Never rejects. */
-  async #keepLeaving(claim: Claim): Promise<void> {
+  async #keepLeaving(claim: LockClaim): Promise<void> {
     const { closing, options } = this.#context;
     const untilMs = claim.time.nowMs() + claim.ttlSeconds * 1000;
     for (let failures = 0; !closing.aborted; failures++) {
@@ -137,7 +137,7 @@ export class Locks {
     }
   }
 
-  #forget(claim: Claim): void {
+  #forget(claim: LockClaim): void {
     this.#open.delete(claim);
     if (this.#closedBy !== undefined && this.isIdle) this.#drained.abort(null);
   }

@@ -4,13 +4,13 @@ import { ClientError } from "../errors.js";
 import { CommitUndeterminedError, isRetryable } from "../txn/errors.js";
 import { beginWatch } from "../watch/watch.js";
 import type { Watches } from "../watch/watches.js";
-import type { Claim, Obstacle, Taken } from "./claim.js";
+import type { LockClaim, Obstacle, Taken } from "./claim.js";
 import { forCaller, isPassing } from "./errors.js";
 import type { Sightings } from "./sightings.js";
 import { renewalMs, trustMs } from "./times.js";
 
 export class Waiter {
-  readonly #claim: Claim;
+  readonly #claim: LockClaim;
   readonly #watches: Watches;
   readonly #sightings: Sightings;
   readonly #ended = new AbortController();
@@ -19,7 +19,7 @@ export class Waiter {
   /** Of the latest attempt, if that has failed. */
   #failure: unknown;
 
-  constructor(claim: Claim, watches: Watches, sightings: Sightings) {
+  constructor(claim: LockClaim, watches: Watches, sightings: Sightings) {
     this.#claim = claim;
     this.#watches = watches;
     this.#sightings = sightings;
