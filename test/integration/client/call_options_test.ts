@@ -148,6 +148,7 @@ const WITHOUT_OPTIONS = [
   "readView",
   "readPairs",
   "watch",
+  "lock",
   "backup",
   "ref",
   "unref",
