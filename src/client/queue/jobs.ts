@@ -1,0 +1,116 @@
+/** The stored jobs of one queue: the steps from which its calls and its workers make their transactions. */
+import { invalidValueText } from "../../base/index.js";
+import { BYTES } from "../coding.js";
+import { ClientError, invalidArgument } from "../errors.js";
+import { CLOCK_STEP_MS, type TxnClientContext } from "../txn/context.js";
+import { asOneChange, bytesViewOf, type Transaction } from "../txn/transaction.js";
+import type { Transactions } from "../txn/transactions.js";
+import type { OperationOptions } from "../types.js";
+import {
+  ABANDONED,
+  addedMsOf,
+  decodeJob,
+  decodeLease,
+  encodeJob,
+  idOf,
+  type Layout,
+  type Lease,
+  msOf,
+  type StoredJob,
+  stampOf,
+} from "./layout.js";
+
+/** The most jobs that one transaction takes, ends or puts back. The others wait for the next one. */
+export const BATCH_MAX = 64;
+
+/** Returns when a delay ends. The time of a timestamp may be one step behind, and no job should be early. */
+export function dueAfter({ startTs }: Transaction, delayMs: number): number {
+  return msOf(startTs) + (delayMs > 0 ? Math.ceil(delayMs) + CLOCK_STEP_MS : 0);
+}
+
+export function jobLost(id: string): ClientError {
+  return new ClientError("RUTILE:Client:JobLost", `this run no longer has the job ${id}`);
+}
+
+export class Jobs {
+  readonly layout: Layout;
+  readonly context: TxnClientContext;
+  readonly #transactions: Transactions;
+  readonly #nextSerial: () => number;
+
+  constructor(layout: Layout, transactions: Transactions, nextSerial: () => number) {
+    this.layout = layout;
+    this.context = transactions.machinery.context;
+    this.#transactions = transactions;
+    this.#nextSerial = nextSerial;
+  }
+
+  /** The client's own isolation does not apply: a serializable look at the queue would lose to each add. */
+  transact<T>(
+    work: (txn: Transaction) => Promise<T>,
+    options: OperationOptions & { readonly retry?: number },
+  ): Promise<T> {
+    return this.#transactions.run(BYTES, work, { isolation: "snapshot", ...options });
+  }
+
+  /** Returns a caller's transaction with bytes as values. Throws InvalidArgument. */
+  join(given: unknown): Transaction {
+    const txn = bytesViewOf(given, this.context.parts);
+    if (txn !== undefined) return txn;
+    throw invalidArgument(
+      invalidValueText("txn", given, "a transaction of the client that has made this queue"),
+    );
+  }
+
+  newId({ startTs }: Transaction): string {
+    return idOf(startTs, this.#nextSerial());
+  }
+
+  decode(txn: Transaction, stored: Uint8Array): StoredJob {
+    return decodeJob(stored, () => this.newId(txn));
+  }
+
+  /** Lets a job wait, and tells the workers where. No other transaction writes either key meanwhile. */
+  async enqueue(
+    txn: Transaction,
+    job: StoredJob,
+    dueMs: number,
+    options?: OperationOptions,
+  ): Promise<void> {
+    await Promise.all([
+      txn.delete(this.layout.key("bell", dueMs, stampOf(txn.startTs)), options),
+      txn.put(this.layout.key("waiting", dueMs, this.newId(txn)), encodeJob(job), options),
+    ]);
+  }
+
+  fail(txn: Transaction, job: StoredJob): Promise<void> {
+    return txn.put(this.layout.key("failed", job.id), encodeJob(job));
+  }
+
+  async leases(txn: Transaction): Promise<Lease[]> {
+    const pairs = await txn.scan(this.layout.leases).toArray();
+    return pairs.map(({ key, value }) => decodeLease(key, value));
+  }
+
+  /** Puts the jobs of a lease that has ended back, ahead of those that were added after them. */
+  async recover(txn: Transaction, lease: Lease, attemptsMax: number): Promise<void> {
+    const claims = await txn.scan(this.layout.claimsOf(lease), { limit: BATCH_MAX }).toArray();
+    for (const { key, value } of claims) {
+      const job = { ...this.decode(txn, value), error: ABANDONED };
+      await txn.delete(key);
+      if (job.attempts >= attemptsMax) await this.fail(txn, job);
+      else await this.enqueue(txn, job, Math.min(addedMsOf(job.id), msOf(txn.startTs)));
+    }
+    if (claims.length < BATCH_MAX) await txn.delete(this.layout.key("lease", lease.worker));
+  }
+
+  /** Ends a job in a caller's transaction. Whoever takes the job away deletes the same key, so only one commits. */
+  async finish(given: unknown, claim: Uint8Array, id: string): Promise<void> {
+    const txn = this.join(given);
+    // As one change, so that a commit waits for the check even if the handler does not.
+    await asOneChange(txn, async () => {
+      const [held] = await Promise.all([txn.getForUpdate(claim), txn.delete(claim)]);
+      if (held === undefined) throw jobLost(id);
+    });
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * Chooses the jobs that one worker tries to take. Its choices only save work: transactions decide who gets a job.
+ *
+ * Invariant: a waiting job is at or above the floor, or its bell has yet to be heard. So no scan begins among the
+ * jobs that are gone, and a job whose transaction commits late is still found.
+ */
+import { compareBytes, nextKey } from "../../base/index.js";
+import type { Transaction } from "../txn/transaction.js";
+import type { Layout } from "./layout.js";
+
+/** Busy workers swap their shares so often, so that the share of a slow or dead one does not fall behind. */
+const TURN_MS = 1000;
+/** The keys that one look reads for each busy worker, and at most. */
+const LOOK_KEYS = 256;
+const LOOK_KEYS_MAX = 4096;
+/** The end of a key, in which the keys of neighbours differ. */
+const HASHED_BYTES = 16;
+
+function lower(a: Uint8Array, b: Uint8Array | undefined): Uint8Array {
+  return b !== undefined && compareBytes(b, a) < 0 ? b : a;
+}
+
+function shareOf(key: Uint8Array, shares: number): number {
+  let hash = 0;
+  for (let at = key.length - HASHED_BYTES; at < key.length; at++) {
+    hash = Math.imul(hash ^ (key[at] ?? 0), 0x9e37_79b1);
+  }
+  return (hash >>> 16) % shares;
+}
+
+export class Lookout {
+  readonly #layout: Layout;
+  #floor: Uint8Array;
+  /** The lowest place that bells have announced since hear(). */
+  #rung: Uint8Array | undefined;
+  /** The keys to try next, in order. */
+  #chosen: Uint8Array[] = [];
+  /** Where the search for the own share goes on in this turn. */
+  #onward: Uint8Array | undefined;
+  #turn = 0;
+
+  constructor(layout: Layout) {
+    this.#layout = layout;
+    this.#floor = layout.waiting.start;
+  }
+
+  get hasRung(): boolean {
+    return this.#rung !== undefined;
+  }
+
+  get chosen(): readonly Uint8Array[] {
+    return this.#chosen;
+  }
+
+  ring(place: Uint8Array): void {
+    this.#rung = lower(place, this.#rung);
+  }
+
+  /** Call it before a transaction begins: an older snapshot would lack the job, and raise the floor past it. */
+  hear(): void {
+    this.#floor = lower(this.#floor, this.#rung);
+    this.#rung = undefined;
+  }
+
+  /** Drops the first of the chosen keys. */
+  pass(): void {
+    this.#chosen.shift();
+  }
+
+  /** Makes the next look begin at the head. */
+  forget(): void {
+    this.#chosen = [];
+    this.#onward = undefined;
+  }
+
+  advanceTo(nowMs: number): void {
+    const turn = Math.floor(nowMs / TURN_MS);
+    if (turn !== this.#turn) this.forget();
+    this.#turn = turn;
+  }
+
+  /** Chooses keys for the worker that is number `rank` of `busy` ones. Returns when to look again. */
+  async look(txn: Transaction, nowMs: number, rank: number, busy: number): Promise<number> {
+    const { end } = this.#layout.waiting;
+    const limit = Math.min(LOOK_KEYS * busy, LOOK_KEYS_MAX);
+    const isAtHead = this.#onward === undefined;
+    const start = this.#onward ?? this.#floor;
+    const pairs = await txn.scan({ start, end, limit, pageSize: limit, keyOnly: true }).toArray();
+    const keys = pairs.map(({ key }) => key);
+    const [first] = keys;
+    const future = this.#layout.key("waiting", nowMs + 1);
+    const due = keys.filter((key) => compareBytes(key, future) < 0);
+    const own = due.filter((key) => shareOf(key, busy) === (rank + this.#turn) % busy);
+    if (isAtHead) this.#floor = lower(future, first);
+    // A worker whose share is empty helps the others.
+    this.#chosen = isAtHead && own.length === 0 ? due : own;
+    this.#onward = busy > 1 && due.length === limit ? nextKey(due.at(-1) as Uint8Array) : undefined;
+    if (!isAtHead || due.length > 0) return nowMs;
+    return first === undefined ? Infinity : this.#layout.dueMsOf(first);
+  }
+}

@@ -1,0 +1,81 @@
+/** What the queues of one client share. It ends their workers with the client. */
+import { decodeArrayKey, type KeyPart } from "../../codec/index.js";
+import { offAbort, onAbort } from "../../timers/index.js";
+import { isArrayKey, toKeyBytes, toWireKey } from "../arguments.js";
+import { ClientError, invalidArgument } from "../errors.js";
+import type { Transactions } from "../txn/transactions.js";
+import type { KeyLike } from "../types.js";
+import { Watches } from "../watch/watches.js";
+import { Jobs } from "./jobs.js";
+import { Layout } from "./layout.js";
+import type { QueueWorker } from "./types.js";
+import { Worker, type WorkerSetup } from "./worker.js";
+
+/** Leaves room in a key for the parts that follow the name. */
+const NAME_BYTES_MAX = 1024;
+
+export class Queues {
+  readonly #transactions: Transactions;
+  readonly #workers = new Set<Worker>();
+  /** Not those of the client, which after connect() are on raw pairs. */
+  #watches: Watches | undefined;
+  #serial = 0;
+  #isClosed = false;
+
+  constructor(transactions: Transactions) {
+    this.#transactions = transactions;
+  }
+
+  /** Throws InvalidArgument. */
+  jobsOf(name: KeyLike): Jobs {
+    const { mode } = this.#transactions.machinery.context.parts;
+    const what = "the queue's name";
+    if (toWireKey(mode, name, what).length > NAME_BYTES_MAX) {
+      throw invalidArgument(`${what} has more than ${NAME_BYTES_MAX} bytes`);
+    }
+    const parts = decodeArrayKey(
+      toKeyBytes(mode, what, isArrayKey(name) ? name : [name as KeyPart]),
+    );
+    return new Jobs(new Layout(parts as KeyPart[]), this.#transactions, () => this.#serial++);
+  }
+
+  /** Throws Closed. */
+  startWorker(setup: WorkerSetup, signal: AbortSignal | undefined): QueueWorker {
+    if (this.#isClosed) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
+    this.#watches ??= new Watches(this.#transactions);
+    const worker = new Worker(setup, this.#watches);
+    const beginClose = (): void => worker.close();
+    this.#workers.add(worker);
+    if (signal?.aborted) beginClose();
+    else if (signal) onAbort(signal, beginClose);
+    const closed = worker.closed.finally(() => {
+      this.#workers.delete(worker);
+      if (signal) offAbort(signal, beginClose);
+    });
+    const close = (): Promise<void> => {
+      beginClose();
+      return closed;
+    };
+    return { closed, close, [Symbol.asyncDispose]: close };
+  }
+
+  /** Ends all workers with `reason`. */
+  abort(reason: ClientError): void {
+    this.#watches?.abort(reason);
+  }
+
+  /** Gives the workers closeTimeoutMs to close, and then calls `closeRest`; without workers, at once. */
+  async closeBefore(closeRest: () => Promise<void>): Promise<void> {
+    this.#isClosed = true;
+    if (this.#workers.size > 0) {
+      const { options, parts } = this.#transactions.machinery.context;
+      const cancel = parts.time.after(options.closeTimeoutMs, () => {
+        for (const worker of this.#workers) worker.stop();
+      });
+      for (const worker of this.#workers) worker.close();
+      await Promise.allSettled([...this.#workers].map(({ closed }) => closed));
+      cancel();
+    }
+    return closeRest();
+  }
+}

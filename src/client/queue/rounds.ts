@@ -1,0 +1,208 @@
+/**
+ * The transactions of one worker. A round stores the outcomes of runs, claims further jobs and renews the lease, all
+ * in one commit. One round runs at a time.
+ *
+ * Invariant: a round that claims, or settles a doubt, writes the lease. So it conflicts with whoever ends that
+ * lease, and once it has committed, no earlier round with an unknown outcome can still commit.
+ */
+import { MIB } from "../../base/index.js";
+import { CommitUndeterminedError } from "../txn/errors.js";
+import type { Transaction } from "../txn/transaction.js";
+import { BATCH_MAX, dueAfter, type Jobs } from "./jobs.js";
+import {
+  ABANDONED,
+  encodeJob,
+  encodeLease,
+  msOf,
+  NO_JOB,
+  type StoredJob,
+  stampOf,
+} from "./layout.js";
+import { Lookout } from "./lookout.js";
+import type { WorkOptions } from "./types.js";
+
+export type WorkPlan = Required<Omit<WorkOptions, "signal">>;
+
+/** A job that this worker has taken. Its key is never used again. */
+export interface Claim {
+  readonly number: number;
+  readonly key: Uint8Array;
+  readonly job: StoredJob;
+  /** Undefined until its run has ended. */
+  outcome: "done" | { readonly error: string; readonly isFinal: boolean } | undefined;
+}
+
+/** A round claims no further job once it has so many bytes. */
+const CLAIM_BYTES_MAX = 4 * MIB;
+const RENEWALS_PER_LEASE = 3;
+/** The cluster's time moves in steps, so a job may not be due yet when the own clock says so. */
+const LOOK_PAUSE_MIN_MS = 20;
+
+export class Rounds {
+  readonly lookout: Lookout;
+  /** In the order of their numbers; at most `concurrency`. */
+  held: readonly Claim[] = [];
+  /** By the own clock, as is #lookAtMs. */
+  renewedAtMs = 0;
+  isClosing = false;
+  readonly #jobs: Jobs;
+  readonly #plan: WorkPlan;
+  #lookAtMs = 0;
+  #worker = "";
+  #nextClaim = 0;
+  #hasLease = false;
+  /** The claims of a round whose outcome is unknown. */
+  #doubtful: readonly Claim[] = [];
+  /** After a failure, one round claims nothing, so that lost races cannot hold up outcomes and the lease. */
+  #isSettling = false;
+
+  constructor(jobs: Jobs, plan: WorkPlan) {
+    this.lookout = new Lookout(jobs.layout);
+    this.#jobs = jobs;
+    this.#plan = plan;
+  }
+
+  /** When the next round is needed, by the own clock. */
+  get nextAtMs(): number {
+    const { held } = this;
+    if (this.#isSettling || held.some(({ outcome }) => outcome !== undefined)) return 0;
+    if (this.#hasLease && held.length === 0) return 0;
+    const renewAtMs = this.#hasLease
+      ? this.renewedAtMs + this.#plan.leaseMs / RENEWALS_PER_LEASE
+      : Infinity;
+    if (this.#roomBeside(held) === 0) return renewAtMs;
+    return this.lookout.hasRung ? 0 : Math.min(renewAtMs, this.#lookAtMs);
+  }
+
+  /** Runs a round, and returns the new claims. After an error, the next round makes up for it. */
+  async run(signal: AbortSignal): Promise<readonly Claim[]> {
+    const beganMs = this.#nowMs();
+    if (this.lookout.hasRung) this.#lookAtMs = 0;
+    this.lookout.hear();
+    let taken: readonly Claim[] = [];
+    const round = async (txn: Transaction) => {
+      this.#worker ||= stampOf(txn.startTs);
+      const kept = await this.#storeOutcomes(txn);
+      taken = await (this.#isSettling
+        ? this.#stillHeld(txn, this.#doubtful)
+        : this.#claim(txn, this.#roomBeside(kept)));
+      const held = [...kept, ...taken];
+      const isRenewed = await this.#writeLease(txn, held, taken.length > 0);
+      signal.throwIfAborted();
+      return { held, isRenewed };
+    };
+    try {
+      const { held, isRenewed } = await this.#jobs.transact(round, { retry: 0 });
+      if (isRenewed) this.renewedAtMs = beganMs;
+      this.held = held;
+      this.#hasLease = held.length > 0 || this.#isSettling;
+      this.#doubtful = [];
+      this.#isSettling = false;
+      return taken;
+    } catch (error) {
+      if (error instanceof CommitUndeterminedError && !this.#isSettling) this.#doubtful = taken;
+      this.#isSettling ||=
+        this.held.length + this.#doubtful.length + this.lookout.chosen.length > 0;
+      this.#lookAtMs = 0;
+      this.lookout.forget();
+      throw error;
+    }
+  }
+
+  #nowMs(): number {
+    return this.#jobs.context.parts.time.nowMs();
+  }
+
+  /** Such a job may have killed its worker, or only have run beside one that did. Its last run tells which. */
+  #isSuspect({ attempts, error }: StoredJob): boolean {
+    return error === ABANDONED && attempts >= this.#plan.attempts;
+  }
+
+  #roomBeside(held: readonly Claim[]): number {
+    if (this.isClosing || held.some(({ job }) => this.#isSuspect(job))) return 0;
+    return Math.min(this.#plan.concurrency - held.length, BATCH_MAX);
+  }
+
+  async #stillHeld(txn: Transaction, claims: readonly Claim[]): Promise<Claim[]> {
+    if (claims.length === 0) return [];
+    const values = await txn.batchGet(claims.map(({ key }) => key));
+    return claims.filter((_, i) => values[i] !== undefined);
+  }
+
+  /** Returns the claims that remain. */
+  async #storeOutcomes(txn: Transaction): Promise<Claim[]> {
+    const { attempts, backoffMaxMs, backoffMs } = this.#plan;
+    const ended = this.held.filter(({ outcome }) => outcome !== undefined).slice(0, BATCH_MAX);
+    const thrown = ended.filter(({ outcome }) => outcome !== "done");
+    // A handler may throw after it has finished its job, or lost it.
+    for (const { job, outcome } of await this.#stillHeld(txn, thrown)) {
+      const { error, isFinal } = outcome as Extract<Claim["outcome"], object>;
+      const waitMs = Math.min(backoffMs * 2 ** Math.min(job.attempts - 1, 64), backoffMaxMs);
+      if (isFinal || job.attempts >= attempts) await this.#jobs.fail(txn, { ...job, error });
+      else await this.#jobs.enqueue(txn, { ...job, error }, dueAfter(txn, waitMs));
+    }
+    for (const { key } of ended) await txn.delete(key);
+    return this.held.filter((claim) => !ended.includes(claim));
+  }
+
+  async #claim(txn: Transaction, room: number): Promise<Claim[]> {
+    if (room === 0 || this.#lookAtMs > this.#nowMs()) return [];
+    const { lookout } = this;
+    lookout.advanceTo(msOf(txn.startTs));
+    if (lookout.chosen.length === 0) await this.#look(txn);
+    const keys = lookout.chosen.slice(0, room);
+    const values = await txn.batchGet(keys);
+    const taken: Claim[] = [];
+    let bytes = 0;
+    for (const [i, stored] of values.entries()) {
+      if (stored !== undefined) {
+        const found = this.#jobs.decode(txn, stored);
+        const job = { ...found, attempts: found.attempts + 1 };
+        // A suspect fills a round by itself.
+        bytes += this.#isSuspect(job) ? Infinity : stored.length;
+        if (bytes > CLAIM_BYTES_MAX && taken.length > 0) break;
+        await txn.delete(keys[i] as Uint8Array);
+        if (job.error === NO_JOB) await this.#jobs.fail(txn, found);
+        else taken.push(await this.#hold(txn, job));
+      }
+      lookout.pass();
+    }
+    // Another worker is ahead on these keys.
+    if (taken.length === 0 && keys.length > 0) lookout.forget();
+    return taken;
+  }
+
+  async #hold(txn: Transaction, job: StoredJob): Promise<Claim> {
+    const number = this.#nextClaim++;
+    const key = this.#jobs.layout.key("active", this.#worker, number);
+    await txn.put(key, encodeJob(job));
+    return { number, key, job, outcome: undefined };
+  }
+
+  /** Leases and waiting jobs come from one snapshot, so a worker that goes to sleep has a timer for every job. */
+  async #look(txn: Transaction): Promise<void> {
+    const nowMs = msOf(txn.startTs);
+    const others = (await this.#jobs.leases(txn)).filter(({ worker }) => worker !== this.#worker);
+    const rank = others.filter(({ worker }) => worker < this.#worker).length;
+    const dueMs = await this.lookout.look(txn, nowMs, rank, others.length + 1);
+    const ended = others.find(({ untilMs }) => untilMs <= nowMs);
+    if (ended !== undefined) await this.#jobs.recover(txn, ended, this.#plan.attempts);
+    const waitMs = Math.min(dueMs, ...others.map(({ untilMs }) => untilMs)) - nowMs;
+    this.#lookAtMs = waitMs > 0 ? this.#nowMs() + Math.max(waitMs, LOOK_PAUSE_MIN_MS) : 0;
+  }
+
+  /** Returns whether it has renewed the lease. A worker that has lost a race writes one to be given a share. */
+  async #writeLease(txn: Transaction, held: readonly Claim[], hasTaken: boolean): Promise<boolean> {
+    const { leaseMs } = this.#plan;
+    const worker = this.#worker;
+    const key = this.#jobs.layout.key("lease", worker);
+    if (!this.#isSettling) {
+      if (held.length === 0 && this.#hasLease) await txn.delete(key);
+      const isFresh = this.#nowMs() < this.renewedAtMs + leaseMs / RENEWALS_PER_LEASE;
+      if (held.length === 0 || (isFresh && !hasTaken)) return false;
+    }
+    const firstClaim = held[0]?.number ?? this.#nextClaim;
+    await txn.put(key, encodeLease({ worker, untilMs: dueAfter(txn, leaseMs), firstClaim }));
+    return true;
+  }
+}
