@@ -307,6 +307,10 @@ export const ERROR_CODES = {
     cause: "GC has deleted changes that a watch would have to report.",
     remedy: "Begin anew with initial: true; to resume from further back, raise PD's gc.life-time.",
   },
+  "RUTILE:Client:JobLost": {
+    cause: "A job is finished already, or the lease of its worker has ended.",
+    remedy: "Let the handler end. If workers stall for long, raise leaseMs.",
+  },
   "RUTILE:Client:WatchUnsupported": {
     cause: "The stores, or this kind of keys, have no change feed for a watch.",
     remedy: "Upgrade all stores to Rutile 0.3.0 or later; raw pairs also need API V2.",

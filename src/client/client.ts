@@ -24,6 +24,8 @@ import type { BeginOptions, TransactionOptions } from "./options/txn.js";
 import type { ApiVersionName } from "./options.js";
 import type { PairAccess } from "./pairs/access.js";
 import { PairOperations } from "./pairs/operations.js";
+import { Queue } from "./queue/queue.js";
+import type { Queues } from "./queue/queues.js";
 import type { Snapshot } from "./txn/snapshot.js";
 import type { Transaction } from "./txn/transaction.js";
 import type { Transactions } from "./txn/transactions.js";
@@ -38,6 +40,7 @@ export interface Shared {
   readonly transactions: Transactions;
   readonly watches: Watches;
   readonly locks: Locks;
+  readonly queues: Queues;
   /** Only clients of open() have them. */
   readonly backups?: Backups | undefined;
   /** Throws if this client cannot use transactions. */
@@ -136,6 +139,12 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
     return beginWatch(this.#shared.watches, this.#coding, given);
   }
 
+  /** Returns the queue that keeps its jobs under the prefix `name`, with values in the form of this view. */
+  queue<V extends F["value"] = F["value"]>(name: KeyLike): Queue<V> {
+    this.#shared.admitTransactions();
+    return new Queue(this.#shared.queues, name, this.#coding);
+  }
+
   /**
    * Waits until this caller alone holds the lock of that name; waiters take turns. The lock renews itself
    * until release() or close(). Give it to transactions as `{ lock }`. Throws Timeout, Aborted or Closed.
@@ -161,7 +170,7 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
     return this.#shared.transactions.timestamp(options);
   }
 
-  /** Lets the process end without close(), whenever no call and no watch is open. Returns this client. */
+  /** Lets the process end without close(), whenever no call, watch or worker is open. Returns this client. */
   unref(): this {
     this.#shared.hold(false);
     return this;
@@ -175,10 +184,10 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
 
   /**
    * Closes the client and all its views: ends its watches, and waits for the commits that have begun, at most
-   * closeTimeoutMs; then pending operations throw.
+   * closeTimeoutMs; then pending operations throw. Before that, the jobs of its workers get as long to end.
    */
   close(): Promise<void> {
-    return this.#shared.close();
+    return this.#shared.queues.closeBefore(this.#shared.close);
   }
 
   /** Closes the client at the end of `await using client = await connect()`. */

@@ -27,6 +27,17 @@ export type {
   SummedRange,
 } from "./pairs/types.js";
 export type { ClientPd, ClientTime, StoreRpc } from "./ports.js";
+export type { Queue } from "./queue/queue.js";
+export type {
+  AddOptions,
+  FailedJob,
+  FailedOptions,
+  Job,
+  JobHandler,
+  QueueCounts,
+  QueueWorker,
+  WorkOptions,
+} from "./queue/types.js";
 export { RawClient, type RawClientConfig } from "./raw/client.js";
 export { connect } from "./setup/open.js";
 export type { TlsOptions } from "./tls.js";

@@ -38,7 +38,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["pairs"],
     ["raw", "txn"],
     ["watch"],
-    ["locks"],
+    ["locks", "queue"],
     ["client.ts"],
     ["setup"],
     [TOP],

@@ -26,6 +26,7 @@ import {
 } from "../options.js";
 import { patientPd } from "../patient_pd.js";
 import { publishedPd } from "../published_pd.js";
+import { Queues } from "../queue/queues.js";
 import type { RawClient } from "../raw/client.js";
 import { RawPairs } from "../raw/pairs.js";
 import { RawRequests } from "../raw/requests.js";
@@ -199,6 +200,7 @@ function clientOn(
         "Leave the option cf out.",
       );
   };
+  const queues = new Queues(transactions);
   const watches = new Watches(transactions, { parts: rawParts, gate, admit: admitWatch });
   const locks = new Locks(transactions);
   const close = async (): Promise<void> => {
@@ -217,7 +219,7 @@ function clientOn(
     kinds.admit("transactions");
   };
   return new Client(
-    { pairs, transactions, watches, locks, admitTransactions, apiVersion, pd, hold, close },
+    { pairs, transactions, watches, locks, queues, admitTransactions, apiVersion, pd, hold, close },
     BYTES,
   );
 }
@@ -250,11 +252,13 @@ function transactionalOn(
   const ports = { ...connection, mode: modeOf(connection, "txn", "found") };
   const transactions = new Transactions(assembleParts(ports, txn, spans), txn);
   const pairs = transactions.newPairs();
+  const queues = new Queues(transactions);
   const watches = new Watches(transactions);
   const locks = new Locks(transactions);
   const onFailure = (): void => {
     const failure = storeFailure(store?.failed.reason);
     watches.abort(failure);
+    queues.abort(failure);
     transactions.abort(failure);
     disconnect();
   };
@@ -278,6 +282,7 @@ function transactionalOn(
       transactions,
       watches,
       locks,
+      queues,
       backups,
       admitTransactions,
       apiVersion,

@@ -27,7 +27,7 @@ const KEYS_LIMIT: ChunkLimit<Keyed> = {
 /** The longest wait for a timestamp of the future. */
 const AHEAD_MAX_MS = 60_000;
 /** PD moves the time of its timestamps in such steps. */
-const CLOCK_STEP_MS = 50;
+export const CLOCK_STEP_MS = 50;
 
 /** Returns the attempts of a request that has not been sent. */
 export function freshAttempts(): Attempts {

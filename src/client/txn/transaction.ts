@@ -12,6 +12,7 @@
 
 import { limitOf, toCoveredKey, toCoveredKeys, toExpirySeconds } from "../arguments.js";
 import {
+  BYTES,
   type BytesForm,
   type Coding,
   type Form,
@@ -45,6 +46,15 @@ export let putUntil: (
   atTs: bigint,
 ) => Promise<void>;
 
+/** Returns the view of bytes, if `given` is a transaction of the client with these parts; not for applications. */
+export let bytesViewOf: (
+  given: unknown,
+  parts: TxnClientContext["parts"],
+) => Transaction | undefined;
+
+/** Runs calls that a commit waits for, and fails with, as if they were one write; not for applications. */
+export let asOneChange: (txn: Transaction, run: () => Promise<void>) => Promise<void>;
+
 export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   readonly startTs: bigint;
   readonly isPessimistic: boolean;
@@ -64,6 +74,11 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
 
   static {
     putUntil = (txn, key, value, atTs) => txn.#open.put(txn.#key(key, {}), value, {}, { atTs });
+    bytesViewOf = (given, parts) =>
+      given instanceof Transaction && given.#parts === parts
+        ? new Transaction(given.#open, parts, BYTES)
+        : undefined;
+    asOneChange = (txn, run) => txn.#open.change(run);
   }
 
   get state(): TxnState {

@@ -13,6 +13,7 @@ import { assembleParts, connectParts } from "../../../src/client/connect.js";
 import { keyModeOf } from "../../../src/client/key_mode.js";
 import { Locks } from "../../../src/client/locks/locks.js";
 import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../../../src/client/options/txn.js";
+import { Queues } from "../../../src/client/queue/queues.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import { Watches } from "../../../src/client/watch/watches.js";
 import { CommitUndeterminedError, connect, open, RawClient } from "../../../src/open/index.js";
@@ -64,6 +65,7 @@ async function onWire(
       new Client(
         {
           ...shared,
+          queues: new Queues(transactions),
           watches: new Watches(transactions),
           locks: new Locks(transactions),
           apiVersion: "V2",
