@@ -57,7 +57,10 @@ const WORK_KINDS = {
   signal: CALL_KINDS.signal,
 };
 
-type ValueCoding = Pick<Coding<Form>, "bytes" | "value">;
+/** The coding of any view. */
+interface ValueCoding extends Pick<Coding<Form>, "value"> {
+  bytes(what: string, given: unknown): Uint8Array;
+}
 
 function refuse(problem: string | undefined): void {
   if (problem !== undefined) throw invalidArgument(problem);

@@ -1,0 +1,126 @@
+/** What workers ask of the stores, and the clients and stores on which queues are refused. */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { compareBytes } from "../../../src/base/index.js";
+import { TEXT } from "../../../src/client/coding.js";
+import { assembleParts, connectParts } from "../../../src/client/connect.js";
+import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
+import { Queue } from "../../../src/client/queue/queue.js";
+import { Queues } from "../../../src/client/queue/queues.js";
+import { Transactions } from "../../../src/client/txn/transactions.js";
+import { encodeArrayKey } from "../../../src/codec/index.js";
+import { connect } from "../../../src/open/index.js";
+import { Cluster } from "../../../src/testing/index.js";
+import { NO_DEADLINES, PATIENT } from "../../support/client/cluster.js";
+import { eventually } from "../../support/eventually.js";
+import { Wire } from "../../support/txn/cluster.js";
+import { HOUR_MS, reaches, refusalOf, upTo } from "./support.js";
+
+async function onStore(
+  config: Record<string, boolean | number>,
+  body: (db: Awaited<ReturnType<typeof connect>>, cluster: Cluster) => Promise<void>,
+) {
+  const cluster = new Cluster({ stores: 1, memory: true, mode: "inProcess", config });
+  await cluster.start();
+  await cluster.ready();
+  const db = await connect(cluster.pdEndpoints, { ...PATIENT, ...NO_DEADLINES });
+  await body(db, cluster).finally(() => db.close().then(() => cluster.stop()));
+}
+
+async function onWire(
+  { pdEndpoints }: Cluster,
+  hasFeed: boolean,
+  body: (queue: Queue<string>, wire: Wire) => Promise<void>,
+) {
+  const options = { ...TXN_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints };
+  const real = await connectParts(options, "txn");
+  const wire = new Wire();
+  const openFeed = hasFeed && real.rpc.openFeed?.bind(real.rpc);
+  const rpc = { ...wire.over(real.rpc), ...(openFeed && { openFeed }) };
+  const mode = { arrayKeys: "asked", ...real.mode } as const;
+  const transactions = new Transactions(assembleParts({ ...real, mode, rpc }, options), options);
+  const queues = new Queues(transactions);
+  try {
+    await body(new Queue(queues, "q", TEXT), wire);
+  } finally {
+    await queues.closeBefore(() => transactions.close());
+    real.rpc.close();
+    real.pd.close();
+  }
+}
+
+test("jobs share commits, an idle worker asks nothing, and its scans leave finished jobs behind", () =>
+  onStore({}, (db, cluster) =>
+    onWire(cluster, true, async (wired, wire) => {
+      const queue = db.text.queue("q");
+      await db.transaction((txn) => Promise.all(upTo(80).map(() => queue.add("", { txn }))));
+      const [last] = await db.transaction((txn) =>
+        txn.reverseScan({ prefix: encodeArrayKey(["q"]) }).toArray(),
+      );
+      wired.work(() => {}, { concurrency: 8, leaseMs: HOUR_MS });
+      await reaches(queue);
+      assert.is(wire.sent("Prewrite"), 80 / 8 + 1);
+      wire.requests.length = 0;
+      await new Promise((resolve) => setTimeout(resolve, 1500));
+      assert.equal(wire.requests, []);
+      await queue.add("");
+      await reaches(queue);
+      const starts = wire
+        .of("Scan")
+        .map(({ startKey }) => Buffer.from(startKey as Uint8Array))
+        .filter((key) => key.includes("waiting"));
+      assert.ok(
+        starts.length > 0 &&
+          starts.every((start) => compareBytes(start, last?.key as Uint8Array) > 0),
+      );
+    }),
+  ));
+
+test("a worker that is cut off aborts its run, and an idle one takes the job", () =>
+  onStore({}, (db, cluster) =>
+    onWire(cluster, true, async (wired, wire) => {
+      const queue = db.text.queue("q");
+      await queue.add("");
+      const attempts: number[] = [];
+      const signals: AbortSignal[] = [];
+      const taken = async (): Promise<void> =>
+        void (await eventually("a second run", () => attempts[0]));
+      wired.work(
+        ({ signal }) => {
+          wire.before = taken;
+          signals.push(signal);
+          return taken();
+        },
+        { leaseMs: 300 },
+      );
+      await eventually("the signal", () => signals[0]?.aborted);
+      queue.work(({ attempt }) => attempts.push(attempt));
+      await reaches(queue);
+      assert.equal(attempts, [2]);
+    }),
+  ));
+
+test("without a change feed a worker ends with the reason", () =>
+  onStore({}, (_, cluster) =>
+    onWire(cluster, false, async (queue) => {
+      assert.match(await refusalOf(() => queue.work(() => {}).closed), "WatchUnsupported");
+    }),
+  ));
+
+test("connect() has queues beside raw pairs only in API V2", async () => {
+  for (const hasTtl of [false, true]) {
+    await onStore({ "storage.enable-ttl": hasTtl }, async (db) => {
+      if (!hasTtl) await db.put("k", "v");
+      assert.match(await refusalOf(() => db.queue("q")), "ApiVersionNotMatched");
+    });
+  }
+  await onStore({ "storage.enable-ttl": true, "storage.api-version": 2 }, async ({ text }) => {
+    const queue = text.queue("q");
+    queue.work(({ value }) => text.put("k", value));
+    await queue.add("v");
+    await reaches(queue);
+    assert.is(await text.get("k"), "v");
+  });
+});
+
+test.run();
