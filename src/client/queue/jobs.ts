@@ -13,9 +13,9 @@ import {
   decodeLease,
   encodeJob,
   idOf,
-  type Layout,
   type Lease,
   msOf,
+  type QueueLayout,
   type StoredJob,
   stampOf,
 } from "./layout.js";
@@ -33,12 +33,12 @@ export function jobLost(id: string): ClientError {
 }
 
 export class Jobs {
-  readonly layout: Layout;
+  readonly layout: QueueLayout;
   readonly context: TxnClientContext;
   readonly #transactions: Transactions;
   readonly #nextSerial: () => number;
 
-  constructor(layout: Layout, transactions: Transactions, nextSerial: () => number) {
+  constructor(layout: QueueLayout, transactions: Transactions, nextSerial: () => number) {
     this.layout = layout;
     this.context = transactions.machinery.context;
     this.#transactions = transactions;

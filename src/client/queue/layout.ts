@@ -86,7 +86,7 @@ export function lastPartOf(key: Uint8Array): string {
 
 type Section = "active" | "bell" | "failed" | "lease" | "waiting";
 
-export class Layout {
+export class QueueLayout {
   readonly bells: KeyRange;
   readonly failed: KeyRange;
   readonly leases: KeyRange;

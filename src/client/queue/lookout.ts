@@ -6,7 +6,7 @@
  */
 import { compareBytes, nextKey } from "../../base/index.js";
 import type { Transaction } from "../txn/transaction.js";
-import type { Layout } from "./layout.js";
+import type { QueueLayout } from "./layout.js";
 
 /** Busy workers swap their shares so often, so that the share of a slow or dead one does not fall behind. */
 const TURN_MS = 1000;
@@ -29,7 +29,7 @@ function shareOf(key: Uint8Array, shares: number): number {
 }
 
 export class Lookout {
-  readonly #layout: Layout;
+  readonly #layout: QueueLayout;
   #floor: Uint8Array;
   /** The lowest place that bells have announced since hear(). */
   #rung: Uint8Array | undefined;
@@ -39,7 +39,7 @@ export class Lookout {
   #onward: Uint8Array | undefined;
   #turn = 0;
 
-  constructor(layout: Layout) {
+  constructor(layout: QueueLayout) {
     this.#layout = layout;
     this.#floor = layout.waiting.start;
   }

@@ -3,6 +3,7 @@ import {
   FUNCTION,
   integerFrom,
   type KeyRange,
+  KIB,
   MIB,
   numberFrom,
   optionsProblem,
@@ -17,6 +18,7 @@ import { isGiven } from "../option_rules.js";
 import { SCAN_PAGE_MAX } from "../options.js";
 import type { Transaction } from "../txn/transaction.js";
 import type { BytesLike, KeyLike, OperationOptions } from "../types.js";
+import { AddGroups } from "./add_groups.js";
 import { dueAfter, type Jobs } from "./jobs.js";
 import { decodeJob, lastPartOf, msOf } from "./layout.js";
 import type { Queues } from "./queues.js";
@@ -33,6 +35,8 @@ import type {
 
 /** A whole batch of such jobs still fits into a transaction. */
 const JOB_BYTES_MAX = MIB;
+/** A larger job has a transaction of its own, so that its size cannot fail the adds beside it. */
+const GROUPED_BYTES_MAX = 4 * KIB;
 const FAILED_LIMIT_DEFAULT = 100;
 const HOUR_MS = 3_600_000;
 const WORK_DEFAULTS: WorkPlan = {
@@ -76,12 +80,14 @@ async function countOf(txn: Transaction, range: KeyRange): Promise<number> {
 export class Queue<V = Uint8Array> {
   readonly #queues: Queues;
   readonly #jobs: Jobs;
+  readonly #groups: AddGroups;
   readonly #coding: ValueCoding;
 
   /** Not for applications: queue() of a client returns queues. */
   constructor(queues: Queues, name: KeyLike, coding: ValueCoding) {
     this.#queues = queues;
     this.#jobs = queues.jobsOf(name);
+    this.#groups = new AddGroups(this.#jobs);
     this.#coding = coding;
   }
 
@@ -104,7 +110,11 @@ export class Queue<V = Uint8Array> {
       await jobs.enqueue(txn, { id, attempts: 0, bytes }, dueAfter(txn, delayMs ?? 0), operation);
       return id;
     };
-    return isGiven(given) ? add(jobs.join(given)) : jobs.transact(add, operation);
+    if (isGiven(given)) return add(jobs.join(given));
+    if (bytes.length <= GROUPED_BYTES_MAX && !Object.values(options).some(isGiven))
+      return this.#groups.run(add);
+    this.#groups.seal();
+    return jobs.transact(add, operation);
   }
 
   /** Starts a worker, which keeps the process alive until it is closed. A job whose handler throws runs again. */

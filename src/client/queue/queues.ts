@@ -7,7 +7,7 @@ import type { Transactions } from "../txn/transactions.js";
 import type { KeyLike } from "../types.js";
 import { Watches } from "../watch/watches.js";
 import { Jobs } from "./jobs.js";
-import { Layout } from "./layout.js";
+import { QueueLayout } from "./layout.js";
 import type { QueueWorker } from "./types.js";
 import { Worker, type WorkerSetup } from "./worker.js";
 
@@ -36,7 +36,7 @@ export class Queues {
     const parts = decodeArrayKey(
       toKeyBytes(mode, what, isArrayKey(name) ? name : [name as KeyPart]),
     );
-    return new Jobs(new Layout(parts as KeyPart[]), this.#transactions, () => this.#serial++);
+    return new Jobs(new QueueLayout(parts as KeyPart[]), this.#transactions, () => this.#serial++);
   }
 
   /** Throws Closed. */

@@ -76,6 +76,23 @@ test("jobs share commits, an idle worker asks nothing, and its scans leave finis
     }),
   ));
 
+test("adds that run at once share commits, and keep their ids and their order", () =>
+  onStore({}, (_, cluster) =>
+    onWire(cluster, true, async (queue, wire) => {
+      const ids = await Promise.all(
+        upTo(80).map((i) => queue.add(`${i}`, i === 30 ? { timeoutMs: HOUR_MS } : {})),
+      );
+      assert.is(wire.sent("Prewrite"), 3);
+      const seen: string[] = [];
+      queue.work(({ id, value }) => seen.push(`${id} ${value}`), { concurrency: 64 });
+      await reaches(queue);
+      assert.equal(
+        seen,
+        ids.map((id, i) => `${id} ${i}`),
+      );
+    }),
+  ));
+
 test("a worker that is cut off aborts its run, and an idle one takes the job", () =>
   onStore({}, (db, cluster) =>
     onWire(cluster, true, async (wired, wire) => {
