@@ -1,0 +1,40 @@
+/** Bugs of queues. */
+import type { Bug } from "../bugs/bug.js";
+
+export const QUEUE_BUGS: readonly Bug[] = [
+  {
+    name: "queue_misses_late_commits",
+    what: "a bell wakes a worker, but does not lower the key at which its scans begin",
+    file: "src/client/queue/lookout.ts",
+    edits: [{ find: "this.#floor = lower(this.#floor, this.#rung);", replace: "" }],
+    workload: "queues",
+  },
+  {
+    name: "queue_finishes_lost_job",
+    what: "finish() does not check that the run still has its job",
+    file: "src/client/queue/jobs.ts",
+    edits: [{ find: "held === undefined", replace: "false" }],
+    workload: "queues",
+  },
+  {
+    name: "queue_forgets_doubtful_claims",
+    what: "a worker takes a claim with an unknown outcome for rolled back",
+    file: "src/client/queue/rounds.ts",
+    edits: [{ find: "this.#doubtful = taken;", replace: ";" }],
+    workload: "queues",
+  },
+  {
+    name: "queue_retries_lost_job",
+    what: "a worker puts a job back that it no longer has",
+    file: "src/client/queue/rounds.ts",
+    edits: [{ find: "await this.#stillHeld(txn, thrown)", replace: "thrown" }],
+    workload: "queues",
+  },
+  {
+    name: "queue_repeats_poison",
+    what: "a job whose worker has died comes back however many attempts it has had",
+    file: "src/client/queue/jobs.ts",
+    edits: [{ find: "job.attempts >= attemptsMax", replace: "false" }],
+    workload: "queues",
+  },
+];

@@ -1,0 +1,42 @@
+/** Runs production's queue: all machines add jobs, and some work on them. */
+import type { Prng } from "../../../src/base/index.js";
+import type { SimCluster } from "../cluster/cluster.js";
+import type { SimHost } from "../machine/host.js";
+import { StepWorkload } from "../workload/steps.js";
+import type { WorkloadCounts } from "../workload/workload.js";
+import { QueueModel } from "./model.js";
+import { QueueUser } from "./user.js";
+
+const WORKERS = 3;
+
+export class QueueWorkload extends StepWorkload {
+  protected readonly workers: readonly QueueUser[];
+  private readonly model = new QueueModel();
+
+  constructor(cluster: SimCluster, hosts: readonly SimHost[], prng: Prng) {
+    super(cluster, hosts, prng);
+    this.workers = hosts.map((host) => new QueueUser(cluster, host, prng, this.model));
+  }
+
+  /** The workers stay to the end of the run: idle ones must not keep a region from hibernating. */
+  override start(): void {
+    for (const user of this.workers.slice(0, WORKERS)) user.startWorker();
+    super.start();
+  }
+
+  check(): void {
+    this.model.check();
+  }
+
+  /** The runs of jobs stand for the operations on the hottest key. */
+  counts(): WorkloadCounts {
+    const { runs, seen } = this.model;
+    return {
+      acknowledged: seen.adds + runs.length,
+      acknowledgedHottest: runs.length,
+      open: 0,
+      staleReads: 0,
+      feed: seen,
+    };
+  }
+}
