@@ -14,6 +14,7 @@
  *     --feed                            runs transactions, with readers of the change feed
  *     --watch                           runs transactions, with users of watch; odd seeds have expiry
  *     --raw-watch                       runs API V2 with users of watch on raw keys, and --late
+ *     --queues                          runs the users of a queue, and --late; in even seeds workers die
  *     --single                          runs the single calls of open(), and --late
  *     --serializable                    runs serializable transactions, and --late; odd seeds have GC
  *     --late                            delivers some requests after their repeats were answered
@@ -44,6 +45,7 @@ const { values } = parseArgs({
     feed: { type: "boolean", default: false },
     watch: { type: "boolean", default: false },
     "raw-watch": { type: "boolean", default: false },
+    queues: { type: "boolean", default: false },
     single: { type: "boolean", default: false },
     serializable: { type: "boolean", default: false },
     locks: { type: "boolean", default: false },

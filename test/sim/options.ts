@@ -107,6 +107,8 @@ export interface SimOptions {
   readonly feed?: FeedOptions;
   /** If those readers are users of the client's `watch`: the keys that they follow. */
   readonly watched?: "txn" | "raw";
+  /** Whether the clients are the users of a queue. */
+  readonly hasQueues?: boolean;
   /** Whether the transactions are the single calls of open(). */
   readonly isSingle?: boolean;
   /** Whether the transactions are the serializable ones of serial/. */

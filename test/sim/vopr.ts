@@ -32,6 +32,7 @@ import { setTraps } from "./machine/traps.js";
 import { loseStores, recover } from "./nemesis/disaster.js";
 import { Nemesis } from "./nemesis/nemesis.js";
 import { optionsOf, type SimOptions, type SimStreams, streamsOf } from "./options.js";
+import { QueueWorkload } from "./queue/workload.js";
 import { poorness, SimFailure, type SimReport } from "./report.js";
 import { SerialWorkload } from "./serial/workload.js";
 import { SimTrace } from "./trace.js";
@@ -76,6 +77,7 @@ function newWorkload(
   const { drawn, isTxn } = options;
   const hosts = cluster.clientHosts;
   const prng = streams.workload;
+  if (options.hasQueues) return new QueueWorkload(cluster, hosts, prng);
   if (!isTxn && drawn === undefined) return new RawWorkload(cluster, options, streams);
   if (!isTxn || options.isSingle) return new CallsWorkload(cluster, hosts, prng);
   if (options.isSerializable) return new SerialWorkload(cluster, hosts, prng);

@@ -24,6 +24,7 @@ export interface Bug {
     | "feed"
     | "watch"
     | "raw-watch"
+    | "queues"
     | "single"
     | "serializable"
     | "locks"

@@ -1,5 +1,6 @@
 /** All bugs that can be planted. */
 
+import { QUEUE_BUGS } from "../queue/bugs.js";
 import { APPLY_BUGS } from "./apply.js";
 import type { Bug } from "./bug.js";
 import { CLIENT_BUGS } from "./client.js";
@@ -34,6 +35,7 @@ export const BUGS: readonly Bug[] = [
   ...DEAD_SPAN_BUGS,
   ...OPERATION_BUGS,
   ...CLIENT_BUGS,
+  ...QUEUE_BUGS,
   ...FEED_BUGS,
   ...WATCH_BUGS,
   ...LOCK_BUGS,

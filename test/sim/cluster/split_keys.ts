@@ -3,6 +3,7 @@ import { utf8 } from "../../../src/base/index.js";
 import { rawSplitKeys } from "../calls/keys.js";
 import { LOCK_SPLIT_KEYS } from "../locks/keys.js";
 import type { SimOptions } from "../options.js";
+import { QUEUE_SPLIT_KEYS } from "../queue/keys.js";
 import { LISTS, SLOTS, TXN_NAMES } from "../txn/keys.js";
 import { keyModeFor } from "../txn/ports.js";
 
@@ -15,6 +16,7 @@ export function splitKeysOf(options: SimOptions): Uint8Array[] {
       mode.toPd(mode.toWire(typeof name === "string" ? utf8(name) : name)),
     );
   };
+  if (options.hasQueues) return encoded("txn", QUEUE_SPLIT_KEYS);
   if (options.isSingle) return encoded("txn", rawSplitKeys(keys));
   if (options.isSerializable) return encoded("txn", LISTS);
   if (options.hasLocks) return encoded("txn", LOCK_SPLIT_KEYS);

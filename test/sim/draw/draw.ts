@@ -2,7 +2,7 @@
  * Draws the cluster of a seed: its key mode, replicas and configuration. The seeds below DRAWN_FROM
  * keep one plain cluster (API V1, three replicas, one PD), because planted bugs have their seeds there.
  */
-import type { Prng } from "../../../src/base/index.js";
+import { MIB, type Prng } from "../../../src/base/index.js";
 import type { ApiVersionName } from "../../../src/client/options.js";
 import { withFeed } from "../feed/options.js";
 import { withDisaster } from "../nemesis/disaster.js";
@@ -38,6 +38,7 @@ export interface RunKind {
   readonly feed?: boolean;
   readonly watch?: boolean;
   readonly "raw-watch"?: boolean;
+  readonly queues?: boolean;
   readonly single?: boolean;
   readonly serializable?: boolean;
   readonly locks?: boolean;
@@ -52,6 +53,7 @@ const FLAGS = [
   "feed",
   "watch",
   "raw-watch",
+  "queues",
   "single",
   "serializable",
   "locks",
@@ -94,6 +96,12 @@ export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
       streamsOf(seed).cluster,
       [seed % 3n === 1n ? "V2" : "V1"],
     );
+  }
+  if (kind.queues === true) {
+    const own = { isTxn: true, hasQueues: true, deliversLate: true, hasGc: seed % 4n >= 2n };
+    const plain = { ...optionsOf(seed), ...own };
+    const mode = seed % 3n === 1n ? "V2" : "V1";
+    return withFeed(drawCluster(plain, kind.lose === true, streamsOf(seed).cluster, [mode]));
   }
   if (kind.single === true || kind["raw-watch"] === true) {
     const isOdd = seed % 2n === 1n;
@@ -159,6 +167,8 @@ function drawCluster(
   const options = loses ? withDisaster({ ...shaped, faults, stores: plain.stores }) : shaped;
   const settings: Settings = {
     ...chosen,
+    // At a low rate, the regions of a queue do not arrive within the time that a simulated stream has.
+    ...(plain.hasQueues && { "server.snap-io-max-bytes-per-sec": 100 * MIB }),
     "storage.api-version": mode === "V2" ? 2 : 1,
     "storage.enable-ttl": mode !== "V1",
     "raftstore.hibernate-regions": options.hibernates,
