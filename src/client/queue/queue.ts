@@ -2,7 +2,6 @@
 import {
   FUNCTION,
   integerFrom,
-  type KeyRange,
   KIB,
   MIB,
   numberFrom,
@@ -15,7 +14,6 @@ import { type Coding, type Form, UndecodableError } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import { CALL_KINDS } from "../option_kinds.js";
 import { isGiven } from "../option_rules.js";
-import { SCAN_PAGE_MAX } from "../options.js";
 import type { Transaction } from "../txn/transaction.js";
 import type { BytesLike, KeyLike, OperationOptions } from "../types.js";
 import { AddGroups } from "./add_groups.js";
@@ -68,12 +66,6 @@ interface ValueCoding extends Pick<Coding<Form>, "value"> {
 
 function refuse(problem: string | undefined): void {
   if (problem !== undefined) throw invalidArgument(problem);
-}
-
-async function countOf(txn: Transaction, range: KeyRange): Promise<number> {
-  let count = 0;
-  for await (const _ of txn.scan(range, { keyOnly: true, pageSize: SCAN_PAGE_MAX })) count++;
-  return count;
 }
 
 /** Jobs with values of type `V`, each of which runs at least once. */
@@ -138,12 +130,12 @@ export class Queue<V = Uint8Array> {
     const { layout } = this.#jobs;
     return this.#jobs.transact(async (txn) => {
       const future = layout.key("waiting", msOf(txn.startTs) + 1);
-      const waiting = await countOf(txn, { start: layout.waiting.start, end: future });
-      const delayed = await countOf(txn, { start: future, end: layout.waiting.end });
+      const waiting = await txn.count({ start: layout.waiting.start, end: future });
+      const delayed = await txn.count({ start: future, end: layout.waiting.end });
       let active = 0;
       for (const lease of await this.#jobs.leases(txn))
-        active += await countOf(txn, layout.claimsOf(lease));
-      return { waiting, delayed, active, failed: await countOf(txn, layout.failed) };
+        active += await txn.count(layout.claimsOf(lease));
+      return { waiting, delayed, active, failed: await txn.count(layout.failed) };
     }, options);
   }
 

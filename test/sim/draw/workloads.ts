@@ -14,6 +14,8 @@ export const WORKLOADS: readonly RunKind[] = [
   { single: true },
   { serializable: true },
   { gc: true, late: true },
+  { locks: true },
+  { queues: true },
 ];
 
 export function workloadOf(seed: bigint): RunKind {
