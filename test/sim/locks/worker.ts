@@ -89,8 +89,10 @@ export class LockWorker implements StepWorker {
       await this.hold(name, lock, ttlSeconds * 1000);
       return true;
     } catch (error) {
+      // A full disk needs an operator, so lock() reports it as every write does.
       const isExpected =
-        error instanceof ClientError && (timeoutMs === 0 || error.code === "RUTILE:Client:Timeout");
+        error instanceof ClientError &&
+        (timeoutMs === 0 || /:(Timeout|DiskFull)$/.test(error.code));
       if (isExpected) model.counts.gaveUp++;
       else model.problem ??= error;
       return false;
