@@ -5,7 +5,9 @@
  * Invariant: a round that claims, or settles a doubt, writes the lease. So it conflicts with whoever ends that
  * lease, and once it has committed, no earlier round with an unknown outcome can still commit.
  */
+
 import { MIB } from "../../base/index.js";
+import { CLIENT_DEFAULTS } from "../options.js";
 import { CommitUndeterminedError } from "../txn/errors.js";
 import type { Transaction } from "../txn/transaction.js";
 import { BATCH_MAX, dueAfter, type Jobs } from "./jobs.js";
@@ -55,6 +57,8 @@ export class Rounds {
   #doubtful: readonly Claim[] = [];
   /** After a failure, one round claims nothing, so that lost races cannot hold up outcomes and the lease. */
   #isSettling = false;
+  /** Grows while rounds fail: one that needs longer than the program allows its own calls must still end. */
+  #timeoutMs = 0;
 
   constructor(jobs: Jobs, plan: WorkPlan) {
     this.lookout = new Lookout(jobs.layout);
@@ -91,8 +95,10 @@ export class Rounds {
       signal.throwIfAborted();
       return { held, isRenewed };
     };
+    const timeoutMs = Math.max(this.#timeoutMs, this.#jobs.context.options.timeoutMs);
     try {
-      const { held, isRenewed } = await this.#jobs.transact(round, { retry: 0 });
+      const { held, isRenewed } = await this.#jobs.transact(round, { retry: 0, timeoutMs });
+      if (!this.#isSettling) this.#timeoutMs /= 2;
       if (isRenewed) this.renewedAtMs = beganMs;
       this.held = held;
       this.#hasLease = held.length > 0 || this.#isSettling;
@@ -100,6 +106,8 @@ export class Rounds {
       this.#isSettling = false;
       return taken;
     } catch (error) {
+      if (this.#nowMs() - beganMs > timeoutMs / 2)
+        this.#timeoutMs = Math.min(4 * timeoutMs, CLIENT_DEFAULTS.timeoutMs);
       if (error instanceof CommitUndeterminedError && !this.#isSettling) this.#doubtful = taken;
       this.#isSettling ||=
         this.held.length + this.#doubtful.length + this.lookout.chosen.length > 0;

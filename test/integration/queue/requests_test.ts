@@ -31,8 +31,9 @@ async function onWire(
   { pdEndpoints }: Cluster,
   hasFeed: boolean,
   body: (queue: Queue<string>, wire: Wire) => Promise<void>,
+  more = {},
 ) {
-  const options = { ...TXN_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints };
+  const options = { ...TXN_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints, ...more };
   const real = await connectParts(options, "txn");
   const wire = new Wire();
   const openFeed = hasFeed && real.rpc.openFeed?.bind(real.rpc);
@@ -75,6 +76,28 @@ test("jobs share commits, an idle worker asks nothing, and its scans leave finis
       );
     }),
   ));
+
+test("a worker goes on although its commits take longer than the client's timeoutMs", () =>
+  onStore({}, (db, cluster) => {
+    const work = async (wired: Queue<string>, wire: Wire): Promise<void> => {
+      const queue = db.text.queue("q");
+      await queue.add("");
+      // The first prewrite of each commit is lost, and only after the client's time is over.
+      const seen = new Set<string>();
+      wire.before = async (command, request) => {
+        if (command !== "Prewrite") return;
+        const startTs = `${(request as { startVersion: unknown }).startVersion}`;
+        if (seen.has(startTs)) return void wire.lost.delete(command);
+        seen.add(startTs);
+        await new Promise((resolve) => setTimeout(resolve, 250));
+        wire.lost.add(command);
+      };
+      wired.work(() => {}, { leaseMs: HOUR_MS });
+      await reaches(queue);
+      assert.ok(seen.size > 2, "a round has failed");
+    };
+    return onWire(cluster, true, work, { timeoutMs: 200 });
+  }));
 
 test("adds that run at once share commits, and keep their ids and their order", () =>
   onStore({}, (_, cluster) =>
