@@ -232,6 +232,27 @@ test("a learner that heard nothing learns from other stores that it was merged",
   cluster.shutdown();
 });
 
+test("a learner that has missed its removal is destroyed, although its region is merged and PD lacks it", async () => {
+  const options = {
+    peerStaleStateCheckIntervalMs: 20_000,
+    abnormalLeaderMissingDurationMs: 40_000,
+    maxLeaderMissingDurationMs: 60_000,
+  };
+  const cluster = await twoRegions({ stores: 4, voters: 3, options });
+  const peer = { id: 104, storeId: 4, role: 1 } as const;
+  await cluster.mustAdmin(LEFT, () => ({ kind: "changePeer", changes: [{ type: 2, peer }] }));
+  const learner = cluster.store(4);
+  await cluster.until("the learner has all", () => learner.get("a") === "a");
+  cluster.partition([1, 2, 3], [4]);
+  await cluster.mustAdmin(LEFT, () => ({ kind: "changePeer", changes: [{ type: 1, peer }] }));
+  await cluster.mustAdmin(LEFT, merge(cluster, RIGHT));
+  await cluster.until("merged without it", () => cluster.store(1).peer(LEFT) === undefined);
+  cluster.heal();
+  await cluster.until("its data is deleted", () => learner.get("a") === undefined, 200);
+  assert.is(learner.peer(LEFT), undefined);
+  cluster.shutdown();
+});
+
 /** The region between LEFT and RIGHT. */
 const MIDDLE = 300;
 
