@@ -25,6 +25,7 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     backup_drops_raw_keys: "API V1: raw keys that look like versions stay",
     backup_keeps_temporary_config: "PD: what lasts comes back",
   }),
+  ...inFile("integration/queue/calls", { queue_finishes_lost_job: "a job is finished once" }),
   ...inFile("integration/locks/faults", {
     lock_counts_from_answer: "the default outlasts a renewal of 60 s",
     lock_leaves_without_fence: "a call that has given up",
