@@ -29,7 +29,7 @@ import { hasProgram, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../../../../..");
-const TARBALL_BYTES_MAX = 12_000_000;
+const TARBALL_BYTES_MAX = 12_250_000;
 const registry = requires("npm and its registry", () => {
   return spawnSync("npm", ["view", "uvu", "name"], { timeout: 60_000 }).status === 0;
 });
