@@ -2,6 +2,7 @@
  * Increments of one key that share their writes, while each keeps its own time-out. A write may take as long
  * as the most patient of them allows, and the others leave when their time is over. One timer serves all.
  */
+import { graceMs } from "../../timers/index.js";
 import type { ClientTime } from "../ports.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { Addend } from "./sums.js";
@@ -71,7 +72,12 @@ export class Increments {
     if (dueMs >= (this.#timer?.dueMs ?? Infinity)) return;
     this.#timer?.cancel();
     const delayMs = Math.max(LATE_MS, Math.ceil(dueMs - this.#time.nowMs()));
-    this.#timer = { dueMs, cancel: this.#time.after(delayMs, () => this.#wake()) };
+    // After a stall of this process, the answer may be waiting in a socket.
+    const onDue = (): void => {
+      const waitMs = graceMs(this.#time.nowMs() - dueMs + LATE_MS);
+      this.#timer = { dueMs, cancel: this.#time.after(waitMs, () => this.#wake()) };
+    };
+    this.#timer = { dueMs, cancel: this.#time.after(delayMs, onDue) };
   }
 
   #wake(): void {

@@ -41,8 +41,11 @@ function withRig(body: (rig: Rig) => Promise<void>): Promise<void> {
     },
   };
   const pass = (): void => {
-    clock.advance(0.6 * timeoutMs);
-    for (const [fire, dueMs] of timers) if (dueMs <= time.nowMs() && timers.delete(fire)) fire();
+    // The leap looks like a stall, after which an answer gets a moment more.
+    for (const ms of [0.6 * timeoutMs, 1000]) {
+      clock.advance(ms);
+      for (const [fire, dueMs] of timers) if (dueMs <= time.nowMs() && timers.delete(fire)) fire();
+    }
   };
   // Gets form groups only where there are direct calls. This port declines them all.
   const direct = { stampsWrites: true, call: async () => ok(EMPTY_BYTES) };
