@@ -110,7 +110,9 @@ class CborWriter {
       this.#pushContent(Type.bytes, new Uint8Array(value.buffer, value.byteOffset, value.length));
       return;
     }
-    if (prototypes > 2) throw this.#notKept(value);
+    // Fake timers put a subclass in the place of Date, whose instances name Date as their constructor.
+    const isDate = types.isDate(value) && value.constructor?.name === "Date";
+    if (prototypes > 2 && !isDate) throw this.#notKept(value);
     for (const symbol of Object.getOwnPropertySymbols(value)) {
       if (Object.prototype.propertyIsEnumerable.call(value, symbol) && !types.isPromise(value)) {
         throw this.#refusal(`has the property ${String(symbol)}; name it by a text`);
