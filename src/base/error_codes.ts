@@ -124,7 +124,7 @@ export const ERROR_CODES = {
   "RUTILE:Start:Unsupported": {
     cause:
       "A new member's configuration asks for secrecy, durability or membership by a key that Rutile does not use.",
-    remedy: "Follow the advice in the message, and remove the key.",
+    remedy: "Follow the advice in the message, and leave that key out.",
   },
   "RUTILE:Start:Child": {
     cause: "A process that this one started ended before it served requests.",

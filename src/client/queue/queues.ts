@@ -9,14 +9,14 @@ import { Watches } from "../watch/watches.js";
 import { Jobs } from "./jobs.js";
 import { QueueLayout } from "./layout.js";
 import type { QueueWorker } from "./types.js";
-import { Worker, type WorkerSetup } from "./worker.js";
+import { OpenWorker, type WorkerSetup } from "./worker.js";
 
 /** Leaves room in a key for the parts that follow the name. */
 const NAME_BYTES_MAX = 1024;
 
 export class Queues {
   readonly #transactions: Transactions;
-  readonly #workers = new Set<Worker>();
+  readonly #workers = new Set<OpenWorker>();
   /** Not those of the client, which after connect() are on raw pairs. */
   #watches: Watches | undefined;
   #serial = 0;
@@ -43,7 +43,7 @@ export class Queues {
   startWorker(setup: WorkerSetup, signal: AbortSignal | undefined): QueueWorker {
     if (this.#isClosed) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
     this.#watches ??= new Watches(this.#transactions);
-    const worker = new Worker(setup, this.#watches);
+    const worker = new OpenWorker(setup, this.#watches);
     const beginClose = (): void => worker.close();
     this.#workers.add(worker);
     if (signal?.aborted) beginClose();

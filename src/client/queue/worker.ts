@@ -25,7 +25,7 @@ export interface WorkerSetup {
   readonly handler: JobHandler<unknown>;
 }
 
-export class Worker {
+export class OpenWorker {
   readonly closed: Promise<void>;
   readonly #setup: WorkerSetup;
   readonly #rounds: Rounds;

@@ -149,6 +149,7 @@ const WITHOUT_OPTIONS = [
   "readPairs",
   "watch",
   "lock",
+  "queue",
   "backup",
   "ref",
   "unref",

@@ -146,6 +146,7 @@ once("a program that opens only URLs loads no server code", async () => {
       "base",
       "client",
       "codec",
+      "host",
       "kernel",
       "link",
       "net/grpc_frames",
