@@ -23,8 +23,6 @@ import { Spans } from "./spans.js";
 import { openTls } from "./tls.js";
 import type { OperationOptions } from "./types.js";
 
-export { beforeEnd };
-
 /** A client's interfaces to the outside, after PD has named the cluster and keyspace. */
 export interface ClientPorts<Id extends bigint | number = bigint> {
   readonly pd: ClientPd<Id>;

@@ -4,11 +4,10 @@
  */
 import { assert, EMPTY_BYTES, utf8 } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
-import { beforeEnd } from "../connect.js";
 import { ClientError } from "../errors.js";
 import { type Increment, Increments } from "../pairs/increments.js";
 import { addUp, type Sums } from "../pairs/sums.js";
-import { BACKOFFS, backoffMs } from "../region/backoff.js";
+import { BACKOFFS, backoffMs, beforeEnd } from "../region/backoff.js";
 import { traced } from "../spans.js";
 import type { PutOptions } from "../types.js";
 import { KeptExpiry, keepingAttempts } from "./kept_expiry.js";

@@ -6,7 +6,6 @@
 import { EMPTY_BYTES } from "../../base/index.js";
 import { toNumberSaturating } from "../../pb/index.js";
 import { mapKey } from "../arguments.js";
-import { beforeEnd } from "../connect.js";
 import { refusal } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import { NO_SNAPSHOT } from "../option_rules.js";
@@ -14,6 +13,7 @@ import { BATCH_KEYS_MAX } from "../options.js";
 import type { PairAccess, Swap } from "../pairs/access.js";
 import type { WirePair } from "../pairs/arguments.js";
 import type { CasResult, RawChecksum } from "../pairs/types.js";
+import { beforeEnd } from "../region/backoff.js";
 import type { Keyed } from "../region/chunks.js";
 import { Gate } from "../region/gate.js";
 import { RELOAD } from "../region/request.js";

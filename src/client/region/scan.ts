@@ -45,7 +45,7 @@ export interface ScanDeps {
   readonly readPage: ReadPage;
 }
 
-function isEmptyRange({ end, start }: WireRange): boolean {
+export function isEmptyRange({ end, start }: WireRange): boolean {
   return end.length > 0 && compareBytes(start, end) >= 0;
 }
 

@@ -2,10 +2,10 @@
 
 import { tsPhysical } from "../../codec/index.js";
 import { PD_CLIENT_DEFAULTS } from "../../pd_client/index.js";
-import { beforeEnd, type ClientParts, newBackoffer, untilAnswered } from "../connect.js";
+import { type ClientParts, newBackoffer, untilAnswered } from "../connect.js";
 import { invalidArgument } from "../errors.js";
 import { TXN_BATCH_BYTES_MAX, type TxnClientOptions } from "../options/txn.js";
-import type { Backoffer } from "../region/backoff.js";
+import { type Backoffer, beforeEnd } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
 import { Gate } from "../region/gate.js";

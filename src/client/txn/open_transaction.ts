@@ -8,7 +8,6 @@
 
 import { withDefaults } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
-import { beforeEnd } from "../connect.js";
 import { ClientError, withCaller } from "../errors.js";
 import { fixedAs, type OptionRule } from "../option_rules.js";
 import {
@@ -19,7 +18,7 @@ import {
   type LockKeysOptions,
   type LockOptions,
 } from "../options/txn.js";
-import type { Backoffer } from "../region/backoff.js";
+import { type Backoffer, beforeEnd } from "../region/backoff.js";
 import type { OperationOptions } from "../types.js";
 import { Heartbeat } from "./commit/heartbeat.js";
 import {

@@ -3,7 +3,7 @@ import { compareBytes, nextKey } from "../../base/index.js";
 import type { WireRange } from "../key_mode.js";
 import { SCAN_PAGE_DEFAULT } from "../options.js";
 import { earlierEnd } from "../region/locator.js";
-import { scanForward } from "../region/scan.js";
+import { isEmptyRange, scanForward } from "../region/scan.js";
 import { SnapshotReader } from "../txn/snapshot_reader.js";
 import { pauseAfter, tolerate } from "./patience.js";
 import { type FeedDeps, RangeFeed } from "./range_feed.js";
@@ -32,7 +32,7 @@ export async function* initialPairs(read: InitialRead, deps: FeedDeps): Pairs {
   const { end } = read.range;
   let { start } = read.range;
   let failures = 0;
-  while (end.length === 0 || compareBytes(start, end) < 0) {
+  while (!isEmptyRange({ start, end })) {
     const rest = { ...read, range: { start, end } };
     try {
       for await (const pair of deps.isRaw ? rawPairs(rest, deps) : txnPairs(rest, deps)) {

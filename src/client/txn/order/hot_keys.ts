@@ -6,9 +6,8 @@
  * may itself wait for one that is behind it.
  */
 import { mapKey } from "../../arguments.js";
-import { beforeEnd } from "../../connect.js";
 import type { ClientTime } from "../../ports.js";
-import type { Backoffer } from "../../region/backoff.js";
+import { type Backoffer, beforeEnd } from "../../region/backoff.js";
 import { KeyTurns } from "./key_turns.js";
 
 /** Others wait for a run this many times as long as a run is expected to take. */

@@ -6,9 +6,9 @@
  * A call that runs for long waits for something, such as a lock or a lost store. It stops counting, so that it
  * does not hold up the calls on other keys.
  */
-import { beforeEnd } from "../../connect.js";
+
 import type { ClientTime } from "../../ports.js";
-import type { Backoffer } from "../../region/backoff.js";
+import { type Backoffer, beforeEnd } from "../../region/backoff.js";
 import { checkPending } from "./key_turns.js";
 
 /** Enough to fill the messages to several stores, and few enough to be answered well within SAFE_WINDOW_MS. */

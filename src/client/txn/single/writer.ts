@@ -10,10 +10,9 @@
  * CommitUndetermined.
  */
 import { compareBytes } from "../../../base/index.js";
-import { beforeEnd } from "../../connect.js";
 import { ClientError } from "../../errors.js";
 import type { BeginOptions } from "../../options/txn.js";
-import type { Backoffer } from "../../region/backoff.js";
+import { type Backoffer, beforeEnd } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
 import { isRetryable } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
