@@ -14,7 +14,7 @@ import { VERSION } from "./version.js";
 export const CAPABILITIES = {
   /** PrepareFlashback and FinishFlashback in a log, and a region that is closed between the two. */
   flashback: { isLasting: true },
-  /** The messages by which peers agree to sleep, and the pulses between their stores. */
+  /** The messages by which peers agree to sleep. */
   hibernate: { isLasting: false },
   /** PrepareMerge, CommitMerge and RollbackMerge in a log, and the messages that go with them. */
   merge: { isLasting: true },
@@ -22,6 +22,8 @@ export const CAPABILITIES = {
   "raw-feed": { isLasting: true },
   /** Lock records with several holders. */
   "shared-lock": { isLasting: true },
+  /** The beats by which stores watch each other, and the quick elections that follow from them. */
+  "store-liveness": { isLasting: false },
   /** Lock and write records of transactional values that expire. */
   "txn-expiry": { isLasting: true },
 } as const;

@@ -48,6 +48,7 @@ export const LOAD_BEGIN_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x06, 0x00
 export const LOAD_END_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x06, 0x01);
 /** The safe point of the last complete pass of GC, as a u64. Without it a store only repeats that pass. */
 export const GC_DONE_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x07);
+export const GRANTED_LEASE_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x09);
 /** Every local key is below this one. */
 export const LOCAL_MAX_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX + 1);
 /** `[REGION_META_MIN_KEY, REGION_META_MAX_KEY)` holds the state of every region. */

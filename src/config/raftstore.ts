@@ -29,6 +29,13 @@ export const RAFTSTORE_FIELDS = {
     "How long a leader serves reads after a quorum confirmed it. At most the election timeout less " +
       "one tick; where that is shorter than the default, it is the default.",
   ),
+  "raftstore.store-liveness-timeout": duration(
+    "1500ms",
+    "1ms",
+    "1d",
+    "Silence after which another store counts as gone, and the Regions that it led elect at once. If " +
+      "the tick, the election timeout or the lease is set, the default is the election timeout.",
+  ),
   "raftstore.raft-max-size-per-msg": size("1MiB", "1B", "3GiB", "Entries in one append message."),
   "raftstore.raft-max-inflight-msgs": int(
     256,
@@ -220,6 +227,13 @@ function leaseMaxMs(values: RaftValues): number {
   return electionTimeoutMs(values) - values["raftstore.raft-base-tick-interval"];
 }
 
+const LIVENESS = "raftstore.store-liveness-timeout";
+const ELECTION_TIMERS: readonly (keyof RaftValues)[] = [
+  "raftstore.raft-base-tick-interval",
+  "raftstore.raft-election-timeout-ticks",
+  "raftstore.raft-store-max-leader-lease",
+];
+
 const KEYS_PER_MIB = 10_000;
 
 /** Defaults that follow another key, which is filled in before them. */
@@ -247,6 +261,9 @@ export function followDefaults<V extends RaftValues>(values: V, given: ReadonlyS
   for (const [key, follow] of Object.entries(FOLLOWING)) {
     if (!given.has(key)) filled[key] = follow(filled as RaftValues);
   }
+  // Who has set a timer of elections has said how long a leader may be silent.
+  if (!given.has(LIVENESS) && ELECTION_TIMERS.some((key) => given.has(key)))
+    filled[LIVENESS] = electionTimeoutMs(values);
   return filled as V;
 }
 

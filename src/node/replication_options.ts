@@ -9,6 +9,7 @@ function raftOptions(config: TikvConfig): Partial<ReplicationOptions> {
     raftHeartbeatTicks: config["raftstore.raft-heartbeat-ticks"],
     raftElectionTimeoutTicks: config["raftstore.raft-election-timeout-ticks"],
     raftStoreMaxLeaderLeaseMs: config["raftstore.raft-store-max-leader-lease"],
+    storeLivenessTimeoutMs: config["raftstore.store-liveness-timeout"],
     raftMaxSizePerMsgBytes: config["raftstore.raft-max-size-per-msg"],
     raftMaxInflightMsgs: config["raftstore.raft-max-inflight-msgs"],
     raftEntryMaxSizeBytes: config["raftstore.raft-entry-max-size"],

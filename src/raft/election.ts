@@ -15,6 +15,33 @@ export function randomTimeout(raft: Raft): number {
   return raft.prng.range(electionTicks, 2 * electionTicks);
 }
 
+/** Returns after how many ticks without a leader this peer campaigns. In a hurry, that is 2 to 4. */
+export function electionTimeout({ hurryTicks, randomizedTimeout }: Raft): number {
+  return hurryTicks > 0 ? 2 + (randomizedTimeout % 3) : randomizedTimeout;
+}
+
+/**
+ * Peers that lose their leader together campaign together, and would split the vote. So of two
+ * pre-candidates in a hurry, one gives up, and the other asks again. Returns whether this is the other.
+ */
+export function defiesRival(raft: Raft, request: Message): boolean {
+  if (raft.role !== Role.PreCandidate || raft.hurryTicks === 0) return false;
+  if (request.term !== raft.term + 1) return false;
+  const lead =
+    raft.log.lastTerm() - request.logTerm ||
+    raft.log.lastIndex() - request.index ||
+    rankOf(raft.id) - rankOf(request.from);
+  if (lead > 0) hup(raft, false);
+  else raft.becomeFollower(raft.term, NONE);
+  return lead > 0;
+}
+
+/** Scatters ids, so that the leaders of many groups do not all go to the same place. */
+function rankOf(id: number): number {
+  const mixed = Math.imul(id, 0x9e37_79b1);
+  return Math.imul(mixed ^ (mixed >>> 15), 0x85eb_ca6b);
+}
+
 /**
  * Campaigns, if this peer may: with a pre-vote first, unless the leader asked for the campaign or
  * the pre-vote is won.

@@ -6,7 +6,7 @@
 import { assert, EMPTY_BYTES, type Prng } from "../base/index.js";
 import { applyChange } from "./confchange.js";
 import { restoreMembers } from "./confchange_restore.js";
-import { answerVote, hup, ignoresVotes, randomTimeout } from "./election.js";
+import { answerVote, electionTimeout, hup, ignoresVotes, randomTimeout } from "./election.js";
 import { RaftLog } from "./log.js";
 import type { RaftOptions } from "./options.js";
 import { answerConfirmed, answerPostponed, ReadOnly, type ReadState } from "./read_only.js";
@@ -85,6 +85,8 @@ export class Raft {
    * term gets the vote, and leads while the lease is valid.
    */
   voteGuard: number;
+  /** Ticks for which a failed campaign is repeated soon, because the leader is known to be gone. */
+  hurryTicks = 0;
 
   leadTransferee = NONE;
   /**
@@ -186,6 +188,7 @@ export class Raft {
     assert(term === this.term && vote === this.id, "a leader's own vote is durable");
     this.reset(this.term);
     this.enterRole(Role.Leader, this.id);
+    this.hurryTicks = 0;
     const own = this.tracker.progress.get(this.id);
     assert(own !== undefined, "a leader is a member");
     own.becomeReplicate();
@@ -199,9 +202,10 @@ export class Raft {
   tick(): void {
     this.ticks++;
     if (this.voteGuard > 0) this.voteGuard--;
+    if (this.hurryTicks > 0) this.hurryTicks--;
     this.electionElapsed++;
     if (this.role === Role.Leader) this.tickLeader();
-    else if (this.electionElapsed >= this.randomizedTimeout && this.promotable()) {
+    else if (this.electionElapsed >= electionTimeout(this) && this.promotable()) {
       this.electionElapsed = 0;
       hup(this, false);
     }

@@ -10,12 +10,14 @@
  * order of effects is written at the fields of Ready.
  */
 import { assert, err, ok, type Result } from "../base/index.js";
+import { defiesRival } from "./election.js";
 import { type RaftOptions, validateOptions } from "./options.js";
 import { Raft, type RaftDependencies, type StepError } from "./raft.js";
 import type { ReadState } from "./read_only.js";
 import { debugState, type RaftStatus, statusOf } from "./status.js";
 import type { FetchContext } from "./storage.js";
 import { NO_TRACE, type Trace } from "./trace.js";
+import { abortTransfer } from "./transfer.js";
 import {
   type ConfChangeV2,
   type ConfState,
@@ -117,6 +119,29 @@ export class RawNode {
     this.raft.step(newMessage(MessageType.Hup, NONE));
   }
 
+  /** Leaves the leader, or steps down, and frees the vote. The driver knows that no lease rests on it. */
+  forgetLeader(): void {
+    this.raft.voteGuard = 0;
+    this.raft.becomeFollower(this.raft.term, NONE);
+  }
+
+  /** Campaigns now, unless votes are under way, and at short intervals for one election timeout. */
+  hurry(): void {
+    this.raft.hurryTicks = this.raft.options.electionTicks;
+    this.raft.electionElapsed = 0;
+    if (this.raft.role !== Role.Candidate) this.campaign();
+  }
+
+  /** See election.ts. If this returns true, the request for a pre-vote must not be stepped. */
+  defiesRival(request: Message): boolean {
+    return defiesRival(this.raft, request);
+  }
+
+  /** Refuses votes for at least so many ticks. */
+  refuseVotes(ticks: number): void {
+    this.raft.voteGuard = Math.max(this.raft.voteGuard, ticks);
+  }
+
   /** Proposes a command; keeps both byte arrays. */
   propose(data: Uint8Array, context?: Uint8Array): Proposed {
     return this.proposeEntry(newProposal(EntryType.Normal, data, context));
@@ -133,6 +158,11 @@ export class RawNode {
     const message = newMessage(MessageType.TransferLeader, NONE);
     message.index = to;
     return this.raft.step(message);
+  }
+
+  /** Leader: gives up the transfer that is under way. */
+  abortTransfer(): void {
+    abortTransfer(this.raft);
   }
 
   /** Asks for an index to read at; the answer comes as a ReadState with this context, or never. */
@@ -305,6 +335,21 @@ export class RawNode {
   /** Newest round that a quorum answered; see RaftStatus. */
   get confirmedRound(): number {
     return this.raft.readOnly.confirmed;
+  }
+
+  /** The other voters whose answers have confirmed that round. */
+  get confirmers(): readonly number[] {
+    return this.raft.readOnly.confirmers;
+  }
+
+  /** The peer to which this leader hands over, or 0. */
+  get leadTransferee(): number {
+    return this.raft.leadTransferee;
+  }
+
+  /** Returns whether the chosen voters are a quorum. */
+  isQuorum(isIn: (id: number) => boolean): boolean {
+    return this.raft.tracker.isQuorum(isIn);
   }
 
   /** Whether a TimeoutNow left in this term: see Raft.leaseSuspect. */

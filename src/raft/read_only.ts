@@ -36,6 +36,8 @@ export class ReadOnly {
   round = 0;
   /** Newest round that a quorum answered. */
   confirmed = 0;
+  /** The other voters in that quorum. */
+  confirmers: readonly number[] = [];
   /** Tick in which a confirmed round began; -1 before the first. */
   leaseTick = -1;
   /** A read waits for a round that has not begun. */
@@ -122,7 +124,10 @@ export function addRead(raft: Raft, from: number, context: Uint8Array): boolean 
 
 /** Leader: answers the reads that acknowledgements of heartbeats have confirmed. */
 export function answerConfirmed(raft: Raft): void {
-  for (const read of raft.readOnly.confirm(raft.tracker.confirmedRound()))
+  const round = raft.tracker.confirmedRound();
+  if (round > raft.readOnly.confirmed)
+    raft.readOnly.confirmers = raft.tracker.confirmersOf(round, raft.id);
+  for (const read of raft.readOnly.confirm(round))
     answerRead(raft, read.from, read.context, read.index);
 }
 

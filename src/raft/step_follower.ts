@@ -79,7 +79,8 @@ function onSnapshot(raft: Raft, message: Message): void {
 function hearLeader(raft: Raft, message: Message): void {
   assert(raft.leader === NONE || raft.leader === message.from, "one leader a term (raft §5.2)");
   raft.electionElapsed = 0;
-  raft.voteGuard = raft.options.electionTicks;
+  raft.voteGuard = Math.max(raft.voteGuard, raft.options.electionTicks);
+  raft.hurryTicks = 0;
   raft.leader = message.from;
 }
 

@@ -45,15 +45,26 @@ export class Tracker {
     return this.quorumOf((progress) => progress.ackedRound);
   }
 
+  /** Returns the voters that have answered a round or a later one, without `self`. */
+  confirmersOf(round: number, self: number): number[] {
+    const ids: number[] = [];
+    for (const [id, { ackedRound }] of this.progress) {
+      if (id !== self && ackedRound >= round && this.isVoter(id)) ids.push(id);
+    }
+    return ids;
+  }
+
+  isQuorum(isIn: (id: number) => boolean): boolean {
+    return jointVote(this.config.voters, this.config.votersOutgoing, isIn) === "won";
+  }
+
   /** Returns whether a quorum answered since the last call, `self` counting as present. */
   takeQuorumActive(self: number): boolean {
-    const active = jointVote(
-      this.config.voters,
-      this.config.votersOutgoing,
+    const isActive = this.isQuorum(
       (id) => id === self || this.progress.get(id)?.recentActive === true,
     );
     for (const progress of this.progress.values()) progress.recentActive = false;
-    return active === "won";
+    return isActive;
   }
 
   resetVotes(): void {

@@ -24,6 +24,9 @@ import { ApplySystem } from "./apply/fsm.js";
 import { ApplyMetrics, bindApplyMetrics } from "./apply/metrics.js";
 import { newRaftSystem, type RaftSystem } from "./fsm/raft.js";
 import { HibernatedPeers } from "./hibernate/hibernated_peers.js";
+import { GrantedLease } from "./liveness/granted_lease.js";
+import { BEATS_PER_TIMEOUT } from "./liveness/neighbour.js";
+import { StoreLiveness } from "./liveness/store_liveness.js";
 import { DiskReads } from "./log/disk_reads.js";
 import { JoiningPort } from "./log/joining_port.js";
 import { truncateSoleLog } from "./log/sole_log.js";
@@ -122,6 +125,7 @@ export class Store implements RegionRouter {
   };
   private readonly peers = new StorePeers(this.router, this.storage);
   private readonly ticker: Ticker;
+  private readonly beats: Ticker;
   private readonly joiner: JoiningPort;
   private readonly apply: ApplySystem;
   private readonly reports: StoreReports;
@@ -155,7 +159,11 @@ export class Store implements RegionRouter {
     this.capabilities = capabilities;
     this.ticker = new Ticker(replication.raftBaseTickIntervalMs, { clock, timers }, () => {
       this.peers.tick();
-      this.ctx.hibernated.tick(this.ctx.transport);
+      this.ctx.hibernated.tick();
+    });
+    this.beats = new Ticker(replication.storeLivenessTimeoutMs / BEATS_PER_TIMEOUT, deps, () => {
+      this.ctx.grantedLease.update();
+      this.liveness.tick();
     });
     const { scheduler = new JobScheduler(deps) } = deps;
     this.snapshots = this.newSnapshots(scheduler);
@@ -181,6 +189,10 @@ export class Store implements RegionRouter {
 
   get storeId(): number {
     return this.ident.storeId;
+  }
+
+  get liveness(): StoreLiveness {
+    return this.ctx.liveness;
   }
 
   get clusterId(): bigint {
@@ -243,6 +255,7 @@ export class Store implements RegionRouter {
     if (this.state === "stopped") return;
     this.state = "stopped";
     this.ticker.stop();
+    this.beats.stop();
     this.capabilities.stop();
     this.markReports.stop();
     this.peers.stop();
@@ -398,9 +411,33 @@ export class Store implements RegionRouter {
     if (!reply.ok && reply.error.kind !== "unavailable") this.deps.onFatal(pdError(reply.error));
   }
 
+  private newLiveness(transport: Transport): StoreLiveness {
+    const { clock, logger } = this.deps;
+    const own = {
+      process: Number(this.viewStamp >> 12n) + clock.nowMs() + 1,
+      startMs: clock.monotonicMs(),
+      timeoutMs: this.options.replication.storeLivenessTimeoutMs,
+      isStalled: () => false,
+    };
+    const liveness = new StoreLiveness({
+      ...{ storeId: this.storeId, own, clock, logger, transport },
+      mayBegin: () => this.capabilities.allows("store-liveness"),
+      regions: () => this.regions(),
+      onFirstNeighbour: () => {
+        this.ctx.grantedLease.update();
+        this.beats.start();
+      },
+      onLeasesCut: () => void this.viewStamp++,
+    });
+    this.watch(({ region }) => liveness.meet(region));
+    liveness.watch((storeId) => this.peers.onNeighbourChanged(storeId));
+    return liveness;
+  }
+
   private newContext(): PeerContext {
     const { storeId, clusterId, router, snapshots } = this;
-    const { clock, kernels, logger, port, prng, transport } = this.deps;
+    const { clock, kernels, logger, port, prng } = this.deps;
+    const transport = this.deps.transport({ storeId, clusterId, events: router, snapshots });
     const { notify } = router;
     const resume = (regionId: number): void => void router.mailboxes.resume(regionId);
     return {
@@ -416,9 +453,15 @@ export class Store implements RegionRouter {
       capabilities: this.capabilities,
       meta: this.meta,
       peers: this.peers,
-      hibernated: new HibernatedPeers(this.options.replication, notify),
+      hibernated: new HibernatedPeers(notify),
+      liveness: this.newLiveness(transport),
+      grantedLease: new GrantedLease(
+        this.options.replication.raftStoreMaxLeaderLeaseMs,
+        port,
+        clock,
+      ),
       router,
-      transport: transport({ storeId, clusterId, events: router, snapshots }),
+      transport,
       writer: new RoundWriter({ port: this.joiner.log, clock, kernels, notify, resume }),
       joiner: this.joiner,
       apply: this.apply,
@@ -445,6 +488,7 @@ export class Store implements RegionRouter {
     bindRaftMetrics(metrics, this.raftMetrics, this.ctx.writer.counters);
     bindSnapshotMetrics(metrics, this.snapshots.metrics, () => this.snapshots.stats());
     bindPdTaskMetrics(metrics, this.pdTasks);
+    this.liveness.bindMetrics(metrics);
     bindSplitCheckMetrics(metrics, this.splitCheck);
   }
 }

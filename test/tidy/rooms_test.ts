@@ -18,7 +18,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   raftstore: [
     ["region", "wire"],
     ["types"],
-    ["log", "split"],
+    ["log", "split", "liveness"],
     ["shared"],
     ["snapshot"],
     ["apply", "workers"],

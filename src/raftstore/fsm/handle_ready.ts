@@ -31,7 +31,7 @@ export function handleReady(peer: Peer, ctx: PeerContext): void {
     handleOne(peer, ctx, rawNode.ready());
   }
   if (peer.isActive) applyAhead(peer, ctx);
-  renewLease(peer);
+  renewLease(peer, ctx);
   const changed = peer.publish();
   if (peer.noteServing() || changed) ctx.peers.onViewChanged(peer);
 }
@@ -42,7 +42,7 @@ function handleOne(peer: Peer, ctx: PeerContext, ready: Ready): void {
   peer.barrier.enterTerm(peer.rawNode.term);
   // Before the messages are sent: a heartbeat round that they start counts from the start of this
   // poll.
-  renewLease(peer);
+  renewLease(peer, ctx);
   sendMessages(peer, ctx, ready.messages);
   persist(peer, ctx, ready);
   if (ready.committed.length > 0) applyCommitted(peer, ctx, ready.committed);
@@ -53,9 +53,10 @@ function handleOne(peer: Peer, ctx: PeerContext, ready: Ready): void {
 function onRoleChanged(peer: Peer, ctx: PeerContext): void {
   dropReads(peer);
   peer.pace = undefined;
-  if (peer.rawNode.role === Role.Leader)
+  if (peer.rawNode.role === Role.Leader) {
     peer.followers.onElected(peer.rawNode.lastIndex, peer.time.pollMs);
-  else dropGenerated(peer, ctx);
+    peer.leaseTerms.forgetLeader();
+  } else dropGenerated(peer, ctx);
   peer.lease.expire();
   ctx.heartbeats.regionChanged(peer.regionId);
 }
@@ -147,11 +148,18 @@ function notifyCommitted(proposals: readonly Proposal[], entries: readonly Entry
  * Notes the heartbeat rounds that were sent and confirmed. The lease is not renewed while it must
  * not be used.
  */
-function renewLease(peer: Peer): void {
+function renewLease(peer: Peer, ctx: PeerContext): void {
   const { rawNode, lease } = peer;
   if (rawNode.role !== Role.Leader) return;
   lease.onRound(rawNode.round, peer.time.pollMs);
-  lease.onConfirmed(rawNode.confirmedRound, !peer.isHandingOver && !rawNode.leaseSuspect);
+  if (rawNode.confirmedRound <= lease.confirmedRound) return;
+  const backers = rawNode.confirmers.flatMap((id) => {
+    const member = peer.addressOf(id);
+    return member === undefined ? [] : [ctx.liveness.neighbour(member.storeId)];
+  });
+  const mayRenew = !peer.isHandingOver && !rawNode.leaseSuspect;
+  const areKnown = backers.length === rawNode.confirmers.length;
+  lease.onConfirmed(rawNode.confirmedRound, mayRenew && areKnown, backers);
 }
 
 /**

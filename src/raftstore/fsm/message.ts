@@ -19,6 +19,7 @@ import { messageBase } from "../peer/send.js";
 import { isMarkedApplying, reportsApplying } from "../snapshot/applying.js";
 import type { SnapKey } from "../types/snapshot.js";
 import { EXTRA_MESSAGE, type RaftMessage } from "../wire/message.js";
+import { admitsPreVote } from "./failover.js";
 import { onPreVoteResponse } from "./missed_commit.js";
 
 /** Returns whether `epoch` is older than `other` in any field. */
@@ -148,8 +149,11 @@ function onTaken(peer: Peer, ctx: PeerContext, message: RaftMessage): void {
   // A quorum may already have applied the split or merge; another leader may then own the keys.
   const leads = peer.rawNode.role === Role.Leader;
   if (raft.type === MessageType.ReadIndex && leads && peer.isHandingOver) return;
+  const { storeId } = message.fromPeer;
+  if (raft.type === MessageType.RequestPreVote && !admitsPreVote(peer, ctx, raft, storeId)) return;
   const asked = raft.type === MessageType.ReadIndex && leads;
   peer.rawNode.step(asked ? judged(raft, ctx) : raft);
+  if (raft.term === peer.rawNode.term) peer.leaseTerms.onStepped(raft, storeId, ctx);
   if (raft.from === peer.rawNode.leader) peer.leaderContact.onHeard(peer.time.ticks);
   if (raft.type === MessageType.RequestPreVoteResponse) onPreVoteResponse(peer, ctx, raft);
   if (raft.type === MessageType.TimeoutNow) holdTakeover(peer, ctx, raft);

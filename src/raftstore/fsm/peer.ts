@@ -17,6 +17,7 @@ import { RAFT_INIT_LOG_INDEX } from "../types/local_state.js";
 import type { PeerMsg } from "../types/messages.js";
 import { onApplied, onSnapshotApplied, registrationOf } from "./applied.js";
 import { holdsWrites } from "./apply_ahead.js";
+import { onNeighbourChanged } from "./failover.js";
 import { handleReady, onPersisted, onSourceGone } from "./handle_ready.js";
 import { onRaftMessage, retryHeldSnapshot } from "./message.js";
 import { addWrite, proposeAdmin, proposeMark, proposeWrites } from "./propose.js";
@@ -78,7 +79,10 @@ function handleMessage(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
     case "tick":
       onTick(peer, ctx);
       return;
-    case "wake":
+    case "alarm":
+      return;
+    case "neighbour":
+      onNeighbourChanged(peer, ctx, message.storeId);
       return;
     case "persisted":
       if (message.incarnation === peer.incarnation && peer.isActive)

@@ -329,6 +329,8 @@ function checkTransfer(peer: Peer, ctx: PeerContext, to: number): string | undef
   if (peer.silentMs(to) > raftElectionTimeoutTicks * raftBaseTickIntervalMs) {
     return `peer ${to} has been silent for an election time-out`;
   }
+  if (ctx.liveness.isGone(peer.addressOf(to)?.storeId ?? 0))
+    return `the store of peer ${to} is gone`;
   if (pendingConfIndex > target.match && to !== peer.peerId) {
     return `peer ${to} has not got the last conf change`;
   }

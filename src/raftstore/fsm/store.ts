@@ -38,8 +38,8 @@ export function handleStore(slot: Slot<StoreFsm, StoreMsg>, ctx: PeerContext): v
       case "recordsFetched":
         onRecordsFetched(slot.fsm, message.regionId, ctx);
         break;
-      case "pulse":
-        ctx.hibernated.onPulse(message.storeId);
+      case "beat":
+        ctx.liveness.onBeat(message.message);
         break;
       case "storeUnreachable":
         ctx.peers.onStoreUnreachable(message.storeId);

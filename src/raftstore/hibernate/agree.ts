@@ -7,6 +7,7 @@
  * Source: tikv raftstore/store/hibernate_state.rs, fsm/peer.rs on_raft_base_tick.
  */
 import { Role } from "../../raft/index.js";
+import type { PeerInfo } from "../../region/index.js";
 import type { PeerContext } from "../peer/context.js";
 import type { Peer } from "../peer/peer.js";
 import { messageBase } from "../peer/send.js";
@@ -14,10 +15,19 @@ import type { PeerMsg } from "../types/messages.js";
 import type { ReplicationOptions } from "../types/options.js";
 import { EXTRA_MESSAGE, type ExtraMessageKind, type RaftMessage } from "../wire/message.js";
 import { COMPACTED_ENTRIES_MIN } from "../workers/raftlog_gc.js";
-import { partnersOf, silenceTicks } from "./hibernated_peers.js";
 
 /** In place of a log index: the follower does not sleep. */
 const AWAKE = 0;
+
+/** Returns the peers that this one exchanges heartbeats with. */
+function partnersOf({ isLeader, leader, peerId, region }: Peer): readonly PeerInfo[] {
+  return region.peers.filter(({ id }) => (isLeader ? id !== peerId : id === leader?.id));
+}
+
+/** Returns after how many ticks without a message a follower counts as silent. */
+function silenceTicks(options: ReplicationOptions): number {
+  return Math.max(options.raftHeartbeatTicks + 1, Math.ceil(options.raftElectionTimeoutTicks / 2));
+}
 
 /** Returns how long a leader is idle before it asks. */
 function idleTicksMin(options: ReplicationOptions): number {
@@ -25,7 +35,7 @@ function idleTicksMin(options: ReplicationOptions): number {
 }
 
 /**
- * Returns how long a peer sleeps. Pulses say that a store lives, not that a peer there does: so the
+ * Returns how long a peer sleeps. Beats say that a store lives, not that a peer there does: so the
  * leader asks again at intervals, and a follower that is not asked wakes.
  */
 function sleepTicks({ isLeader, regionId }: Peer, options: ReplicationOptions): number {
@@ -34,8 +44,8 @@ function sleepTicks({ isLeader, regionId }: Peer, options: ReplicationOptions): 
   return isLeader ? ticks + (regionId % ticks) : 3 * ticks;
 }
 
-/** Whether nothing of this peer waits for a tick. */
-function isAtRest(peer: Peer): boolean {
+/** Whether nothing of this peer waits for a tick, and the loss of a partner's store would wake it. */
+function isAtRest(peer: Peer, { liveness }: PeerContext): boolean {
   return (
     peer.dataReady &&
     peer.applied === peer.rawNode.lastIndex &&
@@ -46,13 +56,15 @@ function isAtRest(peer: Peer): boolean {
     !peer.lifecycle.isMarked &&
     peer.merge.takenBy === undefined &&
     !peer.isHandingOver &&
-    peer.region.isInFlashback !== true
+    peer.region.isInFlashback !== true &&
+    partnersOf(peer).every(({ storeId }) => liveness.isAlive(storeId))
   );
 }
 
 /** Whether this peer leads a region in which nothing is left to do. */
-function leadsAtRest(peer: Peer, options: ReplicationOptions): boolean {
-  if (peer.rawNode.role !== Role.Leader || !isAtRest(peer)) return false;
+function leadsAtRest(peer: Peer, ctx: PeerContext): boolean {
+  const { options } = ctx;
+  if (peer.rawNode.role !== Role.Leader || !isAtRest(peer, ctx)) return false;
   const { config, firstIndex, lastIndex, leadTransferee, progress, readsWaiting } =
     peer.rawNode.status();
   const silenceMs = silenceTicks(options) * options.raftBaseTickIntervalMs;
@@ -88,7 +100,7 @@ export function maybeHibernate(peer: Peer, ctx: PeerContext): void {
   if (state.askedIndex !== undefined) answerLeader(peer, ctx, state.askedIndex);
   if (!peer.isLeader || peer.isHibernating) return;
   const mayAsk = state.idleTicks >= idleTicksMin(options) && ctx.capabilities.allows("hibernate");
-  if (mayAsk && leadsAtRest(peer, options)) {
+  if (mayAsk && leadsAtRest(peer, ctx)) {
     // Without all answers, it asks again after an election timeout.
     state.idleTicks = options.raftElectionTimeoutTicks;
     state.undecided = new Set(partnersOf(peer).map(({ id }) => id));
@@ -96,16 +108,15 @@ export function maybeHibernate(peer: Peer, ctx: PeerContext): void {
   }
   if (state.undecided?.size !== 0) return;
   state.undecided = undefined;
-  if (leadsAtRest(peer, options)) ctx.hibernated.add(peer, sleepTicks(peer, options));
+  if (leadsAtRest(peer, ctx)) ctx.hibernated.add(peer, sleepTicks(peer, options));
 }
 
 function answerLeader(peer: Peer, ctx: PeerContext, index: number): void {
   const { options } = ctx;
   peer.hibernation.askedIndex = undefined;
-  // A store that has restarted must send no pulse until its silence has woken its former partners.
   const isIdle = peer.hibernation.idleTicks > silenceTicks(options);
   const follows = !peer.isLeader && peer.leader !== undefined;
-  if (!isIdle || !follows || index !== peer.applied || !isAtRest(peer)) return;
+  if (!isIdle || !follows || index !== peer.applied || !isAtRest(peer, ctx)) return;
   sendToPartners(peer, ctx, EXTRA_MESSAGE.HibernateResponse, index);
   ctx.hibernated.add(peer, sleepTicks(peer, options));
 }
@@ -126,18 +137,14 @@ export function wakeFor(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
   if (message.kind === "tick" || message.kind === "unreachable") return;
   // Only a leader checks the size of its region.
   if ((message.kind === "deleted" || message.kind === "splitLimits") && !peer.isLeader) return;
-  const missedTicks = ctx.hibernated.remove(peer);
-  const why = message.kind === "wake" ? message.why : undefined;
+  if (message.kind === "neighbour" && !peer.isLeader && message.storeId !== peer.leader?.storeId)
+    return;
+  ctx.hibernated.remove(peer);
   if (peer.isLeader) {
     peer.followers.forgetSilence(peer.time.pollMs);
-    peer.hibernation.idleTicks = why === "alarm" ? idleTicksMin(ctx.options) : 0;
+    peer.hibernation.idleTicks = message.kind === "alarm" ? idleTicksMin(ctx.options) : 0;
     return;
   }
   if (message.kind === "raftMessage" && message.message.fromPeer.id === peer.leader?.id) return;
   sendToPartners(peer, ctx, EXTRA_MESSAGE.HibernateResponse, AWAKE);
-  if (why !== "silence") return;
-  // These ticks have passed since the leader's last message, so the election is not early for its
-  // lease, and no later than in a region that was awake.
-  const ticks = Math.min(missedTicks, ctx.options.raftElectionTimeoutTicks);
-  for (let i = 0; i < ticks; i++) peer.rawNode.tick();
 }

@@ -37,8 +37,13 @@ export function answerOrphans(peer: Peer, electionTicks: number): void {
   const isOrphaned = proposals.length > 0 && rawNode.role !== Role.Leader;
   proposals.orphanedTicks = isOrphaned ? proposals.orphanedTicks + 1 : 0;
   if (proposals.orphanedTicks <= electionTicks * (rawNode.leader === 0 ? 1 / 3 : 2)) return;
+  abandonOrphans(peer);
+}
+
+/** Answers the proposals of a former leader as undetermined. */
+export function abandonOrphans(peer: Peer): void {
   const result = err(cutOff(peer.regionId));
-  for (const { done } of proposals.drain()) done(result);
+  for (const { done } of peer.proposals.drain()) done(result);
   // Commands that are held behind one of these proposals never entered the log.
   peer.barrier.enterTerm(-1);
 }

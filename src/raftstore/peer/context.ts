@@ -7,6 +7,8 @@ import type { Clock, Logger, Prng } from "../../base/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import type { Region } from "../../region/index.js";
 import type { ApplySystem } from "../apply/fsm.js";
+import type { GrantedLease } from "../liveness/granted_lease.js";
+import type { StoreLiveness } from "../liveness/store_liveness.js";
 import type { DiskReads } from "../log/disk_reads.js";
 import type { JoiningPort } from "../log/joining_port.js";
 import type { RoundWriter } from "../log/write_task.js";
@@ -55,9 +57,8 @@ export interface PeerTable {
 /** The peers of this store that hibernate; hibernate/hibernated_peers.ts implements it. */
 export interface HibernatedTable {
   add(peer: Peer, ticks: number): void;
-  remove(peer: Peer): number;
-  onPulse(storeId: number): void;
-  tick(transport: Transport): void;
+  remove(peer: Peer): void;
+  tick(): void;
 }
 
 export interface PeerContext {
@@ -74,6 +75,8 @@ export interface PeerContext {
   readonly meta: StoreMeta;
   readonly peers: PeerTable;
   readonly hibernated: HibernatedTable;
+  readonly liveness: StoreLiveness;
+  readonly grantedLease: GrantedLease;
   /** Routes to other peers of this store. */
   readonly router: Pick<RaftEvents, "onRaftMessage"> & {
     readonly notify: Notify;

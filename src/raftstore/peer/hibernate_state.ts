@@ -1,19 +1,12 @@
 /** Whether a peer hibernates, and how long it has been idle. Pure. */
 
-/** A time without ticks. Both ends are counted in ticks of the store. */
-export interface Sleep {
-  readonly fromTick: number;
-  /** The peer wakes by itself then. */
-  readonly untilTick: number;
-}
-
 export class HibernateState {
   /** The applied index at the last report to PD, if that showed the region asleep and unused; else 0. */
   reportedIndex = 0;
   /** Ticks without a read or a new log entry. */
   idleTicks = 0;
-  /** Defined while the peer hibernates. */
-  sleep: Sleep | undefined;
+  /** Defined while the peer hibernates: the tick of the store at which it wakes by itself. */
+  alarmTick: number | undefined;
   /** The followers that have not answered this leader's request; undefined without a request. */
   undecided: Set<number> | undefined;
   /** The log index of a request that this follower got in this poll. */

@@ -1,18 +1,25 @@
 /**
  * The lease of a leader: the time, on its own monotonic clock, until which no other leader can
  * exist. Peers that answer a heartbeat refuse votes for an election timeout from then on. The lease
- * is shorter than that, and starts before the heartbeat was sent. Pure: time is an argument.
+ * is shorter than that, and starts before the heartbeat was sent.
+ * It ends sooner when the store of such a peer stops supporting this one (liveness/README.md).
+ * Pure: time is an argument.
  * Source: tikv raftstore/store/util.rs Lease; raft dissertation §6.4.1.
  *
  * Not here: when a leader must not use it (peer.ts): after a TimeoutNow in this term, while a
  * split is committed but not applied, and while a merge is prepared.
  */
 import { assert } from "../../base/index.js";
+import type { Neighbour } from "../liveness/neighbour.js";
 
 /**
  * Most heartbeat rounds whose start is remembered; further rounds count from the newest of them.
  */
 const STARTS_MAX = 64;
+
+/** The store of a peer whose answer has renewed the lease. */
+type Backer = Pick<Neighbour, "backsUntilMs" | "leaseMaxMs">;
+const NO_BACKERS: readonly Backer[] = [];
 
 interface Start {
   readonly round: number;
@@ -27,6 +34,8 @@ export class PeerLease {
   private confirmed = 0;
   private servedTerm = 0;
   private untilMs_ = Number.NEGATIVE_INFINITY;
+  private startMs = 0;
+  private backers = NO_BACKERS;
 
   /** `maxMs`: raft-store-max-leader-lease, below the election timeout by a tick or more. */
   constructor(maxMs: number) {
@@ -49,7 +58,7 @@ export class PeerLease {
    * Notes the newest round that a quorum answered; with `renews` the lease is extended from its
    * start.
    */
-  onConfirmed(round: number, renews: boolean): void {
+  onConfirmed(round: number, renews: boolean, backers = NO_BACKERS): void {
     if (round <= this.confirmed) return;
     this.confirmed = round;
     let startMs: number | undefined;
@@ -59,7 +68,13 @@ export class PeerLease {
     // An emptied array keeps its room, in each of many idle regions.
     if (this.starts.length === 0) this.starts = [];
     if (startMs === undefined || !renews) return;
-    this.untilMs_ = Math.max(this.untilMs_, startMs + this.maxMs);
+    this.untilMs_ = startMs + Math.min(this.maxMs, ...backers.map(({ leaseMaxMs }) => leaseMaxMs));
+    this.startMs = startMs;
+    this.backers = backers;
+  }
+
+  get confirmedRound(): number {
+    return this.confirmed;
   }
 
   /** Returns true once in each term: the leader then starts the round that gives it its first lease. */
@@ -78,11 +93,14 @@ export class PeerLease {
   }
 
   get untilMs(): number {
-    return this.untilMs_;
+    let untilMs = this.untilMs_;
+    for (const backer of this.backers)
+      untilMs = Math.min(untilMs, backer.backsUntilMs(this.startMs));
+    return untilMs;
   }
 
   /** Returns whether the lease holds at `nowMs`. */
   isValid(nowMs: number): boolean {
-    return nowMs < this.untilMs_;
+    return nowMs < this.untilMs;
   }
 }

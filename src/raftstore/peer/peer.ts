@@ -9,6 +9,7 @@
 import { assert, type Clock, type Prng, u64FromParts } from "../../base/index.js";
 import { RAFT_DEFAULTS, RawNode, Role } from "../../raft/index.js";
 import type { PeerInfo, Region } from "../../region/index.js";
+import { LeaseTerms } from "../liveness/lease_terms.js";
 import type { PeerStorage } from "../log/peer_storage.js";
 import { ReadyProgress } from "../log/ready.js";
 import { SplitController } from "../split/controller.js";
@@ -61,6 +62,7 @@ export class Peer implements ReadDelegate {
   // The way of a read.
   readonly reads: ReadQueue;
   readonly lease: PeerLease;
+  readonly leaseTerms = new LeaseTerms();
   /** Whether a split has created this peer beside the leader, so that it campaigns at once. */
   inheritsLead = false;
 
@@ -164,7 +166,7 @@ export class Peer implements ReadDelegate {
   }
 
   get isHibernating(): boolean {
-    return this.hibernation.sleep !== undefined;
+    return this.hibernation.alarmTick !== undefined;
   }
 
   get applied(): number {

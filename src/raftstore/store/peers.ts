@@ -144,6 +144,9 @@ export class StorePeers implements PeerTable {
   ): Peer {
     const incarnation = ++this.incarnations;
     const peer = new Peer(storage, self, ctx, { incarnation, restarted });
+    // The first tick may come at once.
+    const owedTicks = Math.ceil(ctx.grantedLease.owedMs / ctx.options.raftBaseTickIntervalMs) + 1;
+    if (restarted) peer.rawNode.refuseVotes(owedTicks);
     const fsm = new PeerFsm(peer);
     this.router.mailboxes.register(peer.regionId, fsm);
     this.fsms.set(peer.regionId, fsm);
@@ -220,6 +223,17 @@ export class StorePeers implements PeerTable {
         toPeerId: other.id,
       });
     }
+  }
+
+  /** Tells the peers that have a member on a store that its liveness has changed. */
+  onNeighbourChanged(storeId: number): void {
+    const concerned = [...this.all()].filter(({ region }) =>
+      region.peers.some((member) => member.storeId === storeId),
+    );
+    // Clients wait for the regions that are in use, so those elect first.
+    concerned.sort((a, b) => a.hibernation.idleTicks - b.hibernation.idleTicks);
+    for (const { regionId } of concerned)
+      this.router.notify(regionId, { kind: "neighbour", storeId });
   }
 
   /** Sends a tick to each peer that is awake and has handled its last one. */

@@ -46,8 +46,8 @@ export class RaftRouter implements RaftEvents {
   }
 
   onRaftMessage(message: RaftMessage): void {
-    if (message.extra === EXTRA_MESSAGE.Pulse) {
-      this.mailboxes.sendControl({ kind: "pulse", storeId: message.fromPeer.storeId });
+    if (message.extra === EXTRA_MESSAGE.Beat) {
+      this.mailboxes.sendControl({ kind: "beat", message });
       return;
     }
     const envelope = { kind: "raftMessage", message } as const;

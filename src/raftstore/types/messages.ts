@@ -35,8 +35,10 @@ export type PeerMsg =
   | { readonly kind: "deleted"; readonly deleted: Deleted }
   /** The sizes above which regions are split have changed. */
   | { readonly kind: "splitLimits" }
-  /** Ends hibernation: its time is up, or the store of a partner sends no pulses. */
-  | { readonly kind: "wake"; readonly why: "alarm" | "silence" }
+  /** Ends hibernation: its time is up. */
+  | { readonly kind: "alarm" }
+  /** A store of the region has gone, has become alive, or has restarted. */
+  | { readonly kind: "neighbour"; readonly storeId: number }
   /**
    * The writes of the Readies up to `ready` are durable. Ignored if another `incarnation` of the
    * peer made them.
@@ -115,7 +117,7 @@ export type StoreMsg =
   | { readonly kind: "raftMessage"; readonly message: RaftMessage }
   /** The records of a region without a peer have come from the disk. */
   | { readonly kind: "recordsFetched"; readonly regionId: number }
-  | { readonly kind: "pulse"; readonly storeId: number }
+  | { readonly kind: "beat"; readonly message: RaftMessage }
   | { readonly kind: "storeUnreachable"; readonly storeId: number };
 
 /** A command that waits for its entry. Invariant: ascending by index. */

@@ -9,6 +9,8 @@ export interface ReplicationOptions {
   readonly raftElectionTimeoutTicks: number;
   /** At most raftElectionTimeoutTicks - 1 ticks. */
   readonly raftStoreMaxLeaderLeaseMs: number;
+  /** Silence after which another store counts as gone; no TiKV key. */
+  readonly storeLivenessTimeoutMs: number;
   readonly raftMaxSizePerMsgBytes: number;
   readonly raftMaxInflightMsgs: number;
   readonly raftEntryMaxSizeBytes: number;
@@ -61,6 +63,7 @@ export const REPLICATION_DEFAULTS: ReplicationOptions = {
   raftHeartbeatTicks: 2,
   raftElectionTimeoutTicks: 10,
   raftStoreMaxLeaderLeaseMs: 9_000,
+  storeLivenessTimeoutMs: 1_500,
   raftMaxSizePerMsgBytes: MIB,
   raftMaxInflightMsgs: 256,
   raftEntryMaxSizeBytes: 8 * MIB,

@@ -117,6 +117,7 @@ export class MessageReader {
     let endKey = EMPTY_BYTES;
     let extra: raft_serverpb.ExtraMessage | undefined;
     let mergeTarget: Region | undefined;
+    let extraCtx = EMPTY_BYTES;
     while (reader.more) {
       const tag = reader.tag();
       if (tag === 0x08) regionId = this.number();
@@ -132,6 +133,7 @@ export class MessageReader {
       else if (tag === 0x42) endKey = new Uint8Array(reader.bytesField());
       else if (tag === 0x4a) mergeTarget = this.target(reader.bytesField());
       else if (tag === 0x52) extra = decodeExtra(reader.bytesField());
+      else if (tag === 0x5a) extraCtx = new Uint8Array(reader.bytesField());
       else reader.skip(tag);
     }
     const content = contentOf(extra);
@@ -157,6 +159,7 @@ export class MessageReader {
       extra: kind,
       checkRegion,
     };
+    if (kind === EXTRA_MESSAGE.Beat) return { ...decoded, extraCtx };
     if (mergeTarget !== undefined) return { ...decoded, mergeTarget };
     return extraIndex === undefined ? decoded : { ...decoded, extraIndex };
   }
@@ -363,7 +366,7 @@ function contentOf(message: raft_serverpb.ExtraMessage | undefined): ExtraConten
   if (message === undefined) return NO_EXTRA;
   const { type, checkPeers } = message;
   if (type === EXTRA_WIRE.checkStalePeer) return { extra: "checkStalePeer", peers: NO_PEERS };
-  if (type === EXTRA_WIRE.pulse) return { extra: "pulse", peers: NO_PEERS };
+  if (type === EXTRA_WIRE.beat) return { extra: "beat", peers: NO_PEERS };
   const extra = WITH_INDEX.find((kind) => EXTRA_WIRE[kind] === type);
   if (extra !== undefined) {
     const extraIndex = toSafeNumber(message.index ?? 0);

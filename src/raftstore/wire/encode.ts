@@ -115,7 +115,8 @@ export function sized(original: RaftMessage, encodedEntries?: Uint8Array): Sized
     bytesSize(message.startKey.length) +
     bytesSize(message.endKey.length) +
     bytesSize(encodeTarget(message).length) +
-    bytesSize(encodeExtra(message).length);
+    bytesSize(encodeExtra(message).length) +
+    bytesSize(message.extraCtx?.length ?? 0);
   return { message, encodedEntries, whole, inner };
 }
 
@@ -181,4 +182,5 @@ export function writeMessage(
   out.bytesField(0x42, message.endKey);
   out.bytesField(0x4a, encodeTarget(message));
   out.bytesField(0x52, encodeExtra(message));
+  if (message.extraCtx !== undefined) out.bytesField(0x5a, message.extraCtx);
 }

@@ -19,8 +19,8 @@ export const EXTRA_MESSAGE = {
   HibernateRequest: "hibernateRequest",
   /** "I sleep at this index", or with index 0: "I am awake". */
   HibernateResponse: "hibernateResponse",
-  /** "This store lives", to another store; the region of the message does not matter. */
-  Pulse: "pulse",
+  /** From store to store (liveness/beat.ts); the region of the message does not matter. */
+  Beat: "beat",
 } as const;
 /** The raft_serverpb.ExtraMessageType of each supported kind. */
 export const EXTRA_WIRE = {
@@ -29,7 +29,8 @@ export const EXTRA_WIRE = {
   checkStalePeerResponse: 3,
   hibernateRequest: 4,
   hibernateResponse: 5,
-  pulse: 8,
+  // Not 8, which older versions take for proof that the leaders of their sleeping regions still lead.
+  beat: 7,
 } as const;
 export type ExtraMessageKind = (typeof EXTRA_MESSAGE)[keyof typeof EXTRA_MESSAGE];
 
@@ -56,6 +57,8 @@ export interface RaftMessage {
   readonly mergeTarget?: Region;
   /** WantRollbackMerge: index of the PrepareMerge. Hibernation: last index of the log. */
   readonly extraIndex?: number;
+  /** The content of a beat. */
+  readonly extraCtx?: Uint8Array;
 }
 
 /** Returns a message without content; the caller adds that. `epoch` may be the region itself. */

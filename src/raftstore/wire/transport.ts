@@ -19,6 +19,8 @@ export interface Transport {
   send(message: RaftMessage): TransportResult;
   /** Sends the queued messages; called once at the end of each poll round. */
   flush(): void;
+  /** Ends the wait of the failed connections to a store, which has given a sign of life. */
+  reconnect?(storeId: number): void;
 }
 
 /** Events that a transport reports to the store; raftstore/store/router.ts implements it. */

@@ -4,7 +4,7 @@
  * connection. When the event loop is busy, a round stays open for a while, so that frames become
  * fewer and larger. Source: tikv src/server/raft_client.rs.
  */
-import { assert, type Logger, type Timers, TWO_32 } from "../../base/index.js";
+import { assert, type Logger, NULL_LOGGER, type Timers, TWO_32 } from "../../base/index.js";
 import { MessageType } from "../../raft/index.js";
 import type {
   FrameLimits,
@@ -46,13 +46,18 @@ export interface RaftClientHandle extends Transport {
 /** Multiplier of Fibonacci hashing: it spreads consecutive region ids over few connections. */
 const HASH_FACTOR = 0x9e37_79b1;
 
+/** A broken connection for beats must be back before its silence counts. */
+const BEAT_RECONNECT_MS = 100;
+/** The loss of a beat concerns no peer. */
+const NO_EVENTS: ConnDeps["events"] = { onUnreachable() {}, onStoreUnreachable() {} };
+
 export class RaftClient implements RaftClientHandle {
   private readonly limits: FrameLimits;
   private readonly connDeps: ConnDeps;
   private readonly snapshots: SnapSender;
   /** All connections. A connection's index is its target number in the kernels. */
   private readonly conns: RaftConn[] = [];
-  /** For each store, the indexes of its connections. */
+  /** For each store, the indexes of its connections. The last one is for beats. */
   private readonly places = new Map<number, number[]>();
   /** The current round: messages, and for each the index of its connection. */
   private messages: RaftMessage[] = [];
@@ -110,6 +115,10 @@ export class RaftClient implements RaftClientHandle {
     this.flushNow();
   }
 
+  reconnect(storeId: number): void {
+    for (const place of this.places.get(storeId) ?? []) this.conns[place]?.retryNow();
+  }
+
   close(): void {
     this.isClosed = true;
     this.cancelDelay?.();
@@ -132,9 +141,11 @@ export class RaftClient implements RaftClientHandle {
     }
   }
 
-  private placeOf({ regionId, toPeer }: RaftMessage): number {
+  private placeOf({ extra, regionId, toPeer }: RaftMessage): number {
     const { grpcRaftConnNum } = this.options;
     const places = this.places.get(toPeer.storeId) ?? this.addStore(toPeer.storeId);
+    // Beats must not wait behind entries.
+    if (extra === "beat") return places[grpcRaftConnNum] as number;
     const hash = Math.imul((regionId % TWO_32) | 0, HASH_FACTOR) >>> 16;
     return places[hash % grpcRaftConnNum] as number;
   }
@@ -145,6 +156,10 @@ export class RaftClient implements RaftClientHandle {
       places.push(this.conns.length);
       this.conns.push(new RaftConn(storeId, this.options, this.limits, this.connDeps));
     }
+    const options = { ...this.options, reconnectBackoffMs: BEAT_RECONNECT_MS };
+    const quiet = { ...this.connDeps, events: NO_EVENTS, logger: NULL_LOGGER };
+    places.push(this.conns.length);
+    this.conns.push(new RaftConn(storeId, options, this.limits, quiet));
     this.places.set(storeId, places);
     return places;
   }

@@ -29,7 +29,7 @@ export const CONNECT_TIMEOUT_MS = 5000;
 
 export interface ConnDeps {
   readonly codec: MessageCodec;
-  readonly events: RaftEvents;
+  readonly events: Pick<RaftEvents, "onUnreachable" | "onStoreUnreachable">;
   readonly resolver: StoreResolver;
   readonly connect: OpenRaftChannel;
   readonly timers: Timers;
@@ -128,6 +128,14 @@ export class RaftConn {
       if (this.state === "idle") this.resolve();
       else this.pump();
     }
+  }
+
+  /** Ends the wait after a failure. */
+  retryNow(): void {
+    if (this.state !== "backoff") return;
+    this.cancelTimer();
+    this.backoffMs = this.options.reconnectBackoffMs;
+    this.retry();
   }
 
   /** Closes the connection for good, without a report. */

@@ -79,6 +79,24 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
   ...inFile("unit/raftstore/capabilities", {
     merge_beside_old_store: "no merge or flashback enters a log beside an old store",
   }),
+  ...inFile("unit/raftstore/liveness/failover", {
+    cut_off_leader_stays: "a leader that is cut off answers its writes",
+    deaf_store_is_alive: "a leader whose store hears nothing",
+    granted_lease_ignored: "followers with shorter timers shorten the lease",
+    lease_survives_break: "a lease does not come back",
+    old_leader_left_early: "nobody votes early",
+    resignation_ignored: "a leader that has stepped down frees the votes",
+    restart_forgets_granted_lease: "a restart with shorter timers",
+    rivals_split_vote: "a leader whose store dies",
+    transfer_waits_for_gone_store: "a transfer to a store that goes",
+  }),
+  ...inFile("unit/raftstore/liveness/neighbour", {
+    late_beat_is_a_restart: "no lease from before a lapse",
+    shorter_timeout_holds: "no lease from before a lapse",
+    support_counts_from_answer: "no lease from before a lapse",
+    support_ends_a_tick_early: "no lease from before a lapse",
+    support_without_margin: "no lease from before a lapse",
+  }),
   ...inFile("unit/raftstore/marks", {
     lost_log_unnoticed: "a replica that has forgotten entries ends its store",
     split_takes_any_id: "a split is refused for the id of a region",

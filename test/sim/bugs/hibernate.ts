@@ -5,8 +5,8 @@ export const HIBERNATE_BUGS: readonly Bug[] = [
   {
     name: "silence_wakes_nobody",
     what: "followers sleep on when the store of their leader is dead",
-    file: "src/raftstore/hibernate/hibernated_peers.ts",
-    edits: [{ find: "this.wakeAll(link);", replace: ";" }],
+    file: "src/raftstore/hibernate/agree.ts",
+    edits: [{ find: " && message.storeId !== peer.leader?.storeId", replace: "" }],
   },
   {
     name: "lease_lasts_asleep",

@@ -9,6 +9,7 @@ import { DEAD_SPAN_BUGS } from "./dead_spans.js";
 import { EXPIRY_BUGS } from "./expiry.js";
 import { FEED_BUGS } from "./feed.js";
 import { HIBERNATE_BUGS } from "./hibernate.js";
+import { LIVENESS_BUGS } from "./liveness.js";
 import { LOCK_BUGS } from "./locks.js";
 import { MERGE_BUGS } from "./merge.js";
 import { OPERATION_BUGS } from "./operations.js";
@@ -28,6 +29,7 @@ export const BUGS: readonly Bug[] = [
   ...RAFTSTORE_BUGS,
   ...MERGE_BUGS,
   ...HIBERNATE_BUGS,
+  ...LIVENESS_BUGS,
   ...RECOVERY_BUGS,
   ...TXN_BUGS,
   ...SERIAL_BUGS,

@@ -24,6 +24,8 @@ import type { StoreEnv } from "./process.js";
 const TICK_MS = 100;
 /** Less than the election timeout minus a tick, with a margin for the drift of clocks. */
 const LEASE_MS = 800;
+/** Below the lease, as by default, so that leases depend on the support of stores. */
+const LIVENESS_MS = 400;
 /** Interval of GC in runs with GC, virtual ms. */
 const GC_POLL_MS = 500;
 const RESERVE_BYTES = 1_000_000_000;
@@ -39,6 +41,7 @@ export function replicationOptions(prng: Prng, isTiny: boolean): ReplicationOpti
     raftHeartbeatTicks: 2,
     raftElectionTimeoutTicks: 10,
     raftStoreMaxLeaderLeaseMs: LEASE_MS,
+    storeLivenessTimeoutMs: LIVENESS_MS,
     raftMaxSizePerMsgBytes: isTiny ? 1 : 64 * 1024,
     raftMaxInflightMsgs: isTiny ? prng.range(1, 4) : 32,
     raftLogGcTickIntervalMs: 1_000,

@@ -25,6 +25,8 @@ function pace(tickMs: number, heartbeatTicks: number, electionTicks: number): Se
     "raftstore.raft-heartbeat-ticks": heartbeatTicks,
     "raftstore.raft-election-timeout-ticks": electionTicks,
     "raftstore.raft-store-max-leader-lease": electionMs - 2 * tickMs,
+    // Below the lease, as by default, so that leases depend on the support of stores.
+    "raftstore.store-liveness-timeout": electionMs / 2,
     "raftstore.peer-stale-state-check-interval": 2 * electionMs,
     "raftstore.abnormal-leader-missing-duration": 4 * electionMs,
     "raftstore.max-leader-missing-duration": 10 * electionMs,

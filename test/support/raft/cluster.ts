@@ -99,6 +99,10 @@ export class TestStore {
   /** Holds back the completion of engine writes while true. */
   holdWrites = false;
   held: (() => void)[] = [];
+  /** What differs from the cluster's options, from the next start on. */
+  ownOptions: Partial<ReplicationOptions> = {};
+  /** While true, the process does nothing, and its messages wait. */
+  isPaused = false;
   /** Engine writes that were synced, and all. */
   syncs = 0;
   writes = 0;
@@ -134,7 +138,8 @@ export class TestStore {
   }
 
   start(): void {
-    const { clock, kernels, options, pd } = this.cluster;
+    const { clock, kernels, pd } = this.cluster;
+    const options = { ...this.cluster.options, ...this.ownOptions };
     this.timers = new VirtualTimers(clock);
     this.deferred = [];
     this.held = [];
@@ -252,6 +257,8 @@ export class RaftCluster {
     this.seed = given.seed ?? 1;
     this.options = {
       ...REPLICATION_DEFAULTS,
+      // Time moves in whole ticks, which is too coarse for the default. Raft's own timers come first.
+      storeLivenessTimeoutMs: 25_000,
       raftLogGcTickIntervalMs: 0,
       splitRegionCheckTickIntervalMs: 0,
       // Tests find a leader by its lease, which ends in hibernation.
@@ -296,7 +303,7 @@ export class RaftCluster {
     for (let round = 0; round < SETTLE_ROUNDS_MAX; round++) {
       let worked = this.deliver();
       for (const store of this.stores) {
-        if (store.store === undefined) continue;
+        if (store.store === undefined || store.isPaused) continue;
         worked = store.timers.run() || worked;
         for (const callback of store.deferred.splice(0)) {
           callback();

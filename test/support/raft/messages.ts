@@ -64,7 +64,7 @@ const EXTRAS: Readonly<Record<string, RaftMessage["extra"]>> = {
   rollback: "wantRollbackMerge",
   sleep: "hibernateRequest",
   asleep: "hibernateResponse",
-  pulse: "pulse",
+  beat: "beat",
 };
 
 /** Messages of every kind: raft, tombstones, extra messages with and without a region. */
@@ -97,6 +97,7 @@ export const raftMessageArbitrary: fc.Arbitrary<RaftMessage> = fc
       isTombstone: kind === "tombstone",
       extra: EXTRAS[kind] ?? "none",
       checkRegion: kind === "response" ? checkRegion : undefined,
+      ...(kind === "beat" ? { extraCtx: inner.context } : {}),
       ...(kind === "merged" ? { mergeTarget: checkRegion } : {}),
       ...(["rollback", "sleep", "asleep"].includes(kind) ? { extraIndex: inner.index } : {}),
     };

@@ -33,7 +33,7 @@ const EXTRA_TYPES = {
   checkStalePeerResponse: 3,
   hibernateRequest: 4,
   hibernateResponse: 5,
-  pulse: 8,
+  beat: 7,
 } as const;
 
 const ROLE_MAX = PEER_ROLE.demotingVoter;
@@ -81,6 +81,7 @@ export function raftMessageToWire(message: RaftMessage): raft_serverpb.IRaftMess
     endKey,
     ...(message.message === undefined ? {} : { message: messageToWire(message.message) }),
     ...(extraMsg === undefined ? {} : { extraMsg }),
+    ...(message.extraCtx === undefined ? {} : { extraCtx: message.extraCtx }),
     ...(message.mergeTarget === undefined ? {} : { mergeTarget: regionToPb(message.mergeTarget) }),
   };
 }
@@ -148,7 +149,8 @@ function raftMessageFromWire(message: raft_serverpb.IRaftMessage): RaftMessage |
     const isEmpty = inner === undefined && !isTombstone && mergeTarget === undefined;
     return isEmpty ? undefined : { ...plain, ...target };
   }
-  if (extraMsg.type === EXTRA_TYPES.pulse) return { ...plain, extra: "pulse", ...target };
+  if (extraMsg.type === EXTRA_TYPES.beat)
+    return { ...plain, extra: "beat", extraCtx: message.extraCtx ?? EMPTY_BYTES };
   for (const extra of ["wantRollbackMerge", "hibernateRequest", "hibernateResponse"] as const) {
     if (extraMsg.type !== EXTRA_TYPES[extra]) continue;
     const extraIndex = num(extraMsg.index);

@@ -13,7 +13,7 @@ const fallAsleep = (cluster: RaftCluster) =>
 
 /** A cluster whose region is led by store 1. */
 async function led(given: ClusterOptions = {}): Promise<RaftCluster> {
-  const options = { hibernateRegions: true, ...given.options };
+  const options = { hibernateRegions: true, storeLivenessTimeoutMs: 5000, ...given.options };
   const cluster = await RaftCluster.open({ ...given, options });
   await cluster.mustTransfer(2, 1);
   await cluster.mustPut("k", "v");
@@ -28,14 +28,14 @@ async function asleep(given: ClusterOptions = {}): Promise<RaftCluster> {
   return cluster;
 }
 
-test("sleeping peers get no ticks, and their stores send only pulses", async () => {
+test("sleeping peers get no ticks, and their stores send only beats", async () => {
   const cluster = await asleep();
   const ticks = () => [1, 2, 3].map((id) => peerOn(cluster, id).time.ticks);
   const before = ticks();
   const sent: string[] = [];
   cluster.filter = (_from, _to, { extra }) => sent.push(extra) > 0;
   await cluster.tick(50);
-  assert.equal(sent, Array(4 * 50).fill("pulse"));
+  assert.equal(sent, Array(6 * 50).fill("beat"));
   assert.equal(ticks(), before);
   assert.is(peerOn(cluster, 1).canReadLocally(), false, "the lease has ended");
   assert.is(peerOn(cluster, 1).silentMs(12), 0, "no follower counts as down");
@@ -92,23 +92,6 @@ test("a leader sleeps although its store has the log confirm it at intervals", a
   }
   assert.equal(hibernated(cluster), [1, 2, 3]);
 });
-
-for (const [fault, cause] of Object.entries({
-  dies: (cluster: RaftCluster) => cluster.store(1).crash(),
-  restarts: (cluster: RaftCluster) => cluster.restart(1),
-  "is cut off": (cluster: RaftCluster) => cluster.partition([1], [2, 3]),
-})) {
-  test(`when the leader's store ${fault}, the election is neither early nor late`, async () => {
-    const cluster = await asleep();
-    const { term } = peerOn(cluster, 2);
-    await cause(cluster);
-    await cluster.tick(8);
-    assert.equal(hibernated(cluster), []);
-    assert.is(peerOn(cluster, 2).term, term);
-    await cluster.until("an election", () => peerOn(cluster, 2).term > term, 12);
-    assert.is(await cluster.mustGet("k"), "v");
-  });
-}
 
 test("a region stays awake while a follower is away, so that PD hears of it", async () => {
   const cluster = await asleep();

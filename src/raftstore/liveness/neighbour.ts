@@ -1,0 +1,159 @@
+/**
+ * What this store knows of one other store: whether that is alive, and how long it surely takes this
+ * one for alive. README.md says why leases may rest on that. Pure: time is an argument.
+ */
+import type { Beat } from "./beat.js";
+
+/** A store sends so many beats in one timeout. */
+export const BEATS_PER_TIMEOUT = 5;
+/** The share of a timeout that a leader relies on. The rest is for clocks that run at different speeds. */
+const TRUSTED_SHARE = 0.9;
+
+/** This store's process. */
+export interface OwnProcess {
+  readonly process: number;
+  /** Its start, monotonic ms. */
+  readonly startMs: number;
+  readonly timeoutMs: number;
+  isStalled(): boolean;
+}
+
+export class Neighbour {
+  /** "unknown": no beat has counted yet, or the store runs a version without beats. */
+  private _state: "unknown" | "alive" | "gone" = "unknown";
+  private _lapses = 0;
+  /** The last beat that has arrived, and this store's ticks since. */
+  private heard: Beat | undefined;
+  private unheardTicks = 0;
+  /** The last beat that has counted as a sign of life, and this store's ticks since. */
+  private counted: Beat | undefined;
+  private silentTicks = 0;
+  /** This store's stamp when the process of `counted` first counted. */
+  private metStamp = 0;
+  /** The other store has supported this one, without a break, from before the first until the second. */
+  private supportSinceMs = Number.POSITIVE_INFINITY;
+  private supportUntilMs = Number.NEGATIVE_INFINITY;
+  private _leaseMaxMs = Number.POSITIVE_INFINITY;
+
+  constructor(
+    readonly storeId: number,
+    private readonly own: OwnProcess,
+  ) {}
+
+  get state(): "unknown" | "alive" | "gone" {
+    return this._state;
+  }
+
+  /** Grows only at moments at which no lease of that store rests on this one. */
+  get lapses(): number {
+    return this._lapses;
+  }
+
+  /** Whether this store's leases need its support. Never taken back, because followers rely on it. */
+  get isBinding(): boolean {
+    return this.heard !== undefined;
+  }
+
+  /** Whether its beats arrive, even if they do not count. */
+  get isHeard(): boolean {
+    return this.heard !== undefined && !this.outlastsTimeout(this.unheardTicks, this.heard);
+  }
+
+  /** The longest lease that an answer of a peer there may give. */
+  get leaseMaxMs(): number {
+    return this._leaseMaxMs;
+  }
+
+  /** Notes the lease that a peer there has granted with its answer. An older version says 0. */
+  onLeaseGranted(leaseMs: number): void {
+    this._leaseMaxMs = leaseMs === 0 ? Number.POSITIVE_INFINITY : leaseMs;
+    if (leaseMs === 0 && this._state === "gone") this._state = "unknown";
+  }
+
+  /** Returns until when it backs a lease whose heartbeats left at `startMs`. */
+  backsUntilMs(startMs: number): number {
+    if (!this.isBinding) return Number.POSITIVE_INFINITY;
+    // During a break its peers may have voted, so only heartbeats from after it count.
+    return this.supportSinceMs <= startMs ? this.supportUntilMs : Number.NEGATIVE_INFINITY;
+  }
+
+  /** Returns the beat to send to it. */
+  beat(nowMs: number): Beat {
+    const { counted, heard, own } = this;
+    return {
+      process: own.process,
+      stamp: this.stampOf(nowMs),
+      timeoutMs: own.timeoutMs,
+      isStalled: own.isStalled(),
+      heardProcess: heard?.process ?? 0,
+      heardStamp: heard?.stamp ?? 0,
+      supportedStamp: counted?.process === heard?.process ? (counted?.stamp ?? 0) : 0,
+    };
+  }
+
+  /** Whether a beat is the first of its process, or the first after a silence. */
+  isNews(beat: Beat): boolean {
+    return !this.isHeard || beat.process !== this.heard?.process;
+  }
+
+  /** Takes a beat. Returns whether the store has become alive, or has restarted. */
+  onBeat(beat: Beat, nowMs: number): boolean {
+    this.heard = beat;
+    this.unheardTicks = 0;
+    if (beat.heardProcess !== this.own.process) return false;
+    if (Math.max(beat.heardStamp, beat.supportedStamp) > this.stampOf(nowMs)) return false;
+    if (beat.supportedStamp > 0) this.onSupport(beat.supportedStamp, nowMs);
+    if (!this.counts(beat)) return false;
+    const isNewProcess = beat.process !== this.counted?.process;
+    if (isNewProcess) {
+      // The leases of its earlier process have ended with it.
+      if (this.counted !== undefined) this._lapses++;
+      this.metStamp = this.stampOf(nowMs);
+    }
+    const hasChanged = isNewProcess || this._state !== "alive";
+    this.counted = beat;
+    this.silentTicks = 0;
+    this._state = "alive";
+    return hasChanged;
+  }
+
+  /**
+   * Called at each of this store's beats. Returns whether the other store has just gone. Silence is counted
+   * in ticks, so a pause of this process is not held against others.
+   */
+  tick(): boolean {
+    this.unheardTicks++;
+    this.silentTicks++;
+    if (this.counted === undefined || !this.outlastsTimeout(this.silentTicks, this.counted))
+      return false;
+    this._lapses++;
+    if (this._state !== "alive") return false;
+    this._state = "gone";
+    return true;
+  }
+
+  private counts(beat: Beat): boolean {
+    // A store whose disk hangs is of no use to one whose disk works. If both hang, an election gains nothing.
+    if (beat.isStalled !== this.own.isStalled()) return false;
+    // Another process is the newer one only if it has heard what this store said after meeting the first.
+    if (beat.process !== this.counted?.process) return beat.heardStamp > this.metStamp;
+    // A store that hears nothing cannot lead.
+    return beat.heardStamp > this.counted.heardStamp;
+  }
+
+  private onSupport(stamp: number, nowMs: number): void {
+    const untilMs = this.own.startMs + (stamp - 1) + TRUSTED_SHARE * this.own.timeoutMs;
+    if (nowMs >= this.supportUntilMs) this.supportSinceMs = nowMs;
+    this.supportUntilMs = Math.max(this.supportUntilMs, untilMs);
+  }
+
+  /** The longer of the two stores' timeouts holds. The first tick may have come right after the beat. */
+  private outlastsTimeout(ticks: number, beat: Beat): boolean {
+    const timeouts = Math.max(1, beat.timeoutMs / this.own.timeoutMs);
+    return ticks - 1 >= timeouts * BEATS_PER_TIMEOUT;
+  }
+
+  private stampOf(nowMs: number): number {
+    return Math.floor(nowMs - this.own.startMs) + 1;
+  }
+}

@@ -1,0 +1,96 @@
+/** One bug for each rule by which stores watch each other. */
+import type { Bug } from "./bug.js";
+
+/** Returns bugs of one file: by name, what is wrong, the text to find, and its replacement. */
+function inFile(file: string, bugs: Record<string, [string, string, string]>): Bug[] {
+  return Object.entries(bugs).map(([name, [what, find, replace]]) => ({
+    name,
+    what,
+    file: `src/raftstore/${file}.ts`,
+    edits: [{ find, replace }],
+  }));
+}
+
+export const LIVENESS_BUGS: readonly Bug[] = [
+  ...inFile("liveness/neighbour", {
+    lease_without_support: [
+      "a lease goes on when support ends",
+      "if (!this.isBinding)",
+      "if (true)",
+    ],
+    lease_survives_break: [
+      "a lease comes back with the support",
+      "this.supportSinceMs <= startMs",
+      "true",
+    ],
+    support_counts_from_answer: [
+      "support counts from its arrival",
+      "this.own.startMs + (stamp - 1)",
+      "nowMs",
+    ],
+    support_without_margin: [
+      "clocks are taken to run alike",
+      "TRUSTED_SHARE = 0.9",
+      "TRUSTED_SHARE = 1",
+    ],
+    support_ends_a_tick_early: ["the first tick counts as a whole one", "ticks - 1 >=", "ticks >="],
+    shorter_timeout_holds: [
+      "a store ignores the timeout of the other",
+      "beat.timeoutMs / this.own.timeoutMs",
+      "1",
+    ],
+    late_beat_is_a_restart: [
+      "any other process counts as the newer",
+      "beat.heardStamp > this.metStamp",
+      "true",
+    ],
+    deaf_store_is_alive: [
+      "a store that hears nothing stays alive",
+      "beat.heardStamp > this.counted.heardStamp",
+      "true",
+    ],
+    granted_lease_ignored: [
+      "a leader takes its followers' timers for its own",
+      "return this._leaseMaxMs;",
+      "return Infinity;",
+    ],
+  }),
+  ...inFile("liveness/lease_terms", {
+    old_leader_left_early: [
+      "every lease is taken to need support",
+      "message.rejectHint === message.term",
+      "true",
+    ],
+    resignation_ignored: [
+      "followers wait for a leader that has stepped down",
+      "rejectHint === this.leaderTerm",
+      "false",
+    ],
+    anybody_resigns: ["any candidate frees the votes", "rejectHint === this.leaderTerm", "true"],
+    followers_wait_for_ticks: [
+      "followers of a gone store wait for their election timeout",
+      "this.leaderStore.lapses > this.lapses",
+      "false",
+    ],
+  }),
+  ...inFile("fsm/failover", {
+    rivals_split_vote: ["no candidate gives way", "peer.rawNode.defiesRival(request)", "false"],
+    cut_off_leader_stays: [
+      "a leader outlasts its followers' stores",
+      "ctx.liveness.isGone(storeOf(id))",
+      "false",
+    ],
+    transfer_waits_for_gone_store: [
+      "a transfer outlasts its target",
+      "peer.rawNode.abortTransfer();",
+      ";",
+    ],
+  }),
+  ...inFile("store/peers", {
+    restart_forgets_granted_lease: [
+      "a restarted peer votes by its new timers",
+      "ctx.grantedLease.owedMs",
+      "0",
+    ],
+  }),
+];
