@@ -189,6 +189,8 @@ export class Raft {
     this.reset(this.term);
     this.enterRole(Role.Leader, this.id);
     this.hurryTicks = 0;
+    // The lease that this peer has guarded is over, or it would not have won.
+    this.voteGuard = 0;
     const own = this.tracker.progress.get(this.id);
     assert(own !== undefined, "a leader is a member");
     own.becomeReplicate();

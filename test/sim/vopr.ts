@@ -30,6 +30,7 @@ import { SimLoop } from "./machine/loop.js";
 import { useVirtualTimers } from "./machine/timers.js";
 import { setTraps } from "./machine/traps.js";
 import { loseStores, recover } from "./nemesis/disaster.js";
+import { loseLeader } from "./nemesis/lost_leader.js";
 import { Nemesis } from "./nemesis/nemesis.js";
 import { optionsOf, type SimOptions, type SimStreams, streamsOf } from "./options.js";
 import { QueueWorkload } from "./queue/workload.js";
@@ -51,9 +52,8 @@ const RICH_MAX_US = 180_000_000;
 const GLANCE_US = 20_000;
 const SWEEP_US = 500_000;
 
-/** Within this time the followers of a stopped store are awake; no alarm of theirs rings so soon. */
-const WAKE_MAX_US = 1_500_000;
-const STOPPED_US = 6_000_000;
+/** Within this time, stores that have just started watch each other. */
+const MEET_US = 2_500_000;
 
 const PRODUCTION: StoreKind = {
   start: (env) => new SimStoreProcess(env),
@@ -212,12 +212,17 @@ export class Vopr {
     if (!isIdle) throw new CheckFailed("liveness", "operations do not finish");
     await this.workload.readEverything(this.runUntil);
     await this.rest();
-    if (this.options.hibernates) await this.stopWhileAsleep();
+    if (this.options.hibernates) await this.fallAsleep();
+    else await this.runUntil(MEET_US, () => false);
+    const leader =
+      this.sleepingLeaders()[0] ?? allPeers(this.cluster.view()).find((peer) => peer.isLeader);
+    if (leader !== undefined) await loseLeader(this.cluster, leader, this.runUntil);
+    await this.rest();
     for (const checker of this.checkers) checker.atRest?.(this.cluster.view());
   }
 
-  /** Lets all regions hibernate, then stops the store of a leader while no client asks. */
-  private async stopWhileAsleep(): Promise<void> {
+  /** Lets all regions hibernate. */
+  private async fallAsleep(): Promise<void> {
     const { cluster, options } = this;
     const isAsleep = (): boolean => this.sleepingLeaders().length > 0;
     const awake = new Set(cluster.view().pdRegions.map(({ regionId }) => regionId));
@@ -226,18 +231,6 @@ export class Vopr {
       return isAsleep() && !cluster.view().pdRegions.some(({ regionId }) => awake.has(regionId));
     });
     if (!haveSlept) throw new CheckFailed("hibernation", `regions ${[...awake]} stay awake`);
-    const { regionId, storeId } = this.sleepingLeaders()[0] as PeerView;
-    cluster.byId(storeId)?.host.pause(STOPPED_US);
-    const sleepsOn = (peer: PeerView): boolean =>
-      peer.regionId === regionId && peer.storeId !== storeId && peer.isHibernating;
-    const hasWoken = await this.runUntil(
-      WAKE_MAX_US,
-      () => !allPeers(cluster.view()).some(sleepsOn),
-    );
-    if (!hasWoken)
-      throw new CheckFailed("hibernation", `region ${regionId} sleeps without a leader`);
-    await this.runUntil(STOPPED_US, () => false);
-    await this.rest();
   }
 
   private sleepingLeaders(): PeerView[] {

@@ -69,6 +69,13 @@ function configOf({ settings }: Drawn): TikvConfig {
   return { ...defaultsOf(TIKV_FIELDS), ...settings };
 }
 
+/** Returns the time for noticing a lost store (its timeout and a beat), a split vote, and an election. */
+export function failoverMaxUs({ drawn }: SimOptions): number {
+  const config = drawn && configOf(drawn);
+  const timeoutMs = config?.["raftstore.store-liveness-timeout"] ?? LIVENESS_MS;
+  return 1000 * (1.2 * timeoutMs + 7 * (config?.["raftstore.raft-base-tick-interval"] ?? TICK_MS));
+}
+
 export function simServerOptions(drawn: Drawn): ServerOptions {
   return serverOptions(configOf(drawn));
 }

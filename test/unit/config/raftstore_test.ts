@@ -152,6 +152,16 @@ const BAD: readonly (readonly [string, readonly string[], readonly string[]])[] 
   ],
 ];
 
+test("who sets a timer of elections gets no election before its timeout", () => {
+  const timeoutOf = (text: string) =>
+    load(`[raftstore]\n${text}`)["raftstore.store-liveness-timeout"];
+  assert.is(timeoutOf(""), 1500);
+  assert.is(timeoutOf("raft-election-timeout-ticks = 60"), 60_000);
+  assert.is(timeoutOf('raft-base-tick-interval = "100ms"'), 1000);
+  assert.is(timeoutOf('raft-store-max-leader-lease = "5s"'), 10_000);
+  assert.is(timeoutOf('raft-base-tick-interval = "2s"\nstore-liveness-timeout = "3s"'), 3000);
+});
+
 for (const [name, lines, expected] of BAD) {
   test(name, () => {
     assert.equal(problemsOf(lines.join("\n")), expected);

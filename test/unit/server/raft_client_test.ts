@@ -93,6 +93,36 @@ test("send does not send; flush sends one frame to each store, grouped by one ke
   assert.is(KERNELS.calls.readyGroup - before, 1);
 });
 
+test("beats pass entries that wait, and the loss of their connection is mended soon and in silence", async () => {
+  const { client, events, net, timers } = await connected();
+  const beat = { ...appendTo(1, 6, 0, 0), message: undefined, extra: "beat" } as const;
+  net.last.hasRoom = false;
+  for (const message of [appendTo(1, 7, 1, 10), appendTo(1, 8, 1, 10), beat]) {
+    client.send(message);
+    client.flush();
+  }
+  await settle();
+  assert.equal(
+    net.streams.map(({ written }) => received(written)),
+    [[[7]], [[-1]]],
+  );
+  net.last.fail(UNAVAILABLE);
+  client.send(beat);
+  timers.advance(100);
+  await settle();
+  assert.is(net.streams.length, 3);
+  assert.equal(events, new RecordedEvents());
+});
+
+test("a store that gives a sign of life is dialled without the back-off", async () => {
+  const { client, net } = await connected();
+  net.last.fail(UNAVAILABLE);
+  client.send(appendTo(1, 7, 1, 10));
+  client.reconnect(2);
+  await settle();
+  assert.equal(received(net.last.written), [[7]]);
+});
+
 test("messages that come before there is a connection go out with it", async () => {
   const { client, net, pd } = setUp();
   for (let i = 0; i < 5; i++) client.send(appendTo(1, 10 + i, 1, 10));

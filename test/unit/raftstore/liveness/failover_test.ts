@@ -182,6 +182,27 @@ test("nobody votes early against a leader that has gone back to a version withou
   assert.ok((await gapOf(cluster)) >= 8000);
 });
 
+test("followers that have gone back to a version without beats keep their leader, and can take over", async () => {
+  const cluster = await led();
+  cluster.filter = (_from, _to, { extra, message }) => {
+    if (message?.type === MessageType.HeartbeatResponse) message.index = 0;
+    if (message !== undefined && !message.reject) message.rejectHint = 0;
+    return extra !== "beat";
+  };
+  await pass(cluster, 30_000);
+  const before = terms(cluster);
+  await pass(cluster, 30_000);
+  assert.equal(terms(cluster), before);
+  const leader = cluster.stores.find((store) => store.peer(2)?.isLeader);
+  assert.ok(leader);
+  const heir = peerOn(cluster, 1 + (leader.id % 3));
+  const answers = cluster.read(leader);
+  await cluster.settle();
+  cluster.admin(leader, 2, { kind: "transferLeader", peer: heir.self });
+  await cluster.settle();
+  assert.equal([outcomes(answers), heir.isLeader], ["ok", true]);
+});
+
 test("followers with shorter timers shorten the lease", async () => {
   const cluster = await led();
   for (const id of [2, 3]) {
@@ -194,14 +215,14 @@ test("followers with shorter timers shorten the lease", async () => {
   }
   await cluster.settle();
   assert.is(cluster.leaderOf(2)?.id, 1);
-  cluster.filter = (from, _to, { extra }) => from !== 1 || extra === "beat";
+  cluster.filter = (from, to, { extra }) => (from !== 1 && to !== 1) || extra === "beat";
   await mustElectSoon(cluster, 3000);
 });
 
 test("a restart with shorter timers honours the lease that the store has granted", async () => {
   const cluster = await led();
   const record = () => toHex(cluster.store(2).engine.get("raft", GRANTED_LEASE_KEY) as Uint8Array);
-  cluster.filter = (from, _to, { extra }) => from !== 1 || extra === "beat";
+  cluster.filter = (from, to, { extra }) => (from !== 1 && to !== 1) || extra === "beat";
   for (const id of [2, 3, 2, 3]) {
     cluster.store(id).ownOptions = QUICK;
     await cluster.restart(id);
