@@ -8,7 +8,6 @@ import { COLD_BUGS } from "./cold.js";
 import { DEAD_SPAN_BUGS } from "./dead_spans.js";
 import { EXPIRY_BUGS } from "./expiry.js";
 import { FEED_BUGS } from "./feed.js";
-import { HIBERNATE_BUGS } from "./hibernate.js";
 import { LIVENESS_BUGS } from "./liveness.js";
 import { LOCK_BUGS } from "./locks.js";
 import { MERGE_BUGS } from "./merge.js";
@@ -28,7 +27,6 @@ export const BUGS: readonly Bug[] = [
   ...APPLY_BUGS,
   ...RAFTSTORE_BUGS,
   ...MERGE_BUGS,
-  ...HIBERNATE_BUGS,
   ...LIVENESS_BUGS,
   ...RECOVERY_BUGS,
   ...TXN_BUGS,

@@ -1,4 +1,4 @@
-/** One bug for each rule by which stores watch each other. */
+/** One bug for each rule by which stores watch each other, and the bugs of hibernation. */
 import type { Bug } from "./bug.js";
 
 /** Returns bugs of one file: by name, what is wrong, the text to find, and its replacement. */
@@ -84,6 +84,20 @@ export const LIVENESS_BUGS: readonly Bug[] = [
       "a transfer outlasts its target",
       "peer.rawNode.abortTransfer();",
       ";",
+    ],
+  }),
+  ...inFile("hibernate/agree", {
+    silence_wakes_nobody: [
+      "followers sleep on when the store of their leader is dead",
+      " && message.storeId !== peer.leader?.storeId",
+      "",
+    ],
+  }),
+  ...inFile("peer/peer", {
+    lease_lasts_asleep: [
+      "the lease of a leader does not end while it hibernates",
+      "this.lease.isValid(this.clock.monotonicMs())",
+      "(this.isHibernating || this.lease.isValid(this.clock.monotonicMs()))",
     ],
   }),
   ...inFile("store/peers", {
