@@ -1,7 +1,7 @@
 /**
  * What a peer does when another store goes or comes back: a follower leaves a leader whose lease is surely
  * over, a leader steps down when others can replace it, and two candidates agree which of them goes on.
- * liveness/README.md has the reasons.
+ * src/raftstore/liveness/README.md has the reasons.
  */
 import { type Message, Role } from "../../raft/index.js";
 import { abandonOrphans } from "../peer/answer.js";

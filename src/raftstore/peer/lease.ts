@@ -2,7 +2,7 @@
  * The lease of a leader: the time, on its own monotonic clock, until which no other leader can
  * exist. Peers that answer a heartbeat refuse votes for an election timeout from then on. The lease
  * is shorter than that, and starts before the heartbeat was sent.
- * It ends sooner when the store of such a peer stops supporting this one (liveness/README.md).
+ * It ends sooner when the store of such a peer stops supporting this one (src/raftstore/liveness/README.md).
  * Pure: time is an argument.
  * Source: tikv raftstore/store/util.rs Lease; raft dissertation §6.4.1.
  *
