@@ -381,6 +381,11 @@ export interface Engine {
   approximateSize(cf: CfName, range: KeyRange): number;
   /** The same without blocking. Only where `approximateSize` waits for another thread. */
   approximateSizeLater?(cf: CfName, range: KeyRange): Promise<number>;
+  /**
+   * Resolves when the disk has answered a small synced write that waits for no write of the engine. One
+   * at a time, and none after `close`. Absent in memory.
+   */
+  probeDisk?(): Promise<void>;
   /** The files on disk, for those who decide what to compact. Absent in memory. */
   readonly tables?: TableFiles;
   /** Compacts the whole key space in one step; for benchmarks and tests. */

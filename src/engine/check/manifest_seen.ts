@@ -7,20 +7,13 @@
  *
  *   RUTILE_MANIFEST: `MANIFEST-000005 1234 <crc32c of the text before it, hex>\n`
  */
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  statSync,
-  writeSync,
-} from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { open, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { MIB, utf8, utf8Decode } from "../../base/index.js";
+import { syncFile } from "../../host/index.js";
 import { crc32c, damaged } from "../../sst/index.js";
-import { syncPath } from "../directory/sync.js";
+import { syncPathLater } from "../directory/sync.js";
 
 /** PERSISTED. */
 export const SEEN_FILE = "RUTILE_MANIFEST";
@@ -55,50 +48,48 @@ export function checkSeen(directory: string, name: string, sizeBytes: number): v
 
 /**
  * Records the length of the MANIFEST when it has changed. Syncs, because an empty file is refused.
+ * It writes on the thread pool, so that a disk that hangs does not stop the thread that serves reads.
  */
 export class ManifestNote {
   private readonly directory: string;
   private noted = "";
   private bytesSinceCheck = 0;
+  private updated = Promise.resolve();
 
   constructor(directory: string) {
     this.directory = directory;
   }
 
-  /**
-   * Must be called after each write with its length; updates the record every CHECK_EVERY_BYTES.
-   */
-  wrote(bytes: number): void {
+  /** Must be called after each write with its length. Returns whether to update the record. */
+  isDueAfter(bytes: number): boolean {
     this.bytesSinceCheck += bytes;
-    if (this.bytesSinceCheck < CHECK_EVERY_BYTES) return;
+    if (this.bytesSinceCheck < CHECK_EVERY_BYTES) return false;
     this.bytesSinceCheck = 0;
-    this.update();
+    return true;
   }
 
-  /** Updates the record; costs two system calls when nothing has changed. */
-  update(): void {
-    try {
-      this.writeNote();
-    } catch {
-      // An older record is weaker, not wrong. Writes report a disk that fails or is full.
-    }
+  /** Updates the record, after the updates under way; costs two system calls when nothing has changed. */
+  update(): Promise<void> {
+    // An older record is weaker, not wrong. Writes report a disk that fails or is full.
+    this.updated = this.updated.then(() => this.writeNote()).catch(() => {});
+    return this.updated;
   }
 
-  private writeNote(): void {
+  private async writeNote(): Promise<void> {
     const name = utf8Decode(readFileSync(join(this.directory, "CURRENT"))).trimEnd();
     const text = `${name} ${statSync(join(this.directory, name)).size} `;
     if (text === this.noted) return;
     // RocksDB may be between an append and its sync, and the record must not promise more than the disk has.
-    syncPath(join(this.directory, name));
+    await syncPathLater(join(this.directory, name));
     const file = join(this.directory, SEEN_FILE);
-    const handle = openSync(`${file}.tmp`, "w");
+    const handle = await open(`${file}.tmp`, "w");
     try {
-      writeSync(handle, `${text}${checksum(text)}\n`);
-      fsyncSync(handle);
+      await handle.write(`${text}${checksum(text)}\n`);
+      await syncFile(handle);
     } finally {
-      closeSync(handle);
+      await handle.close();
     }
-    renameSync(`${file}.tmp`, file);
+    await rename(`${file}.tmp`, file);
     this.noted = text;
   }
 }

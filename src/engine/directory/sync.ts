@@ -20,9 +20,13 @@ export function syncPath(path: string): void {
 
 /** Syncs the names in a directory, on the thread pool. Errs with what the file system throws. */
 export async function syncDirectory(path: string): Promise<void> {
-  if (IS_WINDOWS) return;
-  const directory = await open(path, "r");
-  await syncFile(directory).finally(() => directory.close());
+  if (!IS_WINDOWS) await syncPathLater(path);
+}
+
+/** As syncPath, on the thread pool. On Windows it takes only files. */
+export async function syncPathLater(path: string): Promise<void> {
+  const file = await open(path, IS_WINDOWS ? "r+" : "r");
+  await syncFile(file).finally(() => file.close());
 }
 
 /** Makes the names that lead to a directory durable: each of them may be as new as the directory. */

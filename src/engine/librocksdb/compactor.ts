@@ -62,6 +62,6 @@ export class Compactor {
     });
     this.running.set(ended, memory);
     await ended.finally(() => this.running.delete(ended));
-    this.note.update();
+    await this.note.update();
   }
 }

@@ -19,6 +19,7 @@ import { ColdSnapshot } from "../cold/snapshot.js";
 import { lockedError } from "../directory/holder.js";
 import type { DirectoryLock } from "../directory/lock.js";
 import { DirectoryPlace, inPlaceOnly } from "../directory/place.js";
+import { DiskProbe } from "../directory/probe.js";
 import { LockKeys } from "../locks/keys.js";
 import { isNotedUnlocked, noteUnlocked } from "../locks/unlocked_note.js";
 import { OpenHandles } from "../open_handles.js";
@@ -64,7 +65,7 @@ export async function openLibrocksdbEngine(
   );
   const engine = new LibrocksdbEngine(new NativeDatabase(api, options.path, db), options, lock);
   try {
-    engine.note.update();
+    await engine.note.update();
     await engine.locks.load(isUnlocked);
   } catch (error) {
     await engine.close();
@@ -136,6 +137,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   private readonly readers: DiskReaders;
   private readonly fetcher: Fetcher<LibrocksdbSnapshot>;
   private readonly cache: RangeCache;
+  private readonly probe: DiskProbe;
   /** Reads of the newest state that pass the cache by. */
   private readonly uncached: PointReads = {
     get: (cf, key) => this.database.get(this.readOptions, cf, key),
@@ -169,6 +171,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     this.keepOpen = atThreadEnd("rocksdb_close", database.db);
     this.database = database;
     this.path = database.path;
+    this.probe = new DiskProbe(lock.pinnedPath);
     this.note = new ManifestNote(lock.pinnedPath);
     this.description = `librocksdb ${api.version}`;
     this.multi = new MultiGet(database);
@@ -233,6 +236,10 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     );
   }
 
+  probeDisk(): Promise<void> {
+    return this.probe.run();
+  }
+
   stats(): EngineStats {
     const property = (name: string): number => {
       return this.handles.closed ? 0 : this.database.property(name);
@@ -281,6 +288,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     this.handles.markClosed();
     this.cache.stop();
     await this.queue.close();
+    await this.probe.close();
     await this.readers.close();
     if (this.flushesAtClose()) await this.emptyLog();
     await this.compactor.stop();
@@ -294,7 +302,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     await new Promise<void>((resolve, reject) => {
       api.rocksdb_close.async(db, (error) => (error === null ? resolve() : reject(error)));
     });
-    this.note.update();
+    await this.note.update();
     if (this.flushesAtClose() && this.locks.count === 0) noteUnlocked(this.path);
     this.keepLocked?.();
     this.lock.release();
@@ -327,7 +335,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
       const isWritten = !sync && isSmall && this.writeInline(batch);
       if (!isWritten) await this.database.callAsync("rocksdb_write", db, options, batch);
       this.unsynced.wrote(records, sync);
-      this.note.wrote(representation.length);
+      if (this.note.isDueAfter(representation.length)) await this.note.update();
     } finally {
       api.rocksdb_writebatch_destroy(batch);
     }

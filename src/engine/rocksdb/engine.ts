@@ -15,6 +15,7 @@ import { ColdSnapshot } from "../cold/snapshot.js";
 import { lockedError } from "../directory/holder.js";
 import type { DirectoryLock } from "../directory/lock.js";
 import { DirectoryPlace, inPlaceOnly } from "../directory/place.js";
+import { DiskProbe } from "../directory/probe.js";
 import { LockKeys } from "../locks/keys.js";
 import { isNotedUnlocked, noteUnlocked } from "../locks/unlocked_note.js";
 import { OpenHandles } from "../open_handles.js";
@@ -104,6 +105,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   private readonly snapshots: Snapshots;
   private readonly fetcher: Fetcher<RocksdbSnapshot>;
   private readonly cache: RangeCache;
+  private readonly probe: DiskProbe;
   /** Reads of the newest state that pass the cache by. */
   private readonly uncached: PointReads = {
     get: (cf, key) => this.uncached.multiGet(cf, [key])[0],
@@ -122,6 +124,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   ) {
     super();
     this.path = options.path;
+    this.probe = new DiskProbe(lock.pinnedPath);
     this.flushAtClose = options.flushAtClose === true;
     this.cache = new RangeCache(this.handles, options.rangeCache);
     this.bridge = new RocksdbBridge(tuning.workerUrl, {
@@ -205,6 +208,10 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     return new ColdSnapshot(this.fetcher, this.snapshots.take(this.fetcher.orders));
   }
 
+  probeDisk(): Promise<void> {
+    return this.probe.run();
+  }
+
   stats(): EngineStats {
     const property = (name: string): number => {
       return this.handles.closed ? 0 : Number(this.properties.get(name));
@@ -253,6 +260,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     this.handles.markClosed();
     this.cache.stop();
     await this.queue.close();
+    await this.probe.close();
     const flushes = this.flushAtClose && this.place?.loss() === undefined;
     const work = flushes
       ? closingWork(this.path, this.queue, (name) => Number(this.bridge.property(name)))

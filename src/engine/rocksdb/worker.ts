@@ -306,12 +306,12 @@ async function act(message: Action): Promise<void> {
       if (opening.size > 0) await Promise.all(opening);
       await applier.apply(message.representation, index, message.sync);
       isWriting = false;
-      note?.wrote(message.representation.length);
+      if (note?.isDueAfter(message.representation.length)) await note.update();
       return;
     }
     case "compact":
       await db.compact(message.first, message.last);
-      note?.update();
+      await note?.update();
       return;
     case "close":
       return close(message.work);
@@ -323,7 +323,7 @@ async function close(work: ClosingWork): Promise<void> {
   await db.close();
   // The log still has everything if this fails, and the next start replays it or reports why it cannot.
   if (work === "flush") await flushByOpening().catch(() => {});
-  note?.update();
+  await note?.update();
 }
 
 /**
@@ -347,7 +347,7 @@ async function open(path: string, pinnedPath: string, options: NativeOpenOptions
   await db.tryStrings(END_MARKER_KEY);
   damageWatch = new DamageWatch(path, (name) => db.property(name));
   note = new ManifestNote(pinnedPath);
-  note.update();
+  await note.update();
   // For node/thread/cached_script.ts.
   (process as NodeJS.EventEmitter).emit("rutile:started");
 }

@@ -8,13 +8,14 @@
  *            which asked for sync, is acknowledged
  *   acks     writes COUNT batches, one after the other, and prints "ack N" for each
  *   sightings  the same, but prints "ack N" as soon as a read sees the batch
+ *   hung     makes its syncs hang (sync_shim.ts), writes, and prints as JSON what it reads meanwhile
  *   fill     runs the fixed workload, with COUNT extra keys, and closes
  *   dump     prints the hash of all entries, read in all ways, as JSON
  */
 import { createHash } from "node:crypto";
-import { cpSync, writeSync } from "node:fs";
+import { cpSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { toHex, utf8 } from "../../../src/base/index.js";
+import { MIB, toHex, utf8 } from "../../../src/base/index.js";
 import { CF_NAMES, type Engine, type Snapshot } from "../../../src/engine/index.js";
 import { bindingOfEnvironment, openDiskEngine } from "./harness.js";
 import { lastSequence, sequenceBatch } from "./kill_sequence.js";
@@ -55,6 +56,33 @@ async function writeAcks(engine: Engine, count: number, sync: boolean): Promise<
     await engine.write(batch, { sync });
     say(`ack ${number}`);
   }
+}
+
+async function readWhileHung(engine: Engine): Promise<void> {
+  const file = process.env.SYNC_SHIM_SWITCH as string;
+  const put = (key: string, bytes: number, sync: boolean): Promise<void> => {
+    const batch = engine.newWriteBatch();
+    batch.put("default", utf8(key), new Uint8Array(bytes));
+    return engine.write(batch, { sync });
+  };
+  // A flush changes the MANIFEST, so that the next large write has to note its length.
+  await put("full", 9 * MIB, true);
+  await put("small", 1, true);
+  while (engine.stats().sizeBytes === 0) await sleep(5);
+  let hasEnded = false;
+  let read = 0;
+  for (const sync of [false, true]) {
+    writeFileSync(file, "");
+    const waits = [put("large", sync ? 1 : 4 * MIB, sync), engine.probeDisk?.()];
+    for (let i = 0; i < 10; i++) {
+      hasEnded ||= (await Promise.race([waits[1], sleep(20, "hangs")])) !== "hangs";
+      read += engine.get("default", utf8("small"))?.length ?? 0;
+      engine.stats();
+    }
+    rmSync(file);
+    await Promise.all(waits);
+  }
+  say(JSON.stringify({ hasEnded, read }));
 }
 
 async function writeSightings(engine: Engine, count: number, sync: boolean): Promise<void> {
@@ -146,6 +174,8 @@ async function run(engine: Engine, mode: string, count: number, sync: boolean): 
       return writeAcks(engine, count, sync);
     case "sightings":
       return writeSightings(engine, count, sync);
+    case "hung":
+      return readWhileHung(engine);
     case "fill":
       return fill(engine, count);
     case "dump":

@@ -131,11 +131,11 @@ test("a log that follows a lost end is emptied, also if the MANIFEST counts the 
   }
 });
 
-test("zeros in a MANIFEST are cut off after its noted length, and refused before it", () => {
+test("zeros in a MANIFEST are cut off after its noted length, and refused before it", async () => {
   const path = make({});
   const file = join(path, "MANIFEST-000003");
   const good = readFileSync(file);
-  new ManifestNote(path).update();
+  await new ManifestNote(path).update();
   writeFileSync(file, Buffer.concat([good, Buffer.alloc(90)]));
   recoverDirectory(path, { tables: false });
   assert.equal(readFileSync(file), good);
@@ -164,7 +164,7 @@ test("CURRENT must name a MANIFEST that is there; without it files of a database
   assert.match(String(checked(empty)), "CURRENT: it is missing, but 000007.sst is there");
 });
 
-test("every flip in a MANIFEST is refused; a cut after its last noted length is accepted", () => {
+test("every flip in a MANIFEST is refused; a cut after its last noted length is accepted", async () => {
   const path = make({ table: 300 });
   writeFileSync(join(path, "000007.sst"), Buffer.alloc(300));
   const file = join(path, "MANIFEST-000003");
@@ -180,7 +180,7 @@ test("every flip in a MANIFEST is refused; a cut after its last noted length is 
   writeFileSync(file, good.subarray(0, good.length - 1));
   assert.is(checked(path), 10, "torn while it was written, not noted yet");
   writeFileSync(file, good);
-  new ManifestNote(path).update();
+  await new ManifestNote(path).update();
   for (let at = 0; at < good.length; at++) {
     const bytes = Buffer.from(good);
     bytes[at] = (bytes[at] as number) ^ 0x41;
@@ -191,11 +191,11 @@ test("every flip in a MANIFEST is refused; a cut after its last noted length is 
   }
 });
 
-test("an older MANIFEST in CURRENT and a damaged note are refused, a newer MANIFEST is not", () => {
+test("an older MANIFEST in CURRENT and a damaged note are refused, a newer MANIFEST is not", async () => {
   const path = make({});
   writeFileSync(join(path, "MANIFEST-000008"), readFileSync(join(path, "MANIFEST-000003")));
   writeFileSync(join(path, "CURRENT"), "MANIFEST-000008\n");
-  new ManifestNote(path).update();
+  await new ManifestNote(path).update();
   const note = readFileSync(join(path, SEEN_FILE));
   writeFileSync(join(path, "CURRENT"), "MANIFEST-000003\n");
   assert.match(String(checked(path)), "it names MANIFEST-000003, but MANIFEST-000008 was in use");
