@@ -136,6 +136,18 @@ export const TIKV_FIELDS = {
     "Size of a memtable. If not set, at most 1/32 of the memory.",
   ),
   "raftstore.capacity": size("0B", "0B", "1PiB", "Data a store may hold; 0B = the whole disk."),
+  "raftstore.disk-stall-timeout": duration(
+    "3s",
+    "100ms",
+    "1d",
+    "Time in which the disk ends no synced write, after which the store gives up its leaders.",
+  ),
+  "raftstore.inspect-interval": duration(
+    "100ms",
+    "0s",
+    "1d",
+    "A probe of the disk that takes longer raises the store's slow score; 0s = no score.",
+  ),
   "raftstore.raft-entry-max-size": size("8MiB", "1KiB", "1GiB", "Largest write."),
   "raftstore.pd-heartbeat-tick-interval": duration(
     "1m",

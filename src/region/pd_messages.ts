@@ -56,6 +56,8 @@ export interface StoreStats {
   readonly regionCount: number;
   readonly startTime: number;
   readonly isBusy: boolean;
+  /** Of the disk, from 1, well, to 100; absent = not measured. */
+  readonly slowScore?: number;
   readonly bytesWritten: number;
   readonly keysWritten: number;
   readonly bytesRead: number;

@@ -120,7 +120,7 @@ const KEYS: Readonly<Record<string, string>> = {
     future-poll-size dev-assert apply-yield-duration apply-yield-write-size perf-level
     evict-cache-on-memory-ratio cmd-batch cmd-batch-concurrent-ready-max-count
     raft-write-wait-duration waterfall-metrics io-reschedule-concurrent-max-count
-    io-reschedule-hotpot-duration inspect-interval report-min-resolved-ts-interval
+    io-reschedule-hotpot-duration report-min-resolved-ts-interval
     check-leader-lease-interval renew-leader-lease-advance-duration
     reactive-memory-lock-tick-interval reactive-memory-lock-timeout-tick
     check-long-uncommitted-interval long-uncommitted-base-threshold max-snapshot-file-raw-size

@@ -9,6 +9,7 @@ import { downPeers } from "../peer/health.js";
 import type { Peer } from "../peer/peer.js";
 import type { RaftstoreGauges } from "../shared/metrics.js";
 import type { RegionSnapshots } from "../snapshot/manager.js";
+import type { DiskHealth } from "../watchdog/watchdog.js";
 import type { DiskMonitor } from "../workers/disk.js";
 import type { HeartbeatReports } from "../workers/heartbeats.js";
 import type { StorePeers } from "./peers.js";
@@ -26,6 +27,7 @@ export interface StatsSources {
   readonly info: StoreInfo;
   readonly engine: Engine;
   readonly disk: DiskMonitor;
+  readonly watchdog: DiskHealth;
   readonly sizes: ReportedSizes;
   readonly peers: StorePeers;
   readonly snapshots: Pick<RegionSnapshots, "stats">;
@@ -65,7 +67,7 @@ export class StoreReports implements HeartbeatReports {
 
   /** Returns the data of a store heartbeat; resets the peers' flow counters. */
   storeStats(interval: TimeInterval): StoreStats {
-    const { info, peers, snapshots, ticker } = this.sources;
+    const { info, peers, snapshots, ticker, watchdog } = this.sources;
     const { capacity, available, used } = this.space();
     const flow = { bytesWritten: 0, keysWritten: 0, bytesRead: 0, keysRead: 0 };
     let regionCount = 0;
@@ -85,7 +87,8 @@ export class StoreReports implements HeartbeatReports {
       usedSize: used,
       regionCount,
       startTime: info.startTimestamp,
-      isBusy: ticker.takeLongestMs() >= BUSY_AFTER_MS,
+      isBusy: ticker.takeLongestMs() >= BUSY_AFTER_MS || watchdog.isStalled,
+      slowScore: watchdog.slowScore,
       ...flow,
       sendingSnapCount: sendingCount,
       receivingSnapCount: receivingCount,

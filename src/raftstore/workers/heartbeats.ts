@@ -92,6 +92,8 @@ export class Heartbeats {
   private restUntilMs = Number.NEGATIVE_INFINITY;
   private endRest = (): void => {};
   private reportsLost = false;
+  private hasStoreChanged = false;
+  private endStorePause = (): void => {};
   private lastLogMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: HeartbeatOptions, deps: HeartbeatDeps) {
@@ -117,6 +119,12 @@ export class Heartbeats {
     this.changed.add(regionId);
     this.endRest();
     this.report();
+  }
+
+  /** Sends the store's next heartbeat at once, because PD should act on the state of its disk. */
+  storeChanged(): void {
+    this.hasStoreChanged = true;
+    this.endStorePause();
   }
 
   /** Resolves when no heartbeat is under way and none will follow. */
@@ -165,8 +173,12 @@ export class Heartbeats {
 
   private async storeLoop(): Promise<void> {
     while (!this.isStopped) {
+      this.hasStoreChanged = false;
       await this.storeHeartbeat();
-      await this.pause(this.options.storeIntervalMs);
+      if (this.hasStoreChanged) continue;
+      await this.pause(this.options.storeIntervalMs, (end) => {
+        this.endStorePause = end;
+      });
     }
   }
 
