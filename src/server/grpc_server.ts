@@ -20,6 +20,7 @@ import {
   type ServerTls,
 } from "../net/index.js";
 import { type MethodName, methodsOf, serviceDefinition } from "../pb/index.js";
+import type { DiskHealth } from "../raftstore/index.js";
 import type { Storage } from "../storage/index.js";
 import { ReadBudget } from "./admission/budget.js";
 import { backupHandlers } from "./backup/backup_service.js";
@@ -32,6 +33,7 @@ import { debugHandlers } from "./debug_service.js";
 import { changeDataHandlers, watchHandlers } from "./feed/service.js";
 import { internal } from "./grpc_status.js";
 import { largeRequests } from "./guard/large_requests.js";
+import { leftOutGuard } from "./guard/left_out.js";
 import { RequestGuard } from "./guard/request_guard.js";
 import { HealthController } from "./health.js";
 import { marksHandlers, type RecallMarks } from "./marks_service.js";
@@ -63,6 +65,7 @@ export interface ServerDeps extends ListenDeps {
   readonly storage: Storage;
   readonly raft?: RaftService | undefined;
   readonly recallMarks?: RecallMarks | undefined;
+  readonly disk?: DiskHealth | undefined;
 }
 
 /** A bound port that does not serve a store yet. */
@@ -72,7 +75,12 @@ export interface TikvListener {
    * Starts serving. Call it once; until then connections are closed at once. Without `raft`,
    * streams of other stores are UNIMPLEMENTED; without `recallMarks`, PD's question for them is.
    */
-  serve(storage: Storage, raft?: RaftService, recallMarks?: RecallMarks): TikvServer;
+  serve(
+    storage: Storage,
+    raft?: RaftService,
+    recallMarks?: RecallMarks,
+    disk?: DiskHealth,
+  ): TikvServer;
   /** Closes a listener that never served. */
   close(): Promise<void>;
 }
@@ -130,9 +138,9 @@ export async function listenTikvServer(
   const front = await listenFront(options, { h2 }, deps);
   return {
     port: front.port,
-    serve(storage, raft, recallMarks) {
+    serve(storage, raft, recallMarks, disk) {
       assert(services === undefined, "a listener serves one store");
-      services = createServices(options, { ...deps, storage, raft, recallMarks });
+      services = createServices(options, { ...deps, storage, raft, recallMarks, disk });
       return runningServer({ ...services, front });
     },
     close: () => front.destroy(),
@@ -145,7 +153,7 @@ export async function startTikvServer(
   deps: ServerDeps,
 ): Promise<TikvServer> {
   const listener = await listenTikvServer(options, deps);
-  return listener.serve(deps.storage, deps.raft, deps.recallMarks);
+  return listener.serve(deps.storage, deps.raft, deps.recallMarks, deps.disk);
 }
 
 interface Services {
@@ -160,11 +168,11 @@ interface Services {
 }
 
 function createServices(options: ServerOptions, deps: ServerDeps): Services {
-  const { storage, logger, clock, kernels } = deps;
+  const { storage, logger, clock, kernels, disk } = deps;
   const counters = newBatchCounters();
   const metrics = registerServerMetrics(deps.metrics, counters, kernels);
-  const health = new HealthController(storage.storeId, clock);
-  const context = { storage, logger, clock, kernels };
+  const health = new HealthController(storage.storeId, clock, disk);
+  const context = { storage, logger, clock, kernels, disk };
   const observe = coprMetrics(deps.metrics);
   const copr = { observe, looksUpRows: deps.access === undefined, ...context };
   const rpcs = [...TIKV_RPCS, ...TXN_RPCS, ...coprRpcs(copr), health.feedbackRpc()];
@@ -189,6 +197,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
       ...(options.enableRequestBatch ? [directRead] : []),
       largeRequests(options, rpcs, storage.batch.entrySizeMaxBytes),
       guard.interceptor,
+      ...(disk === undefined ? [] : [leftOutGuard(disk, batch)]),
       ...(deps.access === undefined ? [] : [accessInterceptor(deps.access, facts)]),
       batch.interceptor,
     ],

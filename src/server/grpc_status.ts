@@ -17,6 +17,11 @@ export const SERVER_DRAINING: GrpcStatus = {
   details: "server is shutting down",
 };
 
+export const DISK_STALLED: GrpcStatus = {
+  code: status.UNAVAILABLE,
+  details: "the disk of the store is stalled",
+};
+
 export const OK: GrpcStatus = { code: status.OK, details: "OK" };
 
 /** Returns the status for a message that cannot be decoded or contradicts itself. */

@@ -1,7 +1,7 @@
 /**
  * What the store reports about its own health: grpc.health.v1, which clients query after a failed
  * send, and TiKV's health feedback, which is sent along with batch responses. Not here: measuring
- * slowness. The score is constant until the store has a detector.
+ * the disk (raftstore/watchdog).
  */
 import type {
   ServerUnaryCall,
@@ -12,6 +12,7 @@ import type {
 import { status } from "@grpc/grpc-js";
 import type { Clock } from "../base/index.js";
 import { fromBigInt, grpc, type kvrpcpb, tikvpb } from "../pb/index.js";
+import type { DiskHealth } from "../raftstore/index.js";
 import { type Rpc, rpc } from "./rpc.js";
 
 type CheckRequest = grpc.health.v1.HealthCheckRequest;
@@ -37,15 +38,34 @@ export class HealthController {
   private feedbackSeq: bigint;
   private feedbackDueMs: number;
 
-  constructor(storeId: number, clock: Clock) {
+  constructor(
+    storeId: number,
+    clock: Clock,
+    private readonly disk?: DiskHealth,
+  ) {
     this.storeId = storeId;
     this.clock = clock;
     this.feedbackSeq = BigInt(Math.trunc(clock.nowMs()));
     this.feedbackDueMs = clock.monotonicMs() + FEEDBACK_INTERVAL_MS;
+    let told = this.status;
+    disk?.watch(() => {
+      if (told === this.status) return;
+      told = this.status;
+      for (const watcher of this.watchers) watcher.write({ status: told });
+    });
   }
 
   get isServing(): boolean {
     return this.serving;
+  }
+
+  /** See DiskHealth. */
+  get isLeftOut(): boolean {
+    return this.disk?.isLeftOut === true;
+  }
+
+  private get status(): typeof SERVING | typeof NOT_SERVING {
+    return this.serving && !this.isLeftOut ? SERVING : NOT_SERVING;
   }
 
   /** Answers NOT_SERVING from here on. */
@@ -64,7 +84,7 @@ export class HealthController {
     return {
       storeId: this.storeId,
       feedbackSeqNo: fromBigInt(this.feedbackSeq),
-      slowScore: SLOW_SCORE_NONE,
+      slowScore: this.disk?.slowScore ?? SLOW_SCORE_NONE,
     };
   }
 
@@ -96,10 +116,10 @@ export class HealthController {
       ): void => {
         if (!SERVICES.includes(call.request.service)) {
           respond({ code: status.NOT_FOUND, details: "unknown service" });
-        } else respond(null, { status: this.serving ? SERVING : NOT_SERVING });
+        } else respond(null, { status: this.status });
       },
       Watch: (call: ServerWritableStream<CheckRequest, CheckResponse>): void => {
-        call.write({ status: this.serving ? SERVING : NOT_SERVING });
+        call.write({ status: this.status });
         if (!this.serving) call.end();
         else this.watchers.add(call);
         call.on("cancelled", () => this.watchers.delete(call));

@@ -12,9 +12,16 @@ import {
   methodInfo,
   type StrictReader,
 } from "../pb/index.js";
+import type { DiskHealth } from "../raftstore/index.js";
 import type { Caller, Storage } from "../storage/index.js";
 import { isOtherCluster } from "./context.js";
-import { CLUSTER_ID_MISMATCH, type GrpcStatus, internal, invalidArgument } from "./grpc_status.js";
+import {
+  CLUSTER_ID_MISMATCH,
+  DISK_STALLED,
+  type GrpcStatus,
+  internal,
+  invalidArgument,
+} from "./grpc_status.js";
 import { decodeInSlices, encodeInSlices } from "./wire_slices.js";
 
 /** The bytes of a response message, or the status that ends the call (or the batch stream). */
@@ -25,6 +32,8 @@ export interface RpcContext {
   readonly storage: Storage;
   readonly logger: Logger;
   readonly clock: Clock;
+  /** While the store is left out, every request for a Region is refused. */
+  readonly disk?: DiskHealth | undefined;
   /** Without them, the rules decide every prewrite and commit. */
   readonly kernels?: Kernels;
   /**
@@ -149,6 +158,10 @@ export function rpc<M extends MethodName<"tikvpb.Tikv">>(
   ): Served | Promise<Served> => {
     if (isOtherCluster(request.context ?? null, context.storage.clusterId)) {
       return CLUSTER_ID_MISMATCH;
+    }
+    if (context.disk?.isLeftOut && Number(request.context?.regionId ?? 0) !== 0) {
+      const notLeader = { regionId: request.context?.regionId };
+      return finish(context, { regionError: { message: DISK_STALLED.details, notLeader } });
     }
     try {
       const reply = call(context.storage, request, context, caller);

@@ -12,7 +12,7 @@ import type { Kernels } from "../../kernel/index.js";
 import { forwardCall } from "../../net/index.js";
 import type { ReadBudget } from "../admission/budget.js";
 import type { WaitingGet } from "../admission/lane.js";
-import { resourceExhausted, SERVER_DRAINING } from "../grpc_status.js";
+import { type GrpcStatus, resourceExhausted, SERVER_DRAINING } from "../grpc_status.js";
 import { ReaderWatchdog } from "../guard/reader_watchdog.js";
 import type { HealthController } from "../health.js";
 import type { BatchCounters, ServerMetrics } from "../metrics.js";
@@ -96,7 +96,12 @@ export class BatchCommands implements StreamEvents {
   stop(): void {
     this.draining = true;
     this.watchdog.stop();
-    for (const stream of this.streams) stream.fail(SERVER_DRAINING);
+    this.failAll(SERVER_DRAINING);
+  }
+
+  /** Ends the streams that are open; their missing answers are dropped. */
+  failAll(status: GrpcStatus): void {
+    for (const stream of this.streams) stream.fail(status);
   }
 
   private open(call: ServerInterceptingCallInterface): void {
@@ -160,9 +165,11 @@ export class BatchCommands implements StreamEvents {
   }
 
   private isOverBound(stream: BatchStream): boolean {
+    const { counters, health } = this.deps;
     return (
       stream.inflight >= this.options.batchStreamInflightMax ||
-      this.deps.counters.inflight >= this.options.batchTotalInflightMax ||
+      // Requests that wait for a stalled disk must not keep others from their refusal.
+      (counters.inflight >= this.options.batchTotalInflightMax && !health.isLeftOut) ||
       stream.pendingBytes > PENDING_MAX_BYTES ||
       stream.buffered > this.options.streamBufferedMaxBytes
     );

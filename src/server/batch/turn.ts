@@ -95,7 +95,7 @@ export class TurnRunner {
       const tables = new TurnTables(arena, this.sizes, streams);
       // About every second turn has only answers.
       const prefix = streams.some(hasFrame) ? this.describeStore(tables) : undefined;
-      if (!deps.enableRequestBatch) serveFrames(deps, this.sizes, streams);
+      if (!deps.enableRequestBatch || deps.health.isLeftOut) serveFrames(deps, this.sizes, streams);
       else if (prefix !== undefined && this.decode(tables)) {
         this.checker.check(tables.layout, tables.get(BATCH_PARAM_CONTEXT_COUNT));
         batchCommandsPlan(deps.kernels, tables.layout.params);
