@@ -11,18 +11,21 @@ import type { FromStores, Health, StoreJson } from "./web/types.js";
  */
 const HEALTH_TIMEOUT_MS = 1000;
 const HEALTH_TRIES = 2;
-/** The question for Regions without a leader runs beside those tries, and no longer than both. */
-const LEADERLESS_TIMEOUT_MS = 2000;
+/** The questions for the disk and for Regions without a leader run beside those tries, and no longer than both. */
+const QUESTION_TIMEOUT_MS = 2000;
 /** Several open pages ask a store once. */
 const HEALTH_FRESH_MS = 500;
 const ANSWER_TIMEOUT_MS = 5000;
 const ANSWER_BYTES_MAX = 8 * MIB;
 /** PD calls a store Disconnected after so long without a heartbeat. */
 const DISCONNECTED_MS = 20_000;
+/** The slow score from which a disk is shown as slow. */
+const SLOW_FROM = 50;
 
 /** What a store has said about itself. */
 interface Probe {
   readonly health: Health;
+  readonly disk?: StoreJson["disk"];
   readonly leaderless: ReadonlySet<number>;
 }
 
@@ -51,12 +54,13 @@ export class StoreHttp {
     );
     const silent = probed.filter(({ health }) => health === "silent");
     this.silences = new Map(silent.map(({ store }) => [store.id, this.silenceOf(store)]));
-    const stores = probed.map(({ health, store }) => {
+    const stores = probed.map(({ disk, health, store }) => {
       const isUnheard = store.state === "Tombstone" || store.silenceMs > DISCONNECTED_MS;
       // After a later heartbeat, only the way to its status address is blocked.
       const sinceMs = this.silences.get(store.id)?.sinceMs;
       const isGone = sinceMs !== undefined && askedMs - store.silenceMs <= sinceMs;
-      return { ...store, health, isLost: health !== "answers" && (isUnheard || isGone) };
+      const isLost = health !== "answers" && (isUnheard || isGone);
+      return { ...store, health, isLost, ...(disk && { disk }) };
     });
     const lost = new Set(stores.filter(({ isLost }) => isLost).map(({ id }) => id));
     // A store that has joined while the others were asked is not lost.
@@ -82,18 +86,35 @@ export class StoreHttp {
     const probe = Promise.all([
       this.healthAt(statusAddress),
       this.leaderlessAt(statusAddress),
-    ]).then(([health, leaderless]) => ({ health, leaderless }));
+      this.diskAt(statusAddress),
+    ]).then(([health, leaderless, disk]) => ({ health, leaderless, disk }));
     this.known.set(statusAddress, { untilMs: nowMs + HEALTH_FRESH_MS, probe });
     return probe;
   }
 
   private async leaderlessAt(statusAddress: string): Promise<ReadonlySet<number>> {
     try {
-      const signal = AbortSignal.timeout(LEADERLESS_TIMEOUT_MS);
+      const signal = AbortSignal.timeout(QUESTION_TIMEOUT_MS);
       return new Set<number>(JSON.parse(await this.text(statusAddress, "/leaderless", signal)));
     } catch {
       // A store of an older version does not know this path; then PD's word counts.
       return new Set();
+    }
+  }
+
+  private async diskAt(statusAddress: string): Promise<StoreJson["disk"]> {
+    try {
+      const text = await this.text(
+        statusAddress,
+        "/disk",
+        AbortSignal.timeout(QUESTION_TIMEOUT_MS),
+      );
+      const disk: { stalled: boolean; slow_score: number } = JSON.parse(text);
+      if (disk.stalled) return "stalled";
+      return disk.slow_score >= SLOW_FROM ? "slow" : undefined;
+    } catch {
+      // A store of an older version does not watch its disk.
+      return undefined;
     }
   }
 

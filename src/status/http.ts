@@ -57,6 +57,8 @@ export interface StatusSources {
   regionIds(): readonly number[];
   /** Returns the ids of the regions whose replica here knows no leader; undefined until the store has started. */
   leaderless(): readonly number[] | undefined;
+  /** Returns how the disk is; undefined until the store has started. */
+  disk(): { readonly isStalled: boolean; readonly slowScore: number } | undefined;
   /** Returns the JSON of the sampled keys of the last hour. */
   keyLoad(direction: "read" | "written"): unknown;
   /** Returns the JSON of a region, or undefined if it is not on this store. */
@@ -172,6 +174,10 @@ async function answerOf(
   if (path === "/txn") return storeAnswer(sources.txn());
   if (path === "/slow") return storeAnswer(sources.slow());
   if (path === "/leaderless") return storeAnswer(sources.leaderless());
+  if (path === "/disk") {
+    const disk = sources.disk();
+    return storeAnswer(disk && { stalled: disk.isStalled, slow_score: disk.slowScore });
+  }
   if (path === "/key-load") {
     const direction = query.get("of") ?? "written";
     if (direction === "read" || direction === "written") return json(sources.keyLoad(direction));

@@ -7,6 +7,7 @@ export interface Readiness {
   readonly isConnectedToPd: boolean;
   /** Whether the replicas have applied their logs once since the start. */
   readonly arePeersCaughtUp: boolean;
+  readonly isDiskStalled: boolean;
   readonly isStopping: boolean;
 }
 
@@ -16,6 +17,7 @@ export const NOT_STARTED = "the store has not started yet";
 export function obstacleOf(readiness: Readiness): string | undefined {
   if (readiness.isStopping) return "the store is stopping";
   if (!readiness.isStarted) return `${NOT_STARTED}: it waits for PD, or loads its Regions`;
+  if (readiness.isDiskStalled) return "the disk of the store is stalled: a synced write hangs";
   if (!readiness.isConnectedToPd) return "PD has not taken a heartbeat of the store yet";
   if (!readiness.arePeersCaughtUp) return "the replicas of the store still apply their logs";
   return undefined;

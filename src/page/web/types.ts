@@ -29,6 +29,8 @@ export interface StoreJson {
   readonly health: Health;
   /** Whether its replicas cannot vote: it neither answers nor sends heartbeats. */
   readonly isLost: boolean;
+  /** Missing if the store reports no trouble with its disk. */
+  readonly disk?: "stalled" | "slow";
   readonly labels: Readonly<Record<string, string>>;
   readonly silenceMs: number;
   readonly startedMs: number;

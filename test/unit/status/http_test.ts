@@ -7,7 +7,13 @@ import { listenStatus, type StatusServer, type StatusSources } from "../../../sr
 import { REAL_CLOCK } from "../../support/time/clocks.js";
 
 const METRICS = "# TYPE a counter\na 1\n";
-const READY = { isStarted: true, isConnectedToPd: true, arePeersCaughtUp: true, isStopping: false };
+const READY = {
+  isStarted: true,
+  isConnectedToPd: true,
+  arePeersCaughtUp: true,
+  isDiskStalled: false,
+  isStopping: false,
+};
 const SOURCES: StatusSources = {
   readiness: () => READY,
   home: () => ({ address: "[::1]:1<b>", pdEndpoints: ["pd:2379"], isSecure: false }),
@@ -15,6 +21,7 @@ const SOURCES: StatusSources = {
   slow: () => ({ total: 1 }),
   config: () => ({ storage: { "api-version": 1, "enable-ttl": true } }),
   regionIds: () => [2, 7],
+  disk: () => ({ isStalled: false, slowScore: 4 }),
   leaderless: () => [7],
   keyLoad: (direction) => ({ direction }),
   txn: () => ({ commands: { running: 3 } }),
@@ -101,6 +108,7 @@ for (const [path, method, status, body] of [
   ["/region/x", "GET", 404, "path /region/x not found"],
   ["/region/18446744073709551616", "GET", 400, "invalid region id"],
   ["/nothing", "GET", 404, "path not found"],
+  ["/disk", "GET", 200, '{"stalled":false,"slow_score":4}'],
   ["/leaderless", "GET", 200, "[7]"],
   ["/key-load?of=read", "GET", 200, '{"direction":"read"}'],
   ["/key-load?of=x", "GET", 400, "of: expected read or written"],
@@ -120,6 +128,7 @@ for (const [lack, status, ready] of [
   [{ isStarted: false }, 503, /^503 .*waits for PD/],
   [{ isConnectedToPd: false }, 200, /^503 PD has not taken a heartbeat/],
   [{ arePeersCaughtUp: false }, 200, /^503 .*apply their logs/],
+  [{ isDiskStalled: true }, 200, /^503 the disk .* is stalled/],
   [{ isStopping: true }, 200, /^503 .*stopping/],
 ] as const) {
   test(`probes of a store with ${JSON.stringify(lack)}`, async () => {

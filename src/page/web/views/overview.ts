@@ -29,9 +29,11 @@ function age(ms: number): number {
 }
 
 /** Returns how a store is, as it says itself and as PD sees it. */
-function storeState({ health, isBusy, state }: StoreJson): [tone: Tone, text: string] {
+function storeState({ disk, health, isBusy, state }: StoreJson): [tone: Tone, text: string] {
   if (health === "silent") return ["bad", "Does not answer"];
+  if (disk === "stalled") return ["bad", "Disk stalled"];
   if (state !== "Up") return [state === "Down" ? "bad" : "warn", state];
+  if (disk === "slow") return ["warn", "Slow disk"];
   return isBusy ? ["warn", "Busy"] : ["good", "Up"];
 }
 
