@@ -4,7 +4,13 @@
  * Source: pd schedulers/evict_slow_store.go, without its network scores.
  */
 import type { JsonObject } from "../../../base/index.js";
-import { type Id, isRemoved, isRemoving, type StoreInfo } from "../../core/index.js";
+import {
+  type Id,
+  isDisconnected,
+  isRemoved,
+  isRemoving,
+  type StoreInfo,
+} from "../../core/index.js";
 import type { LeaderStop } from "../leader_stops.js";
 import type { Operator } from "../operator.js";
 import { leadersOff } from "./leaders_off.js";
@@ -21,11 +27,23 @@ import {
 /** Slow scores go from 1, well, to 100. Source: pd slowStoreEvictThreshold, slowStoreRecoverThreshold. */
 const SLOW = 100;
 const WELL = 1;
+/** Disks that become slow together do not reach SLOW together. This score is three rounds behind it. */
+const SLOWING = 16;
 const RECOVERY_SECONDS = 600;
 const RECOVERY_BOUNDS = { least: 0, most: 1e9 };
 
 function slowScore({ stats }: StoreInfo): number {
   return Number(stats?.slowScore ?? 0);
+}
+
+/** Returns the one slow store among those that serve, unless all others are about to be slow too. */
+function onlySlow(stores: readonly StoreInfo[], nowMs: number): StoreInfo | undefined {
+  const serving = stores.filter(
+    (store) => !isRemoving(store.meta) && !isRemoved(store.meta) && !isDisconnected(store, nowMs),
+  );
+  const slow = serving.filter((store) => slowScore(store) >= SLOW);
+  const hasBetter = serving.some((store) => slowScore(store) < SLOWING);
+  return slow.length === 1 && hasBetter ? slow[0] : undefined;
 }
 
 export class EvictSlowStore implements Scheduler, LeaderStop {
@@ -70,13 +88,8 @@ export class EvictSlowStore implements Scheduler, LeaderStop {
     for (const id of this.emptied)
       if (!this.staysSlow(cluster.basic.getStore(id), nowMs)) this.emptied.clear();
     if (this.emptied.size === 0) {
-      const slow = cluster.basic
-        .getStores()
-        .filter(
-          (store) => !isRemoving(store.meta) && !isRemoved(store.meta) && slowScore(store) >= SLOW,
-        );
-      const [only] = slow;
-      if (only === undefined || slow.length > 1) return [];
+      const only = onlySlow(cluster.basic.getStores(), nowMs);
+      if (only === undefined) return [];
       this.emptied.add(only.meta.id);
       this.slowMs = nowMs;
     }

@@ -91,6 +91,8 @@ test("evict-slow-store empties the only slow store until it was well for long en
   };
   turns(15, [100, 100, 1]);
   assert.equal(leaders(fixture), [3, 3, 3], "two slow stores: nothing is gained");
+  turns(15, [100, 64, 32]);
+  assert.equal(leaders(fixture), [3, 3, 3], "all become slow, and one is ahead");
   turns(20, [100, 1, 1]);
   assert.is(leaders(fixture)[0], 0);
   turns(3, [1, 1, 1]);
