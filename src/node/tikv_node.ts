@@ -181,7 +181,7 @@ export async function startTikvNode(
   const stopReports = listener && startResolvedTsReports(store, pd);
   shutdown.add("resolved ts reports", async () => stopReports?.());
   const serveOn = (port: TikvListener): void => {
-    const server = port.serve(store.storage, raft.running?.service, store.recallMarks);
+    const server = port.serve(store.storage, raft.running?.service, store.recallMarks, store.disk);
     const graceMs = config["server.graceful-shutdown-timeout"] * DRAIN_SHARE;
     shutdown.add("grpc server", () => server.stop(graceMs));
   };
@@ -366,6 +366,7 @@ async function bindStatus(
       isStarted: running.store !== undefined,
       isConnectedToPd: running.store?.isConnectedToPd() ?? false,
       arePeersCaughtUp: running.store?.arePeersCaughtUp() ?? false,
+      isDiskStalled: running.store?.disk.isStalled ?? false,
       isStopping: env.shutdown.isRunning,
     }),
     metrics: (names) => env.metrics.scrape(names),
@@ -373,6 +374,7 @@ async function bindStatus(
     online: live,
     regionIds: () => running.store?.regions().map((region) => region.id) ?? [],
     leaderless: () => running.store?.leaderless(),
+    disk: () => running.store?.disk,
     keyLoad: (direction) => keyLoad.report(direction),
     regionMeta: (id) => running.store?.regionMeta(id),
     txn: () => running.store?.txnStatus(),

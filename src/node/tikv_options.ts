@@ -56,6 +56,8 @@ export function raftstoreOptions(config: TikvConfig, placement: Placement): Raft
     labels: labels.map(([key, value]) => ({ key, value })),
     version: TIKV_VERSION,
     capacityBytes: config["raftstore.capacity"],
+    diskStallTimeoutMs: config["raftstore.disk-stall-timeout"],
+    inspectIntervalMs: config["raftstore.inspect-interval"],
     pdStoreHeartbeatTickIntervalMs: config["raftstore.pd-store-heartbeat-tick-interval"],
     pdHeartbeatTickIntervalMs: config["raftstore.pd-heartbeat-tick-interval"],
     pdRetryIntervalMs: config["pd.retry-interval"],

@@ -34,6 +34,7 @@ export {
 export type * from "./types/pd_port.js";
 export type * from "./types/snapshot.js";
 export { DATA_CFS } from "./types/snapshot.js";
+export type { DiskHealth } from "./watchdog/watchdog.js";
 export {
   type DecodedFrame,
   decodeRaftMessage,

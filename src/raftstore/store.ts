@@ -55,6 +55,7 @@ import type { OnMark, PeerMsg, WriteTap } from "./types/messages.js";
 import type { RaftstoreOptions } from "./types/options.js";
 import type { PdPort, SchedulePort } from "./types/pd_port.js";
 import type { SnapshotManager } from "./types/snapshot.js";
+import { DiskWatchdog } from "./watchdog/watchdog.js";
 import type { RaftEvents, Transport } from "./wire/transport.js";
 import { StoreCapabilities } from "./workers/capabilities.js";
 import { DiskMonitor, type StatFs } from "./workers/disk.js";
@@ -110,6 +111,7 @@ export interface StoreOptions extends RaftstoreOptions {
 export class Store implements RegionRouter {
   readonly counters = new RaftstoreMetrics();
   readonly disk: DiskMonitor;
+  readonly watchdog: DiskWatchdog;
   readonly gcSafePoint: GcSafePoint;
   readonly capabilities: StoreCapabilities;
   readonly markReports: MarkReports;
@@ -150,6 +152,7 @@ export class Store implements RegionRouter {
     const { dataDir, replication, reserveSpaceBytes: reserveBytes } = options;
     const { notify } = this.router;
     this.disk = new DiskMonitor({ dataDir, reserveBytes }, { clock, statFs, logger });
+    this.watchdog = this.newWatchdog();
     this.viewStamp = (BigInt(deps.prng.below(2 ** 31)) << 31n) + BigInt(deps.prng.below(2 ** 31));
     this.gcSafePoint = new GcSafePoint(port);
     const capabilities = new StoreCapabilities(
@@ -158,6 +161,7 @@ export class Store implements RegionRouter {
     );
     this.capabilities = capabilities;
     this.ticker = new Ticker(replication.raftBaseTickIntervalMs, { clock, timers }, () => {
+      this.watchdog.tick();
       this.peers.tick();
       this.ctx.hibernated.tick();
     });
@@ -167,7 +171,7 @@ export class Store implements RegionRouter {
     });
     const { scheduler = new JobScheduler(deps) } = deps;
     this.snapshots = this.newSnapshots(scheduler);
-    this.joiner = new JoiningPort(port);
+    this.joiner = new JoiningPort(this.watchdog.port);
     this.apply = this.newApplySystem(runner);
     this.diskReads = new DiskReads(port.engine);
     this.reports = this.newReports(scheduler);
@@ -256,6 +260,7 @@ export class Store implements RegionRouter {
     this.state = "stopped";
     this.ticker.stop();
     this.beats.stop();
+    this.watchdog.stop();
     this.capabilities.stop();
     this.markReports.stop();
     this.peers.stop();
@@ -323,6 +328,17 @@ export class Store implements RegionRouter {
     return this.peers.sorted().map(({ region }) => region);
   }
 
+  private newWatchdog(): DiskWatchdog {
+    const watchdog = new DiskWatchdog(this.options, {
+      ...this.deps,
+      hasNeighbours: () => this.liveness.hasNeighbours,
+      isLeftOut: () => this.liveness.isLeftOut,
+    });
+    watchdog.watch(() => this.heartbeats.storeChanged());
+    watchdog.bindMetrics(this.deps.metrics);
+    return watchdog;
+  }
+
   private newSnapshots(scheduler: JobScheduler): RegionSnapshots {
     const { clock, logger, onFatal, port, snapFiles: files, timers } = this.deps;
     return new RegionSnapshots(this.options.replication, {
@@ -363,7 +379,7 @@ export class Store implements RegionRouter {
   }
 
   private newReports(scheduler: JobScheduler): StoreReports {
-    const { disk, diskReads, info, peers, snapshots, ticker } = this;
+    const { disk, diskReads, info, peers, snapshots, ticker, watchdog } = this;
     const { capacityBytes, replication } = this.options;
     const { maxPeerDownDurationMs } = replication;
     const { engine } = this.deps.port;
@@ -376,7 +392,7 @@ export class Store implements RegionRouter {
     });
     return new StoreReports(
       { capacityBytes, maxPeerDownDurationMs },
-      { info, engine, disk, sizes, peers, snapshots, ticker },
+      { info, engine, disk, sizes, peers, snapshots, ticker, watchdog },
     );
   }
 
@@ -417,7 +433,7 @@ export class Store implements RegionRouter {
       process: Number(this.viewStamp >> 12n) + clock.nowMs() + 1,
       startMs: clock.monotonicMs(),
       timeoutMs: this.options.replication.storeLivenessTimeoutMs,
-      isStalled: () => false,
+      isStalled: () => this.watchdog.isStalled,
     };
     const liveness = new StoreLiveness({
       ...{ storeId: this.storeId, own, clock, logger, transport },

@@ -16,6 +16,7 @@ import type { Kernels } from "../kernel/index.js";
 import { JobScheduler } from "../pace/index.js";
 import {
   type BootstrapStep,
+  type DiskHealth,
   enginePort,
   openStore,
   type PdPort,
@@ -83,6 +84,7 @@ export interface RunningStore {
   readonly storeId: number;
   readonly clusterId: bigint;
   readonly storage: Storage;
+  readonly disk: DiskHealth;
   /** Regions of this store, ordered by id. */
   regions(): Region[];
   /** Ids of the regions whose replica here knows no leader. */
@@ -173,6 +175,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
     storeId: store.storeId,
     clusterId: store.clusterId,
     storage,
+    disk: store.watchdog,
     regions: () => store.delegates().map((peer) => peer.region),
     leaderless: () =>
       store.delegates().flatMap((peer) => (peer.leader === undefined ? [peer.regionId] : [])),

@@ -18,7 +18,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   raftstore: [
     ["region", "wire"],
     ["types"],
-    ["log", "split", "liveness"],
+    ["log", "split", "liveness", "watchdog"],
     ["shared"],
     ["snapshot"],
     ["apply", "workers"],

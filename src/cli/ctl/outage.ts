@@ -10,7 +10,11 @@ import { askPd } from "./http.js";
 
 /** A part of GET /dashboard/api/overview. An older PD sends neither `isLost` nor `unavailable`. */
 interface Overview {
-  readonly stores: readonly { readonly id: number; readonly isLost?: boolean }[];
+  readonly stores: readonly {
+    readonly id: number;
+    readonly isLost?: boolean;
+    readonly disk?: string;
+  }[];
   readonly regions: {
     readonly unavailable?: {
       readonly withoutMajority: number;
@@ -26,8 +30,8 @@ function keyText(hex: string, ifEmpty: string): string {
 }
 
 /**
- * Notes which keys cannot be read because Regions lack a majority. Returns the ids of the stores that run;
- * undefined if no Region lacks one, or if the page does not answer this client.
+ * Notes disks in trouble, and which keys cannot be read because Regions lack a majority. Returns the ids of
+ * the stores that run; undefined if no Region lacks one, or if the page does not answer this client.
  */
 export async function noteOutage(
   context: CtlContext,
@@ -35,6 +39,8 @@ export async function noteOutage(
 ): Promise<ReadonlySet<number> | undefined> {
   const asking = askPd(pd, "GET", "/dashboard/api/overview") as Promise<Overview>;
   const overview = await asking.catch(() => undefined);
+  for (const { disk, id } of overview?.stores ?? [])
+    if (disk !== undefined) context.note(`the disk of store ${id} is ${disk}`);
   const unavailable = overview?.regions.unavailable;
   if (overview === undefined || !unavailable?.withoutMajority) return undefined;
   const { ranges, rangesTotal, stores, withoutMajority } = unavailable;

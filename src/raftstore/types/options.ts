@@ -121,6 +121,10 @@ export interface RaftstoreOptions {
   readonly pdHeartbeatTickIntervalMs: number;
   /** raftstore.capacity, bytes; 0 = that of the disk. */
   readonly capacityBytes: number;
+  /** raftstore.disk-stall-timeout, ms. */
+  readonly diskStallTimeoutMs: number;
+  /** raftstore.inspect-interval, ms. */
+  readonly inspectIntervalMs: number;
   /** Pause between two attempts to reach PD at start, ms. */
   readonly pdRetryIntervalMs: number;
   /** Shortest time between two log lines about an unreachable PD, ms. */
@@ -138,6 +142,8 @@ export const RAFTSTORE_DEFAULTS = {
   pdStoreHeartbeatTickIntervalMs: 10_000,
   pdHeartbeatTickIntervalMs: 60_000,
   capacityBytes: 0,
+  diskStallTimeoutMs: 3_000,
+  inspectIntervalMs: 100,
   pdRetryIntervalMs: 300,
   pdRetryLogIntervalMs: 5_000,
   replication: REPLICATION_DEFAULTS,
