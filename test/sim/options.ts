@@ -31,6 +31,9 @@ export const FAULT_KINDS = [
   "transferLeader",
   "pdLoss",
   "merge",
+  "hungDisk",
+  "longSlowDisk",
+  "pauseNearTimeout",
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
@@ -149,6 +152,9 @@ const COMMITS_LATE_EVERY = 3n;
 /** One seed in so many merges regions, as often as the weight says. */
 const MERGES_EVERY = 5n;
 export const MERGE_WEIGHT = 32;
+/** Two seeds in seven have the faults that aim at the watchdog of disks and at the liveness of stores. */
+const STALLS = { hungDisk: 6, longSlowDisk: 1, pauseNearTimeout: 8 } as const;
+const NO_STALLS = { hungDisk: 0, longSlowDisk: 0, pauseNearTimeout: 0 } as const;
 /** The seeds below keep their regions busy and awake; so does one in AWAKE_EVERY of the others. */
 export const HIBERNATES_FROM = 100;
 const AWAKE_EVERY = 11n;
@@ -198,7 +204,7 @@ export function thinkUs(options: SimOptions, prng: Prng, nowUs: number): number 
 function faultsOf(prng: Prng): Record<FaultKind, number> {
   const weights: Partial<Record<FaultKind, number>> = {};
   for (const kind of FAULT_KINDS) {
-    if (kind === "merge") continue;
+    if (kind === "merge" || kind in NO_STALLS) continue;
     const weight = prng.pick([1, 2, 4, 8]);
     weights[kind] = ALWAYS.has(kind) || prng.ratio(2, 3) ? weight : 0;
   }
@@ -269,6 +275,7 @@ export function optionsOf(seed: bigint): SimOptions {
     faultMeanUs: prng.pick([600_000, 1_000_000, 2_000_000]),
     faults: {
       ...faultsOf(prng),
+      ...(seed % 7n >= 5n ? STALLS : NO_STALLS),
       merge: seed % MERGES_EVERY === MERGES_EVERY - 1n ? MERGE_WEIGHT : 0,
     },
     tiny: prng.ratio(1, 4),

@@ -39,6 +39,7 @@ import { SimPdPort } from "./pd_port.js";
 import type { StoreEnv, StoreProcess } from "./process.js";
 import { type SnapshotEnd, SnapshotStream } from "./snapshot_stream.js";
 import { splitKeysOf } from "./split_keys.js";
+import { livenessTimeoutMs } from "./store_options.js";
 import { SimTransport } from "./transport.js";
 import {
   type AppliedState,
@@ -414,6 +415,10 @@ export class SimCluster implements FaultTarget, KvAccess {
     store.destroy();
     this.stores[this.stores.indexOf(store)] = new SimStore(this, ++this.machines);
     return storeId;
+  }
+
+  get livenessTimeoutMs(): number {
+    return livenessTimeoutMs(this.deps.options);
   }
 
   get skewMaxMs(): number {

@@ -105,7 +105,7 @@ function statsToPd(stats: StoreStats): StoreStatus {
     receivingSnapCount: 0,
     applyingSnapCount: 0,
     isBusy: stats.isBusy,
-    slowScore: 1n,
+    slowScore: BigInt(stats.slowScore ?? 0),
     startTime: stats.startTime,
   };
 }

@@ -69,10 +69,14 @@ function configOf({ settings }: Drawn): TikvConfig {
   return { ...defaultsOf(TIKV_FIELDS), ...settings };
 }
 
+export function livenessTimeoutMs({ drawn }: SimOptions): number {
+  return drawn === undefined ? LIVENESS_MS : configOf(drawn)["raftstore.store-liveness-timeout"];
+}
+
 /** Returns the time for noticing a lost store (its timeout and a beat), a split vote, and an election. */
-export function failoverMaxUs({ drawn }: SimOptions): number {
-  const config = drawn && configOf(drawn);
-  const timeoutMs = config?.["raftstore.store-liveness-timeout"] ?? LIVENESS_MS;
+export function failoverMaxUs(options: SimOptions): number {
+  const config = options.drawn && configOf(options.drawn);
+  const timeoutMs = livenessTimeoutMs(options);
   return 1000 * (1.2 * timeoutMs + 7 * (config?.["raftstore.raft-base-tick-interval"] ?? TICK_MS));
 }
 
@@ -122,6 +126,8 @@ export function storeOptions({ number, prng, options }: StoreEnv): StoreOptions 
     version: "8.5.0",
     pdStoreHeartbeatTickIntervalMs: 1_000,
     pdHeartbeatTickIntervalMs: 1_000,
+    diskStallTimeoutMs: 2 * LIVENESS_MS,
+    inspectIntervalMs: 30,
     replication: {
       ...replicationOptions(prng, options.tiny),
       hibernateRegions: options.hibernates,

@@ -31,6 +31,8 @@ function pace(tickMs: number, heartbeatTicks: number, electionTicks: number): Se
     "raftstore.abnormal-leader-missing-duration": 4 * electionMs,
     "raftstore.max-leader-missing-duration": 10 * electionMs,
     "raftstore.max-peer-down-duration": 5 * electionMs,
+    "raftstore.disk-stall-timeout": electionMs,
+    "raftstore.inspect-interval": tickMs / 5,
   };
 }
 

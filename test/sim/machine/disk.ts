@@ -4,6 +4,7 @@
  * including the one being written; each is whole or absent.
  *
  * Cold disk: reads miss at random, and a fetch takes time.
+ * Hung disk: syncs do not end.
  * Slow disk: writes, syncs and fetches take longer. Failing disk: the next sync fails, which is fatal for
  * the store. Full disk: writes fail, and the free space that the store sees is below its reserve.
  */
@@ -36,6 +37,8 @@ export class SimDisk extends MemoryDisk {
   slowness = 1;
   failNextSync = false;
   isFull = false;
+  /** While the disk hangs: the syncs that wait for it. */
+  private hung: (() => void)[] | undefined;
   private live = new MemoryTree();
   /** The tree as of the last sync. */
   private durable: TreeNode;
@@ -56,6 +59,25 @@ export class SimDisk extends MemoryDisk {
 
   override detach(engine: MemoryEngine): void {
     if (this.engine === engine) this.engine = undefined;
+  }
+
+  get isHung(): boolean {
+    return this.hung !== undefined;
+  }
+
+  hang(): void {
+    this.hung ??= [];
+  }
+
+  /** Calls back when the disk that hangs is released, unless its machine crashes first. */
+  onRelease(resume: () => void): void {
+    this.hung?.push(resume);
+  }
+
+  release(): void {
+    const waiting = this.hung ?? [];
+    this.hung = undefined;
+    for (const resume of waiting) resume();
   }
 
   /** Begins a native write: from now on it may survive a crash. */
@@ -84,6 +106,7 @@ export class SimDisk extends MemoryDisk {
     tree["top"] = this.durable;
     for (const representation of this.pending.slice(0, keptCount)) applyTo(tree, representation);
     this.live = tree;
+    this.hung &&= [];
     this.durable = tree.freeze();
     this.pending = [];
     this.engine = undefined;
@@ -192,6 +215,12 @@ export class SimEngine extends QueuedEngine implements Engine {
     return this.reader.approximateSize(cf, range);
   }
 
+  /** It takes the mean time of a sync, and leaves the random numbers to the writes. */
+  async probeDisk(): Promise<void> {
+    await this.after(this.deps.weights.syncMeanUs * this.disk.slowness);
+    if (this.disk.isHung) await this.released();
+  }
+
   compact(): Promise<void> {
     return this.reader.compact();
   }
@@ -213,6 +242,7 @@ export class SimEngine extends QueuedEngine implements Engine {
 
   private async nativeSync(showsLast = false): Promise<void> {
     await this.wait(this.deps.weights.syncMeanUs);
+    if (this.disk.isHung) await this.released();
     if (this.disk.failNextSync) {
       this.disk.failNextSync = false;
       throw new Error("fdatasync: input/output error");
@@ -222,10 +252,17 @@ export class SimEngine extends QueuedEngine implements Engine {
   }
 
   private wait(meanUs: number): Promise<void> {
-    const { host, prng } = this.deps;
-    const delayUs = 10 + exponential(prng, meanUs * this.disk.slowness);
+    return this.after(10 + exponential(this.deps.prng, meanUs * this.disk.slowness));
+  }
+
+  /** The sync goes on in a turn of its host, which may be paused. */
+  private released(): Promise<void> {
+    return new Promise((resolve) => this.disk.onRelease(() => this.deps.host.afterUs(1, resolve)));
+  }
+
+  private after(delayUs: number): Promise<void> {
     return new Promise((resolve) => {
-      host.afterUs(delayUs, resolve);
+      this.deps.host.afterUs(delayUs, resolve);
     });
   }
 }

@@ -15,6 +15,8 @@ import type { FaultStore, FaultTarget } from "./target.js";
 export interface Begun {
   readonly text: string;
   readonly end: () => void;
+  /** In place of the length that the nemesis has drawn. */
+  readonly lengthUs?: number;
 }
 
 /** Begins a fault; returns undefined if that is not possible now. */
@@ -68,6 +70,12 @@ const pauseInTurn: Fault = (target, prng, lengthUs) => {
   if (store === undefined) return undefined;
   store.host.pauseAtRead(prng.below(20), lengthUs);
   return { text: `pause store ${store.storeId} in a turn for ${lengthUs} us`, end: NOTHING };
+};
+
+/** Ends about when the other stores give the paused one up, and its leases end. */
+const pauseNearTimeout: Fault = (target, prng) => {
+  const lengthUs = target.livenessTimeoutMs * prng.range(500, 1501);
+  return prng.pick([pause, pauseInTurn])(target, prng, lengthUs);
 };
 
 /** Cuts directed links; returns a function that restores them. */
@@ -161,6 +169,34 @@ const slowDisk: Fault = (target, prng) => {
     disk.slowness = 1;
   };
   return { text: `disk of store ${storeId} is ${disk.slowness} times slower`, end };
+};
+
+/** Returns one store, or at times all, as with disks on one storage network. */
+function pickDisks(target: FaultTarget, prng: Prng): readonly FaultStore[] {
+  const store = pickProminent(target, prng);
+  return store === undefined || prng.ratio(1, 5) ? [...target.stores] : [store];
+}
+
+/** A store notices after two liveness timeouts, and is left out after three. */
+const hungDisk: Fault = (target, prng) => {
+  const stores = pickDisks(target, prng);
+  for (const { disk } of stores) disk.hang();
+  const end = (): void => {
+    for (const { disk } of stores) disk.release();
+  };
+  const lengthUs = target.livenessTimeoutMs * prng.range(1000, 8000);
+  return { text: `disks of stores ${stores.map(({ storeId }) => storeId)} hang`, end, lengthUs };
+};
+
+/** Lasts long enough for the highest slow score. */
+const longSlowDisk: Fault = (target, prng) => {
+  const stores = pickDisks(target, prng);
+  for (const { disk } of stores) disk.slowness = 20;
+  const end = (): void => {
+    for (const { disk } of stores) disk.slowness = 1;
+  };
+  const text = `disks of stores ${stores.map(({ storeId }) => storeId)} are slow for long`;
+  return { text, end, lengthUs: prng.range(5_000_000, 15_000_000) };
 };
 
 const failSync: Fault = (target, prng) => {
@@ -334,4 +370,7 @@ export const FAULTS: Readonly<Record<FaultKind, Fault>> = {
   transferLeader,
   pdLoss,
   merge,
+  hungDisk,
+  longSlowDisk,
+  pauseNearTimeout,
 };

@@ -115,7 +115,7 @@ export class Nemesis {
     this.counts[kind]++;
     this.onFault();
     this.trace.line(loop.nowUs, "nem", begun.text);
-    const event = loop.after(lengthUs, () => {
+    const event = loop.after(begun.lengthUs ?? lengthUs, () => {
       this.active.delete(active);
       active.end();
     });

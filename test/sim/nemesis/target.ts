@@ -31,6 +31,8 @@ export interface FaultTarget {
   readonly splitKeys: readonly Uint8Array[];
   /** Largest deviation of a wall clock. */
   readonly skewMaxMs: number;
+  /** raftstore.store-liveness-timeout. */
+  readonly livenessTimeoutMs: number;
   /** Share of snapshot streams that are cut, per mille. */
   snapshotCutsPerMille: number;
   /** Has PD order the leader of `source`, after a while, to merge it into its neighbour. */
