@@ -51,11 +51,13 @@ export class PdCaller {
       if (options.signal?.aborted === true) return err(unavailable("aborted", status.CANCELLED));
       const leftMs = deadline - monotonicMs();
       if (leftMs <= 0) return err(unavailable("timed out", status.DEADLINE_EXCEEDED));
-      const { channel } = leader.value;
+      const { member } = leader.value;
       const request = build(requestHeader(leader.value));
-      const reply = await callUnary(channel, info, request, leftMs, options.signal);
+      member.expect("answer");
+      const reply = await callUnary(member.channel(), info, request, leftMs, options.signal);
+      member.release("answer");
       if (reply.ok) return this.check(reply.value, leader.value);
-      const lost = isLeaderChange(reply.error);
+      const lost = isLeaderChange(reply.error) || member.isSilent;
       if (lost || reply.error.status === status.DEADLINE_EXCEEDED)
         this.members.forget(leader.value);
       if (!lost || !retry || attempt > 0) return err(callFailure(reply.error));

@@ -66,7 +66,11 @@ export class RegionHeartbeats {
     this.caller = caller;
     // A frozen PD leaves its streams open; its successor knows no leaders of regions until they report.
     caller.members.onLeader = ({ address }) => {
-      if (this.leader !== undefined && this.leader.address !== address) this._onReportsLost();
+      if (this.leader === undefined || this.leader.address === address) return;
+      this.stream?.cancel();
+      this.stream = undefined;
+      this.wake();
+      this._onReportsLost();
     };
   }
 
@@ -117,6 +121,7 @@ export class RegionHeartbeats {
       onMessage: (message) => this.onResponse(pdpb.RegionHeartbeatResponse.decode(message)),
       onRoom: () => this.wake(),
       onEnd: (end) => {
+        leader.member.release("stream");
         if (stream === this.stream) this.onEnd(leader, end);
       },
     };
@@ -129,6 +134,7 @@ export class RegionHeartbeats {
         : { hasRoom: true, ...link.open(path, events) };
     this.stream = stream;
     this.leader = leader;
+    leader.member.expect("stream");
     this.wake();
     return stream;
   }

@@ -10,5 +10,7 @@ export { PdClient, type PdClientConfig } from "./client.js";
 export { converted, regionInfo } from "./convert.js";
 export { allowDirectCalls, DirectCall } from "./direct_call.js";
 export type { GcBarrier, GcState, TxnSafePointAdvance } from "./gc.js";
+export { Line } from "./line.js";
 export { addressOf, PD_CLIENT_DEFAULTS, type PdClientOptions } from "./options.js";
+export { type Expected, Silence } from "./silence.js";
 export type * from "./types.js";

@@ -1,24 +1,23 @@
 /**
  * PD's members, their leader, and a channel to each. Discovery asks every known URL at once; the
  * first answer that names a leader wins. Only one discovery runs at a time, and all callers share
- * its answer.
+ * its answer. While the leader is silent, discovery goes on; its calls are ended once another leads.
  */
 
-import type { Client } from "@grpc/grpc-js";
 import { err, ok } from "../base/index.js";
-import type { Link } from "../link/index.js";
 import { methodInfo, type pdpb, toBigInt } from "../pb/index.js";
 import type { PdFailure, PdReply } from "../region/index.js";
-import { startTimer, type Timer } from "../timers/index.js";
-import { callUnary, openChannel } from "./channel.js";
+import { monotonicMs, sleep, startTimer, type Timer } from "../timers/index.js";
+import { callUnary } from "./channel.js";
 import { memberInfo } from "./convert.js";
 import { callFailure, headerFailure, unavailable } from "./failure.js";
+import { Member } from "./member.js";
 import { addressOf, type PdClientOptions } from "./options.js";
 import type { MemberInfo } from "./types.js";
 
-/** The leader: its channel, and the cluster's id for request headers. */
+/** The leader: its connection, and the cluster's id for request headers. */
 export interface Leader {
-  readonly channel: Client | Link;
+  readonly member: Member;
   readonly address: string;
   readonly clusterId: bigint;
 }
@@ -29,12 +28,14 @@ interface Discovered {
 }
 
 const GET_MEMBERS = methodInfo("pdpb.PD", "GetMembers");
+/** The pause before members are asked again, however many callers look for the leader. */
+const ASK_PAUSE_MS = 50;
 
 export class PdMembers {
   /** Called with each leader that discovery finds. */
   onLeader = (_leader: Leader): void => {};
   private readonly options: PdClientOptions;
-  private readonly channels = new Map<string, Client>();
+  private readonly connections = new Map<string, Member>();
   private readonly seeds: readonly string[];
   private addresses: readonly string[];
   private known: Discovered | undefined;
@@ -43,6 +44,7 @@ export class PdMembers {
   private foreignId = 0n;
   private discovery: Promise<PdReply<Discovered>> | undefined;
   private timer: Timer | undefined;
+  private askedMs = -Infinity;
   private closed = false;
 
   constructor(options: PdClientOptions) {
@@ -75,8 +77,8 @@ export class PdMembers {
   close(): void {
     this.closed = true;
     this.timer?.stop();
-    for (const channel of this.channels.values()) channel.close();
-    this.channels.clear();
+    for (const member of this.connections.values()) member.close();
+    this.connections.clear();
     this.options.link?.close();
   }
 
@@ -96,31 +98,46 @@ export class PdMembers {
     this.timer.unref();
   }
 
-  /** Resolves with the first good answer, or with the last failure when there is none. */
+  private onSilent(member: Member): void {
+    if (this.known === undefined || this.known.leader.member === member) void this.discover();
+    else member.leave();
+  }
+
+  /** Resolves with the first good answer, or with the last failures when there is none. */
   private async askAll(): Promise<PdReply<Discovered>> {
+    const earlyMs = this.askedMs + ASK_PAUSE_MS - monotonicMs();
+    if (earlyMs > 0 && this.hasChoice()) await sleep(earlyMs);
+    this.askedMs = monotonicMs();
     const addresses = [...new Set([...this.addresses, ...this.seeds])];
-    const failures: string[] = [];
-    let mismatch: PdFailure | undefined;
-    const asked = addresses.map(async (address) => {
-      const answer = await this.ask(address);
-      if (answer.ok) return answer.value;
-      if (answer.error.kind === "clusterMismatch") mismatch = answer.error;
-      failures.push(`${address}: ${answer.error.message}`);
-      throw answer.error;
+    const failures = new Map<string, PdFailure>();
+    const found = await new Promise<Discovered | undefined>((resolve) => {
+      let isOver = false;
+      // The others may elect while one member keeps this discovery waiting.
+      const keepAsking = async (address: string): Promise<void> => {
+        while (!isOver) {
+          const answer = await this.ask(address);
+          if (!answer.ok) failures.set(address, answer.error);
+          isOver ||= answer.ok || failures.size === addresses.length || this.closed;
+          if (isOver) resolve(answer.ok ? answer.value : undefined);
+          else await sleep(ASK_PAUSE_MS);
+        }
+      };
+      if (addresses.length === 0) resolve(undefined);
+      for (const address of addresses) void keepAsking(address);
     });
-    try {
-      const found = await Promise.any(asked);
+    if (this.closed) return err(unavailable("the PD client is closed"));
+    if (found !== undefined) {
       this.adopt(found);
       return ok(found);
-    } catch {
-      const text = `no PD leader: ${failures.join("; ")}`;
-      return err(mismatch ?? unavailable(text));
     }
+    const mismatch = [...failures.values()].find(({ kind }) => kind === "clusterMismatch");
+    const reasons = [...failures].map(([address, { message }]) => `${address}: ${message}`);
+    return err(mismatch ?? unavailable(`no PD leader: ${reasons.join("; ")}`));
   }
 
   private async ask(address: string): Promise<PdReply<Discovered>> {
     const timeoutMs = this.options.memberTimeoutMs;
-    const channel = this.channel(address);
+    const channel = this.member(address)?.channel();
     if (channel === undefined) return err(unavailable("not host:port or http://host:port"));
     const reply = await callUnary(channel, GET_MEMBERS, {}, timeoutMs);
     if (!reply.ok) return err(callFailure(reply.error));
@@ -140,20 +157,21 @@ export class PdMembers {
       return err({ kind: "clusterMismatch", message });
     }
     const address = response.leader?.clientUrls.map(addressOf).find((url) => url !== undefined);
-    const channel = address === undefined ? undefined : this.channel(address);
-    if (address === undefined || channel === undefined) {
+    const member = address === undefined ? undefined : this.member(address);
+    if (address === undefined || member === undefined) {
       return err(unavailable("PD has no leader with a client URL"));
     }
+    if (member.isSilent) return err(unavailable(`its leader ${address} does not answer`));
     const leaderId = toBigInt(response.leader?.memberId ?? 0);
-    const members = response.members.map((member) => memberInfo(member, leaderId));
-    return ok({ members, leader: { channel, address, clusterId } });
+    const members = response.members.map((each) => memberInfo(each, leaderId));
+    return ok({ members, leader: { member, address, clusterId } });
   }
 
   /** Invariant: the cluster id never changes once it is known. */
   private adopt(found: Discovered): void {
     const before = this.known?.leader;
     this.clusterId = found.leader.clusterId;
-    const same = before?.channel === found.leader.channel;
+    const same = before?.member === found.leader.member;
     this.known = same && before !== undefined ? { ...found, leader: before } : found;
     const urls = found.members.flatMap((member) => member.clientUrls.map(addressOf));
     const addresses = urls.filter((url) => url !== undefined);
@@ -163,21 +181,28 @@ export class PdMembers {
     }
     this.onLeader(this.known.leader);
     const keep = new Set([...this.addresses, ...this.seeds, found.leader.address]);
-    for (const [address, channel] of this.channels) {
+    for (const [address, member] of this.connections) {
+      if (member.isSilent) member.leave();
       if (keep.has(address)) continue;
-      channel.close();
-      this.channels.delete(address);
+      member.close();
+      this.connections.delete(address);
     }
   }
 
-  private channel(address: string): Client | Link | undefined {
+  private hasChoice(): boolean {
+    return this.options.link === undefined && (this.addresses.length > 1 || this.seeds.length > 1);
+  }
+
+  private member(address: string): Member | undefined {
     if (this.closed || addressOf(address) === undefined) return undefined;
-    if (this.options.link !== undefined) return this.options.link;
-    let channel = this.channels.get(address);
-    if (channel === undefined) {
-      channel = openChannel(address, this.options.tls);
-      this.channels.set(address, channel);
+    let member = this.connections.get(address);
+    if (member === undefined) {
+      member = new Member(address, this.options, {
+        hasChoice: () => this.hasChoice(),
+        onSilent: (silent) => this.onSilent(silent),
+      });
+      this.connections.set(address, member);
     }
-    return channel;
+    return member;
   }
 }

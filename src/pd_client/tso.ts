@@ -42,7 +42,7 @@ export class TsoClient {
   private readonly members: PdMembers;
   private readonly options: PdClientOptions;
   private waiting: Waiter[] = [];
-  private inFlight: Batch[] = [];
+  private readonly inFlight: Batch[] = [];
   private stream: DirectCall | undefined;
   private leader: Leader | undefined;
   private pumping = false;
@@ -120,8 +120,9 @@ export class TsoClient {
   }
 
   private open(leader: Leader): void {
-    assert(!(leader.channel instanceof Link), "a link needs no stream for timestamps");
-    const stream: DirectCall = new DirectCall(leader.channel, TSO.path, new Metadata(), {
+    const channel = leader.member.channel();
+    assert(!(channel instanceof Link), "a link needs no stream for timestamps");
+    const stream: DirectCall = new DirectCall(channel, TSO.path, new Metadata(), {
       onMessage: (message) => this.onMessage(stream, message),
       onEnd: ({ code, details }) => {
         const failure = {
@@ -146,6 +147,7 @@ export class TsoClient {
     }
     this.waiting.splice(0, waiters.length);
     this.inFlight.push({ waiters, count });
+    this.leader?.member.expect("answer");
     const request = { header: requestHeader(this.leader as Leader), count };
     this.stream?.write(TSO.request.encode(request).finish());
   }
@@ -174,6 +176,7 @@ export class TsoClient {
       return;
     }
     this.inFlight.shift();
+    this.leader?.member.release("answer");
     this.retries = 0;
     const { logical, physical } = response.timestamp as pdpb.Timestamp;
     const largest = composeTsUnchecked(toBigInt(physical), toBigInt(logical));
@@ -215,8 +218,7 @@ export class TsoClient {
   private onEnd(stream: DirectCall, failure: PdFailure): void {
     if (stream !== this.stream) return;
     this.stream = undefined;
-    this.waiting = [...this.inFlight.flatMap((batch) => batch.waiters), ...this.waiting];
-    this.inFlight = [];
+    this.waiting = [...this.takeInFlight(), ...this.waiting];
     if (this.waiting.length === 0) return;
     if (failure.kind !== "unavailable" || this.retries >= RETRIES_MAX) {
       this.retries = 0;
@@ -229,9 +231,13 @@ export class TsoClient {
     void this.pump();
   }
 
+  private takeInFlight(): Waiter[] {
+    this.leader?.member.release("answer", this.inFlight.length);
+    return this.inFlight.splice(0).flatMap((batch) => batch.waiters);
+  }
+
   private failAll(failure: PdFailure): void {
-    const waiters = [...this.inFlight.flatMap((batch) => batch.waiters), ...this.waiting];
-    this.inFlight = [];
+    const waiters = [...this.takeInFlight(), ...this.waiting];
     this.waiting = [];
     this.timer?.stop();
     this.timer = undefined;

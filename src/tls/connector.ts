@@ -3,12 +3,12 @@
  * this; package.json allows only its patch releases.
  */
 import type { ClientHttp2Session } from "node:http2";
-import type { Socket } from "node:net";
+import type { NetConnectOpts, Socket } from "node:net";
 import type { Client } from "@grpc/grpc-js";
 import { assert } from "../base/index.js";
 
 interface Connector {
-  tcpConnect(): Promise<Socket>;
+  tcpConnect(target: NetConnectOpts): Promise<Socket>;
   /** Resolves when the server's SETTINGS have arrived. */
   createSession(
     connection: { readonly socket: Socket },

@@ -6,7 +6,7 @@ export {
   type OnSocket,
   socketAddress,
 } from "./connect.js";
-export { onSession } from "./connector.js";
+export { onConnector, onSession } from "./connector.js";
 export { explainServerError } from "./explain.js";
 export { mayWidenRequests } from "./flow/one_way.js";
 export { HTTP2_WINDOW_BYTES, ReceiveWindows } from "./flow/receive_windows.js";

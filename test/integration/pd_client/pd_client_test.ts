@@ -7,6 +7,7 @@ import { fromBigInt, pdpb, toBigInt, toNumber } from "../../../src/pb/index.js";
 import { PdClient, type PdClientConfig } from "../../../src/pd_client/index.js";
 import type { PdPort, SchedulePort } from "../../../src/raftstore/index.js";
 import type { PdReply, RegionReport } from "../../../src/region/index.js";
+import { Cable } from "../../support/client/cable.js";
 import { FakeCluster } from "../../support/client/fake_cluster.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
 import { eventually } from "../../support/eventually.js";
@@ -316,6 +317,26 @@ test("region heartbeats go over one stream; orders come back; a new PD gets a ne
   await new Promise((resolve) => setImmediate(resolve));
   assert.is(lost, before, "closing loses nothing");
   pd.stop();
+});
+
+test("a store that has nothing to ask learns of the successor of a frozen PD", async () => {
+  const cluster = new FakeCluster(CLUSTER_ID);
+  const [a, b] = [await ScriptedPd.start(cluster), await ScriptedPd.start(cluster)];
+  const cable = await Cable.to(a.address);
+  a.leaderUrl = cable.address;
+  b.leaderUrl = cable.address;
+  const client = new PdClient({ ...PATIENT, endpoints: [cable.address, b.url] });
+  must(await client.regionHeartbeat(reportOf(2)));
+  await eventually("the first report", () => a.heartbeats.length > 0);
+  cable.pull();
+  await eventually("it looks for another leader", () => b.count("GetMembers") > 2);
+  client.onReportsLost(() => void client.regionHeartbeat(reportOf(2)));
+  b.leaderUrl = b.url;
+  await eventually("a report at the successor", () => b.heartbeats.length > 0);
+  client.close();
+  a.stop();
+  b.stop();
+  await cable.close();
 });
 
 test("2,000 region heartbeats arrive in order, though the caller has little time", () =>

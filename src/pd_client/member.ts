@@ -1,0 +1,67 @@
+/** The connection to one PD, and who waits for it. */
+import type { Client } from "@grpc/grpc-js";
+import type { Link } from "../link/index.js";
+import { openChannel } from "./channel.js";
+import { Line } from "./line.js";
+import type { PdClientOptions } from "./options.js";
+import { type Expected, Silence } from "./silence.js";
+
+export interface MemberOwner {
+  /** Returns whether another PD could take over. The silence of the only one is of no interest. */
+  hasChoice(): boolean;
+  /** Called again and again while somebody waits for a silent member. */
+  onSilent(member: Member): void;
+}
+
+export class Member {
+  private readonly line: Line;
+  private readonly silence: Silence;
+  private readonly waiting = { answer: 0, stream: 0 };
+
+  constructor(
+    address: string,
+    private readonly options: Pick<PdClientOptions, "link" | "tls">,
+    private readonly owner: MemberOwner,
+  ) {
+    this.line = new Line(address, () => openChannel(address, options.tls));
+    this.silence = new Silence([this.line], {
+      awaited: () => this.awaited(),
+      onSilent: () => owner.onSilent(this),
+    });
+  }
+
+  get isSilent(): boolean {
+    return this.silence.isSilent;
+  }
+
+  /** Returns the channel for a new call. */
+  channel(): Client | Link {
+    return this.options.link ?? this.line.channel();
+  }
+
+  /** Counts a request or a stream, until `release`. */
+  expect(what: NonNullable<Expected>): void {
+    this.waiting[what]++;
+    if (this.owner.hasChoice()) this.silence.wake();
+  }
+
+  release(what: NonNullable<Expected>, count = 1): void {
+    this.waiting[what] -= count;
+  }
+
+  /** Fails the requests that wait for it, so that their callers turn to the leader. */
+  leave(): void {
+    if (this.waiting.answer > 0) this.line.cut();
+  }
+
+  close(): void {
+    this.silence.stop();
+    if (this.isSilent) this.line.cut();
+    this.line.close();
+  }
+
+  private awaited(): Expected {
+    if (this.waiting.answer > 0) return "answer";
+    return this.waiting.stream > 0 ? "stream" : undefined;
+  }
+}
