@@ -84,8 +84,16 @@ export function assembleParts(
   const { clusterId, mode, pd, rpc, time } = ports;
   const { requestTimeoutMs } = options;
   const locator = new RegionLocator(pd, mode, options, () => time.nowMs());
-  const stores = new StoreCache(pd);
-  const sender = new RegionSender({ locator, stores, rpc, mode, clusterId, requestTimeoutMs });
+  const stores = new StoreCache(pd, () => time.nowMs());
+  const sender = new RegionSender({
+    locator,
+    stores,
+    rpc,
+    mode,
+    clusterId,
+    requestTimeoutMs,
+    time,
+  });
   return { ...ports, locator, sender, sizes: new AnswerSizes(), spans };
 }
 

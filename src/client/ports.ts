@@ -12,7 +12,7 @@ import type {
   WithIds,
 } from "../pd_client/index.js";
 import type { PdReply } from "../region/index.js";
-import type { SendReply } from "./rpc/batch_conn.js";
+import type { HasMoved, SendReply } from "./rpc/batch_conn.js";
 import type { CommandName } from "./rpc/commands.js";
 import type { DirectPort } from "./rpc/direct_port.js";
 import type { FeedCall, FeedListener } from "./rpc/feed_call.js";
@@ -42,7 +42,8 @@ type RegionAnswer<Id> = Promise<PdReply<WithIds<LocatedRegion, Id> | undefined>>
 export interface StoreRpc {
   /**
    * Sends a request, whose context is set, to the store at host:port; never rejects. After
-   * `timeoutMs` it waits on while parts of an answer are arriving, up to `mostMs`.
+   * `timeoutMs` it waits on while parts of an answer are arriving, up to `mostMs`. A request to a
+   * silent store ends as soon as `hasMoved` returns true.
    */
   send(
     address: string,
@@ -51,7 +52,12 @@ export interface StoreRpc {
     timeoutMs: number,
     signal?: AbortSignal,
     mostMs?: number,
+    hasMoved?: HasMoved,
   ): Promise<SendReply>;
+  /** Whether it asks `hasMoved`. Then the calls on a region also share one search for its leader. */
+  readonly noticesSilence?: boolean;
+  /** Makes later requests resolve the name again and take new connections. */
+  redial?(address: string): void;
   /** Of a store beside PD, which takes timestamps itself. */
   readonly direct?: DirectPort;
   /** Ends the streams on which no request waits. */

@@ -1,7 +1,7 @@
 /**
  * Named backoffs and the budget that all retries of one request share. Times are client-go's
- * (config/retry/config.go). Waiting for a busy store does not count against the budget, only
- * against the operation's timeout.
+ * (config/retry/config.go), but shorter in the first seconds, within which a lost leader is replaced.
+ * Waiting for a busy store does not count against the budget, only against the operation's timeout.
  */
 
 import type { ErrorCode } from "../../base/index.js";
@@ -13,6 +13,8 @@ export interface BackoffKind {
   /** First and longest wait, ms. */
   readonly baseMs: number;
   readonly capMs: number;
+  /** The longest wait, until EARLY_SHARE of all waits so far is more. */
+  readonly earlyMs?: number;
   /** "equal": between half of the wait and all of it. */
   readonly jitter: "none" | "equal";
   /** Thrown when most of an exhausted budget was spent on this kind of wait. */
@@ -21,25 +23,34 @@ export interface BackoffKind {
   readonly excluded?: boolean;
 }
 
+const EARLY_SHARE = 1 / 20;
+
 const STORE = "RUTILE:Client:StoreUnavailable";
 const REGION = "RUTILE:Client:RegionUnavailable";
 
 const LOCKED = "KV:Storage:KeyIsLocked";
 
 export const BACKOFFS = {
-  tikvRpc: { baseMs: 100, capMs: 2000, jitter: "equal", code: STORE },
-  pdRpc: { baseMs: 500, capMs: 3000, jitter: "equal", code: "RUTILE:Client:PdUnavailable" },
-  regionMiss: { baseMs: 2, capMs: 500, jitter: "none", code: REGION },
-  regionScheduling: { baseMs: 2, capMs: 500, jitter: "none", code: REGION },
+  tikvRpc: { baseMs: 100, capMs: 2000, earlyMs: 100, jitter: "equal", code: STORE },
+  pdRpc: {
+    baseMs: 500,
+    capMs: 3000,
+    earlyMs: 100,
+    jitter: "equal",
+    code: "RUTILE:Client:PdUnavailable",
+  },
+  regionMiss: { baseMs: 2, capMs: 500, earlyMs: 100, jitter: "none", code: REGION },
+  regionScheduling: { baseMs: 2, capMs: 500, earlyMs: 100, jitter: "none", code: REGION },
   tikvServerBusy: { baseMs: 2000, capMs: 10_000, jitter: "equal", code: STORE, excluded: true },
+  storeWithoutPd: { baseMs: 50, capMs: 300, jitter: "equal", code: STORE, excluded: true },
   tikvDiskFull: { baseMs: 500, capMs: 5000, jitter: "none", code: "RUTILE:Client:DiskFull" },
   regionRecoveryInProgress: { baseMs: 100, capMs: 10_000, jitter: "equal", code: REGION },
-  staleCommand: { baseMs: 2, capMs: 1000, jitter: "none", code: REGION },
-  maxTsNotSynced: { baseMs: 2, capMs: 500, jitter: "none", code: REGION },
+  staleCommand: { baseMs: 2, capMs: 1000, earlyMs: 100, jitter: "none", code: REGION },
+  maxTsNotSynced: { baseMs: 2, capMs: 500, earlyMs: 100, jitter: "none", code: REGION },
   dataNotReady: { baseMs: 2, capMs: 2000, jitter: "none", code: REGION },
   regionNotInitialized: { baseMs: 2, capMs: 1000, jitter: "none", code: REGION },
-  txnLock: { baseMs: 100, capMs: 3000, jitter: "equal", code: LOCKED },
-  txnLockFast: { baseMs: 2, capMs: 3000, jitter: "equal", code: LOCKED },
+  txnLock: { baseMs: 100, capMs: 3000, earlyMs: 500, jitter: "equal", code: LOCKED },
+  txnLockFast: { baseMs: 2, capMs: 3000, earlyMs: 500, jitter: "equal", code: LOCKED },
   txnNotFound: { baseMs: 2, capMs: 500, jitter: "none", code: LOCKED },
   isWitness: { baseMs: 1000, capMs: 10_000, jitter: "equal", code: REGION },
 } as const satisfies Record<string, BackoffKind>;
@@ -61,9 +72,15 @@ interface Waits {
   spentMs: number;
 }
 
-/** Returns the wait before attempt `n` (from 0) of `kind`, ms. */
-export function backoffMs(kind: BackoffKind, n: number, random: number): number {
-  const full = Math.min(kind.capMs, kind.baseMs * 2 ** Math.min(n, 30));
+/** Returns the wait before attempt `n` (from 0) of `kind`, after waits of `spentMs` in all. */
+export function backoffMs(
+  kind: BackoffKind,
+  n: number,
+  random: number,
+  spentMs = Infinity,
+): number {
+  const earlyMs = Math.max(kind.earlyMs ?? Infinity, spentMs * EARLY_SHARE);
+  const full = Math.min(kind.capMs, earlyMs, kind.baseMs * 2 ** Math.min(n, 30));
   return kind.jitter === "none" ? full : full / 2 + random * (full / 2);
 }
 
@@ -203,10 +220,8 @@ export class Backoffer {
     // Recorded first, so that an error thrown here names it.
     this.note(`${name}: ${reason}`);
     this.check();
-    this.#waits ??= new Map();
-    const waits = this.#waits.get(name) ?? { count: 0, spentMs: 0 };
-    this.#waits.set(name, waits);
-    const ownMs = backoffMs(kind, waits.count++, this.#deps.random());
+    const waits = this.#waitsOf(name);
+    const ownMs = backoffMs(kind, waits.count++, this.#deps.random(), this.#spentMs);
     const waitMs = Math.min(mostMs, Math.max(leastMs, ownMs));
     if (kind.excluded !== true) {
       if (this.#spentMs + waitMs > this.#budgetMs) {
@@ -222,6 +237,33 @@ export class Backoffer {
     this.check();
     // Timers fire up to a millisecond early; the rest is too short for another attempt.
     if (waitMs >= leftMs) throw this.#error("RUTILE:Client:Timeout", "timed out");
+  }
+
+  /** Waits as wait() does, and then until `end` fires, for at most `mostMs` and within the budget. */
+  async waitFor(
+    name: BackoffName,
+    reason: string,
+    end: AbortSignal,
+    mostMs: number,
+  ): Promise<void> {
+    await this.wait(name, reason);
+    if (end.aborted) return;
+    const beganMs = this.#deps.nowMs();
+    // Half of the rest stays for attempts that do not depend on `end`.
+    const waitMs = Math.min(mostMs, (this.#budgetMs - this.#spentMs) / 2, this.leftMs() / 2);
+    const signals = [end, this.signal, this.#closing].filter((signal) => signal !== undefined);
+    await this.#deps.sleep(waitMs, signals);
+    const spentMs = Math.min(waitMs, this.#deps.nowMs() - beganMs);
+    this.#spentMs += spentMs;
+    this.#waitsOf(name).spentMs += spentMs;
+    this.check();
+  }
+
+  #waitsOf(name: BackoffName): Waits {
+    this.#waits ??= new Map();
+    const waits = this.#waits.get(name) ?? { count: 0, spentMs: 0 };
+    this.#waits.set(name, waits);
+    return waits;
   }
 
   /**

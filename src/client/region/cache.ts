@@ -21,7 +21,7 @@ export interface CachedRegion {
   readonly loadedMs: number;
 }
 
-function isOlder(a: CachedRegion, b: CachedRegion): boolean {
+export function isOlder(a: CachedRegion, b: CachedRegion): boolean {
   if (a.version !== b.version) return a.version < b.version;
   return a.confVer < b.confVer;
 }

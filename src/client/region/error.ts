@@ -39,6 +39,7 @@ const BUSY_ADVICE_MAX_MS = 10_000;
 
 function onBusy(error: errorpb.ServerIsBusy): RegionErrorAction {
   if (error.reason.includes("deadline is exceeded")) return nextPeer();
+  if (error.reason === "PD gives no timestamp") return retry("storeWithoutPd");
   const advised = Math.max(toNumberSaturating(error.backoffMs), error.estimatedWaitMs);
   return retry("tikvServerBusy", Math.min(advised, BUSY_ADVICE_MAX_MS));
 }

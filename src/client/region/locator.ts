@@ -11,7 +11,7 @@ import type { KeyMode } from "../key_mode.js";
 import { ABOVE_ALL_KEYS } from "../options.js";
 import type { PdPort } from "../ports.js";
 import type { Backoffer } from "./backoff.js";
-import { type CachedRegion, RegionCache } from "./cache.js";
+import { type CachedRegion, isOlder, RegionCache } from "./cache.js";
 
 /** Most concurrent region queries to PD. */
 const LOADS_MAX = 8;
@@ -80,6 +80,20 @@ export class RegionLocator {
     const regions = error.currentRegions.map((region) => this.#fromStore(regionInfo(region), old));
     for (const region of regions) this.cache.insert(region);
     return regions.some(({ id, version }) => id === old.id && version > old.version);
+  }
+
+  /**
+   * Returns PD's region of `key` if that is newer than `old`, else `old`; undefined if PD does not answer.
+   * Calls go on using `old` meanwhile.
+   */
+  async renew(old: CachedRegion, key: Uint8Array): Promise<CachedRegion | undefined> {
+    const reply = await this.#pd.getRegion(this.#mode.toPd(key));
+    if (!reply.ok) return undefined;
+    if (reply.value === undefined || reply.value.peers.length === 0) return old;
+    const region = this.#fromPd(reply.value);
+    if (!isOlder(old, region)) return old;
+    this.cache.insert(region);
+    return region;
   }
 
   async #find(

@@ -50,6 +50,11 @@ export class ReplicaSelector {
     return true;
   }
 
+  /** Records that a search has found the leader, which may have failed before. */
+  restart(): void {
+    this.#tried.clear();
+  }
+
   /** Records that `peer` served the request: the next request asks it first. */
   served(peer: PeerInfo): void {
     this.#region.leader = peer;

@@ -7,14 +7,16 @@ import { CLIENT_SOURCE, fromBigInt, kvrpcpb, type metapb, toSafeNumber } from ".
 import type { PeerInfo } from "../../region/index.js";
 import { refusal } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
-import type { StoreRpc } from "../ports.js";
-import type { SendFailure } from "../rpc/batch_conn.js";
+import type { ClientTime, StoreRpc } from "../ports.js";
+import type { HasMoved, SendFailure, SendReply } from "../rpc/batch_conn.js";
 import type { AnyResponse, CommandName, RequestOf, ResponseOf } from "../rpc/commands.js";
-import { endsUndetermined, isRepeatable } from "../rpc/commands.js";
-import type { Backoffer } from "./backoff.js";
+import { isRepeatable } from "../rpc/commands.js";
+import type { Backoffer, BackoffName } from "./backoff.js";
 import type { CachedRegion } from "./cache.js";
 import { onRegionError, regionErrorText } from "./error.js";
+import { LeaderSearches, SEARCH_WAIT_MS } from "./leader_search.js";
 import type { RegionLocator } from "./locator.js";
+import { type Probe, requestProbe } from "./probe.js";
 import { ReplicaSelector } from "./replica_selector.js";
 import type { StoreCache } from "./store_cache.js";
 
@@ -25,6 +27,7 @@ export interface SenderDeps {
   readonly locator: RegionLocator;
   readonly stores: StoreCache;
   readonly rpc: StoreRpc;
+  readonly time: ClientTime;
   readonly mode: KeyMode;
   readonly clusterId: bigint;
   readonly requestTimeoutMs: number;
@@ -54,6 +57,16 @@ export type MakeBody<C extends CommandName> = () =>
 
 type Step = "again" | typeof RELOAD;
 
+/** An attempt that was not served. */
+interface Miss {
+  readonly region: CachedRegion;
+  readonly peer: PeerInfo;
+  readonly address: string;
+  readonly selector: ReplicaSelector;
+  readonly probe: () => Probe;
+  readonly op: Backoffer;
+}
+
 /** Callers' own ports read ids as they read all 64-bit fields. */
 function longOf(id: number): ReturnType<typeof fromBigInt> {
   return fromBigInt(BigInt(id));
@@ -62,9 +75,11 @@ function longOf(id: number): ReturnType<typeof fromBigInt> {
 export class RegionSender {
   readonly #deps: SenderDeps;
   readonly #contexts = new WeakMap<CachedRegion, MadeContext>();
+  readonly #searches: LeaderSearches;
 
   constructor(deps: SenderDeps) {
     this.#deps = deps;
+    this.#searches = new LeaderSearches({ ...deps, ask: this.#sendProbe.bind(this) });
   }
 
   /**
@@ -78,7 +93,7 @@ export class RegionSender {
     op: Backoffer,
     attempts?: Attempts,
   ): Promise<ResponseOf<C> | typeof RELOAD> {
-    const { requestTimeoutMs, rpc, stores } = this.#deps;
+    const { mode, requestTimeoutMs, rpc, stores } = this.#deps;
     const selector = new ReplicaSelector(region);
     for (;;) {
       op.check();
@@ -96,27 +111,21 @@ export class RegionSender {
       const request = { context: this.#attempt(region, peer, attempts), ...body };
       const mostMs = op.leftMs();
       const timeoutMs = Math.min(requestTimeoutMs, mostMs);
-      const reply = await rpc.send(address, command, request, timeoutMs, op.signal, mostMs);
-      if (!reply.ok) {
-        if (reply.error.sent && attempts !== undefined) attempts.isOpen = true;
-        await this.#onSendFailure(command, reply.error, peer, address, selector, op);
-        continue;
-      }
-      if (reply.value.regionError === null) {
+      const probe = (): Probe => requestProbe(command, body, region, mode);
+      const moved = this.hasMoved(region, address, probe);
+      const reply = await rpc.send(address, command, request, timeoutMs, op.signal, mostMs, moved);
+      if (reply.ok && reply.value.regionError === null) {
         selector.served(peer);
         const refused = reply.value.error;
         if (typeof refused === "string" && refused !== "") throw refusal(command, refused);
         return reply.value as unknown as ResponseOf<C>;
       }
-      if (reply.value.regionError.undeterminedResult !== null) {
-        if (attempts !== undefined) attempts.isOpen = true;
-        if (!endsUndetermined(command, body)) {
-          selector.giveUp(peer);
-          await op.wait("regionScheduling", regionErrorText(reply.value.regionError));
-          continue;
-        }
-      }
-      const step = await this.#onRegionError(reply.value, region, peer, selector, op);
+      const isOpen = reply.ok ? reply.value.regionError?.undeterminedResult : reply.error.sent;
+      if (isOpen && attempts !== undefined) attempts.isOpen = true;
+      const miss = { region, peer, address, selector, probe, op };
+      const step = await (reply.ok
+        ? this.#onRegionError(command, reply.value, miss)
+        : this.#onSendFailure(command, reply.error, miss));
       if (step === RELOAD) return RELOAD;
     }
   }
@@ -151,6 +160,30 @@ export class RegionSender {
     return leader && this.#deps.stores.resolve(leader.storeId, op);
   }
 
+  /** See LeaderSearches.hasMoved(). */
+  hasMoved(region: CachedRegion, address: string, probe: () => Probe): HasMoved {
+    return this.#searches.hasMoved(region, address, probe);
+  }
+
+  async #sendProbe(
+    region: CachedRegion,
+    peer: PeerInfo,
+    address: string,
+    { body, command }: Probe,
+  ): Promise<SendReply> {
+    const { requestTimeoutMs: ms, rpc } = this.#deps;
+    const request = { context: this.#context(region, peer).context, ...body };
+    // A probe never waits for a silent store.
+    const reply = await rpc.send(address, command, request, ms, undefined, ms, () => true);
+    if (reply.ok && reply.value.regionError?.storeNotMatch) rpc.redial?.(address);
+    return reply;
+  }
+
+  /** Returns whether the calls on a region share the search for a leader that has failed. */
+  #sharesSearch({ peers }: CachedRegion): boolean {
+    return peers.length > 1 && this.#deps.rpc.noticesSilence === true;
+  }
+
   #attempt(region: CachedRegion, peer: PeerInfo, attempts?: Attempts): kvrpcpb.IContext {
     const routing = this.#context(region, peer).context;
     if (attempts === undefined) return routing;
@@ -163,7 +196,11 @@ export class RegionSender {
   #context(region: CachedRegion, peer: PeerInfo): MadeContext {
     const made = this.#contexts.get(region);
     if (made !== undefined && made.peer === peer) return made;
-    const { clusterId, mode } = this.#deps;
+    const { clusterId, mode, stores } = this.#deps;
+    // When the addresses of the followers are needed, PD may have been lost with the leader.
+    if (made === undefined && this.#sharesSearch(region)) {
+      for (const { storeId } of region.peers) stores.peek(storeId);
+    }
     const context = {
       regionId: longOf(region.id),
       regionEpoch: { confVer: longOf(region.confVer), version: longOf(region.version) },
@@ -178,14 +215,8 @@ export class RegionSender {
     return fresh;
   }
 
-  async #onSendFailure(
-    command: CommandName,
-    failure: SendFailure,
-    peer: PeerInfo,
-    address: string,
-    selector: ReplicaSelector,
-    op: Backoffer,
-  ): Promise<void> {
+  async #onSendFailure(command: CommandName, failure: SendFailure, miss: Miss): Promise<Step> {
+    const { address, op, peer, region, selector } = miss;
     if (failure.kind === "tooLarge") throw op.error(FAILURES.entryTooLarge, failure.message);
     // Before check() throws Timeout: the time may have passed while waiting for this very peer.
     if (op.signal?.aborted !== true) selector.giveUp(peer);
@@ -197,24 +228,41 @@ export class RegionSender {
     if (failure.kind === "tooMany") throw op.error("RUTILE:Client:TooManyPending", text);
     if (failure.kind === "protocol") throw op.error(failure.code ?? "RUTILE:Client:Protocol", text);
     if (isUnknown) throw op.error("RUTILE:Client:Undetermined", text);
-    this.#deps.stores.forget(peer.storeId);
-    await op.wait("tikvRpc", text);
+    if (failure.isMoved === true) {
+      op.note(text);
+      return RELOAD;
+    }
+    if (region.peers.length > 1) this.#deps.stores.refresh(peer.storeId);
+    else this.#deps.stores.forget(peer.storeId);
+    return this.#awaitLeader("tikvRpc", text, miss);
   }
 
-  async #onRegionError(
-    response: AnyResponse,
-    region: CachedRegion,
-    peer: PeerInfo,
-    selector: ReplicaSelector,
-    op: Backoffer,
-  ): Promise<Step> {
+  async #awaitLeader(backoff: BackoffName, reason: string, miss: Miss): Promise<Step> {
+    const { op, probe, region, selector } = miss;
+    if (!this.#sharesSearch(region)) {
+      await op.wait(backoff, reason);
+      return "again";
+    }
+    const search = this.#searches.join(region, probe);
+    await op.waitFor(backoff, reason, search.end.signal, SEARCH_WAIT_MS);
+    if (search.address !== undefined) selector.restart();
+    return search.region === region ? "again" : RELOAD;
+  }
+
+  async #onRegionError(command: CommandName, response: AnyResponse, miss: Miss): Promise<Step> {
+    const { address, op, peer, region, selector } = miss;
     const error = response.regionError as NonNullable<AnyResponse["regionError"]>;
     const words = regionErrorText(error);
     const text = `store ${peer.storeId}: ${words}`;
+    // It is as if the answer were lost.
+    if (error.undeterminedResult !== null && isRepeatable(command)) {
+      selector.giveUp(peer);
+      return this.#awaitLeader("regionScheduling", text, miss);
+    }
     const action = onRegionError(error);
     switch (action.do) {
       case "switchLeader":
-        return this.#switchLeader(action.leader, region, peer, selector, op);
+        return this.#switchLeader(action.leader, miss);
       case "retry":
         await op.wait(action.backoff, text, action.leastMs);
         return "again";
@@ -232,6 +280,7 @@ export class RegionSender {
         else await op.wait("regionMiss", text);
         return RELOAD;
       case "reloadStore":
+        this.#deps.rpc.redial?.(address);
         this.#deps.stores.forget(peer.storeId);
         return this.#reload(region, op, text);
       case "fail":
@@ -239,21 +288,16 @@ export class RegionSender {
     }
   }
 
-  async #switchLeader(
-    leader: metapb.Peer | null,
-    region: CachedRegion,
-    peer: PeerInfo,
-    selector: ReplicaSelector,
-    op: Backoffer,
-  ): Promise<Step> {
+  async #switchLeader(leader: metapb.Peer | null, miss: Miss): Promise<Step> {
+    const { op, peer, region, selector } = miss;
     if (leader !== null) {
       op.note("not leader");
       if (selector.follow(peer, toSafeNumber(leader.id))) return "again";
       return this.#reload(region, op, "the leader is not a peer of the cached region");
     }
     selector.giveUp(peer);
-    await op.wait("regionScheduling", `store ${peer.storeId} does not know the leader`);
-    return "again";
+    const reason = `store ${peer.storeId} does not know the leader`;
+    return this.#awaitLeader("regionScheduling", reason, miss);
   }
 
   async #reload(region: CachedRegion, op: Backoffer, reason: string): Promise<typeof RELOAD> {

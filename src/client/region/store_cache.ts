@@ -9,13 +9,19 @@ import type { PdPort } from "../ports.js";
 import type { Backoffer } from "./backoff.js";
 import { onPdFailure } from "./locator.js";
 
+/** The least time between two questions about a store for which no call waits. */
+const REFRESH_MS = 100;
+
 export class StoreCache {
   readonly #pd: PdPort;
   readonly #addresses = new Map<number, string>();
   /** Pending queries by store id; callers that need the same store share one. */
   readonly #asked = new Map<number, Promise<PdReply<StoreRecord | undefined>>>();
+  readonly #refreshedMs = new Map<number, number>();
+  readonly #nowMs: () => number;
 
-  constructor(pd: PdPort) {
+  constructor(pd: PdPort, nowMs: () => number) {
+    this.#nowMs = nowMs;
     this.#pd = pd;
   }
 
@@ -36,6 +42,22 @@ export class StoreCache {
     }
   }
 
+  /** Returns the address if it is known; otherwise PD is asked for the next time. */
+  peek(storeId: number): string | undefined {
+    const known = this.#addresses.get(storeId);
+    if (known === undefined) this.refresh(storeId);
+    return known;
+  }
+
+  /** Asks PD in the background. The old address serves meanwhile, because PD may have failed too. */
+  refresh(storeId: number): void {
+    const nowMs = this.#nowMs();
+    if (nowMs - (this.#refreshedMs.get(storeId) ?? -Infinity) < REFRESH_MS) return;
+    this.#refreshedMs.set(storeId, nowMs);
+    // A caller's own PD may throw; resolve() reports that.
+    this.#ask(storeId).catch(() => this.forget(storeId));
+  }
+
   /** Removes a store's address: the next resolve() asks PD. */
   forget(storeId: number): void {
     this.#addresses.delete(storeId);
@@ -49,7 +71,7 @@ export class StoreCache {
         const store = reply.ok ? reply.value : undefined;
         if (store !== undefined && !store.removed && store.address !== "") {
           this.#addresses.set(storeId, store.address);
-        }
+        } else if (reply.ok) this.forget(storeId);
         return reply;
       });
       this.#asked.set(storeId, asked);

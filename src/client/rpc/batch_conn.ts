@@ -2,7 +2,7 @@
  * Sends requests to one store over one BatchCommands stream. Requests of one turn of the event loop
  * share a message (or several: messages are bounded in requests and bytes). Answers arrive in any
  * order and are matched by id. When the stream ends, all pending requests fail; the next request
- * opens a new stream.
+ * opens a new stream. Nothing is sent to a silent store.
  */
 import { type Client, type ClientDuplexStream, Metadata, status } from "@grpc/grpc-js";
 import { assert, type ErrorCode, err, ok, type Result } from "../../base/index.js";
@@ -29,13 +29,27 @@ export interface SendFailure {
   readonly kind: "unreachable" | "timeout" | "aborted" | "tooMany" | "tooLarge" | "protocol";
   readonly message: string;
   readonly sent: boolean;
+  /** With "unreachable": the request was given up because another store serves its region. */
+  readonly isMoved?: boolean;
   /** With "protocol": the code of the error in the store, if that has named one. */
   readonly code?: ErrorCode;
 }
 
 export type SendReply = Result<AnyResponse, SendFailure>;
 
+/** Is asked again and again while a store is silent; returns whether another serves the region. */
+export type HasMoved = () => boolean;
+
+export const MOVED_TEXT = "it is silent, and another store serves the region";
+
+/** The store as a stream sees it. */
+export interface BatchTarget {
+  channel(): Client;
+  isSilent(): boolean;
+}
+
 interface Pending {
+  readonly hasMoved: HasMoved | undefined;
   readonly command: CommandName;
   readonly request: object;
   readonly bytes: number;
@@ -77,7 +91,7 @@ export interface Waiting {
 }
 
 export class BatchConn {
-  readonly #channel: Client;
+  readonly #target: BatchTarget;
   readonly #arrivals: Arrivals;
   readonly #options: BatchConnOptions;
   /** Counts #pending, together with the requests of other streams to the same store. */
@@ -94,9 +108,14 @@ export class BatchConn {
   #timerAtMs = 0;
 
   /** `arrivals` watches the channel's connections; this class reports each answer to it. */
-  constructor(channel: Client, arrivals: Arrivals, options: BatchConnOptions, waiting: Waiting) {
+  constructor(
+    target: BatchTarget,
+    arrivals: Arrivals,
+    options: BatchConnOptions,
+    waiting: Waiting,
+  ) {
     this.#waiting = waiting;
-    this.#channel = channel;
+    this.#target = target;
     this.#arrivals = arrivals;
     this.#options = options;
   }
@@ -108,6 +127,7 @@ export class BatchConn {
     timeoutMs: number,
     signal?: AbortSignal,
     mostMs = timeoutMs,
+    hasMoved?: HasMoved,
   ): Promise<SendReply> {
     const bytes = requestBytes(request);
     const full = pendingLimitText(this.#waiting, bytes, this.#options);
@@ -124,14 +144,14 @@ export class BatchConn {
       const nowMs = monotonicMs();
       const deadlineMs = nowMs + timeoutMs;
       const lastMs = nowMs + mostMs;
-      this.#pending.set(id, { command, request, bytes, deadlineMs, lastMs, settle });
+      this.#pending.set(id, { command, request, bytes, deadlineMs, lastMs, settle, hasMoved });
       this.#waiting.count++;
       this.#waiting.bytes += bytes;
       this.#queue.push(id);
       this.#arm(deadlineMs);
       if (signal?.aborted === true) abort();
       else if (signal !== undefined) onAbort(signal, abort);
-      this.#scheduleFlush();
+      this.scheduleFlush();
     });
   }
 
@@ -139,13 +159,34 @@ export class BatchConn {
   close(message: string): void {
     this.#timer?.stop();
     this.#timer = undefined;
-    const stream = this.#stream;
-    this.#stream = undefined;
-    stream?.cancel();
+    this.dropStream();
     this.#failAll(message);
   }
 
-  #scheduleFlush(): void {
+  /** Ends the requests whose regions have moved. */
+  leaveMoved(): void {
+    for (const [id, { hasMoved }] of this.#pending) {
+      if (hasMoved?.() === true) this.#fail(id, "unreachable", MOVED_TEXT, true);
+    }
+    this.#queue = this.#queue.filter((id) => this.#pending.has(id));
+    this.#disarmIfIdle();
+  }
+
+  /** Whether a request that has left waits for its answer. */
+  get hasSent(): boolean {
+    const [oldest] = this.#pending.keys();
+    return oldest !== undefined && this.#isSent(oldest);
+  }
+
+  /** Ends the stream, and keeps the requests that have not left. */
+  dropStream(): void {
+    const stream = this.#stream;
+    this.#stream = undefined;
+    stream?.cancel();
+  }
+
+  /** Sends what is queued at the end of this turn. */
+  scheduleFlush(): void {
     if (this.#flushing) return;
     this.#flushing = true;
     setImmediate(() => {
@@ -156,6 +197,7 @@ export class BatchConn {
 
   /** Writes the queue to the stream; when the stream is full, continues after it has drained. */
   #flush(): void {
+    if (this.#target.isSilent()) return;
     while (this.#queue.length > 0) {
       const stream = this.#stream ?? this.#open();
       if (stream === undefined) return;
@@ -186,12 +228,14 @@ export class BatchConn {
   #open(): BatchStream | undefined {
     let stream: BatchStream;
     try {
-      stream = this.#channel.makeBidiStreamRequest(
-        BATCH_COMMANDS.path,
-        serializer(BATCH_COMMANDS.request),
-        deserializer(BATCH_COMMANDS.response),
-        new Metadata(),
-      );
+      stream = this.#target
+        .channel()
+        .makeBidiStreamRequest(
+          BATCH_COMMANDS.path,
+          serializer(BATCH_COMMANDS.request),
+          deserializer(BATCH_COMMANDS.response),
+          new Metadata(),
+        );
     } catch {
       this.#failAll("the connection is closed");
       return undefined;
@@ -224,18 +268,24 @@ export class BatchConn {
       this.#forget(id, pending);
       pending.settle(ok(value as unknown as AnyResponse));
     }
-    if (this.#pending.size === 0) {
-      this.#timer?.stop();
-      this.#timer = undefined;
-    }
+    this.#disarmIfIdle();
   }
 
-  #fail(id: number, kind: SendFailure["kind"], message: string): void {
+  #disarmIfIdle(): void {
+    if (this.#pending.size > 0) return;
+    this.#timer?.stop();
+    this.#timer = undefined;
+  }
+
+  #fail(id: number, kind: SendFailure["kind"], message: string, isMoved = false): void {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
     this.#forget(id, pending);
-    const unsentFrom = this.#queue[0] ?? Number.POSITIVE_INFINITY;
-    pending.settle(err({ kind, message, sent: id < unsentFrom }));
+    pending.settle(err({ kind, message, sent: this.#isSent(id), ...(isMoved && { isMoved }) }));
+  }
+
+  #isSent(id: number): boolean {
+    return id < (this.#queue[0] ?? Number.POSITIVE_INFINITY);
   }
 
   #forget(id: number, { bytes }: Pending): void {

@@ -1,5 +1,5 @@
 /** The requests that clients send to stores, and which of them BatchCommands carries. */
-import { type errorpb, kvrpcpb, type MethodInfo, methodInfo } from "../../pb/index.js";
+import { type errorpb, type kvrpcpb, type MethodInfo, methodInfo } from "../../pb/index.js";
 
 /** Command name → [request without its context, response]. */
 export interface CommandTypes {
@@ -55,20 +55,6 @@ export function isBatched(command: CommandName): boolean {
 /** Returns whether the command may be sent again when its outcome is unknown. */
 export function isRepeatable(command: CommandName): boolean {
   return command !== "RawCompareAndSwap";
-}
-
-/**
- * Returns whether the operation fails when a store does not know the outcome of the request. That
- * holds for compare-and-swap and for requests that decide a transaction, as in client-go.
- */
-export function endsUndetermined<C extends CommandName>(command: C, body: RequestOf<C>): boolean {
-  if (command === "Commit") {
-    const { commitRole } = body as kvrpcpb.ICommitRequest;
-    return commitRole !== kvrpcpb.CommitRole.Secondary;
-  }
-  if (command !== "Prewrite") return !isRepeatable(command);
-  const { tryOnePc, useAsyncCommit } = body as kvrpcpb.IPrewriteRequest;
-  return tryOnePc === true || useAsyncCommit === true;
 }
 
 type TikvMethod = Parameters<typeof methodInfo<"tikvpb.Tikv", never>>[1];

@@ -16,6 +16,8 @@ export interface FeedBreak {
 export interface FeedListener {
   onMessage(bytes: Uint8Array): void;
   onBroken(why: FeedBreak): void;
+  /** Called again and again while the store is silent. */
+  onSilent?(): void;
 }
 
 export interface FeedCall {

@@ -6,8 +6,8 @@ import { pendingLimitText, type SendFailure, type SendReply, type Waiting } from
 import { type CommandName, unaryMethod } from "./commands.js";
 import type { DirectPort, DirectReply } from "./direct_port.js";
 import { type FeedCall, type FeedListener, openLinkFeed } from "./feed_call.js";
-import { type RpcPoolOptions, sendFailure, sizeFailure } from "./pool.js";
 import { requestBytes } from "./request_bytes.js";
+import { type RpcPoolOptions, sendFailure, sizeFailure } from "./store_conn.js";
 
 interface LinkRpcOptions extends RpcPoolOptions {
   readonly stampsWrites?: boolean;

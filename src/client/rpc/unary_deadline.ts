@@ -16,7 +16,7 @@ export class UnaryDeadline {
     this.#caller = caller;
     this.#timer = startDeadline(this.#onTimer, timeoutMs);
     if (caller?.aborted === true) this.#ending.abort();
-    else caller?.addEventListener("abort", this.#abort, { once: true });
+    else caller?.addEventListener("abort", this.abort, { once: true });
   }
 
   /** Fires when the call must end. */
@@ -32,10 +32,11 @@ export class UnaryDeadline {
   /** Releases timer and listener after the call has ended. */
   stop(): void {
     this.#timer.stop();
-    this.#caller?.removeEventListener("abort", this.#abort);
+    this.#caller?.removeEventListener("abort", this.abort);
   }
 
-  readonly #abort = (): void => this.#ending.abort();
+  /** Ends the call. */
+  readonly abort = (): void => this.#ending.abort();
 
   readonly #onTimer = (): void => {
     if (this.#arrivals.isUnderWay(monotonicMs())) {
@@ -43,6 +44,6 @@ export class UnaryDeadline {
       return;
     }
     this.#hasExpired = true;
-    this.#abort();
+    this.abort();
   };
 }

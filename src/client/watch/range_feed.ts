@@ -14,6 +14,7 @@ import type { WireRange } from "../key_mode.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { earlierEnd } from "../region/locator.js";
+import { rangeProbe } from "../region/probe.js";
 import { RELOAD } from "../region/request.js";
 import type { TxnClientContext } from "../txn/context.js";
 import type { LockResolver } from "../txn/lock/resolver.js";
@@ -217,6 +218,7 @@ export class RangeFeed {
           this.#summary = undefined;
         },
         onEnd: (why) => this.#onEnd(span, why, address, window.checkpointTs),
+        hasMoved: parts.sender.hasMoved(region, address, () => rangeProbe(isRaw, range)),
         afterMessage: this.#afterMessage,
       });
       return;
@@ -230,12 +232,12 @@ export class RangeFeed {
    */
   async #findLeader(
     region: CachedRegion,
-    { end, start }: WireRange,
+    range: WireRange,
     op: Backoffer,
   ): Promise<string | undefined> {
     const { isRaw, parts } = this.#deps;
-    const body = { startKey: start, endKey: end, limit: 0 };
-    const answer = await parts.sender.send(region, isRaw ? "RawScan" : "Scan", body, op);
+    const { body, command } = rangeProbe(isRaw, range);
+    const answer = await parts.sender.send(region, command, body, op);
     if (answer === RELOAD) return undefined;
     const error = "kvs" in answer ? answer.kvs[0]?.error : answer.error;
     if (error?.abort) throw refusal("watch", error.abort);

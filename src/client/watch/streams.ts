@@ -13,6 +13,7 @@ import type { WireRange } from "../key_mode.js";
 import type { StoreRpc } from "../ports.js";
 import type { CachedRegion } from "../region/cache.js";
 import { regionErrorText } from "../region/error.js";
+import { type HasMoved, MOVED_TEXT } from "../rpc/batch_conn.js";
 import type { FeedBreak, FeedCall } from "../rpc/feed_call.js";
 import type { FeedChange } from "./types.js";
 
@@ -37,6 +38,7 @@ export interface SubscriptionListener {
   onResolved(ts: bigint, isHeldByLock: boolean): void;
   /** Nothing follows. It is not called after cancel(). */
   onEnd(end: SubscriptionEnd): void;
+  readonly hasMoved: HasMoved;
   /** Called after all events of a message, and once if several subscriptions share the function. */
   readonly afterMessage: () => void;
 }
@@ -149,12 +151,15 @@ export class FeedStreams {
     return {
       watch: group,
       cancel: () => {
-        if (!isActive()) return;
-        group.listeners.set(regionId, undefined);
-        if (stream.count > 1) send(stream, { watchId, unsubscribe: { regionId } });
-        this.#countDown(stream);
+        if (isActive()) this.#cancel(stream, watchId, regionId);
       },
     };
+  }
+
+  #cancel(stream: Stream, watchId: number, regionId: number): void {
+    stream.groups.get(watchId)?.listeners.set(regionId, undefined);
+    if (stream.count > 1) send(stream, { watchId, unsubscribe: { regionId } });
+    this.#countDown(stream);
   }
 
   #subscribeOf(request: SubscribeRequest): rutilepb.WatchRequest.ISubscribe {
@@ -178,6 +183,7 @@ export class FeedStreams {
     const call = (this.#rpc as Required<StoreRpc>).openFeed(address, {
       onMessage: (bytes) => this.#onMessage(stream, bytes),
       onBroken: (why) => this.#onBroken(stream, why),
+      onSilent: () => this.#leaveMoved(stream),
     });
     const stream: Stream = { address, call, groups: new Map(), count: 0 };
     this.#streams.set(address, stream);
@@ -235,6 +241,16 @@ export class FeedStreams {
       listener.onChanges(changes);
     } else listener.onResolved(toBigInt(event.resolvedTs), event.isHeldByLock);
     return listener;
+  }
+
+  #leaveMoved(stream: Stream): void {
+    for (const [watchId, { listeners }] of stream.groups) {
+      for (const [regionId, listener] of listeners) {
+        if (listener?.hasMoved() !== true) continue;
+        this.#cancel(stream, watchId, regionId);
+        listener.onEnd({ kind: "interrupted", message: MOVED_TEXT });
+      }
+    }
   }
 
   #onBroken(stream: Stream, why: FeedBreak): void {

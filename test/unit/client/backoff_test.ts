@@ -39,13 +39,14 @@ async function codeOf(promise: Promise<unknown>): Promise<string> {
   }
 }
 
-test("the table is client-go's", () => {
+test("the table is client-go's, and has a wait for a store without PD", () => {
   const table: [BackoffName, number, number, string][] = [
     ["tikvRpc", 100, 2000, "equal"],
     ["pdRpc", 500, 3000, "equal"],
     ["regionMiss", 2, 500, "none"],
     ["regionScheduling", 2, 500, "none"],
     ["tikvServerBusy", 2000, 10_000, "equal"],
+    ["storeWithoutPd", 50, 300, "equal"],
     ["tikvDiskFull", 500, 5000, "none"],
     ["regionRecoveryInProgress", 100, 10_000, "equal"],
     ["staleCommand", 2, 1000, "none"],
@@ -76,6 +77,23 @@ test("waits double up to the cap; equal jitter stays in the upper half", () => {
   );
 });
 
+test("waits for a leader are short while an election lasts, and few in a long outage", async () => {
+  for (const name of [
+    "tikvRpc",
+    "pdRpc",
+    "regionMiss",
+    "regionScheduling",
+    "maxTsNotSynced",
+  ] as const) {
+    const time = fakeTime(0.999);
+    const op = new Backoffer({ budgetMs: Infinity, timeoutMs: Infinity }, time);
+    while (time.now < 3000) await op.wait(name, "no leader");
+    assert.ok(Math.max(...time.slept) <= 150, name);
+    while (time.now < 20_000) await op.wait(name, "no leader");
+    assert.ok(time.slept.length < 100, name);
+  }
+});
+
 test("the budget is never exceeded, and its end carries the kind's code", async () => {
   const time = fakeTime();
   const op = new Backoffer({ budgetMs: 1000, timeoutMs: 60_000 }, time);
@@ -100,7 +118,7 @@ test("a disk that stays full is reported as such, a busy store with its reason",
 
 test("kinds share the budget; a busy store's waits are outside of it", async () => {
   const time = fakeTime();
-  const op = new Backoffer({ budgetMs: 600, timeoutMs: 60_000 }, time);
+  const op = new Backoffer({ budgetMs: 200, timeoutMs: 60_000 }, time);
   assert.is(await codeOf(op.wait("pdRpc", "x")), "ok");
   for (let i = 0; i < 3; i++) assert.is(await codeOf(op.wait("tikvServerBusy", "x")), "ok");
   assert.is(await codeOf(op.wait("tikvRpc", "x")), "ok");
@@ -189,6 +207,7 @@ test("every region error has an action", () => {
     [{ maxTimestampNotSynced: {} }, "retry maxTsNotSynced 0"],
     [{ regionNotFound: {} }, "reload"],
     [{ bucketVersionNotMatch: {} }, "reload"],
+    [{ serverIsBusy: { reason: "PD gives no timestamp" } }, "retry storeWithoutPd 0"],
     [{ readIndexNotReady: {} }, "retry regionScheduling 0"],
     [{ proposalInMergingMode: {} }, "retry regionScheduling 0"],
     [{ regionNotInitialized: {} }, "retry regionNotInitialized 0"],

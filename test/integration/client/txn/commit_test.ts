@@ -247,28 +247,28 @@ test("keys of two regions are no 1PC from the beginning, and cost no timestamp f
     assert.equal(await read(client, "two/"), ["two/a=1", "two/aa=1", "two/b=1"]);
   }));
 
-test("the outcome that a store does not know is not repeated", () =>
+test("a commit of which the store does not know the end is repeated", () =>
   run(async ({ connect }) => {
     const wire = new Wire();
     const client = await connect({}, wire);
     wire.answer("Commit", (response) => {
+      if (wire.sent("Commit") > 1) return;
       response.regionError = errorpb.Error.decode(
         errorpb.Error.encode({ undeterminedResult: {} }).finish(),
       );
     });
     const txn = await client.begin(TWO_PHASE);
     await txn.put("unknown", "1");
-    assert.instance(await failure(txn.commit()), CommitUndeterminedError);
-    assert.is(wire.sent("Commit"), 1);
+    await txn.commit();
+    assert.is(wire.sent("Commit"), 2);
   }));
 
-for (const [name, mode, repeats] of [
-  ["1PC", ONE_PC, false],
-  ["async commit", ASYNC, false],
-  ["two phases", TWO_PHASE, true],
+for (const [name, mode] of [
+  ["1PC", ONE_PC],
+  ["async commit", ASYNC],
+  ["two phases", TWO_PHASE],
 ] as const) {
-  const what = repeats ? "repeated" : "the end: it may have committed";
-  test(`${name}: a prewrite of which the store does not know the end is ${what}`, () =>
+  test(`${name}: a prewrite of which the store does not know the end is repeated`, () =>
     run(async ({ connect }) => {
       const wire = new Wire();
       const client = await connect({}, wire);
@@ -280,9 +280,8 @@ for (const [name, mode, repeats] of [
       });
       const txn = await client.begin(mode);
       await txn.put(`open/${name}`, "1");
-      if (repeats) await txn.commit();
-      else assert.instance(await failure(txn.commit()), CommitUndeterminedError);
-      assert.is(wire.sent("Prewrite"), repeats ? 2 : 1);
+      await txn.commit();
+      assert.is(wire.sent("Prewrite"), 2);
       assert.equal(await clock.runUntil(read(client, `open/${name}`)), [`open/${name}=1`]);
     }));
 }

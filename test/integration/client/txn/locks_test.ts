@@ -16,6 +16,7 @@ import {
   type TxnClient,
   WriteConflictError,
 } from "../../../../src/client/index.js";
+import { tsPhysical } from "../../../../src/codec/index.js";
 import { toBigInt } from "../../../../src/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
@@ -65,6 +66,33 @@ test("a client that dies before the commit has done nothing, once its locks expi
     await clock.runUntil(writer.commit());
     assert.equal(await read(client, "dead/"), ["dead/a=old", "dead/b=next"]);
   }));
+
+for (const [kind, bytes, holdMs] of [
+  ["optimistic", 1, 3000],
+  ["large", 1024 * 1024, 6000],
+  ["pessimistic", 1, 20_000],
+] as const) {
+  test(`the locks of a dead client's ${kind} commit hold writers up for ${holdMs} ms`, () =>
+    run(async ({ connect }) => {
+      const [lost, wire] = [new Wire(), new Wire()];
+      const [dying, client] = [await connect(SHORT, lost), await connect({}, wire)];
+      lost.lost.add("Commit").add("TxnHeartBeat");
+      const beganMs = performance.now();
+      const txn = await dying.begin({ ...TWO_PHASE, pessimistic: kind === "pessimistic" });
+      await txn.put(`held/${kind}`, "x".repeat(bytes));
+      assert.instance(await failure(txn.commit()), CommitUndeterminedError);
+      const livedMs = performance.now() - beganMs;
+      await clock.runUntil(put(client, `held/${kind}`));
+      const agesMs = wire
+        .of("CheckTxnStatus")
+        .map(({ currentTs }) => tsPhysical(toBigInt(currentTs ?? 0)) - tsPhysical(txn.startTs));
+      assert.ok((agesMs.pop() ?? 0n) >= holdMs, "the writer gets through no sooner");
+      assert.ok(
+        agesMs.every((ms) => ms <= holdMs + livedMs),
+        "and at its first attempt after that",
+      );
+    }));
+}
 
 test("a client that dies after the commit of the primary has committed: readers finish the rest", () =>
   run(async ({ connect, cluster }) => {

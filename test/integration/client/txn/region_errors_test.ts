@@ -18,7 +18,7 @@ const run = onTxnCluster(test, { clock: new HeldClock() });
 const TWO_PHASE = { onePc: false, asyncCommit: false } as const;
 const COMMANDS = ["PessimisticLock", "Prewrite", "Commit", "Get", "BatchGet", "Scan"] as const;
 /** What ends a transaction, and a busy store, whose two seconds are spent once. */
-const OTHERS = ["raftEntryTooLarge", "serverIsBusy", "undeterminedResult"];
+const OTHERS = ["raftEntryTooLarge", "serverIsBusy"];
 const KINDS = REGION_ERROR_KINDS.filter((kind) => !OTHERS.includes(kind));
 
 for (const kind of KINDS) {
@@ -41,13 +41,14 @@ for (const kind of KINDS) {
     }));
 }
 
-test("a commit whose outcome the store does not know is reported as such, with one remedy", () =>
+test("a commit whose outcome the store never knows is reported as such, with one remedy", () =>
   run(async ({ connect, cluster }) => {
-    const client = await connect();
-    cluster.injectRegionError(0, "undeterminedResult", { method: "Commit", count: 1 });
+    const client = await connect({ retryBudgetMs: 300 });
+    cluster.injectRegionError(0, "undeterminedResult", { method: "Commit" });
     const txn = await client.begin(TWO_PHASE);
     await txn.put("open", "1");
     const error = await failure(txn.commit());
+    cluster.clearRequestFaults();
     assert.instance(error, CommitUndeterminedError);
     assert.match(error.message, /undeterminedResult/);
     assert.not.match(error.message, /swap/);
