@@ -11,13 +11,13 @@ import { monotonicMs, sleep, startTimer, type Timer } from "../timers/index.js";
 import { callUnary } from "./channel.js";
 import { memberInfo } from "./convert.js";
 import { callFailure, headerFailure, unavailable } from "./failure.js";
-import { Member } from "./member.js";
+import { MemberConn } from "./member_conn.js";
 import { addressOf, type PdClientOptions } from "./options.js";
 import type { MemberInfo } from "./types.js";
 
 /** The leader: its connection, and the cluster's id for request headers. */
 export interface Leader {
-  readonly member: Member;
+  readonly member: MemberConn;
   readonly address: string;
   readonly clusterId: bigint;
 }
@@ -35,7 +35,7 @@ export class PdMembers {
   /** Called with each leader that discovery finds. */
   onLeader = (_leader: Leader): void => {};
   private readonly options: PdClientOptions;
-  private readonly connections = new Map<string, Member>();
+  private readonly connections = new Map<string, MemberConn>();
   private readonly seeds: readonly string[];
   private addresses: readonly string[];
   private known: Discovered | undefined;
@@ -98,7 +98,7 @@ export class PdMembers {
     this.timer.unref();
   }
 
-  private onSilent(member: Member): void {
+  private onSilent(member: MemberConn): void {
     if (this.known === undefined || this.known.leader.member === member) void this.discover();
     else member.leave();
   }
@@ -193,11 +193,11 @@ export class PdMembers {
     return this.options.link === undefined && (this.addresses.length > 1 || this.seeds.length > 1);
   }
 
-  private member(address: string): Member | undefined {
+  private member(address: string): MemberConn | undefined {
     if (this.closed || addressOf(address) === undefined) return undefined;
     let member = this.connections.get(address);
     if (member === undefined) {
-      member = new Member(address, this.options, {
+      member = new MemberConn(address, this.options, {
         hasChoice: () => this.hasChoice(),
         onSilent: (silent) => this.onSilent(silent),
       });

@@ -10,10 +10,10 @@ export interface MemberOwner {
   /** Returns whether another PD could take over. The silence of the only one is of no interest. */
   hasChoice(): boolean;
   /** Called again and again while somebody waits for a silent member. */
-  onSilent(member: Member): void;
+  onSilent(member: MemberConn): void;
 }
 
-export class Member {
+export class MemberConn {
   private readonly line: Line;
   private readonly silence: Silence;
   private readonly waiting = { answer: 0, stream: 0 };
