@@ -129,8 +129,19 @@ export async function openConnection(
   const time = awakeTime();
   const op = newBackoffer(limits, time, limits.signal ? { signal: limits.signal } : {});
   const tls = openTls(options.tls, pdEndpoints);
-  const pd = new PdClient({ endpoints: pdEndpoints, link, log, tls, ...pdLimits(options) });
   const rpc = link === undefined ? new RpcPool(options, tls) : new LinkRpc(link, options);
+  // Calls that wait for a timestamp would only afterwards notice the store that was lost with PD.
+  const onQuiet = (): void => {
+    if (rpc instanceof RpcPool) rpc.checkStores();
+  };
+  const pd = new PdClient({
+    endpoints: pdEndpoints,
+    link,
+    log,
+    onQuiet,
+    tls,
+    ...pdLimits(options),
+  });
   const open = async (): Promise<Connection> => {
     const clusterId = await untilAnswered(op, () => reach(pd));
     const apiVersion =

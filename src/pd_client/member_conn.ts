@@ -20,12 +20,13 @@ export class MemberConn {
 
   constructor(
     address: string,
-    private readonly options: Pick<PdClientOptions, "link" | "tls">,
+    private readonly options: Pick<PdClientOptions, "link" | "onQuiet" | "tls">,
     private readonly owner: MemberOwner,
   ) {
     this.line = new Line(address, () => openChannel(address, options.tls));
     this.silence = new Silence([this.line], {
       awaited: () => this.awaited(),
+      onQuiet: () => options.onQuiet?.(),
       onSilent: () => owner.onSilent(this),
     });
   }

@@ -19,6 +19,8 @@ export interface PdClientOptions {
   readonly log: Logger;
   /** For connections to PD; undefined = without TLS. */
   readonly tls: ClientTls | undefined;
+  /** Called when one of several PDs begins to look silent. Its host may have had other servers. */
+  readonly onQuiet?: () => void;
   /** Leads to PD in place of every address. The client closes it. */
   readonly link?: Link | undefined;
 }

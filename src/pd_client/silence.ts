@@ -17,15 +17,17 @@ const CHECK = methodInfo("grpc.health.v1.Health", "Check");
 const STEP_MS = 250;
 const SILENT_STEP_MS = 50;
 /** Quiet steps before the question. An idle change feed sends once a second, and needs none. */
-const QUIET_STEPS = { answer: 2, stream: 4 } as const;
+const QUIET_STEPS = { check: 1, answer: 2, stream: 4 } as const;
 /** Steps for the answer. */
 const ANSWER_STEPS = 3;
 
 /** What is expected of a server: the answer to a request, or only what it may send on a stream. */
-export type Expected = keyof typeof QUIET_STEPS | undefined;
+export type Expected = "answer" | "stream" | undefined;
 
 export interface SilenceOwner {
   awaited(): Expected;
+  /** An answer is late, and so is that about the server's health. */
+  onQuiet?(): void;
   /** Called again and again while the server is silent and awaited. */
   onSilent(): void;
   /** The silence has ended, by an answer or by a connection that failed. */
@@ -42,6 +44,7 @@ export class Silence {
   private askedSteps = 0;
   /** It outlasts calls and connections, so that later calls need not find out again. */
   private isUnheard = false;
+  private isChecking = false;
   private isStopped = false;
 
   /** `lines` all lead to the same server; the first carries the question. */
@@ -62,6 +65,14 @@ export class Silence {
     this.arm();
     this.listen();
     if (this.isUnheard) this.ask();
+  }
+
+  /** Finds out whether the server is silent, although nobody waits for it yet. */
+  check(): void {
+    if (this.isUnheard) return;
+    this.wake();
+    this.listen();
+    this.isChecking = true;
   }
 
   stop(): void {
@@ -86,7 +97,8 @@ export class Silence {
   }
 
   private step(): void {
-    const awaited = this.owner.awaited();
+    this.isChecking &&= !this.isUnheard;
+    const awaited = this.isChecking ? "check" : this.owner.awaited();
     if (awaited === undefined) {
       this.rest();
       this.owner.onIdle?.();
@@ -95,6 +107,7 @@ export class Silence {
     this.quietSteps++;
     this.listen();
     if (this.isUnheard || this.quietSteps >= QUIET_STEPS[awaited]) {
+      if (awaited === "answer" && this.askedSteps === 1) this.owner.onQuiet?.();
       if (this.askedSteps++ >= ANSWER_STEPS) this.isUnheard = true;
       this.ask();
     }
@@ -108,6 +121,7 @@ export class Silence {
 
   private onHeard(): void {
     this.seenBytes = this.bytesRead();
+    this.isChecking = false;
     this.quietSteps = 0;
     this.askedSteps = 0;
     if (!this.isUnheard) return;

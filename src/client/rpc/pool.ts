@@ -36,6 +36,11 @@ export class RpcPool {
     return this.#store(address).send(command, request, timeoutMs, signal, mostMs, hasMoved);
   }
 
+  /** Finds out which stores are silent before a request needs them. */
+  checkStores(): void {
+    for (const store of this.#stores.values()) store.check();
+  }
+
   /** See StoreRpc.redial(). */
   redial(address: string): void {
     const store = this.#stores.get(address);

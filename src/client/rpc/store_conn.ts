@@ -168,6 +168,11 @@ export class StoreConn {
     });
   }
 
+  /** See Silence.check(). */
+  check(): void {
+    this.#silence.check();
+  }
+
   /** See StoreRpc.openFeed(). */
   openFeed(listener: FeedListener): FeedCall {
     const call = openFeedCall(this.#use(this.#main.line), {

@@ -7,11 +7,16 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { RawClientConfig } from "../../../src/client/index.js";
+import { RawClient, type RawClientConfig } from "../../../src/client/index.js";
 import { PdClient } from "../../../src/pd_client/index.js";
 import { sleep } from "../../../src/timers/index.js";
 import { Cable } from "../../support/client/cable.js";
-import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
+import {
+  type ClientCluster,
+  NO_DEADLINES,
+  rejection,
+  withCluster,
+} from "../../support/client/cluster.js";
 import { FakeCluster, type FakeRegion } from "../../support/client/fake_cluster.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
 import type { ScriptedStore } from "../../support/client/scripted_store.js";
@@ -129,6 +134,30 @@ test("after storeNotMatch the name is dialled again", () =>
     },
     { retryBudgetMs: 20_000 },
   ));
+
+test("the wait for a frozen PD also reveals the store that was lost with it", () =>
+  withCable(async ({ cable, cluster, pd, region }) => {
+    const [next, pdCable] = [await ScriptedPd.start(cluster), await Cable.to(pd.address)];
+    pd.leaderUrl = pdCable.address;
+    next.leaderUrl = pdCable.address;
+    const pdEndpoints = [pdCable.address, next.address];
+    const client = await RawClient.connect({ pdEndpoints, ...NO_DEADLINES });
+    try {
+      await client.put("a", "1");
+      cable.pull();
+      pdCable.pull();
+      const timestamp = client.pd.getTimestamps(1);
+      await eventually("an election's time has passed", () => next.count("GetMembers") > 20);
+      next.leaderUrl = next.url;
+      region.leader = 2;
+      assert.ok((await timestamp).ok);
+      assert.is(await rejection(client.compareAndSwap("a", "1", "2")), "resolved");
+    } finally {
+      client.close();
+      next.stop();
+      await pdCable.close();
+    }
+  }));
 
 for (const when of ["under way", "in a handshake"]) {
   test(`calls and timestamps ${when} leave a frozen PD once another leads`, async () => {
