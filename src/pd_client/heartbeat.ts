@@ -65,13 +65,13 @@ export class RegionHeartbeats {
   constructor(caller: PdCaller) {
     this.caller = caller;
     // A frozen PD leaves its streams open; its successor knows no leaders of regions until they report.
-    caller.members.onLeader = ({ address }) => {
+    caller.members.onLeader.push(({ address }) => {
       if (this.leader === undefined || this.leader.address === address) return;
       this.stream?.cancel();
       this.stream = undefined;
       this.wake();
       this._onReportsLost();
-    };
+    });
   }
 
   /** Sets the callback for PD's orders. */

@@ -33,7 +33,7 @@ const ASK_PAUSE_MS = 50;
 
 export class PdMembers {
   /** Called with each leader that discovery finds. */
-  onLeader = (_leader: Leader): void => {};
+  readonly onLeader: ((leader: Leader) => void)[] = [];
   private readonly options: PdClientOptions;
   private readonly connections = new Map<string, MemberConn>();
   private readonly seeds: readonly string[];
@@ -179,7 +179,8 @@ export class PdMembers {
     if (!same) {
       this.options.log.info("PD leader", { address: found.leader.address });
     }
-    this.onLeader(this.known.leader);
+    const { leader } = this.known;
+    for (const tell of this.onLeader) tell(leader);
     const keep = new Set([...this.addresses, ...this.seeds, found.leader.address]);
     for (const [address, member] of this.connections) {
       if (member.isSilent) member.leave();

@@ -54,6 +54,14 @@ export class TsoClient {
   constructor(members: PdMembers, options: PdClientOptions) {
     this.members = members;
     this.options = options;
+    // A frozen PD leaves the stream open, and the next caller would have to notice the silence anew.
+    members.onLeader.push(({ member }) => {
+      const { stream } = this;
+      if (stream === undefined || member === this.leader?.member) return;
+      stream.cancel();
+      this.retries = 0;
+      this.onEnd(stream, unavailable("another PD leads"));
+    });
   }
 
   /**

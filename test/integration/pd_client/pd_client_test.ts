@@ -118,6 +118,18 @@ test("a call moves to the new leader when the old one died", async () => {
   b.stop();
 });
 
+test("timestamps follow a leader that another call has discovered", () =>
+  withPd(async (pd, client) => {
+    const next = await ScriptedPd.start(pd.cluster);
+    must(await client.getTimestamps(1));
+    next.physical++;
+    pd.leaderUrl = next.url;
+    must(await client.getMembers());
+    must(await client.getTimestamps(1));
+    next.stop();
+    assert.equal([pd.tsoMessages, next.tsoMessages], [1, 1]);
+  }));
+
 test("bootstrap is never sent twice", () =>
   withPd(async (pd, client) => {
     pd.scripts.set("Bootstrap", () => ({ code: grpc.status.UNAVAILABLE, details: "gone" }));
