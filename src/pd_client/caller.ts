@@ -53,9 +53,9 @@ export class PdCaller {
       if (leftMs <= 0) return err(unavailable("timed out", status.DEADLINE_EXCEEDED));
       const { member } = leader.value;
       const request = build(requestHeader(leader.value));
-      member.expect("answer");
+      member.expect();
       const reply = await callUnary(member.channel(), info, request, leftMs, options.signal);
-      member.release("answer");
+      member.release();
       if (reply.ok) return this.check(reply.value, leader.value);
       const lost = isLeaderChange(reply.error) || member.isSilent;
       if (lost || reply.error.status === status.DEADLINE_EXCEEDED)

@@ -35,6 +35,7 @@ export async function storeHeartbeat(
   stats: StoreStats,
   onRecovery: () => void,
 ): Promise<PdReply<void>> {
+  caller.members.watchLeader();
   const message = storeStatsMessage(stats);
   const reply = await caller.call(STORE_HEARTBEAT, (header) => ({ header, stats: message }));
   if (reply.ok && reply.value.requireDetailedReport) onRecovery();
@@ -121,7 +122,6 @@ export class RegionHeartbeats {
       onMessage: (message) => this.onResponse(pdpb.RegionHeartbeatResponse.decode(message)),
       onRoom: () => this.wake(),
       onEnd: (end) => {
-        leader.member.release("stream");
         if (stream === this.stream) this.onEnd(leader, end);
       },
     };
@@ -134,7 +134,7 @@ export class RegionHeartbeats {
         : { hasRoom: true, ...link.open(path, events) };
     this.stream = stream;
     this.leader = leader;
-    leader.member.expect("stream");
+    this.caller.members.watchLeader();
     this.wake();
     return stream;
   }

@@ -16,7 +16,8 @@ export interface MemberOwner {
 export class MemberConn {
   private readonly line: Line;
   private readonly silence: Silence;
-  private readonly waiting = { answer: 0, stream: 0 };
+  private requests = 0;
+  private isWatched = false;
 
   constructor(
     address: string,
@@ -40,19 +41,25 @@ export class MemberConn {
     return this.options.link ?? this.line.channel();
   }
 
-  /** Counts a request or a stream, until `release`. */
-  expect(what: NonNullable<Expected>): void {
-    this.waiting[what]++;
+  /** Counts a request, until `release`. */
+  expect(): void {
+    this.requests++;
     if (this.owner.hasChoice()) this.silence.wake();
   }
 
-  release(what: NonNullable<Expected>, count = 1): void {
-    this.waiting[what] -= count;
+  release(count = 1): void {
+    this.requests -= count;
+  }
+
+  /** Sets whether its silence matters also without a request. */
+  watch(isWatched: boolean): void {
+    this.isWatched = isWatched && this.owner.hasChoice();
+    if (this.isWatched) this.silence.wake();
   }
 
   /** Fails the requests that wait for it, so that their callers turn to the leader. */
   leave(): void {
-    if (this.waiting.answer > 0) this.line.cut();
+    if (this.requests > 0) this.line.cut();
   }
 
   close(): void {
@@ -62,7 +69,7 @@ export class MemberConn {
   }
 
   private awaited(): Expected {
-    if (this.waiting.answer > 0) return "answer";
-    return this.waiting.stream > 0 ? "stream" : undefined;
+    if (this.requests > 0) return "answer";
+    return this.isWatched ? "stream" : undefined;
   }
 }

@@ -45,6 +45,7 @@ export class PdMembers {
   private discovery: Promise<PdReply<Discovered>> | undefined;
   private timer: Timer | undefined;
   private askedMs = -Infinity;
+  private isWatching = false;
   private closed = false;
 
   constructor(options: PdClientOptions) {
@@ -71,6 +72,15 @@ export class PdMembers {
    */
   forget(leader: Leader): void {
     if (this.known?.leader === leader) this.known = undefined;
+  }
+
+  /**
+   * From here on, notices a silent leader also between calls. A store needs a timestamp as soon as it wins
+   * an election, and PD may have been lost with the store that led before.
+   */
+  watchLeader(): void {
+    this.isWatching = true;
+    this.known?.leader.member.watch(true);
   }
 
   /** Closes all channels; calls in progress end with CANCELLED or UNAVAILABLE. */
@@ -183,6 +193,7 @@ export class PdMembers {
     for (const tell of this.onLeader) tell(leader);
     const keep = new Set([...this.addresses, ...this.seeds, found.leader.address]);
     for (const [address, member] of this.connections) {
+      member.watch(this.isWatching && member === leader.member);
       if (member.isSilent) member.leave();
       if (keep.has(address)) continue;
       member.close();

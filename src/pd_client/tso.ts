@@ -155,7 +155,7 @@ export class TsoClient {
     }
     this.waiting.splice(0, waiters.length);
     this.inFlight.push({ waiters, count });
-    this.leader?.member.expect("answer");
+    this.leader?.member.expect();
     const request = { header: requestHeader(this.leader as Leader), count };
     this.stream?.write(TSO.request.encode(request).finish());
   }
@@ -184,7 +184,7 @@ export class TsoClient {
       return;
     }
     this.inFlight.shift();
-    this.leader?.member.release("answer");
+    this.leader?.member.release();
     this.retries = 0;
     const { logical, physical } = response.timestamp as pdpb.Timestamp;
     const largest = composeTsUnchecked(toBigInt(physical), toBigInt(logical));
@@ -240,7 +240,7 @@ export class TsoClient {
   }
 
   private takeInFlight(): Waiter[] {
-    this.leader?.member.release("answer", this.inFlight.length);
+    this.leader?.member.release(this.inFlight.length);
     return this.inFlight.splice(0).flatMap((batch) => batch.waiters);
   }
 
