@@ -20,7 +20,7 @@ export interface BenchContext {
   readonly flags?: Flags;
 }
 
-/** The flags of the benches `client` and `sql`; goals/options.ts checks their values. */
+/** The flags of all benches. Those that take one check its value. */
 export const FLAGS = {
   quick: { type: "boolean" },
   alone: { type: "boolean" },
@@ -32,6 +32,10 @@ export const FLAGS = {
   records: { type: "string" },
   rounds: { type: "string" },
   seconds: { type: "string" },
+  clients: { type: "string" },
+  regions: { type: "string" },
+  awake: { type: "boolean" },
+  parallel: { type: "string" },
 } as const;
 
 export type Flags = {

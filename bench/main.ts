@@ -19,6 +19,8 @@ import {
 } from "./harness.js";
 
 const ROOT = dirname(fileURLToPath(import.meta.url));
+/** These take so long that they run only by their full name, or with `--smoke`. */
+const ON_REQUEST = ["failover/calm"];
 
 interface BenchFile {
   readonly area: string;
@@ -64,9 +66,10 @@ function help(): string {
 Areas, and the benches in each:
 ${lines.join("\n")}
 
-Without arguments all benches run, which takes about an hour. --smoke runs each for a moment, to show
-that it works; its figures are meaningless. The two sides of a ratio alternate in one run, so a busy
-machine matters less. With RUTILE_BENCH_PROFILE=DIR the store processes of the server benches write CPU
+Without arguments all benches but ${ON_REQUEST.join(", ")} run, which takes over an hour.
+--smoke runs each for a moment, to show that it works; its figures are meaningless.
+The two sides of a ratio alternate in one run, so a busy machine matters less.
+With RUTILE_BENCH_PROFILE=DIR the store processes of the server benches write CPU
 profiles into DIR. The published figures are in docs/performance.md.
 
 Flags of the areas client, sql and steady:
@@ -79,7 +82,18 @@ Flags of the areas client, sql and steady:
   --threads N          threads of every load (default: 64, and 8 for sysbench)
   --records N          records, or rows of the table (default: 100000)
   --rounds N           rounds after the warm-up (default: 3)
-  --seconds N          length of a round (default: 3)`;
+  --seconds N          length of a round (default: 3)
+
+Flags of the area failover:
+  --rows A,B           faults: freeze, cut, deaf, fsync, kill, restart; "all" adds mute and apart.
+                       Of failover/calm: overload, far, pauses, flap
+  --clients A,B        write, read, txn, watch, go_write, go_read, etcd (default: all)
+  --rounds N           runs of each fault (default: 5)
+  --regions N          Regions, over which the calls spread (default: 1, and 30 for failover/calm)
+  --awake              Regions do not hibernate; otherwise the fault waits until they do
+  --parallel N         clusters side by side (default: 1)
+  --seconds N          longest wait after a fault (default: 45); length of a row of failover/calm (600)
+  --server DIR         a built checkout to use as the server`;
 }
 
 const USAGE = "usage: npm run bench -- [area | area/name …] [--smoke | --help] [flags]";
@@ -116,7 +130,10 @@ async function main(): Promise<void> {
     return;
   }
   const mode = flags.smoke === true ? "smoke" : "real";
-  const files = findBenches(positionals);
+  const files = findBenches(positionals).filter(({ area, name }) => {
+    const fullName = `${area}/${name}`;
+    return mode === "smoke" || !ON_REQUEST.includes(fullName) || positionals.includes(fullName);
+  });
   if (files.length === 0) {
     const areas = new Set(findBenches([]).map(({ area }) => area));
     throw new UsageError(`the areas are ${[...areas].join(", ")}`);

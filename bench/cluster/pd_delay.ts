@@ -83,7 +83,7 @@ class Cluster {
 
 /** Splits the only region of a new store. Transactions need encoded bounds. */
 export async function growRegions(
-  { pd, store }: Ready,
+  { pd, store }: Pick<Ready, "pd" | "store">,
   regions: number,
   encode?: (key: Uint8Array) => Uint8Array,
 ): Promise<void> {

@@ -37,7 +37,7 @@ export function programOf(build: string): string {
   return join(build, "build/app/src/cli/main.js");
 }
 
-function positive(flag: keyof Flags, text: string | number): number {
+export function positive(flag: keyof Flags, text: string | number): number {
   const value = Number(text);
   const isWhole = flag === "seconds" || Number.isSafeInteger(value);
   if (value > 0 && isWhole) return value;
@@ -63,6 +63,10 @@ function buildOf(path: string): string {
   throw new UsageError(`--server: ${build} is no built checkout; run npm run asbuild there`);
 }
 
+export function buildsOf({ server }: Flags): string[] {
+  return server?.split(",").map(buildOf) ?? [resolve(ROOT)];
+}
+
 export function goalOptions(context: BenchContext): GoalOptions {
   const { flags = {}, mode } = context;
   const isSmoke = mode === "smoke";
@@ -71,7 +75,7 @@ export function goalOptions(context: BenchContext): GoalOptions {
   return {
     rows: flags.rows?.split(",") ?? (isSmoke ? ["all"] : undefined),
     bindings: bindingsOf(context),
-    builds: flags.server?.split(",").map(buildOf) ?? [resolve(ROOT)],
+    builds: buildsOf(flags),
     connections: (flags.connections ?? usual.connections)
       .split(",")
       .map((count) => positive("connections", count)),

@@ -1,9 +1,9 @@
 /** The rows of members that are far from each other: writes beside etcd, and a new replica. */
 import { MIB, utf8 } from "../../src/base/index.js";
+import { Links } from "../../test/support/net/links.js";
 import type { GoalOptions } from "../goals/options.js";
 import type { Line, Load, Metric, Rows } from "../goals/rows.js";
 import { type Mode, randomBytes, seededU32 } from "../harness.js";
-import { FarLinks } from "./support/far_links.js";
 import { type FarMembers, FarStores, farEtcd } from "./support/far_members.js";
 import { sampleOf } from "./support/sample.js";
 
@@ -39,7 +39,7 @@ async function write(
 function writesLine(roundTripMs: number, { seconds, threads = WRITERS }: GoalOptions): Line {
   const title = `puts of 32 kB, three members, round trip of ${roundTripMs} ms`;
   const measure: Load["measure"] = async (side) => {
-    const links = new FarLinks();
+    const links = new Links();
     const members =
       side.build === undefined ? await farEtcd(links) : await FarStores.start(side, links, 3);
     const round = (): Promise<number> => {
@@ -65,7 +65,7 @@ function replicaLine(roundTripMs: number, bytes: number): Line {
   let elections = 0;
   const measure: Load["measure"] = async (side) => {
     if (side.build === undefined) throw new Error("this load has no peers");
-    const links = new FarLinks();
+    const links = new Links();
     const stores = await FarStores.start(side, links, 2);
     try {
       const values = await write(stores, WRITERS, (count) => count * VALUE_BYTES < bytes);

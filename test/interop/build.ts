@@ -19,6 +19,7 @@ async function buildAllGo(): Promise<void> {
   await buildGo("current", "etcd");
   await buildGo("current", "failover");
   await buildGo("current", "history");
+  await buildGo("current", "calls");
   await buildTidb();
   await buildBrTool("br");
   await buildBrTool("tidb-lightning");

@@ -33,9 +33,9 @@ export type GoClient = "current" | "tidb-8.5";
 
 /**
  * What a program of test/interop/go checks: raw keys, transactions, what SQL nodes ask of PD, a new
- * leader of PD, etcd's own client, or histories under faults.
+ * leader of PD, etcd's own client, or histories under faults. "calls" is the client of bench/failover.
  */
-export type GoChecks = "etcd" | "failover" | "history" | "pd" | "raw" | "txn";
+export type GoChecks = "calls" | "etcd" | "failover" | "history" | "pd" | "raw" | "txn";
 
 /** Builds checks unless they are up to date; returns the path. */
 export async function buildGo(client: GoClient, checks: GoChecks): Promise<string> {

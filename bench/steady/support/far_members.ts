@@ -11,9 +11,10 @@ import {
 } from "../../../src/pd_client/index.js";
 import { eventually } from "../../../test/support/eventually.js";
 import { freePort } from "../../../test/support/free_ports.js";
+import type { Links } from "../../../test/support/net/links.js";
 import type { Ready } from "../../../test/support/process/rutile.js";
+import { termAt } from "../../failover/support/terms.js";
 import { startEtcd } from "../../server/support/etcd.js";
-import type { FarLinks } from "./far_links.js";
 import { MemberProcesses, type OwnSide } from "./members.js";
 
 const TIMEOUT_MS = 60_000;
@@ -30,7 +31,7 @@ export interface FarMembers {
   stop(): Promise<void>;
 }
 
-export async function farEtcd(links: FarLinks): Promise<FarMembers> {
+export async function farEtcd(links: Links): Promise<FarMembers> {
   const etcd = await startEtcd(3, links.open);
   const channel = openChannel(`127.0.0.1:${etcd.port}`);
   return {
@@ -56,11 +57,11 @@ export class FarStores implements FarMembers {
 
   private constructor(
     private readonly processes: MemberProcesses,
-    private readonly links: FarLinks,
+    private readonly links: Links,
   ) {}
 
   /** Resolves when each of `count` stores has a replica. */
-  static async start(side: OwnSide, links: FarLinks, count: number): Promise<FarStores> {
+  static async start(side: OwnSide, links: Links, count: number): Promise<FarStores> {
     const own = new FarStores(new MemberProcesses(side), links);
     own.pdAddress = await own.processes.startPd();
     own.pd = new PdClient({ endpoints: [own.pdAddress] });
@@ -99,10 +100,8 @@ export class FarStores implements FarMembers {
   }
 
   /** Returns Raft's term, which each election raises. */
-  async term(): Promise<number> {
-    const answer = await fetch(`http://${this.stores[0]?.status}/region/${this.region.id}`);
-    const region = (await answer.json()) as { raft_status: { hard_state: { term: number } } };
-    return region.raft_status.hard_state.term;
+  term(): Promise<number> {
+    return termAt(this.stores[0]?.status as string, this.region.id);
   }
 
   async put(key: Uint8Array, value: Uint8Array): Promise<void> {

@@ -1,5 +1,5 @@
 /** A real etcd on a free port of loopback, in a temporary directory, to compare answers with. */
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { tmpDirInMemory } from "../tmp.js";
@@ -7,6 +7,7 @@ import { PdTestClient } from "./embedded.js";
 
 export interface EtcdProcess {
   readonly address: string;
+  readonly child: ChildProcess;
   readonly client: PdTestClient;
   stop(): Promise<void>;
 }
@@ -45,7 +46,7 @@ export async function spawnEtcd(
     await ended;
     process.off("exit", end);
   };
-  return { address, client, stop };
+  return { address, child, client, stop };
 }
 
 /** Starts the members of one etcd. They reach each other by socket files, which need no free ports. */

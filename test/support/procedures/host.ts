@@ -46,6 +46,10 @@ export class Host {
     return this.isRunning_;
   }
 
+  get pid(): number | undefined {
+    return this.process?.child.pid;
+  }
+
   /** What the current or last process has logged. */
   get log(): string {
     return this.process?.stderr ?? "";
@@ -78,7 +82,7 @@ export class Host {
   async ready(): Promise<void> {
     const ready = await (this.process as Rutile).ready();
     this.mayEnd = false;
-    this.address = ready[this.role] as string;
+    this.address = ready.listen ?? (ready[this.role] as string);
     this.status = ready.status ?? this.address;
   }
 
