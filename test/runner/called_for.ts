@@ -17,6 +17,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
     ["integration/server/", "unit/mvcc/", "unit/raftstore/log/", "bench_smoke"],
   ],
   [/^bench\//, ["bench_smoke"]],
+  [/^bench\/failover\//, ["integration/failover/"]],
   [/^(proto|src\/pb)\//, ["integration/compatibility/", "interop/client_", "interop/pd_client"]],
   [/^(docs\/|README\.md)/, ["integration/docs/"]],
   [/^docs\/operations\.md/, ["integration/procedures/"]],
