@@ -3,7 +3,7 @@
  * with the stores first. In between, stores of both versions lead, send snapshots and are asked to merge.
  * Raw keys of API V2 are left out, because old stores lose writes to them when leaders change.
  * @full
- * @variants UPGRADE_FROM=74b8804,f8c8a979,f509179c
+ * @variants UPGRADE_FROM=74b8804,f8c8a979,f509179c,b517c8b1
  * @timeout 1200
  * @seconds 30
  * @cluster
@@ -19,9 +19,10 @@ import { Site, until } from "../../support/procedures/site.js";
 
 const FROM = process.env.UPGRADE_FROM ?? "74b8804";
 const IS_OLDEST = FROM === "74b8804";
-/** Such a version tells PD that it understands merges and hibernation, so nothing waits for it. */
-const KNOWS_CAPABILITIES = FROM === "f509179c";
+/** Such a version tells PD that it understands merges. Regions do not sleep beside it: that needs beats. */
+const KNOWS_CAPABILITIES = ["f509179c", "b517c8b1"].includes(FROM);
 const HIBERNATED = 'tikv_raftstore_hibernated_peer_state{state="hibernated"}';
+const ALIVE = 'rutile_raftstore_neighbours{state="alive"}';
 /** With this key a new leader puts marks into its logs, which old followers must skip. */
 const CHECK_INTERVAL = "raftstore.consistency-check-interval";
 
@@ -75,17 +76,15 @@ async function workTogether(site: Site, fresh: Host, old: Host): Promise<void> {
   await site.ctl("config", "set", "schedule.leader-schedule-limit=4");
 }
 
-/** After the last member is upgraded: regions merge and sleep, and replicas of both ages agree. */
+/** After the last member is upgraded: stores beat, regions merge and sleep, and replicas of both ages agree. */
 async function usesEverything(site: Site): Promise<void> {
   for (const { id } of site.runningStores) {
     const fields = await site.ctl("store", id);
     assert.is(fields.find(({ name }) => name === "git_hash")?.value, BUILD_ID);
     assert.is(fields.find(({ name }) => name === "version")?.value, "8.5.0");
   }
-  await mergesAndSleeps(site);
-}
-
-async function mergesAndSleeps(site: Site): Promise<void> {
+  for (const { name, status } of site.runningStores)
+    await until(`${name} has beats`, async () => (await scrape(status)).get(ALIVE) === 2);
   await site.merge(await site.splitAnew());
   const [store] = site.runningStores as [Host];
   await until("a region sleeps", async () => (await scrape(store.status)).get(HIBERNATED) > 0);
@@ -148,7 +147,7 @@ function pdFirst(old: Program): void {
     await upgrade(site, first, true);
     await upgrade(site, second, true);
 
-    if (KNOWS_CAPABILITIES) await mergesAndSleeps(site);
+    if (KNOWS_CAPABILITIES) await site.merge(await site.splitAnew());
     else await holdsBack(site, first, third);
     await upgrade(site, third, true);
     await usesEverything(site);
