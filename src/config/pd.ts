@@ -28,7 +28,12 @@ export const PD_FIELDS = {
     "urls",
   ),
   "advertise-client-urls": addresses([], "What clients connect to; empty = client-urls.", "urls"),
-  lease: int(3, 1, 3600, "Seconds without a sign of the leading PD after which another one leads."),
+  lease: float(
+    1.5,
+    1,
+    3600,
+    "Seconds without a sign of the leading PD after which another one leads.",
+  ),
   "tso-save-interval": duration(
     "5s",
     "100ms",

@@ -78,7 +78,7 @@ export function etcdOptions(config: PdConfig, logger: Logger): EtcdOptions | und
   return {
     endpoints: endpoints.map(withoutScheme),
     prefix: config["etcd.prefix"],
-    leaseMs: config.lease * 1000,
+    leaseMs: Math.round(config.lease * 1000),
     tls: endpoints.some(isHttps) ? etcdTls(config, logger) : undefined,
     user: etcdUser(config),
   };

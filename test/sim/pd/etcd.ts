@@ -2,10 +2,13 @@
  * The etcd that several PDs share: one machine that never loses a write. It knows the transactions that
  * PD sends. A request may time out and take effect later, as with a real etcd.
  */
-import { assert, equalBytes, TikvError, utf8, utf8Decode } from "../../../src/base/index.js";
+import { status } from "@grpc/grpc-js";
+import { assert, compareBytes, err, ok, utf8, utf8Decode } from "../../../src/base/index.js";
 import { etcdserverpb, type mvccpb, toNumberSaturating } from "../../../src/pb/index.js";
 import { DATA_FOLDER } from "../../../src/pd/server/election/etcd_kv.js";
 import { EtcdLink, type EtcdOp } from "../../../src/pd/server/election/etcd_link.js";
+import type { EtcdWire } from "../../../src/pd/server/election/etcd_members.js";
+import { startTimer } from "../../../src/timers/index.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimNetwork } from "../machine/network.js";
 import { callOver } from "../machine/rpc.js";
@@ -13,7 +16,8 @@ import type { PdData, PdRecords } from "./data.js";
 
 const PREFIX = "/rutile";
 /** The network sends nothing again after a cut. A real connection would, or would break. */
-const SILENCE_MAX_MS = 2_000;
+const SILENCE_MAX_MS = 1_000;
+const SILENCE = err({ status: status.DEADLINE_EXCEEDED, message: "no answer" });
 const { CompareResult, CompareTarget } = etcdserverpb.Compare;
 
 interface Entry {
@@ -51,13 +55,16 @@ export class SimEtcd implements PdData {
   }
 
   private holds(compare: etcdserverpb.Compare): boolean {
-    assert(compare.result === CompareResult.EQUAL, "PD compares for equality");
     const entry = this.entries.get(utf8Decode(compare.key));
     if (compare.target === CompareTarget.MOD) {
+      assert(compare.result === CompareResult.EQUAL, "PD compares revisions for equality");
       return (entry?.modRevision ?? 0) === toNumberSaturating(compare.modRevision ?? 0);
     }
     assert(compare.target === CompareTarget.VALUE, "PD compares revisions and values");
-    return entry !== undefined && equalBytes(entry.value, compare.value as Uint8Array);
+    if (entry === undefined) return false;
+    const order = compareBytes(entry.value, compare.value as Uint8Array);
+    const { EQUAL, GREATER, LESS } = CompareResult;
+    return compare.result === (order === 0 ? EQUAL : order < 0 ? LESS : GREATER);
   }
 
   private apply({
@@ -88,35 +95,31 @@ export class SimEtcd implements PdData {
   }
 }
 
-/** The link of one process of PD. It has no endpoints, so it opens no channel. */
-export class SimEtcdLink extends EtcdLink {
-  constructor(
-    private readonly network: SimNetwork,
-    private readonly from: SimHost,
-    private readonly etcd: SimEtcd,
-    leaseMs: number,
-  ) {
-    super({ endpoints: [], prefix: PREFIX, leaseMs, tls: undefined });
-  }
-
-  override txn(
-    request: etcdserverpb.ITxnRequest,
-    timeoutMs: number,
-  ): Promise<etcdserverpb.TxnResponse> {
-    const { TxnRequest, TxnResponse } = etcdserverpb;
-    const { etcd, from, network } = this;
+/** Returns the link of one process of PD. */
+export function simEtcdLink(
+  network: SimNetwork,
+  from: SimHost,
+  etcd: SimEtcd,
+  leaseMs: number,
+): EtcdLink {
+  const { TxnRequest, TxnResponse } = etcdserverpb;
+  const options = { endpoints: [etcd.host.name], prefix: PREFIX, leaseMs, tls: undefined };
+  const send: EtcdWire["send"] = (_member, request, timeoutMs) => {
     const bytes = TxnRequest.encode(request).finish();
-    return new Promise((resolve, reject) => {
+    return new Promise((resolve) => {
       callOver<Uint8Array>(network, {
         // The bytes hold a random id, so they stay out of the trace.
         ...{ from, to: etcd.host, kind: "etcd", text: "", isReliable: true },
         timeoutUs: Math.ceil(Math.min(timeoutMs, SILENCE_MAX_MS) * 1000),
         work: (answer) => answer(TxnResponse.encode(etcd.txn(TxnRequest.decode(bytes))).finish()),
-        done: (response) => {
-          if (response === undefined) reject(new TikvError("RUTILE:Pd:Etcd", "etcd: no answer"));
-          else resolve(TxnResponse.decode(response));
-        },
+        done: (response) =>
+          resolve(response === undefined ? SILENCE : ok(TxnResponse.decode(response))),
       });
     });
-  }
+  };
+  return new EtcdLink(options, {
+    send,
+    monotonicMs: () => from.monotonicMs(),
+    startDeadline: startTimer,
+  });
 }

@@ -16,7 +16,7 @@ import type { Kv } from "../../../src/pd/storage/index.js";
 import type { Settings } from "../draw/choices.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimNetwork } from "../machine/network.js";
-import { type SimEtcd, SimEtcdLink } from "./etcd.js";
+import { type SimEtcd, simEtcdLink } from "./etcd.js";
 import type { TimestampGate } from "./timestamp_gate.js";
 
 export const CLUSTER_ID = 7n;
@@ -93,7 +93,7 @@ export class DrawnPd {
       this.own = await startTerm(this.env.openKv(), CLUSTER_ID, alone, options, deps);
       return;
     }
-    const link = new SimEtcdLink(network, host, etcd, (settings.lease as number) * 1000);
+    const link = simEtcdLink(network, host, etcd, (settings.lease as number) * 1000);
     this.candidate = new Candidate(urls, link, options, deps);
     // Callers look for the leader themselves, and a channel to it would be a real one.
     this.candidate.forwarder.follow = () => undefined;

@@ -1,7 +1,6 @@
 /** This PD among several: it watches the lease, takes it when it is free, and leads until it is lost. */
 import { TikvError } from "../../../base/index.js";
-import { methodInfo } from "../../../pb/index.js";
-import { callUnary, openChannel } from "../../../pd_client/index.js";
+import { openChannel } from "../../../pd_client/index.js";
 import { sleep } from "../../../timers/index.js";
 import type { PdDeps } from "../deps.js";
 import type { MemberCondition } from "../http/probes.js";
@@ -10,15 +9,18 @@ import type { PdOptions } from "../options.js";
 import type { Term } from "../term.js";
 import { ElectionState } from "./election_state.js";
 import type { EtcdLink } from "./etcd_link.js";
-import { addressOfMember, Forwarder } from "./forward.js";
+import { addressOfMember, askHealth, Forwarder } from "./forward.js";
 import { clusterLost, KnownCluster } from "./known_cluster.js";
 import { LeaderLease } from "./leader_lease.js";
 import { Leadership } from "./leadership.js";
 
 const POLL_MS = 150;
+const POLL_AT_CHANGE_MS = 40;
+/** For how long a PD that was deposed while it loaded gives others more time, and how much at most. */
+const PATIENCE_LASTS_MS = 60_000;
+const PATIENCE_MAX_MS = 10_000;
 /** Shortest time between two log lines about etcd. */
 const LOG_MS = 5000;
-const HEALTH = methodInfo("grpc.health.v1.Health", "Check");
 const HEALTH_TIMEOUT_MS = 2000;
 const STOPPING = "this PD is stopping";
 
@@ -32,6 +34,8 @@ export class Candidate implements Membership, MemberCondition {
   private readonly known: KnownCluster;
   private leading: Promise<void> = Promise.resolve();
   private watching: Promise<void> = Promise.resolve();
+  /** Where loading outlasts the lease, PDs would otherwise depose each other for ever. */
+  private patience = { extraMs: 0, untilMs: 0 };
   private isStopped = false;
   private loggedMs = Number.NEGATIVE_INFINITY;
 
@@ -43,7 +47,7 @@ export class Candidate implements Membership, MemberCondition {
   ) {
     this.election = new ElectionState(link, deps.clock);
     this.known = new KnownCluster(options.dataDir, link.options.prefix, deps.logger);
-    this.forwarder = new Forwarder(deps.tls?.client);
+    this.forwarder = new Forwarder(deps.tls?.client, link.options.leaseMs);
     const role = deps.metrics.gauge({
       name: "service_member_role",
       help: "1 while this PD leads, else 0.",
@@ -78,7 +82,7 @@ export class Candidate implements Membership, MemberCondition {
 
   async isHealthy(member: Member): Promise<boolean> {
     const channel = openChannel(addressOfMember(member), this.deps.tls?.client);
-    const reply = await callUnary(channel, HEALTH, { service: "pdpb.PD" }, HEALTH_TIMEOUT_MS);
+    const reply = await askHealth(channel, HEALTH_TIMEOUT_MS);
     channel.close();
     return reply.ok;
   }
@@ -127,7 +131,9 @@ export class Candidate implements Membership, MemberCondition {
 
   async stop(): Promise<void> {
     this.isStopped = true;
+    this.leadership?.lease.lose("it stops");
     await this.watching;
+    // The last poll may have taken the lease.
     this.leadership?.lease.lose("it stops");
     await this.leading;
     this.forwarder.follow(undefined);
@@ -167,9 +173,9 @@ export class Candidate implements Membership, MemberCondition {
 
   private async watch(): Promise<void> {
     while (!this.isStopped) {
-      await this.attempt(() => this.poll());
+      const isRead = await this.attempt(() => this.poll());
       this.forwarder.follow(this.otherLeader());
-      await sleep(POLL_MS);
+      await sleep(isRead && this.election.isEnding ? POLL_AT_CHANGE_MS : POLL_MS);
     }
   }
 
@@ -178,7 +184,10 @@ export class Candidate implements Membership, MemberCondition {
     await this.refresh();
     // This PD may have been deleted while nobody could reach it. Clients find only listed members.
     if (!this.all().some(({ name }) => name === options.name)) await this.join();
-    if (this.leadership !== undefined || !election.isFreeFor(options.name)) return;
+    if (this.isStopped || this.leadership !== undefined || !election.isFreeFor(options.name))
+      return;
+    const { extraMs, untilMs } = this.patience;
+    if (!election.hasHolderHadTime(this.deps.clock.monotonicMs() < untilMs ? extraMs : 0)) return;
     const lease = new LeaderLease(link, options.name, this.deps.clock);
     if (await lease.take(election.leaseKey))
       this.leading = this.lead(lease).catch(this.deps.onFatal);
@@ -193,6 +202,11 @@ export class Candidate implements Membership, MemberCondition {
       deps.logger[this.isStopped ? "info" : "warn"]("pd no longer leads", { reason });
     });
     this.leadership = undefined;
+    if (leadership.term !== undefined) return;
+    this.patience = {
+      extraMs: Math.min(PATIENCE_MAX_MS, leadership.blockedMs),
+      untilMs: deps.clock.monotonicMs() + PATIENCE_LASTS_MS,
+    };
   }
 
   /** Returns false if etcd failed; other failures are not cured by waiting, and are thrown. */

@@ -5,12 +5,23 @@ import { CLUSTER_ID_PATH, decodeValue, keyPath } from "../../storage/index.js";
 import { type Member, memberOf } from "../member.js";
 import { DATA_FOLDER } from "./etcd_kv.js";
 import type { EtcdLink } from "./etcd_link.js";
-import { LEASE_PATH, type LeaseRecord } from "./leader_lease.js";
+import { DRIFT, LEASE_PATH, type LeaseRecord } from "./leader_lease.js";
 
 /** PERSISTED: the client URLs of each member under its name, joined by commas. */
 const MEMBER_FOLDER = "/member";
 /** PERSISTED: in an etcd that has lost its data, the id of the cluster that was there, as 8 bytes. */
 const AWAITED_PATH = "/awaited";
+/** While etcd elects, nobody can renew. Afterwards a holder that is alive gets this long to come first. */
+const GRACE_MS = 200;
+/** A shorter silence of the holder may be a pause or a slow link. */
+const LATE_MIN_MS = 1500;
+
+/** Returns how long after `before` its holder has sent `after` at most, on any PD's clock. */
+function sentApartMs(before: LeaseRecord | undefined, after: LeaseRecord | undefined): number {
+  const isRenewal = before?.state === "held" && after?.state === "held" && before.id === after.id;
+  const apartMs = isRenewal ? Number(after.sent) - Number(before.sent) : 0;
+  return apartMs > 0 ? apartMs / (1 - DRIFT) : Number.POSITIVE_INFINITY;
+}
 
 function idIn(path: string, pair: mvccpb.KeyValue | undefined): bigint {
   return pair === undefined ? 0n : decodeValue(path, pair.value, (bytes) => getU64Be(bytes, 0));
@@ -26,7 +37,11 @@ export class ElectionState {
   leaseKey: mvccpb.KeyValue | undefined;
   private record: LeaseRecord | undefined;
   /** When this PD first saw the lease as it is, monotonic ms. */
+  private seenMs = 0;
+  /** Invariant: its holder sent it no later than this. */
   private changedMs = 0;
+  /** When etcd first showed it within GRACE_MS of its end. */
+  private endingMs = Number.POSITIVE_INFINITY;
 
   constructor(
     private readonly link: EtcdLink,
@@ -36,8 +51,16 @@ export class ElectionState {
   /** The holder of the lease. One that is late is not named: clients would wait for it in vain. */
   get leader(): Member | undefined {
     const { record } = this;
-    if (record?.state !== "held" || this.unchangedMs > record.leaseMs / 2) return undefined;
+    if (record?.state !== "held") return undefined;
+    const lateMs = Math.min(record.leaseMs, Math.max(LATE_MIN_MS, record.leaseMs / 2));
+    if (this.unchangedMs > lateMs) return undefined;
     return this.members.find(({ name }) => name === record.name);
+  }
+
+  /** Whether the lease may change hands at any moment. */
+  get isEnding(): boolean {
+    const { record } = this;
+    return record?.state !== "held" || this.unchangedMs >= record.leaseMs - 2 * GRACE_MS;
   }
 
   /** Whether member `name` may take the lease as it was read last. */
@@ -49,25 +72,22 @@ export class ElectionState {
     return isWanted || unchangedMs >= this.link.options.leaseMs;
   }
 
+  /** Whether a holder has had its chance to renew while etcd worked, and `extraMs` more. */
+  hasHolderHadTime(extraMs: number): boolean {
+    const waitedMs = this.clock.monotonicMs() - this.endingMs;
+    return this.record?.state !== "held" || waitedMs >= GRACE_MS + extraMs;
+  }
+
   async refresh(): Promise<void> {
     const { link } = this;
     const idPath = DATA_FOLDER + CLUSTER_ID_PATH;
     const single = [LEASE_PATH, idPath, AWAITED_PATH].map((path) => link.get(path));
     const success = [...single, link.list(MEMBER_FOLDER)];
-    const { responses } = await link.txn({ success }, link.options.leaseMs / 3);
+    const { responses } = await link.txn({ success });
     const [leaseKeys, ids, awaited, members = []] = responses.map(
       ({ responseRange }) => responseRange?.kvs,
     );
-    const leaseKey = leaseKeys?.[0];
-    if (toBigInt(leaseKey?.modRevision ?? 0) !== toBigInt(this.leaseKey?.modRevision ?? 0)) {
-      this.changedMs = this.clock.monotonicMs();
-    }
-    this.record =
-      leaseKey &&
-      decodeValue<LeaseRecord>(LEASE_PATH, leaseKey.value, (bytes) =>
-        JSON.parse(utf8Decode(bytes)),
-      );
-    this.leaseKey = leaseKey;
+    this.seeLease(leaseKeys?.[0]);
     this.clusterId = idIn(idPath, ids?.[0]);
     this.awaitedId = idIn(AWAITED_PATH, awaited?.[0]);
     this.members = members.map((pair) => {
@@ -80,15 +100,21 @@ export class ElectionState {
   async isBootstrapped(): Promise<boolean> {
     const { link } = this;
     const success = [link.get(DATA_FOLDER + keyPath.cluster(this.clusterId))];
-    const { responses } = await link.txn({ success }, link.options.leaseMs / 3);
+    const { responses } = await link.txn({ success });
     return (responses[0]?.responseRange?.kvs.length ?? 0) > 0;
   }
 
   /** Lists a member, or without URLs forgets it. */
   async set(name: string, clientUrls: readonly string[] | undefined): Promise<void> {
     const { link } = this;
-    const change = link.set(`${MEMBER_FOLDER}/${name}`, clientUrls && utf8(clientUrls.join(",")));
-    await link.txn({ success: [change] }, link.options.leaseMs);
+    const path = `${MEMBER_FOLDER}/${name}`;
+    const { responses } = await link.txn({ success: [link.get(path)] });
+    // If this does not hold, a copy came first, or a change that may as well have come afterwards.
+    const compare = [link.isUnchanged(path, responses[0]?.responseRange?.kvs[0])];
+    await link.txn({
+      compare,
+      success: [link.set(path, clientUrls && utf8(clientUrls.join(",")))],
+    });
   }
 
   /** Tells the PDs that never saw this cluster not to found one in its place. */
@@ -96,7 +122,27 @@ export class ElectionState {
     const { link } = this;
     const value = Buffer.alloc(8);
     value.writeBigUInt64BE(clusterId);
-    await link.txn({ success: [link.set(AWAITED_PATH, value)] }, link.options.leaseMs);
+    await link.txn({ success: [link.set(AWAITED_PATH, value)] });
+  }
+
+  /**
+   * The last renewal of a lost host may show only after etcd's election. It is dated by the one before it,
+   * or the lease would begin anew then.
+   */
+  private seeLease(key: mvccpb.KeyValue | undefined): void {
+    const nowMs = this.clock.monotonicMs();
+    const record =
+      key &&
+      decodeValue<LeaseRecord>(LEASE_PATH, key.value, (bytes) => JSON.parse(utf8Decode(bytes)));
+    if (toBigInt(key?.modRevision ?? 0) !== toBigInt(this.leaseKey?.modRevision ?? 0)) {
+      this.changedMs = Math.min(nowMs, this.seenMs + sentApartMs(this.record, record));
+      this.seenMs = nowMs;
+      this.endingMs = Number.POSITIVE_INFINITY;
+    }
+    if (record?.state === "held" && nowMs - this.changedMs >= record.leaseMs - GRACE_MS)
+      this.endingMs = Math.min(this.endingMs, nowMs);
+    this.record = record;
+    this.leaseKey = key;
   }
 
   private get unchangedMs(): number {

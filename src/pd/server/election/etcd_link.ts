@@ -10,8 +10,10 @@ import {
 } from "../../../base/index.js";
 import { etcdserverpb, type MethodInfo, methodInfo, type mvccpb } from "../../../pb/index.js";
 import { type CallFailure, callUnary, openChannel } from "../../../pd_client/index.js";
+import { monotonicMs, startDeadline } from "../../../timers/index.js";
 import type { ClientTls } from "../../../tls/index.js";
 import { EtcdLogin, type EtcdUser } from "./etcd_login.js";
+import { EtcdMembers, type EtcdWire } from "./etcd_members.js";
 import { TOO_MANY_BYTES, TOO_MANY_OPS } from "./txn_limits.js";
 
 export interface EtcdOptions {
@@ -52,36 +54,54 @@ const { CompareResult, CompareTarget } = etcdserverpb.Compare;
 /** Keys of one answer while a folder is read. */
 const PAGE_KEYS = 2000;
 const PAGE_TIMEOUT_MS = 10_000;
+/** Outlasts an election of etcd. */
+const TIMEOUT_MIN_MS = 3000;
+/** No such key exists. */
+const PROBE_PATH = "/probe";
 
 export class EtcdLink {
   private readonly channels: readonly Client[];
-  /** The member that is asked; a failure moves on to the next. */
-  private current = 0;
+  private readonly members: EtcdMembers;
   private readonly login: EtcdLogin | undefined;
 
-  constructor(readonly options: EtcdOptions) {
-    this.channels = options.endpoints.map((address) => openChannel(address, options.tls));
-    this.login = options.user && new EtcdLogin(options.user);
+  /** `wire` takes the place of gRPC in a simulation. */
+  constructor(
+    readonly options: EtcdOptions,
+    wire?: EtcdWire,
+  ) {
+    const { endpoints, tls, user } = options;
+    this.channels = wire ? [] : endpoints.map((address) => openChannel(address, tls));
+    this.login = user && new EtcdLogin(user);
+    this.members = new EtcdMembers(
+      endpoints.length,
+      { success: [this.get(PROBE_PATH)] },
+      wire ?? {
+        send: (member, ...rest) => this.call(member, TXN, ...rest),
+        monotonicMs,
+        startDeadline,
+      },
+    );
   }
 
-  /** Rejects with RUTILE:Pd:Etcd; the transaction may have happened then, or may happen later. */
+  /**
+   * etcd may get copies of the transaction at any later time, and the answer may be that to a copy: a write
+   * needs a comparison that holds only once. Rejects with RUTILE:Pd:Etcd; it may happen all the same.
+   */
   async txn(
     request: etcdserverpb.ITxnRequest,
-    timeoutMs: number,
+    timeoutMs = Math.max(TIMEOUT_MIN_MS, this.options.leaseMs / 2),
   ): Promise<etcdserverpb.TxnResponse> {
-    const at = this.current;
-    const reply = await this.call(at, TXN, request, timeoutMs);
+    const { member, reply } = await this.members.ask(request, timeoutMs);
     if (reply.ok) return reply.value;
-    if (this.current === at) this.moveOn();
     const { message } = reply.error;
     const advice = ADVICE.find(([refusal]) => refusal.test(message))?.[1];
-    const text = `etcd at ${this.options.endpoints[at]}: ${message}`;
+    const text = `etcd at ${this.options.endpoints[member]}: ${message}`;
     throw new TikvError("RUTILE:Pd:Etcd", advice === undefined ? text : `${text}; ${advice}`);
   }
 
-  /** Sends the following transactions to the next member. */
+  /** Sends the following transactions to the next member, because the last answer came from a wrong etcd. */
   moveOn(): void {
-    this.current = (this.current + 1) % this.channels.length;
+    this.members.moveOn();
   }
 
   /** Asks the member with this index in `endpoints`. */
@@ -127,6 +147,14 @@ export class EtcdLink {
     return { key: this.key(path), target: CompareTarget.VALUE, result: CompareResult.EQUAL, value };
   }
 
+  /** Whether the value of a key lies between two others, in the order of bytes. */
+  holdsBetween(path: string, low: Uint8Array, high: Uint8Array): etcdserverpb.ICompare[] {
+    return [
+      { ...this.holds(path, low), result: CompareResult.GREATER },
+      { ...this.holds(path, high), result: CompareResult.LESS },
+    ];
+  }
+
   /** Whether a key is as it was read; `seen` is undefined if it was absent. */
   isUnchanged(path: string, seen: mvccpb.KeyValue | undefined): etcdserverpb.ICompare {
     const modRevision = seen?.modRevision ?? 0;
@@ -151,10 +179,11 @@ export class EtcdLink {
     method: MethodInfo<Request, unknown, never, Response>,
     request: Request,
     timeoutMs: number,
+    signal?: AbortSignal,
   ): Promise<Result<Response, CallFailure>> {
     const channel = this.channels[member] as Client;
     const call = (metadata?: Readonly<Record<string, string>>) =>
-      callUnary(channel, method, request, timeoutMs, undefined, metadata);
+      callUnary(channel, method, request, timeoutMs, signal, metadata);
     return this.login === undefined ? call() : this.login.call(channel, call);
   }
 

@@ -20,8 +20,10 @@ const NO_USERS = /authentication is not enabled/;
 const OUTDATED = /user name is empty|revision of auth store is old/;
 
 export class EtcdLogin {
-  /** All calls share one login. */
-  private pass: Promise<Result<Pass, CallFailure>> | undefined;
+  /** Counts at all members. */
+  private pass: Pass | undefined;
+  /** The logins under way. Only calls to the same member share one, since a member may be silent. */
+  private readonly logins = new Map<Client, Promise<Result<Pass, CallFailure>>>();
 
   constructor(private readonly user: EtcdUser) {}
 
@@ -31,16 +33,26 @@ export class EtcdLogin {
     call: (pass: Pass) => Promise<Result<T, CallFailure>>,
   ): Promise<Result<T, CallFailure>> {
     for (let isRepeated = false; ; isRepeated = true) {
-      this.pass ??= this.logIn(channel);
-      const used = this.pass;
-      const pass = await used;
+      const pass = this.pass === undefined ? await this.sharedLogin(channel) : ok(this.pass);
       const reply = pass.ok ? await call(pass.value) : pass;
       if (reply.ok) return reply;
       const isOutdated =
         reply.error.status === status.UNAUTHENTICATED || OUTDATED.test(reply.error.message);
-      if ((isOutdated || !pass.ok) && this.pass === used) this.pass = undefined;
+      if (isOutdated && pass.ok && this.pass === pass.value) this.pass = undefined;
       if (!isOutdated || isRepeated) return reply;
     }
+  }
+
+  private sharedLogin(channel: Client): Promise<Result<Pass, CallFailure>> {
+    const login =
+      this.logins.get(channel) ??
+      this.logIn(channel).then((pass) => {
+        this.logins.delete(channel);
+        if (pass.ok) this.pass = pass.value;
+        return pass;
+      });
+    this.logins.set(channel, login);
+    return login;
   }
 
   private async logIn(channel: Client): Promise<Result<Pass, CallFailure>> {

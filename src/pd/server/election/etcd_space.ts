@@ -3,31 +3,24 @@
  * its history reaches its quota and then refuses every write. PD does not compact it: compaction takes
  * the history of all users of that etcd.
  */
-import { status } from "@grpc/grpc-js";
 import type { Gauge, LogFields } from "../../../base/index.js";
 import { toBigInt } from "../../../pb/index.js";
 import { startTimer, type Timer } from "../../../timers/index.js";
 import { askHttp } from "../../../tls/index.js";
 import type { PdDeps } from "../deps.js";
 import { type EtcdLink, MAKE_ROOM } from "./etcd_link.js";
+import { isSilence } from "./etcd_members.js";
 
 const CHECK_MS = 10_000;
 const TIMEOUT_MS = 5000;
 /** Time between two warnings about a member, and between two looks at its quota. */
 const REPEAT_MS = 600_000;
-/** With etcd's default quota and an idle cluster, three weeks are left at this share. */
+/** With etcd's default quota and an idle cluster, ten days are left at this share. */
 const WARN_SHARE = 0.5;
 const DEFAULT_QUOTA_BYTES = 2 ** 31;
 const QUOTA_LINE = /^etcd_server_quota_backend_bytes (\S+)$/m;
 const SIZE_LINE = /^etcd_mvcc_db_total_size_in_bytes (\S+)$/m;
 const METRICS_BYTES_MAX = 2 ** 24;
-
-/** These say that a member is away, not that it refuses. */
-const SILENCES: readonly status[] = [
-  status.UNAVAILABLE,
-  status.DEADLINE_EXCEEDED,
-  status.CANCELLED,
-];
 
 function quotaIn(metrics: string): number {
   return Number(QUOTA_LINE.exec(metrics)?.[1]) || DEFAULT_QUOTA_BYTES;
@@ -77,7 +70,7 @@ export class EtcdSpace {
     }
     // It may come back with another quota.
     this.quotas.delete(endpoint);
-    if (SILENCES.some((code) => code === reply.error.status)) return;
+    if (isSilence(reply.error)) return;
     // Some releases answer Status only to root. Their metrics need no user.
     const metrics = (await this.metricsOf(endpoint)) ?? "";
     const size = Number(SIZE_LINE.exec(metrics)?.[1]);

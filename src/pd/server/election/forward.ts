@@ -13,8 +13,10 @@ import {
   type sendUnaryData,
   status,
 } from "@grpc/grpc-js";
-import { deserializer, type MethodInfo, serializer } from "../../../pb/index.js";
-import { addressOf, openChannel } from "../../../pd_client/index.js";
+import type { Result } from "../../../base/index.js";
+import { deserializer, type MethodInfo, methodInfo, serializer } from "../../../pb/index.js";
+import { addressOf, type CallFailure, callUnary, openChannel } from "../../../pd_client/index.js";
+import { startTimer } from "../../../timers/index.js";
 import { type ClientTls, openHttp } from "../../../tls/index.js";
 import { sendJson } from "../http/api.js";
 import type { Member } from "../member.js";
@@ -27,6 +29,18 @@ const FORWARDED = "pd-redirector";
 /** etcd's clients try again after this. */
 const NO_LEADER = { code: status.UNAVAILABLE, details: "etcdserver: leader changed" };
 const NO_LEADER_HTTP = "[PD:apiutil:ErrRedirect]no leader";
+const HEALTH = methodInfo("grpc.health.v1.Health", "Check");
+/** How often the leader is asked for a sign of life while requests wait for it. */
+const CHECK_MS = 500;
+/** A leader that resigns waits for its successor's health, and then for etcd. */
+const RESIGN_MS = 5000;
+
+export function askHealth(
+  channel: Client,
+  timeoutMs: number,
+): Promise<Result<unknown, CallFailure>> {
+  return callUnary(channel, HEALTH, { service: "pdpb.PD" }, timeoutMs);
+}
 
 export function addressOfMember({ clientUrls: [url = ""] }: Member): string {
   return addressOf(url) ?? url;
@@ -41,8 +55,13 @@ export class Forwarder {
   private leader: { readonly address: string; readonly channel: Client } | undefined;
   /** Each ends a request that waits for the leader. */
   private readonly running = new Set<() => void>();
+  private isChecking = false;
 
-  constructor(private readonly tls: ClientTls | undefined) {}
+  /** Requests end when the leader has been silent for `silenceMs`. */
+  constructor(
+    private readonly tls: ClientTls | undefined,
+    private readonly silenceMs: number,
+  ) {}
 
   /** Sets the leader. Requests to the one before end: a frozen process would hold them forever. */
   follow(leader: Member | undefined): void {
@@ -71,6 +90,7 @@ export class Forwarder {
     );
     const cancel = (): void => onward.cancel();
     this.running.add(cancel);
+    this.checkSoon();
     call.once("cancelled", cancel);
     onward.on("error", () => {});
     onward.on("status", ({ code, details }: StatusObject) => {
@@ -107,7 +127,11 @@ export class Forwarder {
       const onward = openHttp(leader.address, url, { method, headers }, tls);
       const cancel = (): void => void onward.destroy();
       // The answer to a resignation leaves when the leader is one no longer.
-      if (!url.startsWith("/pd/api/v1/leader/")) this.running.add(cancel);
+      if (url.startsWith("/pd/api/v1/leader/")) {
+        const timer = startTimer(cancel, RESIGN_MS + this.silenceMs);
+        response.once("close", () => timer.stop());
+      } else this.running.add(cancel);
+      this.checkSoon();
       response.once("close", () => {
         this.running.delete(cancel);
         cancel();
@@ -117,5 +141,23 @@ export class Forwarder {
       });
       request.pipe(onward);
     }
+  }
+
+  private checkSoon(): void {
+    if (this.isChecking || this.running.size === 0) return;
+    this.isChecking = true;
+    startTimer(() => void this.check(), CHECK_MS).unref();
+  }
+
+  /** etcd does not tell of a leader that only this PD cannot reach, and tells nothing while it elects. */
+  private async check(): Promise<void> {
+    const { leader } = this;
+    if (leader !== undefined && this.running.size > 0) {
+      const reply = await askHealth(leader.channel, this.silenceMs);
+      const isSilent = !reply.ok && reply.error.status === status.DEADLINE_EXCEEDED;
+      if (isSilent && this.leader === leader) this.follow(undefined);
+    }
+    this.isChecking = false;
+    this.checkSoon();
   }
 }

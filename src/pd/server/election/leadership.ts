@@ -12,12 +12,17 @@ import type { LeaderLease } from "./leader_lease.js";
 export class Leadership {
   /** Defined once the data is loaded. */
   term: Term | undefined;
+  /** For how long loading kept this process from renewing its lease. */
+  blockedMs = 0;
   /** Each ends a running call. */
   readonly calls = new Set<() => void>();
   private readonly collectors: (() => void)[] = [];
   private isOver = false;
 
-  constructor(readonly lease: LeaderLease) {}
+  constructor(readonly lease: LeaderLease) {
+    // Another PD may lead by then, and a call that waits for etcd would keep its client from that one.
+    lease.onLapse = () => this.endCalls();
+  }
 
   /** Serves until the lease is lost, and returns why. Rejects if the data cannot be loaded. */
   async run(options: PdOptions, deps: PdDeps, membership: Membership): Promise<string> {
@@ -30,12 +35,16 @@ export class Leadership {
         throw clusterLost(lease.link.options, expected, found);
       const metrics = this.ownMetrics(deps.metrics);
       const own = { ...deps, metrics, onFatal: (error: Error) => lease.lose(errorMessage(error)) };
-      this.term = await startTerm(kv, await ownClusterId(kv, deps), membership, options, own);
+      const clusterId = await ownClusterId(kv, deps);
+      const beganMs = deps.clock.monotonicMs();
+      const starting = startTerm(kv, clusterId, membership, options, own);
+      this.blockedMs = deps.clock.monotonicMs() - beganMs;
+      this.term = await starting;
       deps.logger.info("pd leads", { name: options.name });
       return await lease.lost;
     } finally {
       this.isOver = true;
-      for (const end of this.calls) end();
+      this.endCalls();
       await lease.leave();
       await this.term?.stop();
       this.collect();
@@ -45,6 +54,11 @@ export class Leadership {
   /** Copies the state of this term into the metrics. */
   collect(): void {
     for (const collect of this.collectors) collect();
+  }
+
+  private endCalls(): void {
+    for (const end of this.calls) end();
+    this.calls.clear();
   }
 
   /** The registry must not keep a past term alive, nor show its gauges beside the next leader's. */

@@ -48,7 +48,7 @@ export async function moveToEtcd(source: Kv, etcd: EtcdOptions, clock: Clock): P
   const link = new EtcdLink(etcd);
   let lease: LeaderLease | undefined;
   try {
-    // Later calls get only a part of a lease, in which a busy machine cannot connect. If etcd is out of
+    // Later calls get less time, in which a busy machine may not connect. If etcd is out of
     // reach, the next call says so.
     await link.txn({}, CONNECT_TIMEOUT_MS).catch(() => {});
     const election = new ElectionState(link, clock);

@@ -4,12 +4,13 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { KIB, MIB, TikvError } from "../../../../src/base/index.js";
+import { KIB, MIB, TikvError, utf8 } from "../../../../src/base/index.js";
 import { ElectionState } from "../../../../src/pd/server/election/election_state.js";
 import { EtcdKv } from "../../../../src/pd/server/election/etcd_kv.js";
 import { EtcdLink } from "../../../../src/pd/server/election/etcd_link.js";
 import { LeaderLease } from "../../../../src/pd/server/election/leader_lease.js";
 import type { KvChange } from "../../../../src/pd/storage/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { startTestPd } from "../../../support/pd/embedded.js";
 import { type EtcdProcess, spawnEtcd } from "../../../support/pd/etcd_process.js";
 import { hasProgram, requires } from "../../../support/requires.js";
@@ -20,8 +21,8 @@ const etcd = await startTestPd();
 const clock = new FakeClock();
 const leases: LeaderLease[] = [];
 
-const linkTo = (prefix: string, address: string) =>
-  new EtcdLink({ endpoints: [address], prefix, leaseMs: LEASE_MS, tls: undefined });
+const linkTo = (prefix: string, address: string, leaseMs = LEASE_MS) =>
+  new EtcdLink({ endpoints: [address], prefix, leaseMs, tls: undefined });
 
 /** Takes the lease from whoever has it. */
 async function seize(prefix: string, address = etcd.pd.address) {
@@ -190,6 +191,49 @@ test("a lease ends before others may take it; one that is given up waits for the
   assert.equal(free(), ["c"]);
   clock.advance(LEASE_MS);
   assert.equal(free(), ["a", "b", "c"]);
+});
+
+test("copies of what takes and renews the lease, or lists a member, change nothing", async () => {
+  const link = linkTo("/copies", etcd.pd.address, 100);
+  const txn = link.txn.bind(link);
+  const copies: Parameters<typeof txn>[0][] = [];
+  let isCut = false;
+  link.txn = async (request) => {
+    if (isCut) return new Promise(() => {});
+    clock.advance(1);
+    await txn(request, LEASE_MS);
+    copies.push(request);
+    return txn(request, LEASE_MS);
+  };
+  const election = new ElectionState(link, clock);
+  for (const url of ["old", "new"]) await election.set("a", [url]);
+  const lease = new LeaderLease(link, "a", clock);
+  leases.push(lease);
+  assert.ok(await lease.take(undefined));
+  await eventually("renewals", () => copies.length > 8);
+  isCut = true;
+  for (const copy of copies.filter(({ success }) => success?.[0]?.requestPut))
+    assert.not((await txn(copy, LEASE_MS)).succeeded);
+});
+
+test("a renewal that shows late is never dated too early, nor at all without the holder's time", async () => {
+  const { election, lease, link } = await seize("/dated");
+  lease.lose("the test writes the records");
+  /** Returns when the second record is free, from the sight of the first. It shows after 2 s. */
+  const freeAfterMs = async (...records: object[]): Promise<number> => {
+    for (const record of records) {
+      const seat = utf8(JSON.stringify({ state: "held", name: "a", leaseMs: 3000, ...record }));
+      await link.txn({ success: [link.set("/seat", seat)] });
+      clock.advance(2000);
+      await election.refresh();
+    }
+    let ms = 2000;
+    for (; !election.isFreeFor("b"); ms += 100) clock.advance(100);
+    return ms;
+  };
+  assert.is(await freeAfterMs({ id: "x", sent: "100" }, { id: "x", sent: "990" }), 4000);
+  assert.is(await freeAfterMs({ id: "y", sent: "100" }, { id: "z", sent: "990" }), 5000);
+  assert.is(await freeAfterMs({ id: "old" }, { id: "old" }), 5000);
 });
 
 test.run();

@@ -1,0 +1,150 @@
+/**
+ * Which member of etcd gets a transaction. A member may be frozen or cut off, and one that is well loses
+ * what it has passed on to a dead leader; neither says so. A short time-out would fail on a slow link. So a
+ * transaction that is late stays under way, all members are probed, and the first that answers gets a copy.
+ */
+import { setMaxListeners } from "node:events";
+import { status } from "@grpc/grpc-js";
+import { err, type Result } from "../../../base/index.js";
+import { type etcdserverpb, toBigInt } from "../../../pb/index.js";
+import type { CallFailure } from "../../../pd_client/index.js";
+import { sleep, startTimer, type Timer } from "../../../timers/index.js";
+
+type TxnReply = Result<etcdserverpb.TxnResponse, CallFailure>;
+
+/** The way to the members, and the time that passes on it. */
+export interface EtcdWire {
+  send(
+    member: number,
+    request: etcdserverpb.ITxnRequest,
+    timeoutMs: number,
+    signal: AbortSignal,
+  ): Promise<TxnReply>;
+  monotonicMs(): number;
+  startDeadline(callback: () => void, delayMs: number): Timer;
+}
+
+/** A transaction is late after twice the usual time, and no sooner than this. */
+const LATE_MIN_MS = 100;
+const RETRY_MS = 20;
+const ELECTS = /leader changed|no leader/;
+const SILENCES: readonly status[] = [
+  status.UNAVAILABLE,
+  status.DEADLINE_EXCEEDED,
+  status.CANCELLED,
+];
+
+/** Whether a failure says that a member is away, not that it refuses. */
+export function isSilence(failure: CallFailure): boolean {
+  return SILENCES.includes(failure.status);
+}
+
+function etcdIdOf({ header }: etcdserverpb.TxnResponse): bigint {
+  return toBigInt(header?.clusterId ?? 0);
+}
+
+interface Outcome {
+  readonly member: number;
+  readonly reply: TxnReply;
+}
+
+/** One transaction with its copies. */
+interface Errand {
+  readonly request: etcdserverpb.ITxnRequest;
+  readonly timeoutMs: number;
+  /** Fires when the outcome is known. */
+  readonly signal: AbortSignal;
+  readonly end: (outcome: Outcome) => void;
+}
+
+export class EtcdMembers {
+  private current = 0;
+  /** How long the last two answers took. The shorter counts, since one may have waited for an election. */
+  private tookMs: readonly [number, number] = [0, 0];
+  /** Whether the etcd with this id may get copies: a member that lost its data may have founded another. */
+  private isRightEtcd = (_id: bigint): boolean => true;
+
+  /** `probe` is a small read that needs a majority. */
+  constructor(
+    private readonly count: number,
+    private readonly probe: etcdserverpb.ITxnRequest,
+    private readonly wire: EtcdWire,
+  ) {}
+
+  /** Returns the first answer. etcd may get `request` several times, also after that answer. */
+  ask(request: etcdserverpb.ITxnRequest, timeoutMs: number): Promise<Outcome> {
+    return new Promise((resolve, reject) => {
+      const over = new AbortController();
+      const { signal } = over;
+      setMaxListeners(0, signal);
+      const end = (outcome: Outcome): void => {
+        if (signal.aborted) return;
+        deadline.stop();
+        // A reason spares the stack trace of the default one.
+        over.abort(outcome);
+        this.learn(outcome);
+        resolve(outcome);
+      };
+      const deadline = this.wire.startDeadline(() => {
+        const message = `no answer within ${Math.round(timeoutMs)} ms`;
+        end({ member: this.current, reply: err({ status: status.DEADLINE_EXCEEDED, message }) });
+      }, timeoutMs);
+      this.pursue({ request, timeoutMs, signal, end }).catch(reject);
+    });
+  }
+
+  /** Turns away from the etcd that has answered last. */
+  moveOn(): void {
+    const isLeft = this.isRightEtcd;
+    this.isRightEtcd = (id) => !isLeft(id);
+    this.current = (this.current + 1) % this.count;
+  }
+
+  private learn({ member, reply }: Outcome): void {
+    if (reply.ok) {
+      const answering = etcdIdOf(reply.value);
+      this.isRightEtcd = (id) => id === answering;
+    } else if (member === this.current) this.current = (member + 1) % this.count;
+  }
+
+  /** The wait doubles with each copy, because the transaction may only be large, or etcd busy. */
+  private async pursue(errand: Errand): Promise<void> {
+    const { end, signal } = errand;
+    for (let lateMs = Math.max(LATE_MIN_MS, 2 * Math.min(...this.tookMs)); ; lateMs *= 2) {
+      const attempt = this.attempt(this.current, errand);
+      await new Promise<void>((resolve, reject) => {
+        const timer = startTimer(resolve, lateMs);
+        attempt.finally(() => timer.stop()).then(() => resolve(), reject);
+      });
+      if (signal.aborted) return;
+      const member = await this.firstToAnswer(errand);
+      if (signal.aborted) return;
+      if (member === undefined) return end(await attempt);
+      this.current = member;
+    }
+  }
+
+  private async attempt(member: number, errand: Errand): Promise<Outcome> {
+    const sentMs = this.wire.monotonicMs();
+    const reply = await this.wire.send(member, errand.request, errand.timeoutMs, errand.signal);
+    if (reply.ok) this.tookMs = [this.tookMs[1], this.wire.monotonicMs() - sentMs];
+    if (reply.ok || !isSilence(reply.error)) errand.end({ member, reply });
+    else if (!errand.signal.aborted) await sleep(RETRY_MS);
+    return { member, reply };
+  }
+
+  /** Returns undefined once all have failed. A member keeps a probe while it waits for a leader. */
+  private firstToAnswer({ signal, timeoutMs }: Errand): Promise<number | undefined> {
+    return new Promise((resolve, reject) => {
+      const probes = Array.from({ length: this.count }, async (_, member) => {
+        while (!signal.aborted) {
+          const reply = await this.wire.send(member, this.probe, timeoutMs, signal);
+          if (reply.ok && this.isRightEtcd(etcdIdOf(reply.value))) resolve(member);
+          if (reply.ok || !ELECTS.test(reply.error.message)) return;
+          await sleep(RETRY_MS);
+        }
+      });
+      Promise.all(probes).then(() => resolve(undefined), reject);
+    });
+  }
+}

@@ -1,0 +1,88 @@
+/** How long no PD serves after a fault, and which faults cause no election. Time is virtual. */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { Hosts } from "./hosts.js";
+
+/** The fault meets each part of the rounds of renewals and polls. */
+function atAnyMoment(title: string, work: (hosts: Hosts) => Promise<void>): void {
+  test(title, async () => {
+    for (const phaseMs of [0, 75, 150, 225]) await Hosts.with(phaseMs, work);
+  });
+}
+
+atAnyMoment(
+  "the host of both leaders freezes: a PD leads soon after etcd has elected",
+  async (hosts) => {
+    hosts.machines[0]?.pause(3_000_000);
+    hosts.loseEtcdLeader(1700);
+    await hosts.run(2000);
+    assert.is(hosts.terms, 2);
+    assert.equal([await hosts.run(3000), hosts.terms], [0, 2], "the first does not lead again");
+  },
+);
+
+atAnyMoment(
+  "a renewal that etcd commits after its election does not begin the lease anew",
+  async (hosts) => {
+    hosts.deafPd = 0;
+    hosts.loseEtcdLeader(1700, true);
+    await hosts.run(2100);
+    assert.is(hosts.terms, 2);
+  },
+);
+
+atAnyMoment("a leader that hears nothing stops renewing, and ends its calls", async (hosts) => {
+  let ended = 0;
+  hosts.pds[0]?.leadership?.calls.add(() => ended++);
+  hosts.deafPd = 0;
+  await hosts.run(2100);
+  assert.equal([hosts.terms, ended], [2, 1]);
+});
+
+atAnyMoment(
+  "the leader outlasts an election of etcd that is longer than its lease",
+  async (hosts) => {
+    hosts.loseEtcdLeader(2000);
+    await hosts.run(1990);
+    hosts.machines[0]?.pause(100_000);
+    await hosts.run(160);
+    assert.equal([hosts.leader, await hosts.run(2000), hosts.terms], [0, 0, 1]);
+  },
+);
+
+atAnyMoment("a silent follower of etcd interrupts nothing", async (hosts) => {
+  hosts.silentMember = 0;
+  assert.equal([await hosts.run(3000), hosts.terms], [0, 1]);
+});
+
+atAnyMoment(
+  "a leader that stops hands over, although its member of etcd is gone",
+  async (hosts) => {
+    hosts.silentMember = 0;
+    hosts.machines[0]?.afterUs(0, () => void hosts.pds[0]?.stop());
+    await hosts.run(400);
+    assert.is(hosts.terms, 2);
+  },
+);
+
+test("two slow links on the way through etcd, and pauses of 500 ms, cause no election", () =>
+  Hosts.with(0, async (hosts) => {
+    hosts.delayMs = 400;
+    await hosts.run(3000);
+    assert.is(await hosts.run(10_000), 0);
+    for (let round = 0; round < 30; round++) {
+      hosts.machines[round % 3]?.pause(500_000);
+      await hosts.run(770);
+    }
+    assert.equal([hosts.leader, hosts.terms], [0, 1]);
+  }));
+
+test("a PD comes to lead although loading outlasts the lease", () =>
+  Hosts.with(0, async (hosts) => {
+    hosts.loadMs = 2500;
+    hosts.machines[0]?.crash();
+    await hosts.run(12_000);
+    assert.is(await hosts.run(3000), 0);
+  }));
+
+test.run();
