@@ -4,6 +4,7 @@
  * client that does not read, so no stream buffers without bound.
  */
 import { type ServerDuplexStream, type ServiceError, status } from "@grpc/grpc-js";
+import { setImmediate } from "../../../timers/index.js";
 import type { PdMetrics } from "../metrics.js";
 
 export interface StreamMetrics {
@@ -15,6 +16,8 @@ export interface StreamMetrics {
  * not stop PD from reading heartbeats.
  */
 const PUSHED_MAX = 1024;
+/** A new leader gets the heartbeats of all regions at once. Timestamps and its lease cannot wait for them. */
+const REQUESTS_PER_TURN = 32;
 
 /** The sending side of a stream, for its handler. */
 export interface Out<Res> {
@@ -53,6 +56,8 @@ export function serveStream<Req, Res>(
   onEnd: (out: Out<Res>) => void = () => {},
 ): void {
   let ended = false;
+  let requests = 0;
+  let isFull = false;
   const count = (code: status): void => {
     ended = true;
     onEnd(out);
@@ -60,7 +65,9 @@ export function serveStream<Req, Res>(
   };
   const out: Out<Res> = {
     send: (response) => {
-      if (!ended && !call.write(response)) call.pause();
+      if (ended || call.write(response)) return;
+      isFull = true;
+      call.pause();
     },
     push: (response) => {
       if (ended || call.writableLength >= PUSHED_MAX) return false;
@@ -73,9 +80,17 @@ export function serveStream<Req, Res>(
       call.emit("error", error);
     },
   };
-  call.on("drain", () => call.resume());
+  call.on("drain", () => {
+    isFull = false;
+    call.resume();
+  });
   call.on("data", (request: Req) => {
     if (!ended) onRequest(request, out);
+    if (++requests % REQUESTS_PER_TURN !== 0) return;
+    call.pause();
+    setImmediate(() => {
+      if (!isFull) call.resume();
+    });
   });
   call.on("end", () => {
     if (ended) return;
