@@ -28,8 +28,8 @@ export function canLead(
 
 /**
  * Returns the best store to lead. It prefers, in this order: a store that is not being removed, one that
- * the placement rules want to lead, the present leader, a peer that votes already, one that does not
- * lag, the store with fewest leaders. Undefined if none can lead.
+ * the placement rules want to lead, the present leader, one that has not just failed, a peer that votes
+ * already, one that does not lag, the store with fewest leaders. Undefined if none can lead.
  */
 export function pickLeader(
   context: FilterContext,
@@ -44,6 +44,7 @@ export function pickLeader(
       store === undefined || isRemoving(store.meta) ? 1 : 0,
       store === undefined ? 2 : leaderRank(context, region, store),
       region.leader?.storeId === storeId ? 0 : 1,
+      context.probation.has(storeId) ? 1 : 0,
       promoted.some((peer) => peer.storeId === storeId) ? 1 : 0,
       region.pendingPeers.some((peer) => peer.storeId === storeId) ? 1 : 0,
       basic.storeLoad(storeId).leaderCount,

@@ -11,6 +11,7 @@ import { ScheduleMetrics } from "./metrics.js";
 import { OperatorController } from "./operator_controller.js";
 import type { OrderSink } from "./order.js";
 import { Patrol } from "./patrol.js";
+import type { Probation } from "./probation.js";
 import { SchedulerController } from "./scheduler_controller.js";
 import { RegionScatterer } from "./schedulers/scatter.js";
 import type { ScheduleContext } from "./schedulers/scheduler.js";
@@ -67,6 +68,22 @@ export class Coordinator {
     }
     this.operators.dispatch(region);
     if (changed) this.patrol.suspect(region.meta.id);
+  }
+
+  get probation(): Probation {
+    return this.context.probation;
+  }
+
+  /** Looks for a change of leader that PD has not ordered; call it before `heartbeat`. */
+  compareLeaders(before: RegionInfo, region: RegionInfo): void {
+    const [from, to] = [before.leader?.storeId, region.leader?.storeId];
+    // Without a term, the leader was only expected after a split.
+    if (from === undefined || from === to || before.stats.term === 0n) return;
+    const operator = this.operators.get(region.meta.id);
+    const isOrdered = operator?.steps.some(
+      (step) => step.kind === "transfer_leader" && step.to === to,
+    );
+    if (isOrdered !== true) this.probation.noteLoss(from);
   }
 
   /** Checks a region at the next tick, without waiting for the patrol to reach it. */

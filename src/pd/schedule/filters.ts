@@ -14,6 +14,7 @@ import {
 import type { ScheduleCluster } from "./cluster.js";
 import type { ScheduleConfig } from "./config.js";
 import type { LeaderStops } from "./leader_stops.js";
+import type { Probation } from "./probation.js";
 import type { RecentSplits } from "./recent_splits.js";
 import type { StoreLimits } from "./store_limit.js";
 
@@ -37,6 +38,7 @@ export type Refusal =
 export interface FilterContext {
   readonly cluster: ScheduleCluster;
   readonly limits: StoreLimits;
+  readonly probation: Probation;
   readonly splits: RecentSplits;
   readonly stops: LeaderStops;
 }
@@ -62,6 +64,11 @@ export function leaderTarget(context: FilterContext, store: StoreInfo): Refusal 
   if (isRemoving(store.meta)) return "offline";
   if (context.stops.isEmptied(store.meta.id)) return "pause-leader-transfer";
   return store.stats?.isBusy ? "busy" : undefined;
+}
+
+/** Returns whether a store is to get leaders that could as well stay where they are. */
+export function welcomesLeaders(context: FilterContext, store: StoreInfo): boolean {
+  return leaderTarget(context, store) === undefined && !context.probation.has(store.meta.id);
 }
 
 function hasSnapshots({ cluster }: FilterContext, { stats }: StoreInfo): boolean {

@@ -15,6 +15,7 @@ import type { ScheduleMetrics } from "./metrics.js";
 import type { Operator, OperatorKind, OperatorStatus } from "./operator.js";
 import { OperatorRecords } from "./operator_records.js";
 import { type OrderSink, orderFor } from "./order.js";
+import { Probation } from "./probation.js";
 import { RecentSplits } from "./recent_splits.js";
 import { type OpStep, stepOrder, stepProblem } from "./steps.js";
 import { StoreLimits } from "./store_limit.js";
@@ -54,6 +55,7 @@ export class OperatorController {
     this.context = {
       cluster,
       limits: this.limits,
+      probation: new Probation(cluster),
       splits: new RecentSplits(),
       stops: new LeaderStops(),
     };
@@ -215,7 +217,7 @@ export class OperatorController {
       this.bury(operator);
       return;
     }
-    const unsafe = stepProblem(step, this.cluster, region);
+    const unsafe = stepProblem(step, this.cluster, region) ?? this.failedTarget(operator, step);
     if (unsafe !== undefined) {
       this.end(operator, "cancelled", `stale: ${unsafe}`);
       return;
@@ -232,6 +234,14 @@ export class OperatorController {
     if (body === undefined || region.leader === undefined) return;
     this.metrics.step(step.kind);
     this.send(orderFor(region, region.leader, body));
+  }
+
+  /** An order of balancing that is repeated would reach a store just when it is back. */
+  private failedTarget({ isUrgent, kind, steps }: Operator, step: OpStep): string | undefined {
+    const isBalancing =
+      !isUrgent && steps.length === 1 && (kind === "leader" || kind === "hot-region");
+    const hasFailed = step.kind === "transfer_leader" && this.context.probation.has(step.to);
+    return isBalancing && hasFailed ? `target store ${step.to} has just failed` : undefined;
   }
 
   private end(operator: Operator, status: Final, reason: string): void {

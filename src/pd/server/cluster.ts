@@ -437,6 +437,8 @@ export class RaftCluster {
       if (next.kind === "cloned") this.deps.logger.error(next.message, { store_id: id });
       return next;
     }
+    if (known?.stats !== undefined && isDisconnected(known, monotonicMs))
+      this.coordinator.probation.begin(id);
     this.basic.putStore(next);
     const savedMs = this.storeSavedMs.get(id);
     if (savedMs !== undefined && monotonicMs - savedMs < STORE_PERSIST_INTERVAL_MS)
@@ -460,8 +462,10 @@ export class RaftCluster {
   /** Handles the heartbeat of a region; its changes are saved in the background. */
   regionHeartbeat(region: RegionInfo): RegionOutcome {
     this.marks.seeRegion(region.meta);
+    const before = this.basic.getRegion(region.meta.id);
     const outcome = this.basic.putRegion(region);
     if (outcome.kind !== "ok") return outcome;
+    if (before !== undefined) this.coordinator.compareLeaders(before, region);
     this.coordinator.heartbeat(region, outcome.changed, outcome.isSplit);
     const changes: KvChange[] = outcome.evicted.map((old) => regionRemoval(this.id, old.meta.id));
     if (outcome.save) changes.push(regionChange(this.id, region.meta));
@@ -537,6 +541,9 @@ export class RaftCluster {
     assert(wrong === undefined, "a store registers in the same step in which it was checked");
     assert(known === this.basic.getStore(store.id), "a registration builds on the newest record");
     this.marks.seeStore(store.id);
+    const hasRun = known !== undefined && known.meta.lastHeartbeat !== 0n;
+    if (hasRun && known.meta.startTimestamp !== store.startTimestamp)
+      this.coordinator.probation.begin(store.id);
     const next = registeredStore(store, known, this.deps.clock.monotonicMs());
     this.basic.putStore(next);
     await this.save([storeChange(this.id, next.meta)]);

@@ -210,6 +210,9 @@ export async function startTerm(
   };
   cluster.marks.cover(markedState(parts));
   await messenger.askAll();
+  // These may have failed together with the last PD, which alone knew what they led.
+  for (const id of cluster.marks.rollCall.silentStores)
+    if (cluster.marks.isReporter(id)) cluster.coordinator.probation.begin(id);
   await ids.reserve();
   await tso.start();
   messenger.tell();

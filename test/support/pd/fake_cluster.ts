@@ -144,6 +144,12 @@ export class PdFakeCluster {
     this.reportAll();
   }
 
+  elect(region: FakeRegion, storeId: number): void {
+    region.leader = storeId;
+    region.term++;
+    this.report(region);
+  }
+
   kill(storeId: number): void {
     (this.stores.get(storeId) as FakeStore).deadSinceMs = this.nowMs;
   }
@@ -258,9 +264,7 @@ export class PdFakeCluster {
         !region.isPending(peer, this.nowMs),
     );
     if (electable.length === 0) return;
-    region.leader = this.prng.pick(electable).storeId;
-    region.term++;
-    this.report(region);
+    this.elect(region, this.prng.pick(electable).storeId);
   }
 
   private reportAll(): void {

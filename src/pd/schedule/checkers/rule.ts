@@ -25,7 +25,7 @@ import {
   removePeerOperator,
   transferLeaderOperator,
 } from "../create_operator.js";
-import { leaderTarget } from "../filters.js";
+import { welcomesLeaders } from "../filters.js";
 import type { Operator } from "../operator.js";
 import { leaderRank, placeOfRule } from "../place.js";
 import { fitRegion, isSatisfied, type RegionFit, type RuleFit } from "../placement.js";
@@ -216,7 +216,7 @@ function mayLead(check: Check, peer: PeerInfo): boolean {
   const { context, region } = check;
   const store = context.cluster.basic.getStore(peer.storeId);
   if (store === undefined || isLearner(peer) || !isWell(check, peer)) return false;
-  return leaderTarget(context, store) === undefined && leaderRank(context, region, store) === 0;
+  return welcomesLeaders(context, store) && leaderRank(context, region, store) === 0;
 }
 
 function improve(check: Check, ruleFit: RuleFit): Operator | undefined {

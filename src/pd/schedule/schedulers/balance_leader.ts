@@ -12,7 +12,7 @@
 import type { JsonObject } from "../../../base/index.js";
 import { leaderScore, type RegionInfo } from "../../core/index.js";
 import { transferLeaderOperator } from "../create_operator.js";
-import { leaderSource, leaderTarget } from "../filters.js";
+import { leaderSource, welcomesLeaders } from "../filters.js";
 import type { Influence } from "../influence.js";
 import type { Operator } from "../operator.js";
 import { leaderChain } from "./leader_chain.js";
@@ -46,7 +46,7 @@ function startRound(context: ScheduleContext, influence: Influence): LeaderRound
   const load = (storeId: number, delta = 0): number =>
     leaderScore(score(storeId), delta, basic.storeWeight(storeId).leader);
   const sources = stores.filter((store) => leaderSource(context, store) === undefined);
-  const usable = stores.filter((store) => leaderTarget(context, store) === undefined);
+  const usable = stores.filter((store) => welcomesLeaders(context, store));
   const targets = new Map(usable.map((store) => [store.meta.id, store]));
   const total = sources.reduce((sum, { meta }) => sum + score(meta.id), 0);
   const mean = total / Math.max(1, targets.size);

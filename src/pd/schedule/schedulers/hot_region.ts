@@ -149,7 +149,10 @@ export class BalanceHotRegion implements Scheduler {
       const source = basic.getStore(from) as StoreInfo;
       if (regionSource(context, source) !== undefined || !isReplicated(context, region))
         return undefined;
-      const fit = targets.filter((store) => fitsPlace(context, region, source, store));
+      const leads = region.leader?.storeId === from;
+      const fit = targets
+        .filter(({ meta }) => !leads || !context.probation.has(meta.id))
+        .filter((store) => fitsPlace(context, region, source, store));
       const [to] = this.better(
         loads,
         from,
@@ -157,7 +160,6 @@ export class BalanceHotRegion implements Scheduler {
         share,
       );
       if (to === undefined) return undefined;
-      const leads = region.leader?.storeId === from;
       const info = { desc: `move-hot-${flow}-${as}`, kind: "hot-region" } as const;
       const led = leads ? { ...info, leader: to } : info;
       return movePeerOperator(context, region, from, to, led);

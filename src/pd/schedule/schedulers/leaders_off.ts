@@ -12,7 +12,7 @@ import { SAMPLE_REGIONS, type ScheduleContext } from "./scheduler.js";
  * Returns the stores that can lead the region instead, fewest leaders first: a peer that lags or is
  * silent would not take over.
  */
-export function healthyFollowers(context: ScheduleContext, region: RegionInfo): Id[] {
+function ableFollowers(context: ScheduleContext, region: RegionInfo): Id[] {
   const { basic } = context.cluster;
   const leaders = (storeId: Id): number => basic.storeLoad(storeId).leaderCount;
   return region.meta.peers
@@ -29,6 +29,11 @@ export function healthyFollowers(context: ScheduleContext, region: RegionInfo): 
     .filter(({ rank }) => rank < 2)
     .sort((a, b) => a.rank - b.rank || leaders(a.id) - leaders(b.id) || (a.id < b.id ? -1 : 1))
     .map(({ id }) => id);
+}
+
+/** Returns those of `ableFollowers` that have not just failed. */
+export function healthyFollowers(context: ScheduleContext, region: RegionInfo): Id[] {
+  return ableFollowers(context, region).filter((id) => !context.probation.has(id));
 }
 
 /** Returns whether the leader may move now: operators that are not urgent give way. */
@@ -61,7 +66,8 @@ export function leadersOff(
   for (const region of cluster.basic.sampleRegions(storeId, "leader", cluster.prng, count)) {
     if (made.length >= batch) break;
     if (!isFree(context, region)) continue;
-    const followers = healthyFollowers(context, region);
+    // In a rolling restart all other stores may be on probation, and the leader must go all the same.
+    const followers = [...healthyFollowers(context, region), ...ableFollowers(context, region)];
     const missed = missedTarget(context, region);
     const to = followers.find((id) => id !== missed) ?? followers[0];
     if (to === undefined) {

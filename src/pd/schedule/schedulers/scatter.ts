@@ -154,5 +154,8 @@ function chooseLeader(
     if (store === undefined || leaderTarget(context, store) !== undefined) return false;
     return leaderRank(context, region, store) === 0;
   });
-  return fit.sort((a, b) => led(a) - led(b) || (a === now ? -1 : b === now ? 1 : 0))[0];
+  const steady = fit.filter((storeId) => !context.probation.has(storeId));
+  return (steady.length > 0 ? steady : fit).sort(
+    (a, b) => led(a) - led(b) || (a === now ? -1 : b === now ? 1 : 0),
+  )[0];
 }
