@@ -3,9 +3,10 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { PdFakeCluster } from "../../../support/pd/fake_cluster.js";
 import { scheduleStore } from "../../../support/pd/stores.js";
+import { seedOf } from "../../../support/seeds.js";
 
 async function balanced() {
-  const cluster = new PdFakeCluster({ seed: 1n, lossPercent: 0 });
+  const cluster = new PdFakeCluster({ seed: BigInt(seedOf(1)), lossPercent: 0 });
   const [a, b, c] = [await cluster.bootstrap(), await cluster.join(), await cluster.join()];
   await cluster.until(120_000, "replicas", () => cluster.isReplicated(3));
   await cluster.splitInto(24);
