@@ -225,6 +225,15 @@ export class Store implements RegionRouter {
     pd.recovery.onRunning(() => worker.join());
   }
 
+  get isLeaving(): boolean {
+    return this.peers.isLeaving;
+  }
+
+  /** From here on, the replicas tell their leaders that they cannot take over. */
+  leave(): void {
+    this.peers.isLeaving = true;
+  }
+
   /**
    * Stops reporting to PD, then shuts the peers down. The last report waits for a write, unless
    * `writeFailed` resolves.

@@ -318,7 +318,8 @@ function checkTransfer(peer: Peer, ctx: PeerContext, to: number): string | undef
   const { progress, config, lastIndex, pendingConfIndex } = peer.rawNode.status();
   const target = progress.find(({ id }) => id === to);
   if (target === undefined || !config.voters.includes(to)) return `peer ${to} is not a voter`;
-  if (progress.some(({ state }) => state === ProgressState.Snapshot)) {
+  // The stop of this store would break the snapshot off anyway.
+  if (!ctx.peers.isLeaving && progress.some(({ state }) => state === ProgressState.Snapshot)) {
     return "a peer is receiving a snapshot";
   }
   if (peer.pendingPeers().some(({ id }) => id === to)) {

@@ -44,6 +44,8 @@ export interface StorageHooks {
 export interface PeerTable {
   /** Whether the store is stopping and refuses commands. */
   readonly isStopped: boolean;
+  /** Whether the store is about to stop, and wants no leaders. */
+  readonly isLeaving: boolean;
   get(regionId: number): Peer | undefined;
   all(): Iterable<Peer>;
   onViewChanged(peer: Peer): void;

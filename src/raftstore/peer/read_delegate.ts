@@ -57,6 +57,8 @@ export interface RegionRouter {
    * its lease. It begins at random, so it does not repeat after a restart.
    */
   readonly viewStamp: bigint;
+  /** Whether the store is about to stop. */
+  readonly isLeaving?: boolean;
   /** What the other members understand. Absent where there are none. */
   readonly capabilities?: Pick<StoreCapabilities, "allows" | "acquire" | "isInUse">;
   /**

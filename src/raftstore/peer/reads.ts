@@ -28,7 +28,7 @@ export function askReads(peer: Peer, ctx: PeerContext): void {
   for (const command of peer.reads.arrived.splice(0)) {
     const problem = checkRead(peer, ctx, command, asked.length);
     if (problem !== undefined) command.done(err(problem));
-    else if (peer.canReadLocally()) {
+    else if (peer.canReadLocally() && command.skipsLease !== true) {
       ctx.metrics.proposals.local_read++;
       command.done(ok({ readIndex: peer.applied, verdict: checkOf(peer, ctx, command) }));
     } else if (command.check === undefined) asked.push(command);

@@ -41,6 +41,7 @@ export class StorePeers implements PeerTable {
   private readonly awaited = new Set<number>();
   private onServing: (() => void) | undefined;
   private stopped = false;
+  isLeaving = false;
 
   constructor(
     router: Pick<RaftRouter, "mailboxes" | "notify">,

@@ -47,6 +47,8 @@ export interface WriteCommand {
 export interface ReadCommand {
   readonly header: RequestHeader;
   readonly replicaRead: boolean;
+  /** Makes a leader ask its followers although it has a lease. */
+  readonly skipsLease?: boolean;
   /** A question that the leader answers with its verdict; see RegionRouter.judgeReads. */
   readonly check?: Uint8Array;
   readonly done: Done<ReadConfirmed>;

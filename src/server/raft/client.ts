@@ -52,6 +52,7 @@ const BEAT_RECONNECT_MS = 100;
 const NO_EVENTS: ConnDeps["events"] = { onUnreachable() {}, onStoreUnreachable() {} };
 
 export class RaftClient implements RaftClientHandle {
+  readonly resolver: StoreResolver;
   private readonly limits: FrameLimits;
   private readonly connDeps: ConnDeps;
   private readonly snapshots: SnapSender;
@@ -77,6 +78,7 @@ export class RaftClient implements RaftClientHandle {
       bytesMax: frameMaxBytes(options),
     };
     const resolver = new StoreResolver(deps.pd, deps.counters);
+    this.resolver = resolver;
     this.connDeps = { ...deps, resolver };
     this.snapshots = new SnapSender(options, { ...deps, resolver });
   }

@@ -13,14 +13,12 @@ import {
   type SnapshotManager,
   type Transport,
 } from "../../raftstore/index.js";
-import type { CheckLeaderPort } from "../../storage/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import { CheckLeaderClient } from "../check_leader.js";
 import { grpcChannels, type OpenRaftChannel, type RaftSource } from "./channel.js";
 import { RaftClient } from "./client.js";
 import { newRaftCounters, type RaftCounters, registerRaftMetrics } from "./metrics.js";
 import type { RaftTransportOptions } from "./options.js";
-import { StoreResolver } from "./resolve.js";
 import { type RaftCall, RaftServer, type Respond } from "./server.js";
 import { SnapReceiver } from "./snap_receiver.js";
 
@@ -53,7 +51,7 @@ export interface RaftTransport {
   readonly transport: Transport;
   readonly service: RaftService;
   /** Tells other stores up to which timestamp they may answer stale reads. */
-  readonly checkLeader: CheckLeaderPort;
+  readonly checkLeader: CheckLeaderClient;
   readonly counters: Readonly<RaftCounters>;
   /** Ends all streams at once, in both directions. Idempotent. */
   close(): void;
@@ -97,11 +95,8 @@ export function startRaftTransport(
   });
   const server = new RaftServer(own, { ...shared, defer });
   const receiver = new SnapReceiver(own, options, shared);
-  const checkLeader = new CheckLeaderClient({
-    resolver: new StoreResolver(pd, counters),
-    logger,
-    tls,
-  });
+  // With the addresses that Raft knows, a handover needs no PD.
+  const checkLeader = new CheckLeaderClient({ resolver: client.resolver, logger, tls });
   const stop = (): void => {
     server.stop();
     receiver.stop();
