@@ -29,6 +29,9 @@ export interface FeedAdvanceDeps {
   readonly metrics: FeedMetrics;
 }
 
+/** Longest pause of a watch that waits for PD, which may be electing its leader. */
+const PD_RETRY_MS = 100;
+
 /** Timestamps that were safe to promise when they were read, for the two kinds of keys. */
 interface Limits {
   readonly txn: bigint;
@@ -150,7 +153,9 @@ export class FeedAdvance {
       !needs.txn || resolver.renew(),
       !needs.raw || causalTs.refresh(),
     ]);
-    if (renewed.includes(false)) metrics.advanceFailures.tso++;
+    if (!renewed.includes(false)) return;
+    metrics.advanceFailures.tso++;
+    this.retryMs = Math.min(this.retryMs, PD_RETRY_MS);
   }
 
   private limits(): Limits {
@@ -172,9 +177,13 @@ export class FeedAdvance {
       !(isPeriodic || subscription.resolution.lags(group.wantedTs))
     )
       return;
-    if (region.peer.canReadLocally()) this.resolve(group, subscription, isPeriodic, limits);
-    else if (this.deps.resolver.needsConfirming(region.peer))
-      addDue(this.unconfirmed, feed, isPeriodic);
+    if (region.peer.canReadLocally()) {
+      this.resolve(group, subscription, isPeriodic, limits);
+      return;
+    }
+    const { resolver } = this.deps;
+    if (subscription.resolution.lags(group.wantedTs)) resolver.hurry(region.peer);
+    if (resolver.needsConfirming(region.peer)) addDue(this.unconfirmed, feed, isPeriodic);
     else this.postpone(feed);
   }
 
@@ -222,10 +231,9 @@ export class FeedAdvance {
     limits: Limits,
   ): void {
     const ts = request.isRaw ? limits.raw : this.deps.resolver.belowMemoryLocks(keys, limits.txn);
-    if (ts === 0n) return;
     // A client that does not read gets one at a time, so that they do not pile up.
     const isWanted = resolution.lags(group.wantedTs) || (isPeriodic && !resolution.isQueued);
-    if (isWanted) resolution.resolve(ts, isPeriodic);
+    if (isWanted && ts !== 0n) resolution.resolve(ts, isPeriodic);
     if (resolution.lags(group.wantedTs)) this.retry(group);
   }
 

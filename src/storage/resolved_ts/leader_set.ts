@@ -4,18 +4,57 @@
  *
  * - Here: the store's view stamp is the same, so no peer has lost its term or begun to hand keys over.
  * - Leaders that had a lease: the shortest of those leases still holds.
- * - Leaders that hibernated: the stores of their followers still have the view stamps that they had before
+ * - Leaders that hibernated: enough stores of their followers still have the view stamps that they had before
  *   they confirmed them. So they would give the same answers again.
  */
 import type { ReadDelegate } from "../../raftstore/index.js";
+import type { Region } from "../../region/index.js";
+import { type CheckLeaderPort, type LeaderInfo, LeaderInfos, NO_PROMISE } from "./leaders.js";
+import { hasMajority, otherVoters, untilEnough } from "./quorums.js";
 import type { TsResolver } from "./resolver.js";
+
+/** The store of some followers. It has one question at a time, so none pile up while it is silent. */
+class Witness {
+  /** Its stamp before it confirmed all leaders. A store of an older version has none. */
+  private stamp: bigint | undefined;
+  private last: Promise<unknown> = Promise.resolve();
+  private next: Promise<boolean> | undefined;
+
+  constructor(
+    readonly storeId: number,
+    private readonly leaders: readonly LeaderInfo[],
+    private readonly port: CheckLeaderPort,
+  ) {}
+
+  /** Resolves with whether it has followed all of the leaders at a moment after this call. */
+  follows(): Promise<boolean> {
+    this.next ??= this.last.then(() => {
+      this.next = undefined;
+      return this.ask();
+    });
+    this.last = this.next;
+    return this.next;
+  }
+
+  private async ask(): Promise<boolean> {
+    const { leaders, port, storeId } = this;
+    const stamp = await port.viewStampOf(storeId);
+    if (stamp !== undefined && stamp === this.stamp) return true;
+    const following = new Set(await port.ask(storeId, leaders));
+    const followsAll = leaders.every(({ regionId }) => following.has(regionId));
+    this.stamp = followsAll ? stamp : undefined;
+    return followsAll;
+  }
+}
 
 interface Proof {
   readonly ownStamp: bigint;
   readonly leasedUntilMs: number;
-  /** The leaders that followers have confirmed, and the stamps of those by store. */
-  readonly confirmed: readonly ReadDelegate[];
-  readonly stamps: ReadonlyMap<number, bigint | undefined>;
+  /** The leaders that followers must confirm, each with the region that it had in its sleep. */
+  readonly sleepers: readonly { readonly peer: ReadDelegate; readonly region: Region }[];
+  /** The stores of their other voters; each combination once. */
+  readonly quorums: readonly (readonly number[])[];
+  readonly witnesses: readonly Witness[];
 }
 
 export class LeaderSet {
@@ -35,52 +74,49 @@ export class LeaderSet {
     const { proof } = this;
     if (proof?.ownStamp !== viewStamp() || clock.monotonicMs() >= proof.leasedUntilMs)
       return this.prove();
-    if (proof.stamps.size === 0) return true;
+    if (proof.witnesses.length === 0) return true;
     // Leases save the round trip.
-    if (proof.confirmed.every((peer) => !peer.isHibernating && peer.canReadLocally()))
+    if (proof.sleepers.every(({ peer }) => !peer.isHibernating && peer.canReadLocally()))
       return this.prove();
-    return this.stampsOf(proof.stamps.keys()).then((stamps) => {
-      const isSame = [...stamps].every(([id, stamp]) => stamp === proof.stamps.get(id));
-      return isSame || this.prove();
-    });
+    return this.confirm(proof);
   }
 
   private prove(): boolean | Promise<boolean> {
+    const { port, viewStamp } = this.resolver.deps;
     this.proof = undefined;
-    const ownStamp = this.resolver.deps.viewStamp();
     let leasedUntilMs = Number.POSITIVE_INFINITY;
-    const confirmed: ReadDelegate[] = [];
-    const stores = new Set<number>();
+    const sleepers: Proof["sleepers"][number][] = [];
+    const quorums = new Map<string, number[]>();
+    const questions = new LeaderInfos();
     for (const peer of this.peers) {
       if (peer.isLeader && peer.isHibernating) {
-        confirmed.push(peer);
-        for (const { id, storeId } of peer.region.peers)
-          if (id !== peer.self.id) stores.add(storeId);
+        sleepers.push({ peer, region: peer.region });
+        questions.add(peer, NO_PROMISE);
+        const others = otherVoters(peer);
+        quorums.set(others.join(), others);
       } else if (peer.canReadLocally()) leasedUntilMs = Math.min(leasedUntilMs, peer.leaseUntilMs);
       else return false;
     }
-    const proof = { ownStamp, leasedUntilMs, confirmed, stamps: new Map() };
-    if (stores.size > 0) return this.confirm(proof, stores);
-    this.proof = proof;
-    return true;
+    const witnesses = [...questions.byStore].map(([id, leaders]) => new Witness(id, leaders, port));
+    const ownStamp = viewStamp();
+    this.proof = { ownStamp, leasedUntilMs, sleepers, witnesses, quorums: [...quorums.values()] };
+    return witnesses.length === 0 || this.confirm(this.proof);
   }
 
-  private async confirm(proof: Proof, stores: Iterable<number>): Promise<boolean> {
-    const { confirmed } = proof;
-    const regions = confirmed.map(({ region }) => region);
-    const stamps = await this.stampsOf(stores);
-    const followed = await this.resolver.askFollowers(confirmed);
+  private async confirm({ ownStamp, quorums, sleepers, witnesses }: Proof): Promise<boolean> {
+    const following = new Set<number>();
+    const isEnough = (): boolean =>
+      quorums.every((others) => hasMajority(others, (id) => following.has(id)));
+    const questions = witnesses.map(async (witness) => {
+      if (await witness.follows()) following.add(witness.storeId);
+    });
+    await untilEnough(questions, isEnough);
     // The majorities must be those of the members that the regions had while they slept.
-    if (!regions.every((region, at) => followed[at]?.region === region)) return false;
-    // A store of an older version has no stamp, and is asked about each region each time.
-    if (![...stamps.values()].includes(undefined)) this.proof = { ...proof, stamps };
-    return true;
-  }
-
-  private async stampsOf(stores: Iterable<number>): Promise<Map<number, bigint | undefined>> {
-    const { port } = this.resolver.deps;
-    return new Map(
-      await Promise.all([...stores].map(async (id) => [id, await port.viewStampOf(id)] as const)),
-    );
+    const isSame =
+      ownStamp === this.resolver.deps.viewStamp() ||
+      sleepers.every(({ peer, region }) => peer.region === region);
+    if (isSame && isEnough()) return true;
+    this.proof = undefined;
+    return false;
   }
 }

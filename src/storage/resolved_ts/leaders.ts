@@ -28,14 +28,27 @@ export const NO_STORES: CheckLeaderPort = {
   viewStampOf: async () => undefined,
 };
 
+/** The read state of a mere question. */
+export const NO_PROMISE: ReadState = { appliedIndex: 0, safeTs: 0n };
+
+/** Returns the term and epoch of a replica here, with `peerId` as the leader. */
+export function leaderInfoOf(
+  { region, term }: ReadDelegate,
+  peerId: number,
+  readState: ReadState,
+): LeaderInfo {
+  const { id: regionId, confVer, version } = region;
+  return { regionId, peerId, term, confVer, version, readState };
+}
+
 /** What the leaders here have to say to each other store. */
 export class LeaderInfos {
   readonly byStore = new Map<number, LeaderInfo[]>();
 
-  add({ region, self, term }: ReadDelegate, readState: ReadState): void {
-    const { id: regionId, confVer, version, peers } = region;
-    const info = { regionId, peerId: self.id, term, confVer, version, readState };
-    for (const { storeId } of peers) {
+  add(leader: ReadDelegate, readState: ReadState): void {
+    const { region, self } = leader;
+    const info = leaderInfoOf(leader, self.id, readState);
+    for (const { storeId } of region.peers) {
       if (storeId === self.storeId) continue;
       const infos = this.byStore.get(storeId);
       if (infos === undefined) this.byStore.set(storeId, [info]);

@@ -16,12 +16,10 @@
  */
 import { assert, type Clock, type KeyRange, type Timers } from "../../base/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
-import { PEER_ROLE } from "../../region/index.js";
 import type { ConcurrencyManager } from "../../txn/index.js";
-import { type CheckLeaderPort, LeaderInfos } from "./leaders.js";
-import type { ReadState } from "./progress.js";
+import { type CheckLeaderPort, LeaderInfos, NO_PROMISE } from "./leaders.js";
+import { hasMajority, otherVoters, untilEnough } from "./quorums.js";
 
-const NO_PROMISE: ReadState = { appliedIndex: 0, safeTs: 0n };
 /**
  * A missing lease usually comes with the next heartbeat, or its leader steps down. But after a failed
  * transfer a leader has none for the rest of its term, so after this time the log has to confirm it.
@@ -85,6 +83,11 @@ export class TsResolver {
     else this.leaselessMs.set(peer, (this.leaselessMs.get(peer) ?? 0) + intervalMs);
   }
 
+  /** Notes that a watch waits for a leader without a lease. The next heartbeat would be too late for it. */
+  hurry(peer: ReadDelegate): void {
+    this.leaselessMs.set(peer, LEASE_PATIENCE_MS);
+  }
+
   /** Returns whether a leader without a lease is not about to get one. */
   needsConfirming(peer: ReadDelegate): boolean {
     return peer.isHibernating || (this.leaselessMs.get(peer) ?? 0) >= LEASE_PATIENCE_MS;
@@ -110,24 +113,22 @@ export class TsResolver {
    * Returns those of the hibernating leaders that a majority still follows: no other was elected before the
    * question. Such a leader has applied its whole log, and is in no joint state, split or merge.
    */
-  async askFollowers(leaders: readonly ReadDelegate[]): Promise<ReadDelegate[]> {
+  private async askFollowers(leaders: readonly ReadDelegate[]): Promise<ReadDelegate[]> {
     const { port, wake } = this.deps;
     const questions = new LeaderInfos();
     for (const peer of leaders) questions.add(peer, NO_PROMISE);
     const following = new Map<number, ReadonlySet<number>>();
-    await Promise.all(
+    const isFollowed = (peer: ReadDelegate): boolean =>
+      hasMajority(otherVoters(peer), (id) => following.get(id)?.has(peer.regionId) === true);
+    await untilEnough(
       [...questions.byStore].map(async ([storeId, regions]) => {
         following.set(storeId, new Set(await port.ask(storeId, regions)));
       }),
+      () => leaders.every(isFollowed),
     );
     const confirmed: ReadDelegate[] = [];
     for (const peer of leaders) {
-      const { region, regionId, self } = peer;
-      const voters = region.peers.filter(({ role }) => role === PEER_ROLE.voter);
-      const agreeing = voters.filter(
-        ({ id, storeId }) => id === self.id || following.get(storeId)?.has(regionId),
-      );
-      if (2 * agreeing.length > voters.length) confirmed.push(peer);
+      if (isFollowed(peer)) confirmed.push(peer);
       // A leader that is cut off steps down only when it is awake. That ends its feeds, which would
       // otherwise fall silent for ever.
       else wake(peer);

@@ -1,4 +1,5 @@
 /** What a leader promises: everything at or below it is in the snapshot, or the promise is lower. */
+import { mock } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -306,6 +307,35 @@ test("a set of sleeping leaders asks about each only when a follower's store has
   assert.equal(await ask(undefined, []), [false, 2], "the store does not answer");
   assert.equal(await ask(undefined, [2, 3]), [true, 2], "the store is of an older version");
   assert.equal(await ask(undefined, [2]), [false, 2]);
+});
+
+test("sleeping leaders are confirmed by a majority, whichever store freezes", async () => {
+  for (const frozen of [9, 10]) {
+    const made = await parts();
+    const { left, resolver, right } = made;
+    for (const peer of [left, right]) {
+      const peers = [...peer.region.peers, { id: 1000 + peer.regionId, storeId: 10, role: 0 }];
+      Object.assign(peer, {
+        hasLease: false,
+        isHibernating: true,
+        region: { ...peer.region, peers },
+      });
+    }
+    made.onAsked = () => [2, 3];
+    const leaders = new LeaderSet([left, right], resolver);
+    assert.is(await leaders.allLead(), true);
+    await nextTurn();
+    let unanswered = 0;
+    const answer = (value: unknown) => async (storeId: number) =>
+      storeId === frozen ? new Promise(() => unanswered++) : value;
+    mock.method(resolver.deps.port, "ask", answer([2, 3]));
+    mock.method(resolver.deps.port, "viewStampOf", answer(1n));
+    for (let i = 0; i < 5; i++)
+      assert.is(await Promise.race([leaders.allLead(), nextTurn()]), true);
+    assert.is(unanswered, 1, "questions do not pile up");
+    const leads = await Promise.race([resolver.confirm([left, right]), nextTurn()]);
+    assert.equal([leads?.(left), leads?.(right)], [true, true]);
+  }
 });
 
 test.run();
