@@ -35,6 +35,10 @@ interface Leadership {
 /** Leaderships that are remembered; beyond that all are forgotten, and PD is asked again. */
 const LEADERSHIPS_MAX = 65_536;
 
+/** While PD elects its leader, it is asked again so soon and so often. After that, only requests ask. */
+const RETRY_MS = 100;
+const RETRIES_MAX = 100;
+
 const PD_SILENT = "pd has not confirmed a timestamp that is far ahead of its last one";
 
 export class MaxTs {
@@ -45,6 +49,9 @@ export class MaxTs {
   /** PD's clock, ms, and when it was read by the monotonic clock. */
   private pdClock: { readonly physicalMs: bigint; readonly atMs: number } | undefined;
   private cancel: (() => void) | undefined;
+  private cancelRetry: (() => void) | undefined;
+  /** Requests that PD has failed since its last answer. */
+  private failures = 0;
   private stopped = false;
 
   constructor(
@@ -60,6 +67,7 @@ export class MaxTs {
   stop(): void {
     this.stopped = true;
     this.cancel?.();
+    this.cancelRetry?.();
   }
 
   /**
@@ -155,8 +163,18 @@ export class MaxTs {
         leadership.synced = ts !== undefined;
         leadership.asked = false;
       }
+      if (ts === undefined) this.retry();
     }
     this.isAsking = false;
+  }
+
+  /** Without this, the first commit of each region would be refused after PD has come back. */
+  private retry(): void {
+    if (this.stopped || this.failures > RETRIES_MAX) return;
+    this.cancelRetry ??= this.deps.timers.after(RETRY_MS, () => {
+      this.cancelRetry = undefined;
+      for (const known of this.regions.values()) if (!known.synced && !known.asked) this.ask(known);
+    });
   }
 
   /** Reads PD's clock at intervals, for `limit`. */
@@ -174,9 +192,11 @@ export class MaxTs {
     const askedMs = clock.monotonicMs();
     const reply = await pd.getTimestamps(1);
     if (!reply.ok) {
-      logger.warn("max_ts cannot be refreshed", { err: reply.error.message });
+      if (this.failures++ === 0)
+        logger.warn("max_ts cannot be refreshed", { err: reply.error.message });
       return undefined;
     }
+    this.failures = 0;
     // Counted from before the request: the limit may be too high, never too low.
     this.pdClock = { physicalMs: tsPhysical(reply.value), atMs: askedMs };
     return reply.value;

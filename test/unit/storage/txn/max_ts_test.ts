@@ -8,12 +8,13 @@ import type { ReadDelegate } from "../../../../src/raftstore/index.js";
 import { STORAGE_DEFAULTS } from "../../../../src/storage/index.js";
 import { MaxTs } from "../../../../src/storage/txn/max_ts.js";
 import {
-  type ConcurrencyManager,
+  ConcurrencyManager,
   raisedMaxTs,
   type TxnCommandKind,
   type TxnRequest,
 } from "../../../../src/txn/index.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
+import { FakeTimers } from "../../../support/time/fake_timers.js";
 import { TxnMust } from "../../../support/txn/must.js";
 import { mustRefuse, newDetails, settle, withTxnRegions } from "../../../support/txn/regions.js";
 import {
@@ -127,6 +128,32 @@ test("a timestamp beyond the limit is not called invalid while PD does not answe
     assert.ok(storage.txn.concurrencyManager.maxTs < pd.nextTs);
     assert.ok((await get()).ok);
   });
+});
+
+test("667 new leaders share their requests, and are synced without a client once PD is back", async () => {
+  const clock = new FakeClock();
+  const timers = new FakeTimers(clock);
+  let [requests, isElecting] = [0, true];
+  const getTimestamps = async () => {
+    requests++;
+    return isElecting ? err({ kind: "unavailable", message: "no leader" } as const) : ok(100n);
+  };
+  const maxTs = new MaxTs(STORAGE_DEFAULTS.txn, {
+    ...{ clock, timers, logger: NULL_LOGGER, pd: { getTimestamps } },
+    concurrencyManager: new ConcurrencyManager(1n),
+  });
+  const leaders = Array.from({ length: 667 }, (_, regionId) => {
+    return { peer: { regionId, region: { version: 1 } } as ReadDelegate, term: 6n };
+  });
+  for (const leader of leaders) maxTs.isSynced(leader);
+  await settle();
+  for (let round = 1; round <= 30; round++) {
+    isElecting = round < 30;
+    timers.advance(100);
+    await settle();
+  }
+  assert.ok(requests <= 2 * 31);
+  assert.ok(leaders.every((leader) => maxTs.isSynced(leader)));
 });
 
 test.run();
