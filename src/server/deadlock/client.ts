@@ -10,6 +10,7 @@ import { type deadlock, deserializer, methodInfo, serializer } from "../../pb/in
 import { deadlineAfter } from "../../pd_client/index.js";
 import type { SchedulePort } from "../../raftstore/index.js";
 import type { DeadlockHooks } from "../../storage/index.js";
+import { monotonicMs } from "../../timers/index.js";
 import { type ClientTls, channelCredentials } from "../../tls/index.js";
 import type { DeadlockRequest, DeadlockTransport } from "../../txn/index.js";
 import { type RaftSource, SOURCE_CLUSTER_ID, SOURCE_STORE_ID } from "../raft/channel.js";
@@ -18,6 +19,8 @@ import { foundOf, requestToProto } from "./messages.js";
 const DETECT = methodInfo("deadlock.Deadlock", "Detect");
 /** Unsent requests above which further ones are lost; their waits then time out. */
 const UNSENT_MAX = 4096;
+/** While requests are sent, PD is asked so often whether they still go to the leader. */
+const RECHECK_MS = 250;
 
 type Stream = ClientDuplexStream<deadlock.IDeadlockRequest, deadlock.DeadlockResponse>;
 
@@ -46,6 +49,8 @@ export interface DeadlockClientDeps {
 
 /** One attempt, from the request to PD to the end of the stream. */
 interface Attempt {
+  storeId?: number;
+  nextCheckMs: number;
   client?: Client;
   stream?: Stream;
 }
@@ -59,15 +64,17 @@ export class DeadlockClient implements DeadlockTransport {
   ) {}
 
   connect(): void {
-    const attempt: Attempt = {};
+    const attempt: Attempt = { nextCheckMs: monotonicMs() + RECHECK_MS };
     this.attempt = attempt;
     this.open(attempt).catch((error: Error) => this.over(attempt, error.message));
   }
 
   send(request: DeadlockRequest): void {
-    const stream = this.attempt?.stream;
-    if (stream === undefined || stream.writableLength >= UNSENT_MAX) return;
-    stream.write(requestToProto(request));
+    const { attempt } = this;
+    if (attempt?.stream === undefined) return;
+    if (attempt.stream.writableLength < UNSENT_MAX) attempt.stream.write(requestToProto(request));
+    if (monotonicMs() < attempt.nextCheckMs) return;
+    this.recheck(attempt).catch((error: Error) => this.over(attempt, error.message));
   }
 
   close(): void {
@@ -76,8 +83,19 @@ export class DeadlockClient implements DeadlockTransport {
     if (attempt !== undefined) release(attempt);
   }
 
+  /** The leader answers only when it finds a deadlock, so the stream does not show that it is frozen. */
+  private async recheck(attempt: Attempt): Promise<void> {
+    attempt.nextCheckMs = Number.POSITIVE_INFINITY;
+    const region = await this.deps.pd.getRegion(EMPTY_BYTES);
+    attempt.nextCheckMs = monotonicMs() + RECHECK_MS;
+    const leader = region.ok ? region.value?.leader : undefined;
+    if (leader === undefined || leader.storeId === attempt.storeId) return;
+    this.over(attempt, `store ${leader.storeId} has taken over`);
+  }
+
   private async open(attempt: Attempt): Promise<void> {
-    const address = await this.leaderAddress();
+    const { address, storeId } = await this.findLeader();
+    attempt.storeId = storeId;
     if (attempt !== this.attempt) return;
     const client = new Client(address, channelCredentials(address, this.deps.tls), {
       "grpc.enable_http_proxy": 0,
@@ -118,7 +136,7 @@ export class DeadlockClient implements DeadlockTransport {
    * Throws when PD knows no leader, or names this store: then its own role change is still under
    * way.
    */
-  private async leaderAddress(): Promise<string> {
+  private async findLeader(): Promise<{ readonly address: string; readonly storeId: number }> {
     const { pd, own } = this.deps;
     const region = await pd.getRegion(EMPTY_BYTES);
     if (!region.ok) throw new Error(region.error.message);
@@ -128,7 +146,7 @@ export class DeadlockClient implements DeadlockTransport {
     const found = await pd.getStoreAddress(leader.storeId);
     if (!found.ok) throw new Error(found.error.message);
     if (found.value.removed) throw new Error(`store ${leader.storeId} is removed`);
-    return found.value.address;
+    return { address: found.value.address, storeId: leader.storeId };
   }
 
   private over(attempt: Attempt, reason: string): void {

@@ -44,6 +44,8 @@ export class DeadlockDriver implements DeadlockDetector {
   private readonly transport: DeadlockTransport;
   /** The regions from which the role was last derived. */
   private seen: readonly ReadDelegate[] | undefined;
+  /** The store that leads detection, if a replica here knows it. */
+  private leaderStoreId: number | undefined;
   private cancelTimer: (() => void) | undefined;
   private timerMs: number | undefined;
 
@@ -112,10 +114,15 @@ export class DeadlockDriver implements DeadlockDetector {
     const regions = this.deps.router.delegates();
     if (regions === this.seen) return;
     this.seen = regions;
-    const leads = regions.some(
-      ({ isLeader, region }) => isLeader && region.peers.length > 0 && region.startKey.length === 0,
+    const first = regions.find(
+      ({ region }) => region.peers.length > 0 && region.startKey.length === 0,
     );
-    if (leads !== (this.detector.role === "leader")) {
+    const leads = first?.isLeader === true;
+    const before = this.leaderStoreId;
+    this.leaderStoreId = first?.leader?.storeId ?? before;
+    // The stream to a leader that is frozen does not end by itself.
+    const hasMoved = before !== undefined && before !== this.leaderStoreId;
+    if (hasMoved || leads !== (this.detector.role === "leader")) {
       this.detector.changeRole(leads ? "leader" : "follower");
     }
   }

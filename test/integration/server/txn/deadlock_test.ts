@@ -196,4 +196,19 @@ test("GetWaitForEntries lists the waiters of this store", async () => {
   await served.stop();
 });
 
+test("a leader that says nothing is left when PD names another", async () => {
+  const { served } = await leader();
+  let storeId = 1;
+  const getRegion = async () => ok({ leader: { storeId } });
+  const { client, events } = clientOf(directory(served.server.address, { getRegion }));
+  client.connect();
+  await until("connected", () => events.list.length === 1);
+  storeId = 77;
+  await until("the stream is given up", () => {
+    client.send({ type: "detect", entry: edge(1n, 2n) });
+    return events.list.includes("disconnected");
+  });
+  await served.stop();
+});
+
 test.run();

@@ -126,4 +126,17 @@ test("what the leader elsewhere finds is passed on", () => {
   assert.equal(store.found, [found]);
 });
 
+test("a follower leaves the stream to a leader that has been replaced", () => {
+  const store = new Store();
+  const detectUnder = (storeId: number): string[] => {
+    store.regions = [{ ...region(false), leader: { id: 1, storeId, role: 0 } }];
+    store.detect(1n, 2n);
+    store.hooks?.onConnected();
+    return store.take();
+  };
+  assert.equal(detectUnder(4), ["connect", "send 1"]);
+  assert.equal(detectUnder(4), ["send 1"]);
+  assert.equal(detectUnder(5), ["close", "connect", "send 1"]);
+});
+
 test.run();
