@@ -258,6 +258,7 @@ async function stop(drainMs: number, running: Running): Promise<void> {
   running.raft?.stop();
   running.deadlocks.stop();
   running.storage.feed.stop();
+  running.guard.cutSilent();
   await shutdown;
   running.batch.stop();
   running.guard.stop();

@@ -12,7 +12,7 @@ import {
 } from "@grpc/grpc-js";
 import type { Logger } from "../../base/index.js";
 import { type CallListener, forwardCall } from "../../net/index.js";
-import { AwakeTimeouts } from "../../timers/index.js";
+import { AwakeTimeouts, startDeadline, type Timer } from "../../timers/index.js";
 import { BATCH_COMMANDS_PATH } from "../batch/commands.js";
 import { resourceExhausted } from "../grpc_status.js";
 import type { ServerOptions } from "../options.js";
@@ -21,6 +21,8 @@ import { COUNTED_MIN_BYTES, SlowReaders, type Unread } from "./slow_readers.js";
 const TOO_SLOW = { code: status.DEADLINE_EXCEEDED, details: "the request did not arrive in time" };
 /** Bytes that HTTP/2 counts for each header besides name and value. */
 const HEADER_OVERHEAD_BYTES = 32;
+/** How long a server that stops waits for a silent peer to close its connection. */
+const SILENCE_MS = 1500;
 
 function endpoint(address: string | undefined, port: number | undefined): string {
   return `${address ?? ""}|${port ?? 0}`;
@@ -47,6 +49,9 @@ export class RequestGuard {
   private readonly slow: SlowReaders;
   /** Calls that still need an answer. */
   private unanswered = 0;
+  /** Calls of any kind that have not got their status. */
+  private open = 0;
+  private silence: Timer | undefined;
   private onIdle: () => void = () => {};
 
   constructor(options: ServerOptions, logger: Logger) {
@@ -79,8 +84,24 @@ export class RequestGuard {
     });
   }
 
+  /** Once all calls have ended, cuts the connections on which nothing moves: a frozen peer never closes its own. */
+  cutSilent(): void {
+    const movedBy = ({ bytesRead, bytesWritten }: Socket): number => bytesRead + bytesWritten;
+    const before = [...this.connections.values()].map(({ socket }) => ({
+      socket,
+      moved: movedBy(socket),
+    }));
+    this.silence = startDeadline(() => {
+      for (const { moved, socket } of before) {
+        if (this.open === 0 && movedBy(socket) === moved) socket.destroy();
+      }
+      this.cutSilent();
+    }, SILENCE_MS);
+  }
+
   /** Stops watching all calls and connections. */
   stop(): void {
+    this.silence?.stop();
     this.waiting.cancelAll();
     this.slow.stop();
   }
@@ -146,17 +167,20 @@ export class RequestGuard {
     return guarded;
   }
 
-  /** Counts one call, if `isRequest`, from its start to the first of its ends. */
+  /** Counts one call from its start to the first of its ends. */
   private request(isRequest: boolean): { begin(): void; end(): void } {
     let isOpen = false;
     return {
       begin: () => {
-        isOpen = isRequest;
+        isOpen = true;
+        this.open++;
         if (isRequest) this.unanswered++;
       },
       end: () => {
         if (!isOpen) return;
         isOpen = false;
+        this.open--;
+        if (!isRequest) return;
         this.unanswered--;
         if (this.unanswered === 0) this.onIdle();
       },
