@@ -68,7 +68,7 @@ export const TIKV_FIELDS = {
     "20s",
     "0s",
     "10m",
-    "How long a stop waits for requests in flight.",
+    "How long a stop may take to hand leaders over and finish requests.",
   ),
   "storage.data-dir": directory("./rutile-data/store", "Directory of the store's data."),
   "storage.api-version": intOf(

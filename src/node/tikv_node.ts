@@ -52,6 +52,7 @@ import { inKeyModeOf } from "./key_mode.js";
 import { bindEngineMetrics } from "./metrics/engines.js";
 import { LiveConfig } from "./online/live_config.js";
 import type { Environment } from "./process/environment.js";
+import { addLeaving } from "./process/leaving.js";
 import { advertised, listenOn } from "./process/ports.js";
 import { realTimers } from "./process/real_timers.js";
 import { checkDataDir } from "./process/startup_checks.js";
@@ -78,6 +79,8 @@ export interface TikvNodeOptions {
   readonly pdEndpoints: readonly string[];
   /** Opens PD's client in place of the default; it gets this store's options. */
   readonly openPd?: (config: PdClientConfig) => PdClient;
+  /** Asked at the stop: whether the store hands its leaders over first. Default: it does. */
+  readonly handsOver?: () => boolean;
   /** Serves the store in another way. Then it has no port until listen() is called. */
   readonly serve?: (store: RunningStore, budget: ReadBudget, kernels: Kernels) => void;
 }
@@ -104,12 +107,10 @@ export interface TikvNode {
 export const ENGINE_DIR = "db";
 /** RocksDB's name for them. Flushes keep their priority, because writes wait for those. */
 const COMPACTION_THREADS = "rocksdb:low";
-/** Share of the grace period for running requests; the rest is for storage and the engine. */
-const DRAIN_SHARE = 0.75;
 
 /** Starts a store and waits until it serves requests, for as long as PD is absent. */
 export async function startTikvNode(
-  { config: asked, dataDir, given, openPd, pdEndpoints, serve }: TikvNodeOptions,
+  { config: asked, dataDir, given, handsOver, openPd, pdEndpoints, serve }: TikvNodeOptions,
   env: Environment,
 ): Promise<TikvNode> {
   const { metrics, clock, signal, shutdown, fatal } = env;
@@ -182,8 +183,10 @@ export async function startTikvNode(
   shutdown.add("resolved ts reports", async () => stopReports?.());
   const serveOn = (port: TikvListener): void => {
     const server = port.serve(store.storage, raft.running?.service, store.recallMarks, store.disk);
-    const graceMs = config["server.graceful-shutdown-timeout"] * DRAIN_SHARE;
-    shutdown.add("grpc server", () => server.stop(graceMs));
+    const graceMs = config["server.graceful-shutdown-timeout"];
+    assert(raft.running !== undefined, "a store that has started has its transport");
+    const others = raft.running.checkLeader;
+    addLeaving({ handsOver, others, server, store }, graceMs, { clock, logger, shutdown });
   };
   let listening = listener && Promise.resolve(serveOn(listener));
   serve?.(store, budget, kernels);
@@ -230,7 +233,7 @@ interface RaftStarter {
 }
 
 /** How long connecting to the leader of deadlock detection may take, ms. */
-const DEADLOCK_CONNECT_TIMEOUT_MS = 2000;
+const DEADLOCK_CONNECT_TIMEOUT_MS = 1500;
 
 interface RaftStarterDeps {
   readonly kernels: Kernels;

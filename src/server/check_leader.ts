@@ -1,23 +1,32 @@
 /**
  * tikvpb.Tikv/CheckLeader between stores. Leaders tell their replicas a timestamp and an applied
  * index: a replica that has applied up to that index has all data up to the timestamp
- * (storage/resolved_ts). Both the serving and the sending side. Source: tikv
- * src/server/service/kv.rs check_leader, components/resolved_ts/src/advance.rs.
+ * (storage/resolved_ts). A store that is about to stop asks the others in the same way
+ * (storage/region/successors.ts). Both the serving and the sending side.
+ * Source: tikv src/server/service/kv.rs check_leader, components/resolved_ts/src/advance.rs.
  */
-import type { Client } from "@grpc/grpc-js";
+import { type Client, status } from "@grpc/grpc-js";
 import { type Logger, U64_MAX } from "../base/index.js";
 import { fromBigInt, type kvrpcpb, methodInfo, toBigInt, toNumber } from "../pb/index.js";
 import { callUnary, openUploadChannel } from "../pd_client/index.js";
 import { idFromPb } from "../region/index.js";
-import type { CheckLeaderPort, LeaderInfo, Storage } from "../storage/index.js";
+import type { CheckLeaderPort, LeaderInfo, Storage, SuccessorAnswer } from "../storage/index.js";
+import { monotonicMs, startDeadline } from "../timers/index.js";
 import type { ClientTls } from "../tls/index.js";
 import type { Resolved } from "./raft/resolve.js";
 
 /** Regions of one call; the rest follows in the next call. */
 const REGIONS_PER_CALL = 4096;
-const TIMEOUT_MS = 5000;
+/** For a call, and for the search for its address. */
+const TIMEOUT_MS = 1500;
+/** After a failure a store is not asked for so long, or each change of a watched key would dial it. */
+const REST_MS = 200;
 /** A store returns the `ts` of a request. For this one it returns its view stamp, unless it is older. */
 const ASKS_FOR_STAMP = U64_MAX;
+/** The `ts` of a store that is about to stop. An older store answers which of the leaders it follows. */
+const ASKS_FOR_SUCCESSOR = U64_MAX - 1n;
+/** The `ts` in the answer of a store that is about to stop too. */
+const IS_LEAVING = 0n;
 
 function leaderInfo(info: kvrpcpb.LeaderInfo): LeaderInfo {
   const { regionId, peerId, term, regionEpoch, readState } = info;
@@ -39,6 +48,10 @@ export function checkLeader(
   storage: Storage,
   { regions, ts }: kvrpcpb.CheckLeaderRequest,
 ): kvrpcpb.ICheckLeaderResponse {
+  if (toBigInt(ts) === ASKS_FOR_SUCCESSOR) {
+    const answer = storage.answerLeaver(regions.map(leaderInfo));
+    return answer === "away" ? { ts: fromBigInt(IS_LEAVING) } : { ts, regions: answer };
+  }
   const told = toBigInt(ts) === ASKS_FOR_STAMP ? fromBigInt(storage.viewStamp) : ts;
   return { ts: told, regions: storage.applyLeaderInfos(regions.map(leaderInfo)) };
 }
@@ -64,17 +77,22 @@ export interface CheckLeaderDeps {
   readonly tls?: ClientTls | undefined;
 }
 
-interface Connection {
-  readonly address: string;
-  readonly channel: Client;
+/** The way to one store. */
+interface Route {
+  /** It outlasts failures, because a handover must work without PD. */
+  address?: string;
+  channel?: Client | undefined;
+  restsUntilMs: number;
 }
+
+type Answer = kvrpcpb.CheckLeaderResponse | "away" | "silent";
 
 /**
  * Sends what leaders report, with at most one call per store at a time. A newer report replaces one
  * that still waits.
  */
 export class CheckLeaderClient implements CheckLeaderPort {
-  private readonly connections = new Map<number, Connection>();
+  private readonly routes = new Map<number, Route>();
   private readonly waiting = new Map<number, readonly LeaderInfo[]>();
   private readonly busy = new Set<number>();
   private isClosed = false;
@@ -91,33 +109,41 @@ export class CheckLeaderClient implements CheckLeaderPort {
 
   async ask(storeId: number, regions: readonly LeaderInfo[]): Promise<readonly number[]> {
     const following: number[] = [];
-    try {
-      for (let from = 0; from < regions.length; from += REGIONS_PER_CALL) {
-        const part = regions.slice(from, from + REGIONS_PER_CALL).map(toProto);
-        const answer = await this.call(storeId, { regions: part });
-        for (const id of answer?.regions ?? []) following.push(idFromPb(id));
-      }
-    } catch (error) {
-      this.failed(storeId, error);
+    for (let from = 0; from < regions.length; from += REGIONS_PER_CALL) {
+      if (!(await this.mayAsk(storeId))) break;
+      const part = regions.slice(from, from + REGIONS_PER_CALL).map(toProto);
+      const answer = await this.call(storeId, { regions: part });
+      if (typeof answer === "string") break;
+      for (const id of answer.regions) following.push(idFromPb(id));
     }
     return following;
   }
 
   async viewStampOf(storeId: number): Promise<bigint | undefined> {
-    try {
-      const answer = await this.call(storeId, { ts: fromBigInt(ASKS_FOR_STAMP) });
-      const stamp = answer && toBigInt(answer.ts);
-      return stamp === ASKS_FOR_STAMP ? undefined : stamp;
-    } catch (error) {
-      this.failed(storeId, error);
-      return undefined;
+    if (!(await this.mayAsk(storeId))) return undefined;
+    const answer = await this.call(storeId, { ts: fromBigInt(ASKS_FOR_STAMP) });
+    const stamp = typeof answer === "string" ? undefined : toBigInt(answer.ts);
+    return stamp === ASKS_FOR_STAMP ? undefined : stamp;
+  }
+
+  /** See AskSuccessor. */
+  async askSuccessor(storeId: number, regions: readonly LeaderInfo[]): Promise<SuccessorAnswer> {
+    const part = regions.slice(0, REGIONS_PER_CALL).map(toProto);
+    const request = { regions: part, ts: fromBigInt(ASKS_FOR_SUCCESSOR) };
+    let answer = await this.call(storeId, request);
+    if (answer === "away") {
+      // Its address may be unknown so far, or the one from before its restart.
+      await this.locate(storeId);
+      answer = await this.call(storeId, request);
     }
+    if (typeof answer === "string") return answer;
+    return toBigInt(answer.ts) === IS_LEAVING ? "away" : answer.regions.map(idFromPb);
   }
 
   close(): void {
     this.isClosed = true;
-    for (const { channel } of this.connections.values()) channel.close();
-    this.connections.clear();
+    for (const { channel } of this.routes.values()) channel?.close();
+    this.routes.clear();
     this.waiting.clear();
   }
 
@@ -130,31 +156,54 @@ export class CheckLeaderClient implements CheckLeaderPort {
     }
   }
 
-  private async call(
-    storeId: number,
-    request: kvrpcpb.ICheckLeaderRequest,
-  ): Promise<kvrpcpb.CheckLeaderResponse | undefined> {
-    const resolved = await this.deps.resolver.resolve(storeId);
-    if (this.isClosed || resolved === "removed" || resolved === "failed") return undefined;
-    const channel = this.channelTo(storeId, resolved.address);
+  private routeTo(storeId: number): Route {
+    const route = this.routes.get(storeId) ?? { restsUntilMs: 0 };
+    this.routes.set(storeId, route);
+    return route;
+  }
+
+  /** Only an address that the resolver vouches for will do: another store's answer must confirm no leader. */
+  private async mayAsk(storeId: number): Promise<boolean> {
+    return monotonicMs() >= this.routeTo(storeId).restsUntilMs && (await this.locate(storeId));
+  }
+
+  private async call(storeId: number, request: kvrpcpb.ICheckLeaderRequest): Promise<Answer> {
+    const { logger, resolver, tls } = this.deps;
+    const route = this.routeTo(storeId);
+    if (this.isClosed || route.address === undefined) return "away";
+    route.channel ??= openUploadChannel(route.address, tls);
+    const { channel } = route;
     const method = methodInfo("tikvpb.Tikv", "CheckLeader");
     const reply = await callUnary(channel, method, request, TIMEOUT_MS);
     if (reply.ok) return reply.value;
-    this.deps.resolver.forget(storeId);
-    throw new Error(reply.error.message);
+    logger.debug("check leader was not answered", { store_id: storeId, err: reply.error.message });
+    const isSilent = reply.error.status === status.DEADLINE_EXCEEDED;
+    if (route.channel === channel) {
+      resolver.forget(storeId);
+      route.restsUntilMs = monotonicMs() + REST_MS;
+      // A channel that could not connect fails its calls for a while, although the store may be back.
+      if (!isSilent) hangUp(route);
+    }
+    return isSilent ? "silent" : "away";
   }
 
-  private channelTo(storeId: number, address: string): Client {
-    const known = this.connections.get(storeId);
-    if (known?.address === address) return known.channel;
-    known?.channel.close();
-    const channel = openUploadChannel(address, this.deps.tls);
-    this.connections.set(storeId, { address, channel });
-    return channel;
+  /** Brings the address of a store up to date, and resolves with whether it could. */
+  private locate(storeId: number): Promise<boolean> {
+    const route = this.routeTo(storeId);
+    return new Promise((resolve) => {
+      const deadline = startDeadline(() => resolve(false), TIMEOUT_MS);
+      void this.deps.resolver.resolve(storeId).then((resolved) => {
+        deadline.stop();
+        resolve(typeof resolved !== "string");
+        if (typeof resolved === "string" || resolved.address === route.address) return;
+        hangUp(route);
+        route.address = resolved.address;
+      });
+    });
   }
+}
 
-  private failed(storeId: number, error: unknown): void {
-    if (this.isClosed) return;
-    this.deps.logger.debug("check leader was not answered", { store_id: storeId }, error);
-  }
+function hangUp(route: Route): void {
+  route.channel?.close();
+  route.channel = undefined;
 }

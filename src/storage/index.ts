@@ -9,6 +9,7 @@ export type { DeadlockHooks, OpenDeadlockTransport } from "./lock/deadlock.js";
 export { apiVersionOf, STORAGE_DEFAULTS, type StorageOptions } from "./options.js";
 export { type Query, REQUEST } from "./query_request.js";
 export type { GroupedGetsResult, ReadLater } from "./raw/grouped_gets.js";
+export type { SuccessorAnswer } from "./region/successors.js";
 export type { Caller } from "./request.js";
 export type { CheckLeaderPort, LeaderInfo } from "./resolved_ts/leaders.js";
 export { inSlices, nextSlice, SLICE_ITEMS } from "./slices.js";

@@ -34,6 +34,8 @@ import { startTimer } from "../timers/index.js";
 import type { KeyLoad } from "./flow/key_load.js";
 import type { OpenDeadlockTransport } from "./lock/deadlock.js";
 import type { StorageOptions } from "./options.js";
+import { Handover, type HandoverOutcome } from "./region/handover.js";
+import { APPLY_LAG_MAX, type AskSuccessor } from "./region/successors.js";
 import type { CheckLeaderPort } from "./resolved_ts/leaders.js";
 import { RaftStorage } from "./storage.js";
 import type { Storage } from "./types.js";
@@ -105,12 +107,11 @@ export interface RunningStore {
   arePeersCaughtUp(): boolean;
   /** Makes changes take effect that were made in place in `storage` and `raftstore.replication` of the options. */
   reconfigure(): void;
+  /** Leaves the regions to other stores, within `limitMs`. Call it before `stop`, while gRPC still serves. */
+  handOver(ask: AskSuccessor, limitMs: number): Promise<HandoverOutcome>;
   /** Answers requests under way, refuses new ones, ends heartbeats. Idempotent. */
   stop(): Promise<void>;
 }
-
-/** Entries that a replica may have left to apply and count as caught up: under load it always has some. */
-const APPLY_LAG_MAX = 128;
 
 /**
  * Starts the store and its heartbeats. Waits for PD as long as it cannot be reached, with a log
@@ -201,6 +202,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
       // A Region is checked when it has grown, and one that nobody writes may be too large now.
       for (const { regionId } of store.delegates()) store.send(regionId, { kind: "splitLimits" });
     },
+    handOver: (ask, limitMs) => new Handover({ ask, clock, store, timers }).run(limitMs),
     stop: () => {
       stopping ??= stopStore(storage, store, deps.timers, writeFailed);
       return stopping;

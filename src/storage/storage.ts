@@ -44,6 +44,7 @@ import { ReadPool } from "./read_pool.js";
 import { regionAdmin } from "./region/admin.js";
 import { isStillLeader, wakeLeader } from "./region/own_reads.js";
 import { RaftKv } from "./region/raft_kv.js";
+import { answerLeaver } from "./region/successors.js";
 import { RegionViews } from "./region/views.js";
 import type { WritePlace } from "./region/write_order.js";
 import type { Reply } from "./request.js";
@@ -391,6 +392,10 @@ export class RaftStorage implements Storage, BatchPath {
 
   get viewStamp(): bigint {
     return this.deps.router.viewStamp;
+  }
+
+  answerLeaver(regions: readonly LeaderInfo[]): number[] | "away" {
+    return answerLeaver(regions, this.deps.router);
   }
 
   applyLeaderInfos(regions: readonly LeaderInfo[]): number[] {

@@ -337,12 +337,15 @@ export class Cluster {
    * Kills a store with SIGKILL; "inProcess" just stops it. Its data stays if there is a dataDir.
    */
   async kill(store: number): Promise<void> {
-    await this.#backend.kill(this.#ending(store).index);
+    const { index } = this.#ending(store);
+    this.#fronts.aim(index, undefined);
+    await this.#backend.kill(index);
   }
 
-  /** Stops a store with SIGTERM, like an operator. */
+  /** Stops a store with SIGTERM, like an operator: it hands its leaders over first. */
   async stopStore(store: number): Promise<void> {
     await this.#backend.stopStore(this.#ending(store).index);
+    this.#fronts.aim(store, undefined);
   }
 
   /** Suspends a store's process (SIGSTOP). */
@@ -436,7 +439,6 @@ export class Cluster {
       throw new ClusterError(`store ${store} is ${found.state}`);
     }
     found.state = "ended";
-    this.#fronts.aim(store, undefined);
     return found;
   }
 

@@ -19,7 +19,7 @@ import type { Backend, BackendHooks, RunningStore } from "./backend.js";
 import { ClusterError } from "./options.js";
 
 const ANY = "127.0.0.1:0";
-const STOP_MS = 10_000;
+const STOP_MS = 20_000;
 
 export class InProcessBackend implements Backend {
   readonly #config: StartConfig;
@@ -28,6 +28,8 @@ export class InProcessBackend implements Backend {
   readonly #hooks: BackendHooks;
   readonly #nowMs: (() => number) | undefined;
   readonly #stores = new Map<number, Environment>();
+  /** The stores that are stopped as by an operator. The others are killed, or end with the cluster. */
+  readonly #leaving = new Set<number>();
   #pd: Environment | undefined;
   #pdPort = 0;
 
@@ -82,6 +84,7 @@ export class InProcessBackend implements Backend {
       dataDir: this.#dataDir === "" ? "" : claimUpStoreDir(this.#dataDir, index),
       pdEndpoints: [this.#hooks.advertise("pd")],
       openPd: (config) => new RoutedPdClient(config, route),
+      handsOver: () => this.#leaving.has(index),
     };
     const store = await orStop(env, startTikvNode(options, env));
     const port = Number(store.listenAddress.split(":")[1]);
@@ -97,8 +100,10 @@ export class InProcessBackend implements Backend {
     await this.#stores.get(index)?.shutdown.run();
   }
 
-  stopStore(index: number): Promise<void> {
-    return this.kill(index);
+  async stopStore(index: number): Promise<void> {
+    this.#leaving.add(index);
+    await this.kill(index);
+    this.#leaving.delete(index);
   }
 
   setPaused(): void {

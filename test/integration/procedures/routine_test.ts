@@ -49,10 +49,10 @@ procedure(["Install a cluster"], async () => {
 
 procedure(["Rolling restart", "restart a store"], async () => {
   const before = site.load.errors.length;
-  for (const each of site.stores) {
-    await site.drainAndRestart(each);
-    await site.load.goesOn();
-  }
+  for (const each of site.stores) await each.restart();
+  await site.load.goesOn();
+  await site.drainAndRestart(store(0));
+  await site.load.goesOn();
   assert.equal(site.load.errors.slice(before), [], "clients see no error");
   assert.not.match(JSON.stringify(await site.ctl("scheduler")), /evict-leader-scheduler/);
 });
