@@ -41,6 +41,7 @@ export function addLeaving(
         regions: unsettled,
         ...fields,
       });
-    } else if (ledAfter < ledBefore) logger.info("leaders are handed over", fields);
+    } else if (ledAfter > 0) logger.info("leaders stay, because nobody can take over", fields);
+    else logger.info("leaders are handed over", fields);
   });
 }

@@ -17,12 +17,16 @@ import { PEER_ROLE, type PeerInfo } from "../../region/index.js";
 import { ownHeader } from "./own_reads.js";
 import { Successor, type SuccessorDeps } from "./successors.js";
 
+/** The pause between rounds. Each looks at all regions, so it grows by 1 ms for each so many of them. */
 const ROUND_MS = 10;
+const REGIONS_PER_MS = 250;
 /**
  * Regions that are worked on together. A region takes no writes during its transfer, and more of them would
  * only make each take longer.
  */
-const WINDOW = 64;
+const WINDOW = 128;
+/** Over slow links the window would be too narrow: it widens so that all have begun in this share of the time. */
+const ADMISSION_SHARE = 0.4;
 /** After this time a region leaves its place in the window, and does with the voters that keep up by then. */
 const PATIENCE_MS = 500;
 /** A roll call or a transfer without effect is repeated after this time. */
@@ -74,19 +78,22 @@ export class Handover {
   /** Resolves when no region has anything to gain from waiting, or after `limitMs`. */
   async run(limitMs: number): Promise<HandoverOutcome> {
     const { clock, store, timers } = this.deps;
-    const endMs = clock.monotonicMs() + limitMs;
+    const beganMs = clock.monotonicMs();
     const ledBefore = countLeaders(store.delegates());
     store.leave();
     for (;;) {
       this.nowMs = clock.monotonicMs();
       const open = store.delegates().filter((peer) => this.needsWaiting(peer));
-      if (open.length === 0 || this.nowMs >= endMs) {
+      if (open.length === 0 || this.nowMs >= beganMs + limitMs) {
         return { ledBefore, ledAfter: countLeaders(store.delegates()), unsettled: open.length };
       }
-      const active = this.admit(open);
+      const { length } = store.delegates();
+      const due = Math.floor((length * (this.nowMs - beganMs)) / (limitMs * ADMISSION_SHARE));
+      const active = this.admit(open, due - this.errands.size);
       for (const peer of active) this.advance(peer);
       for (const successor of this.successors.values()) void successor.inquire(active);
-      await new Promise<void>((resolve) => timers.after(ROUND_MS, resolve));
+      const pauseMs = ROUND_MS + Math.floor(length / REGIONS_PER_MS);
+      await new Promise<void>((resolve) => timers.after(pauseMs, resolve));
     }
   }
 
@@ -117,12 +124,12 @@ export class Handover {
   }
 
   /** Returns the regions whose turn has come. Leaders go first, in case the time is too short for all. */
-  private admit(open: readonly Peer[]): Peer[] {
+  private admit(open: readonly Peer[], overdue: number): Peer[] {
     const begun = open.filter((peer) => this.errands.has(peer));
     const room = WINDOW - begun.filter((peer) => this.isFresh(this.errandOf(peer))).length;
     const waiting = open.filter((peer) => !this.errands.has(peer));
     waiting.sort((a, b) => Number(b.isLeader) - Number(a.isLeader));
-    return [...begun, ...waiting.slice(0, Math.max(0, room))];
+    return [...begun, ...waiting.slice(0, Math.max(0, room, overdue))];
   }
 
   private advance(peer: Peer): void {

@@ -19,8 +19,11 @@ export type AskSuccessor = (
 export const APPLY_LAG_MAX = 128;
 /** Pause before a store that is away is asked again. */
 const AWAY_PAUSE_MS = 500;
-/** A store that has just come back counts as gone until its beats arrive. It gets so long for that. */
-const RETURN_MS = 1500;
+/**
+ * Unanswered questions in a row after which a store without beats counts as frozen. One that has just come back
+ * looks the same while it starts its regions, and giving it up would take their majority.
+ */
+const SILENCES_MAX = 3;
 
 /** Answers a store that is about to stop. */
 export function answerLeaver(
@@ -50,7 +53,7 @@ export class Successor {
   /** Whether a leadership has waited for it in vain. */
   isLate = false;
   private isAway = false;
-  private readonly knownSinceMs: number;
+  private silences = 0;
   private nextQuestionMs = 0;
   /** The term in which it was seen to keep up, by region. */
   private readonly terms = new Map<number, bigint>();
@@ -58,9 +61,7 @@ export class Successor {
   constructor(
     private readonly storeId: number,
     private readonly deps: SuccessorDeps,
-  ) {
-    this.knownSinceMs = deps.clock.monotonicMs();
-  }
+  ) {}
 
   /** True also until its first answer. */
   get stays(): boolean {
@@ -84,11 +85,9 @@ export class Successor {
         return leaderInfoOf(peer, peer.leader?.id ?? 0, { appliedIndex, safeTs: 0n });
       });
     const answer = await ask(this.storeId, questions);
-    // Beats tell a busy store from a frozen one, and know of a hung disk or a link that is cut one way.
-    const isGone =
-      store.liveness.isGone(this.storeId) && clock.monotonicMs() >= this.knownSinceMs + RETURN_MS;
-    const isFrozen = answer === "silent" && !store.liveness.isAlive(this.storeId);
-    this.isAway = answer === "away" || isGone || isFrozen;
+    this.silences = answer === "silent" ? this.silences + 1 : 0;
+    const isFrozen = this.silences >= SILENCES_MAX && !store.liveness.isAlive(this.storeId);
+    this.isAway = answer === "away" || isFrozen;
     this.nextQuestionMs = this.isAway ? clock.monotonicMs() + AWAY_PAUSE_MS : 0;
     if (this.isAway) this.terms.clear();
     const confirmed = new Set(typeof answer === "string" ? [] : answer);

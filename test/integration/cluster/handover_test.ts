@@ -1,7 +1,7 @@
 /**
  * A store that is stopped hands over first, with Raft's default timers. unit/storage/handover_test.ts has the rules.
  * @cluster
- * @seconds 5
+ * @seconds 4
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

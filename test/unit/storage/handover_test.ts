@@ -9,17 +9,9 @@ import { type ClusterOptions, outcomes, RaftCluster } from "../../support/raft/c
 
 const LIMIT_MS = 10_000;
 const STEP_MS = 10;
-/** The default timeout of beats, with ticks that are fine enough for it. */
-const BEATING = {
-  storeLivenessTimeoutMs: 1500,
-  raftBaseTickIntervalMs: 100,
-  raftElectionTimeoutTicks: 100,
-  raftHeartbeatTicks: 20,
-};
 
 async function ledByFirst(options: ClusterOptions = {}): Promise<RaftCluster> {
   const cluster = await RaftCluster.open(options);
-  await cluster.tick(2 * cluster.options.raftElectionTimeoutTicks);
   await cluster.mustTransfer(2, 1);
   return cluster;
 }
@@ -27,7 +19,9 @@ async function ledByFirst(options: ClusterOptions = {}): Promise<RaftCluster> {
 /** Begins the handover of a store. The stores in `frozen` never answer its questions. */
 function leave(cluster: RaftCluster, id: number, frozen: readonly number[] = []) {
   const ask: AskSuccessor = async (storeId, regions) => {
-    if (frozen.includes(storeId)) return new Promise(() => {});
+    if (frozen.includes(storeId)) {
+      return new Promise((resolve) => timers.after(1500, () => resolve("silent")));
+    }
     const { store } = cluster.store(storeId);
     return store === undefined ? "away" : answerLeaver(regions, store);
   };
@@ -139,11 +133,13 @@ test("nobody waits if no majority stays", async () => {
   }
 });
 
-test("a store that answers questions, but that Raft cannot reach, is given up", async () => {
-  const cluster = await ledByFirst({ options: BEATING });
+test("a silent store gets time to finish its start, but not the whole limit", async () => {
+  const cluster = await ledByFirst();
   cluster.partition([1, 2]);
-  await cluster.restart(3);
-  assert.is((await leave(cluster, 1).within(3000))?.unsettled, 0);
+  await cluster.until("it is gone", () => cluster.store(1).live.liveness.isGone(3));
+  const leaving = leave(cluster, 1, [3]);
+  assert.is(await leaving.within(4000), undefined);
+  assert.is((await leaving.within(1000))?.unsettled, 0);
 });
 
 test("a handover that has no effect ends at its limit", async () => {
