@@ -1,4 +1,5 @@
 /** Counts what write batches add and delete. Hot path. */
+import { WRITE_TYPE } from "../codec/index.js";
 import type { BatchRecords } from "./batch_records.js";
 import { CF_PREFIX } from "./cf.js";
 
@@ -6,6 +7,8 @@ import { CF_PREFIX } from "./cf.js";
 export interface DataChanges {
   /** Keys that they add or overwrite: versions in CF write, or raw entries. */
   putKeys: number;
+  /** Those of the versions that say that their key is deleted. */
+  tombstones: number;
   /** Bytes of the keys and values that they put into CFs default and write. */
   putBytes: number;
   /** Their deletes in these CFs, of single entries and of ranges. */
@@ -15,7 +18,7 @@ export interface DataChanges {
 
 /** Returns a sum to which nothing has been added. */
 export function noDataChanges(): DataChanges {
-  return { putKeys: 0, putBytes: 0, deletedKeys: 0, deletedRanges: 0 };
+  return { putKeys: 0, tombstones: 0, putBytes: 0, deletedKeys: 0, deletedRanges: 0 };
 }
 
 /** Adds the records of a batch to `sum`. */
@@ -34,8 +37,10 @@ export function addDataChanges(sum: DataChanges, records: BatchRecords): void {
     put: (keyAt, keyEnd, valueAt, valueEnd) => {
       if (!isData(keyAt)) return;
       sum.putBytes += keyEnd - keyAt - 1 + valueEnd - valueAt;
-      if (bytes[keyAt] === CF_PREFIX.write) versions++;
-      else values++;
+      if (bytes[keyAt] === CF_PREFIX.write) {
+        versions++;
+        if (bytes[valueAt] === WRITE_TYPE.delete) sum.tombstones++;
+      } else values++;
     },
     delete: (keyAt) => {
       if (isData(keyAt)) sum.deletedKeys++;

@@ -85,7 +85,7 @@ function compactLog(peer: Peer, ctx: PeerContext): void {
 
 function checkSplit(peer: Peer, ctx: PeerContext): void {
   if (!leads(peer) || !peer.split.onTick()) return;
-  ctx.splitCheck.check(peer.region, peer.split.counted, peer.split.basis);
+  ctx.splitCheck.check(peer.region, peer.split.counted, peer.split.basis, peer.split.isMostlyDead);
 }
 
 function checkStale(peer: Peer, ctx: PeerContext): void {

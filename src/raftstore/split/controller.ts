@@ -24,6 +24,8 @@ export interface SplitControllerOptions {
 export type SizeBasis = "counted" | "estimated" | "outdated";
 
 const OUTDATED_SHARE = 1 / 4;
+/** Each tombstone also hides a version, so with this share of them two thirds of the entries are dead. */
+const TOMBSTONE_SHARE = 1 / 3;
 /** What the deletion of a range is taken to remove, bytes. A guess. */
 const RANGE_BYTES = 16 * MIB;
 const NOTHING: Approximate = { sizeBytes: 0, keys: 0 };
@@ -37,6 +39,8 @@ export class SplitController {
   private grown: number;
   private sizeBytes = 0;
   private keys = 0;
+  /** Those among `keys` that this peer has applied since its start or the last split. */
+  private tombstones = 0;
   /** Whether the sizes are based on a check or an estimate. */
   private known = false;
   private isCounted = false;
@@ -66,6 +70,11 @@ export class SplitController {
       this.deletedBytes > this.sizeBytes * OUTDATED_SHARE;
     if (isOutdated) return "outdated";
     return this.isCounted ? "counted" : "estimated";
+  }
+
+  /** Whether GC is going to remove most of the region. */
+  get isMostlyDead(): boolean {
+    return this.tombstones > this.keys * TOMBSTONE_SHARE;
   }
 
   /** Takes the first estimate of the sizes, unless a check has come before it. */
@@ -101,6 +110,7 @@ export class SplitController {
     this.grown += writtenBytes;
     this.sizeBytes += putBytes;
     this.keys += putKeys;
+    this.tombstones += changes.tombstones;
     if (this.checking !== undefined) {
       const { keys, sizeBytes } = this.checking.put;
       this.checking.put = { sizeBytes: sizeBytes + putBytes, keys: keys + putKeys };
@@ -144,7 +154,10 @@ export class SplitController {
     }
     this.known = true;
     this.sizeBytes = result.sizeBytes + checking.put.sizeBytes;
-    this.keys = result.keys + checking.put.keys;
+    const keys = result.keys + checking.put.keys;
+    // A check does not tell which entries GC has removed, so the share stays.
+    if (keys < this.keys) this.tombstones *= keys / this.keys;
+    this.keys = keys;
     if (result.isExact) {
       this.isCounted = true;
       this.deletedBytes -= checking.deleted.sizeBytes;
@@ -170,6 +183,7 @@ export class SplitController {
   onMerged(source: SplitController): void {
     this.sizeBytes += source.sizeBytes;
     this.keys += source.keys;
+    this.tombstones += source.tombstones;
     this.deletedBytes += source.deletedBytes;
     this.deletedKeys += source.deletedKeys;
     this.isCounted &&= source.isCounted;
@@ -180,6 +194,7 @@ export class SplitController {
   onSplit(parts: number, created: readonly SplitController[] = []): void {
     this.sizeBytes = Math.floor(this.sizeBytes / parts);
     this.keys = Math.floor(this.keys / parts);
+    this.tombstones = 0;
     // The parts of a split at a client's keys may have any size.
     if (parts === this.plannedParts) for (const part of created) part.onEstimated(this.counted);
     this.plannedParts = 1;
@@ -191,6 +206,7 @@ export class SplitController {
   onReplaced(): void {
     this.sizeBytes = 0;
     this.keys = 0;
+    this.tombstones = 0;
     this.deletedBytes = 0;
     this.deletedKeys = 0;
     this.known = false;

@@ -39,6 +39,7 @@ interface Task {
   /** The region's size by its leader's count. */
   readonly counted: Approximate;
   readonly basis: SizeBasis;
+  readonly options: SplitOptions;
   /** The request to halve the region; undefined for a size check. */
   readonly request: SplitRequest | undefined;
 }
@@ -52,6 +53,22 @@ interface Running {
 const HALVE_REQUESTS_MAX = 1024;
 /** Below this estimate a region is counted once: it may lie in the memtable, which no estimate sees. */
 const ESTIMATE_BYTES_MIN = 4 * MIB;
+
+/**
+ * A region that is mostly dead may grow to so many times the limits. GC will shrink it, whereas a split lasts: one
+ * amid the finished jobs of a queue would give each later commit of that queue two phases.
+ */
+const DEAD_GROWTH = 4;
+
+function forMostlyDead(options: SplitOptions): SplitOptions {
+  return {
+    regionSplitSizeBytes: DEAD_GROWTH * options.regionSplitSizeBytes,
+    regionMaxSizeBytes: DEAD_GROWTH * options.regionMaxSizeBytes,
+    regionSplitKeys: DEAD_GROWTH * options.regionSplitKeys,
+    regionMaxKeys: DEAD_GROWTH * options.regionMaxKeys,
+    batchSplitLimit: options.batchSplitLimit,
+  };
+}
 
 /** Returns the best guess of a region's sizes; undefined if the region must be counted. */
 function bestGuess({ basis, counted }: Task, estimate: Estimate): Estimate | undefined {
@@ -79,8 +96,14 @@ export class SplitCheckWorker {
   }
 
   /** Checks whether the region should be split; answers with "splitCheckDone". */
-  check(region: Region, counted: Approximate, basis: SizeBasis = "estimated"): void {
-    this.enqueue({ region, counted, basis, request: undefined });
+  check(
+    region: Region,
+    counted: Approximate,
+    basis: SizeBasis = "estimated",
+    isMostlyDead = false,
+  ): void {
+    const options = isMostlyDead ? forMostlyDead(this.options) : this.options;
+    this.enqueue({ region, counted, basis, options, request: undefined });
   }
 
   /**
@@ -93,7 +116,13 @@ export class SplitCheckWorker {
       return;
     }
     this.halveRequests++;
-    this.enqueue({ region, counted: { sizeBytes: 0, keys: 0 }, basis: "outdated", request });
+    this.enqueue({
+      region,
+      counted: { sizeBytes: 0, keys: 0 },
+      basis: "outdated",
+      options: this.options,
+      request,
+    });
   }
 
   /** Cancels all checks and answers the waiting requests. */
@@ -137,7 +166,7 @@ export class SplitCheckWorker {
       snapshot,
       region,
       request === undefined ? "size" : "half",
-      this.options,
+      task.options,
     );
     const read = (): Sample[] | undefined =>
       request === undefined ? samplesOf(snapshot, region) : undefined;
@@ -155,7 +184,7 @@ export class SplitCheckWorker {
 
   private onGuessed(running: Running, known: Estimate | undefined): void {
     if (this.isStopped) return;
-    const { regionMaxSizeBytes, regionMaxKeys } = this.options;
+    const { regionMaxSizeBytes, regionMaxKeys } = running.task.options;
     const isSmall =
       known !== undefined && known.sizeBytes < regionMaxSizeBytes && known.keys < regionMaxKeys;
     this.counts[isSmall ? "ignored" : "all"]++;
@@ -165,7 +194,7 @@ export class SplitCheckWorker {
       const { endKey, startKey } = running.task.region;
       const range = dataRange(startKey, endKey);
       this.measure(range, (bytes) => {
-        const search = new FileSplit(range, bytes, known.sizeBytes, this.options);
+        const search = new FileSplit(range, bytes, known.sizeBytes, running.task.options);
         if (search.isDone) this.scanOn(running);
         else this.searchOn(running, search, known);
       });

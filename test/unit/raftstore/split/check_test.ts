@@ -353,7 +353,13 @@ test("worker: a request to halve comes back with a key, or is answered", async (
 });
 
 function applied(writtenBytes: number, putKeys = 1): Parameters<SplitController["onApplied"]>[0] {
-  const changes = { putKeys, putBytes: writtenBytes, deletedKeys: 0, deletedRanges: 0 };
+  const changes = {
+    putKeys,
+    tombstones: 0,
+    putBytes: writtenBytes,
+    deletedKeys: 0,
+    deletedRanges: 0,
+  };
   return { writtenBytes, changes };
 }
 
