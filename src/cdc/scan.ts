@@ -39,8 +39,15 @@ export interface FeedScan {
   read(maxEntries: number, maxBytes: number): ScanStep;
 }
 
-function openCursor(snapshot: MvccSnapshot, cf: MvccCf, { start, end }: KeyRange): EntryCursor {
-  const inner = snapshot.cursor(cf, { lower: start, upper: end });
+/** With `deadBy`, it may leave out the keys that have no value at that timestamp and no record above it. */
+function openCursor(
+  snapshot: MvccSnapshot,
+  cf: MvccCf,
+  { start, end }: KeyRange,
+  deadBy?: bigint,
+): EntryCursor {
+  const skipping = deadBy !== undefined && { live: { reverse: false, time: deadBy } };
+  const inner = snapshot.cursor(cf, { lower: start, upper: end, ...skipping });
   return new EntryCursor(inner, new Statistics().of(cf), {
     reverse: false,
     firstBlock: FIRST_BLOCK,
@@ -156,9 +163,11 @@ class RowWalk {
     private readonly subscription: Subscription,
     private readonly from: Unread,
   ) {
-    const cf = subscription.request.isRaw ? "default" : "write";
+    const { checkpointTs, isRaw, isWatch } = subscription.request;
+    const cf = isRaw ? "default" : "write";
+    const deadBy = isWatch && !isRaw ? checkpointTs : undefined;
     this.reader = new RowBuilder(snapshot);
-    this.versions = from.versions && openCursor(snapshot, cf, from.versions);
+    this.versions = from.versions && openCursor(snapshot, cf, from.versions, deadBy);
     this.locks = from.locks && openCursor(snapshot, "lock", from.locks);
   }
 
