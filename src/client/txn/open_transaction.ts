@@ -73,6 +73,7 @@ export class OpenTransaction {
   /** Stops holding GC back. */
   readonly #releaseGc: () => void;
   #state: TxnState = "active";
+  #isStartRecent = false;
   #committed: Promise<bigint | undefined> | undefined;
   readonly #turns: KeyTurns;
   /** Undefined where the prewrite checks all that the isolation asks for. */
@@ -126,6 +127,19 @@ export class OpenTransaction {
 
   get state(): TxnState {
     return this.#state;
+  }
+
+  /** What is written here passes no check of sizes, waits for no earlier call and takes no lock. */
+  get own(): UnionStore {
+    return this.#own;
+  }
+
+  /**
+   * Declares that whatever the commit must follow had ended before start_ts was asked for, as in a single call.
+   * That saves the trip for a second timestamp.
+   */
+  followOnlyStart(): void {
+    this.#isStartRecent = true;
   }
 
   /** Runs a write or a lock call. A commit that is called before it has ended waits for it, and fails with it. */
@@ -357,7 +371,8 @@ export class OpenTransaction {
     return {
       serialCheck,
       startTs: this.startTs,
-      nowTs: isSingleCall ? this.startTs : undefined,
+      isSingleCall,
+      nowTs: isSingleCall || this.#isStartRecent ? this.startTs : undefined,
       mutations,
       primary,
       isPessimistic: this.isPessimistic,

@@ -52,8 +52,8 @@ export let bytesViewOf: (
   parts: TxnClientContext["parts"],
 ) => Transaction | undefined;
 
-/** Runs calls that a commit waits for, and fails with, as if they were one write; not for applications. */
-export let asOneChange: (txn: Transaction, run: () => Promise<void>) => Promise<void>;
+/** Returns what is behind a transaction; not for applications. */
+export let innerOf: (txn: Transaction) => OpenTransaction;
 
 export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   readonly startTs: bigint;
@@ -78,7 +78,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
       given instanceof Transaction && given.#parts === parts
         ? new Transaction(given.#open, parts, BYTES)
         : undefined;
-    asOneChange = (txn, run) => txn.#open.change(run);
+    innerOf = (txn) => txn.#open;
   }
 
   get state(): TxnState {

@@ -24,6 +24,8 @@ export interface OwnWrite {
   readonly mustBeAbsent: boolean;
   /** Whether the key was found absent when it was locked. */
   readonly wasAbsent: boolean;
+  /** Whether commit must find a value. */
+  readonly mustExist: boolean;
 }
 
 /** A write as reads see it; `value` undefined: deleted. */
@@ -73,6 +75,11 @@ export class UnionStore {
 
   delete(key: Uint8Array): void {
     this.#set(key, "delete", EMPTY_BYTES, this.#flags(key));
+  }
+
+  /** Deletes a key that must have a value. Strict assertions check that, unless the transaction has written it. */
+  take(key: Uint8Array): void {
+    this.#set(key, "delete", EMPTY_BYTES, UNKNOWN, undefined, this.get(key) === undefined);
   }
 
   /**
@@ -141,12 +148,13 @@ export class UnionStore {
     value: Uint8Array,
     { mustBeAbsent, wasAbsent }: Pick<OwnWrite, "mustBeAbsent" | "wasAbsent">,
     expiry?: Expiry,
+    mustExist = false,
   ): void {
     const name = mapKey(key);
     const before = this.#writes.get(name);
     const own = before?.key ?? new Uint8Array(key);
     const copy = value.length === 0 ? EMPTY_BYTES : new Uint8Array(value);
-    const write = { key: own, kind, value: copy, mustBeAbsent, wasAbsent };
+    const write = { key: own, kind, value: copy, mustBeAbsent, wasAbsent, mustExist };
     this.#writes.set(name, expiry === undefined ? write : { expiry, ...write });
     this.#bytes += copy.length - (before === undefined ? -own.length : before.value.length);
     this.#changes +=

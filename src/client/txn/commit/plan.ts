@@ -32,7 +32,8 @@ const { Op, Assertion } = kvrpcpb;
 
 function toMutation(write: OwnWrite, isLocked: boolean): CommitMutation | undefined {
   const { expiry, key, kind, mustBeAbsent, value, wasAbsent } = write;
-  const assertion = wasAbsent ? Assertion.NotExist : Assertion.None;
+  const absence = wasAbsent ? Assertion.NotExist : Assertion.None;
+  const assertion = write.mustExist ? Assertion.Exist : absence;
   const of = (op: kvrpcpb.Op, content = EMPTY_BYTES): CommitMutation => ({
     key,
     op,

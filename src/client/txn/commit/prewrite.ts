@@ -34,7 +34,8 @@ import {
 /** The input of a commit. */
 export interface CommitInput {
   readonly startTs: bigint;
-  /** start_ts, if that was taken after the caller asked for the commit. */
+  readonly isSingleCall?: boolean;
+  /** start_ts, if that was taken after all that the commit must follow. */
   readonly nowTs?: bigint | undefined;
   /** In key order, not empty. */
   readonly mutations: readonly CommitMutation[];

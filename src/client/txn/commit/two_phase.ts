@@ -79,8 +79,8 @@ function commitDirect(
   context: TxnClientContext,
   op: Backoffer,
 ): Promise<DirectOutcome> | undefined {
-  const { isPessimistic, modes, mutations, nowTs, primary, serialCheck, startTs } = input;
-  if (!modes.onePc || isPessimistic || nowTs !== undefined) return undefined;
+  const { isPessimistic, isSingleCall, modes, mutations, primary, serialCheck, startTs } = input;
+  if (!modes.onePc || isPessimistic || isSingleCall) return undefined;
   if (serialCheck !== undefined && serialCheck.cap(TS_MAX) !== TS_MAX) return undefined;
   const request = writeParts(context, mutations, primary);
   if (request === undefined) return undefined;

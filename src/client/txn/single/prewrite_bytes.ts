@@ -6,9 +6,10 @@ import type { WirePair } from "../../pairs/arguments.js";
 import type { CommitMutation } from "../commit/plan.js";
 import { expiresTsOf, expiryAfter } from "../expiry.js";
 
-export type DirectMutation = Pick<CommitMutation, "expiry" | "key" | "op" | "value">;
+export type DirectMutation = Pick<CommitMutation, "expiry" | "key" | "op" | "value"> &
+  Partial<Pick<CommitMutation, "assertion">>;
 
-const { Op } = kvrpcpb;
+const { AssertionLevel, Op } = kvrpcpb;
 const REQUEST_TAG = {
   context: 0x0a,
   mutation: 0x12,
@@ -16,8 +17,9 @@ const REQUEST_TAG = {
   lockTtl: 0x28,
   txnSize: 0x40,
   onePc: 0x68,
+  assertionLevel: 0x78,
 };
-const MUTATION_TAG = { op: 0x08, key: 0x12, value: 0x1a };
+const MUTATION_TAG = { op: 0x08, key: 0x12, value: 0x1a, assertion: 0x20 };
 
 /** Returns one mutation for each key, in key order. `ttlSeconds` is for the pairs that have none of their own. */
 export function mutationsOf(
@@ -45,13 +47,17 @@ function byKey(a: DirectMutation, b: DirectMutation): number {
   return compareBytes(a.key, b.key);
 }
 
-/** Each expiry must be one `afterSeconds`. */
+/** Each expiry must be one `afterSeconds`. Assertions are strict, and hold only in a request without expiries. */
 export function prewriteBytes(
   context: Uint8Array,
   mutations: readonly DirectMutation[],
   primary: Uint8Array,
 ): Uint8Array {
+  const level = mutations.some(({ assertion }) => assertion)
+    ? AssertionLevel.Strict
+    : AssertionLevel.Off;
   let size =
+    fieldSize(level) +
     bytesSize(context.length) +
     bytesSize(primary.length) +
     fieldSize(LOCK_TTL_MS) +
@@ -71,11 +77,14 @@ export function prewriteBytes(
   writer.field(REQUEST_TAG.lockTtl, LOCK_TTL_MS);
   writer.field(REQUEST_TAG.txnSize, mutations.length);
   writer.field(REQUEST_TAG.onePc, 1);
+  writer.field(REQUEST_TAG.assertionLevel, level);
   return writer.finish();
 }
 
-function plainSize({ key, op, value }: DirectMutation): number {
-  return fieldSize(op) + bytesSize(key.length) + bytesSize(value.length);
+function plainSize({ assertion, key, op, value }: DirectMutation): number {
+  return (
+    fieldSize(op) + bytesSize(key.length) + bytesSize(value.length) + fieldSize(assertion ?? 0)
+  );
 }
 
 function writePlain(writer: WireWriter, mutation: DirectMutation): void {
@@ -83,6 +92,7 @@ function writePlain(writer: WireWriter, mutation: DirectMutation): void {
   writer.field(MUTATION_TAG.op, mutation.op);
   writer.bytesField(MUTATION_TAG.key, mutation.key);
   writer.bytesField(MUTATION_TAG.value, mutation.value);
+  writer.field(MUTATION_TAG.assertion, mutation.assertion ?? 0);
 }
 
 function expiringBytes({ expiry, key, op: plain, value }: DirectMutation): Uint8Array | undefined {
