@@ -1,5 +1,5 @@
 /** Lets the adds that come while a transaction begins share that transaction. */
-import type { Transaction } from "../txn/transaction.js";
+import { innerOf, type Transaction } from "../txn/transaction.js";
 import { BATCH_MAX, type Jobs } from "./jobs.js";
 
 type Add = (txn: Transaction) => Promise<string>;
@@ -7,6 +7,7 @@ type Add = (txn: Transaction) => Promise<string>;
 interface AddGroup {
   readonly adds: Add[];
   readonly ids: Promise<string[]>;
+  bytes: number;
 }
 
 export class AddGroups {
@@ -17,8 +18,11 @@ export class AddGroups {
     this.#jobs = jobs;
   }
 
-  async run(add: Add): Promise<string> {
+  /** `add` writes at most `bytes`. */
+  async run(add: Add, bytes: number): Promise<string> {
+    if ((this.#open?.bytes ?? 0) + bytes > this.#jobs.context.options.txnBytesMax) this.seal();
     this.#open ??= this.#begin();
+    this.#open.bytes += bytes;
     const { adds, ids } = this.#open;
     const count = adds.push(add);
     if (count === BATCH_MAX) this.seal();
@@ -37,8 +41,10 @@ export class AddGroups {
     };
     const addAll = (txn: Transaction): Promise<string[]> => {
       sealOwn();
+      // A further add may have been called after the timestamp was taken.
+      if (adds.length === 1) innerOf(txn).followOnlyStart();
       return Promise.all(adds.map((add) => add(txn)));
     };
-    return { adds, ids: this.#jobs.transact(addAll, {}).finally(sealOwn) };
+    return { adds, bytes: 0, ids: this.#jobs.transact(addAll, {}).finally(sealOwn) };
   }
 }

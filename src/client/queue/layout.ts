@@ -23,6 +23,13 @@ export const ABANDONED = "its worker died or stalled";
 /** The error of a value among the jobs that no queue has written. */
 export const NO_JOB = "the stored value is no job";
 
+export const LEASE_BYTES_MAX = 64;
+/** The first line of a job without the text of its error, and a letter of that text in JSON. */
+const HEAD_BYTES_MAX = 80;
+const LETTER_BYTES_MAX = 6;
+/** A place, and the prefix of a keyspace. */
+const KEY_REST_BYTES_MAX = 32;
+
 const LINE_END = 0x0a;
 const STAMP_DIGITS = 16;
 const ID = /^[0-9a-f]{24}$/;
@@ -91,6 +98,7 @@ export class QueueLayout {
   readonly failed: KeyRange;
   readonly leases: KeyRange;
   readonly waiting: KeyRange;
+  readonly keyBytesMax: number;
   readonly #name: readonly KeyPart[];
 
   constructor(name: readonly KeyPart[]) {
@@ -99,6 +107,12 @@ export class QueueLayout {
     this.failed = { start: this.key("failed", "0"), end: this.key("failed", "g") };
     this.leases = { start: this.key("lease", "0"), end: this.key("lease", "g") };
     this.waiting = { start: this.key("waiting", 0), end: this.key("waiting", Infinity) };
+    this.keyBytesMax = this.waiting.start.length + KEY_REST_BYTES_MAX;
+  }
+
+  /** Returns the most bytes that a job, its key and its bell add to a transaction. */
+  bytesToStore({ bytes, error = "" }: Pick<StoredJob, "bytes" | "error">): number {
+    return 2 * this.keyBytesMax + HEAD_BYTES_MAX + LETTER_BYTES_MAX * error.length + bytes.length;
   }
 
   key(section: Section, ...parts: KeyPart[]): Uint8Array {

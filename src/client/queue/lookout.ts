@@ -4,8 +4,9 @@
  * Invariant: a waiting job is at or above the floor, or its bell has yet to be heard. So no scan begins among the
  * jobs that are gone, and a job whose transaction commits late is still found.
  */
-import { compareBytes, nextKey } from "../../base/index.js";
+import { compareBytes, KIB, nextKey } from "../../base/index.js";
 import type { Transaction } from "../txn/transaction.js";
+import { BATCH_MAX } from "./jobs.js";
 import type { QueueLayout } from "./layout.js";
 
 /** Busy workers swap their shares so often, so that the share of a slow or dead one does not fall behind. */
@@ -15,6 +16,15 @@ const LOOK_KEYS = 256;
 const LOOK_KEYS_MAX = 4096;
 /** The end of a key, in which the keys of neighbours differ. */
 const HASHED_BYTES = 16;
+/** Within a turn, each read of values asks for so many times the last one, up to about so many bytes. */
+const AHEAD_GROWTH = 4;
+const AHEAD_BYTES = 256 * KIB;
+
+/** The worker is number `rank` of `busy` ones. */
+export interface Share {
+  readonly rank: number;
+  readonly busy: number;
+}
 
 function lower(a: Uint8Array, b: Uint8Array | undefined): Uint8Array {
   return b !== undefined && compareBytes(b, a) < 0 ? b : a;
@@ -38,6 +48,12 @@ export class Lookout {
   /** Where the search for the own share goes on in this turn. */
   #onward: Uint8Array | undefined;
   #turn = 0;
+  #busy = 1;
+  /** Those of the first chosen keys. The value under a waiting key never changes, but the key may be gone by now. */
+  #values: (Uint8Array | undefined)[] = [];
+  #ahead = 0;
+  /** Set if the look of this round has chosen all jobs below this key. */
+  #chosenUpTo: Uint8Array | undefined;
 
   constructor(layout: QueueLayout) {
     this.#layout = layout;
@@ -62,14 +78,37 @@ export class Lookout {
     this.#rung = undefined;
   }
 
+  /** Returns the values of the first `count` chosen keys. It reads ahead, so most rounds of quick jobs read nothing. */
+  async values(txn: Transaction, count: number): Promise<(Uint8Array | undefined)[]> {
+    const known = this.#values.length;
+    if (known < Math.min(count, this.#chosen.length)) {
+      const read = await txn.batchGet(this.#chosen.slice(known, Math.max(count, this.#ahead)));
+      const bytes = read.reduce((sum, value) => sum + (value?.length ?? 0), 0);
+      const growth = Math.min(AHEAD_GROWTH, AHEAD_BYTES / bytes);
+      this.#ahead = Math.min(Math.floor(read.length * growth), BATCH_MAX);
+      this.#values.push(...read);
+    }
+    return this.#values.slice(0, count);
+  }
+
   /** Drops the first of the chosen keys. */
   pass(): void {
     this.#chosen.shift();
+    this.#values.shift();
+  }
+
+  /** The keys that the round has passed are gone. */
+  onCommit(): void {
+    if (this.#chosen.length === 0) this.#floor = this.#chosenUpTo ?? this.#floor;
+    this.#chosenUpTo = undefined;
   }
 
   /** Makes the next look begin at the head. */
   forget(): void {
     this.#chosen = [];
+    this.#values = [];
+    this.#ahead = 0;
+    this.#chosenUpTo = undefined;
     this.#onward = undefined;
   }
 
@@ -79,13 +118,15 @@ export class Lookout {
     this.#turn = turn;
   }
 
-  /** Chooses keys for the worker that is number `rank` of `busy` ones. Returns when to look again. */
-  async look(txn: Transaction, nowMs: number, rank: number, busy: number): Promise<number> {
+  /** Chooses keys. Returns when to look again if this round takes all of them. */
+  async look(txn: Transaction, nowMs: number, share: Promise<Share>): Promise<number> {
     const { end } = this.#layout.waiting;
-    const limit = Math.min(LOOK_KEYS * busy, LOOK_KEYS_MAX);
+    const limit = Math.min(LOOK_KEYS * this.#busy, LOOK_KEYS_MAX);
     const isAtHead = this.#onward === undefined;
     const start = this.#onward ?? this.#floor;
-    const pairs = await txn.scan({ start, end, limit, pageSize: limit, keyOnly: true }).toArray();
+    const scan = txn.scan({ start, end, limit, pageSize: limit, keyOnly: true });
+    const [pairs, { busy, rank }] = await Promise.all([scan.toArray(), share]);
+    this.#busy = busy;
     const keys = pairs.map(({ key }) => key);
     const [first] = keys;
     const future = this.#layout.key("waiting", nowMs + 1);
@@ -95,7 +136,9 @@ export class Lookout {
     // A worker whose share is empty helps the others.
     this.#chosen = isAtHead && own.length === 0 ? due : own;
     this.#onward = busy > 1 && due.length === limit ? nextKey(due.at(-1) as Uint8Array) : undefined;
-    if (!isAtHead || due.length > 0) return nowMs;
-    return first === undefined ? Infinity : this.#layout.dueMsOf(first);
+    if (!isAtHead || due.length === limit || this.#chosen.length < due.length) return nowMs;
+    this.#chosenUpTo = future;
+    const next = keys[due.length];
+    return next === undefined ? Infinity : this.#layout.dueMsOf(next);
   }
 }

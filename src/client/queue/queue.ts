@@ -14,7 +14,7 @@ import { type Coding, type Form, UndecodableError } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import { CALL_KINDS } from "../option_kinds.js";
 import { isGiven } from "../option_rules.js";
-import type { Transaction } from "../txn/transaction.js";
+import { innerOf, type Transaction } from "../txn/transaction.js";
 import type { BytesLike, KeyLike, OperationOptions } from "../types.js";
 import { AddGroups } from "./add_groups.js";
 import { dueAfter, type Jobs } from "./jobs.js";
@@ -104,9 +104,12 @@ export class Queue<V = Uint8Array> {
     };
     if (isGiven(given)) return add(jobs.join(given));
     if (bytes.length <= GROUPED_BYTES_MAX && !Object.values(options).some(isGiven))
-      return this.#groups.run(add);
+      return this.#groups.run(add, jobs.layout.bytesToStore({ bytes }));
     this.#groups.seal();
-    return jobs.transact(add, operation);
+    return jobs.transact((txn) => {
+      innerOf(txn).followOnlyStart();
+      return add(txn);
+    }, operation);
   }
 
   /** Starts a worker, which keeps the process alive until it is closed. A job whose handler throws runs again. */

@@ -9,18 +9,20 @@
 import { MIB } from "../../base/index.js";
 import { CLIENT_DEFAULTS } from "../options.js";
 import { CommitUndeterminedError } from "../txn/errors.js";
-import type { Transaction } from "../txn/transaction.js";
+import { innerOf, type Transaction } from "../txn/transaction.js";
 import { BATCH_MAX, dueAfter, type Jobs } from "./jobs.js";
 import {
   ABANDONED,
   encodeJob,
   encodeLease,
+  type Lease,
   msOf,
   NO_JOB,
   type StoredJob,
   stampOf,
 } from "./layout.js";
 import { Lookout } from "./lookout.js";
+import { RoundWrites } from "./round_writes.js";
 import type { WorkOptions } from "./types.js";
 
 export type WorkPlan = Required<Omit<WorkOptions, "signal">>;
@@ -83,15 +85,20 @@ export class Rounds {
     const beganMs = this.#nowMs();
     if (this.lookout.hasRung) this.#lookAtMs = 0;
     this.lookout.hear();
+    const endedEarly = this.#ended().length;
     let taken: readonly Claim[] = [];
     const round = async (txn: Transaction) => {
       this.#worker ||= stampOf(txn.startTs);
-      const kept = await this.#storeOutcomes(txn);
+      const writes = new RoundWrites(txn, this.#jobs.layout, this.#jobs.context);
+      const ended = this.#ended();
+      // No snapshot may lack both a job and what its handler has written after this round's timestamp.
+      if (ended.length === endedEarly) innerOf(txn).followOnlyStart();
+      const kept = await this.#storeOutcomes(txn, writes, ended.slice(0, BATCH_MAX));
       taken = await (this.#isSettling
         ? this.#stillHeld(txn, this.#doubtful)
-        : this.#claim(txn, this.#roomBeside(kept)));
+        : this.#claim(txn, writes, this.#roomBeside(kept)));
       const held = [...kept, ...taken];
-      const isRenewed = await this.#writeLease(txn, held, taken.length > 0);
+      const isRenewed = this.#writeLease(writes, held, taken.length > 0);
       signal.throwIfAborted();
       return { held, isRenewed };
     };
@@ -100,6 +107,7 @@ export class Rounds {
       const { held, isRenewed } = await this.#jobs.transact(round, { retry: 0, timeoutMs });
       if (!this.#isSettling) this.#timeoutMs /= 2;
       if (isRenewed) this.renewedAtMs = beganMs;
+      this.lookout.onCommit();
       this.held = held;
       this.#hasLease = held.length > 0 || this.#isSettling;
       this.#doubtful = [];
@@ -121,6 +129,10 @@ export class Rounds {
     return this.#jobs.context.parts.time.nowMs();
   }
 
+  #ended(): Claim[] {
+    return this.held.filter(({ outcome }) => outcome !== undefined);
+  }
+
   /** Such a job may have killed its worker, or only have run beside one that did. Its last run tells which. */
   #isSuspect({ attempts, error }: StoredJob): boolean {
     return error === ABANDONED && attempts >= this.#plan.attempts;
@@ -138,28 +150,38 @@ export class Rounds {
   }
 
   /** Returns the claims that remain. */
-  async #storeOutcomes(txn: Transaction): Promise<Claim[]> {
+  async #storeOutcomes(
+    txn: Transaction,
+    writes: RoundWrites,
+    ended: readonly Claim[],
+  ): Promise<Claim[]> {
     const { attempts, backoffMaxMs, backoffMs } = this.#plan;
-    const ended = this.held.filter(({ outcome }) => outcome !== undefined).slice(0, BATCH_MAX);
     const thrown = ended.filter(({ outcome }) => outcome !== "done");
     // A handler may throw after it has finished its job, or lost it.
-    for (const { job, outcome } of await this.#stillHeld(txn, thrown)) {
-      const { error, isFinal } = outcome as Extract<Claim["outcome"], object>;
-      const waitMs = Math.min(backoffMs * 2 ** Math.min(job.attempts - 1, 64), backoffMaxMs);
-      if (isFinal || job.attempts >= attempts) await this.#jobs.fail(txn, { ...job, error });
-      else await this.#jobs.enqueue(txn, { ...job, error }, dueAfter(txn, waitMs));
+    const unfinished = await this.#stillHeld(txn, thrown);
+    const kept = new Set(this.held);
+    for (const claim of ended) {
+      if (unfinished.includes(claim)) {
+        const { error, isFinal } = claim.outcome as Extract<Claim["outcome"], object>;
+        const job = { ...claim.job, error };
+        if (!writes.admits(job)) break;
+        const waitMs = Math.min(backoffMs * 2 ** Math.min(job.attempts - 1, 64), backoffMaxMs);
+        if (isFinal || job.attempts >= attempts) this.#jobs.fail(writes, job);
+        else await this.#jobs.enqueue(writes, job, dueAfter(txn, waitMs));
+      } else if (!writes.admits()) break;
+      writes.delete(claim.key);
+      kept.delete(claim);
     }
-    for (const { key } of ended) await txn.delete(key);
-    return this.held.filter((claim) => !ended.includes(claim));
+    return [...kept];
   }
 
-  async #claim(txn: Transaction, room: number): Promise<Claim[]> {
-    if (room === 0 || this.#lookAtMs > this.#nowMs()) return [];
+  async #claim(txn: Transaction, writes: RoundWrites, room: number): Promise<Claim[]> {
+    if (room === 0 || writes.isFull || this.#lookAtMs > this.#nowMs()) return [];
     const { lookout } = this;
     lookout.advanceTo(msOf(txn.startTs));
-    if (lookout.chosen.length === 0) await this.#look(txn);
+    const lookAtMs = lookout.chosen.length === 0 ? await this.#look(txn, writes) : 0;
     const keys = lookout.chosen.slice(0, room);
-    const values = await txn.batchGet(keys);
+    const values = await lookout.values(txn, room);
     const taken: Claim[] = [];
     let bytes = 0;
     for (const [i, stored] of values.entries()) {
@@ -169,48 +191,57 @@ export class Rounds {
         // A suspect fills a round by itself.
         bytes += this.#isSuspect(job) ? Infinity : stored.length;
         if (bytes > CLAIM_BYTES_MAX && taken.length > 0) break;
-        await txn.delete(keys[i] as Uint8Array);
-        if (job.error === NO_JOB) await this.#jobs.fail(txn, found);
-        else taken.push(await this.#hold(txn, job));
+        if (!writes.admits(job)) break;
+        writes.take(keys[i] as Uint8Array);
+        if (job.error === NO_JOB) this.#jobs.fail(writes, found);
+        else taken.push(this.#hold(writes, job));
       }
       lookout.pass();
     }
-    // Another worker is ahead on these keys.
+    this.#lookAtMs = lookout.chosen.length === 0 ? lookAtMs : 0;
+    // Another worker is ahead on these keys, or the jobs of a dead one have filled the round.
     if (taken.length === 0 && keys.length > 0) lookout.forget();
     return taken;
   }
 
-  async #hold(txn: Transaction, job: StoredJob): Promise<Claim> {
+  #hold(writes: RoundWrites, job: StoredJob): Claim {
     const number = this.#nextClaim++;
     const key = this.#jobs.layout.key("active", this.#worker, number);
-    await txn.put(key, encodeJob(job));
+    writes.put(key, encodeJob(job));
     return { number, key, job, outcome: undefined };
   }
 
-  /** Leases and waiting jobs come from one snapshot, so a worker that goes to sleep has a timer for every job. */
-  async #look(txn: Transaction): Promise<void> {
+  /**
+   * Returns when to look again, by the own clock, if this round takes all that is chosen. Leases and waiting jobs
+   * come from one snapshot, so a worker that goes to sleep has a timer for every job.
+   */
+  async #look(txn: Transaction, writes: RoundWrites): Promise<number> {
     const nowMs = msOf(txn.startTs);
-    const others = (await this.#jobs.leases(txn)).filter(({ worker }) => worker !== this.#worker);
-    const rank = others.filter(({ worker }) => worker < this.#worker).length;
-    const dueMs = await this.lookout.look(txn, nowMs, rank, others.length + 1);
+    let others: Lease[] = [];
+    const share = this.#jobs.leases(txn).then((leases) => {
+      others = leases.filter(({ worker }) => worker !== this.#worker);
+      const rank = others.filter(({ worker }) => worker < this.#worker).length;
+      return { rank, busy: others.length + 1 };
+    });
+    const dueMs = await this.lookout.look(txn, nowMs, share);
     const ended = others.find(({ untilMs }) => untilMs <= nowMs);
-    if (ended !== undefined) await this.#jobs.recover(txn, ended, this.#plan.attempts);
+    if (ended !== undefined) await this.#jobs.recover(txn, writes, ended, this.#plan.attempts);
     const waitMs = Math.min(dueMs, ...others.map(({ untilMs }) => untilMs)) - nowMs;
-    this.#lookAtMs = waitMs > 0 ? this.#nowMs() + Math.max(waitMs, LOOK_PAUSE_MIN_MS) : 0;
+    return waitMs > 0 ? this.#nowMs() + Math.max(waitMs, LOOK_PAUSE_MIN_MS) : 0;
   }
 
   /** Returns whether it has renewed the lease. A worker that has lost a race writes one to be given a share. */
-  async #writeLease(txn: Transaction, held: readonly Claim[], hasTaken: boolean): Promise<boolean> {
+  #writeLease(writes: RoundWrites, held: readonly Claim[], hasTaken: boolean): boolean {
     const { leaseMs } = this.#plan;
     const worker = this.#worker;
     const key = this.#jobs.layout.key("lease", worker);
     if (!this.#isSettling) {
-      if (held.length === 0 && this.#hasLease) await txn.delete(key);
+      if (held.length === 0 && this.#hasLease) writes.delete(key);
       const isFresh = this.#nowMs() < this.renewedAtMs + leaseMs / RENEWALS_PER_LEASE;
       if (held.length === 0 || (isFresh && !hasTaken)) return false;
     }
     const firstClaim = held[0]?.number ?? this.#nextClaim;
-    await txn.put(key, encodeLease({ worker, untilMs: dueAfter(txn, leaseMs), firstClaim }));
+    writes.put(key, encodeLease({ worker, untilMs: dueAfter(writes, leaseMs), firstClaim }));
     return true;
   }
 }

@@ -2,7 +2,7 @@
 import { errorMessage } from "../../base/index.js";
 import { BYTES, type Coding, type Form } from "../coding.js";
 import { ClientError } from "../errors.js";
-import { isRetryable } from "../txn/errors.js";
+import { AssertionFailedError, isRetryable } from "../txn/errors.js";
 import { WatchTooOldError } from "../watch/errors.js";
 import { pauseAfter, tolerate } from "../watch/patience.js";
 import { beginWatch } from "../watch/watch.js";
@@ -17,6 +17,8 @@ const ERROR_LENGTH_MAX = 2000;
 const SLEEP_MAX_MS = 3_600_000;
 /** A worker without jobs that has lost a race leaves the next ones to the winner for up to so long. */
 const GIVE_WAY_MS = 50;
+/** The jobs that a worker takes between two sweeps. */
+const SWEEP_JOBS = 1024;
 
 export interface WorkerSetup {
   readonly jobs: Jobs;
@@ -32,6 +34,8 @@ export class OpenWorker {
   readonly #running = new Map<Claim, AbortController>();
   readonly #stopped = new AbortController();
   #isListening = false;
+  #isSweeping = false;
+  #unswept = 0;
   #wake: (() => void) | undefined;
   #cancelAlarm: (() => void) | undefined;
 
@@ -118,7 +122,7 @@ export class OpenWorker {
     const { time } = context.parts;
     const { signal } = this.#stopped;
     if (!(error instanceof ClientError) || context.closing.aborted) throw error;
-    if (isRetryable(error)) {
+    if (isRetryable(error) || error instanceof AssertionFailedError) {
       if (this.#rounds.held.length === 0) await time.sleep(time.random() * GIVE_WAY_MS, [signal]);
       return;
     }
@@ -136,6 +140,17 @@ export class OpenWorker {
     const leftMs = this.#rounds.renewedAtMs + plan.leaseMs - time.nowMs();
     this.#cancelAlarm = time.after(Math.max(0, leftMs), () => this.#abortRuns());
     for (const claim of taken) void this.#run(claim);
+    this.#unswept += taken.length;
+    if (this.#unswept >= SWEEP_JOBS && !this.#isSweeping) void this.#sweep();
+  }
+
+  /** Runs beside the rounds, because it takes long on a store that has just become the leader. */
+  async #sweep(): Promise<void> {
+    this.#unswept = 0;
+    this.#isSweeping = true;
+    // It only saves work, and the rounds report an outage.
+    await this.#setup.jobs.sweep(this.#stopped.signal).catch(() => {});
+    this.#isSweeping = false;
   }
 
   async #run(claim: Claim): Promise<void> {

@@ -45,6 +45,52 @@ each(
   { isolation: "serializable" },
 );
 
+each(
+  "adds, claims, outcomes and recovered jobs keep within a lowered txnBytesMax",
+  async (db) => {
+    const queue = db.text.queue("small");
+    const text = "x".repeat(600);
+    await Promise.all(upTo(12).map(() => queue.add(text)));
+    // This one fits into a transaction, but not together with its claim and a lease.
+    await queue.add("x".repeat(3900));
+    for (const i of upTo(8)) {
+      const head = JSON.stringify({ id: `${i}`.padStart(24, "0"), attempts: 1 });
+      await db.put(["small", "active", "0", i], `${head}\n${text}`);
+    }
+    await db.json.put(["small", "lease", "0"], { untilMs: 1, firstClaim: 0 });
+    const commitBytes = new Map<bigint, number>();
+    const changes = db.watch({ prefix: ["small"] });
+    await changes.ready;
+    const fail = ({ attempt }: Job<string>): void => assert.is(attempt, 3, "not yet");
+    queue.work(fail, { concurrency: 64, backoffMs: 0, ...LEASE });
+    await reaches(queue);
+    await db.put(["small", "end"], "");
+    for await (const { timestamp, value } of changes) {
+      if (value?.length === 0) break;
+      commitBytes.set(timestamp, (commitBytes.get(timestamp) ?? 0) + (value?.length ?? 0));
+    }
+    assert.ok(Math.max(...commitBytes.values()) <= 4096);
+  },
+  { txnBytesMax: 4096 },
+);
+
+each(
+  "a job that a worker has read ahead does not run once it is gone",
+  async (db) => {
+    const queue = db.json.queue<number>("ahead");
+    await Promise.all(upTo(12).map((i) => queue.add(i)));
+    const pairs = await db.scan({ prefix: ["ahead", "waiting"] }).toArray();
+    const seen: number[] = [];
+    queue.work(async ({ value }) => {
+      seen.push(value);
+      if (value % 3 === 1) await db.delete(pairs[value + 1]?.key as KeyPart[]);
+    }, LEASE);
+    await reaches(queue);
+    assert.equal(seen, [0, 1, 3, 4, 6, 7, 9, 10]);
+  },
+  { assertions: "off" },
+);
+
 each("a job waits for its delay and its back-off, fails, and can be tried again", async (db) => {
   const queue = db.text.queue("retries");
   const nowMs = async () => Number(tsPhysical(await db.timestamp()));

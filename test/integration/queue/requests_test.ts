@@ -9,23 +9,12 @@ import { Queue } from "../../../src/client/queue/queue.js";
 import { Queues } from "../../../src/client/queue/queues.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import { encodeArrayKey } from "../../../src/codec/index.js";
-import { connect } from "../../../src/open/index.js";
-import { Cluster } from "../../../src/testing/index.js";
-import { NO_DEADLINES, PATIENT } from "../../support/client/cluster.js";
+import type { kvrpcpb } from "../../../src/pb/index.js";
+import type { Cluster } from "../../../src/testing/index.js";
+import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { Wire } from "../../support/txn/cluster.js";
-import { HOUR_MS, reaches, refusalOf, upTo } from "./support.js";
-
-async function onStore(
-  config: Record<string, boolean | number>,
-  body: (db: Awaited<ReturnType<typeof connect>>, cluster: Cluster) => Promise<void>,
-) {
-  const cluster = new Cluster({ stores: 1, memory: true, mode: "inProcess", config });
-  await cluster.start();
-  await cluster.ready();
-  const db = await connect(cluster.pdEndpoints, { ...PATIENT, ...NO_DEADLINES });
-  await body(db, cluster).finally(() => db.close().then(() => cluster.stop()));
-}
+import { HOUR_MS, onStore, reaches, refusalOf, upTo } from "./support.js";
 
 async function onWire(
   { pdEndpoints }: Cluster,
@@ -48,6 +37,10 @@ async function onWire(
     real.rpc.close();
     real.pd.close();
   }
+}
+
+function hasOneTimestamp({ minCommitTs, startVersion }: kvrpcpb.IPrewriteRequest): boolean {
+  return BigInt(`${minCommitTs}`) === BigInt(`${startVersion}`) + 1n;
 }
 
 test("jobs share commits, an idle worker asks nothing, and its scans leave finished jobs behind", () =>
@@ -77,6 +70,40 @@ test("jobs share commits, an idle worker asks nothing, and its scans leave finis
     }),
   ));
 
+test("a lone add and a round take one timestamp and one write, and few rounds read", () =>
+  onStore({}, (db, cluster) =>
+    onWire(cluster, true, async (wired, wire) => {
+      for (const _ of upTo(40)) await wired.add("");
+      wired.work(() => {}, { leaseMs: HOUR_MS });
+      await reaches(db.queue("q"));
+      assert.equal(
+        wire.of("Prewrite").map(hasOneTimestamp),
+        upTo(81).map(() => true),
+      );
+      // A look makes two scans, and a slow machine more looks. After each, reads grow from 1 to 64 values.
+      assert.ok(wire.sent("BatchGet") <= 2 * wire.sent("Scan"));
+    }),
+  ));
+
+test("a busy worker lets the store see the jobs and bells that it has left behind", () =>
+  onStore({}, (_, cluster) =>
+    onWire(cluster, true, async (wired, wire) => {
+      await Promise.all(upTo(1100).map(() => wired.add("")));
+      wired.work(() => {}, { concurrency: 64, leaseMs: HOUR_MS });
+      for (const section of ["bell", "waiting"]) {
+        const head = encodeArrayKey(["q", section, 0]);
+        await eventually(`a sweep of ${section}`, () =>
+          wire
+            .of("Scan")
+            .some(
+              ({ limit, startKey }) =>
+                limit === 1 && compareBytes(startKey as Uint8Array, head) === 0,
+            ),
+        );
+      }
+    }),
+  ));
+
 test("a worker goes on although its commits take longer than the client's timeoutMs", () =>
   onStore({}, (db, cluster) => {
     const work = async (wired: Queue<string>, wire: Wire): Promise<void> => {
@@ -99,13 +126,31 @@ test("a worker goes on although its commits take longer than the client's timeou
     return onWire(cluster, true, work, { timeoutMs: 200 });
   }));
 
+test("a claim whose answer is lost still runs", () =>
+  onStore({}, (db, cluster) => {
+    const work = async (wired: Queue<string>, wire: Wire): Promise<void> => {
+      const queue = db.text.queue("q");
+      await queue.add("");
+      wire.unanswered.add("Prewrite");
+      wire.before = () => {
+        const commits = new Set(wire.of("Prewrite").map(({ startVersion }) => `${startVersion}`));
+        if (commits.size > 1) wire.unanswered.clear();
+      };
+      let runs = 0;
+      wired.work(() => runs++, { leaseMs: HOUR_MS });
+      await reaches(queue);
+      assert.is(runs, 1);
+    };
+    return onWire(cluster, true, work, { timeoutMs: 500 });
+  }));
+
 test("adds that run at once share commits, and keep their ids and their order", () =>
   onStore({}, (_, cluster) =>
     onWire(cluster, true, async (queue, wire) => {
       const ids = await Promise.all(
         upTo(80).map((i) => queue.add(`${i}`, i === 30 ? { timeoutMs: HOUR_MS } : {})),
       );
-      assert.is(wire.sent("Prewrite"), 3);
+      assert.equal(wire.of("Prewrite").map(hasOneTimestamp).sort(), [false, false, true]);
       const seen: string[] = [];
       queue.work(({ id, value }) => seen.push(`${id} ${value}`), { concurrency: 64 });
       await reaches(queue);
