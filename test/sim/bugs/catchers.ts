@@ -25,7 +25,13 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     backup_drops_raw_keys: "API V1: raw keys that look like versions stay",
     backup_keeps_temporary_config: "PD: what lasts comes back",
   }),
-  ...inFile("integration/queue/calls", { queue_finishes_lost_job: "a job is finished once" }),
+  ...inFile("integration/queue/calls", {
+    queue_claims_taken_job: "a job that a worker has read ahead",
+    queue_finishes_lost_job: "a job is finished once",
+  }),
+  ...inFile("integration/queue/requests", {
+    queue_forgets_doubtful_claims: "a claim whose answer is lost",
+  }),
   ...inFile("integration/locks/faults", {
     lock_counts_from_answer: "the default outlasts a renewal of 60 s",
     lock_leaves_without_fence: "a call that has given up",

@@ -31,6 +31,13 @@ export const QUEUE_BUGS: readonly Bug[] = [
     workload: "queues",
   },
   {
+    name: "queue_claims_taken_job",
+    what: "a worker claims a job that it has read ahead without a check that it still waits",
+    file: "src/client/queue/rounds.ts",
+    edits: [{ find: "writes.take(", replace: "writes.delete(" }],
+    workload: "queues",
+  },
+  {
     name: "queue_repeats_poison",
     what: "a job whose worker has died comes back however many attempts it has had",
     file: "src/client/queue/jobs.ts",
