@@ -52,7 +52,12 @@ export async function run({ flags, mode }: BenchContext): Promise<Report[]> {
       });
       reports.push(...figures);
     }
-    return reports;
+    const puts = await paired("plain put, 1 at a time", sides, rounds, (side) =>
+      costOf(side, many / 10, async () => {
+        for (let i = 0; i < many / 10; i++) await side.put(`plain ${i}`);
+      }),
+    );
+    return [...reports, ...puts];
   } finally {
     await Promise.all(sides.map((side) => side.close()));
     await server.stop();

@@ -20,6 +20,8 @@ export interface Side extends Closable {
   readonly series: string;
   /** Of its server. */
   readonly pid?: number | undefined;
+  /** Writes the value of a job under a plain key, which is the least that a commit costs. */
+  put(key: string): Promise<unknown>;
   add(): Promise<unknown>;
   addMany(count: number): Promise<unknown>;
   /** Each `number` has a connection of its own. */
@@ -31,6 +33,7 @@ export function rutileSide(series: string, clients: readonly Client[]): Side {
   const queue = queueOf(0);
   return {
     series,
+    put: (key) => (clients[0] as Client).json.put(key, JOB),
     add: () => queue.add(JOB),
     addMany: (count) =>
       (clients[0] as Client).transaction(async (txn) => {
@@ -46,6 +49,7 @@ interface BullMq {
     name: string,
     options: object,
   ) => Closable & {
+    readonly client: Promise<{ set(key: string, value: string): Promise<unknown> }>;
     add(name: string, data: object): Promise<unknown>;
     addBulk(jobs: object[]): Promise<unknown>;
   };
@@ -91,6 +95,7 @@ export async function bullSides(): Promise<Side[]> {
   const side: Side = {
     series: "BullMQ",
     pid: redis.pid,
+    put: async (key) => (await queue.client).set(key, JSON.stringify(JOB)),
     add: () => queue.add("job", JOB),
     addMany: (length) => queue.addBulk(Array.from({ length }, () => ({ name: "job", data: JOB }))),
     work: (_, concurrency, handler) => new Worker("bench", handler, { connection, concurrency }),
