@@ -8,7 +8,7 @@ export const RAFTSTORE_BUGS: readonly Bug[] = [
     file: "src/raftstore/peer/lease.ts",
     edits: [
       {
-        find: "return nowMs < this.untilMs_;",
+        find: "return nowMs < this.untilMs;",
         replace: "return this.untilMs_ > Number.NEGATIVE_INFINITY;",
       },
     ],

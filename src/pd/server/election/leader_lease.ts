@@ -54,6 +54,7 @@ export class LeaderLease {
   private validUntilMs = Number.NEGATIVE_INFINITY;
   private renewal: Timer | undefined;
   private renewalsUnderWay = 0;
+  private isUnanswered = false;
   /** How long etcd took to confirm the lease the last time. */
   private tookMs = 0;
   private leaving: Promise<void> | undefined;
@@ -178,11 +179,15 @@ export class LeaderLease {
     const isLastTry = this.clock.monotonicMs() > this.validUntilMs + this.leaseMs;
     this.renewalsUnderWay++;
     try {
+      // A holder that can send but hears nothing must not renew through one member after the other.
+      if (this.isUnanswered) await this.link.txn({ success: [this.link.get(LEASE_PATH)] });
+      this.isUnanswered = false;
       // Others trust `sent`, so a renewal that comes late must not replace a newer one.
       const isHeld = await this.claim((record) => this.isOwnBefore(record));
       if (!isHeld) this.lose("another pd has taken over");
       else if (this.renewalsUnderWay === 1) this.renewAfter(this.periodMs - this.tookMs);
     } catch (error) {
+      this.isUnanswered = true;
       if (isLastTry && !this.isValid) this.lose(errorMessage(error));
       this.renewAfter(RETRY_MS);
     } finally {
