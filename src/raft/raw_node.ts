@@ -132,6 +132,10 @@ export class RawNode {
     if (this.raft.role !== Role.Candidate) this.campaign();
   }
 
+  get isInHurry(): boolean {
+    return this.raft.hurryTicks > 0;
+  }
+
   /** See election.ts. If this returns true, the request for a pre-vote must not be stepped. */
   defiesRival(request: Message): boolean {
     return defiesRival(this.raft, request);

@@ -43,6 +43,7 @@ import { bindRaftstoreMetrics, RaftstoreMetrics } from "./shared/metrics.js";
 import type { SnapFiles } from "./snapshot/files.js";
 import { RegionSnapshots } from "./snapshot/manager.js";
 import { bindSnapshotMetrics } from "./snapshot/metrics.js";
+import { NeighbourNotices } from "./store/neighbour_notices.js";
 import { StorePeers } from "./store/peers.js";
 import { ReportedSizes } from "./store/reported_sizes.js";
 import { RaftRouter } from "./store/router.js";
@@ -128,6 +129,7 @@ export class Store implements RegionRouter {
   private readonly peers = new StorePeers(this.router, this.storage);
   private readonly ticker: Ticker;
   private readonly beats: Ticker;
+  private readonly notices: NeighbourNotices;
   private readonly joiner: JoiningPort;
   private readonly apply: ApplySystem;
   private readonly reports: StoreReports;
@@ -165,6 +167,7 @@ export class Store implements RegionRouter {
       this.peers.tick();
       this.ctx.hibernated.tick();
     });
+    this.notices = new NeighbourNotices(timers, notify);
     this.beats = new Ticker(replication.storeLivenessTimeoutMs / BEATS_PER_TIMEOUT, deps, () => {
       this.ctx.grantedLease.update();
       this.liveness.tick();
@@ -269,6 +272,7 @@ export class Store implements RegionRouter {
     this.state = "stopped";
     this.ticker.stop();
     this.beats.stop();
+    this.notices.stop();
     this.watchdog.stop();
     this.capabilities.stop();
     this.markReports.stop();
@@ -302,6 +306,7 @@ export class Store implements RegionRouter {
   }
 
   send(regionId: number, message: PeerMsg): RouteResult {
+    this.notices.send(regionId);
     return this.raft.router.send(regionId, message);
   }
 
@@ -331,6 +336,7 @@ export class Store implements RegionRouter {
 
   onRefused(error: RegionError): void {
     this.counters.onRefused(error);
+    if (error.kind === "notLeader") this.notices.send(error.regionId);
   }
 
   private regions(): readonly Region[] {
@@ -455,7 +461,7 @@ export class Store implements RegionRouter {
       onLeasesCut: () => void this.viewStamp++,
     });
     this.watch(({ region }) => liveness.meet(region));
-    liveness.watch((storeId) => this.peers.onNeighbourChanged(storeId));
+    liveness.watch((storeId) => this.notices.add(storeId, this.peers.all()));
     return liveness;
   }
 
@@ -480,6 +486,7 @@ export class Store implements RegionRouter {
       peers: this.peers,
       hibernated: new HibernatedPeers(notify),
       liveness: this.newLiveness(transport),
+      notices: this.notices,
       grantedLease: new GrantedLease(
         this.options.replication.raftStoreMaxLeaderLeaseMs,
         port,

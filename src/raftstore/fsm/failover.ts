@@ -17,12 +17,12 @@ export function onNeighbourChanged(peer: Peer, ctx: PeerContext, storeId: number
     if (isGone) onFollowerGone(peer, ctx, storeId);
   } else if (peer.leaseTerms.hasLapsed) leaveLeader(peer);
   // The store may have been the candidate that this peer waits for, or bring the vote that it lacks.
-  else if (rawNode.role === Role.PreCandidate || (isGone && rawNode.leader === 0)) rawNode.hurry();
+  else if (rawNode.role === Role.PreCandidate || (isGone && rawNode.leader === 0 && !rawNode.isInHurry)) rawNode.hurry();
 }
 
 /** Called at each tick, because a leader's last message may arrive after its store has gone. */
-export function checkLeader(peer: Peer): void {
-  if (peer.leaseTerms.hasLapsed) leaveLeader(peer);
+export function checkLeader(peer: Peer, ctx: PeerContext): void {
+  if (peer.leaseTerms.hasLapsed && !ctx.notices.has(peer.regionId)) leaveLeader(peer);
 }
 
 /** Called before Raft gets a request for a pre-vote. Returns whether it should get it. */
@@ -34,7 +34,7 @@ export function admitsPreVote(
 ): boolean {
   // With a context it is a question (missed_commit.ts), and no campaign.
   if (request.context.length > 0) return true;
-  if (peer.leaseTerms.isResignation(request)) leaveLeader(peer);
+  if (peer.leaseTerms.hasLapsed || peer.leaseTerms.isResignation(request)) leaveLeader(peer);
   // A rival on a store that is not alive cannot win, whatever its log.
   return !ctx.liveness.isAlive(storeId) || !peer.rawNode.defiesRival(request);
 }

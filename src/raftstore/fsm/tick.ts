@@ -26,7 +26,7 @@ export function onTick(peer: Peer, ctx: PeerContext): void {
   peer.time.advance();
   peer.hibernation.onTick(peer.rawNode.lastIndex);
   peer.rawNode.tick();
-  checkLeader(peer);
+  checkLeader(peer, ctx);
   askWitnesses(peer, ctx);
   retryReads(peer);
   const { options } = ctx;

@@ -78,6 +78,8 @@ export interface PeerContext {
   readonly peers: PeerTable;
   readonly hibernated: HibernatedTable;
   readonly liveness: StoreLiveness;
+  /** The regions whose peers have yet to hear of a change of liveness. */
+  readonly notices: { has(regionId: number): boolean };
   readonly grantedLease: GrantedLease;
   /** Routes to other peers of this store. */
   readonly router: Pick<RaftEvents, "onRaftMessage"> & {

@@ -226,17 +226,6 @@ export class StorePeers implements PeerTable {
     }
   }
 
-  /** Tells the peers that have a member on a store that its liveness has changed. */
-  onNeighbourChanged(storeId: number): void {
-    const concerned = [...this.all()].filter(({ region }) =>
-      region.peers.some((member) => member.storeId === storeId),
-    );
-    // Clients wait for the regions that are in use, so those elect first.
-    concerned.sort((a, b) => a.hibernation.idleTicks - b.hibernation.idleTicks);
-    for (const { regionId } of concerned)
-      this.router.notify(regionId, { kind: "neighbour", storeId });
-  }
-
   /** Sends a tick to each peer that is awake and has handled its last one. */
   tick(): void {
     for (const { peer } of this.fsms.values()) {
