@@ -10,6 +10,8 @@ import { usageOf } from "../server/support/processes.js";
 /** A minute holds one report of each Region to PD. */
 const USUAL = { real: { regions: 10_000, seconds: 60 }, smoke: { regions: 10, seconds: 0.1 } };
 
+const SETTLE_MS = 130_000;
+
 function total(hosts: readonly Host[], what: "cpuUs" | "rss"): number {
   return hosts.reduce((sum, { pid }) => sum + usageOf(pid)[what], 0);
 }
@@ -36,14 +38,16 @@ export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]>
     cluster: new Cluster({ hasSinglePd: true, program: { main: programOf(build), env: {} } }),
   }));
   try {
-    for (const { build, cluster } of sides) {
+    for (const { cluster } of sides) {
       await cluster.start();
       await cluster.split(regions);
+    }
+    for (const { build, cluster } of sides) {
       if (mode === "real") await cluster.asleep(regions);
       console.log(`${build}: ${await cluster.sleepingRegions()} of ${regions} Regions sleep`);
     }
     // The first reports and checks of new Regions are no cost of idle ones.
-    await sleep(ms);
+    await sleep(mode === "real" ? SETTLE_MS : 0);
     return (
       await Promise.all(sides.map(({ build, cluster }) => measure(build, cluster, ms)))
     ).flat();

@@ -132,8 +132,9 @@ export class RawNode {
     if (this.raft.role !== Role.Candidate) this.campaign();
   }
 
-  get isInHurry(): boolean {
-    return this.raft.hurryTicks > 0;
+  /** Whether an election in a hurry has begun a new term, which a further campaign would only disturb. */
+  get isElecting(): boolean {
+    return this.raft.hurryTicks > 0 && this.raft.term > this.raft.log.lastTerm();
   }
 
   /** See election.ts. If this returns true, the request for a pre-vote must not be stepped. */

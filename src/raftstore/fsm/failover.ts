@@ -17,7 +17,11 @@ export function onNeighbourChanged(peer: Peer, ctx: PeerContext, storeId: number
     if (isGone) onFollowerGone(peer, ctx, storeId);
   } else if (peer.leaseTerms.hasLapsed) leaveLeader(peer);
   // The store may have been the candidate that this peer waits for, or bring the vote that it lacks.
-  else if (rawNode.role === Role.PreCandidate || (isGone && rawNode.leader === 0 && !rawNode.isInHurry)) rawNode.hurry();
+  else if (
+    rawNode.role === Role.PreCandidate ||
+    (isGone && rawNode.leader === 0 && !rawNode.isElecting)
+  )
+    rawNode.hurry();
 }
 
 /** Called at each tick, because a leader's last message may arrive after its store has gone. */

@@ -140,6 +140,7 @@ export function wakeFor(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
   if (message.kind === "neighbour" && !peer.isLeader && message.storeId !== peer.leader?.storeId)
     return;
   ctx.hibernated.remove(peer);
+  ctx.peers.onAwake(peer);
   if (peer.isLeader) {
     peer.followers.forgetSilence(peer.time.pollMs);
     peer.hibernation.idleTicks = message.kind === "alarm" ? idleTicksMin(ctx.options) : 0;

@@ -49,6 +49,7 @@ export interface PeerTable {
   get(regionId: number): Peer | undefined;
   all(): Iterable<Peer>;
   onViewChanged(peer: Peer): void;
+  onAwake(peer: Peer): void;
   onStoreUnreachable(storeId: number): void;
   createSplitPeers(ctx: PeerContext, regions: readonly Region[], campaign: boolean): Peer[];
   createRecovered(ctx: PeerContext, region: Region): void;

@@ -21,12 +21,16 @@ export class NeighbourNotices {
 
   /** Plans a notice for each of the peers that has a member on the store. */
   add(storeId: number, peers: Iterable<Peer>): void {
-    const concerned = [...peers].filter(({ region }) => region.peers.some((member) => member.storeId === storeId));
-    const idleness = (peer: Peer): number => peer.isHibernating ? Number.MAX_SAFE_INTEGER : peer.hibernation.idleTicks;
+    const concerned = [...peers].filter(({ region }) =>
+      region.peers.some((member) => member.storeId === storeId),
+    );
+    const idleness = (peer: Peer): number =>
+      peer.isHibernating ? Number.MAX_SAFE_INTEGER : peer.hibernation.idleTicks;
     concerned.sort((a, b) => idleness(a) - idleness(b));
     const earlier = new Map(this.waiting);
     this.waiting.clear();
-    for (const { regionId } of concerned) this.waiting.set(regionId, (earlier.get(regionId) ?? new Set<number>()).add(storeId));
+    for (const { regionId } of concerned)
+      this.waiting.set(regionId, (earlier.get(regionId) ?? new Set<number>()).add(storeId));
     for (const [regionId, storeIds] of earlier) this.waiting.set(regionId, storeIds);
     this.sendPortion();
   }

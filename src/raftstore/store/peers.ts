@@ -33,6 +33,8 @@ export class StorePeers implements PeerTable {
   private readonly router: Pick<RaftRouter, "mailboxes" | "notify">;
   private readonly storage: Pick<StorageHooks, "onViewChanged">;
   private readonly fsms = new Map<number, PeerFsm>();
+  /** Every peer that is awake, and those that have fallen asleep since the last tick. */
+  private readonly ticking = new Map<number, Peer>();
   private readonly reserve = new CacheReserve();
   /** Cache of `sorted`; undefined after a change. */
   private _sorted: readonly Peer[] | undefined;
@@ -151,6 +153,7 @@ export class StorePeers implements PeerTable {
     const fsm = new PeerFsm(peer);
     this.router.mailboxes.register(peer.regionId, fsm);
     this.fsms.set(peer.regionId, fsm);
+    this.onAwake(peer);
     this._sorted = undefined;
     return peer;
   }
@@ -208,6 +211,7 @@ export class StorePeers implements PeerTable {
     const { regionId } = peer;
     if (this.fsms.get(regionId)?.peer !== peer) return;
     this.fsms.delete(regionId);
+    this.ticking.delete(regionId);
     this.reserve.lend(regionId, 0);
     this.router.mailboxes.close(regionId);
     this._sorted = undefined;
@@ -226,11 +230,15 @@ export class StorePeers implements PeerTable {
     }
   }
 
+  onAwake(peer: Peer): void {
+    this.ticking.set(peer.regionId, peer);
+  }
+
   /** Sends a tick to each peer that is awake and has handled its last one. */
   tick(): void {
-    for (const { peer } of this.fsms.values()) {
-      if (peer.isHibernating || !peer.time.reserveTick()) continue;
-      this.router.notify(peer.regionId, { kind: "tick" });
+    for (const peer of this.ticking.values()) {
+      if (peer.isHibernating) this.ticking.delete(peer.regionId);
+      else if (peer.time.reserveTick()) this.router.notify(peer.regionId, { kind: "tick" });
     }
   }
 

@@ -93,12 +93,20 @@ export class TsResolver {
     return peer.isHibernating || (this.leaselessMs.get(peer) ?? 0) >= LEASE_PATIENCE_MS;
   }
 
-  /** Confirms those of the leaders that need it. The test that it returns also accepts a lease. */
-  async confirm(leaders: readonly ReadDelegate[]): Promise<Leads> {
+  /**
+   * Confirms those of the leaders that need it. The test that it returns also accepts a lease. `sleepers` stands
+   * for those that hibernate, and may confirm them all at once.
+   */
+  async confirm(
+    leaders: readonly ReadDelegate[],
+    sleepers?: { allLead(): boolean | Promise<boolean> },
+  ): Promise<Leads> {
     const asked = leaders.filter((peer) => this.needsConfirming(peer));
     const before = new Map(asked.map((peer) => [peer, { term: peer.term, region: peer.region }]));
+    const asleep = asked.filter((peer) => peer.isHibernating);
+    const allLead = sleepers !== undefined && (await sleepers.allLead());
     const answers = await Promise.all([
-      this.askFollowers(asked.filter((peer) => peer.isHibernating)),
+      allLead ? asleep : this.askFollowers(asleep.filter((peer) => peer.isHibernating)),
       this.askLogs(asked.filter((peer) => !peer.isHibernating && !this.overdue.has(peer))),
     ]);
     const confirmed = new Set(answers.flat());

@@ -10,10 +10,14 @@ import type { Engine, Snapshot } from "../../engine/index.js";
 import { type JobScheduler, type Page, type Portion, readPage } from "../../pace/index.js";
 import { appliedIndexOf, type ReadDelegate } from "../../raftstore/index.js";
 import { RoundInterval } from "../interval.js";
+import { LeaderSet } from "./leader_set.js";
 import { type CheckLeaderPort, LeaderInfos } from "./leaders.js";
 import type { ResolvedTsMetrics } from "./metrics.js";
 import type { ReadProgress, ReadState } from "./progress.js";
 import type { Leads, TsResolver } from "./resolver.js";
+
+/** For fewer leaders, a question about each is cheaper than a second round trip. */
+const SLEEPERS_MIN = 100;
 
 export interface AdvanceDeps {
   readonly engine: Engine;
@@ -51,6 +55,9 @@ export class AdvanceTsWorker {
   readonly interval: RoundInterval;
   /** The applied index at which a leader was last seen without locks. */
   private readonly unlockedAt = new WeakMap<ReadDelegate, number>();
+  private sleepers:
+    | { readonly peers: readonly ReadDelegate[]; readonly set: LeaderSet }
+    | undefined;
   private scanning: Promise<void> = Promise.resolve();
   private isStopped = false;
 
@@ -91,7 +98,8 @@ export class AdvanceTsWorker {
     // A flashback writes versions at a timestamp that it has taken before.
     const leading = peers().filter((peer) => peer.isLeader && peer.region.isInFlashback !== true);
     for (const peer of leading) resolver.onInterval(peer, this.interval.ms);
-    const round = { ts, leads: await resolver.confirm(leading), infos: new LeaderInfos() };
+    const leads = await resolver.confirm(leading, this.sleepersAmong(leading));
+    const round = { ts, leads, infos: new LeaderInfos() };
     this.scanning = this.advance(leading, round);
     await this.scanning;
     if (this.isStopped) return;
@@ -99,6 +107,16 @@ export class AdvanceTsWorker {
       metrics.onSent(regions.length);
       port.send(storeId, regions);
     }
+  }
+
+  /** Returns the leaders that hibernate. While they stay the same, other stores are not asked about each. */
+  private sleepersAmong(leaders: readonly ReadDelegate[]): LeaderSet | undefined {
+    const peers = leaders.filter((peer) => peer.isHibernating);
+    const known = this.sleepers?.peers;
+    if (peers.length < SLEEPERS_MIN) this.sleepers = undefined;
+    else if (known?.length !== peers.length || known.some((peer, at) => peer !== peers[at]))
+      this.sleepers = { peers, set: new LeaderSet(peers, this.deps.resolver) };
+    return this.sleepers?.set;
   }
 
   private async advance(left: ReadDelegate[], round: Round): Promise<void> {

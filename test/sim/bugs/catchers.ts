@@ -86,6 +86,8 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     merge_beside_old_store: "no merge or flashback enters a log beside an old store",
   }),
   ...inFile("unit/raftstore/liveness/failover", {
+    all_stalled_are_gone: "a leader whose disk hangs",
+    stalled_store_is_alive: "a leader whose disk hangs",
     cut_off_leader_stays: "a leader that is cut off answers its writes",
     deaf_store_is_alive: "a leader whose store hears nothing",
     granted_lease_ignored: "followers with shorter timers shorten the lease",
@@ -102,6 +104,15 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     support_counts_from_answer: "no lease from before a lapse",
     support_ends_a_tick_early: "no lease from before a lapse",
     support_without_margin: "no lease from before a lapse",
+  }),
+  ...inFile("unit/raftstore/watchdog/watchdog", { pause_is_a_stall: "pauses of the process" }),
+  ...inFile("unit/storage/handover", { leaving_store_takes_leaders: "leaders refuse to transfer" }),
+  ...inFile("unit/pd/election/gap", {
+    deaf_pd_renews: "a leader that hears nothing does not renew",
+  }),
+  ...inFile("integration/pd/election/store", {
+    late_renewal_counts: "copies of what takes and renews the lease",
+    renewal_dated_too_early: "a renewal that shows late",
   }),
   ...inFile("unit/raftstore/marks", {
     lost_log_unnoticed: "a replica that has forgotten entries ends its store",

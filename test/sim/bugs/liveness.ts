@@ -6,13 +6,13 @@ function inFile(file: string, bugs: Record<string, [string, string, string]>): B
   return Object.entries(bugs).map(([name, [what, find, replace]]) => ({
     name,
     what,
-    file: `src/raftstore/${file}.ts`,
+    file: `src/${file}.ts`,
     edits: [{ find, replace }],
   }));
 }
 
 export const LIVENESS_BUGS: readonly Bug[] = [
-  ...inFile("liveness/neighbour", {
+  ...inFile("raftstore/liveness/neighbour", {
     lease_without_support: [
       "a lease goes on when support ends",
       "if (!this.isBinding)",
@@ -49,13 +49,23 @@ export const LIVENESS_BUGS: readonly Bug[] = [
       "beat.heardStamp > this.counted.heardStamp",
       "true",
     ],
+    stalled_store_is_alive: [
+      "a store whose disk hangs stays alive",
+      "beat.isStalled !== this.own.isStalled()",
+      "false",
+    ],
+    all_stalled_are_gone: [
+      "leaders move although all disks hang",
+      "beat.isStalled !== this.own.isStalled()",
+      "beat.isStalled",
+    ],
     granted_lease_ignored: [
       "a leader takes its followers' timers for its own",
       "return this._leaseMaxMs;",
       "return Infinity;",
     ],
   }),
-  ...inFile("liveness/lease_terms", {
+  ...inFile("raftstore/liveness/lease_terms", {
     old_leader_left_early: [
       "every lease is taken to need support",
       "message.rejectHint === message.term",
@@ -73,7 +83,7 @@ export const LIVENESS_BUGS: readonly Bug[] = [
       "false",
     ],
   }),
-  ...inFile("fsm/failover", {
+  ...inFile("raftstore/fsm/failover", {
     rivals_split_vote: ["no candidate gives way", "peer.rawNode.defiesRival(request)", "false"],
     cut_off_leader_stays: [
       "a leader outlasts its followers' stores",
@@ -86,21 +96,50 @@ export const LIVENESS_BUGS: readonly Bug[] = [
       ";",
     ],
   }),
-  ...inFile("hibernate/agree", {
+  ...inFile("raftstore/hibernate/agree", {
     silence_wakes_nobody: [
       "followers sleep on when the store of their leader is dead",
       " && message.storeId !== peer.leader?.storeId",
       "",
     ],
   }),
-  ...inFile("peer/peer", {
+  ...inFile("raftstore/peer/peer", {
     lease_lasts_asleep: [
       "the lease of a leader does not end while it hibernates",
       "this.lease.isValid(this.clock.monotonicMs())",
       "(this.isHibernating || this.lease.isValid(this.clock.monotonicMs()))",
     ],
   }),
-  ...inFile("store/peers", {
+  ...inFile("raftstore/watchdog/watchdog", {
+    pause_is_a_stall: [
+      "a pause of the process counts against its disk",
+      "Math.min(nowMs - this.markMs, this.gapMaxMs)",
+      "nowMs - this.markMs",
+    ],
+  }),
+  ...inFile("raftstore/peer/send", {
+    leaving_store_takes_leaders: [
+      "a store that stops accepts transfers",
+      " || ctx.peers.isLeaving",
+      "",
+    ],
+  }),
+  ...inFile("pd/server/election/leader_lease", {
+    deaf_pd_renews: ["a PD that hears nothing goes on renewing", "this.isUnanswered = true;", ""],
+    late_renewal_counts: [
+      "a late renewal replaces a newer one",
+      "(record) => this.isOwnBefore(record)",
+      "() => this.isOwnBefore(this.record(AFTER_ALL))",
+    ],
+  }),
+  ...inFile("pd/server/election/election_state", {
+    renewal_dated_too_early: [
+      "a renewal is dated without regard to the drift of clocks",
+      "apartMs / (1 - DRIFT)",
+      "apartMs",
+    ],
+  }),
+  ...inFile("raftstore/store/peers", {
     restart_forgets_granted_lease: [
       "a restarted peer votes by its new timers",
       "ctx.grantedLease.owedMs",

@@ -50,6 +50,13 @@ atAnyMoment(
   },
 );
 
+atAnyMoment("a leader that hears nothing does not renew through another member", async (hosts) => {
+  hosts.deafPd = 0;
+  hosts.loseEtcdLeader(3000);
+  await hosts.run(3500);
+  assert.is(hosts.terms, 2);
+});
+
 atAnyMoment("a silent follower of etcd interrupts nothing", async (hosts) => {
   hosts.silentMember = 0;
   assert.equal([await hosts.run(3000), hosts.terms], [0, 1]);

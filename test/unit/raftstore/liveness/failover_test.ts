@@ -131,6 +131,26 @@ test("a leader that has stepped down frees the votes of followers that have noti
   await mustElectSoon(cluster, 600);
 });
 
+test("a leader whose disk hangs is replaced, but not if all disks hang", async () => {
+  const cluster = await led();
+  const hang = (...ids: number[]) => {
+    for (const { id, live } of cluster.stores) live.watchdog.isStalled = ids.includes(id);
+  };
+  const leftOut = () =>
+    cluster.stores.filter(({ live }) => live.liveness.isLeftOut).map(({ id }) => id);
+  const before = terms(cluster);
+  hang(1, 2, 3);
+  await pass(cluster, 10_000);
+  assert.equal([terms(cluster), leftOut()], [before, []]);
+  hang(1);
+  cluster.store(1).holdWrites = true;
+  await mustElectSoon(cluster);
+  assert.equal([peerOn(cluster, 1).isLeader, leftOut()], [false, [1]]);
+  hang();
+  await pass(cluster, 600);
+  assert.ok(cluster.store(2).live.liveness.isAlive(1));
+});
+
 test("a transfer to a store that goes is given up, and none begins", async () => {
   const cluster = await led();
   const transfer = { kind: "transferLeader", peer: peerOn(cluster, 3).self } as const;

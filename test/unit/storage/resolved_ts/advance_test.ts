@@ -191,6 +191,28 @@ test("a leader that hibernates promises only when a majority confirms it", async
   assert.equal(safe(), [1000n, 2000n], "an answer about another term does not count");
 });
 
+test("many sleeping leaders are confirmed one by one only when a follower's store has changed", async () => {
+  const made = await parts();
+  const { progress, regions, worker } = made;
+  for (let id = 100; id < 200; id++) regions.add(id, key(`x${id}`), key(`x${id + 1}`));
+  for (const peer of regions.delegates())
+    Object.assign(peer, { hasLease: false, isHibernating: true });
+  let [questions, lost] = [0, 0];
+  made.onAsked = (infos) => {
+    questions++;
+    return infos.map(({ regionId }) => regionId).filter((id) => id !== lost);
+  };
+  const safeAt = async (ts: bigint) => {
+    made.ts = ts;
+    await worker.runOnce();
+    return [2, 3].map((regionId) => progress.safeTs({ regionId, applied: 30 }));
+  };
+  await safeAt(1000n);
+  assert.equal([await safeAt(2000n), questions], [[2000n, 2000n], 1]);
+  [lost, made.stamp] = [3, 2n];
+  assert.equal(await safeAt(3000n), [3000n, 2000n]);
+});
+
 test("a leader that has woken and sleeps again is searched for locks again", async () => {
   const made = await parts();
   const { engine, left, progress, worker } = made;
