@@ -84,6 +84,7 @@ async function numbered<T>(
 /** Returns a caller's own PD for the client. An answer with an id from 2^53 on counts as a refusal. */
 export function numberedPd(pd: ClientPd<bigint | number>): PdPort {
   const hold = pd.updateServiceGcSafePoint?.bind(pd);
+  const agree = pd.agreeOnCapabilities?.bind(pd);
   return {
     getRegion: (key, options) => numbered<LocatedRegion | undefined>(pd.getRegion(key, options)),
     getPrevRegion: (key, options) =>
@@ -92,5 +93,6 @@ export function numberedPd(pd: ClientPd<bigint | number>): PdPort {
     getTimestamps: (count) => pd.getTimestamps(count),
     close: () => pd.close(),
     ...(hold === undefined ? {} : { updateServiceGcSafePoint: hold }),
+    ...(agree === undefined ? {} : { agreeOnCapabilities: agree }),
   };
 }

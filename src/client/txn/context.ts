@@ -83,9 +83,13 @@ export class TxnClientContext {
     return beforeEnd(op, this.parts.time, opening).then(() => this.#askTimestamp(op));
   }
 
-  /** Returns a new timestamp below those of all later calls of timestamp(), even if PD fails at first. */
-  leadingTimestamp(op: Backoffer): Promise<bigint> {
-    const ts = beforeEnd(op, this.parts.time, this.#askTimestamp(op));
+  /**
+   * Returns a new timestamp below those of all later calls of timestamp(), even if PD fails at first.
+   * It is asked for once `after` has resolved.
+   */
+  leadingTimestamp(op: Backoffer, after?: Promise<void>): Promise<bigint> {
+    const ask = (): Promise<bigint> => this.#askTimestamp(op);
+    const ts = beforeEnd(op, this.parts.time, after?.then(ask) ?? ask());
     this.#gate.shut(ts);
     return ts;
   }

@@ -7,7 +7,8 @@
  * subscribes again at its position when the reader has caught up.
  */
 import { setMaxListeners } from "node:events";
-import { assert } from "../../base/index.js";
+import { assert, type Capability, ok } from "../../base/index.js";
+import { untilAnswered } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import type { Backoffer } from "../region/backoff.js";
 import { GcTooEarlyError } from "../txn/errors.js";
@@ -142,12 +143,12 @@ export class OpenWatch {
     return this.#deps.context.newOp(isLimited ? { signal, timeoutMs } : { signal });
   }
 
-  /** Asks for its timestamp before it returns, so that later writes of this client get greater ones. */
+  /** Lines up for its timestamp before it returns, so that later writes of this client get greater ones. */
   async #begin(): Promise<void> {
-    const { context } = this.#deps;
+    const { context, isRaw } = this.#deps;
     const { since } = this.#plan;
     const op = this.#newOp(this.#ended.signal);
-    const nowTs = await context.leadingTimestamp(op);
+    const nowTs = await context.leadingTimestamp(op, isRaw ? this.#keepRawHistory(op) : undefined);
     if (since !== undefined && since > nowTs) {
       throw invalidArgument(`since is ${since}, which is after the cluster's present ${nowTs}`);
     }
@@ -157,6 +158,18 @@ export class OpenWatch {
     this.#began = { fromTs, nowTs };
     this.#timeline = new Timeline(fromTs, this.#shareBytes);
     this.#subscribe(this.#timeline);
+  }
+
+  /**
+   * Until a cluster's first feed of raw keys, stores remove old versions at once. That has to end before
+   * the watch takes its timestamp. If PD does not consent, the stores refuse the watch and say why.
+   */
+  #keepRawHistory(op: Backoffer): Promise<void> {
+    const { pd } = this.#deps.parts;
+    return untilAnswered(op, async () => {
+      const reply = await pd.agreeOnCapabilities?.(["raw-feed" satisfies Capability]);
+      return reply?.ok === false && reply.error.kind === "unavailable" ? reply : ok(undefined);
+    });
   }
 
   /** Keeps GC from passing `ts`, in place of the timestamp that was held before. Throws GcTooEarly. */

@@ -135,7 +135,8 @@ export class TtlChecker {
     let from: Uint8Array | undefined;
     let before: Uint8Array | undefined;
     while (!this.stopped) {
-      const { kv, scheduler } = this.deps;
+      const { format, kv, scheduler } = this.deps;
+      const takesHistory = format.versioned && kv.rawHistory.keptAboveTs === undefined;
       const opened = await kv.read({ ...header, replicaRead: false, staleRead: false }, (peer) =>
         ok({ snapshot: kv.snapshot(peer), start: from ?? peer.region.startKey }),
       );
@@ -145,8 +146,14 @@ export class TtlChecker {
       const { dead, last, ended } = await scheduler
         .read("ttl_check", { snapshot, read, ahead: ({ items }) => items, use: (slice) => slice })
         .finally(() => snapshot.close());
+      if (dead.length > 0 && takesHistory) {
+        // The first watch may have begun during the pass. One that begins after this question has a
+        // timestamp above all that the slice holds.
+        if (!(await kv.rawHistory.refresh())) return;
+        if (kv.rawHistory.keptAboveTs !== undefined) continue;
+      }
       if (dead.length > 0) {
-        const removed = this.deps.format.versioned
+        const removed = format.versioned
           ? await this.removeVersions(header, dead)
           : await this.removeIfUnchanged(regionId, header, dead);
         if (!removed.ok) return;

@@ -3,6 +3,7 @@
  * the TTL pass removes them at once. But a change feed that resumes has to find them. So from the first
  * subscription of raw keys on, all stores keep them down to the GC safe point, as TiKV always does. The
  * capability "raw-feed" says so to the whole cluster, and keeps out stores that would remove them.
+ * A client takes it into use itself, before its watch takes a timestamp.
  */
 import type { HeldBack, RegionRouter } from "../../raftstore/index.js";
 
@@ -28,7 +29,7 @@ export class RawHistory {
     return isInUse === true ? undefined : heldBack;
   }
 
-  /** Learns whether another store has had a subscription. Resolves to false if PD cannot tell. */
+  /** Learns whether a feed has begun elsewhere. Resolves to false if PD cannot tell. */
   async refresh(): Promise<boolean> {
     if (this.isKept || this.router.capabilities === undefined) return true;
     const isInUse = await this.router.capabilities.isInUse("raw-feed");

@@ -3,6 +3,7 @@ import { err, ok, toHex } from "../../../src/base/index.js";
 import type { PdPort, SchedulePort } from "../../../src/raftstore/index.js";
 import type { RecoveryPort } from "../../../src/raftstore/types/pd_port.js";
 import type {
+  CapabilityState,
   KnownRegion,
   PdReply,
   Region,
@@ -50,10 +51,7 @@ export class SimPdPort implements PdPort, SchedulePort {
     if (!isDrawn) return;
     this.exchangeMarks = (report) =>
       this.line.call("marks", `${report.storeId}`, (pd) => pd.exchangeMarks(report));
-    this.agreeOnCapabilities = (wanted) =>
-      this.line.call("capabilities", wanted.join(), async (pd) =>
-        ok((await pd.running?.capabilities.agree(wanted)) ?? []),
-      );
+    this.agreeOnCapabilities = (wanted) => agreeOver(this.line, wanted);
   }
 
   clusterId(): Promise<PdReply<bigint>> {
@@ -151,4 +149,14 @@ export class SimPdPort implements PdPort, SchedulePort {
       host.turn(() => this.take(order));
     });
   }
+}
+
+/** Asks PD about capabilities, for a store or a client. */
+export function agreeOver(
+  line: PdLine,
+  wanted: readonly string[],
+): Promise<PdReply<CapabilityState[]>> {
+  return line.call("capabilities", wanted.join(), async (pd) =>
+    ok((await pd.running?.capabilities.agree(wanted)) ?? []),
+  );
 }

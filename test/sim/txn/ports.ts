@@ -17,6 +17,7 @@ import type { Timestamps } from "../checkers/timestamps.js";
 import type { FrameSink } from "../cluster/batch_port.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimPd } from "../cluster/pd.js";
+import { agreeOver } from "../cluster/pd_port.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimNetwork } from "../machine/network.js";
 import { callOver } from "../machine/rpc.js";
@@ -98,6 +99,7 @@ function simClientPd({ host, network, pds, timestamps }: PortsDeps): ClientPd<nu
     getStore: (id) => line.call("getStore", `${id}`, async () => ok(storeRecord(Number(id)))),
     getTimestamps: (count) =>
       timestamps.watch(() => line.call("tso", `${count}`, (pd) => pd.timestamps(count))),
+    agreeOnCapabilities: (wanted) => agreeOver(line, wanted),
     close: () => undefined,
   };
 }

@@ -1,4 +1,4 @@
-/** rutilepb.Capabilities: a store asks what all members understand. */
+/** rutilepb.Capabilities: a store or a client asks what all members understand. */
 import type { rutilepb } from "../../../pb/index.js";
 import type { RaftCluster } from "../cluster.js";
 import { bootstrapped } from "./guards.js";
