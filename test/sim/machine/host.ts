@@ -124,8 +124,15 @@ export class SimHost implements Clock, Timers {
   /** See Timers; the wait is measured by this host's clock. */
   after(delayMs: number, callback: () => void): () => void {
     const delayUs = Math.ceil((delayMs * 1000 * PPM) / (PPM + this.ratePpm)) + 1;
-    const event = this.afterUs(delayUs, callback);
-    return () => event.cancel();
+    // A timer that became due in a pause has left the loop. As in Node, it can be cancelled until it runs.
+    let isCancelled = false;
+    const event = this.afterUs(delayUs, () => {
+      if (!isCancelled) callback();
+    });
+    return () => {
+      isCancelled = true;
+      event.cancel();
+    };
   }
 
   /** Runs `action` in a turn of this host, `delayUs` from now; never after a crash. */

@@ -66,6 +66,19 @@ test("a crash forgets timers, a pause delays them", async () => {
   assert.is(seen.length, 1);
 });
 
+test("a timer that became due in a pause can still be cancelled", async () => {
+  const { loop, host } = machine();
+  let fired = 0;
+  const onDue = (): void => {
+    fired++;
+    for (const cancel of cancels) cancel();
+  };
+  const cancels = [host.after(1, onDue), host.after(2, onDue)];
+  host.pause(5_000);
+  await loop.run(20_000, NOTHING);
+  assert.is(fired, 1);
+});
+
 test("a pause inside a turn moves the clock there and what the host does later", async () => {
   const { loop, host } = machine();
   const reads: number[] = [];
