@@ -101,8 +101,8 @@ function checkStale(peer: Peer, ctx: PeerContext): void {
       break;
     case "toValidate":
       ctx.pdTasks.validatePeer(region, self);
-      // PD forgets a region that was merged, so only its members can tell. A voter has asked them already.
-      if (self.role === PEER_ROLE.learner) askMembers(peer, ctx);
+      // PD forgets a region that was merged, so only its members can tell. A voter with data has asked them.
+      if (self.role === PEER_ROLE.learner || !storage.isInitialized) askMembers(peer, ctx);
       break;
     case "leaderMissing":
       askMembers(peer, ctx);

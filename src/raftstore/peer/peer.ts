@@ -315,6 +315,11 @@ export class Peer implements ReadDelegate {
     this.addresses.set(peer.id, peer);
   }
 
+  /** Returns the members of its region. Without data it knows only those that have sent it messages. */
+  knownMembers(): readonly PeerInfo[] {
+    return this.storage.isInitialized ? this.region.peers : [...(this.addresses?.values() ?? [])];
+  }
+
   /** Returns the address of a peer of the group, if it is known. */
   addressOf(peerId: number): PeerInfo | undefined {
     return this.region.peers.find(({ id }) => id === peerId) ?? this.addresses?.get(peerId);

@@ -23,7 +23,7 @@ export function messageBase(peer: Peer, toPeer: PeerInfo): RaftMessage {
 
 /** Asks the other members whether this peer still is one. */
 export function askMembers(peer: Peer, ctx: PeerContext): void {
-  for (const other of peer.stale.recipients(peer.region, peer.peerId)) {
+  for (const other of peer.stale.recipients(peer.knownMembers(), peer.peerId)) {
     ctx.transport.send({ ...messageBase(peer, other), extra: EXTRA_MESSAGE.CheckStalePeer });
   }
 }

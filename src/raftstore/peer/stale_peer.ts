@@ -59,9 +59,9 @@ export class StalePeerCheck {
   }
 
   /** Returns the peers to ask: the other members, and those named in a response. */
-  recipients(region: Region, selfPeerId: number): PeerInfo[] {
+  recipients(members: readonly PeerInfo[], selfPeerId: number): PeerInfo[] {
     const asked = new Map<number, PeerInfo>();
-    for (const peer of [...region.peers, ...this.heardPeers]) {
+    for (const peer of [...members, ...this.heardPeers]) {
       if (peer.id !== selfPeerId) asked.set(peer.id, peer);
     }
     return [...asked.values()];

@@ -2,6 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../src/base/index.js";
+import { MessageType } from "../../../../src/raft/index.js";
 import { type AdminCommand, type Peer, regionMeta } from "../../../../src/raftstore/index.js";
 import type { Region } from "../../../../src/region/index.js";
 import { outcomes, RaftCluster } from "../../../support/raft/cluster.js";
@@ -232,13 +233,14 @@ test("a learner that heard nothing learns from other stores that it was merged",
   cluster.shutdown();
 });
 
+const SOON_STALE = {
+  peerStaleStateCheckIntervalMs: 20_000,
+  abnormalLeaderMissingDurationMs: 40_000,
+  maxLeaderMissingDurationMs: 60_000,
+};
+
 test("a learner that has missed its removal is destroyed, although its region is merged and PD lacks it", async () => {
-  const options = {
-    peerStaleStateCheckIntervalMs: 20_000,
-    abnormalLeaderMissingDurationMs: 40_000,
-    maxLeaderMissingDurationMs: 60_000,
-  };
-  const cluster = await twoRegions({ stores: 4, voters: 3, options });
+  const cluster = await twoRegions({ stores: 4, voters: 3, options: SOON_STALE });
   const peer = { id: 104, storeId: 4, role: 1 } as const;
   await cluster.mustAdmin(LEFT, () => ({ kind: "changePeer", changes: [{ type: 2, peer }] }));
   const learner = cluster.store(4);
@@ -252,6 +254,28 @@ test("a learner that has missed its removal is destroyed, although its region is
   assert.is(learner.peer(LEFT), undefined);
   cluster.shutdown();
 });
+
+for (const [name, role, type] of [
+  ["learner", 1, 2],
+  ["voter", 0, 0],
+] as const) {
+  test(`a ${name} without data that has missed its removal and a merge is destroyed`, async () => {
+    const cluster = await twoRegions({ stores: 4, voters: 3, options: SOON_STALE });
+    cluster.filter = (_, to, { message }) => to !== 4 || message?.type === MessageType.Heartbeat;
+    const peer = { id: 104, storeId: 4, role };
+    await cluster.mustAdmin(LEFT, () => ({ kind: "changePeer", changes: [{ type, peer }] }));
+    const empty = () => cluster.store(4).peer(LEFT);
+    await cluster.until("it is created", () => empty() !== undefined);
+    cluster.partition([1, 2, 3], [4]);
+    await cluster.mustAdmin(LEFT, () => ({ kind: "changePeer", changes: [{ type: 1, peer }] }));
+    await cluster.mustAdmin(LEFT, merge(cluster, RIGHT));
+    await cluster.until("merged without it", () => cluster.store(1).peer(LEFT) === undefined);
+    assert.is(empty()?.storage.isInitialized, false);
+    cluster.heal();
+    await cluster.until("it is destroyed", () => empty() === undefined, 200);
+    cluster.shutdown();
+  });
+}
 
 /** The region between LEFT and RIGHT. */
 const MIDDLE = 300;

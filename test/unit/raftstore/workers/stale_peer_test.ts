@@ -43,7 +43,7 @@ test("hearing a leader starts the time anew", () => {
   assert.is(check.onTick(1400, ALONE), "leaderMissing");
 });
 
-test("learners and peers without data ask PD only", () => {
+test("learners and peers without data ask only after the longer wait", () => {
   for (const naive of [{ isLearner: true }, { isInitialized: false }]) {
     assert.is(ticks(7200, { ...ALONE, ...naive }), `${"v".repeat(24)}t`);
   }
@@ -52,7 +52,7 @@ test("learners and peers without data ask PD only", () => {
 test("members are asked, and those that an answer names", () => {
   const check = new StalePeerCheck(OPTIONS);
   const region = regionOf(1, "", "");
-  const ids = (): number[] => check.recipients(region, 12).map((peer) => peer.id);
+  const ids = (): number[] => check.recipients(region.peers, 12).map((peer) => peer.id);
   assert.equal(ids(), [11, 13]);
   const peers = [{ id: 44, storeId: 4, role: 0 as const }];
   check.onResponse(region, { ...region, peers });
