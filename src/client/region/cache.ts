@@ -19,6 +19,8 @@ export interface CachedRegion {
   /** The peer to ask first; updated from what stores answer. */
   leader: PeerInfo | undefined;
   readonly loadedMs: number;
+  /** Since when calls have failed on it, while none was served and PD was not asked. */
+  failingSinceMs?: number | undefined;
 }
 
 export function isOlder(a: CachedRegion, b: CachedRegion): boolean {

@@ -58,5 +58,6 @@ export class ReplicaSelector {
   /** Records that `peer` served the request: the next request asks it first. */
   served(peer: PeerInfo): void {
     this.#region.leader = peer;
+    this.#region.failingSinceMs = undefined;
   }
 }

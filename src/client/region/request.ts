@@ -23,6 +23,9 @@ import type { StoreCache } from "./store_cache.js";
 /** The request was not executed; its keys must be located again. */
 export const RELOAD = Symbol("reload");
 
+/** PD is asked about a region whose calls have failed for so long. An election is over sooner. */
+const FAILING_MAX_MS = 3000;
+
 export interface SenderDeps {
   readonly locator: RegionLocator;
   readonly stores: StoreCache;
@@ -123,10 +126,15 @@ export class RegionSender {
       const isOpen = reply.ok ? reply.value.regionError?.undeterminedResult : reply.error.sent;
       if (isOpen && attempts !== undefined) attempts.isOpen = true;
       const miss = { region, peer, address, selector, probe, op };
-      const step = await (reply.ok
-        ? this.#onRegionError(command, reply.value, miss)
-        : this.#onSendFailure(command, reply.error, miss));
-      if (step === RELOAD) return RELOAD;
+      try {
+        const step = await (reply.ok
+          ? this.#onRegionError(command, reply.value, miss)
+          : this.#onSendFailure(command, reply.error, miss));
+        if (step === RELOAD) return RELOAD;
+      } catch (error) {
+        this.#onCallFailed(miss);
+        throw error;
+      }
     }
   }
 
@@ -213,6 +221,21 @@ export class RegionSender {
     const fresh = { peer, context };
     this.#contexts.set(region, fresh);
     return fresh;
+  }
+
+  /**
+   * A call with little time or budget ends before it has tried all peers, so it never reloads the region.
+   * The old route stays until PD names a newer one, because PD may have failed too.
+   */
+  #onCallFailed({ probe, region }: Miss): void {
+    const { locator, stores, time } = this.#deps;
+    const nowMs = time.nowMs();
+    region.failingSinceMs ??= nowMs;
+    if (nowMs - region.failingSinceMs < FAILING_MAX_MS) return;
+    region.failingSinceMs = nowMs;
+    for (const { storeId } of region.peers) stores.refresh(storeId);
+    // An answer that makes no sense is reported to the call that next locates the key.
+    locator.renew(region, probe().body.startKey).catch(() => {});
   }
 
   async #onSendFailure(command: CommandName, failure: SendFailure, miss: Miss): Promise<Step> {
