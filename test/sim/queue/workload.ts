@@ -24,6 +24,11 @@ export class QueueWorkload extends StepWorkload {
     super.start();
   }
 
+  /** Late requests and jobs that kill their workers outlast the heal, so a backlog can take minutes. */
+  protected override get progress(): number {
+    return this.model.succeeded.size;
+  }
+
   check(): void {
     this.model.check();
   }

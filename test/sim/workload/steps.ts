@@ -60,15 +60,23 @@ export abstract class StepWorkload implements Workload {
       gc.stop();
     }
     let isRead = false;
-    await runUntil(options.livenessMaxUs, () => {
-      if (this.isIdle && !isRead) {
-        void this.run(() => reader.readAll()).then((result) => {
-          isRead = result;
-        });
-      }
-      return isRead;
-    });
-    if (!isRead) throw new CheckFailed("liveness", "the keys cannot be read");
+    while (!isRead) {
+      const { progress } = this;
+      const isLive = await runUntil(options.livenessMaxUs, () => {
+        if (this.isIdle && !isRead) {
+          void this.run(() => reader.readAll()).then((result) => {
+            isRead = result;
+          });
+        }
+        return isRead || this.progress > progress;
+      });
+      if (!isLive) throw new CheckFailed("liveness", "the keys cannot be read");
+    }
+  }
+
+  /** How much is done of a finite backlog that the last read waits for. Its time counts from the last growth. */
+  protected get progress(): number {
+    return 0;
   }
 
   abstract check(): void;
