@@ -32,6 +32,7 @@ interface Fields {
   }[];
   readonly tasks?: readonly Fields[];
   readonly cf?: string;
+  readonly wanted?: readonly string[];
   readonly serviceId?: Uint8Array;
   readonly rollbackIfNotExist?: boolean;
   readonly forceSyncCommit?: boolean;
@@ -113,6 +114,10 @@ const eventFeed: NeedOf = ({ deregister, endKey = EMPTY_BYTES, startKey = EMPTY_
 /** Its other requests concern only the subscriptions that the stream has already. */
 const watch: NeedOf = ({ subscribe }) => (subscribe ? reads(range)(subscribe) : "membership");
 
+/** A watch of raw keys asks for their history, as its subscription does anyway. Other uses are for stores. */
+const capabilities: NeedOf = ({ wanted = [] }) =>
+  wanted.length === 1 && wanted[0] === "raw-feed" ? "membership" : onEverything("admin");
+
 /** One service moves the safe point, one holds it in all keyspaces; admit.ts confines the others. */
 const serviceSafePoint: NeedOf = ({ serviceId = EMPTY_BYTES }) =>
   [GC_WORKER_SERVICE_ID, GLOBAL_SERVICE_ID].includes(Buffer.from(serviceId).toString())
@@ -170,6 +175,7 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, NeedOf>>>> = {
   },
   "cdcpb.ChangeData": { EventFeed: eventFeed, EventFeedV2: eventFeed },
   "rutilepb.ChangeFeed": { Watch: watch },
+  "rutilepb.Capabilities": { Agree: capabilities },
   "pdpb.PD": {
     ...forMembers(`GetClusterInfo GetMembers Tso IsBootstrapped GetStore GetAllStores GetRegion
       GetPrevRegion GetRegionByID QueryRegion ScanRegions BatchScanRegions GetClusterConfig

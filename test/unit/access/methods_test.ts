@@ -114,6 +114,11 @@ test("every field of bytes in a request to a store must lie inside the prefix", 
   }
 });
 
+test("a client may ask for the history of raw keys, and for no other capability", () => {
+  const asks = (...wanted: string[]) => may("reader", "rutilepb.Capabilities", "Agree", { wanted });
+  assert.equal([asks("raw-feed"), asks("merge"), asks("raw-feed", "merge")], [true, false, false]);
+});
+
 test("a subscription needs the right to read all keys that it is served", () => {
   const feed = (request: object): boolean =>
     may("reader", "cdcpb.ChangeData", "EventFeed", request);
