@@ -46,5 +46,7 @@ export function storeConfigJson(config: TikvConfig, facts: StoreFacts): object {
  * scheduling.
  */
 export function pdConfigJson(config: PdConfig, binding: PdConfig["engine.binding"]): object {
-  return configToJson(PD_FIELDS, { ...config, "engine.binding": binding });
+  // Programs written for PD read `lease` as whole seconds.
+  const lease = Math.ceil(config.lease);
+  return configToJson(PD_FIELDS, { ...config, lease, "engine.binding": binding });
 }

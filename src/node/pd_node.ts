@@ -71,12 +71,8 @@ export async function startPdNode(
     access: tls?.access,
     metrics,
     metricsText: () => metrics.scrape(),
-    // Programs written for PD read `lease` as whole seconds.
     settings: () =>
-      pdConfigJson(
-        { ...config, lease: Math.ceil(config.lease), "log.level": level },
-        engine?.binding ?? config["engine.binding"],
-      ),
+      pdConfigJson({ ...config, "log.level": level }, engine?.binding ?? config["engine.binding"]),
     setLogLevel: (wanted) => {
       level = wanted;
       env.logger.setLevel(level);
