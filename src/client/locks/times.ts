@@ -1,6 +1,6 @@
 /** The times of a lock, all derived from its `ttlSeconds`. */
 
-/** Leaves a renewal 71 s. The loss of a host can stall a call for more than 40 s. */
+/** Leaves a renewal 71 s. Beside stores without beats, the loss of a host can stall a call for 40 s. */
 export const TTL_DEFAULT_SECONDS = 90;
 export const TTL_MAX_SECONDS = 86_400;
 
