@@ -87,7 +87,10 @@ export function onSameStores(a: Region, b: Region): boolean {
 }
 
 /** Returns whether the range of `outer` holds that of `inner`. */
-export function coversRange(outer: Region, inner: Region): boolean {
+export function coversRange(
+  outer: Pick<Region, "startKey" | "endKey">,
+  inner: typeof outer,
+): boolean {
   const reachesEnd =
     outer.endKey.length === 0 ||
     (inner.endKey.length > 0 && compareBytes(outer.endKey, inner.endKey) >= 0);

@@ -5,7 +5,13 @@
  * raftstore/store/fsm/store.rs StoreMeta.
  */
 import type { Region } from "../../region/index.js";
-import { gapsBetween, type KeySpan, spansOverlap, spansWithin } from "../../region/index.js";
+import {
+  coversRange,
+  gapsBetween,
+  type KeySpan,
+  spansOverlap,
+  spansWithin,
+} from "../../region/index.js";
 import type { CatchUp } from "../types/messages.js";
 import type { RaftMessage } from "../wire/message.js";
 import { PendingCreates } from "./pending_create.js";
@@ -34,12 +40,18 @@ export class StoreMeta {
   private readonly takenAt = new Map<number, number>();
   /** Keys that each region of this store owns or is about to own. */
   private readonly spans = new Map<number, readonly KeySpan[]>();
+  /**
+   * A span that a search has hit, and all owners of its keys. Before a split arrives, the votes of all its parts
+   * hit the same span, and a search for each would keep the store from its beats.
+   */
+  private lastHit: { readonly span: KeySpan; readonly owners: readonly number[] } | undefined;
   /** The newest vote request for each region that is not here yet, oldest first. */
   private readonly votes = new Map<number, RaftMessage>();
 
   /** Sets the keys that a region owns and frees those that it owned before. */
   setSpans(regionId: number, spans: readonly KeySpan[]): void {
     this.spans.set(regionId, spans);
+    this.lastHit = undefined;
   }
 
   /** Returns the regions that own keys. */
@@ -50,16 +62,22 @@ export class StoreMeta {
   /** Frees the keys of a region. */
   removeSpans(regionId: number): void {
     this.spans.delete(regionId);
+    this.lastHit = undefined;
   }
 
   /** Returns the regions, other than `exceptRegionId`, that own keys in the span. O(regions). */
   overlapping(span: KeySpan, exceptRegionId: number | undefined): readonly number[] {
-    const found: number[] = [];
-    for (const [regionId, spans] of this.spans) {
-      if (regionId === exceptRegionId) continue;
-      if (spans.some((own) => spansOverlap(own, span))) found.push(regionId);
-    }
-    return found;
+    const isKnown = this.lastHit !== undefined && coversRange(this.lastHit.span, span);
+    const found = this.ownersOf(span, isKnown ? this.lastHit?.owners : undefined);
+    const hit = found
+      .flatMap((id) => this.spans.get(id) ?? [])
+      .find((own) => coversRange(own, span));
+    if (!isKnown && hit !== undefined) this.lastHit = { span: hit, owners: this.ownersOf(hit) };
+    return found.filter((regionId) => regionId !== exceptRegionId);
+  }
+
+  private ownersOf(span: KeySpan, among: readonly number[] = this.owners()): number[] {
+    return among.filter((id) => this.spans.get(id)?.some((own) => spansOverlap(own, span)));
   }
 
   /** Notes that a peer whose region was merged into `target`, as it was before, is gone. */
