@@ -252,7 +252,9 @@ export class RegionSender {
     if (failure.kind === "protocol") throw op.error(failure.code ?? "RUTILE:Client:Protocol", text);
     if (isUnknown) throw op.error("RUTILE:Client:Undetermined", text);
     if (failure.isMoved === true) {
-      op.note(text);
+      // A request that has left may have been executed, so its repeat needs budget like any other.
+      if (failure.sent) await op.wait("regionMiss", text);
+      else op.note(text);
       return RELOAD;
     }
     if (region.peers.length > 1) this.#deps.stores.refresh(peer.storeId);

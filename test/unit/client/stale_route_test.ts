@@ -65,7 +65,7 @@ function setUp(storeIds: number[], kind: "unreachable" | "timeout") {
     }
     return false;
   };
-  return { world, isServed };
+  return { world, isServed, rpc, sender, time };
 }
 
 for (const [storeIds, kind] of [
@@ -96,6 +96,24 @@ test("short calls ask PD seldom, and keep their route while it is down", async (
   assert.is(world.questions, 2);
   world.storeIds = [1];
   assert.ok(await isServed(1));
+});
+
+test("without a budget, a put that has left for a silent store is not sent again", async () => {
+  for (const [budgetMs, sent, sends] of [
+    [0, true, 1],
+    [0, false, 2],
+    [100, true, 2],
+  ] as const) {
+    const { rpc, sender, time } = setUp([1, 2, 3], "unreachable");
+    let count = 0;
+    rpc.send = async () =>
+      count++ === 0
+        ? err({ kind: "unreachable", message: "silent", sent, isMoved: true })
+        : ok(new kvrpcpb.RawPutResponse());
+    const op = new Backoffer({ budgetMs, timeoutMs: 200 }, time);
+    await sender.sendTo(KEY, "RawPut", { key: KEY }, op).catch(() => {});
+    assert.is(count, sends, `budget ${budgetMs}, sent ${sent}`);
+  }
 });
 
 test.run();
