@@ -124,7 +124,7 @@ const isPresent = tidbPresent() && bindingPresent("librocksdb");
           sql.rows(`${restore(disturbed)} ${SLOWLY}`),
         ).catch(async (error: Error) => {
           // This release gives up when a call breaks. The user repeats it, over the part that is there.
-          assert.match(error.message, /Restore failed: .*Unavailable/);
+          assert.match(error.message, /Restore failed: .*Unavailable/, error.message);
           await cluster.ready();
           await sql.run(restore(disturbed));
         });

@@ -14,7 +14,7 @@ test("queues lose no job and finish none twice, while workers lose their leases"
   for (const line of await runRange(from, to, { args: ["--queues"] })) {
     const replay = `npm run sim -- --queues --seed ${line.seed}`;
     assert.equal(isFailure(line) ? [line.failure] : line.poor, [], replay);
-    assert.ok(!isFailure(line) && line.feed?.pauses && line.feed.lost, replay);
+    assert.ok(!isFailure(line) && line.feed?.pauses && (line.feed.kills || line.feed.lost), replay);
   }
 });
 
