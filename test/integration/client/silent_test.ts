@@ -51,25 +51,29 @@ const searched = (store: ScriptedStore): Promise<unknown> =>
   eventually("a follower is asked again and again", () => count(store, "RawScan") >= 3);
 
 test("calls leave a frozen leader for the next, without PD; only a swap that has left is undetermined", () =>
-  withCable(async ({ cable, client, pd, region, second }) => {
-    await client.put("a", "1");
-    await eventually("all addresses were asked for", () => pd.count("GetStore") === 3);
-    await client.pd.getAllStores();
-    pd.stop();
-    cable.pull();
-    const puts = Array.from({ length: 1000 }, (_, i) => client.put(`k${i}`, "v"));
-    const early = rejection(client.compareAndSwap("early", undefined, "1"));
-    await searched(second);
-    const late = client.compareAndSwap("late", undefined, "1");
-    region.leader = 2;
-    await Promise.all([...puts, late, client.get("a")]);
-    assert.match(await early, /^RUTILE:Client:Undetermined: .*another store serves/);
-    assert.equal([count(second, "RawPut"), count(second, "RawCompareAndSwap")], [1000, 1]);
-    assert.ok(count(second, "RawScan") < 500, "the calls share one search");
-    cable.plug();
-    region.leader = 1;
-    await client.put("a", "2");
-  }));
+  withCable(
+    async ({ cable, client, pd, region, second }) => {
+      await client.put("a", "1");
+      await eventually("all addresses were asked for", () => pd.count("GetStore") === 3);
+      await client.pd.getAllStores();
+      pd.stop();
+      cable.pull();
+      const puts = Array.from({ length: 1000 }, (_, i) => client.put(`k${i}`, "v"));
+      const early = rejection(client.compareAndSwap("early", undefined, "1"));
+      await searched(second);
+      const late = client.compareAndSwap("late", undefined, "1");
+      region.leader = 2;
+      await Promise.all([...puts, late, client.get("a")]);
+      assert.match(await early, /^RUTILE:Client:Undetermined: .*another store serves/);
+      assert.equal([count(second, "RawPut"), count(second, "RawCompareAndSwap")], [1000, 1]);
+      assert.ok(count(second, "RawScan") < 500, "the calls share one search");
+      cable.plug();
+      region.leader = 1;
+      await client.put("a", "2");
+    },
+    // Enough for one repeat of the puts that have left.
+    { retryBudgetMs: 2 },
+  ));
 
 test("a swap that hangs in a handshake goes to a peer that only PD knows", () =>
   withCable(async ({ cable, client, region, second }) => {
