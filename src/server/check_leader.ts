@@ -7,7 +7,14 @@
  */
 import { type Client, status } from "@grpc/grpc-js";
 import { type Logger, U64_MAX } from "../base/index.js";
-import { fromBigInt, type kvrpcpb, methodInfo, toBigInt, toNumber } from "../pb/index.js";
+import {
+  fromBigInt,
+  type kvrpcpb,
+  methodInfo,
+  toBigInt,
+  toNumber,
+  toSafeNumber,
+} from "../pb/index.js";
 import { callUnary, openUploadChannel } from "../pd_client/index.js";
 import { idFromPb } from "../region/index.js";
 import type { CheckLeaderPort, LeaderInfo, Storage, SuccessorAnswer } from "../storage/index.js";
@@ -114,7 +121,7 @@ export class CheckLeaderClient implements CheckLeaderPort {
       const part = regions.slice(from, from + REGIONS_PER_CALL).map(toProto);
       const answer = await this.call(storeId, { regions: part });
       if (typeof answer === "string") break;
-      for (const id of answer.regions) following.push(idFromPb(id));
+      for (const id of regionIdsOf(answer)) following.push(id);
     }
     return following;
   }
@@ -137,7 +144,7 @@ export class CheckLeaderClient implements CheckLeaderPort {
       answer = await this.call(storeId, request);
     }
     if (typeof answer === "string") return answer;
-    return toBigInt(answer.ts) === IS_LEAVING ? "away" : answer.regions.map(idFromPb);
+    return toBigInt(answer.ts) === IS_LEAVING ? "away" : regionIdsOf(answer);
   }
 
   close(): void {
@@ -201,6 +208,11 @@ export class CheckLeaderClient implements CheckLeaderPort {
       });
     });
   }
+}
+
+/** An id that no region can have confirms nothing. */
+function regionIdsOf({ regions }: kvrpcpb.CheckLeaderResponse): number[] {
+  return regions.map((id) => toSafeNumber(id)).filter((id) => id !== undefined);
 }
 
 function hangUp(route: Route): void {
