@@ -49,6 +49,7 @@ function estimate({ message }: RaftMessage): number {
 
 export class RaftConn {
   private state: State = "idle";
+  private address: string | undefined;
   private channel: RaftChannel | undefined;
   private stream: OutStream | undefined;
   /** Encoded frames that were not handed to the stream. Empty unless the stream is congested. */
@@ -170,11 +171,13 @@ export class RaftConn {
       this.deps.counters.lost.tombstone += this.loseQueue();
       return;
     }
-    if (resolved === "failed") {
+    // Without PD the last address will do: another store there would refuse the messages.
+    if (resolved !== "failed") this.address = resolved.address;
+    if (this.address === undefined) {
       this.fail({ code: -1, details: "PD did not give its address" });
       return;
     }
-    this.channel = this.deps.connect(resolved.address);
+    this.channel = this.deps.connect(this.address);
     this.open();
     this.cancelTimer = this.deps.timers.after(CONNECT_TIMEOUT_MS, () => {
       // A large first message may need longer on a slow link. Keepalive watches a connection.

@@ -295,6 +295,16 @@ test("without messages nobody reconnects", async () => {
   assert.is(timers.pending, 0);
 });
 
+test("while PD gives no address, a store is dialled at its last one", async () => {
+  const { channels, client, net, pd, timers } = await connected();
+  pd.stores.clear();
+  net.last.fail(UNAVAILABLE);
+  client.send(appendTo(1, 7, 1, 10));
+  timers.advance(1000);
+  await settle();
+  assert.equal([channels, received(net.last.written)], [["store2:1", "store2:1"], [[7]]]);
+});
+
 test("an unknown address is a failure; a removed store is never asked for again", async () => {
   const { client, net, timers, pd, events, counters } = setUp();
   client.send(appendTo(1, 10, 1, 10, 9));
