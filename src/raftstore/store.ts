@@ -271,13 +271,14 @@ export class Store implements RegionRouter {
     if (this.state === "stopped") return;
     this.state = "stopped";
     this.ticker.stop();
-    this.beats.stop();
-    this.notices.stop();
     this.watchdog.stop();
     this.capabilities.stop();
     this.markReports.stop();
     this.peers.stop();
     this.raft.shutdown();
+    // The last poll rounds may still have met a neighbour, and so started these timers.
+    this.beats.stop();
+    this.notices.stop();
     this.apply.shutdown();
     this.logGc.close();
     this.diskReads.stop();
@@ -445,6 +446,7 @@ export class Store implements RegionRouter {
   private newLiveness(transport: Transport): StoreLiveness {
     const { clock, logger } = this.deps;
     const own = {
+      // The view stamp begins at random. The time tells two starts apart even if they draw the same.
       process: Number(this.viewStamp >> 12n) + clock.nowMs() + 1,
       startMs: clock.monotonicMs(),
       timeoutMs: this.options.replication.storeLivenessTimeoutMs,
@@ -458,10 +460,10 @@ export class Store implements RegionRouter {
         this.ctx.grantedLease.update();
         this.beats.start();
       },
+      onChanged: (storeId) => this.notices.add(storeId, this.peers.all()),
       onLeasesCut: () => void this.viewStamp++,
     });
     this.watch(({ region }) => liveness.meet(region));
-    liveness.watch((storeId) => this.notices.add(storeId, this.peers.all()));
     return liveness;
   }
 

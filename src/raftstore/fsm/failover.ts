@@ -25,7 +25,7 @@ export function onNeighbourChanged(peer: Peer, ctx: PeerContext, storeId: number
 }
 
 /** Called at each tick, because a leader's last message may arrive after its store has gone. */
-export function checkLeader(peer: Peer, ctx: PeerContext): void {
+export function leaveLapsedLeader(peer: Peer, ctx: PeerContext): void {
   if (peer.leaseTerms.hasLapsed && !ctx.notices.has(peer.regionId)) leaveLeader(peer);
 }
 

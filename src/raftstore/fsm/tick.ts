@@ -15,7 +15,7 @@ import type { Peer } from "../peer/peer.js";
 import { retryReads } from "../peer/reads.js";
 import { askMembers } from "../peer/send.js";
 import { compactIndexOf } from "../workers/raftlog_gc.js";
-import { checkLeader } from "./failover.js";
+import { leaveLapsedLeader } from "./failover.js";
 import { askWitnesses } from "./missed_commit.js";
 import { proposeAdmin } from "./propose.js";
 
@@ -26,7 +26,7 @@ export function onTick(peer: Peer, ctx: PeerContext): void {
   peer.time.advance();
   peer.hibernation.onTick(peer.rawNode.lastIndex);
   peer.rawNode.tick();
-  checkLeader(peer, ctx);
+  leaveLapsedLeader(peer, ctx);
   askWitnesses(peer, ctx);
   retryReads(peer);
   const { options } = ctx;

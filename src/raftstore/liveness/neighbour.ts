@@ -30,7 +30,7 @@ export class Neighbour {
   private silentTicks = 0;
   /** This store's stamp when the process of `counted` first counted. */
   private metStamp = 0;
-  /** The other store has supported this one, without a break, from before the first until the second. */
+  /** Between these two times, the other store supports this one without a break. */
   private supportSinceMs = Number.POSITIVE_INFINITY;
   private supportUntilMs = Number.NEGATIVE_INFINITY;
   private _leaseMaxMs = Number.POSITIVE_INFINITY;

@@ -25,11 +25,12 @@ export interface LivenessDeps {
   onFirstNeighbour(): void;
   /** Called when leases have become shorter than they were said to be. */
   onLeasesCut(): void;
+  /** Called whenever a store has gone, has become alive, or has restarted. */
+  onChanged(storeId: number): void;
 }
 
 export class StoreLiveness {
   private readonly neighbours = new Map<number, Neighbour>();
-  private readonly watchers: ((storeId: number) => void)[] = [];
   private ticks = 0;
   private hasMet = false;
 
@@ -52,11 +53,6 @@ export class StoreLiveness {
   get isLeftOut(): boolean {
     if (!this.deps.own.isStalled()) return false;
     return [...this.neighbours.values()].some(({ isHeard, state }) => isHeard && state === "gone");
-  }
-
-  /** Calls the listener whenever a store has gone, has become alive, or has restarted. */
-  watch(listener: (storeId: number) => void): void {
-    this.watchers.push(listener);
   }
 
   /** Makes neighbours of the stores of a region. */
@@ -127,7 +123,7 @@ export class StoreLiveness {
       const reason = isHeard ? "it does not hear this store, or a disk hangs" : "it is silent";
       logger.warn("another store is gone", { store_id: storeId, reason });
     }
-    for (const watcher of this.watchers) watcher(storeId);
+    this.deps.onChanged(storeId);
   }
 
   private forgetStrangers(): void {

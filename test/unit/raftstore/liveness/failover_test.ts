@@ -252,4 +252,18 @@ test("a restart with shorter timers honours the lease that the store has granted
   assert.is(record().toLowerCase(), "000001c2");
 });
 
+test("a store that stops before it has met its neighbours sends no beats afterwards", async () => {
+  const cluster = await led();
+  const store = cluster.store(3);
+  store.crash();
+  store.open();
+  store.start();
+  store.live.shutdown();
+  await cluster.settle();
+  const senders = new Set<number>();
+  cluster.filter = (from) => senders.add(from).size > 0;
+  await pass(cluster, 1000);
+  assert.equal([...senders].sort(), [1, 2]);
+});
+
 test.run();
