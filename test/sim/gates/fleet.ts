@@ -92,7 +92,7 @@ export const GATE_SEEDS = {
   feed: 2,
   watch: 4,
   "raw-watch": 2,
-  queues: 2,
+  queues: 3,
   single: 2,
   serializable: 2,
   locks: 1,

@@ -1,5 +1,5 @@
 /**
- * The gate for queues: a seed in which workers die, and one in which they only stall. SIM_SEEDS=n runs fewer seeds.
+ * The gate for queues: workers die in even seeds, and only stall in odd ones. SIM_SEEDS=n runs fewer seeds.
  *
  * @full
  * @timeout 1200
@@ -15,6 +15,8 @@ test("queues lose no job and finish none twice, while workers lose their leases"
     const replay = `npm run sim -- --queues --seed ${line.seed}`;
     assert.equal(isFailure(line) ? [line.failure] : line.poor, [], replay);
     assert.ok(!isFailure(line) && line.feed?.pauses && (line.feed.kills || line.feed.lost), replay);
+    // Seed 0 is here for its planted bugs. Each of the others must also cost a living worker its lease.
+    assert.ok(Number(line.seed) === 0 || line.feed.lost, replay);
   }
 });
 
