@@ -261,7 +261,7 @@ export function followDefaults<V extends RaftValues>(values: V, given: ReadonlyS
   for (const [key, follow] of Object.entries(FOLLOWING)) {
     if (!given.has(key)) filled[key] = follow(filled as RaftValues);
   }
-  // Who has set a timer of elections has said how long a leader may be silent.
+  // A user who sets a timer of elections has chosen how long a leader may be silent.
   if (!given.has(LIVENESS) && ELECTION_TIMERS.some((key) => given.has(key)))
     filled[LIVENESS] = electionTimeoutMs(values);
   return filled as V;

@@ -138,6 +138,9 @@ export function serverIsBusy(cause: string, reason = RAFTSTORE_IS_BUSY): RegionE
   return { kind: "serverIsBusy", message: cause, reason, backoffMs: 0 };
 }
 
+/** A reason of ServerIsBusy. The client recognizes it, and retries sooner than for a store that is overloaded. */
+export const NO_TIMESTAMP = "PD gives no timestamp";
+
 export const STALE: RegionError = { kind: "staleCommand", message: "stale command" };
 
 /** A command of a leader that has stepped down and does not hear from its successor. */

@@ -16,7 +16,7 @@ const LOOK_KEYS = 256;
 const LOOK_KEYS_MAX = 4096;
 /** The end of a key, in which the keys of neighbours differ. */
 const HASHED_BYTES = 16;
-/** Within a turn, each read of values asks for so many times the last one, up to about so many bytes. */
+/** Within a turn, each read of values is AHEAD_GROWTH times as large as the last, up to about AHEAD_BYTES. */
 const AHEAD_GROWTH = 4;
 const AHEAD_BYTES = 256 * KIB;
 

@@ -13,7 +13,7 @@ export interface BackoffKind {
   /** First and longest wait, ms. */
   readonly baseMs: number;
   readonly capMs: number;
-  /** The longest wait, until EARLY_SHARE of all waits so far is more. */
+  /** Caps the first waits. Later the cap is EARLY_SHARE of the time that the call has waited. */
   readonly earlyMs?: number;
   /** "equal": between half of the wait and all of it. */
   readonly jitter: "none" | "equal";

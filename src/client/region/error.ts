@@ -4,6 +4,7 @@
  */
 import type { errorpb } from "../../pb/index.js";
 import { toNumberSaturating } from "../../pb/index.js";
+import { NO_TIMESTAMP } from "../../region/index.js";
 import type { BackoffName } from "./backoff.js";
 
 export type RegionErrorAction =
@@ -39,7 +40,7 @@ const BUSY_ADVICE_MAX_MS = 10_000;
 
 function onBusy(error: errorpb.ServerIsBusy): RegionErrorAction {
   if (error.reason.includes("deadline is exceeded")) return nextPeer();
-  if (error.reason === "PD gives no timestamp") return retry("storeWithoutPd");
+  if (error.reason === NO_TIMESTAMP) return retry("storeWithoutPd");
   const advised = Math.max(toNumberSaturating(error.backoffMs), error.estimatedWaitMs);
   return retry("tikvServerBusy", Math.min(advised, BUSY_ADVICE_MAX_MS));
 }

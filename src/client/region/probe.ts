@@ -1,5 +1,5 @@
 /** The request that asks a peer whether it serves a region: a scan for no pairs. Pure. */
-import { compareBytes, EMPTY_BYTES } from "../../base/index.js";
+import { compareBytes, EMPTY_BYTES, nextKey } from "../../base/index.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import type { CommandName } from "../rpc/commands.js";
 import type { CachedRegion } from "./cache.js";
@@ -36,8 +36,7 @@ export function requestProbe(
 ): Probe {
   const key = keyOf(body) ?? mode.range(EMPTY_BYTES, EMPTY_BYTES).start;
   const start = compareBytes(key, region.startKey) < 0 ? region.startKey : key;
-  const end = Buffer.concat([start, Uint8Array.of(0)]);
-  return rangeProbe(command.startsWith("Raw"), { start, end });
+  return rangeProbe(command.startsWith("Raw"), { start, end: nextKey(start) });
 }
 
 function keyOf(body: Keyed): Uint8Array | undefined {

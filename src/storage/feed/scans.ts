@@ -21,7 +21,7 @@ import {
   type ScanStep,
 } from "../../cdc/index.js";
 import { type JobScheduler, type Portion, RateLimiter } from "../../pace/index.js";
-import { type RegionError, refusal, serverIsBusy } from "../../region/index.js";
+import { NO_TIMESTAMP, type RegionError, refusal, serverIsBusy } from "../../region/index.js";
 import type { FeedOptions } from "../options/feed.js";
 import type { CausalTs } from "../raw/causal_ts.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
@@ -252,7 +252,7 @@ export class FeedScans {
     if (heldBack?.isPassing === true) return serverIsBusy(heldBack.message);
     if (heldBack !== undefined && isWatch) return refusal(heldBack.message);
     const isFresh = causalTs.passedTs >= checkpointTs || (await causalTs.refresh());
-    return isFresh ? undefined : serverIsBusy("PD gives no timestamp");
+    return isFresh ? undefined : serverIsBusy(NO_TIMESTAMP);
   }
 
   /** Takes the snapshot of a subscription; undefined if that is refused. */

@@ -3,6 +3,7 @@ import { KIB, ok, type Timers } from "../../base/index.js";
 import { LOAD_BEGIN_KEY, LOAD_END_KEY } from "../../codec/index.js";
 import { BatchIndex, mergeRepresentations, WriteBatchBuilder } from "../../engine/index.js";
 import type { RequestHeader } from "../../raftstore/index.js";
+import { NO_TIMESTAMP } from "../../region/index.js";
 import { busyFailure, keyFailure } from "../errors.js";
 import type { StorageOptions } from "../options.js";
 import type { KvEngine } from "../region/kv_engine.js";
@@ -67,7 +68,7 @@ export async function writeLoad(
  */
 export async function passRawTs({ causalTs }: LoadDeps, ts: bigint): Promise<Reply<void>> {
   if (ts <= causalTs.passedTs) return ok(undefined);
-  if (!(await causalTs.refresh())) return busyFailure("PD gives no timestamp");
+  if (!(await causalTs.refresh())) return busyFailure(NO_TIMESTAMP);
   if (ts <= causalTs.passedTs) return ok(undefined);
   return keyFailure(
     `a raw pair has the timestamp ${ts}, which is ahead of PD's clock, so it would hide later writes; ` +

@@ -19,6 +19,7 @@
 import { assert, type Clock, ok, type Timers } from "../../base/index.js";
 import { tsPhysical } from "../../codec/index.js";
 import type { PdPort, ReadDelegate } from "../../raftstore/index.js";
+import { NO_TIMESTAMP } from "../../region/index.js";
 import { busyFailure } from "../errors.js";
 import { WriteOrder, type WritePlace } from "../region/write_order.js";
 import type { Reply } from "../request.js";
@@ -101,7 +102,7 @@ export class CausalTs {
    */
   async reach(ms: number): Promise<Reply<void>> {
     for (let waitedMs = 0; this.batchMs < ms; waitedMs += PD_STEP_MS) {
-      if (!(await this.refresh())) return busyFailure("PD gives no timestamp");
+      if (!(await this.refresh())) return busyFailure(NO_TIMESTAMP);
       const lagMs = ms - this.batchMs;
       if (lagMs <= 0 || waitedMs + lagMs > PD_LAG_MAX_MS) break;
       await new Promise<void>((resolve) => this.deps.timers.after(PD_STEP_MS, resolve));
@@ -122,7 +123,7 @@ export class CausalTs {
       this.renewal ??= this.renew();
       const problem = await this.renewal;
       if (problem !== undefined && lacks()) {
-        return busyFailure("PD gives no timestamp", `causal timestamp: ${problem}`);
+        return busyFailure(NO_TIMESTAMP, `causal timestamp: ${problem}`);
       }
     }
     return this.take(leader, 1, write);

@@ -13,7 +13,7 @@
 import type { Timers } from "../../base/index.js";
 import { ProgressState } from "../../raft/index.js";
 import type { Peer, Store } from "../../raftstore/index.js";
-import { PEER_ROLE, type PeerInfo } from "../../region/index.js";
+import { hasMajority, type PeerInfo } from "../../region/index.js";
 import { ownHeader } from "./own_reads.js";
 import { Successor, type SuccessorDeps } from "./successors.js";
 
@@ -60,14 +60,6 @@ function countLeaders(peers: readonly Peer[]): number {
   return peers.filter(({ isLeader }) => isLeader).length;
 }
 
-/** In a joint state, both the old and the new voters need their majority. */
-function isMajority({ peerId, region }: Peer, counts: (voter: PeerInfo) => boolean): boolean {
-  return [PEER_ROLE.incomingVoter, PEER_ROLE.demotingVoter].every((joint) => {
-    const voters = region.peers.filter(({ role }) => role === PEER_ROLE.voter || role === joint);
-    return 2 * voters.filter((it) => it.id !== peerId && counts(it)).length > voters.length;
-  });
-}
-
 export class Handover {
   private readonly successors = new Map<number, Successor>();
   private readonly errands = new Map<Peer, Errand>();
@@ -97,7 +89,14 @@ export class Handover {
     }
   }
 
-  private successorAt({ storeId }: PeerInfo): Successor {
+  /** Whether the other stores that count have a majority of the region without this one. */
+  private areMajority({ region, self }: Peer, counts: (other: Successor) => boolean): boolean {
+    const has = (storeId: number): boolean =>
+      storeId !== self.storeId && counts(this.successorAt({ storeId }));
+    return hasMajority(region, { has });
+  }
+
+  private successorAt({ storeId }: Pick<PeerInfo, "storeId">): Successor {
     const successor = this.successors.get(storeId) ?? new Successor(storeId, this.deps);
     this.successors.set(storeId, successor);
     return successor;
@@ -117,10 +116,10 @@ export class Handover {
     if (peer.region.isInFlashback === true) return false;
     // Without a leader, only an election that has just begun is worth waiting for.
     if (peer.leader === undefined && !this.errands.has(peer) && !peer.isAboutToLead) return false;
-    if (!isMajority(peer, (voter) => this.successorAt(voter).stays)) return false;
+    if (!this.areMajority(peer, (other) => other.stays)) return false;
     const errand = this.errandOf(peer);
     if (peer.isLeader || (errand?.isAnswered !== true && this.isFresh(errand))) return true;
-    return !isMajority(peer, (voter) => this.successorAt(voter).keepsUp(peer));
+    return !this.areMajority(peer, (other) => other.keepsUp(peer));
   }
 
   /** Returns the regions whose turn has come. Leaders go first, in case the time is too short for all. */

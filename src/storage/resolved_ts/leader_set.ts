@@ -10,7 +10,7 @@
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { Region } from "../../region/index.js";
 import { type CheckLeaderPort, type LeaderInfo, LeaderInfos, NO_PROMISE } from "./leaders.js";
-import { hasMajority, otherVoters, untilEnough } from "./quorums.js";
+import { isBacked, otherVoters, untilEnough } from "./quorums.js";
 import type { TsResolver } from "./resolver.js";
 
 /** The store of some followers. It has one question at a time, so none pile up while it is silent. */
@@ -52,8 +52,8 @@ interface Proof {
   readonly leasedUntilMs: number;
   /** The leaders that followers must confirm, each with the region that it had in its sleep. */
   readonly sleepers: readonly { readonly peer: ReadDelegate; readonly region: Region }[];
-  /** The stores of their other voters; each combination once. */
-  readonly quorums: readonly (readonly number[])[];
+  /** One of them for each combination of stores that their voters have. */
+  readonly quorums: readonly Pick<ReadDelegate, "region" | "self">[];
   readonly witnesses: readonly Witness[];
 }
 
@@ -86,14 +86,13 @@ export class LeaderSet {
     this.proof = undefined;
     let leasedUntilMs = Number.POSITIVE_INFINITY;
     const sleepers: Proof["sleepers"][number][] = [];
-    const quorums = new Map<string, number[]>();
+    const quorums = new Map<string, Proof["quorums"][number]>();
     const questions = new LeaderInfos();
     for (const peer of this.peers) {
       if (peer.isLeader && peer.isHibernating) {
         sleepers.push({ peer, region: peer.region });
         questions.add(peer, NO_PROMISE);
-        const others = otherVoters(peer);
-        quorums.set(others.join(), others);
+        quorums.set(otherVoters(peer).join(), { region: peer.region, self: peer.self });
       } else if (peer.canReadLocally()) leasedUntilMs = Math.min(leasedUntilMs, peer.leaseUntilMs);
       else return false;
     }
@@ -106,7 +105,7 @@ export class LeaderSet {
   private async confirm({ ownStamp, quorums, sleepers, witnesses }: Proof): Promise<boolean> {
     const following = new Set<number>();
     const isEnough = (): boolean =>
-      quorums.every((others) => hasMajority(others, (id) => following.has(id)));
+      quorums.every((leader) => isBacked(leader, (id) => following.has(id)));
     const questions = witnesses.map(async (witness) => {
       if (await witness.follows()) following.add(witness.storeId);
     });

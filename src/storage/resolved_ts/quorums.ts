@@ -1,6 +1,6 @@
 /** Questions to the stores of followers, which end with a majority: a silent store holds nothing up. */
 import type { ReadDelegate } from "../../raftstore/index.js";
-import { PEER_ROLE } from "../../region/index.js";
+import { hasMajority, PEER_ROLE } from "../../region/index.js";
 
 /** Returns the stores of a leader's voters, without its own. */
 export function otherVoters({ region, self }: ReadDelegate): number[] {
@@ -8,12 +8,12 @@ export function otherVoters({ region, self }: ReadDelegate): number[] {
   return others.map(({ storeId }) => storeId);
 }
 
-/** Returns whether the leader and those of its other voters that agree are a majority. */
-export function hasMajority(
-  others: readonly number[],
+/** Returns whether a leader and the other stores that agree are a majority of its region. */
+export function isBacked(
+  { region, self }: Pick<ReadDelegate, "region" | "self">,
   agrees: (storeId: number) => boolean,
 ): boolean {
-  return 2 * (others.filter(agrees).length + 1) > others.length + 1;
+  return hasMajority(region, { has: (storeId) => storeId === self.storeId || agrees(storeId) });
 }
 
 /** Resolves when all questions have ended, or as soon as their answers are enough. */

@@ -18,7 +18,7 @@ import { assert, type Clock, type KeyRange, type Timers } from "../../base/index
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { ConcurrencyManager } from "../../txn/index.js";
 import { type CheckLeaderPort, LeaderInfos, NO_PROMISE } from "./leaders.js";
-import { hasMajority, otherVoters, untilEnough } from "./quorums.js";
+import { isBacked, untilEnough } from "./quorums.js";
 
 /**
  * A missing lease usually comes with the next heartbeat, or its leader steps down. But after a failed
@@ -127,7 +127,7 @@ export class TsResolver {
     for (const peer of leaders) questions.add(peer, NO_PROMISE);
     const following = new Map<number, ReadonlySet<number>>();
     const isFollowed = (peer: ReadDelegate): boolean =>
-      hasMajority(otherVoters(peer), (id) => following.get(id)?.has(peer.regionId) === true);
+      isBacked(peer, (id) => following.get(id)?.has(peer.regionId) === true);
     await untilEnough(
       [...questions.byStore].map(async ([storeId, regions]) => {
         following.set(storeId, new Set(await port.ask(storeId, regions)));
