@@ -45,6 +45,19 @@ export function understands(buildId: string, capability: string): boolean {
   return names?.split(".").includes(capability) === true;
 }
 
+const KEY_MODES = ["V1", "V1TTL", "V2"] as const;
+type KeyModeName = (typeof KEY_MODES)[number];
+
+/** Returns the build id with a store's key mode (kvrpcpb.APIVersion), as one more name that PDs keep. */
+export function buildIdIn(apiVersion: number): string {
+  return `${BUILD_ID}.keys-${KEY_MODES[apiVersion]}`;
+}
+
+/** Returns the key mode in a store's build id; undefined for a version that does not say. */
+export function keyModeIn(buildId: string): KeyModeName | undefined {
+  return KEY_MODES.find((mode) => understands(buildId, `keys-${mode}`));
+}
+
 /** The stores that are not known to understand a capability. */
 export interface Lacking {
   readonly lackingStoreIds: readonly number[];

@@ -112,6 +112,10 @@ export const PD_FIELDS = {
   ),
   "replication.max-replicas": int(3, 1, 64, "Replicas of a region, once there are enough stores."),
   "replication.location-labels": names("Store labels that describe its location, broadest first."),
+  "replication.avoid-two-voters": bool(
+    false,
+    "A region with one voter keeps its second replica a learner until it has a third.",
+  ),
   "replication.isolation-level": text(
     "",
     "A location label whose value no two replicas of a region share, even if a replica is missing then.",

@@ -12,6 +12,7 @@ function scheduleOptions(config: PdConfig): ScheduleConfig {
     maxReplicas: config["replication.max-replicas"],
     locationLabels: config["replication.location-labels"],
     isolationLevel: config["replication.isolation-level"],
+    avoidTwoVoters: config["replication.avoid-two-voters"],
     leaderScheduleLimit: config["schedule.leader-schedule-limit"],
     regionScheduleLimit: config["schedule.region-schedule-limit"],
     replicaScheduleLimit: config["schedule.replica-schedule-limit"],

@@ -1,4 +1,5 @@
 /** Maps a store's configuration keys to the options of the folders below. Mapping only. */
+import { buildIdIn } from "../base/index.js";
 import { blockCacheBytes, type TikvConfig } from "../config/index.js";
 import { type EngineOptions, rangeCacheLimits } from "../engine/index.js";
 import { RAFTSTORE_DEFAULTS, type RaftstoreOptions } from "../raftstore/index.js";
@@ -55,6 +56,7 @@ export function raftstoreOptions(config: TikvConfig, placement: Placement): Raft
     ...placement,
     labels: labels.map(([key, value]) => ({ key, value })),
     version: TIKV_VERSION,
+    gitHash: buildIdIn(apiVersionOf(config["storage.api-version"], config["storage.enable-ttl"])),
     capacityBytes: config["raftstore.capacity"],
     diskStallTimeoutMs: config["raftstore.disk-stall-timeout"],
     inspectIntervalMs: config["raftstore.inspect-interval"],

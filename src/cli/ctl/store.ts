@@ -60,11 +60,13 @@ export function addStoreCommands(ctl: Command, context: CtlContext): void {
     .description("moves everything away from a store, which becomes a tombstone")
     .argument("<id>", "store id", idOf)
     .option("--force", "its data is lost: remove it even if too few stores are left")
-    .action((id: number, { force }: { force?: boolean }) =>
-      sendToPd(context, "DELETE", async () => ({
-        path: `store/${id}${force === true ? "?force" : ""}`,
-      })),
-    );
+    .option("--shrink", "no store takes its place: drop the replicas that cannot move")
+    .action((id: number, { force, shrink }: { force?: true; shrink?: true }) => {
+      const query = [force && "force", shrink && "shrink=true"].filter(Boolean).join("&");
+      return sendToPd(context, "DELETE", async () => ({
+        path: `store/${id}${query === "" ? "" : `?${query}`}`,
+      }));
+    });
   store
     .command("up")
     .description("cancels a delete that is under way")

@@ -1,5 +1,6 @@
 /** `rutile ctl unsafe`: recovery of Regions whose majority is lost for good, under pd-ctl's names. */
 import type { Command } from "commander";
+import { errorMessage } from "../../base/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { sleep } from "../../timers/index.js";
 import { countFrom, idOf } from "./arguments.js";
@@ -9,6 +10,10 @@ import type { Row } from "./output.js";
 
 const PATH = "admin/unsafe/remove-failed-stores";
 const POLL_MS = 200;
+/** Polls after which a dead store has been silent for long enough: half a minute at least. */
+const SILENCE_POLLS = 150;
+/** Refusals that pass: a dead store still looks alive, or an interrupted command has left a run behind. */
+const NOT_YET = /is up and connected|unsafe recovery is running/;
 
 const HELP = `
 Without --yes it only says what would be lost. With it, the stores can never join again, acknowledged
@@ -37,18 +42,52 @@ function rowsOf(journal: readonly Stage[]): Row[] {
   );
 }
 
+function hasFailed({ info }: Stage): boolean {
+  return info.startsWith("Unsafe recovery failed");
+}
+
+/** Returns the journal of the recovery that is under way, once that has finished or failed. */
+async function journalAtEnd(pd: PdClient): Promise<readonly Stage[]> {
+  for (; ; await sleep(POLL_MS)) {
+    const journal = await journalOf(pd);
+    const last = journal.at(-1) as Stage;
+    if (last.details === undefined) throw new CtlError("PD has restarted; run the command again");
+    if (hasFailed(last) || last.info.startsWith("Unsafe recovery Finished")) return journal;
+  }
+}
+
 async function recover(context: CtlContext, pd: PdClient, body: object): Promise<Row[]> {
   await askPd(pd, "POST", PATH, body);
   context.note("Asking the other stores for their replicas; this can take a minute.");
-  for (;;) {
-    const journal = await journalOf(pd);
-    const { details, info } = journal.at(-1) as Stage;
-    if (details === undefined) throw new CtlError("PD has restarted; run the command again");
-    const hasFailed = info.startsWith("Unsafe recovery failed");
-    if (hasFailed) context.fail(new CtlError(info));
-    if (hasFailed || info.startsWith("Unsafe recovery Finished")) return rowsOf(journal);
+  const journal = await journalAtEnd(pd);
+  const last = journal.at(-1) as Stage;
+  if (hasFailed(last)) context.fail(new CtlError(last.info));
+  return rowsOf(journal);
+}
+
+/**
+ * Runs a recovery from the loss of `stores` to its end, and returns a line for each range of keys that
+ * may lose writes. A dry run changes nothing. It waits until PD takes the stores for failed, which a PD
+ * that has just started does after 20 s. Throws CtlError if PD refuses, or the recovery fails.
+ */
+export async function removeFailedStores(
+  pd: PdClient,
+  stores: readonly number[],
+  { isDryRun }: { readonly isDryRun: boolean },
+): Promise<readonly string[]> {
+  for (let polls = 1; ; polls++) {
+    try {
+      await askPd(pd, "POST", PATH, { stores, "dry-run": isDryRun });
+      break;
+    } catch (error) {
+      if (polls === SILENCE_POLLS || !NOT_YET.test(errorMessage(error))) throw error;
+    }
     await sleep(POLL_MS);
   }
+  const journal = await journalAtEnd(pd);
+  const last = journal.at(-1) as Stage;
+  if (hasFailed(last)) throw new CtlError([last.info, ...(last.details ?? [])].join("; "));
+  return journal.find(({ info }) => info.endsWith("lost their majority"))?.details ?? [];
 }
 
 /** Adds the commands to `ctl`. */

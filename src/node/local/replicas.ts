@@ -35,7 +35,9 @@ export function majorityLack(
 ): string | undefined {
   const lost = regions.find((region) => !hasMajority(region, running));
   if (lost === undefined) return undefined;
-  const absent = lost.peers.map(({ storeId }) => storeId).filter((id) => !running.has(id));
+  const absent = lost.peers
+    .filter(({ role, storeId }) => role !== PEER_ROLE.learner && !running.has(storeId))
+    .map(({ storeId }) => storeId);
   return (
     `keys cannot be read: Region ${lost.id} has no majority without the stores with the ids ` +
     `${absent.join(", ")}; ${advice}`

@@ -1,10 +1,10 @@
 /** What `up` does between the start of its last store and saying that the cluster is ready. */
-import { EMPTY_BYTES, utf8 } from "../../base/index.js";
+import { EMPTY_BYTES, isJsonObject, utf8 } from "../../base/index.js";
 import { methodInfo } from "../../pb/index.js";
 import { callUnary, type LocatedRegion, openChannel, PdClient } from "../../pd_client/index.js";
 import { type PdReply, storeNameKey } from "../../region/index.js";
 import { sleep } from "../../timers/index.js";
-import type { ClientTls } from "../../tls/index.js";
+import { askHttp, type ClientTls } from "../../tls/index.js";
 import { type Lack, replicaLack } from "./replicas.js";
 import type { UpInfo, UpStore } from "./up_info.js";
 
@@ -36,7 +36,12 @@ export async function settle(info: UpInfo, deps: SettleDeps): Promise<UpInfo> {
   try {
     const stores = await withIds(pd, info.stores, deps.signal);
     await tellNames(pd, info.pd as string, stores, deps);
-    const lack = await awaitVoters(pd, new Set(stores.map(({ id }) => id)), deps);
+    const lack = await awaitVoters(
+      pd,
+      info.pd as string,
+      new Set(stores.map(({ id }) => id)),
+      deps,
+    );
     return { ...info, stores, ...(lack !== undefined && { not_ready: lack.text }) };
   } finally {
     pd.close();
@@ -84,13 +89,14 @@ async function tellNames(
 /** Returns what is still missing when waiting has no more use. */
 async function awaitVoters(
   pd: PdClient,
+  address: string,
   running: ReadonlySet<number>,
   { onNotice, signal }: SettleDeps,
 ): Promise<Lack | undefined> {
   let [last, idlePolls] = ["", 0];
   for (let polls = 1; ; polls++) {
     signal.throwIfAborted();
-    const lack = await currentLack(pd, running);
+    const lack = await currentLack(pd, address, running);
     if (lack === undefined || lack.isFinal) return lack;
     idlePolls = lack.text === last ? idlePolls + 1 : 0;
     last = lack.text;
@@ -100,7 +106,11 @@ async function awaitVoters(
   }
 }
 
-async function currentLack(pd: PdClient, running: ReadonlySet<number>): Promise<Lack | undefined> {
+async function currentLack(
+  pd: PdClient,
+  address: string,
+  running: ReadonlySet<number>,
+): Promise<Lack | undefined> {
   const [stores, config, regions] = await Promise.all([
     pd.getAllStores(),
     pd.getClusterConfig(),
@@ -110,7 +120,21 @@ async function currentLack(pd: PdClient, running: ReadonlySet<number>): Promise<
     return { text: "PD does not answer", isFinal: false };
   // A store that is being removed gets no replicas.
   const staying = stores.value.filter(({ id, state }) => running.has(id) && state === "Up");
-  return replicaLack(regions.value, running, Math.min(config.value.maxPeerCount, staying.length));
+  const { maxPeerCount } = config.value;
+  const possible = Math.min(maxPeerCount, staying.length);
+  const isHeld = possible === 2 && maxPeerCount > 2 && (await avoidsTwoVoters(address, pd.tls));
+  return replicaLack(regions.value, running, isHeld ? 1 : possible);
+}
+
+/** Whether PD keeps a second replica a learner. If it does not answer, the next poll asks again. */
+async function avoidsTwoVoters(address: string, tls: ClientTls | undefined): Promise<boolean> {
+  try {
+    const { text } = await askHttp(address, "/pd/api/v1/config/replicate", { method: "GET" }, tls);
+    const section: unknown = JSON.parse(text);
+    return isJsonObject(section) && section["avoid-two-voters"] === "true";
+  } catch {
+    return false;
+  }
 }
 
 /** Returns all Regions that PD knows, in key order. */

@@ -36,6 +36,8 @@ export interface RangeHole {
 
 export class BasicCluster {
   readonly tree = new RegionTree();
+  /** The stores that leave without a replacement, and since when this PD knows that (monotonic). */
+  readonly shrinking = new Map<number, number>();
   private readonly regions = new Map<number, RegionInfo>();
   private readonly stores = new Map<number, StoreInfo>();
   private readonly byStore = new RegionsByStore();

@@ -62,6 +62,11 @@ export function isDown(region: RegionInfo, peerId: number): boolean {
   return region.downPeers.some(({ peer }) => peer.id === peerId);
 }
 
+/** Returns whether the leader has not reported that the peer lags behind or is down. */
+export function isCaughtUp(region: RegionInfo, peerId: number): boolean {
+  return !isPending(region, peerId) && !isDown(region, peerId);
+}
+
 /** Returns whether no peer is down and no voter is pending. Source: pd filter.IsRegionHealthy. */
 export function isHealthy(region: RegionInfo): boolean {
   return region.downPeers.length === 0 && region.pendingPeers.every(isLearner);

@@ -146,6 +146,11 @@ export function isRemoved(meta: StoreDescriptor): boolean {
   return meta.nodeState === NODE_STATE.removed || meta.state === STORE_STATE.tombstone;
 }
 
+/** Returns whether the store is being removed, or has been. */
+export function isLeaving(meta: StoreDescriptor): boolean {
+  return isRemoving(meta) || isRemoved(meta);
+}
+
 /** A PD that was rebuilt knows only the id of a store, until that store registers. */
 export function hasRegistered(meta: StoreDescriptor): boolean {
   return meta.address !== "";

@@ -24,11 +24,26 @@ import {
 
 /** An expected refusal, with the text that PD answers. */
 export interface Refusal {
-  readonly kind: "invalid" | "tombstone" | "duplicate" | "cloned" | "unknown" | "conflict";
+  readonly kind:
+    | "invalid"
+    | "tombstone"
+    | "duplicate"
+    | "cloned"
+    | "unknown"
+    | "conflict"
+    | "early";
   readonly message: string;
 }
 
 const VERSION = /^v?\d+\.\d+\.\d+(?:[-+][0-9A-Za-z.+-]*)?$/;
+
+/** How a store is removed when no other one takes its place. */
+function wayOut(id: number): string {
+  return (
+    "`rutile ctl host remove ADDRESS` for a host of `rutile start`, " +
+    `else \`rutile ctl store delete ${id} --shrink\``
+  );
+}
 
 /**
  * Returns why `store` cannot register, or undefined. `known` are all stores of the cluster. The
@@ -49,19 +64,36 @@ export function checkPutStore(
     const reason = `error: invalid version ${JSON.stringify(store.version)}`;
     return { kind: "invalid", message: `invalid put store ${storeText(store)}, ${reason}` };
   }
-  for (const { meta } of known) {
-    if (meta.id === store.id || isRemoved(meta) || meta.physicallyDestroyed) continue;
-    const collides = (address: string): boolean =>
-      address === meta.address || (meta.peerAddress !== "" && address === meta.peerAddress);
-    const already = `${storeText(store)}, already registered by ${storeText(meta)}`;
-    if (collides(store.address)) {
-      return { kind: "duplicate", message: `duplicated store address: ${already}` };
-    }
-    if (store.peerAddress !== "" && collides(store.peerAddress)) {
-      return { kind: "duplicate", message: `duplicated store peer address: ${already}` };
-    }
-  }
-  return undefined;
+  const [holder] = addressHolders(store, known);
+  if (holder === undefined) return undefined;
+  const { meta } = holder;
+  const message =
+    `duplicated store ${hasAddress(meta, store.address) ? "address" : "peer address"}: ` +
+    `${storeText(store)}, already registered by ${storeText(meta)}- if store ${meta.id} is gone ` +
+    `for good, remove it first: ${wayOut(meta.id)}`;
+  return { kind: "duplicate", message };
+}
+
+function hasAddress(meta: StoreDescriptor, address: string): boolean {
+  return address === meta.address || (meta.peerAddress !== "" && address === meta.peerAddress);
+}
+
+/** Returns the other stores that have an address of `store`. */
+function addressHolders(store: StoreDescriptor, known: readonly StoreInfo[]): StoreInfo[] {
+  return known.filter(({ meta }) => {
+    if (meta.id === store.id || isRemoved(meta) || meta.physicallyDestroyed) return false;
+    const hasPeerAddress = store.peerAddress !== "" && hasAddress(meta, store.peerAddress);
+    return hasAddress(meta, store.address) || hasPeerAddress;
+  });
+}
+
+/**
+ * Returns the stores that lose their address to `store`, unless they run. Only a member can take an
+ * address: an empty store there more likely means that a disk is lost or not mounted.
+ */
+export function displaceableBy(store: StoreDescriptor, known: readonly StoreInfo[]): StoreInfo[] {
+  const isMember = known.some(({ meta }) => meta.id === store.id && !meta.physicallyDestroyed);
+  return isMember ? addressHolders(store, known) : [];
 }
 
 /** Returns why a store without all location labels cannot register, or undefined. */
@@ -114,18 +146,21 @@ export function registeredStore(
 export type ProbeAnswer = "same" | "other" | "gone" | "silent";
 
 /**
- * Returns why a store may not move to `store.address`, or undefined. A silent address counts as
- * alive (a process that was stopped or swaps) if `heartbeatRecent`: its last heartbeat is younger
- * than the disconnect time.
+ * Returns whether a store runs. A silent address counts as alive (a process that was stopped or swaps)
+ * if `heartbeatRecent`: its last heartbeat is younger than the disconnect time.
  */
+export function isRunning(answer: ProbeAnswer, heartbeatRecent: boolean): boolean {
+  return answer === "same" || (answer === "silent" && heartbeatRecent);
+}
+
+/** Returns why a store may not move to `store.address`, or undefined. */
 export function checkMove(
   store: StoreDescriptor,
   known: StoreDescriptor,
   answer: ProbeAnswer,
   heartbeatRecent: boolean,
 ): Refusal | undefined {
-  const alive = answer === "same" || (answer === "silent" && heartbeatRecent);
-  if (!alive) return undefined;
+  if (!isRunning(answer, heartbeatRecent)) return undefined;
   const message =
     `duplicated store id: store ${store.id} is alive at ${known.address} and cannot also be at ` +
     `${store.address}; a data directory that was copied belongs to one store only: ` +
@@ -165,8 +200,8 @@ export function storeAfterHeartbeat(
 }
 
 /**
- * Returns the store without its address, which another store has taken over while PD's data knew nothing
- * of it. If the store still exists, it registers its new address with its next heartbeat.
+ * Returns the store without its address, which another store has taken over.
+ * If the store still exists, it registers its new address with its next heartbeat.
  */
 export function displacedStore(known: StoreInfo): StoreInfo {
   return { ...known, meta: { ...known.meta, address: "", peerAddress: "", statusAddress: "" } };
@@ -196,28 +231,44 @@ export function checkBootstrap(
   return peer.id === 0 ? "invalid zero peer id" : undefined;
 }
 
+/** How a store is to be removed. */
+export interface Removal {
+  /** Its data is gone. */
+  readonly physicallyDestroyed?: boolean;
+  /** Replicas that no other store can take are dropped. */
+  readonly shrinks?: boolean;
+}
+
 /**
  * Returns the store as being removed, or why it must stay: fewer stores than replicas would be
- * left. A store whose data is destroyed may always leave; for a store that is being removed already
- * only `physicallyDestroyed` is noted. Source: pd server/cluster/cluster.go RemoveStore.
+ * left, or with `shrinks` none. Otherwise a store whose data is destroyed may always leave; for a store
+ * that is being removed already only `physicallyDestroyed` is noted.
+ * Source: pd server/cluster/cluster.go RemoveStore.
  */
 export function removedStore(
   id: number,
   stores: readonly StoreInfo[],
   maxReplicas: number,
-  physicallyDestroyed: boolean,
+  { physicallyDestroyed = false, shrinks = false }: Removal,
 ): StoreInfo | Refusal {
   const store = stores.find(({ meta }) => meta.id === id);
   if (store === undefined) return { kind: "unknown", message: `store ${id} not found` };
   if (isRemoved(store.meta)) {
     return { kind: "tombstone", message: `The store ${id} has been removed` };
   }
-  const up = stores.filter(({ meta }) => meta.state === STORE_STATE.up && !isRemoved(meta)).length;
+  const up = stores.filter(({ meta }) => meta.state === STORE_STATE.up && !isRemoved(meta));
+  if (shrinks && up.every((other) => other === store)) {
+    const message =
+      `can not remove store ${id}: it is the last store, and all data would go with it; ` +
+      `add another store before store ${id} leaves`;
+    return { kind: "conflict", message };
+  }
   const leaves = store.meta.state === STORE_STATE.up;
-  if (leaves && !physicallyDestroyed && up - 1 < maxReplicas) {
+  if (leaves && !shrinks && !physicallyDestroyed && up.length - 1 < maxReplicas) {
     const message =
       `can not remove store ${id} since there are no extra up store to store the replica: ` +
-      `${up} up, ${maxReplicas} replicas`;
+      `${up.length} up, ${maxReplicas} replicas; add a store first, or go on with fewer ` +
+      `replicas: ${wayOut(id)}`;
     return { kind: "conflict", message };
   }
   const meta = {

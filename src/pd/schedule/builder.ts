@@ -22,6 +22,8 @@ export interface BuildOptions {
   /** Store that should lead; without it the leader stays if it can. */
   readonly leader?: number | undefined;
   readonly isUrgent?: boolean;
+  /** All voters change in one step, even where `enable-joint-consensus` is off. */
+  readonly isAtOnce?: boolean;
   readonly details?: Readonly<Record<string, string>>;
 }
 
@@ -52,7 +54,9 @@ export function buildOperator(
     return err(`store ${wanted} cannot lead the region`);
   }
   const state: BuildState = { steps: [], kinds: new Set(), leader: leader.storeId };
-  const isJoint = context.cluster.config.enableJointConsensus && needsJoint(diff.value, options);
+  const isJoint =
+    options.isAtOnce === true ||
+    (context.cluster.config.enableJointConsensus && needsJoint(diff.value, options));
   const problem = isJoint
     ? jointSteps(context, region, diff.value, options, state)
     : simpleSteps(context, region, diff.value, options, state);

@@ -15,6 +15,8 @@ export interface ScheduleConfig {
   readonly enablePlacementRules: boolean;
   /** `replication.strictly-match-label`: stores without all location labels are refused. */
   readonly strictlyMatchLabel: boolean;
+  /** `replication.avoid-two-voters`, Rutile's own: regions go from one voter to three in one step. */
+  readonly avoidTwoVoters: boolean;
   /** `schedule.leader-schedule-limit`: leader transfers under way. */
   readonly leaderScheduleLimit: number;
   /** `schedule.region-schedule-limit`: balancing moves under way. */
@@ -77,6 +79,7 @@ export const SCHEDULE_DEFAULTS: ScheduleConfig = {
   isolationLevel: "",
   enablePlacementRules: true,
   strictlyMatchLabel: false,
+  avoidTwoVoters: false,
   leaderScheduleLimit: 4,
   regionScheduleLimit: 2048,
   hotRegionScheduleLimit: 4,

@@ -85,6 +85,22 @@ export function changeRoleOperator(
   return buildOperator(context, region, { ...info, target });
 }
 
+/** Makes the learners on `promoted` voters, in the same step in which the peers on `removed` cease to vote. */
+export function changeVotersOperator(
+  context: FilterContext,
+  region: RegionInfo,
+  promoted: readonly number[],
+  removed: readonly number[],
+  info: OperatorInfo,
+): Built {
+  const target = targetOf(region.meta.peers)
+    .filter(({ storeId }) => !removed.includes(storeId))
+    .map(
+      (peer): TargetPeer => (promoted.includes(peer.storeId) ? { ...peer, role: "voter" } : peer),
+    );
+  return buildOperator(context, region, { ...info, target, isAtOnce: true });
+}
+
 /** Moves the leader to the voter on a store. */
 export function transferLeaderOperator(
   context: FilterContext,

@@ -6,6 +6,7 @@ import {
   type RegionInfo,
   type StoreInfo,
   storePeer,
+  voters,
 } from "../core/index.js";
 import { matchesStore, type Rule } from "../placement/index.js";
 import { breaksIsolation, type FilterContext } from "./filters.js";
@@ -94,8 +95,22 @@ export function leaderRank(
   return rules.some(({ role }) => role === "leader") ? 1 : 0;
 }
 
+/** Returns how many voters a region should have. */
+export function wantedVoters({ cluster }: FilterContext, { meta }: RegionInfo): number {
+  const rules = cluster.placement.rulesOf(meta);
+  if (rules === undefined) return cluster.config.maxReplicas;
+  return rules.reduce((sum, { count, role }) => sum + (role === "learner" ? 0 : count), 0);
+}
+
+/** Returns whether `replication.avoid-two-voters` lets the region's next voters come only as a pair. */
+export function isHeldAtOneVoter(context: FilterContext, region: RegionInfo): boolean {
+  if (!context.cluster.config.avoidTwoVoters) return false;
+  return voters(region.meta).length === 1 && wantedVoters(context, region) >= 3;
+}
+
 /** Returns whether a region has all its replicas, in their roles, and none too many. */
 export function isReplicated(context: FilterContext, region: RegionInfo): boolean {
+  if (isHeldAtOneVoter(context, region)) return false;
   const { config, placement } = context.cluster;
   const rules = placement.rulesOf(region.meta);
   if (rules === undefined) return region.meta.peers.length === config.maxReplicas;

@@ -217,6 +217,11 @@ export function checkHeard(cluster: ScheduleCluster, storeId: number): string | 
   return isSilent ? `target store ${storeId} is disconnected` : undefined;
 }
 
+/** Returns whether a store has shown after `sinceMs` that it is alive. */
+export function isHeardAfter(cluster: ScheduleCluster, storeId: number, sinceMs: number): boolean {
+  return (cluster.basic.getStore(storeId)?.seenMs ?? sinceMs) > sinceMs;
+}
+
 /**
  * Returns why the step must not go on with the region as it is, or undefined. A step that is not
  * safe ends its operator.

@@ -23,15 +23,19 @@ import {
   checkLocation,
   checkMove,
   checkPutStore,
+  displaceableBy,
   displacedStore,
+  hasRegistered,
   heartbeatAgeMs,
   isDisconnected,
   isRemoved,
   isRemoving,
+  isRunning,
   mergeLabels,
   type Refusal,
   type RegionInfo,
   type RegionOutcome,
+  type Removal,
   regionFromMeta,
   registeredStore,
   removedStore,
@@ -42,12 +46,13 @@ import {
   type StoreStatus,
   storeAfterHeartbeat,
 } from "../core/index.js";
-import type {
-  Coordinator,
-  OrderSink,
-  Placement,
-  ScheduleConfig,
-  StoreLimits,
+import {
+  type Coordinator,
+  type OrderSink,
+  type Placement,
+  type ScheduleConfig,
+  type StoreLimits,
+  shrinkProblem,
 } from "../schedule/index.js";
 import {
   bootstrapTimeChange,
@@ -58,9 +63,11 @@ import {
   loadBootstrapTime,
   loadCluster,
   loadRegions,
+  loadShrinkingIds,
   loadStores,
   regionChange,
   regionRemoval,
+  shrinkChange,
   storeChange,
   storeRemoval,
 } from "../storage/index.js";
@@ -96,6 +103,10 @@ const BOOTSTRAPPED_BEFORE =
 
 const BURIAL_WAITS =
   "store seems empty, and becomes a tombstone once the leaders of all regions have reported";
+
+const REGIONS_UNHEARD =
+  "PD has not heard from all Regions since it began to lead, so it cannot tell where their copies are; " +
+  "try again in a minute, and start the stores that are stopped";
 
 export interface ClusterOptions {
   /** From the configuration file; changes made while PD ran are applied on top. */
@@ -163,6 +174,11 @@ export class RaftCluster {
       const known = { meta, stats: undefined, instanceStartTime: 0, seenMs, silentBeforeMs };
       this.basic.putStore(known);
     });
+    for (const storeId of loadShrinkingIds(kv, id)) {
+      // An older PD may have ended the removal without knowing of this record.
+      const store = this.basic.getStore(storeId);
+      if (store !== undefined && isRemoving(store.meta)) this.basic.shrinking.set(storeId, seenMs);
+    }
     loadRegions(kv, id, (meta) => {
       this.basic.putRegion(regionFromMeta(meta));
     });
@@ -278,7 +294,7 @@ export class RaftCluster {
     const changed = this.settings.change(changes);
     if (!changed.ok) return changed.error;
     this.scheduling.config = this.settings.current();
-    const saved = [changed.value];
+    const saved = changed.value;
     if (this.meta !== undefined) {
       this.meta = { id: this.id, maxPeerCount: this.config.maxReplicas };
       saved.push(clusterChange(this.meta));
@@ -318,15 +334,25 @@ export class RaftCluster {
 
   /**
    * Starts to remove a store: its regions move to other stores first. Returns the refusal, if any.
+   * With `isCheck` it only answers.
    */
-  async removeStore(id: number, physicallyDestroyed: boolean): Promise<Refusal | undefined> {
-    const { maxReplicas } = this.config;
-    const next = removedStore(id, this.basic.getStores(), maxReplicas, physicallyDestroyed);
-    if ("message" in next) return next;
+  async removeStore(
+    id: number,
+    removal: Removal & { readonly isCheck?: boolean } = {},
+  ): Promise<Refusal | undefined> {
+    const { isCheck = false, physicallyDestroyed = false, shrinks = false } = removal;
+    const running = shrinks ? await this.runningAmong(this.basic.getStores()) : undefined;
+    const next = removedStore(id, this.basic.getStores(), this.config.maxReplicas, removal);
+    if ("message" in next) return shrinks && next.kind === "tombstone" ? undefined : next;
+    const { shrinking } = this.basic;
+    const begins = running !== undefined && !shrinking.has(id);
+    const wrong = begins ? this.checkShrink(id, running) : undefined;
+    if (wrong !== undefined || isCheck) return wrong;
     const fields = { store_id: id, physically_destroyed: physicallyDestroyed };
-    this.deps.logger.warn("store is being removed", fields);
+    this.deps.logger.warn("store is being removed", { ...fields, ...(shrinks && { shrinks }) });
     this.limits.lift(id);
-    return this.putChangedStore(next);
+    if (begins) shrinking.set(id, this.deps.clock.monotonicMs());
+    return this.putChangedStore(next, shrinks ? [shrinkChange(this.id, id, true)] : []);
   }
 
   /** Puts a store that is being removed back into service. Returns the refusal, if any. */
@@ -335,7 +361,7 @@ export class RaftCluster {
     if ("message" in next) return next;
     this.deps.logger.warn("store is up again", { store_id: id });
     this.limits.restore(id);
-    return this.putChangedStore(next);
+    return this.putChangedStore(next, this.endShrink(id));
   }
 
   /** Sets labels of a store. "" removes a label; `force` removes all that are not given. */
@@ -377,30 +403,38 @@ export class RaftCluster {
   }
 
   /**
-   * Registers a store, for the first time or again, also at another address. Returns the refusal,
-   * if any.
+   * Registers a store, for the first time or again, also at another address. A known store may take the
+   * address of one that does not run. Returns the refusal, if any.
    */
   async putStore(store: StoreDescriptor): Promise<Refusal | undefined> {
     for (let tries = 0; tries < MOVE_TRIES_MAX; tries++) {
-      const wrong =
-        checkPutStore(store, this.basic.getStores()) ??
-        this.capabilities.check(store) ??
-        (this.config.strictlyMatchLabel
-          ? checkLocation(store, this.config.locationLabels)
-          : undefined);
+      const holders = displaceableBy(store, this.basic.getStores());
+      const wrong = this.checkRegistration(store, holders);
       if (wrong !== undefined) return this.refused(store, wrong);
       const known = this.basic.getStore(store.id);
-      if (known === undefined || !isMove(store, known)) return this.register(store, known);
-      const clone = await this.askOldAddress(store, known);
-      if (clone !== undefined) return this.refused(store, clone);
-      // Another process may have registered under this id while the old address was asked.
+      if (known === undefined || (!isMove(store, known) && holders.length === 0))
+        return this.register(store, known, []);
+      const [clone, running] = await Promise.all([
+        isMove(store, known) ? this.askOldAddress(store, known) : undefined,
+        this.runningAmong(holders),
+      ]);
+      const inUse =
+        clone ??
+        checkPutStore(
+          store,
+          holders.filter(({ meta }) => running.has(meta.id)),
+        );
+      if (inUse !== undefined) return this.refused(store, inUse);
+      // While the addresses were asked, a process may have registered under one of these ids.
       const now = this.basic.getStore(store.id);
+      const left = displaceableBy(store, this.basic.getStores());
       if (now?.meta.address !== known.meta.address) continue;
-      const taken = checkPutStore(store, this.basic.getStores()) ?? this.capabilities.check(store);
+      if (left.some((holder) => !holders.includes(holder))) continue;
+      const taken = this.checkRegistration(store, left);
       if (taken !== undefined) return this.refused(store, taken);
       const fields = { store_id: store.id, from: known.meta.address, to: store.address };
       this.deps.logger.info("store moved", fields);
-      return this.register(store, now);
+      return this.register(store, now, left);
     }
     const message = `duplicated store id: store ${store.id} registers at several addresses at once`;
     return this.refused(store, { kind: "cloned", message });
@@ -489,10 +523,42 @@ export class RaftCluster {
     await this.putChangedStore(displacedStore(holder));
   }
 
-  private async putChangedStore(next: StoreInfo): Promise<undefined> {
+  private async putChangedStore(
+    next: StoreInfo,
+    also: readonly KvChange[] = [],
+  ): Promise<undefined> {
     this.basic.putStore(next);
-    await this.save([storeChange(this.id, next.meta)]);
+    await this.save([storeChange(this.id, next.meta), ...also]);
     return undefined;
+  }
+
+  /** Returns the ids of the stores that run. It asks them, because silence shows only after 20 s. */
+  private async runningAmong(stores: readonly StoreInfo[]): Promise<ReadonlySet<number>> {
+    const { clock, probe } = this.deps;
+    const running = new Set<number>();
+    const ask = async (store: StoreInfo): Promise<void> => {
+      const { address, id } = store.meta;
+      const answer = await probe(address, id, this.id, this.options.probeTimeoutMs);
+      if (isRunning(answer, !isDisconnected(store, clock.monotonicMs()))) running.add(id);
+    };
+    await Promise.all(
+      stores.filter(({ meta }) => hasRegistered(meta) && !isRemoved(meta)).map(ask),
+    );
+    return running;
+  }
+
+  /** Returns why a store cannot leave without a replacement, or undefined. */
+  private checkShrink(id: number, running: ReadonlySet<number>): Refusal | undefined {
+    const problem = shrinkProblem(this.coordinator.operators.context, id, (at) => running.has(at));
+    const cannot = `can not remove store ${id}`;
+    if (problem !== undefined) return { kind: "conflict", message: `${cannot}: ${problem}` };
+    if (this.knowsAllRegions()) return undefined;
+    return { kind: "early", message: `${cannot} yet: ${REGIONS_UNHEARD}` };
+  }
+
+  /** Returns what to save when a store's removal is over, in one way or the other. */
+  private endShrink(id: number): KvChange[] {
+    return this.basic.shrinking.delete(id) ? [shrinkChange(this.id, id, false)] : [];
   }
 
   /** Marks stores that are being removed as tombstones once they hold no region. */
@@ -533,10 +599,34 @@ export class RaftCluster {
     this.deps.logger.warn("store is gone for good", { store_id: store.meta.id });
     this.limits.forget(store.meta.id);
     this.awaitedBurials.delete(store.meta.id);
-    return this.putChangedStore(buriedStore(store));
+    return this.putChangedStore(buriedStore(store), this.endShrink(store.meta.id));
   }
 
-  private async register(store: StoreDescriptor, known: StoreInfo | undefined): Promise<undefined> {
+  /** Returns why a store cannot register, even if it gets the addresses of the `displaced` ones. */
+  private checkRegistration(
+    store: StoreDescriptor,
+    displaced: readonly StoreInfo[],
+  ): Refusal | undefined {
+    const { locationLabels, strictlyMatchLabel } = this.config;
+    const others = this.basic.getStores().filter((other) => !displaced.includes(other));
+    return (
+      checkPutStore(store, others) ??
+      this.capabilities.check(store) ??
+      (strictlyMatchLabel ? checkLocation(store, locationLabels) : undefined)
+    );
+  }
+
+  private async register(
+    store: StoreDescriptor,
+    known: StoreInfo | undefined,
+    displaced: readonly StoreInfo[],
+  ): Promise<undefined> {
+    const moved = displaced.map(displacedStore);
+    for (const other of moved) {
+      this.basic.putStore(other);
+      const fields = { store_id: other.meta.id, address: store.address, taken_by: store.id };
+      this.deps.logger.warn("a stopped store has lost its address to another store", fields);
+    }
     const wrong = checkPutStore(store, this.basic.getStores());
     assert(wrong === undefined, "a store registers in the same step in which it was checked");
     assert(known === this.basic.getStore(store.id), "a registration builds on the newest record");
@@ -546,7 +636,7 @@ export class RaftCluster {
       this.coordinator.probation.begin(store.id);
     const next = registeredStore(store, known, this.deps.clock.monotonicMs());
     this.basic.putStore(next);
-    await this.save([storeChange(this.id, next.meta)]);
+    await this.save([...moved, next].map(({ meta }) => storeChange(this.id, meta)));
     this.deps.logger.info("put store ok", { store_id: store.id, address: store.address });
     return undefined;
   }

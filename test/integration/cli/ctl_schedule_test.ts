@@ -98,7 +98,10 @@ test("store: show, label, limit, delete, up; what PD refuses is one line and exi
     assert.match((await ctl(pd, "store", "delete", "3")).out, /The store is set as Offline\./);
     const refused = await ctl(pd, "store", "delete", "2");
     assert.is(refused.code, 1);
-    assert.match(refused.error, /^error: PD: can not remove store 2 .*3 up, 3 replicas$/);
+    assert.match(
+      refused.error,
+      /^error: PD: can not remove store 2 .*3 up, 3 replicas; .* --shrink`$/,
+    );
     assert.is((await ctl(pd, "store", "up", "3")).code, 0);
   }));
 

@@ -375,7 +375,9 @@ test("PutStore refuses: id 0, no store, the address of another store", () =>
     assert.is(
       taken[1],
       'duplicated store address: id:2 address:"127.0.0.1:1" version:"8.5.0" , ' +
-        'already registered by id:1 address:"127.0.0.1:1" version:"8.5.0" node_state:Serving ',
+        'already registered by id:1 address:"127.0.0.1:1" version:"8.5.0" node_state:Serving ' +
+        "- if store 1 is gone for good, remove it first: `rutile ctl host remove ADDRESS` for a host " +
+        "of `rutile start`, else `rutile ctl store delete 1 --shrink`",
     );
     const refused = logs.lines.filter((line) => line.message === "put store refused");
     assert.is(refused.length, 3);

@@ -33,6 +33,7 @@ const SETTINGS = /^\S+(Config|Param) /;
 const ADDED = Object.entries({
   "config.Config": "engine etcd gc",
   "config.DashboardConfig": "allowed-hosts enable-key-browser",
+  "config.ReplicationConfig": "avoid-two-voters",
   "configutil.SecurityConfig": "access-rules",
   "handlers.ReadyStatus": "is_bootstrapped",
   "log.Config": "enable-timestamp",

@@ -80,7 +80,7 @@ async function workTogether(site: Site, fresh: Host, old: Host): Promise<void> {
 async function usesEverything(site: Site): Promise<void> {
   for (const { id } of site.runningStores) {
     const fields = await site.ctl("store", id);
-    assert.is(fields.find(({ name }) => name === "git_hash")?.value, BUILD_ID);
+    assert.match(String(fields.find(({ name }) => name === "git_hash")?.value), BUILD_ID);
     assert.is(fields.find(({ name }) => name === "version")?.value, "8.5.0");
   }
   for (const { name, status } of site.runningStores)

@@ -134,7 +134,9 @@ export class Operator {
       }
       const shouldLeave = store?.isLeaving || retired.has(meta.id);
       const isOrdered = isRemoving(meta) || isRemoved(meta);
-      return shouldLeave && !isOrdered ? pd.removeStore(meta.id, retired.has(meta.id)) : undefined;
+      return shouldLeave && !isOrdered
+        ? pd.removeStore(meta.id, { physicallyDestroyed: retired.has(meta.id) })
+        : undefined;
     });
     await Promise.all(orders);
   }

@@ -34,6 +34,8 @@ export interface FakeOptions {
   readonly config?: Partial<ScheduleConfig>;
   /** Share of orders that are lost, percent. */
   readonly lossPercent?: number;
+  /** Where PD keeps its data; by default a new kv. */
+  readonly kv?: Kv;
 }
 
 /** Returns a kv in memory. */
@@ -56,21 +58,24 @@ export function memoryKv(): Kv {
 }
 
 export class PdFakeCluster {
-  readonly pd: RaftCluster;
+  pd: RaftCluster;
   readonly prng: Prng;
   readonly regions = new Map<number, FakeRegion>();
   readonly stores = new Map<number, FakeStore>();
   readonly orders: AddressedOrder[] = [];
   nowMs = 0;
+  /** Called after each change of a region's peers, with the region as it was. */
+  onChange: (region: FakeRegion, before: Region) => void = () => {};
   private readonly lossPercent: number;
   private readonly ids: IdService;
+  private readonly newPd: () => RaftCluster;
   private readonly late: { atMs: number; run: () => void }[] = [];
   private readonly nextReportMs = new Map<number, number>();
 
   constructor(options: FakeOptions) {
     this.prng = new Prng(options.seed);
     this.lossPercent = options.lossPercent ?? 5;
-    const kv = memoryKv();
+    const { kv = memoryKv() } = options;
     const clock = { nowMs: () => START_MS + this.nowMs, monotonicMs: () => this.nowMs };
     this.ids = new IdService(kv, 7n);
     // Small regions stay, unless a test is about merges.
@@ -78,20 +83,27 @@ export class PdFakeCluster {
     const throwIt = (error: Error): never => {
       throw error;
     };
-    this.pd = new RaftCluster(
-      7n,
-      { schedule, probeTimeoutMs: 1 },
-      {
-        kv,
-        clock,
-        logger: new LogLines(),
-        ids: this.ids,
-        prng: new Prng(options.seed ^ 0x5eedn),
-        probe: async () => "gone",
-        onFatal: throwIt,
-        sendOrder: (order) => this.takeOrder(order),
-      },
-    );
+    this.newPd = () =>
+      new RaftCluster(
+        7n,
+        { schedule, probeTimeoutMs: 1 },
+        {
+          kv,
+          clock,
+          logger: new LogLines(),
+          ids: this.ids,
+          prng: new Prng(options.seed ^ 0x5eedn),
+          probe: async (_address, storeId) => (this.isAlive(storeId) ? "same" : "gone"),
+          onFatal: throwIt,
+          sendOrder: (order) => this.takeOrder(order),
+        },
+      );
+    this.pd = this.newPd();
+  }
+
+  /** Lets a new PD lead, which knows only what was saved. */
+  restartPd(): void {
+    this.pd = this.newPd();
   }
 
   /** Starts the cluster with one store and one region over all keys. */
@@ -304,8 +316,10 @@ export class PdFakeCluster {
     const isAlive = (id: number): boolean => this.isAlive(id);
     if (!isAlive(region.leader) || !region.hasQuorum(isAlive)) return;
     if (order.changePeers !== undefined && order.confVer === region.meta.confVer) {
-      const before = new Set(region.meta.peers.map(({ id }) => id));
+      const { meta } = region;
+      const before = new Set(meta.peers.map(({ id }) => id));
       if (!region.change(order.changePeers, isAlive)) return;
+      this.onChange(region, meta);
       for (const { id } of region.meta.peers) if (!before.has(id)) this.catchUp(region, id);
     }
     const to = order.transferLeader?.[0];

@@ -184,7 +184,7 @@ test("a store that took over the address of a removed one registers with the old
   const copy = await copyOf(world.kv);
   await world.start();
   await world.reportAll();
-  await world.pd.removeStore(removed, true);
+  await world.pd.removeStore(removed, { physicallyDestroyed: true });
   const successor = await world.id();
   assert.is(await world.register(successor, address), undefined);
   await world.start(copy);
@@ -200,7 +200,7 @@ test("a store that became a tombstone after the copy was made stays out", async 
   const removed = [...world.stores.keys()][1] as number;
   const copy = await copyOf(world.kv);
   await world.start();
-  await world.pd.removeStore(removed, true);
+  await world.pd.removeStore(removed, { physicallyDestroyed: true });
   world.pd.tick();
   await world.report(1);
   await world.start(copy);
@@ -255,7 +255,7 @@ async function removalOnCopy(isForced: boolean) {
   const world = await World.open(4);
   const [first, leaving] = [...world.stores.keys()] as [number, number];
   await world.start();
-  assert.is(await world.pd.removeStore(leaving, isForced), undefined);
+  assert.is(await world.pd.removeStore(leaving, { physicallyDestroyed: isForced }), undefined);
   const report = (region: Region): void => {
     world.pd.regionHeartbeat({ ...regionFromMeta(region), leader: region.peers[0] });
   };

@@ -1,23 +1,26 @@
 /**
  * All checkers on one region, in order: out of a joint state first, then a split where other
  * placement rules begin, then the replicas, by those rules or by `replication.*`, and last a merge.
- * A region that an operator works on is left alone. PURE.
+ * A replica on a store that shrinks the cluster, and a region that is held at one voter, have checkers
+ * of their own. A region that an operator works on is left alone. PURE.
  * Source: pd pkg/schedule/checker/{checker_controller,joint_state_checker,split_checker}.go.
  */
 import { type Id, inJointState, type RegionInfo } from "../../core/index.js";
-import type { Built } from "../builder.js";
 import { leaveJointOperator, splitRegionOperator } from "../create_operator.js";
 import type { HotRegions } from "../hot_regions.js";
 import { SplitTimes } from "../merge/split_times.js";
 import type { ScheduleMetrics } from "../metrics.js";
 import type { Operator } from "../operator.js";
 import type { OperatorController } from "../operator_controller.js";
-import type { CheckContext } from "./context.js";
+import { isHeldAtOneVoter } from "../place.js";
+import { type CheckContext, reported } from "./context.js";
 import { checkLearners } from "./learner.js";
+import { LoneVoterChecker } from "./lone_voter.js";
 import { checkMerge, type MergeContext } from "./merge.js";
 import { type CheckReason, CheckReasons } from "./reasons.js";
 import { checkReplicas } from "./replica.js";
 import { checkRules } from "./rule.js";
+import { checkShrink, shrinkingPeers } from "./shrink.js";
 
 /** What all reasons have that name a limit. */
 const LIMIT = /\blimit\b/;
@@ -26,6 +29,7 @@ export class CheckerController {
   private readonly operators: OperatorController;
   private readonly context: CheckContext;
   private readonly merging: MergeContext;
+  private readonly loneVoters: LoneVoterChecker;
   private readonly splitTimes: SplitTimes;
   /** Why regions are not repaired. */
   private readonly repairs = new CheckReasons();
@@ -45,6 +49,7 @@ export class CheckerController {
     });
     this.splitTimes = new SplitTimes(cluster.nowMs());
     this.context = into(this.repairs);
+    this.loneVoters = new LoneVoterChecker(this.context);
     this.merging = { ...into(this.merges), operators, hot, splitTimes: this.splitTimes };
   }
 
@@ -95,7 +100,12 @@ export class CheckerController {
   }
 
   private repair(region: RegionInfo): Operator | undefined {
+    const isHeld = isHeldAtOneVoter(this.context, region);
+    if (!isHeld) this.loneVoters.forget(region.meta.id);
     if (this.operators.allows("replica")) {
+      const leaving = shrinkingPeers(this.context, region);
+      if (leaving.length > 0) return checkShrink(this.context, region, leaving);
+      if (isHeld) return this.loneVoters.check(region);
       const rules = this.context.cluster.placement.rulesOf(region.meta);
       if (rules !== undefined) return checkRules(this.context, region, rules);
       return checkLearners(this.context, region) ?? checkReplicas(this.context, region);
@@ -122,16 +132,4 @@ function checkBorders(context: CheckContext, region: RegionInfo): Operator | und
   const info = { desc: "rule-split-region", kind: "split" } as const;
   const built = splitRegionOperator(context, region, borders, info);
   return reported(context, region, "split_checker", built);
-}
-
-/** Counts what a checker has built, and notes the reason if that is no operator. */
-function reported(
-  context: CheckContext,
-  region: RegionInfo,
-  checker: string,
-  built: Built,
-): Operator | undefined {
-  context.metrics.checker(checker, built.ok ? "new-operator" : "create-operator-fail");
-  if (!built.ok) context.explain(region, checker, built.error);
-  return built.ok ? built.value : undefined;
 }

@@ -5,11 +5,10 @@
  * Source: pd pkg/schedule/checker/replica_checker.go.
  */
 import { isRemoved, isRemoving, type RegionInfo, silenceMs, voters } from "../../core/index.js";
-import type { Built } from "../builder.js";
 import { regionStores } from "../cluster.js";
 import { addPeerOperator, movePeerOperator, removePeerOperator } from "../create_operator.js";
 import type { Operator } from "../operator.js";
-import type { CheckContext } from "./context.js";
+import { type CheckContext, reported, stuck } from "./context.js";
 import { betterStore, storeToAdd, storeToRemove } from "./replica_strategy.js";
 
 const NAME = "replica_checker";
@@ -58,18 +57,6 @@ function leavingStore({ cluster }: CheckContext, { meta }: RegionInfo): number |
   })?.storeId;
 }
 
-function done(context: CheckContext, region: RegionInfo, built: Built): Operator | undefined {
-  context.metrics.checker(NAME, built.ok ? "new-operator" : "create-operator-fail");
-  if (!built.ok) context.explain(region, NAME, built.error);
-  return built.ok ? built.value : undefined;
-}
-
-function stuck(context: CheckContext, region: RegionInfo, event: string, reason: string) {
-  context.metrics.checker(NAME, event);
-  context.explain(region, NAME, reason);
-  return undefined;
-}
-
 function fixPeer(
   context: CheckContext,
   region: RegionInfo,
@@ -80,36 +67,53 @@ function fixPeer(
   const info = { kind: "replica", isUrgent: true } as const;
   if (voters(region.meta).length > maxReplicas) {
     const desc = `remove-extra-${status}-replica`;
-    return done(context, region, removePeerOperator(context, region, storeId, { desc, ...info }));
+    return reported(
+      context,
+      region,
+      NAME,
+      removePeerOperator(context, region, storeId, { desc, ...info }),
+    );
   }
   const others = regionStores(context.cluster, region).filter(({ meta }) => meta.id !== storeId);
   const choice = storeToAdd(context, region, others);
   if (choice.storeId === undefined) {
-    return stuck(context, region, `no-store-${status}`, `replace-${status}: ${choice.reason}`);
+    return stuck(
+      context,
+      region,
+      NAME,
+      `no-store-${status}`,
+      `replace-${status}: ${choice.reason}`,
+    );
   }
   const desc = `replace-${status}-replica`;
   const to = choice.storeId;
   const built = movePeerOperator(context, region, storeId, to, { desc, ...info }, true);
-  return done(context, region, built);
+  return reported(context, region, NAME, built);
 }
 
 function makeUp(context: CheckContext, region: RegionInfo): Operator | undefined {
   const choice = storeToAdd(context, region, regionStores(context.cluster, region));
   if (choice.storeId === undefined) {
-    return stuck(context, region, "no-target-store", `make-up: ${choice.reason}`);
+    return stuck(context, region, NAME, "no-target-store", `make-up: ${choice.reason}`);
   }
   const peer = { storeId: choice.storeId, role: "voter" } as const;
   const info = { desc: "make-up-replica", kind: "replica", isUrgent: true } as const;
-  return done(context, region, addPeerOperator(context, region, peer, info));
+  return reported(context, region, NAME, addPeerOperator(context, region, peer, info));
 }
 
 function removeExtra(context: CheckContext, region: RegionInfo): Operator | undefined {
   const old = storeToRemove(context, region, regionStores(context.cluster, region));
   if (old === undefined) {
-    return stuck(context, region, "no-worst-peer", "remove-extra: no store may lose a replica");
+    return stuck(
+      context,
+      region,
+      NAME,
+      "no-worst-peer",
+      "remove-extra: no store may lose a replica",
+    );
   }
   const info = { desc: "remove-extra-replica", kind: "replica" } as const;
-  return done(context, region, removePeerOperator(context, region, old.meta.id, info));
+  return reported(context, region, NAME, removePeerOperator(context, region, old.meta.id, info));
 }
 
 /** Moves the replica that adds least to isolation, if another store adds more. */
@@ -120,5 +124,10 @@ function improveLocation(context: CheckContext, region: RegionInfo): Operator | 
     return undefined;
   }
   const info = { desc: "move-to-better-location", kind: "replica" } as const;
-  return done(context, region, movePeerOperator(context, region, better.from, better.to, info));
+  return reported(
+    context,
+    region,
+    NAME,
+    movePeerOperator(context, region, better.from, better.to, info),
+  );
 }

@@ -24,7 +24,12 @@ import { commonPlace, type Place } from "../place.js";
 /** A store, or why none can be chosen. */
 export type Choice =
   | { readonly storeId: number }
-  | { readonly storeId: undefined; readonly reason: string };
+  | {
+      readonly storeId: undefined;
+      readonly reason: string;
+      /** Whether there is a store, which only cannot take the replica right now. */
+      readonly isPassing: boolean;
+    };
 
 /** Returns the score of a store as it is now, without what operators will change. */
 function storeScore({ cluster }: FilterContext, store: StoreInfo): number {
@@ -52,13 +57,14 @@ function reasonOf(refusals: ReadonlyMap<Refusal, number>): string {
 /**
  * Returns the store for one more replica next to `others`. Isolation is compared among the stores
  * that can take it in the long run; if none of the best can take it right now, no store is chosen
- * rather than a worse one.
+ * rather than a worse one. A store for which `isAlive` fails is not waited for.
  */
 export function storeToAdd(
   context: FilterContext,
   region: RegionInfo,
   others: readonly StoreInfo[],
   place: Place = commonPlace(context),
+  isAlive: (storeId: Id) => boolean = () => true,
 ): Choice {
   const { cluster } = context;
   const taken = new Set(storeIds(region.meta));
@@ -69,6 +75,7 @@ export function storeToAdd(
   };
   const lasting = cluster.basic.getStores().filter((store) => {
     if (taken.has(store.meta.id) || refused(regionTargetLasting(context, store))) return false;
+    if (!isAlive(store.meta.id)) return !refused("disconnected");
     if (breaksIsolation(place, others, store)) return !refused("isolation");
     return place.allows(store) || !refused("rule");
   });
@@ -77,7 +84,7 @@ export function storeToAdd(
   const ready = isolated.filter((store) => !refused(regionTarget(context, store)));
   const [chosen] = best(ready, (store) => -storeScore(context, store));
   if (chosen !== undefined) return { storeId: chosen.meta.id };
-  return { storeId: undefined, reason: reasonOf(refusals) };
+  return { storeId: undefined, reason: reasonOf(refusals), isPassing: lasting.length > 0 };
 }
 
 /**

@@ -2,7 +2,7 @@
  * Stores, regions and members as PD's HTTP API shows them; field names are PD's, so that pd-ctl and
  * the Go client parse them. PURE. Source: pd pkg/response/{store,region}.go.
  */
-import { toHex } from "../../../base/index.js";
+import { keyModeIn, toHex } from "../../../base/index.js";
 import { PEER_ROLE_NAMES, type PeerInfo } from "../../../region/index.js";
 import {
   isLearner,
@@ -139,6 +139,7 @@ export function storeJson(
       applying_snap_count: omitEmpty(stats?.applyingSnapCount ?? 0),
       learner_count: omitEmpty(load.learnerCount),
       pending_peer_count: omitEmpty(load.pendingCount),
+      key_mode: keyModeIn(meta.gitHash),
       is_busy: omitEmpty(stats?.isBusy ?? false),
       start_ts: stats === undefined ? undefined : time(startMs),
       last_heartbeat_ts: heartbeatMs === 0 ? undefined : time(heartbeatMs),

@@ -74,10 +74,12 @@ function changeSection(section: ConfigSection): Handle {
 /** Rutile's own: a backup must tell what lasts from what is temporary or belongs to single stores. */
 function layers({ cluster, nowMs, storeSettings }: HttpDeps): Answer {
   const { permanent, temporary } = cluster.settings.layers();
+  // It belongs to the hosts, not to the data, and an older PD would refuse a backup that has it.
+  const { "avoid-two-voters": _, ...replication } = configSection(permanent, "replication");
   return ok({
     permanent: {
       schedule: configSection(permanent, "schedule"),
-      replication: configSection(permanent, "replication"),
+      replication,
     },
     temporary,
     temporary_values: cluster.settings.temporaryValues().map(({ key, leftMs, value }) => {

@@ -84,6 +84,7 @@ export function fail(status: number, body: string): Answer {
 /** Returns the answer to a refused change of the store whose id is `text`. */
 export function refused({ kind, message }: Refusal, text: string): Answer {
   if (kind === "unknown") return noStore(text);
+  if (kind === "early") return fail(503, message);
   return fail(kind === "tombstone" ? 410 : 400, message);
 }
 

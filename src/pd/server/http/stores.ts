@@ -18,6 +18,13 @@ import {
 
 const ONLY_DEFAULT_LIMITS_END =
   "the limits of single stores cannot be temporary: leave out ttlSecond, or POST stores/limit without labels";
+/** The values of a switch in a query; null: it is absent. */
+const SWITCH = new Map([
+  [null, false],
+  ["false", false],
+  ["true", true],
+  ["", true],
+]);
 const WEIGHT_MAX = 1e6;
 const LIMIT_KINDS: readonly LimitKind[] = ["add-peer", "remove-peer"];
 
@@ -25,7 +32,7 @@ async function changeState(
   { cluster }: HttpDeps,
   text: string,
   state: string,
-  destroyed: boolean,
+  query: URLSearchParams,
 ): Promise<Answer> {
   const id = parseId(text);
   if (id === undefined) return badId(text);
@@ -34,7 +41,11 @@ async function changeState(
     return wrong === undefined ? ok("The store's state is updated.") : refused(wrong, text);
   }
   if (state !== "offline") return fail(400, `invalid state ${state}`);
-  const wrong = await cluster.removeStore(id, destroyed);
+  const switches = ["shrink", "check"].map((name) => SWITCH.get(query.get(name)));
+  if (switches.includes(undefined)) return fail(400, "shrink and check are true or false");
+  const [shrinks = false, isCheck = false] = switches;
+  const physicallyDestroyed = query.has("force");
+  const wrong = await cluster.removeStore(id, { physicallyDestroyed, shrinks, isCheck });
   return wrong === undefined ? ok("The store is set as Offline.") : refused(wrong, text);
 }
 
@@ -65,10 +76,9 @@ async function setLimits(
 }
 
 export const STORE_ROUTES: Routes = bootstrapped({
-  "DELETE store/{}": (deps, { args: [id = ""], query }) =>
-    changeState(deps, id, "offline", query.has("force")),
+  "DELETE store/{}": (deps, { args: [id = ""], query }) => changeState(deps, id, "offline", query),
   "POST store/{}/state": (deps, { args: [id = ""], query }) =>
-    changeState(deps, id, (query.get("state") ?? "").toLowerCase(), query.has("force")),
+    changeState(deps, id, (query.get("state") ?? "").toLowerCase(), query),
   "POST store/{}/label": async ({ cluster }, { args: [text = ""], body, query }) => {
     const id = parseId(text);
     if (id === undefined) return badId(text);

@@ -80,6 +80,7 @@ const KEYS: Readonly<Record<string, Key>> = {
   },
   "enable-placement-rules": flag("enablePlacementRules", "replication"),
   "strictly-match-label": flag("strictlyMatchLabel", "replication"),
+  "avoid-two-voters": flag("avoidTwoVoters", "replication"),
   "leader-schedule-limit": number("schedule", "leaderScheduleLimit", 0, 1e6),
   "region-schedule-limit": number("schedule", "regionScheduleLimit", 0, 1e6),
   "hot-region-schedule-limit": number("schedule", "hotRegionScheduleLimit", 0, 1e6),

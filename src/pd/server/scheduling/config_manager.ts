@@ -5,7 +5,7 @@
 import { type Clock, err, type Logger, ok, type Result } from "../../../base/index.js";
 import type { ScheduleConfig } from "../../schedule/index.js";
 import {
-  configChange,
+  configChanges,
   type Kv,
   type KvChange,
   loadConfigChanges,
@@ -55,15 +55,17 @@ export class ConfigManager {
   }
 
   /** Applies all changes permanently, or none and returns what is wrong. */
-  change(changes: ConfigChanges): Result<KvChange, string> {
+  change(changes: ConfigChanges): Result<KvChange[], string> {
     // As in PD: a permanent change must take effect at once, and a temporary value would hide it.
     const held = Object.keys(changes).find((key) => this.temporary.has(key));
     if (held !== undefined) return err(`need to clean up TTL first for ${held}`);
     const next = changedConfig(this.permanent, changes);
     if (!next.ok) return next;
     this.permanent = next.value;
-    this.changes = { ...this.changes, ...changes };
-    return ok(configChange(this.clusterId, this.changes));
+    // A key has two spellings, and at the next start the later entry wins.
+    const earlier = Object.entries(this.changes).filter(([key]) => !Object.hasOwn(changes, key));
+    this.changes = { ...Object.fromEntries(earlier), ...changes };
+    return ok(configChanges(this.clusterId, this.changes));
   }
 
   /** Applies all changes for `ttlMs` (0 ends them), or none and returns what is wrong. */

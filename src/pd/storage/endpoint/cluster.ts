@@ -4,6 +4,7 @@ import { type Region, regionFromPb, regionToPb } from "../../../region/index.js"
 import { type StoreDescriptor, storeFromPb, storeToPb } from "../../core/index.js";
 import type { Kv, KvChange } from "../kv.js";
 import { CLUSTER_ID_PATH, keyPath } from "./key_path.js";
+import { loadRecords, recordChange } from "./record.js";
 import { decodeValue, loadU64, u64Bytes } from "./value.js";
 
 export interface ClusterMeta {
@@ -60,6 +61,15 @@ export function loadStores(
   kv.loadPrefix(keyPath.storePrefix(clusterId), (key, bytes) => {
     visit(decodeValue(key, bytes, (value) => storeFromPb(metapb.Store.decode(value))));
   });
+}
+
+/** Returns the change that notes that a store leaves without a replacement, or no longer does. */
+export function shrinkChange(clusterId: bigint, id: number, shrinks: boolean): KvChange {
+  return recordChange(keyPath.shrinkPrefix(clusterId), `${id}`, shrinks ? {} : undefined);
+}
+
+export function loadShrinkingIds(kv: Kv, clusterId: bigint): readonly number[] {
+  return loadRecords(kv, keyPath.shrinkPrefix(clusterId), Number);
 }
 
 export function regionChange(clusterId: bigint, region: Region): KvChange {

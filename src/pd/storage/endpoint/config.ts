@@ -12,13 +12,31 @@ function loadJson(kv: Kv, key: string): JsonObject {
   return decodeValue(key, bytes, (value) => JSON.parse(utf8Decode(value)) as JsonObject);
 }
 
+/**
+ * Keys that older versions do not know. They have a record of their own, because such a version applies
+ * no change at all from a record with an unknown key.
+ */
+const OWN_KEY = /(^|\.)avoid-two-voters$/;
+
 /** Returns the changed keys with their values; empty when nothing was changed. */
 export function loadConfigChanges(kv: Kv, clusterId: bigint): JsonObject {
-  return loadJson(kv, keyPath.config(clusterId));
+  return {
+    ...loadJson(kv, keyPath.config(clusterId)),
+    ...loadJson(kv, keyPath.ownConfig(clusterId)),
+  };
 }
 
-export function configChange(clusterId: bigint, changes: JsonObject): KvChange {
-  return { key: keyPath.config(clusterId), value: utf8(JSON.stringify(changes)) };
+export function configChanges(clusterId: bigint, changes: JsonObject): KvChange[] {
+  const entries = Object.entries(changes);
+  const record = (key: string, part: typeof entries): KvChange => {
+    return { key, value: utf8(JSON.stringify(Object.fromEntries(part))) };
+  };
+  const own = entries.filter(([key]) => OWN_KEY.test(key));
+  const common = entries.filter(([key]) => !OWN_KEY.test(key));
+  return [
+    record(keyPath.config(clusterId), common),
+    ...(own.length > 0 ? [record(keyPath.ownConfig(clusterId), own)] : []),
+  ];
 }
 
 /** Returns the keys with a temporary value, with value and end. */

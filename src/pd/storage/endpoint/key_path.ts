@@ -35,6 +35,7 @@ export const keyPath = {
   gcExternalLeader: (cluster: bigint) => `/pd/${cluster}/gc/external_leader`,
   capabilityPrefix: (cluster: bigint) => `/pd/${cluster}/capabilities/`,
   config: (cluster: bigint) => `/pd/${cluster}/config`,
+  ownConfig: (cluster: bigint) => `/pd/${cluster}/config/rutile`,
   temporaryConfig: (cluster: bigint) => `/pd/${cluster}/config/ttl`,
   rulePrefix: (cluster: bigint) => `/pd/${cluster}/rules/`,
   ruleGroupPrefix: (cluster: bigint) => `/pd/${cluster}/rule_group/`,
@@ -49,6 +50,7 @@ export const keyPath = {
   storePrefix: (cluster: bigint) => `/pd/${cluster}/raft/s/`,
   store: (cluster: bigint, id: number) => `/pd/${cluster}/raft/s/${id20(id)}`,
   generationPrefix: (cluster: bigint) => `/pd/${cluster}/raft/generation/`,
+  shrinkPrefix: (cluster: bigint) => `/pd/${cluster}/raft/shrink/`,
   regionPrefix: (cluster: bigint) => `/pd/${cluster}/raft/r/`,
   region: (cluster: bigint, id: number) => `/pd/${cluster}/raft/r/${id20(id)}`,
 } as const;

@@ -212,21 +212,21 @@ const three = (): StoreInfo[] => [1, 2, 3].map((id) => info(store(id, `h:${id}`)
 
 test("a store leaves only while enough others are up, unless it is lost anyway", () => {
   const stores = three();
-  const refused = removedStore(3, stores, 3, false);
+  const refused = removedStore(3, stores, 3, {});
   assert.match("message" in refused ? refused.message : "", /no extra up store/);
-  const free = removedStore(3, stores, 2, false) as StoreInfo;
+  const free = removedStore(3, stores, 2, {}) as StoreInfo;
   assert.is(free.meta.state, STORE_STATE.offline);
   assert.is(free.meta.nodeState, NODE_STATE.removing);
   assert.not.ok(free.meta.physicallyDestroyed);
-  const lost = removedStore(3, stores, 3, true);
+  const lost = removedStore(3, stores, 3, { physicallyDestroyed: true });
   assert.ok("meta" in lost && lost.meta.physicallyDestroyed);
-  assert.is((removedStore(9, stores, 1, false) as Refusal).kind, "unknown");
+  assert.is((removedStore(9, stores, 1, {}) as Refusal).kind, "unknown");
   const gone = info(store(4, "h:4", REMOVED));
-  assert.is((removedStore(4, [...stores, gone], 1, false) as Refusal).kind, "tombstone");
+  assert.is((removedStore(4, [...stores, gone], 1, {}) as Refusal).kind, "tombstone");
 });
 
 test("a store that leaves comes back unless it is destroyed or gone", () => {
-  const leaving = removedStore(3, three(), 2, false) as StoreInfo;
+  const leaving = removedStore(3, three(), 2, {}) as StoreInfo;
   const back = restoredStore(3, leaving) as StoreInfo;
   assert.is(back.meta.state, STORE_STATE.up);
   assert.is(back.meta.nodeState, NODE_STATE.serving);

@@ -35,7 +35,7 @@ async function storm(cluster: PdFakeCluster): Promise<void> {
       cluster.revive(down);
       down = undefined;
     } else if (action === 5 && cluster.stores.size < 7) await cluster.join();
-    else if (action === 6) await cluster.pd.removeStore(prng.pick(alive), false);
+    else if (action === 6) await cluster.pd.removeStore(prng.pick(alive));
     else await cluster.splitOne();
     const region = prng.pick([...cluster.regions.values()]);
     const known = cluster.pd.basic.getRegion(region.meta.id);

@@ -102,7 +102,7 @@ for (const seed of SEEDS) {
     await cluster.join();
     await cluster.run(3 * MINUTE_MS);
     const [leaving] = cluster.stores.keys();
-    assert.is(await cluster.pd.removeStore(leaving as number, false), undefined);
+    assert.is(await cluster.pd.removeStore(leaving as number), undefined);
     await cluster.until(10 * MINUTE_MS, "tombstone", () => {
       return cluster.pd.basic.getStore(leaving as number)?.meta.state === 2;
     });
@@ -111,7 +111,7 @@ for (const seed of SEEDS) {
     cluster.kill(leaving as number);
     await assertQuiet(cluster);
     const [, second] = cluster.stores.keys();
-    const refused = await cluster.pd.removeStore(second as number, false);
+    const refused = await cluster.pd.removeStore(second as number);
     assert.match(refused?.message ?? "", /no extra up store/);
   });
 
@@ -188,7 +188,7 @@ test("a store that leaves gives up its regions as fast as the others take them",
   const [leaving] = cluster.stores.keys();
   const held = cluster.peerCounts().get(leaving as number) ?? 0;
   assert.ok(held >= 12, `it holds ${held} regions`);
-  assert.is(await cluster.pd.removeStore(leaving as number, false), undefined);
+  assert.is(await cluster.pd.removeStore(leaving as number), undefined);
   const tookMs = await cluster.until(10 * MINUTE_MS, "empty", () => {
     return cluster.peerCounts().get(leaving as number) === 0;
   });
@@ -206,7 +206,7 @@ test("without joint consensus the same end is reached by single changes", async 
   for (let i = 0; i < 3; i++) await cluster.join();
   await cluster.until(10 * MINUTE_MS, "three replicas", () => cluster.isReplicated(3));
   const [leaving] = cluster.stores.keys();
-  assert.is(await cluster.pd.removeStore(leaving as number, false), undefined);
+  assert.is(await cluster.pd.removeStore(leaving as number), undefined);
   await cluster.until(10 * MINUTE_MS, "tombstone", () => {
     return cluster.pd.basic.getStore(leaving as number)?.meta.state === 2;
   });
