@@ -7,7 +7,7 @@ import type { PdClient } from "../../pd_client/index.js";
 import { sleep } from "../../timers/index.js";
 import { countFrom, idOf } from "./arguments.js";
 import { type CtlContext, CtlError } from "./context.js";
-import { askPd, sendToPd } from "./http.js";
+import { askPd } from "./http.js";
 
 const SCHEDULER = "evict-leader-scheduler";
 const POLL_MS = 500;
@@ -144,8 +144,10 @@ export function addDrainCommands(ctl: Command, context: CtlContext): void {
     .description("lets leaders back to a store after drain")
     .argument("<store>", "store id", idOf)
     .action((id: number) =>
-      sendToPd(context, "DELETE", async () => ({
-        path: `scheduler-config/${SCHEDULER}/delete/${id}`,
-      })),
+      context.withPd(async (pd) => {
+        // PD's answer speaks of the scheduler's list of stores, and reads as if a store were deleted.
+        await askPd(pd, "DELETE", `scheduler-config/${SCHEDULER}/delete/${id}`);
+        return [{ ok: true, answer: `store ${id} may lead again` }];
+      }),
     );
 }
