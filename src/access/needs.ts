@@ -208,6 +208,7 @@ const OPEN_PAGES = new Set([
   "/version",
   "/pd/api/v1/health",
   "/pd/api/v1/ping",
+  "/pd/api/v1/tolerance",
   "/pd/api/v2/ready",
 ]);
 

@@ -6,6 +6,8 @@
 export const MINUTE_MS = 60_000;
 export const HOUR_MS = 60 * MINUTE_MS;
 export const DAY_MS = 24 * HOUR_MS;
+/** How long before its end a certificate is worth a warning. */
+export const CERTIFICATE_ENDS_SOON_MS = 14 * DAY_MS;
 /** BigInt, as times in nanoseconds since the Unix epoch are above 2^53. */
 export const NANOS_PER_MS = 1_000_000n;
 

@@ -10,6 +10,8 @@ export const LOGICAL_BITS = 18n;
 
 /** The highest TCP port. */
 export const PORT_MAX = 65_535;
+/** The port of PD, which an address may leave out. */
+export const PD_PORT = 2379;
 
 export const LIMITS = {
   /** Longest user key, bytes (storage.max-key-size). */

@@ -14,7 +14,7 @@ export function clusterPage(
   tls: ClientTls | undefined,
   { clock, logger }: Environment,
 ): RequestListener {
-  const http = new StoreHttp(() => clock.monotonicMs(), tls);
+  const http = new StoreHttp(tls);
   return pageListener({
     view,
     http,

@@ -378,6 +378,7 @@ async function bindStatus(
     regionIds: () => running.store?.regions().map((region) => region.id) ?? [],
     leaderless: () => running.store?.leaderless(),
     disk: () => running.store?.disk,
+    diskUsage: () => running.store?.diskUsage(),
     keyLoad: (direction) => keyLoad.report(direction),
     regionMeta: (id) => running.store?.regionMeta(id),
     txn: () => running.store?.txnStatus(),

@@ -8,7 +8,7 @@ import type { KeyPlace, KeyReader } from "./keys.js";
 import { LOAD_PATH, loadOf } from "./load.js";
 import { overview } from "./overview.js";
 import { PAGE_MAX, type RegionSort, regionsPage } from "./regions.js";
-import type { StoreHttp } from "./stores.js";
+import { type StoreHttp, survey } from "./stores.js";
 import type {
   ChangedJson,
   ConfigJson,
@@ -18,6 +18,7 @@ import type {
   LoadJson,
   RegionsJson,
   Settings,
+  ToleranceJson,
 } from "./web/types.js";
 
 export interface ApiDeps {
@@ -89,7 +90,7 @@ async function heat({ http, keys, view }: ApiDeps, query: URLSearchParams): Prom
   );
 }
 
-async function regions({ http, view }: ApiDeps, query: URLSearchParams): Promise<RegionsJson> {
+async function regions({ view }: ApiDeps, query: URLSearchParams): Promise<RegionsJson> {
   const wanted = {
     order: oneOf(query, "order", ORDERS),
     from: numberIn(query, "from", 0, Number.MAX_SAFE_INTEGER),
@@ -98,7 +99,7 @@ async function regions({ http, view }: ApiDeps, query: URLSearchParams): Promise
     problem: query.get("problem") ?? "",
     find: query.get("find") ?? "",
   };
-  return regionsPage(view, (await http.survey(view.stores())).liveness, wanted);
+  return regionsPage(view, (await survey(view)).liveness, wanted);
 }
 
 function placeIn(query: URLSearchParams): KeyPlace {
@@ -146,14 +147,15 @@ async function storePages({ http, view }: ApiDeps, path: string): Promise<object
 }
 
 export const API: Readonly<Record<string, Ask>> = {
-  overview: async ({ http, keys, startedMs, view }) => {
-    const answer = await overview(view, http, { startedMs, keyBrowser: keys !== undefined });
+  overview: async ({ keys, startedMs, view }) => {
+    const answer = await overview(view, { startedMs, keyBrowser: keys !== undefined });
     const ranges = answer.regions.unavailable?.ranges ?? [];
     return withKeyNames(
       answer,
       ranges.flatMap(({ end, start }) => [start, end]),
     );
   },
+  tolerance: ({ view }): Promise<ToleranceJson> => view.verdict(),
   heat,
   load,
   config,

@@ -2,7 +2,7 @@
 import { VERSION } from "../base/index.js";
 import type { PdView } from "../pd/index.js";
 import { type Liveness, unavailableOf } from "./availability.js";
-import type { StoreHttp } from "./stores.js";
+import { survey } from "./stores.js";
 import type { OverviewJson } from "./web/types.js";
 
 function regionCounts(view: PdView, liveness: Liveness): OverviewJson["regions"] {
@@ -26,10 +26,9 @@ function regionCounts(view: PdView, liveness: Liveness): OverviewJson["regions"]
 
 export async function overview(
   view: PdView,
-  http: StoreHttp,
   own: { readonly startedMs: number; readonly keyBrowser: boolean },
 ): Promise<OverviewJson> {
-  const { liveness, stores } = await http.survey(view.stores());
+  const { liveness, stores } = await survey(view);
   const { clientUrls, name } = view.member();
   return {
     version: VERSION,

@@ -11,3 +11,4 @@ export { type Json, jsonText } from "./server/http/json.js";
 export { PD_DEFAULTS, PD_LIMITS, type PdLimits, type PdOptions } from "./server/options.js";
 export { type LinkedPd, startLinkedPd, startPd, withPdDirectory } from "./server/pd.js";
 export type { PdView, StoreView } from "./server/view.js";
+export type { Finding, Verdict } from "./tolerance/index.js";

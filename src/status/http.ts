@@ -59,6 +59,8 @@ export interface StatusSources {
   leaderless(): readonly number[] | undefined;
   /** Returns how the disk is; undefined until the store has started. */
   disk(): { readonly isStalled: boolean; readonly slowScore: number } | undefined;
+  /** Returns how full the disk is, under TiKV's names; undefined until the store has started. */
+  diskUsage(): string | undefined;
   /** Returns the JSON of the sampled keys of the last hour. */
   keyLoad(direction: "read" | "written"): unknown;
   /** Returns the JSON of a region, or undefined if it is not on this store. */
@@ -176,7 +178,9 @@ async function answerOf(
   if (path === "/leaderless") return storeAnswer(sources.leaderless());
   if (path === "/disk") {
     const disk = sources.disk();
-    return storeAnswer(disk && { stalled: disk.isStalled, slow_score: disk.slowScore });
+    return storeAnswer(
+      disk && { stalled: disk.isStalled, slow_score: disk.slowScore, usage: sources.diskUsage() },
+    );
   }
   if (path === "/key-load") {
     const direction = query.get("of") ?? "written";

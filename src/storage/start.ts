@@ -87,6 +87,8 @@ export interface RunningStore {
   readonly clusterId: bigint;
   readonly storage: Storage;
   readonly disk: DiskHealth;
+  /** Returns how full the disk is, under TiKV's names. */
+  diskUsage(): string;
   /** Regions of this store, ordered by id. */
   regions(): Region[];
   /** Ids of the regions whose replica here knows no leader. */
@@ -177,6 +179,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
     clusterId: store.clusterId,
     storage,
     disk: store.watchdog,
+    diskUsage: () => store.disk.usage(),
     regions: () => store.delegates().map((peer) => peer.region),
     leaderless: () =>
       store.delegates().flatMap((peer) => (peer.leader === undefined ? [peer.regionId] : [])),

@@ -7,11 +7,15 @@
 import { X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
 import { createSecureContext, type SecureContext } from "node:tls";
-import { DAY_MS, errorMessage, type Logger, NULL_LOGGER, TikvError } from "../base/index.js";
+import {
+  CERTIFICATE_ENDS_SOON_MS,
+  errorMessage,
+  type Logger,
+  NULL_LOGGER,
+  TikvError,
+} from "../base/index.js";
 import { isText, type PemTexts, readPemTexts, type TlsFiles, type TlsNames } from "./pem.js";
 
-/** How long before its end a certificate is worth a warning. */
-const ENDS_SOON_MS = 14 * DAY_MS;
 /** Least time between two attempts to read files that failed to load and look unchanged. */
 const RETRY_MS = 1000;
 
@@ -113,7 +117,8 @@ export class Certificates {
     }
     const leftMs = (until?.date.getTime() ?? Number.POSITIVE_INFINITY) - Date.now();
     if (leftMs < 0) this.logger.error("a certificate has expired", { ...until });
-    else if (leftMs < ENDS_SOON_MS) this.logger.warn("a certificate expires soon", { ...until });
+    else if (leftMs < CERTIFICATE_ENDS_SOON_MS)
+      this.logger.warn("a certificate expires soon", { ...until });
     return { context, texts };
   }
 }

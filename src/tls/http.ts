@@ -1,6 +1,7 @@
 /** HTTP requests to members of a cluster, with its certificates where it has them; fetch takes none. */
 import { type ClientRequest, type RequestOptions, request as requestPlain } from "node:http";
 import { request as requestSecure } from "node:https";
+import type { TLSSocket } from "node:tls";
 import { type ClientTls, identityOptions } from "./connect.js";
 import { explainClientError } from "./explain.js";
 import { dialAddress } from "./own_addresses.js";
@@ -20,6 +21,8 @@ export interface HttpRequest {
   readonly signal?: AbortSignal;
   /** A longer answer is refused. */
   readonly bytesMax?: number;
+  /** With TLS: learns when the first certificate of the server's chain ends; 0 if one has ended. */
+  readonly onCertificateEnd?: (endMs: number) => void;
 }
 
 /** Begins a request to host:port on a connection of its own; the caller writes the body. */
@@ -42,11 +45,30 @@ export function openHttp(
   });
 }
 
+function watchCertificate(request: ClientRequest, onEnd: (endMs: number) => void): void {
+  request.on("error", ({ code }: NodeJS.ErrnoException) => code === "CERT_HAS_EXPIRED" && onEnd(0));
+  request.on("socket", (socket) =>
+    socket.once("secureConnect", () => {
+      // A root is its own issuer.
+      const chain = new Set([(socket as TLSSocket).getPeerCertificate(true)]);
+      for (const { issuerCertificate } of chain)
+        if (issuerCertificate) chain.add(issuerCertificate);
+      onEnd(Math.min(...[...chain].map(({ valid_to }) => Date.parse(valid_to))));
+    }),
+  );
+}
+
 /** Asks host:port for `path`. `tls` decides whether by https. Rejects with a text that says why. */
 export function askHttp(
   address: string,
   path: string,
-  { body, bytesMax = Number.POSITIVE_INFINITY, method = "GET", signal }: HttpRequest,
+  {
+    body,
+    bytesMax = Number.POSITIVE_INFINITY,
+    method = "GET",
+    onCertificateEnd,
+    signal,
+  }: HttpRequest,
   tls: ClientTls | undefined,
 ): Promise<HttpAnswer> {
   const text = body === undefined ? undefined : JSON.stringify(body);
@@ -56,6 +78,8 @@ export function askHttp(
   };
   return new Promise((resolve, reject) => {
     const request = openHttp(address, path, { method, headers, ...(signal && { signal }) }, tls);
+    if (tls !== undefined && onCertificateEnd !== undefined)
+      watchCertificate(request, onCertificateEnd);
     request.on("error", (error) => {
       if (tls !== undefined) error.message = explainClientError(error, address, false);
       reject(error);

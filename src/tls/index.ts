@@ -14,7 +14,14 @@ export { widenAnswers } from "./flow/wide_channel.js";
 export { askHttp, type HttpAnswer, type HttpRequest, openHttp } from "./http.js";
 export { type Issued, type IssueOptions, issueAuthority, issueCertificate } from "./issue.js";
 export { addOwnAddress, dialAddress } from "./own_addresses.js";
-export { commonNames, type PemTexts, readPemTexts, type TlsFiles, type TlsNames } from "./pem.js";
+export {
+  commonNames,
+  isSignedBy,
+  type PemTexts,
+  readPemTexts,
+  type TlsFiles,
+  type TlsNames,
+} from "./pem.js";
 export {
   acceptPortless,
   dialPortless,

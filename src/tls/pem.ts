@@ -180,3 +180,11 @@ export function commonNames(cert: string): readonly string[] {
     ?.CN;
   return [names ?? []].flat();
 }
+
+/** Returns whether one of `authorities` has signed one of `certificates`; both are of PemTexts. */
+export function isSignedBy(certificates: string, authorities: string): boolean {
+  const signers = readCertificates("", authorities);
+  return readCertificates("", certificates).some((certificate) =>
+    signers.some(({ publicKey }) => certificate.verify(publicKey)),
+  );
+}

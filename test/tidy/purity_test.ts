@@ -18,6 +18,7 @@ const PURE = [
   "src/pd/schedule/",
   "src/pd/tso/",
   "src/pd/recovery/",
+  "src/pd/tolerance/",
   "src/pd/id/",
   "src/pd/placement/",
   "src/pd/keyspace/",

@@ -2,11 +2,9 @@
  * Reads what people give to connect(): "rutile://h1:2379,h2:2379/keyspace?timeoutMs=500", or plain
  * addresses, with spaces, upper case and slashes as they are typed. Pure.
  */
-import { describeGiven, PORT_MAX } from "../../base/index.js";
+import { describeGiven, PD_PORT, PORT_MAX } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
 
-/** The port of PD, which an address may leave out. */
-const PD_PORT = 2379;
 /** Schemes of one address; `rutile://` begins a whole target. */
 const HTTP = /^http(s?):\/\//i;
 const HOST = /^(\[[0-9a-f:.%]+\]|[^\s:/?#@[\]]+)(?::(\d{1,5}))?\/*$/i;

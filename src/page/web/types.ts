@@ -30,7 +30,7 @@ export interface StoreJson {
   /** Whether its replicas cannot vote: it neither answers nor sends heartbeats. */
   readonly isLost: boolean;
   /** Missing if the store reports no trouble with its disk. */
-  readonly disk?: "stalled" | "slow";
+  readonly disk?: "stalled" | "full" | "nearly full" | "slow";
   readonly labels: Readonly<Record<string, string>>;
   readonly silenceMs: number;
   readonly startedMs: number;
@@ -85,6 +85,17 @@ export interface OverviewJson {
     readonly leftMs: number;
   }[];
   readonly keyBrowser: boolean;
+}
+
+/** Whether any one host may fail now; a part of what `rutile ctl status` gets. */
+export interface ToleranceJson {
+  readonly may_fail: boolean;
+  /** In an advice, commands stand between backticks. */
+  readonly findings: readonly {
+    readonly kind: string;
+    readonly text: string;
+    readonly advice: string;
+  }[];
 }
 
 export interface HeatJson extends KeyNames {

@@ -53,12 +53,12 @@ export function storeIds(meta: Region): number[] {
 }
 
 /** Returns whether the leader reported that the peer lags behind (it waits for a snapshot). */
-export function isPending(region: RegionInfo, peerId: number): boolean {
+export function isPending(region: Pick<RegionInfo, "pendingPeers">, peerId: number): boolean {
   return region.pendingPeers.some((peer) => peer.id === peerId);
 }
 
 /** Returns whether the leader reported that it does not hear from the peer. */
-export function isDown(region: RegionInfo, peerId: number): boolean {
+export function isDown(region: Pick<RegionInfo, "downPeers">, peerId: number): boolean {
   return region.downPeers.some(({ peer }) => peer.id === peerId);
 }
 

@@ -82,7 +82,7 @@ export interface StoreInfo {
 }
 
 /** Source: pd pkg/core/store.go storeDisconnectDuration. */
-const STORE_DISCONNECT_MS = 20_000;
+export const STORE_DISCONNECT_MS = 20_000;
 /** Silence after which a store counts as unhealthy in metrics. Source: pd storeUnhealthyDuration. */
 export const STORE_UNHEALTHY_MS = 10 * 60_000;
 /** Stores with fewer regions may fill up further. Source: pd initialMinSpace's companion. */

@@ -8,6 +8,7 @@ import type { Engine, EngineOptions } from "../../engine/index.js";
 import type { ServerTls } from "../../net/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import type { OrderSink } from "../schedule/index.js";
+import type { EtcdFacts } from "../tolerance/index.js";
 import type { PdGc } from "./gc_control.js";
 import type { callStore } from "./grpc/store_call.js";
 import type { StoreProbe } from "./grpc/store_probe.js";
@@ -32,6 +33,8 @@ export interface PdDeps {
   readonly setLogLevel?: (level: LogLevel) => void;
   /** The handlers of diagnosticspb.Diagnostics, which tell of this process and its host. */
   readonly diagnostics?: UntypedServiceImplementation;
+  /** Asks the etcd that holds the data how it is. `startElectedPd` provides it. */
+  readonly etcdFacts?: () => Promise<EtcdFacts>;
   /** Called once, with the error of a failed write: PD must stop. */
   readonly onFatal: (error: Error) => void;
   /** Returns 32 random bits, for the id of a new cluster and for the seed of scheduling. */

@@ -39,8 +39,10 @@ import { bindStateMetrics, type PdMetrics, pdMetrics } from "./metrics.js";
 import { PD_VERSION, type PdOptions } from "./options.js";
 import { configSection, quotedSection } from "./scheduling/config.js";
 import { loadSharedState, type SharedState } from "./shared_state.js";
+import { Inspector } from "./tolerance/inspector.js";
+import { StoreSurvey } from "./tolerance/store_survey.js";
 import { TsoService } from "./tso.js";
-import { pdView } from "./view.js";
+import { type PdView, pdView, storeViews } from "./view.js";
 
 export interface Term extends ClientPortServices {
   readonly gc: PdGc;
@@ -126,8 +128,14 @@ function grpcServices(parts: TermParts): ClientPortServices["grpc"] {
   ];
 }
 
-function httpListener(parts: TermParts): RequestListener {
+function httpListener(
+  parts: TermParts,
+  inspector: Inspector,
+  survey: PdView["survey"],
+): RequestListener {
   const { deps } = parts;
+  const { clock, metricsText } = deps;
+  const verdict: PdView["verdict"] = () => inspector.verdict();
   const config = (): Json => configJson(parts, configSection);
   const nowMs = (): number => deps.clock.nowMs();
   return httpApi({
@@ -136,10 +144,11 @@ function httpListener(parts: TermParts): RequestListener {
     startedSeconds: Math.floor(nowMs() / 1000),
     monotonicMs: () => deps.clock.monotonicMs(),
     config: () => configJson(parts, quotedSection),
-    metricsText: deps.metricsText,
+    verdict,
+    metricsText: metricsText && (() => inspector.refresh().then(metricsText)),
     setLogLevel: deps.setLogLevel,
     page: deps.page?.(
-      pdView({ ...parts, member: () => parts.membership.self(), config, clock: deps.clock }),
+      pdView({ ...parts, member: () => parts.membership.self(), config, clock, survey, verdict }),
     ),
     logger: deps.logger,
   });
@@ -201,12 +210,15 @@ export async function startTerm(
     tso,
     monotonicMs: () => clock.monotonicMs(),
   });
+  const stores = new StoreSurvey(() => clock.monotonicMs(), deps.tls?.client);
+  const survey: PdView["survey"] = () => stores.run(storeViews({ clock, cluster, store }));
+  const inspector = new Inspector(cluster, membership, survey, deps);
   const services = {
     grpc: grpcServices(parts),
     interceptors: [
       tsoInterceptor({ clusterId, metrics, tso, pendingMax: limits.streamPendingMax }),
     ],
-    http: httpListener(parts),
+    http: httpListener(parts, inspector, survey),
   };
   cluster.marks.cover(markedState(parts));
   await messenger.askAll();
@@ -232,6 +244,7 @@ export async function startTerm(
   const stop = (): Promise<void> => {
     rest();
     messenger.stop();
+    inspector.stop();
     return tso.stop();
   };
   const readers = new GcReaders(cluster, deps);

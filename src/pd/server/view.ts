@@ -1,6 +1,6 @@
 /**
- * What PD knows, for the page: read-only, from memory, with ids as numbers. The page itself is
- * `src/page`, because it also asks the stores.
+ * What PD knows, for the page: read-only, with ids as numbers. The page itself is `src/page`, because
+ * it is also a client of the stores.
  */
 import { type Clock, EMPTY_BYTES, utf8Decode } from "../../base/index.js";
 import { storeNameKey } from "../../region/index.js";
@@ -15,6 +15,7 @@ import {
   voters,
 } from "../core/index.js";
 import type { EtcdStore } from "../storage/index.js";
+import type { Verdict } from "../tolerance/index.js";
 import type { RaftCluster } from "./cluster.js";
 import type { GcManager } from "./gc_manager.js";
 import type { Json } from "./http/json.js";
@@ -23,6 +24,7 @@ import { allRegions, REGION_CHECKS } from "./http/regions.js";
 import type { Member } from "./member.js";
 import type { TemporaryValue } from "./scheduling/temporary_config.js";
 import type { SharedState } from "./shared_state.js";
+import type { StoreRecord, Surveyed } from "./tolerance/store_survey.js";
 
 /** Operators of each kind, and regions without one, that are listed; all are counted. */
 const OPERATORS_SHOWN = 100;
@@ -30,19 +32,11 @@ const NAME_BYTES_MAX = 64;
 /** What is shown as a problem of a region; the other checks are about its state. */
 const PROBLEMS = ["miss-peer", "extra-peer", "down-peer", "pending-peer", "offline-peer"] as const;
 
-export interface StoreView {
-  readonly id: number;
+export interface StoreView extends StoreRecord {
   /** What `rutile up` calls it; absent for other stores. */
   readonly name?: string;
   readonly address: string;
-  /** host:port of its HTTP server; empty without one. */
-  readonly statusAddress: string;
-  /** As PD's API names it. */
-  readonly state: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** Milliseconds since PD last heard from it. */
-  readonly silenceMs: number;
-  readonly startedMs: number;
   /** Bytes; 0 until the first heartbeat. */
   readonly capacity: number;
   readonly available: number;
@@ -62,6 +56,10 @@ export interface PdView {
   readonly clusterId: string;
   member(): Member;
   stores(): readonly StoreView[];
+  /** Asks the stores how they are now. */
+  survey(): Promise<readonly Surveyed<StoreView>[]>;
+  /** Returns whether any one host may fail now. */
+  verdict(): Promise<Verdict>;
   /** Returns all regions in key order. */
   regions(): readonly RegionInfo[];
   /** Returns PD's names of what is wrong with a region. */
@@ -78,7 +76,9 @@ export interface PdView {
   readonly gcSafePoint: string;
 }
 
-export interface ViewDeps extends Pick<SharedState, "flowHistory" | "keyspaces"> {
+export interface ViewDeps
+  extends Pick<SharedState, "flowHistory" | "keyspaces">,
+    Pick<PdView, "survey" | "verdict"> {
   readonly store: EtcdStore;
   readonly cluster: RaftCluster;
   readonly gc: GcManager;
@@ -99,7 +99,11 @@ function problemsOf(cluster: RaftCluster, region: RegionInfo): readonly string[]
     : found.filter((name) => name !== "miss-peer");
 }
 
-function storeViews({ clock, cluster, store: etcd }: ViewDeps): StoreView[] {
+export function storeViews({
+  clock,
+  cluster,
+  store: etcd,
+}: Pick<ViewDeps, "clock" | "cluster" | "store">): StoreView[] {
   const nowMs = clock.monotonicMs();
   return cluster.basic.getStores().map((store): StoreView => {
     const { meta, stats } = store;
@@ -158,7 +162,7 @@ function holds({ clock, cluster }: ViewDeps): HoldsView {
 }
 
 export function pdView(deps: ViewDeps): PdView {
-  const { clock, cluster, config, flowHistory, gc, member } = deps;
+  const { clock, cluster, config, flowHistory, gc, member, survey, verdict } = deps;
   return {
     clusterId: cluster.id.toString(),
     get gcSafePoint() {
@@ -166,6 +170,8 @@ export function pdView(deps: ViewDeps): PdView {
     },
     member,
     config,
+    survey,
+    verdict,
     stores: () => storeViews(deps),
     regions: () => allRegions(cluster),
     problemsOf: (region) => problemsOf(cluster, region),

@@ -118,6 +118,7 @@ const CASES: readonly Case[] = [
   change("DELETE operators"),
   ["GET operators/records", "[]string"],
   ["GET operators/reasons", OWN],
+  ["GET tolerance", OWN],
 
   ...["evict-leader", "grant-leader"].map((name) =>
     change("POST schedulers", { name: `${name}-scheduler`, store_id: 3 }),

@@ -4,7 +4,8 @@ import type { AddressInfo } from "node:net";
 import { NULL_LOGGER } from "../../../src/base/index.js";
 import { type PageDeps, pageListener, StoreHttp } from "../../../src/page/index.js";
 import { FlowHistory } from "../../../src/pd/core/index.js";
-import type { PdView, RegionInfo, StoreView } from "../../../src/pd/index.js";
+import type { PdView, RegionInfo, StoreView, Verdict } from "../../../src/pd/index.js";
+import { StoreSurvey } from "../../../src/pd/server/tolerance/store_survey.js";
 
 export function storeOf(id: number, statusAddress = ""): StoreView {
   return {
@@ -27,13 +28,17 @@ export function storeOf(id: number, statusAddress = ""): StoreView {
 export interface FakeView {
   readonly stores?: readonly StoreView[];
   readonly regions?: readonly RegionInfo[];
+  readonly verdict?: Verdict;
 }
 
+const YES: Verdict = { may_fail: true, findings: [], hosts: [] };
+
 /** Returns a view of the given stores and regions; every hundredth region has a replica that is down. */
-export function viewOf({ regions = [], stores = [] }: FakeView): PdView {
+export function viewOf({ regions = [], stores = [], verdict = YES }: FakeView): PdView {
   const history = new FlowHistory();
   const nowMs = Date.now();
   for (const region of regions) history.observe(region, 60, nowMs);
+  const survey = new StoreSurvey(() => performance.now(), undefined);
   return {
     clusterId: "7",
     gcSafePoint: "0",
@@ -44,6 +49,8 @@ export function viewOf({ regions = [], stores = [] }: FakeView): PdView {
       peerUrls: [],
     }),
     stores: () => stores,
+    survey: () => survey.run(stores),
+    verdict: async () => verdict,
     regions: () => regions,
     problemsOf: ({ meta }) => (meta.id % 100 === 0 ? ["down-peer"] : []),
     heatMap: (kind) => history.heatMap(kind, nowMs, regions),
@@ -64,7 +71,7 @@ export async function withPage(
 ): Promise<void> {
   const deps: PageDeps = {
     view,
-    http: new StoreHttp(() => performance.now(), undefined),
+    http: new StoreHttp(undefined),
     keys: undefined,
     nowMs: () => Date.now(),
     startedMs: 0,

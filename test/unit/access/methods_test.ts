@@ -171,7 +171,7 @@ test("every route of PD's HTTP API that is no GET needs admin, and every other a
     .flatMap(([name, table]) => (name.endsWith("_ROUTES") ? Object.keys(table) : []));
   assert.ok(routes.length > 100);
   for (const [method = "", path = ""] of routes.map((route) => route.split(" "))) {
-    const isOpen = path === "ping" || path === "health";
+    const isOpen = ["ping", "health", "tolerance"].includes(path);
     const expected = isOpen ? "nothing" : onEverything(method === "GET" ? "read" : "admin");
     assert.equal(httpNeed(method, `/pd/api/v1/${path}`), expected, `${method} ${path}`);
   }

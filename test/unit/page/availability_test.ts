@@ -6,8 +6,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex } from "../../../src/base/index.js";
 import { type Liveness, outageOf, unavailableOf } from "../../../src/page/availability.js";
-import { StoreHttp } from "../../../src/page/index.js";
 import type { RegionInfo } from "../../../src/pd/index.js";
+import { StoreSurvey } from "../../../src/pd/server/tolerance/store_survey.js";
 import { PEER_ROLE, type PeerRole } from "../../../src/region/index.js";
 import { regionsOf, startOf } from "../../support/page/regions.js";
 import { storeOf } from "../../support/page/served.js";
@@ -65,10 +65,10 @@ test("a store whose status port fails is lost, unless its heartbeats go on", asy
   await once(failing.listen(0, "127.0.0.1"), "listening");
   const store = storeOf(1, `127.0.0.1:${(failing.address() as AddressInfo).port}`);
   let nowMs = 100_000;
-  const http = new StoreHttp(() => nowMs, undefined);
+  const survey = new StoreSurvey(() => nowMs, undefined);
   const isLost = async (changes: object): Promise<boolean | undefined> => {
     nowMs += 2000;
-    return (await http.survey([{ ...store, ...changes }])).stores[0]?.isLost;
+    return (await survey.run([{ ...store, ...changes }]))[0]?.isLost;
   };
   try {
     assert.is(await isLost({ silenceMs: 500 }), true);

@@ -31,8 +31,9 @@ function age(ms: number): number {
 /** Returns how a store is, as it says itself and as PD sees it. */
 function storeState({ disk, health, isBusy, state }: StoreJson): [tone: Tone, text: string] {
   if (health === "silent") return ["bad", "Does not answer"];
-  if (disk === "stalled") return ["bad", "Disk stalled"];
+  if (disk === "stalled" || disk === "full") return ["bad", `Disk ${disk}`];
   if (state !== "Up") return [state === "Down" ? "bad" : "warn", state];
+  if (disk === "nearly full") return ["warn", "Disk nearly full"];
   if (disk === "slow") return ["warn", "Slow disk"];
   return isBusy ? ["warn", "Busy"] : ["good", "Up"];
 }

@@ -26,6 +26,8 @@ export interface EtcdOptions {
   readonly tls: ClientTls | undefined;
   /** For an etcd that has users. */
   readonly user?: EtcdUser | undefined;
+  /** Whether each PD runs a member of its own name, which is its only endpoint. */
+  readonly isOwn?: boolean;
 }
 
 /** PERSISTED, in a directory whose data has moved: names an etcd and a cluster's keys in it. */
@@ -49,7 +51,7 @@ const ADVICE: readonly (readonly [refusal: RegExp, advice: string])[] = [
 export type EtcdOp = etcdserverpb.IRequestOp;
 
 const TXN = methodInfo("etcdserverpb.KV", "Txn");
-const STATUS = methodInfo("etcdserverpb.Maintenance", "Status");
+export const STATUS = methodInfo("etcdserverpb.Maintenance", "Status");
 const { CompareResult, CompareTarget } = etcdserverpb.Compare;
 /** Keys of one answer while a folder is read. */
 const PAGE_KEYS = 2000;
@@ -76,7 +78,7 @@ export class EtcdLink {
       endpoints.length,
       { success: [this.get(PROBE_PATH)] },
       wire ?? {
-        send: (member, ...rest) => this.call(member, TXN, ...rest),
+        send: (member, ...rest) => this.call(this.channels[member] as Client, TXN, ...rest),
         monotonicMs,
         startDeadline,
       },
@@ -109,7 +111,21 @@ export class EtcdLink {
     member: number,
     timeoutMs: number,
   ): Promise<Result<etcdserverpb.StatusResponse, CallFailure>> {
-    return this.call(member, STATUS, {}, timeoutMs);
+    return this.call(this.channels[member] as Client, STATUS, {}, timeoutMs);
+  }
+
+  /** Asks the member at host:port, which need not be among `endpoints`. */
+  async callAt<Request, Response>(
+    address: string,
+    method: MethodInfo<Request, unknown, never, Response>,
+    request: Request,
+    timeoutMs: number,
+  ): Promise<Result<Response, CallFailure>> {
+    const known = this.channels[this.options.endpoints.indexOf(address)];
+    const channel = known ?? openChannel(address, this.options.tls);
+    const reply = await this.call(channel, method, request, timeoutMs);
+    if (known === undefined) channel.close();
+    return reply;
   }
 
   /** Returns the values in a folder by path, in order. Nobody may change them meanwhile. */
@@ -175,13 +191,12 @@ export class EtcdLink {
   }
 
   private call<Request, Response>(
-    member: number,
+    channel: Client,
     method: MethodInfo<Request, unknown, never, Response>,
     request: Request,
     timeoutMs: number,
     signal?: AbortSignal,
   ): Promise<Result<Response, CallFailure>> {
-    const channel = this.channels[member] as Client;
     const call = (metadata?: Readonly<Record<string, string>>) =>
       callUnary(channel, method, request, timeoutMs, signal, metadata);
     return this.login === undefined ? call() : this.login.call(channel, call);

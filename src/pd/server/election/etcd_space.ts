@@ -31,6 +31,7 @@ export class EtcdSpace {
   private readonly quota: Gauge;
   private readonly quotas = new Map<string, { bytes: number; readMs: number }>();
   private readonly warnedMs = new Map<string, number>();
+  private readonly nearQuota = new Set<string>();
   private isStopped = false;
   private timer: Timer | undefined;
 
@@ -49,6 +50,11 @@ export class EtcdSpace {
       help: "Size at which that member refuses all writes.",
       labelNames,
     });
+  }
+
+  /** Whether a member was near its quota when it last answered. */
+  get isNearQuota(): boolean {
+    return this.nearQuota.size > 0;
   }
 
   /** Checks all members at once, and again from time to time until `stop`. */
@@ -84,7 +90,9 @@ export class EtcdSpace {
   private judge(endpoint: string, size: number, quota: number): void {
     this.size.set(size, { endpoint });
     this.quota.set(quota, { endpoint });
+    this.nearQuota.delete(endpoint);
     if (quota < 0 || size < quota * WARN_SHARE) return;
+    this.nearQuota.add(endpoint);
     this.warn(endpoint, "etcd nears its quota, at which pd stops serving", {
       size_bytes: size,
       quota_bytes: quota,

@@ -8,8 +8,8 @@ import { OwnUrls } from "../member.js";
 import type { PdOptions } from "../options.js";
 import { Candidate } from "./candidate.js";
 import { electedServices } from "./dispatch.js";
+import { EtcdHealth } from "./etcd_health.js";
 import { EtcdLink, type EtcdOptions } from "./etcd_link.js";
-import { EtcdSpace } from "./etcd_space.js";
 
 /** To its GC leader, a follower looks like a cluster whose GC somebody else leads. */
 function leadersGc(candidate: Candidate): PdGc {
@@ -43,13 +43,13 @@ export async function startElectedPd(
 ): Promise<Pd> {
   const link = new EtcdLink(etcd);
   const urls = new OwnUrls(options, deps.tls !== undefined);
-  const candidate = new Candidate(urls, link, options, deps);
+  const watch = new EtcdHealth(link, deps);
+  const candidate = new Candidate(urls, link, options, { etcdFacts: () => watch.facts(), ...deps });
   const health = new PdHealth();
-  const space = new EtcdSpace(link, deps);
   let stopPort = async (): Promise<void> => {};
   const stop = async (): Promise<void> => {
     health.drain();
-    space.stop();
+    watch.stop();
     await candidate.stop();
     await stopPort();
     link.close();
@@ -62,7 +62,7 @@ export async function startElectedPd(
     });
     stopPort = port.stop;
     urls.port = port.port;
-    void space.start();
+    watch.start();
     await candidate.start(signal);
   } catch (error) {
     await stop();

@@ -23,6 +23,7 @@ import type { Answer, HttpDeps, Route, Routes } from "./route.js";
 import { SCHEDULER_ROUTES } from "./schedulers.js";
 import { STORE_LIST_ROUTES } from "./store_lists.js";
 import { STORE_ROUTES } from "./stores.js";
+import { TOLERANCE_ROUTES } from "./tolerance.js";
 
 /** Longest request bodies that are accepted: an object with settings, and lists of rules. */
 const BODY_MAX_BYTES = 256 * 1024;
@@ -46,6 +47,7 @@ export const V1_ROUTES: Routes = {
   ...PLACEMENT_ROUTES,
   ...LABEL_ROUTES,
   ...HOTSPOT_ROUTES,
+  ...TOLERANCE_ROUTES,
 };
 
 interface Found {

@@ -6,6 +6,7 @@ import type { RequestListener } from "node:http";
 import { fromHex, type JsonObject, type Logger, utf8 } from "../../../base/index.js";
 import type { LogLevel } from "../../../config/index.js";
 import { parseId, type Refusal, type StoreInfo } from "../../core/index.js";
+import type { Verdict } from "../../tolerance/index.js";
 import type { RaftCluster } from "../cluster.js";
 import type { GcManager } from "../gc_manager.js";
 import type { KeyspaceManager } from "../keyspace_manager.js";
@@ -29,6 +30,8 @@ export interface HttpDeps {
   readonly storeSettings: StoreSettings;
   readonly resolvedTs: MinResolvedTs;
   readonly membership: Membership;
+  /** Whether any one host may fail now. */
+  readonly verdict: () => Promise<Verdict>;
   readonly nowMs: () => number;
   /** The clock that measures the ages of operators. */
   readonly monotonicMs: () => number;

@@ -1,0 +1,141 @@
+/**
+ * Gathers the facts for the verdict whether a host may fail (`pd/tolerance`), and keeps its metrics. It
+ * works only when somebody asks, and asks all members at once.
+ */
+import { isLowSpace, isRemoving, STORE_DISCONNECT_MS } from "../../core/index.js";
+import {
+  type EtcdFacts,
+  FINDING_KINDS,
+  type PdFacts,
+  type StoreFacts,
+  type Verdict,
+  verdictOf,
+} from "../../tolerance/index.js";
+import type { RaftCluster } from "../cluster.js";
+import type { PdDeps } from "../deps.js";
+import { addressOfMember } from "../election/forward.js";
+import { allRegions } from "../http/regions.js";
+import type { Member, Membership } from "../member.js";
+import { askTwice, hostOf } from "./ask.js";
+import type { StoreRecord, Surveyed } from "./store_survey.js";
+
+/** A scrape that does not wait for a verdict starts the next one if the last is older. */
+const STALE_MS = 5000;
+
+/** The members of PD's own etcd listen on loopback, so the PD beside each speaks for it. */
+function withHealthOf(pds: readonly PdFacts[], etcd: EtcdFacts): EtcdFacts {
+  const members = etcd.members.map((member) => {
+    const pd = pds.find(({ name }) => name === member.name);
+    return { ...member, isDown: pd === undefined || pd.isDown || pd.obstacle !== undefined };
+  });
+  return { ...etcd, members };
+}
+
+function obstacleOf({ health, obstacle, store }: Surveyed<StoreRecord>): string | undefined {
+  if (health === "silent") return `PD gets no answer at its status address ${store.statusAddress}`;
+  return obstacle ?? (store.silenceMs > STORE_DISCONNECT_MS ? "it sends no heartbeats" : undefined);
+}
+
+export class Inspector {
+  private running: Promise<Verdict> | undefined;
+  private last: { readonly verdict: Verdict; readonly atMs: number } | undefined;
+  private isStopped = false;
+
+  constructor(
+    private readonly cluster: RaftCluster,
+    private readonly membership: Membership,
+    private readonly survey: () => Promise<readonly Surveyed<StoreRecord>[]>,
+    private readonly deps: Pick<PdDeps, "clock" | "etcdFacts" | "logger" | "metrics" | "tls">,
+  ) {
+    const mayFail = deps.metrics.gauge({
+      name: "rutile_host_may_fail",
+      help: "1 on the leading PD while any one host may fail, else 0.",
+    });
+    const findings = deps.metrics.gauge({
+      name: "rutile_host_findings",
+      help: "What `rutile ctl status` finds wrong, by kind.",
+      labelNames: ["kind"],
+    });
+    deps.metrics.onCollect(() => {
+      const { atMs = Number.NEGATIVE_INFINITY, verdict } = this.last ?? {};
+      mayFail.set(verdict?.may_fail ? 1 : 0);
+      for (const kind of FINDING_KINDS)
+        findings.set(verdict?.findings.filter((each) => each.kind === kind).length ?? 0, { kind });
+      // A store's status port shows these gauges too where it shares PD's process.
+      if (!this.isStopped && deps.clock.monotonicMs() - atMs > STALE_MS) void this.refresh();
+    });
+  }
+
+  /** Those who ask meanwhile share the answer. */
+  verdict(): Promise<Verdict> {
+    this.running ??= this.inspect().finally(() => {
+      this.running = undefined;
+    });
+    return this.running;
+  }
+
+  /** Renews the metrics. Never rejects. */
+  async refresh(): Promise<void> {
+    await this.verdict().catch((error: unknown) => {
+      this.deps.logger.error("pd cannot tell whether a host may fail", {}, error);
+    });
+  }
+
+  stop(): void {
+    this.isStopped = true;
+  }
+
+  private async inspect(): Promise<Verdict> {
+    const { cluster, deps } = this;
+    const [surveyed, pds, etcd] = await Promise.all([
+      this.survey(),
+      Promise.all(this.membership.all().map((member) => this.pdFacts(member))),
+      deps.etcdFacts?.(),
+    ]);
+    const verdict = verdictOf({
+      nowMs: deps.clock.nowMs(),
+      stores: surveyed.flatMap((each) => this.storeFacts(each) ?? []),
+      regions: allRegions(cluster),
+      replicasMax: cluster.config.maxReplicas,
+      pds,
+      etcd: etcd?.isOwn ? withHealthOf(pds, etcd) : etcd,
+    });
+    this.last = { verdict, atMs: deps.clock.monotonicMs() };
+    return verdict;
+  }
+
+  private storeFacts(surveyed: Surveyed<StoreRecord>): StoreFacts | undefined {
+    const { certificateEndMs, disk, isLost, leaderless, store } = surveyed;
+    const { basic, config } = this.cluster;
+    const info = basic.getStore(store.id);
+    if (info === undefined || store.state === "Tombstone") return undefined;
+    const { meta, stats } = info;
+    // Whatever answers at the address of a destroyed store is its successor.
+    const isDown = isLost || meta.physicallyDestroyed;
+    const isLow = isLowSpace(stats, basic.storeLoad(meta.id).regionCount, config.lowSpaceRatio);
+    return {
+      id: meta.id,
+      host: hostOf(meta.address),
+      isDown,
+      isLeaving: isRemoving(meta),
+      obstacle: obstacleOf(surveyed),
+      disk: isDown ? undefined : (disk ?? (isLow ? "nearly full" : undefined)),
+      certificateEndMs,
+      leaderless,
+    };
+  }
+
+  private async pdFacts(member: Member): Promise<PdFacts> {
+    const { name } = member;
+    const address = addressOfMember(member);
+    const tls = this.deps.tls?.client;
+    const known = { name, host: hostOf(address) };
+    if (name === this.membership.self().name) {
+      const certificateEndMs = tls?.certificates.current().texts.until?.date.getTime();
+      return { isLeader: true, isDown: false, certificateEndMs, ...known };
+    }
+    const { answer, certificateEndMs } = await askTwice(address, "/pd/api/v2/ready", tls);
+    const obstacle = answer?.ok === false ? answer.text : undefined;
+    return { isLeader: false, isDown: answer === undefined, obstacle, certificateEndMs, ...known };
+  }
+}

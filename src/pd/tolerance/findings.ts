@@ -1,0 +1,179 @@
+/** Why a host may not fail, and what to do about it, in words for people. */
+import { CERTIFICATE_ENDS_SOON_MS, HOUR_MS } from "../../base/index.js";
+import { type DiskTrouble, type Facts, hostsOf, type MemberFacts } from "./facts.js";
+import type { ReplicaCount } from "./replicas.js";
+
+/** Values of the label `kind` of rutile_host_findings. */
+export const FINDING_KINDS = [
+  "majority",
+  "down",
+  "unready",
+  "behind",
+  "layout",
+  "disk",
+  "certificate",
+] as const;
+
+export type Finding = {
+  readonly kind: (typeof FINDING_KINDS)[number];
+  readonly text: string;
+  /** Commands stand between backticks. */
+  readonly advice: string;
+};
+
+/** A member under the name by which people know it. */
+export interface Role extends MemberFacts {
+  readonly title: string;
+  /** Whether it is a member of an etcd that Rutile does not run. */
+  readonly isExternal?: boolean;
+  readonly disk?: DiskTrouble | undefined;
+}
+
+/** The fewest hosts of which any one can be outvoted. */
+const HOSTS_MIN = 3;
+const ADD_HOSTS = "with `rutile start --host ADDRESS --join FIRST`";
+const MAKE_ROOM = "Free space on it, enlarge it, or add a host.";
+const DISK_ADVICE: Readonly<Record<DiskTrouble, string>> = {
+  stalled: "Check the device and the kernel's log, or replace the disk.",
+  slow: "Look for what else uses the disk, or replace it.",
+  full: MAKE_ROOM,
+  "nearly full": MAKE_ROOM,
+};
+
+export function regionsText(count: number): string {
+  return count === 1 ? "1 Region" : `${count} Regions`;
+}
+
+function titlesOf(roles: readonly Role[]): string {
+  return roles.map(({ title }) => title).join(", ");
+}
+
+function downFindings(host: string, roles: readonly Role[], mayRetire: boolean): Finding[] {
+  const down = roles.filter(({ isDown }) => isDown);
+  if (down.length === 0) return [];
+  const isWhole = down.length === roles.length;
+  const text = isWhole
+    ? `Host ${host} does not answer (${titlesOf(down)}).`
+    : `On ${host}, ${titlesOf(down)} ${down.length === 1 ? "does" : "do"} not answer.`;
+  let advice = "Start it again with its data.";
+  if (down.every(({ isExternal }) => isExternal))
+    advice = "Start it, or replace it with `etcdctl member remove` and `etcdctl member add`.";
+  else if (isWhole && mayRetire)
+    advice = `Start it, or retire it with \`rutile ctl host remove ${host}\`.`;
+  return [{ kind: "down", text, advice }];
+}
+
+function certificateFindings(host: string, roles: readonly Role[], nowMs: number): Finding[] {
+  const endOf = ({ certificateEndMs }: Role): number => certificateEndMs ?? Infinity;
+  const ending = roles.filter((role) => endOf(role) - nowMs < CERTIFICATE_ENDS_SOON_MS);
+  if (ending.length === 0) return [];
+  const endMs = Math.min(...ending.map(endOf));
+  const hours = Math.ceil((endMs - nowMs) / HOUR_MS);
+  const left = hours > 48 ? `${Math.ceil(hours / 24)} days` : `${hours} h`;
+  const when = endMs <= nowMs ? "has ended" : `ends within ${left}`;
+  const text = `A certificate on ${host} ${when} (${titlesOf(ending)}).`;
+  const advice = ending.every(({ isExternal }) => isExternal)
+    ? "Renew it at the authority of etcd."
+    : "Renew it, as `rutile cert` does, and copy the new files over the old ones.";
+  return [{ kind: "certificate", text, advice }];
+}
+
+function roleFindings({ disk, host, isDown, obstacle, title }: Role): Finding[] {
+  const found: Finding[] = [];
+  if (disk !== undefined) {
+    const text = `The disk of ${title} on ${host} is ${disk}.`;
+    found.push({ kind: "disk", text, advice: DISK_ADVICE[disk] });
+  }
+  // A stalled disk is also the store's reason for not being ready.
+  if (obstacle !== undefined && !isDown && disk !== "stalled") {
+    const text = `On ${host}, ${title} is not ready: ${obstacle}.`;
+    found.push({ kind: "unready", text, advice: "If that lasts, read its log." });
+  }
+  return found;
+}
+
+/** Returns what is wrong on one host. No host can be retired while Regions lack a majority. */
+export function hostFindings(
+  host: string,
+  roles: readonly Role[],
+  nowMs: number,
+  { lost }: ReplicaCount,
+): Finding[] {
+  return [
+    ...downFindings(host, roles, lost === 0),
+    ...roles.flatMap(roleFindings),
+    ...certificateFindings(host, roles, nowMs),
+  ];
+}
+
+export function majorityFindings({ lost }: ReplicaCount): Finding[] {
+  if (lost === 0) return [];
+  const text = `Keys cannot be read or written: no majority of replicas runs for ${regionsText(lost)}.`;
+  const advice =
+    "Start the hosts that are down. If they are lost for good, run `rutile ctl host recover`.";
+  return [{ kind: "majority", text, advice }];
+}
+
+function crowdedFinding({ replicasMax, stores }: Facts, crowded: number): Finding {
+  const staying = stores.filter(({ isLeaving }) => !isLeaving);
+  const hosts = hostsOf(staying).size;
+  if (hosts < HOSTS_MIN) {
+    const where = ["No host has a store", "All data is on one host", "The data is on two hosts"];
+    const text = `${where[hosts]}, and it takes three to do without one.`;
+    const more = ["three hosts", "two hosts", "a host"][hosts];
+    return { kind: "layout", text, advice: `Add ${more} ${ADD_HOSTS}.` };
+  }
+  const text = `One host has half of the voting replicas, or more, of ${regionsText(crowded)}.`;
+  let advice = "Wait while PD adds and moves replicas: `rutile ctl operator show` lists that work.";
+  if (replicasMax < HOSTS_MIN) advice = "Run `rutile ctl config set max-replicas 3`.";
+  else if (staying.length > hosts)
+    advice += " Stores that share a host need a label for it, named in `location-labels`.";
+  return { kind: "layout", text, advice };
+}
+
+export function replicaFindings(facts: Facts, { behind, crowded }: ReplicaCount): Finding[] {
+  const found: Finding[] = [];
+  if (facts.regions.length === 0) {
+    const advice = "Start a store with `rutile store`.";
+    found.push({ kind: "layout", text: "No store has joined yet.", advice });
+  }
+  if (crowded > 0) found.push(crowdedFinding(facts, crowded));
+  if (behind > 0) {
+    const text = `Replicas of ${regionsText(behind)} are not known to have caught up.`;
+    const advice = "Wait. If that lasts, check that the stores reach each other.";
+    found.push({ kind: "behind", text, advice });
+  }
+  return found;
+}
+
+export function solePdFinding(host: string, { etcd }: Facts): Finding {
+  const advice =
+    etcd?.isOwn === false
+      ? "Start a PD on another host, with the same `--etcd-endpoints`."
+      : `Add hosts ${ADD_HOSTS}, or wait for those that are joining.`;
+  return { kind: "layout", text: `PD runs only on ${host}.`, advice };
+}
+
+export function crowdedEtcdFinding(host: string, isOwn: boolean): Finding {
+  const advice = isOwn
+    ? `Add hosts ${ADD_HOSTS}, or wait for those that are joining.`
+    : "Run members of etcd on three hosts.";
+  return { kind: "layout", text: `etcd has no majority without ${host}.`, advice };
+}
+
+export function soleEndpointFinding(host: string): Finding {
+  const text = `PD reaches etcd only on ${host}.`;
+  return { kind: "layout", text, advice: "Name all its members in `--etcd-endpoints`." };
+}
+
+export const UNKNOWN_ETCD: Finding = {
+  kind: "unready",
+  text: "etcd does not say who its members are.",
+  advice: "If that lasts, read the logs of PD and etcd.",
+};
+
+export const ETCD_QUOTA: Finding = {
+  kind: "disk",
+  text: "etcd nears its quota, at which PD stops serving.",
+  advice: 'Compact and defragment it: see "When etcd fills up" in docs/operations.md.',
+};

@@ -1,0 +1,11 @@
+export type {
+  DiskTrouble,
+  EtcdFacts,
+  EtcdMemberFacts,
+  Facts,
+  MemberFacts,
+  PdFacts,
+  StoreFacts,
+} from "./facts.js";
+export { FINDING_KINDS, type Finding } from "./findings.js";
+export { type Verdict, verdictOf } from "./verdict.js";

@@ -1,0 +1,78 @@
+/** Which hosts the Regions cannot do without. One pass, which allocates nothing for a sound Region. */
+import { hasMajority, PEER_ROLE, type PeerInfo, type PeerRole } from "../../region/index.js";
+import { inJointState, isDown, isPending } from "../core/index.js";
+import { type Facts, isWell, type StoreFacts } from "./facts.js";
+
+type RegionFacts = Facts["regions"][number];
+type Counts = (peer: PeerInfo, region: RegionFacts) => boolean;
+
+/** Numbers of Regions. */
+export interface ReplicaCount {
+  /** By host: those that have no majority of sound voters without it. */
+  readonly needing: Map<string, number>;
+  /** Those that would not outlast the failure of every single host. The others are among them. */
+  atRisk: number;
+  /** Too few of their voters run. */
+  lost: number;
+  /** They would be at risk even if all their voters were sound. */
+  crowded: number;
+  /** A voter on a sound store is behind, or the leader has not said whether one is. */
+  behind: number;
+}
+
+/** In a joint change each of these roles forms a majority of its own with the plain voters. */
+const JOINT = [PEER_ROLE.incomingVoter, PEER_ROLE.demotingVoter] as const;
+const PLAIN = [PEER_ROLE.voter] as const;
+
+function votes({ role }: PeerInfo, joint: PeerRole): boolean {
+  return role === PEER_ROLE.voter || role === joint;
+}
+
+export function countReplicas({ regions, stores }: Facts): ReplicaCount {
+  const byId = new Map(stores.map((store) => [store.id, store]));
+  const running = new Set(stores.filter((store) => !store.isDown).map(({ id }) => id));
+  const sound = new Map(stores.filter(takesWrites).map((store) => [store.id, store]));
+  const isSound: Counts = ({ id, storeId }, region) =>
+    sound.get(storeId)?.leaderless.has(region.meta.id) === false &&
+    region.leader !== undefined &&
+    !isPending(region, id) &&
+    !isDown(region, id);
+  const isKnown: Counts = ({ storeId }) => byId.has(storeId);
+
+  /** Returns whether the peers that count are a majority without those on the host `failed`. */
+  const outlasts = (region: RegionFacts, counts: Counts, failed: string | undefined): boolean => {
+    const { peers } = region.meta;
+    for (const joint of inJointState(peers) ? JOINT : PLAIN) {
+      let lead = 0;
+      for (const peer of peers) {
+        if (!votes(peer, joint)) continue;
+        lead += counts(peer, region) && byId.get(peer.storeId)?.host !== failed ? 1 : -1;
+      }
+      if (lead <= 0) return false;
+    }
+    return true;
+  };
+  const outlastsEach = (region: RegionFacts, counts: Counts): boolean =>
+    region.meta.peers.every(({ storeId }) => outlasts(region, counts, byId.get(storeId)?.host));
+
+  const count: ReplicaCount = { needing: new Map(), atRisk: 0, lost: 0, crowded: 0, behind: 0 };
+  for (const region of regions) {
+    if (outlastsEach(region, isSound)) continue;
+    count.atRisk++;
+    const voters = region.meta.peers.filter(({ role }) => role !== PEER_ROLE.learner);
+    if (!hasMajority(region.meta, running)) count.lost++;
+    else if (voters.some((peer) => sound.has(peer.storeId) && !isSound(peer, region)))
+      count.behind++;
+    if (!outlastsEach(region, isKnown)) count.crowded++;
+    const present = voters.filter(({ storeId }) => running.has(storeId));
+    for (const host of new Set(present.map(({ storeId }) => byId.get(storeId)?.host))) {
+      if (host !== undefined && !outlasts(region, isSound, host))
+        count.needing.set(host, (count.needing.get(host) ?? 0) + 1);
+    }
+  }
+  return count;
+}
+
+function takesWrites(store: StoreFacts): boolean {
+  return isWell(store) && store.disk !== "stalled" && store.disk !== "full";
+}
