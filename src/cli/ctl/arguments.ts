@@ -3,7 +3,7 @@
  * usage: one line and exit code 2.
  */
 import { InvalidArgumentError } from "commander";
-import { errorMessage, nextKey, parseBytes } from "../../base/index.js";
+import { errorMessage, nextKey, PD_PORT, parseBytes } from "../../base/index.js";
 import { parseKey } from "../../codec/index.js";
 import { parseAddress } from "../../config/index.js";
 
@@ -26,9 +26,11 @@ export function secondsOf(text: string): number {
 /** Returns addresses of PD, without "http://" but with "https://". */
 export function endpointsOf(text: string): readonly string[] {
   return text.split(",").map((part) => {
-    const address = part.trim().replace(/^http:\/\/|\/$/g, "");
+    const given = part.trim().replace(/^http:\/\/|\/$/g, "");
+    // A number alone is a port without its host, and is refused.
+    const address = /(^|:)\d+$/.test(given) ? given : `${given}:${PD_PORT}`;
     if (parseAddress(address.replace(/^https:\/\//, "")) !== undefined) return address;
-    throw new InvalidArgumentError("Expected HOST:PORT, such as 127.0.0.1:2379.");
+    throw new InvalidArgumentError("Expected HOST or HOST:PORT, such as 127.0.0.1:2379.");
   });
 }
 

@@ -22,6 +22,7 @@ import { addRaftCommand } from "./raft.js";
 import { addRawCommands } from "./raw.js";
 import { addReplicaCommands } from "./replicas.js";
 import { addSchedulerCommands } from "./scheduler.js";
+import { addStatusCommand } from "./status/command.js";
 import { addStoreCommands } from "./store.js";
 import { addTxnCommands } from "./txn.js";
 import { addUnsafeCommands } from "./unsafe.js";
@@ -32,6 +33,7 @@ Keys and values are text, or hex after 0x; a key may be an array such as '["user
 Each command has its own --help.
 
 Examples:
+  rutile ctl status                                      may any one host fail now?
   rutile ctl put --txn hello world                       a pair that open() and transactions read
   rutile ctl get hello                                   its value; beside raw pairs it needs --txn too
   rutile ctl --data-dir ./data scan                      the keys of open("./data"), also while it runs
@@ -58,7 +60,10 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     .command("ctl")
     .description(CTL_DESCRIPTION)
     .addOption(
-      new Option("--pd, --pd-endpoints <list>", "placement drivers, separated by commas")
+      new Option(
+        "--pd, --pd-endpoints <list>",
+        "placement drivers, separated by commas; the port is 2379 unless given",
+      )
         .argParser(endpointsOf)
         .default([PD_DEFAULT], PD_DEFAULT),
     )
@@ -76,6 +81,7 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     .option("--keyspace <name>", "API V2: the keyspace", "DEFAULT")
     .option("--cf <name>", "column family", "")
     .option("--timeout <seconds>", "longest time for one request", secondsOf, 10)
+    .option("--certs <dir>", "a folder of rutile cert, in place of the next three; turns TLS on")
     .option("--cacert <file>", "certificates of the cluster's authority (PEM); turns TLS on")
     .option("--cert <file>", "this client's certificate (PEM)")
     .option("--key <file>", "the private key of --cert (PEM); before the command", keepAll)
@@ -84,6 +90,7 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     .addHelpText("after", HELP);
   const context = new CtlContext(ctl, io);
   ctl.hook("postAction", () => context.close());
+  addStatusCommand(ctl, context);
   addRawCommands(ctl, context);
   addWatchCommand(ctl, context);
   addDataCommands(ctl, context);

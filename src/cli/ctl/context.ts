@@ -19,7 +19,7 @@ import type { PdReply } from "../../region/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import type { ConfigKeys, DataDir } from "../directory/data_dir.js";
 import { EXIT } from "../exit.js";
-import { withFlags } from "./advice.js";
+import { withFlags } from "./flags/advice.js";
 import {
   bytesText,
   type CtlIo,
@@ -40,6 +40,7 @@ export interface CtlOptions {
   readonly keyspace: string;
   readonly cf: string;
   readonly timeout: number;
+  readonly certs?: string;
   readonly cacert?: string;
   readonly cert?: string;
   readonly key?: readonly string[];
@@ -169,15 +170,18 @@ export class CtlContext {
   }
 
   /** Returns how to connect: by TLS with one of its flags, or if an endpoint is "https://…". */
-  private async tls(): Promise<ClientTls | undefined> {
-    const { cacert: ca, cert, key: keys = [], pdEndpoints } = this.options;
+  async tls(): Promise<ClientTls | undefined> {
+    const { cacert: ca, cert, certs, key: keys = [], pdEndpoints } = this.options;
     const [key] = keys;
     const isSecure = pdEndpoints.some((endpoint) => endpoint.startsWith("https:"));
-    if (ca === undefined && cert === undefined && key === undefined && !isSecure) return undefined;
+    if ((certs ?? ca ?? cert ?? key) === undefined && !isSecure) return undefined;
     const { Certificates, isPortless } = await import("../../tls/index.js");
     // The flags are for the times when a server has the directory.
     if ((await this.endpoints()).some(isPortless)) return undefined;
-    return { certificates: new Certificates({ ca, cert, key }, TLS_FLAGS), serverName: "" };
+    const given = { files: { ca, cert, key }, names: TLS_FLAGS };
+    const { files, names } =
+      certs === undefined ? given : (await import("./flags/certs.js")).withFolder(certs, given);
+    return { certificates: new Certificates(files, names), serverName: "" };
   }
 
   /** Returns the options of every client. */
@@ -285,6 +289,11 @@ export class CtlContext {
   missing(text: string, value: unknown): void {
     if (this.options.json === true) this.io.out(json(value));
     else this.io.error(text);
+    this.io.setExitCode(EXIT.failed);
+  }
+
+  /** Makes the command exit with 1 after it has printed its result. */
+  answerNo(): void {
     this.io.setExitCode(EXIT.failed);
   }
 

@@ -54,7 +54,7 @@ export async function unlessMissing(asked: Promise<unknown>): Promise<unknown> {
 }
 
 /** Returns the text of an error, which PD mostly sends as a JSON string. */
-function plain(text: string): string {
+export function plain(text: string): string {
   try {
     const parsed: unknown = JSON.parse(text);
     return typeof parsed === "string" ? parsed : text.trim();

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { ADVICE } from "../../../src/cli/ctl/advice.js";
+import { ADVICE } from "../../../src/cli/ctl/flags/advice.js";
 import { ROOT } from "../../support/interop.js";
 import { filesBelow } from "../../tidy/sources.js";
 
