@@ -11,6 +11,7 @@
  *     --gc                              runs transactions, with GC a few seconds behind
  *     --expiry                          runs transactions on keys that expire, with GC
  *     --lose                            loses stores for good, and recovers
+ *     --resize                          shrinks from three stores to one and grows back, again and again
  *     --feed                            runs transactions, with readers of the change feed
  *     --watch                           runs transactions, with users of watch; odd seeds have expiry
  *     --raw-watch                       runs API V2 with users of watch on raw keys, and --late
@@ -42,6 +43,7 @@ const { values } = parseArgs({
     gc: { type: "boolean", default: false },
     expiry: { type: "boolean", default: false },
     lose: { type: "boolean", default: false },
+    resize: { type: "boolean", default: false },
     feed: { type: "boolean", default: false },
     watch: { type: "boolean", default: false },
     "raw-watch": { type: "boolean", default: false },

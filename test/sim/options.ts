@@ -104,6 +104,8 @@ export interface SimOptions {
   readonly hibernates: boolean;
   /** Stores are lost for good at the end of the safety phase; see nemesis/disaster.ts. */
   readonly disaster?: "lossless" | "lossy";
+  /** Whether the operator shrinks the cluster to one store and lets it grow again; see nemesis/resize.ts. */
+  readonly resizes?: boolean;
   /** Largest deviation of a wall clock. */
   readonly skewMaxMs: number;
   /** The options of the change feed, in a run that has readers of it. */

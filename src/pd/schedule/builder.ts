@@ -9,7 +9,7 @@ import { assert, err, ok, type Result } from "../../base/index.js";
 import { PEER_ROLE } from "../../region/index.js";
 import { inJointState, isLearner, type RegionInfo } from "../core/index.js";
 import { type PeersDiff, peersDiff, type TargetPeer } from "./builder_diff.js";
-import { canLead, pickLeader } from "./builder_leader.js";
+import { canLead, lastThatStays, pickLeader } from "./builder_leader.js";
 import type { FilterContext } from "./filters.js";
 import type { StepPeer } from "./joint_steps.js";
 import { Operator, type OperatorKind } from "./operator.js";
@@ -22,8 +22,11 @@ export interface BuildOptions {
   /** Store that should lead; without it the leader stays if it can. */
   readonly leader?: number | undefined;
   readonly isUrgent?: boolean;
-  /** All voters change in one step, even where `enable-joint-consensus` is off. */
-  readonly isAtOnce?: boolean;
+  /**
+   * There is no other way to the target: all voters change in one step even where `enable-joint-consensus`
+   * is off, and the leader goes to a store that is drained or slow if no other one is left.
+   */
+  readonly isOnlyWay?: boolean;
   readonly details?: Readonly<Record<string, string>>;
 }
 
@@ -55,7 +58,7 @@ export function buildOperator(
   }
   const state: BuildState = { steps: [], kinds: new Set(), leader: leader.storeId };
   const isJoint =
-    options.isAtOnce === true ||
+    options.isOnlyWay === true ||
     (context.cluster.config.enableJointConsensus && needsJoint(diff.value, options));
   const problem = isJoint
     ? jointSteps(context, region, diff.value, options, state)
@@ -105,7 +108,10 @@ function jointSteps(
   const added = diff.add.filter((peer) => !isLearner(peer));
   const promote = stepPeers([...diff.promote, ...added]);
   const demote = stepPeers([...diff.demote, ...diff.remove.filter((peer) => !isLearner(peer))]);
-  const target = options.leader ?? pickLeader(context, region, options.target, promote);
+  const target =
+    options.leader ??
+    pickLeader(context, region, options.target, promote) ??
+    (options.isOnlyWay ? lastThatStays(context, region, options.target) : undefined);
   if (target === undefined) return "no store can lead the region";
   const votedBefore = region.meta.peers.some(
     (peer) => peer.storeId === target && peer.role === PEER_ROLE.voter,

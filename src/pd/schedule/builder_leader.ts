@@ -7,7 +7,7 @@ import type { TargetPeer } from "./builder_diff.js";
 import { type FilterContext, leaderTarget } from "./filters.js";
 import type { StepPeer } from "./joint_steps.js";
 import { leaderRank } from "./place.js";
-import { checkHeard } from "./steps.js";
+import { checkHeard, checkStore } from "./steps.js";
 
 /** Returns whether a store may lead: it is to hold a voter, and may take leaders. */
 export function canLead(
@@ -71,6 +71,18 @@ export function lastResort(
     checkHeard(cluster, storeId) === undefined &&
     !region.downPeers.some(({ peer }) => peer.storeId === storeId);
   return target.find(isAble)?.storeId;
+}
+
+/** As `lastResort`, among the stores that are not being removed. */
+export function lastThatStays(
+  context: FilterContext,
+  region: RegionInfo,
+  target: readonly TargetPeer[],
+): number | undefined {
+  const staying = target.filter(
+    ({ storeId }) => checkStore(context.cluster, storeId) === undefined,
+  );
+  return lastResort(context, region, staying);
 }
 
 function compareRanks(a: readonly number[], b: readonly number[]): number {

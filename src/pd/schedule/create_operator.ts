@@ -98,7 +98,7 @@ export function changeVotersOperator(
     .map(
       (peer): TargetPeer => (promoted.includes(peer.storeId) ? { ...peer, role: "voter" } : peer),
     );
-  return buildOperator(context, region, { ...info, target, isAtOnce: true });
+  return buildOperator(context, region, { ...info, target, isOnlyWay: true });
 }
 
 /** Moves the leader to the voter on a store. */

@@ -4,7 +4,6 @@
  * never see a half-done change; the answer waits for the disk.
  */
 import {
-  assert,
   type Clock,
   EMPTY_BYTES,
   equalBytes,
@@ -20,17 +19,10 @@ import {
   BasicCluster,
   buriedStore,
   checkBootstrap,
-  checkLocation,
-  checkMove,
-  checkPutStore,
-  displaceableBy,
-  displacedStore,
-  hasRegistered,
   heartbeatAgeMs,
   isDisconnected,
   isRemoved,
   isRemoving,
-  isRunning,
   mergeLabels,
   type Refusal,
   type RegionInfo,
@@ -76,6 +68,7 @@ import type { StoreProbe } from "./grpc/store_probe.js";
 import type { IdService } from "./id.js";
 import { MarkKeeper } from "./marks/keeper.js";
 import { UnsafeRecovery } from "./recovery.js";
+import { StoreRegistry } from "./registry.js";
 import type { ConfigChanges } from "./scheduling/config.js";
 import { ConfigManager } from "./scheduling/config_manager.js";
 import { Scheduling } from "./scheduling/scheduling.js";
@@ -89,8 +82,6 @@ import {
 
 /** How often a heartbeat that changes only the store's time is saved. Source: pd. */
 const STORE_PERSIST_INTERVAL_MS = 5 * 60_000;
-/** How often a registration starts over because the store moved during the probe. */
-const MOVE_TRIES_MAX = 3;
 
 /** How often stores that are being removed are checked. */
 const CHECK_STORES_MS = 1000;
@@ -132,18 +123,13 @@ export type BootstrapOutcome =
   | { readonly kind: "already" }
   | { readonly kind: "invalid"; readonly message: string };
 
-/** Whether a store registers at another address than PD knows of it. */
-function isMove(store: StoreDescriptor, known: StoreInfo): boolean {
-  return ![store.address, ""].includes(known.meta.address);
-}
-
 export class RaftCluster {
   readonly id: bigint;
   readonly basic = new BasicCluster();
   readonly recovery: UnsafeRecovery;
   readonly marks: MarkKeeper;
   readonly capabilities: ClusterCapabilities;
-  private readonly options: ClusterOptions;
+  private readonly registry: StoreRegistry;
   private readonly deps: ClusterDeps;
   private meta: ClusterMeta | undefined;
   private readonly scheduling: Scheduling;
@@ -162,7 +148,6 @@ export class RaftCluster {
   /** Loads what the directory holds. Err KV:Engine:Codec thrown for damaged records. */
   constructor(id: bigint, options: ClusterOptions, deps: ClusterDeps) {
     this.id = id;
-    this.options = options;
     this.deps = deps;
     const { clock, kv } = deps;
     // This PD has just started and cannot have seen a heartbeat yet.
@@ -201,6 +186,11 @@ export class RaftCluster {
       prng,
       sendOrder,
       takeId: () => ids.take(),
+    });
+    this.registry = new StoreRegistry(this, {
+      ...deps,
+      probeTimeoutMs: options.probeTimeoutMs,
+      save: (all) => this.save(all),
     });
     this.recovery = new UnsafeRecovery({
       ...deps,
@@ -341,7 +331,7 @@ export class RaftCluster {
     removal: Removal & { readonly isCheck?: boolean } = {},
   ): Promise<Refusal | undefined> {
     const { isCheck = false, physicallyDestroyed = false, shrinks = false } = removal;
-    const running = shrinks ? await this.runningAmong(this.basic.getStores()) : undefined;
+    const running = shrinks ? await this.registry.runningAmong(this.basic.getStores()) : undefined;
     const next = removedStore(id, this.basic.getStores(), this.config.maxReplicas, removal);
     if ("message" in next) return shrinks && next.kind === "tombstone" ? undefined : next;
     const { shrinking } = this.basic;
@@ -402,63 +392,14 @@ export class RaftCluster {
     return last === undefined ? err("id is exhausted") : ok(splitIds(last, count, peers));
   }
 
-  /**
-   * Registers a store, for the first time or again, also at another address. A known store may take the
-   * address of one that does not run. Returns the refusal, if any.
-   */
-  async putStore(store: StoreDescriptor): Promise<Refusal | undefined> {
-    for (let tries = 0; tries < MOVE_TRIES_MAX; tries++) {
-      const holders = displaceableBy(store, this.basic.getStores());
-      const wrong = this.checkRegistration(store, holders);
-      if (wrong !== undefined) return this.refused(store, wrong);
-      const known = this.basic.getStore(store.id);
-      if (known === undefined || (!isMove(store, known) && holders.length === 0))
-        return this.register(store, known, []);
-      const [clone, running] = await Promise.all([
-        isMove(store, known) ? this.askOldAddress(store, known) : undefined,
-        this.runningAmong(holders),
-      ]);
-      const inUse =
-        clone ??
-        checkPutStore(
-          store,
-          holders.filter(({ meta }) => running.has(meta.id)),
-        );
-      if (inUse !== undefined) return this.refused(store, inUse);
-      // While the addresses were asked, a process may have registered under one of these ids.
-      const now = this.basic.getStore(store.id);
-      const left = displaceableBy(store, this.basic.getStores());
-      if (now?.meta.address !== known.meta.address) continue;
-      if (left.some((holder) => !holders.includes(holder))) continue;
-      const taken = this.checkRegistration(store, left);
-      if (taken !== undefined) return this.refused(store, taken);
-      const fields = { store_id: store.id, from: known.meta.address, to: store.address };
-      this.deps.logger.info("store moved", fields);
-      return this.register(store, now, left);
-    }
-    const message = `duplicated store id: store ${store.id} registers at several addresses at once`;
-    return this.refused(store, { kind: "cloned", message });
+  /** Registers a store. Returns the refusal, if any. */
+  putStore(store: StoreDescriptor): Promise<Refusal | undefined> {
+    return this.registry.putStore(store);
   }
 
   /** Takes what a store remembers, and returns PD's marks or the refusal; see region/marks.ts. */
-  async exchangeMarks({ address, memory, storeId }: MarksReport): Promise<MarksAnswer | Refusal> {
-    this.marks.hear(storeId, memory);
-    const known = this.basic.getStore(storeId);
-    if (known === undefined && memory.generation > 0) await this.freeAddress(address);
-    const answer = await this.marks.answer(storeId, memory.generation);
-    if (known === undefined || answer.generation === memory.generation) return answer;
-    // An old copy may also be that of a removed store, or of one that runs elsewhere; then the way out
-    // is another.
-    const store = { ...known.meta, address };
-    const wrong = isRemoved(known.meta)
-      ? checkPutStore(store, [known])
-      : isMove(store, known)
-        ? await this.askOldAddress(store, known)
-        : undefined;
-    if (wrong !== undefined) return this.refused(store, wrong);
-    const fields = { store_id: storeId, generation: memory.generation, seen: answer.generation };
-    this.deps.logger.warn("a store reports from an old copy of its directory", fields);
-    return answer;
+  exchangeMarks(report: MarksReport): Promise<MarksAnswer | Refusal> {
+    return this.registry.exchangeMarks(report);
   }
 
   /** Handles the heartbeat of a store. Returns the refusal, if any. */
@@ -508,21 +449,6 @@ export class RaftCluster {
     return outcome;
   }
 
-  /**
-   * Makes room for a store that had joined the cluster after PD's data was copied. The copy may still show
-   * a store at its address that has been removed since, and would refuse the newer store for it.
-   */
-  private async freeAddress(address: string): Promise<void> {
-    const { rollCall } = this.marks;
-    const holder = this.basic
-      .getStores()
-      .find(({ meta }) => meta.address === address && !isRemoved(meta));
-    if (!rollCall.isOldCopy || holder === undefined || rollCall.hasHeard(holder.meta.id)) return;
-    const fields = { store_id: holder.meta.id, address };
-    this.deps.logger.warn("a newer store has the address of a store in the old copy", fields);
-    await this.putChangedStore(displacedStore(holder));
-  }
-
   private async putChangedStore(
     next: StoreInfo,
     also: readonly KvChange[] = [],
@@ -530,21 +456,6 @@ export class RaftCluster {
     this.basic.putStore(next);
     await this.save([storeChange(this.id, next.meta), ...also]);
     return undefined;
-  }
-
-  /** Returns the ids of the stores that run. It asks them, because silence shows only after 20 s. */
-  private async runningAmong(stores: readonly StoreInfo[]): Promise<ReadonlySet<number>> {
-    const { clock, probe } = this.deps;
-    const running = new Set<number>();
-    const ask = async (store: StoreInfo): Promise<void> => {
-      const { address, id } = store.meta;
-      const answer = await probe(address, id, this.id, this.options.probeTimeoutMs);
-      if (isRunning(answer, !isDisconnected(store, clock.monotonicMs()))) running.add(id);
-    };
-    await Promise.all(
-      stores.filter(({ meta }) => hasRegistered(meta) && !isRemoved(meta)).map(ask),
-    );
-    return running;
   }
 
   /** Returns why a store cannot leave without a replacement, or undefined. */
@@ -600,61 +511,6 @@ export class RaftCluster {
     this.limits.forget(store.meta.id);
     this.awaitedBurials.delete(store.meta.id);
     return this.putChangedStore(buriedStore(store), this.endShrink(store.meta.id));
-  }
-
-  /** Returns why a store cannot register, even if it gets the addresses of the `displaced` ones. */
-  private checkRegistration(
-    store: StoreDescriptor,
-    displaced: readonly StoreInfo[],
-  ): Refusal | undefined {
-    const { locationLabels, strictlyMatchLabel } = this.config;
-    const others = this.basic.getStores().filter((other) => !displaced.includes(other));
-    return (
-      checkPutStore(store, others) ??
-      this.capabilities.check(store) ??
-      (strictlyMatchLabel ? checkLocation(store, locationLabels) : undefined)
-    );
-  }
-
-  private async register(
-    store: StoreDescriptor,
-    known: StoreInfo | undefined,
-    displaced: readonly StoreInfo[],
-  ): Promise<undefined> {
-    const moved = displaced.map(displacedStore);
-    for (const other of moved) {
-      this.basic.putStore(other);
-      const fields = { store_id: other.meta.id, address: store.address, taken_by: store.id };
-      this.deps.logger.warn("a stopped store has lost its address to another store", fields);
-    }
-    const wrong = checkPutStore(store, this.basic.getStores());
-    assert(wrong === undefined, "a store registers in the same step in which it was checked");
-    assert(known === this.basic.getStore(store.id), "a registration builds on the newest record");
-    this.marks.seeStore(store.id);
-    const hasRun = known !== undefined && known.meta.lastHeartbeat !== 0n;
-    if (hasRun && known.meta.startTimestamp !== store.startTimestamp)
-      this.coordinator.probation.begin(store.id);
-    const next = registeredStore(store, known, this.deps.clock.monotonicMs());
-    this.basic.putStore(next);
-    await this.save([...moved, next].map(({ meta }) => storeChange(this.id, meta)));
-    this.deps.logger.info("put store ok", { store_id: store.id, address: store.address });
-    return undefined;
-  }
-
-  private async askOldAddress(
-    store: StoreDescriptor,
-    known: StoreInfo,
-  ): Promise<Refusal | undefined> {
-    const { clock, probe } = this.deps;
-    const old = known.meta;
-    const answer = await probe(old.address, store.id, this.id, this.options.probeTimeoutMs);
-    return checkMove(store, old, answer, !isDisconnected(known, clock.monotonicMs()));
-  }
-
-  private refused(store: StoreDescriptor, refusal: Refusal): Refusal {
-    const fields = { store_id: store.id, address: store.address, reason: refusal.message };
-    this.deps.logger.warn("put store refused", fields);
-    return refusal;
   }
 
   private async save(changes: readonly KvChange[]): Promise<void> {

@@ -351,6 +351,7 @@ export class SimCluster implements FaultTarget, KvAccess {
         network: this.network,
         etcd: this.etcd,
         timestamps: this.timestampGate,
+        probe: async (_address, storeId) => (this.byId(storeId)?.isUp ? "same" : "gone"),
         callStore: (from) => recallOver(this, from),
         fail: (error) => loop.fail(error),
       },
@@ -494,6 +495,8 @@ export class SimCluster implements FaultTarget, KvAccess {
     if (regions.length === 0) return ["PD knows no region"];
     const leaving = this.stores.find((store) => store.isLeaving);
     if (leaving !== undefined) return [`store ${this.idOf(leaving)} is not removed yet`];
+    if (this.stores.length < this.deps.options.replicas && this.deps.options.resizes)
+      return ["the cluster has not grown back yet"];
     if (this.pd.operatorCount > 0) return ["PD's operators are under way"];
     return regions.flatMap(({ meta: { id, peers } }) => {
       const voters = peers.filter(({ role }) => role === PEER_ROLE.voter).length;

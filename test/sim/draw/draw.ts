@@ -6,6 +6,7 @@ import { MIB, type Prng } from "../../../src/base/index.js";
 import type { ApiVersionName } from "../../../src/client/options.js";
 import { withFeed } from "../feed/options.js";
 import { withDisaster } from "../nemesis/disaster.js";
+import { forResizing } from "../nemesis/resize.js";
 import {
   DRAWN_FROM,
   MERGE_WEIGHT,
@@ -35,6 +36,7 @@ export interface RunKind {
   readonly gc?: boolean;
   readonly expiry?: boolean;
   readonly lose?: boolean;
+  readonly resize?: boolean;
   readonly feed?: boolean;
   readonly watch?: boolean;
   readonly "raw-watch"?: boolean;
@@ -50,6 +52,7 @@ const FLAGS = [
   "gc",
   "expiry",
   "lose",
+  "resize",
   "feed",
   "watch",
   "raw-watch",
@@ -127,6 +130,8 @@ export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
   const { expiry = false, gc = false, lose = false, txn = false } = kind;
   const hasGc = gc || expiry;
   const plain = { ...optionsOf(seed), isTxn: txn || hasGc, hasGc, hasExpiry: expiry };
+  if (kind.resize === true)
+    return drawCluster({ ...plain, resizes: true }, false, streamsOf(seed).cluster);
   if (seed < DRAWN_FROM) return lose ? withDisaster(plain) : plain;
   return drawCluster(plain, lose, streamsOf(seed).cluster);
 }
@@ -164,7 +169,11 @@ function drawCluster(
   const loses = prng.ratio(1, LOSES_EVERY) || mustLose;
   // A disaster needs stores that survive it, so none may have left before.
   const faults = { ...shaped.faults, removeStore: 0 };
-  const options = loses ? withDisaster({ ...shaped, faults, stores: plain.stores }) : shaped;
+  const options = plain.resizes
+    ? forResizing(shaped)
+    : loses
+      ? withDisaster({ ...shaped, faults, stores: plain.stores })
+      : shaped;
   const settings: Settings = {
     ...chosen,
     // At a low rate, the regions of a queue do not arrive within the time that a simulated stream has.
@@ -172,6 +181,7 @@ function drawCluster(
     "storage.api-version": mode === "V2" ? 2 : 1,
     "storage.enable-ttl": mode !== "V1",
     "raftstore.hibernate-regions": options.hibernates,
+    ...(plain.resizes && { "replication.avoid-two-voters": true }),
     "replication.max-replicas": Math.min(options.replicas, options.stores),
   };
   return {

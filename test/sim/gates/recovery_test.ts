@@ -1,9 +1,10 @@
 /**
- * The gate for unsafe recovery: seeds that lose stores for good (nemesis/disaster.ts).
+ * The gate for unsafe recovery: seeds that lose stores for good (nemesis/disaster.ts), and seeds
+ * that give them up on purpose (nemesis/resize.ts).
  *
  * @full
  * @timeout 600
- * @seconds 25
+ * @seconds 45
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -21,5 +22,11 @@ for (const [seeds, ...args] of [
 test("a store is lost that PD, put back from an older copy, does not know", async () => {
   assert.equal((await runRange(5_000_111, 5_000_112, { args: ["--lose"] })).filter(isFailure), []);
 });
+
+for (const args of [["--resize"], ["--resize", "--txn"]]) {
+  test(`npm run sim -- ${args.join(" ")}: stores leave without a replacement, and others join`, async () => {
+    assert.equal((await runRange(2000, 2003, { args })).filter(isFailure), []);
+  });
+}
 
 test.run();

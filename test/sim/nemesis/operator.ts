@@ -17,6 +17,7 @@ import type { SimCluster, SimStore } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
 import { kvOver, type PdRecords } from "../pd/data.js";
 import type { Begun } from "./faults.js";
+import { Resizer } from "./resize.js";
 
 const LOOK_US = 500_000;
 const COPY_EVERY_US = 7_000_000;
@@ -40,6 +41,9 @@ export class Operator {
   start(): void {
     this.every(COPY_EVERY_US, () => this.copies.push(this.cluster.pdData.copy()));
     this.every(LOOK_US, () => this.cluster.pd.act((parts) => this.look(parts)));
+    if (this.cluster.deps.options.resizes !== true) return;
+    const resizer = new Resizer(this.cluster);
+    this.every(LOOK_US, () => resizer.look(this.isHealed));
   }
 
   /** From here on the operator only finishes what it has begun. */
@@ -135,7 +139,10 @@ export class Operator {
       const shouldLeave = store?.isLeaving || retired.has(meta.id);
       const isOrdered = isRemoving(meta) || isRemoved(meta);
       return shouldLeave && !isOrdered
-        ? pd.removeStore(meta.id, { physicallyDestroyed: retired.has(meta.id) })
+        ? pd.removeStore(meta.id, {
+            physicallyDestroyed: retired.has(meta.id),
+            shrinks: cluster.deps.options.resizes === true,
+          })
         : undefined;
     });
     await Promise.all(orders);

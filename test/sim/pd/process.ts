@@ -30,6 +30,7 @@ export interface DrawnPdDeps {
   /** Undefined for a PD that is alone. */
   readonly etcd: SimEtcd | undefined;
   readonly callStore: (from: SimHost) => NonNullable<PdDeps["callStore"]>;
+  readonly probe: NonNullable<PdDeps["probe"]>;
   readonly timestamps: TimestampGate;
   /** Ends the run. The disks of PD do not fail, so nothing should end its process. */
   readonly fail: (error: unknown) => void;
@@ -79,7 +80,7 @@ export class DrawnPd {
     const urls = new OwnUrls(options, false);
     const deps: PdDeps = {
       openEngine: () => Promise.reject(new Error("the simulator opens PD's data")),
-      probe: () => Promise.reject(new Error("stores of the simulator do not move")),
+      probe: this.env.probe,
       callStore: this.env.callStore(host),
       sendOrder: this.env.sendOrder,
       clock: host,

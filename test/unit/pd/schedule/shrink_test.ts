@@ -86,6 +86,17 @@ test("two of three leave at once, also without enable-joint-consensus; the last 
   await cluster.restsAt("3");
 });
 
+test("the last store gets the leaders although it is drained", async () => {
+  for (const shape of ["1 2l", "1 2 3"]) {
+    const cluster = await clusterOf(shape);
+    const drain = { store_id: cluster.idOf(2) };
+    assert.is(cluster.pd.coordinator.schedulers.add("evict-leader-scheduler", drain), undefined);
+    for (const store of [1, 3].slice(0, cluster.stores.size - 1))
+      assert.is(await cluster.shrink(store), "");
+    await cluster.restsAt("2");
+  }
+});
+
 test("dropping is not paced by the limits of stores", async () => {
   const cluster = await new GrowingCluster({ seed }).found(3, 200);
   await cluster.restsAt("1 2 3");
