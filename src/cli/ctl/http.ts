@@ -16,6 +16,14 @@ class PdRefusal extends CtlError {
   }
 }
 
+/** Returns the URL of the PD that leads now. Throws CtlError. */
+export async function leaderUrl(pd: PdClient): Promise<string> {
+  const members = mustPd(await pd.getMembers());
+  const url = (members.find(({ isLeader }) => isLeader) ?? members[0])?.clientUrls[0];
+  if (url === undefined) throw new CtlError("PD reports no client URL");
+  return url;
+}
+
 /**
  * Asks the leader of PD; `path` is what follows /pd/api/v1/, or a whole path. Throws CtlError with PD's
  * message.
@@ -26,10 +34,7 @@ export async function askPd(
   path: string,
   body?: object,
 ): Promise<unknown> {
-  const members = mustPd(await pd.getMembers());
-  const leader = members.find(({ isLeader }) => isLeader) ?? members[0];
-  const url = leader?.clientUrls[0];
-  if (url === undefined) throw new CtlError("PD reports no client URL");
+  const url = await leaderUrl(pd);
   let answer: HttpAnswer;
   try {
     const { askHttp } = await import("../../tls/index.js");

@@ -1,0 +1,26 @@
+/** The PD whose page `rutile ctl page` passes on: only the leader serves it. */
+import { setMaxListeners } from "node:events";
+import { addressOf, type PdClient } from "../../pd_client/index.js";
+import { leaderUrl } from "../ctl/http.js";
+
+export interface PageSource {
+  /** host:port. */
+  readonly address: string;
+  /** Fires when another PD leads: a frozen one would hold its requests for ever. */
+  readonly deposed?: AbortSignal;
+}
+
+/** Returns a function that asks who leads now, and ends the requests to the leader before. */
+export function followLeader(pd: PdClient): () => Promise<PageSource> {
+  let known: { readonly address: string; readonly term: AbortController } | undefined;
+  return async () => {
+    const url = await leaderUrl(pd);
+    const address = addressOf(url) ?? url;
+    if (known?.address !== address) {
+      known?.term.abort();
+      known = { address, term: new AbortController() };
+      setMaxListeners(0, known.term.signal);
+    }
+    return { address, deposed: known.term.signal };
+  };
+}
