@@ -4,7 +4,8 @@ import { learnKeyNames, learnNames, storeName } from "./names.js";
 import { outageNotice, outageTitle } from "./outage.js";
 import type { Page, Query, View } from "./page.js";
 import { badge, withAddresses } from "./parts.js";
-import type { ErrorJson, KeyNames, LoadJson, OverviewJson } from "./types.js";
+import { isTroubled, toleranceBadge, toleranceNotice } from "./tolerance.js";
+import type { ErrorJson, KeyNames, LoadJson, OverviewJson, ToleranceJson } from "./types.js";
 
 /** How often the page checks what is due. */
 const TICK_MS = 250;
@@ -64,6 +65,7 @@ export class App implements Page {
   query = new URLSearchParams();
   overview: OverviewJson | undefined;
   readonly loads: LoadJson[] = [];
+  private verdict: ToleranceJson | undefined;
   private name = "";
   /** When the view wants to be loaded ahead of its interval. */
   private reloadMs = Number.POSITIVE_INFINITY;
@@ -73,6 +75,15 @@ export class App implements Page {
     task(OVERVIEW_MS, async () => {
       this.overview = await ask<OverviewJson>("overview", {}, new AbortController().signal);
       learnNames(this.overview.stores);
+    }),
+    task(OVERVIEW_MS, async () => {
+      // A failure must not leave an old "yes" standing.
+      let verdict: ToleranceJson | undefined;
+      try {
+        verdict = await ask<ToleranceJson>("tolerance", {}, new AbortController().signal);
+      } finally {
+        this.verdict = verdict;
+      }
     }),
     task(LOAD_MS, async () => {
       // A failure leaves a gap, or the last rates would stand as if they were the present ones.
@@ -113,9 +124,12 @@ export class App implements Page {
   draw(): void {
     const { title } = this.view;
     const unavailable = this.overview?.regions.unavailable;
+    const { verdict } = this;
+    const isExplained = verdict !== undefined && (isTroubled(verdict) || this.name === "overview");
     // Notices come and go inside of boxes that stay, so that the view keeps its elements.
     update(this.content, [
       h("div", {}, unavailable !== undefined && outageNotice(unavailable)),
+      h("div", {}, isExplained && toleranceNotice(verdict)),
       h("h1", {}, title),
       h("div", {}, this.problem()),
       this.view.draw(this),
@@ -123,7 +137,8 @@ export class App implements Page {
     this.view.paint?.(this.content);
     const failed = this.tasks[0]?.failure !== undefined;
     const state = this.overview === undefined ? "" : stateOf(this.overview);
-    update(this.state, [failed ? badge("bad", "PD does not answer") : state]);
+    const states = [state, verdict && toleranceBadge(verdict)];
+    update(this.state, failed ? [badge("bad", "PD does not answer")] : states);
   }
 
   private get view(): View {

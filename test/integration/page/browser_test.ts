@@ -285,6 +285,19 @@ test("a request that fails is reported, and tried again", async (context) => {
   assert.equal(others, []);
 });
 
+test("the head says whether a host may fail, and the reasons stay text", async (context) => {
+  const page = await open(context, "overview");
+  await page.locator("#state", { hasText: "Not safe against the loss of a host" }).waitFor();
+  await page.locator("#tolerance.calm code", { hasText: "--join FIRST" }).waitFor();
+  const findings = [{ kind: "down", text: "<b>h4</b> is down.", advice: "Run `<b>it</b>`." }];
+  await page.route(/api\/tolerance/, (it) => it.fulfill({ json: { may_fail: true, findings } }));
+  await open(context, "settings");
+  await page.locator("#state", { hasText: "Any one host may fail" }).waitFor();
+  await shows(page, "<b>h4</b> is down. Run <b>it</b>.");
+  assert.is(await page.locator("main b").count(), 0);
+  await page.unrouteAll();
+});
+
 test("a store that dies is shown within 5 s, while PD still says Up", async (context) => {
   const page = await open(context, "overview");
   await page.locator("#state", { hasText: "The store answers" }).waitFor();

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { NULL_LOGGER } from "../../../src/base/index.js";
 import { type PageDeps, pageListener, StoreHttp } from "../../../src/page/index.js";
 import { FlowHistory } from "../../../src/pd/core/index.js";
-import type { PdView, RegionInfo, StoreView, Verdict } from "../../../src/pd/index.js";
+import type { PdView, RegionInfo, StoreView } from "../../../src/pd/index.js";
 import { StoreSurvey } from "../../../src/pd/server/tolerance/store_survey.js";
 
 export function storeOf(id: number, statusAddress = ""): StoreView {
@@ -28,13 +28,10 @@ export function storeOf(id: number, statusAddress = ""): StoreView {
 export interface FakeView {
   readonly stores?: readonly StoreView[];
   readonly regions?: readonly RegionInfo[];
-  readonly verdict?: Verdict;
 }
 
-const YES: Verdict = { may_fail: true, findings: [], hosts: [] };
-
 /** Returns a view of the given stores and regions; every hundredth region has a replica that is down. */
-export function viewOf({ regions = [], stores = [], verdict = YES }: FakeView): PdView {
+export function viewOf({ regions = [], stores = [] }: FakeView): PdView {
   const history = new FlowHistory();
   const nowMs = Date.now();
   for (const region of regions) history.observe(region, 60, nowMs);
@@ -50,7 +47,7 @@ export function viewOf({ regions = [], stores = [], verdict = YES }: FakeView): 
     }),
     stores: () => stores,
     survey: () => survey.run(stores),
-    verdict: async () => verdict,
+    verdict: async () => ({ may_fail: true, findings: [], hosts: [] }),
     regions: () => regions,
     problemsOf: ({ meta }) => (meta.id % 100 === 0 ? ["down-peer"] : []),
     heatMap: (kind) => history.heatMap(kind, nowMs, regions),

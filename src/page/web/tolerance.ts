@@ -1,0 +1,36 @@
+/** Says whether any one host may fail now, and if not, why and what to do. */
+import { type Child, h } from "./dom.js";
+import { badge } from "./parts.js";
+import type { ToleranceJson } from "./types.js";
+
+/** Having few hosts is a choice, and no reason for alarm. */
+export function isTroubled({ findings }: ToleranceJson): boolean {
+  return findings.some(({ kind }) => kind !== "layout");
+}
+
+function titleOf({ may_fail }: ToleranceJson): string {
+  return may_fail ? "Any one host may fail" : "Not safe against the loss of a host";
+}
+
+/** Returns the few words for the head of the page. */
+export function toleranceBadge(verdict: ToleranceJson): Child {
+  const ifNot = isTroubled(verdict) ? "warn" : "plain";
+  return badge(verdict.may_fail ? "good" : ifNot, titleOf(verdict));
+}
+
+function withCommands(advice: string): Child {
+  return advice.split("`").map((part, at) => (at % 2 === 0 ? part : h("code", {}, part)));
+}
+
+export function toleranceNotice(verdict: ToleranceJson): Child {
+  if (verdict.findings.length === 0) return undefined;
+  const items = verdict.findings.map(({ advice, text }) =>
+    h("li", {}, text, " ", withCommands(advice)),
+  );
+  return h(
+    "section",
+    { id: "tolerance", class: isTroubled(verdict) ? "notice" : "notice calm" },
+    h("strong", {}, `${titleOf(verdict)}.`),
+    h("ul", {}, items),
+  );
+}
