@@ -1,4 +1,4 @@
-/** Which hosts the Regions cannot do without. One pass, which allocates nothing for a sound Region. */
+/** Which hosts the Regions cannot do without. Regions that are alike are judged once. */
 import { hasMajority, PEER_ROLE, type PeerInfo, type PeerRole } from "../../region/index.js";
 import { inJointState, isDown, isPending } from "../core/index.js";
 import { type Facts, isWell, type StoreFacts } from "./facts.js";
@@ -26,6 +26,42 @@ const PLAIN = [PEER_ROLE.voter] as const;
 
 function votes({ role }: PeerInfo, joint: PeerRole): boolean {
   return role === PEER_ROLE.voter || role === joint;
+}
+
+/** Regions that get the same judgement. */
+interface Group {
+  readonly region: RegionFacts;
+  size: number;
+}
+
+/** A tree with a level for each peer, so that finding a Region's group allocates nothing. */
+interface Branch {
+  readonly next: Map<number, Branch>;
+  group?: Group;
+}
+
+const ROLES = Object.keys(PEER_ROLE).length;
+
+/** Groups the Regions by the stores and roles of their peers, and by which of these are sound. */
+function groupsOf(regions: Facts["regions"], isSound: Counts): Group[] {
+  const root: Branch = { next: new Map() };
+  const groups: Group[] = [];
+  for (const region of regions) {
+    let branch = root;
+    for (const peer of region.meta.peers) {
+      const key = (peer.storeId * ROLES + peer.role) * 2 + (isSound(peer, region) ? 1 : 0);
+      const known = branch.next.get(key);
+      const next = known ?? { next: new Map() };
+      if (known === undefined) branch.next.set(key, next);
+      branch = next;
+    }
+    if (branch.group === undefined) {
+      branch.group = { region, size: 0 };
+      groups.push(branch.group);
+    }
+    branch.group.size++;
+  }
+  return groups;
 }
 
 export function countReplicas({ regions, stores }: Facts): ReplicaCount {
@@ -56,18 +92,18 @@ export function countReplicas({ regions, stores }: Facts): ReplicaCount {
     region.meta.peers.every(({ storeId }) => outlasts(region, counts, byId.get(storeId)?.host));
 
   const count: ReplicaCount = { needing: new Map(), atRisk: 0, lost: 0, crowded: 0, behind: 0 };
-  for (const region of regions) {
+  for (const { region, size } of groupsOf(regions, isSound)) {
     if (outlastsEach(region, isSound)) continue;
-    count.atRisk++;
+    count.atRisk += size;
     const voters = region.meta.peers.filter(({ role }) => role !== PEER_ROLE.learner);
-    if (!hasMajority(region.meta, running)) count.lost++;
+    if (!hasMajority(region.meta, running)) count.lost += size;
     else if (voters.some((peer) => sound.has(peer.storeId) && !isSound(peer, region)))
-      count.behind++;
-    if (!outlastsEach(region, isKnown)) count.crowded++;
+      count.behind += size;
+    if (!outlastsEach(region, isKnown)) count.crowded += size;
     const present = voters.filter(({ storeId }) => running.has(storeId));
     for (const host of new Set(present.map(({ storeId }) => byId.get(storeId)?.host))) {
       if (host !== undefined && !outlasts(region, isSound, host))
-        count.needing.set(host, (count.needing.get(host) ?? 0) + 1);
+        count.needing.set(host, (count.needing.get(host) ?? 0) + size);
     }
   }
   return count;

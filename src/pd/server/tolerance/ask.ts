@@ -1,4 +1,5 @@
 /** Short questions to other members over HTTP, and the hosts that they are on. */
+import { once } from "node:events";
 import { MIB } from "../../../base/index.js";
 import {
   askHttp,
@@ -8,14 +9,9 @@ import {
   socketAddress,
 } from "../../../tls/index.js";
 
-/**
- * A member that is silent for this long, twice, counts as dead. Twice, because this process may have been
- * busy itself.
- */
-const TRY_MS = 1000;
-const TRIES = 2;
-/** How long other questions may take: they run beside those tries. */
-export const QUESTION_MS = TRIES * TRY_MS;
+/** A member that is silent for this long counts as dead. */
+export const QUESTION_MS = 2000;
+const HALF_MS = 1000;
 const ANSWER_BYTES_MAX = 8 * MIB;
 const THIS_MACHINE = /^(localhost|::1?|0\.0\.0\.0)$/;
 
@@ -52,14 +48,20 @@ export async function ask(
   return { answer, certificateEndMs };
 }
 
-/** Asks for a sign of life. */
+/**
+ * Asks for a sign of life. A second try begins halfway, with a time of its own: if this process was busy
+ * itself, the first one's time has run out before its answer was read.
+ */
 export async function askTwice(
   address: string,
   path: string,
   tls: ClientTls | undefined,
 ): Promise<Heard> {
-  for (let tries = 1; ; tries++) {
-    const heard = await ask(address, path, tls, AbortSignal.timeout(TRY_MS));
-    if (heard.answer !== undefined || tries === TRIES) return heard;
-  }
+  const first = ask(address, path, tls);
+  const halfway = once(AbortSignal.timeout(HALF_MS), "abort").then(() => undefined);
+  const early = await Promise.race([first, halfway]);
+  if (early?.answer !== undefined) return early;
+  const second = ask(address, path, tls, AbortSignal.timeout(HALF_MS));
+  const heard = await first;
+  return heard.answer === undefined ? second : heard;
 }

@@ -2,7 +2,7 @@
  * Gathers the facts for the verdict whether a host may fail (`pd/tolerance`), and keeps its metrics. It
  * works only when somebody asks, and asks all members at once.
  */
-import { isLowSpace, isRemoving, STORE_DISCONNECT_MS } from "../../core/index.js";
+import { isDisconnected, isLowSpace, isRemoving } from "../../core/index.js";
 import {
   type EtcdFacts,
   FINDING_KINDS,
@@ -31,9 +31,12 @@ function withHealthOf(pds: readonly PdFacts[], etcd: EtcdFacts): EtcdFacts {
   return { ...etcd, members };
 }
 
-function obstacleOf({ health, obstacle, store }: Surveyed<StoreRecord>): string | undefined {
+function obstacleOf(
+  { health, obstacle, store }: Surveyed<StoreRecord>,
+  isUnheard: boolean,
+): string | undefined {
   if (health === "silent") return `PD gets no answer at its status address ${store.statusAddress}`;
-  return obstacle ?? (store.silenceMs > STORE_DISCONNECT_MS ? "it sends no heartbeats" : undefined);
+  return obstacle ?? (isUnheard ? "it sends no heartbeats" : undefined);
 }
 
 export class Inspector {
@@ -118,7 +121,8 @@ export class Inspector {
       host: hostOf(meta.address),
       isDown,
       isLeaving: isRemoving(meta),
-      obstacle: obstacleOf(surveyed),
+      // Not `store.silenceMs`: a new leader's includes the age of the last heartbeat that was saved.
+      obstacle: obstacleOf(surveyed, isDisconnected(info, this.deps.clock.monotonicMs())),
       disk: isDown ? undefined : (disk ?? (isLow ? "nearly full" : undefined)),
       certificateEndMs,
       leaderless,
