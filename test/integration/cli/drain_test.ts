@@ -28,7 +28,9 @@ test("a store that others need is not given free", async () => {
     const why = new RegExp(`store ${first} cannot stop yet: .*(heartbeat yet|majority|leads)`);
     assert.match(refused.error, why);
     assert.match((await ctl("undrain", second as string)).error, /scheduler not found/);
-    assert.is((await ctl("undrain", first as string)).code, 0);
+    const undrained = await ctl("undrain", first as string);
+    assert.is(undrained.code, 0);
+    assert.match(undrained.out, `store ${first} may lead again`);
     assert.match((await ctl("drain", "999")).error, /no store 999/);
   } finally {
     await cluster.stop();

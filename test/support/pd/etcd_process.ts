@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { dirname } from "node:path";
 import { createInterface } from "node:readline";
+import { freePorts } from "../free_ports.js";
 import { tmpDirInMemory } from "../tmp.js";
 import { PdTestClient } from "./embedded.js";
 
@@ -51,8 +52,28 @@ export async function spawnEtcd(
 
 /** Starts the members of one etcd. They reach each other by socket files, which need no free ports. */
 export function spawnEtcdCluster(count: number): Promise<EtcdProcess[]> {
+  return spawnMembers(
+    Array.from({ length: count }, () => "127.0.0.1"),
+    [],
+  );
+}
+
+/** As spawnEtcdCluster, with a member on each host of loopback that advertises where it listens. */
+export async function spawnEtcdOnHosts(hosts: readonly string[]): Promise<EtcdProcess[]> {
+  const ports = await freePorts(hosts.length);
+  const urls = hosts.map((host, i) => `http://${host}:${ports[i]}`);
+  return spawnMembers(
+    hosts,
+    urls.map((url) => ["--listen-client-urls", url, "--advertise-client-urls", url]),
+  );
+}
+
+function spawnMembers(
+  hosts: readonly string[],
+  flags: readonly string[][],
+): Promise<EtcdProcess[]> {
   const folder = tmpDirInMemory("etcd");
-  const urls = Array.from({ length: count }, (_, i) => `unix://127.0.0.1:${i + 1}`);
+  const urls = hosts.map((host, i) => `unix://${host}:${i + 1}`);
   const cluster = ["--initial-cluster", urls.map((url, i) => `m${i}=${url}`).join()];
   return Promise.all(
     urls.map((url, i) => {
@@ -64,7 +85,7 @@ export function spawnEtcdCluster(count: number): Promise<EtcdProcess[]> {
         "--initial-advertise-peer-urls",
         url,
       ];
-      return spawnEtcd(`${folder}/m${i}`, [...own, ...cluster]);
+      return spawnEtcd(`${folder}/m${i}`, [...own, ...cluster, ...(flags[i] ?? [])]);
     }),
   );
 }

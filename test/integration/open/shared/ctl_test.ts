@@ -16,7 +16,7 @@ import { PATIENT, rejection } from "../../../support/client/cluster.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { eventually } from "../../../support/eventually.js";
 import { SMALL } from "../../../support/open/owner.js";
-import { ANY_PORTS, Rutile } from "../../../support/process/rutile.js";
+import { ANY_PORTS, Rutile, runRutile } from "../../../support/process/rutile.js";
 import { tmpDir } from "../../../support/tmp.js";
 
 const dir = tmpDir("ctl");
@@ -88,6 +88,12 @@ test("a watch makes way for each program that comes, and misses nothing", async 
   } finally {
     await watch.kill();
   }
+});
+
+test("status answers no for a directory, with the one advice to add hosts", async () => {
+  const { code, stdout } = await runRutile(["ctl", ...FLAGS, "status"]);
+  assert.is(code, 1);
+  assert.match(stdout, /\? No\.\n- All data is on one host.*\n {2}Add two hosts.*\n\nhost /);
 });
 
 test("the page is served at the printed address alone, with a program and after it", async () => {
