@@ -1,5 +1,6 @@
 /** The configuration of the placement driver: PD's keys and defaults. */
 import { LOG_FIELDS } from "./log.js";
+import { MEMBERSHIP_FIELDS } from "./membership.js";
 import {
   addresses,
   bool,
@@ -20,7 +21,7 @@ import type { Problem } from "./toml.js";
 import type { Validated } from "./validate.js";
 
 export const PD_FIELDS = {
-  name: text("pd", "Name of this member."),
+  name: text("pd", "Name of this member. If it is not set, server.host or a join gives one."),
   "data-dir": directory("./rutile-data/pd", "Directory of PD's data."),
   "client-urls": addresses(
     ["127.0.0.1:2379"],
@@ -28,6 +29,7 @@ export const PD_FIELDS = {
     "urls",
   ),
   "advertise-client-urls": addresses([], "What clients connect to; empty = client-urls.", "urls"),
+  ...MEMBERSHIP_FIELDS,
   lease: float(
     1.5,
     1,
@@ -122,7 +124,7 @@ export const PD_FIELDS = {
   ),
   "etcd.endpoints": addresses(
     [],
-    "An etcd that holds the data of several PDs; empty = one PD with its data in data-dir.",
+    "An external etcd that holds the data of several PDs; empty = data-dir, and their own etcd once one joins.",
     "list",
   ),
   "etcd.prefix": text("/rutile", "Beginning of this cluster's keys in that etcd."),

@@ -1,5 +1,6 @@
 /** A configuration that a program gives as an object, with the keys of the file. */
 import { err, nearestName, ok, type Result } from "../base/index.js";
+import { MEMBERSHIP_FIELDS } from "./membership.js";
 import { type Loaded, loadConfig, ROLE_MEMBERS, START_FIELDS } from "./roles.js";
 import { unmetDemands } from "./unused/demands.js";
 import type { FlagValue } from "./validate.js";
@@ -21,7 +22,8 @@ export function loadProgramKeys(
   moreFlags: readonly FlagValue[] = [],
 ): Result<Loaded<"start">, string> {
   const given = Object.entries(keys);
-  const known = Object.keys(START_FIELDS);
+  // A store inside a program has no port, and so no part in a cluster.
+  const known = Object.keys(START_FIELDS).filter((key) => !(key in MEMBERSHIP_FIELDS));
   const unknown = given.filter(([key]) => !known.includes(key));
   if (unknown.length > 0) {
     const names = unknown.map(([key]) => withNearest(key, known));

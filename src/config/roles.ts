@@ -3,10 +3,11 @@
  * `start` runs both roles from one file, so it takes the keys of both.
  */
 import { dirname, join } from "node:path";
+import { SHORTHAND_FIELDS, spellOut } from "./membership.js";
 import { followMemory } from "./memory.js";
 import { checkPd, PD_FIELDS } from "./pd.js";
 import { followDefaults } from "./raftstore.js";
-import { type Values, withoutScheme } from "./schema.js";
+import { type Fields, type Values, withoutScheme } from "./schema.js";
 import { checkTikv, TIKV_FIELDS, type TikvConfig } from "./tikv.js";
 import { checkTls, URL_KEYS } from "./tls.js";
 import { type Problem, readTomlFile, type TomlDocument } from "./toml.js";
@@ -72,7 +73,13 @@ export function loadConfig<R extends Role>(
   }
   const fields: FieldsOf[R] = ROLE_FIELDS[role];
   const environment = readVariables(fields, variables);
-  const flags = [...withImpliedTtl(environment.values), ...withImpliedTtl(flagValues)];
+  const flags = [
+    ...(document === undefined ? [] : shorthandsOf(document, fields)),
+    ...[environment.values, flagValues].flatMap((values) => [
+      ...spellOut(values, fields),
+      ...withImpliedTtl(values),
+    ]),
+  ];
   const sources = document === undefined ? { flags } : { document, flags };
   const checked = validate(fields, sources, Object.keys(START_FIELDS));
   const problems = [...checked.problems, ...relationsOf(role, checked)];
@@ -83,6 +90,16 @@ export function loadConfig<R extends Role>(
   const unused = [...checked.unused, ...demandingVariables(fields, variables)];
   const unmet = unmetDemands(unused, ROLE_MEMBERS[role], values);
   return { ok: true, config: { values, given, warnings, unmet } };
+}
+
+/** Returns what the shorthands of a file stand for, but for the keys that the file itself changes. */
+function shorthandsOf(document: TomlDocument, fields: Fields): FlagValue[] {
+  const { values, where } = validate(fields, { document });
+  const keys = Object.keys(SHORTHAND_FIELDS);
+  const given = keys.map((key) => ({ flag: where(key), key, value: values[key] as string }));
+  // A file that was printed with the defaults has all keys.
+  const isDefault = (key: string): boolean => `${values[key]}` === `${fields[key]?.defaultValue}`;
+  return spellOut(given, fields).filter(({ key }) => isDefault(key));
 }
 
 /**

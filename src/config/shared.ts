@@ -1,5 +1,6 @@
 /** Keys that PD and a store have in common, besides those of the log. */
 import { accessRules } from "./access.js";
+import { SHORTHAND_FIELDS } from "./membership.js";
 import { bool, filePath, oneOf, texts } from "./schema.js";
 
 /** "auto" chooses at start. */
@@ -10,6 +11,7 @@ export const CA_DOC =
   "Certificates of the authorities (PEM) that sign those of clients and other members.";
 
 export const SHARED_FIELDS = {
+  ...SHORTHAND_FIELDS,
   "engine.binding": oneOf(
     ENGINE_BINDINGS,
     "auto",

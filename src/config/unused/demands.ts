@@ -25,25 +25,20 @@ export interface UnmetDemand extends Problem {
 interface OwnWays {
   readonly [key: string]: unknown;
   readonly "etcd.endpoints"?: readonly string[];
+  readonly join?: readonly string[];
   readonly "security.cacert-path"?: string;
 }
 
 interface Lack extends Omit<UnmetDemand, "where"> {
   /** For each key, whether a value asks for what is lacking. It gets the value as `plainText`. */
   readonly keys: Readonly<Record<string, (value: string) => boolean>>;
-  readonly isMetBy?: "etcd.endpoints" | "security.cacert-path";
+  readonly isMetBy?: readonly ("etcd.endpoints" | "join" | "security.cacert-path")[];
 }
 
 const isSet = (value: string): boolean => value !== "";
 const isNot = (usual: string) => (value: string) => isSet(value) && value !== usual;
 /** Older files give RocksDB's number of the mode. */
 const isAbsolute = (mode: string): boolean => mode === "1" || mode.startsWith("absolute");
-
-/** A member with several URLs is listed once for each. */
-function namesSeveral(members: string): boolean {
-  const names = members.split(",").map((member) => member.replace(/=.*/, "").trim());
-  return new Set(names.filter(isSet)).size > 1;
-}
 
 const LACKS: readonly Lack[] = [
   {
@@ -70,7 +65,7 @@ const LACKS: readonly Lack[] = [
     keys: { "security.ca-path": isSet },
     members: ["pd"],
     isAboutFiles: false,
-    isMetBy: "security.cacert-path",
+    isMetBy: ["security.cacert-path"],
     text: "that is a store's key, and PD lets in clients without a certificate; set security.cacert-path",
   },
   {
@@ -117,21 +112,11 @@ const LACKS: readonly Lack[] = [
       "remove the key, and run rutile ctl config set replication.strictly-match-label=true",
   },
   {
-    keys: { join: isSet, "initial-cluster": namesSeveral, "initial-cluster-state": isNot("new") },
+    keys: { "initial-cluster-state": isNot("new") },
     members: ["pd"],
     isAboutFiles: false,
-    isMetBy: "etcd.endpoints",
-    text:
-      "this PD joins no other, and has a cluster of its own; " +
-      "give all PDs the same --etcd-endpoints instead",
-  },
-  {
-    keys: { "force-new-cluster": isNot("false") },
-    members: ["pd"],
-    isAboutFiles: false,
-    text:
-      "Rutile's PD has no etcd inside whose members it could drop; " +
-      "remove the key, and rebuild a lost PD with rutile ctl pd recover",
+    isMetBy: ["etcd.endpoints", "join"],
+    text: "a PD that was added by hand would found a cluster of its own; start it with --join instead",
   },
 ];
 
@@ -151,7 +136,7 @@ export function unmetDemands(
 ): UnmetDemand[] {
   const given = new Map(unused.map((entry) => [entry.key, entry]));
   return LACKS.flatMap(({ isMetBy, keys, ...lack }) => {
-    const isMet = isMetBy !== undefined && (values[isMetBy]?.length ?? 0) > 0;
+    const isMet = isMetBy?.some((key) => (values[key]?.length ?? 0) > 0) === true;
     if (isMet || !lack.members.some((member) => members.includes(member))) return [];
     return Object.entries(keys).flatMap(([key, asks]) => {
       const entry = given.get(key);

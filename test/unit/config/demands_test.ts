@@ -33,10 +33,7 @@ const ROWS = [
   ["raftdb.create-if-missing", "false", "true", STORE],
   ["replication-mode.replication-mode", '"dr-auto-sync"', '"majority"', PD],
   ["replication.strictly-match-label", "true", "false", PD],
-  ["join", '"http://a:1"', '""', PD],
-  ["initial-cluster", '"a=http://a:1,b=http://b:1"', '"a=http://a:1,a=http://a:2"', PD],
   ["initial-cluster-state", '"existing"', '"new"', PD],
-  ["force-new-cluster", "true", "false", PD],
 ] as const;
 
 /** Returns where the unmet demands were made. */
@@ -65,7 +62,8 @@ test("each key, from a file and from a variable, which wins", () => {
 });
 
 test("Rutile's own keys meet some demands", () => {
-  assert.is(unmet("pd", 'join = "http://a:1"\netcd.endpoints = ["e:1"]'), "");
+  for (const way of ['join = "http://a:1"', 'etcd.endpoints = ["e:1"]'])
+    assert.is(unmet("pd", `initial-cluster-state = "existing"\n${way}`), "", way);
   const tls = '[security]\nca-path = "a"\ncert-path = "c"\nkey-path = "k"\n';
   assert.equal([unmet("pd", tls), unmet("start", tls)], [`${file}:2`, ""]);
   assert.is(unmet("pd", `${tls}cacert-path = "a"`), "");
