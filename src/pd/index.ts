@@ -1,10 +1,15 @@
 export { FLOW_KINDS, type FlowKind, type HeatMap, type RegionInfo } from "./core/index.js";
 export type { ScheduleConfig } from "./schedule/index.js";
-export type { Pd, PdDeps } from "./server/deps.js";
+export { advertisedAddressOf, type HostHooks, type Pd, type PdDeps } from "./server/deps.js";
+export { writeClusterNote } from "./server/election/cluster_note.js";
+export { isElectionKey } from "./server/election/election_state.js";
 export type { EtcdOptions } from "./server/election/etcd_link.js";
 export { moveToEtcd } from "./server/election/move.js";
-export { startElectedPd } from "./server/election/start.js";
+export { type StandbyPd, startStandbyPd } from "./server/election/standby.js";
+export { type ElectedPd, startElectedPd } from "./server/election/start.js";
+export { boltEntries } from "./server/etcd/bolt_file.js";
 export type { PdGc } from "./server/gc_control.js";
+export { statusError } from "./server/grpc/header.js";
 export { onlyStoreAt } from "./server/grpc/only_store.js";
 export type { StoreProbe } from "./server/grpc/store_probe.js";
 export { type Json, jsonText } from "./server/http/json.js";

@@ -6,13 +6,22 @@ import type { Clock, Logger, MetricsRegistry } from "../../base/index.js";
 import type { LogLevel } from "../../config/index.js";
 import type { Engine, EngineOptions } from "../../engine/index.js";
 import type { ServerTls } from "../../net/index.js";
+import { addressOf } from "../../pd_client/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import type { OrderSink } from "../schedule/index.js";
 import type { EtcdFacts } from "../tolerance/index.js";
 import type { PdGc } from "./gc_control.js";
 import type { callStore } from "./grpc/store_call.js";
 import type { StoreProbe } from "./grpc/store_probe.js";
+import type { Handlers } from "./grpc/unary.js";
 import type { PdView } from "./view.js";
+
+/** What PD's port does for a process that can be one of several hosts. */
+export interface HostHooks {
+  readonly handlers: Handlers<"rutilepb.Hosts">;
+  /** Takes the vote from the PD of this name. Returns why it cannot. */
+  removeMember(name: string): Promise<string | undefined>;
+}
 
 export interface PdDeps {
   /** engine/index.ts openEngine; tests bring their own. */
@@ -35,6 +44,7 @@ export interface PdDeps {
   readonly diagnostics?: UntypedServiceImplementation;
   /** Asks the etcd that holds the data how it is. `startElectedPd` provides it. */
   readonly etcdFacts?: () => Promise<EtcdFacts>;
+  readonly hosts?: HostHooks;
   /** Called once, with the error of a failed write: PD must stop. */
   readonly onFatal: (error: Error) => void;
   /** Returns 32 random bits, for the id of a new cluster and for the seed of scheduling. */
@@ -65,4 +75,9 @@ export interface Pd {
   readonly gc: PdGc;
   /** Finishes running calls for at most `limits.shutdownGraceMs`, then closes the data. */
   stop(): Promise<void>;
+}
+
+/** Returns the host:port that a PD tells its clients. */
+export function advertisedAddressOf({ address, clientUrls }: Pd): string {
+  return addressOf(clientUrls[0] ?? "") ?? address;
 }

@@ -16,7 +16,9 @@ import {
 } from "../../net/index.js";
 import { type ServiceName, serviceDefinition } from "../../pb/index.js";
 import type { PdDeps } from "./deps.js";
+import { unaryService } from "./grpc/unary.js";
 import { withLogLevel } from "./http/log_level.js";
+import { pdMetrics } from "./metrics.js";
 import { EndlessStreams } from "./open_calls.js";
 import type { PdLimits, PdOptions } from "./options.js";
 
@@ -36,7 +38,7 @@ export async function openClientPort(
   options: Pick<PdOptions, "advertiseClientUrls" | "allowedHosts" | "host" | "port">,
   limits: PdLimits,
   services: ClientPortServices,
-  deps: FrontDeps & Pick<PdDeps, "access" | "diagnostics" | "setLogLevel">,
+  deps: FrontDeps & Pick<PdDeps, "access" | "diagnostics" | "hosts" | "setLogLevel">,
 ): Promise<ClientPort> {
   const { access } = deps;
   const { advertiseClientUrls, allowedHosts = [], host, port } = options;
@@ -56,7 +58,12 @@ export async function openClientPort(
   for (const [name, implementation] of services.grpc) {
     server.addService(serviceDefinition(name), implementation);
   }
-  // These two concern the process, so every member serves them itself, whoever leads.
+  // These concern the process, so every member serves them itself, whoever leads.
+  if (deps.hosts !== undefined) {
+    const unaryDeps = { ...deps, metrics: pdMetrics(deps.metrics) };
+    const hosts = unaryService("rutilepb.Hosts", deps.hosts.handlers, unaryDeps);
+    server.addService(serviceDefinition("rutilepb.Hosts"), hosts);
+  }
   if (deps.diagnostics !== undefined)
     server.addService(serviceDefinition("diagnosticspb.Diagnostics"), deps.diagnostics);
   const listener = withLogLevel(deps, services.http);

@@ -21,8 +21,8 @@ export interface Membership {
   isHealthy(member: Member): Promise<boolean>;
   /** Lets another member lead. */
   resign(next: string): Promise<void>;
-  /** Forgets another member. */
-  remove(name: string): Promise<void>;
+  /** Forgets another member. Returns why it cannot. */
+  remove(name: string): Promise<string | undefined>;
 }
 
 /** Where this PD is reached. */
@@ -84,7 +84,7 @@ export function soleMember(
     clientUrls: urls.clients,
     peerUrls: peers.length > 0 ? peers : urls.clients,
   });
-  const noOther = (): Promise<void> => Promise.reject(new Error("there is no other member"));
+  const noOther = (): Promise<never> => Promise.reject(new Error("there is no other member"));
   return {
     clusterId,
     urls,

@@ -112,7 +112,13 @@ export class Candidate implements Membership, MemberCondition {
     await this.leadership?.lease.leave(next);
   }
 
-  remove(name: string): Promise<void> {
+  async remove(name: string): Promise<string | undefined> {
+    const refusal = await this.deps.hosts?.removeMember(name);
+    if (refusal === undefined) await this.forget(name);
+    return refusal;
+  }
+
+  forget(name: string): Promise<void> {
     return this.election.set(name, undefined);
   }
 

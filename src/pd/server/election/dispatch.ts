@@ -8,10 +8,10 @@ import { methodsOf, type ServiceName } from "../../../pb/index.js";
 import type { PdDeps } from "../deps.js";
 import type { ClientPortServices } from "../front.js";
 import type { PdHealth } from "../grpc/health.js";
-import { discoveryHandlers } from "../grpc/service.js";
+import { type Discovery, discoveryHandlers } from "../grpc/service.js";
 import { unaryService } from "../grpc/unary.js";
 import { sendJson, sendMetrics } from "../http/api.js";
-import { withProbes } from "../http/probes.js";
+import { type MemberCondition, withProbes } from "../http/probes.js";
 import { pdMetrics } from "../metrics.js";
 import { listedCall } from "../open_calls.js";
 import type { Candidate } from "./candidate.js";
@@ -38,16 +38,25 @@ const PASSED_ON: readonly ServiceName[] = [
 /** Clients match the text. */
 const NOT_LEADER = { code: status.UNAVAILABLE, details: "not leader" };
 
+/** What a member must know to answer, refuse or pass on. */
+export type Dispatcher = Discovery &
+  MemberCondition &
+  Pick<Candidate, "forwarder" | "leadership" | "term">;
+
 type Handle = (call: AnyCall, reply: Reply) => void;
 
 /**
  * Lets an answer leave only under the lease, checked after the answer was made: so no timestamp follows
  * one of the next leader. Calls end with the leadership in which they began.
  */
-function leaseGuard(candidate: Candidate): ServerInterceptor {
+function leaseGuard(candidate: Dispatcher): ServerInterceptor {
   return ({ path }, call) => {
     const { leadership } = candidate;
-    if (/^\/(grpc\.health|diagnosticspb)\.|\/(GetMembers|GetClusterInfo)$/.test(path))
+    if (
+      /^\/(grpc\.health\.|diagnosticspb\.|rutilepb\.Hosts\/)|\/(GetMembers|GetClusterInfo)$/.test(
+        path,
+      )
+    )
       return call as never;
     const end = (): void => call.sendStatus(NOT_LEADER);
     const guarded = listedCall(call, leadership?.calls, end);
@@ -60,14 +69,14 @@ function leaseGuard(candidate: Candidate): ServerInterceptor {
 }
 
 /** Lets the leader take calls over. On a follower they reach `dispatched`. */
-function ofLeader(candidate: Candidate): ServerInterceptor {
+function ofLeader(candidate: Dispatcher): ServerInterceptor {
   return (method, call) => {
     const interceptors = candidate.term?.interceptors ?? [];
     return interceptors.reduce((inner, intercept) => intercept(method, inner), call) as never;
   };
 }
 
-function dispatched(service: ServiceName, candidate: Candidate): UntypedServiceImplementation {
+function dispatched(service: ServiceName, candidate: Dispatcher): UntypedServiceImplementation {
   const methods = Object.entries(methodsOf(service)).map(([name, method]): [string, Handle] => [
     name,
     (call, reply) => {
@@ -86,7 +95,7 @@ function dispatched(service: ServiceName, candidate: Candidate): UntypedServiceI
   return Object.fromEntries(methods);
 }
 
-function httpListener(candidate: Candidate, { metricsText }: PdDeps): RequestListener {
+function httpListener(candidate: Dispatcher, { metricsText }: PdDeps): RequestListener {
   return (request, response) => {
     const { term } = candidate;
     const [path] = (request.url ?? "").split("?", 1);
@@ -99,7 +108,7 @@ function httpListener(candidate: Candidate, { metricsText }: PdDeps): RequestLis
 }
 
 export function electedServices(
-  candidate: Candidate,
+  candidate: Dispatcher,
   health: PdHealth,
   deps: PdDeps,
 ): ClientPortServices {

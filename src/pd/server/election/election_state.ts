@@ -16,6 +16,11 @@ const GRACE_MS = 200;
 /** A shorter silence of the holder may be a pause or a slow link. */
 const LATE_MIN_MS = 1500;
 
+/** Returns whether a path says who runs or leads, which is worthless in another etcd. */
+export function isElectionKey(path: string): boolean {
+  return path === LEASE_PATH || path.startsWith(`${MEMBER_FOLDER}/`);
+}
+
 /** Returns how long after `before` its holder has sent `after` at most, on any PD's clock. */
 function sentApartMs(before: LeaseRecord | undefined, after: LeaseRecord | undefined): number {
   const isRenewal = before?.state === "held" && after?.state === "held" && before.id === after.id;

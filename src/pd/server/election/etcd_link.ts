@@ -31,8 +31,9 @@ export interface EtcdOptions {
 }
 
 /** PERSISTED, in a directory whose data has moved: names an etcd and a cluster's keys in it. */
-export function placeOf({ endpoints, prefix }: EtcdOptions): string {
-  return `${endpoints.join(",")}${prefix}`;
+export function placeOf({ endpoints, isOwn, prefix }: EtcdOptions): string {
+  // An own member has another port at each start.
+  return `${isOwn === true ? "this host" : endpoints.join(",")}${prefix}`;
 }
 
 export const MAKE_ROOM =

@@ -10,6 +10,16 @@ import { Candidate } from "./candidate.js";
 import { electedServices } from "./dispatch.js";
 import { EtcdHealth } from "./etcd_health.js";
 import { EtcdLink, type EtcdOptions } from "./etcd_link.js";
+import { addressOfMember } from "./forward.js";
+
+export interface ElectedPd extends Pd {
+  leads(): boolean;
+  leaderAddress(): string | undefined;
+  memberNames(): string[];
+  resign(successor: string): Promise<void>;
+  /** Takes a PD off the list of members. */
+  forget(name: string): Promise<void>;
+}
 
 /** To its GC leader, a follower looks like a cluster whose GC somebody else leads. */
 function leadersGc(candidate: Candidate): PdGc {
@@ -40,7 +50,7 @@ export async function startElectedPd(
   etcd: EtcdOptions,
   deps: PdDeps,
   signal: AbortSignal,
-): Promise<Pd> {
+): Promise<ElectedPd> {
   const link = new EtcdLink(etcd);
   const urls = new OwnUrls(options, deps.tls !== undefined);
   const watch = new EtcdHealth(link, deps);
@@ -71,5 +81,15 @@ export async function startElectedPd(
   const { address, clients: clientUrls } = urls;
   const { clusterId } = candidate;
   deps.logger.info("pd serves", { address, cluster_id: clusterId });
-  return { address, clientUrls, clusterId, engine: "etcd", gc: leadersGc(candidate), stop };
+  return {
+    ...{ address, clientUrls, clusterId, engine: "etcd", gc: leadersGc(candidate), stop },
+    leads: () => candidate.term !== undefined,
+    leaderAddress: () => {
+      const leader = candidate.leader();
+      return leader && addressOfMember(leader);
+    },
+    memberNames: () => candidate.all().map(({ name }) => name),
+    resign: (successor) => candidate.resign(successor),
+    forget: (name) => candidate.forget(name),
+  };
 }

@@ -1,9 +1,9 @@
 /**
- * Writes a bbolt database, the file in which etcd keeps its data: buckets of entries in key order, each
- * a tree of pages. PURE.
+ * Writes and reads a bbolt database, the file in which etcd keeps its data: buckets of entries in key
+ * order, each a tree of pages. PURE.
  * Source: etcd-io/bbolt page.go, bucket.go, db.go.
  */
-import { concatBytes, EMPTY_BYTES, utf8 } from "../../../base/index.js";
+import { concatBytes, EMPTY_BYTES, utf8, utf8Decode } from "../../../base/index.js";
 
 export interface BoltEntry {
   readonly key: Uint8Array;
@@ -30,6 +30,10 @@ const IS_BUCKET = 1;
 const MAGIC = 0xed0cdaed;
 const VERSION = 2;
 const META_BYTES = 64;
+/** The page of its root and a sequence. A small bucket has page 0, and its only page follows. */
+const BUCKET_BYTES = 16;
+/** Deeper trees do not fit on a disk, so the pages must form a circle. */
+const DEPTH_MAX = 64;
 /** Two pages of META, which alternate; the one with the newer transaction counts. */
 const META_PAGES = 2;
 const FREELIST_PAGE = META_PAGES;
@@ -120,7 +124,7 @@ function pageOf(id: number, kind: number, elements: readonly Element[]): Buffer 
 
 /** A bucket as an entry of the root: its root page, and a sequence that etcd does not use. */
 function bucketOf(root: number): Buffer {
-  const bucket = Buffer.alloc(16);
+  const bucket = Buffer.alloc(BUCKET_BYTES);
   bucket.writeBigUInt64LE(BigInt(root), 0);
   return bucket;
 }
@@ -137,6 +141,40 @@ function metaPage(id: number, root: number, pageCount: number): Buffer {
   meta.writeBigUInt64LE(BigInt(id), 48);
   meta.writeBigUInt64LE(fnv1a(meta.subarray(0, 56)), 56);
   return page;
+}
+
+/** Returns the entries of a bucket in key order; they are views of `file`. Throws if it is damaged. */
+export function boltEntries(file: Buffer, name: string): BoltEntry[] {
+  // The file has the page size of the machine that wrote it.
+  const pageBytes = file.readUInt32LE(HEADER_BYTES + 8);
+  const entriesIn = (page: Buffer, depth: number): BoltEntry[] => {
+    const kind = page.readUInt16LE(8);
+    if (depth > DEPTH_MAX || (kind !== BRANCH && kind !== LEAF))
+      throw new Error("a page is damaged");
+    return Array.from({ length: page.readUInt16LE(10) }, (_, index) => {
+      const element = page.subarray(HEADER_BYTES + index * ELEMENT_BYTES);
+      if (kind === BRANCH) return entriesIn(pageAt(element.readBigUInt64LE(8)), depth + 1);
+      const start = element.readUInt32LE(4);
+      const middle = start + element.readUInt32LE(8);
+      const end = middle + element.readUInt32LE(12);
+      if (end > element.length) throw new Error("the file is cut off");
+      return [{ key: element.subarray(start, middle), value: element.subarray(middle, end) }];
+    }).flat();
+  };
+  const pageAt = (id: bigint): Buffer => file.subarray(Number(id) * pageBytes);
+  const entriesOf = (bucket: Buffer): BoltEntry[] => {
+    const root = bucket.readBigUInt64LE(0);
+    return entriesIn(root === 0n ? bucket.subarray(BUCKET_BYTES) : pageAt(root), 0);
+  };
+  const [meta] = [pageAt(0n), pageAt(1n)]
+    .map((page) => page.subarray(HEADER_BYTES, HEADER_BYTES + META_BYTES))
+    .filter(
+      (it) => it.length === META_BYTES && it.readBigUInt64LE(56) === fnv1a(it.subarray(0, 56)),
+    )
+    .sort((a, b) => Number(b.readBigUInt64LE(48) - a.readBigUInt64LE(48)));
+  if (meta === undefined) throw new Error("it is no database of etcd");
+  const bucket = entriesOf(meta.subarray(16)).find(({ key }) => utf8Decode(key) === name);
+  return bucket === undefined ? [] : entriesOf(Buffer.from(bucket.value));
 }
 
 /** The 64-bit FNV-1a hash. */

@@ -77,8 +77,10 @@ export function pdHandlers(deps: PdServiceDeps): Handlers<"pdpb.PD"> {
   };
 }
 
+export type Discovery = Pick<Membership, "all" | "clusterId" | "leader" | "obstacle">;
+
 /** Returns the methods by which clients find the leader; every member answers them. */
-export function discoveryHandlers(membership: Membership): Handlers<"pdpb.PD"> {
+export function discoveryHandlers(membership: Discovery): Handlers<"pdpb.PD"> {
   const header = (): pdpb.IResponseHeader => {
     if (membership.clusterId === 0n) throw statusError(status.UNAVAILABLE, "server not started");
     return okHeader(membership.clusterId);

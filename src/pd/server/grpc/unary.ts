@@ -3,13 +3,16 @@
  * or throws a ServiceError, or MalformedWire for a message that makes no sense; anything else that
  * it throws is logged and answered with INTERNAL.
  */
+import type { TLSSocket } from "node:tls";
 import {
   type handleUnaryCall,
+  type ServerUnaryCall,
   type ServiceError,
   status,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { type Clock, errorMessage, type Logger } from "../../../base/index.js";
+import { peerName, sessionOf } from "../../../net/index.js";
 import {
   MalformedWire,
   type MethodInfo,
@@ -20,10 +23,10 @@ import {
 import type { PdMetrics } from "../metrics.js";
 import { statusError } from "./header.js";
 
-/** The function behind one unary method. */
+/** The function behind one unary method. `callerName` gives the common name of the client's certificate. */
 export type Handler<S extends ServiceName, M extends MethodName<S>> =
   MethodOf<S, M> extends MethodInfo<infer _ReqIn, infer Req, infer ResIn, infer _Res>
-    ? (request: Req) => ResIn | Promise<ResIn>
+    ? (request: Req, callerName?: () => string | undefined) => ResIn | Promise<ResIn>
     : never;
 
 /** The functions of a service; methods left out answer UNIMPLEMENTED. */
@@ -61,7 +64,12 @@ export function unaryService<S extends ServiceName>(
   return implementation;
 }
 
-type AnyHandler = (request: unknown) => unknown;
+type AnyHandler = (request: unknown, callerName: () => string | undefined) => unknown;
+
+function callerNameOf(call: ServerUnaryCall<unknown, unknown>): string | undefined {
+  const socket = sessionOf(call)?.socket;
+  return socket === undefined ? undefined : peerName(socket as TLSSocket);
+}
 
 function unary(
   service: string,
@@ -84,7 +92,7 @@ function unary(
       reply(answer);
     };
     // An async function, so that a synchronous throw of the handler becomes a rejection too.
-    const run = async (): Promise<unknown> => handler(call.request);
+    const run = async (): Promise<unknown> => handler(call.request, () => callerNameOf(call));
     run().then((response) => {
       done(status.OK);
       reply(null, response);

@@ -29,7 +29,8 @@ async function handOver(
 
 async function remove(membership: Membership, member: Member): Promise<Answer> {
   if (await membership.isHealthy(member)) return fail(400, `pd ${member.name} runs: stop it first`);
-  await membership.remove(member.name);
+  const refusal = await membership.remove(member.name);
+  if (refusal !== undefined) return fail(400, `pd ${member.name} stays: ${refusal}`);
   return ok(`removed, pd: ${member.name}`);
 }
 
