@@ -130,6 +130,27 @@ export const ERROR_CODES = {
     cause: "A process that this one started ended before it served requests.",
     remedy: "Read its last line, which the message ends with, and the lines above.",
   },
+  "RUTILE:Host:EtcdProgram": {
+    cause: "A host that joins or is joined has no program etcd of version 3.4 or newer.",
+    remedy: "Install etcd, or name the program in etcd.program.",
+  },
+  "RUTILE:Host:Join": {
+    cause: "This host and the cluster that it joins do not fit together.",
+    remedy: "Do what the message says, and run the same command again.",
+  },
+  "RUTILE:Host:File": {
+    cause: "The file HOST in PD's directory is damaged, or is of a newer version.",
+    remedy:
+      "Start the version that wrote it, or run `rutile ctl host remove` and join with an empty directory.",
+  },
+  "RUTILE:Host:Removed": {
+    cause: "This host was removed from its cluster, or was given up as lost.",
+    remedy: "Join with an empty --data-dir.",
+  },
+  "RUTILE:Host:Recover": {
+    cause: "This host has no usable copy of PD's data.",
+    remedy: "Recover on another host, or rebuild PD from the stores with `rutile ctl pd recover`.",
+  },
   "RUTILE:Pd:Etcd": {
     cause: "The etcd that holds PD's data does not answer, or refuses.",
     remedy: "Check --etcd-endpoints, the certificates, and `etcdctl endpoint health`.",

@@ -56,6 +56,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
     /^src\/(net|timers)\//,
     ["integration/server/guard/", "integration/client/slow_link", "integration/client/stall"],
   ],
+  [/^src\/(membership|cli\/host)\//, ["integration/hosts/", "integration/procedures/hosts"]],
   [/^src\/page\//, ["integration/page/", "interop/tidb/page"]],
   [
     /^src\/pd\//,

@@ -14,6 +14,7 @@ const PURE = [
   "src/raw/",
   "src/cdc/",
   "src/client/watch/timeline.ts",
+  "src/membership/rules/",
   "src/pd/core/",
   "src/pd/schedule/",
   "src/pd/tso/",

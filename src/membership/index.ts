@@ -1,0 +1,3 @@
+export { HostAgent } from "./agent.js";
+export type { Front, HostSettings, PdFronts } from "./ports.js";
+export { hostHooks } from "./service.js";

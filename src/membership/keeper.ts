@@ -1,0 +1,244 @@
+/** The leading PD's part: it keeps the roster in etcd, admits hosts, and changes etcd's members. */
+import { type Clock, errorMessage, type Logger } from "../base/index.js";
+import { rutilepb } from "../pb/index.js";
+import { advertisedAddressOf, type ElectedPd } from "../pd/index.js";
+import { askHttp, type ClientTls } from "../tls/index.js";
+import type { EtcdApi, Versioned } from "./etcd/api.js";
+import { OWN_PREFIX } from "./etcd/member.js";
+import { admit, type Obstacle } from "./rules/admission.js";
+import {
+  type HostReport,
+  peerUrlOf,
+  present,
+  type Roster,
+  type Seat,
+  withHost,
+  withState,
+} from "./rules/roster.js";
+import {
+  type EtcdMember,
+  nextStep,
+  type Presence,
+  type Seating,
+  type SeatStep,
+  seated,
+  seatOf,
+  whyNotRemovable,
+} from "./rules/seats.js";
+import { Turns } from "./turns.js";
+import { rosterFromPb, rosterToPb } from "./wire.js";
+
+/** PERSISTED: a rutilepb.Roster. */
+export const ROSTER_KEY = `${OWN_PREFIX}/hosts`;
+/** Hosts report once a second. A new leader changes nothing until all have had this long. */
+export const SILENT_MS = 3000;
+/** etcd refuses many steps for a few seconds. A step that fails for longer is worth a warning. */
+const STUCK_MS = 30_000;
+const CONFIG_TIMEOUT_MS = 3000;
+
+/** The leader's answer to a host. */
+export type Admission =
+  | { readonly isAdmitted: true; readonly seat: Seat | undefined }
+  | { readonly isAdmitted: false; readonly obstacle?: Obstacle | undefined };
+
+export interface KeeperDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly tls: ClientTls | undefined;
+}
+
+interface Heard {
+  readonly report: HostReport;
+  readonly heardMs: number;
+  readonly memberSinceMs: number;
+}
+
+/** It lives for one term. Its methods reject with RUTILE:Pd:Etcd. */
+export class RosterKeeper {
+  private stored: Versioned | undefined;
+  private members: readonly EtcdMember[] = [];
+  private readonly heard = new Map<string, Heard>();
+  private readonly turns = new Turns();
+  private readonly startMs: number;
+  private failingSinceMs: number | undefined;
+
+  /** `kept` is the roster for an etcd that has none yet. */
+  private constructor(
+    private kept: Roster,
+    private readonly ownId: string,
+    readonly pd: ElectedPd,
+    private readonly api: EtcdApi,
+    private readonly deps: KeeperDeps,
+  ) {
+    this.startMs = deps.clock.monotonicMs();
+  }
+
+  static async open(
+    own: HostReport,
+    pd: ElectedPd,
+    api: EtcdApi,
+    deps: KeeperDeps,
+  ): Promise<RosterKeeper> {
+    const first = { clusterId: `${pd.clusterId}`, epoch: own.roster.epoch, hosts: [] };
+    const keeper = new RosterKeeper(first, own.host.id, pd, api, deps);
+    await keeper.read();
+    return keeper;
+  }
+
+  /** With the seats of today. */
+  get roster(): Roster {
+    return seated(this.seating());
+  }
+
+  get hasHeardAll(): boolean {
+    const { heard } = this.seating();
+    const hasWaited = this.deps.clock.monotonicMs() - this.startMs >= SILENT_MS;
+    return hasWaited || present(this.roster).every(({ id }) => heard.has(id));
+  }
+
+  silentAddresses(): string[] {
+    const { heard } = this.seating();
+    return present(this.kept).flatMap(({ address, id }) => (heard.has(id) ? [] : [address]));
+  }
+
+  async admit(report: HostReport): Promise<Admission> {
+    const { host } = report;
+    const asked = admit(this.kept, host);
+    if (!asked.ok) return { isAdmitted: false, obstacle: asked.error };
+    // Most reports change nothing, and need not wait for a step that is under way.
+    if (JSON.stringify(asked.value) !== JSON.stringify(this.kept)) {
+      const obstacle = await this.turns.take(() => this.enter(report));
+      if (obstacle !== undefined) return { isAdmitted: false, obstacle };
+    }
+    const heardMs = this.deps.clock.monotonicMs();
+    const before = this.heard.get(host.id);
+    const isSame = before?.report.host.memberId === host.memberId && this.isFresh(before);
+    this.heard.set(host.id, {
+      report,
+      heardMs,
+      memberSinceMs: isSame ? before.memberSinceMs : heardMs,
+    });
+    return { isAdmitted: true, seat: seatOf(host, this.seating()) };
+  }
+
+  /** Lets hosts leave. Returns why they cannot, and then changes nothing. */
+  remove(ids: readonly string[], isCheck: boolean): Promise<string | undefined> {
+    return this.turns.take(async () => {
+      const named = present(this.roster).filter(({ id }) => ids.includes(id));
+      const refusal = named.length === 0 ? undefined : whyNotRemovable(ids, this.seating());
+      if (refusal !== undefined || isCheck) return refusal;
+      await this.write(withState(named.reduce(withHost, this.kept), ids, "leaving"));
+      return undefined;
+    });
+  }
+
+  /** Makes all steps that can be made. */
+  round(): Promise<void> {
+    return this.turns.take(async () => {
+      await this.read();
+      if (!this.hasHeardAll) return;
+      for (
+        let step = nextStep(this.seating());
+        step && this.pd.leads();
+        step = nextStep(this.seating())
+      ) {
+        if (!(await this.attempt(step))) break;
+        await this.read();
+      }
+      const voters = present(this.roster).filter(({ seat }) => seat === "voter");
+      for (const name of this.pd.memberNames())
+        if (!voters.some((host) => host.name === name)) await this.pd.forget(name);
+    });
+  }
+
+  private isFresh({ heardMs }: Heard): boolean {
+    return this.deps.clock.monotonicMs() - heardMs < SILENT_MS;
+  }
+
+  private seating(): Seating {
+    const nowMs = this.deps.clock.monotonicMs();
+    const heard = new Map<string, Presence>();
+    for (const [id, entry] of this.heard) {
+      const { droppedMemberId, leadsEtcd } = entry.report;
+      if (!this.isFresh(entry)) this.heard.delete(id);
+      else heard.set(id, { droppedMemberId, leadsEtcd, memberAgeMs: nowMs - entry.memberSinceMs });
+    }
+    return { roster: this.kept, members: this.members, heard, leaderId: this.ownId };
+  }
+
+  private async read(): Promise<void> {
+    this.stored = await this.api.get(ROSTER_KEY);
+    this.members = await this.api.members();
+    if (this.stored !== undefined)
+      this.kept = rosterFromPb(rutilepb.Roster.decode(this.stored.value));
+  }
+
+  private async write(roster: Roster): Promise<void> {
+    const value = rutilepb.Roster.encode(rosterToPb(roster)).finish();
+    this.stored = await this.api.replace(ROSTER_KEY, this.stored, value);
+    this.kept = roster;
+  }
+
+  private async enter({ host }: HostReport): Promise<Obstacle | undefined> {
+    const admitted = admit(this.kept, host);
+    if (!admitted.ok) return admitted.error;
+    const isNew = !this.kept.hosts.some(({ id }) => id === host.id);
+    const isSecond =
+      isNew && host.hasStore && present(this.kept).filter((it) => it.hasStore).length === 1;
+    const obstacle = isSecond ? await this.avoidTwoVoters() : undefined;
+    if (obstacle !== undefined) return obstacle;
+    await this.write(admitted.value);
+    if (isNew)
+      this.deps.logger.info("a host has joined", { address: host.address, name: host.name });
+    return undefined;
+  }
+
+  /** It must be on before a second store registers, or each Region would need both. */
+  private async avoidTwoVoters(): Promise<Obstacle | undefined> {
+    const body = { "replication.avoid-two-voters": true };
+    const request = { method: "POST", body, signal: AbortSignal.timeout(CONFIG_TIMEOUT_MS) };
+    const failure = await askHttp(
+      advertisedAddressOf(this.pd),
+      "/pd/api/v1/config",
+      request,
+      this.deps.tls,
+    ).then((answer) => (answer.ok ? undefined : answer.text), errorMessage);
+    if (failure === undefined) return undefined;
+    return { text: `PD cannot change its configuration: ${failure}`, isFinal: false };
+  }
+
+  private async attempt(step: SeatStep): Promise<boolean> {
+    const { clock, logger } = this.deps;
+    const subject = "member" in step ? step.member.peerUrl : step.host.address;
+    try {
+      await this.make(step);
+      logger.info("the members of etcd change", { step: step.kind, subject });
+      this.failingSinceMs = undefined;
+      return true;
+    } catch (error) {
+      this.failingSinceMs ??= clock.monotonicMs();
+      if (clock.monotonicMs() - this.failingSinceMs < STUCK_MS) return false;
+      this.failingSinceMs = undefined;
+      const advice = "hosts must reach each other at their peer URLs";
+      logger.warn("the members of etcd cannot change", { step: step.kind, subject, advice }, error);
+      return false;
+    }
+  }
+
+  private make(step: SeatStep): Promise<void> {
+    switch (step.kind) {
+      case "add":
+        return this.api.addLearner(peerUrlOf(step.host.peerAddress));
+      case "promote":
+        return this.api.promote(step.member.id);
+      case "remove":
+        return this.api.remove(step.member.id);
+      case "move":
+        return this.api.move(step.member.id, peerUrlOf(step.host.peerAddress));
+      case "resign":
+        return this.pd.resign(step.host.name);
+      case "retire":
+        return this.write(withState(this.kept, [step.host.id], "removed"));
+    }
+  }
+}

@@ -1,0 +1,124 @@
+/** The hosts of a cluster, as its leading PD keeps them in etcd and tells them to each host. Pure. */
+
+/** PERSISTED. A lost host may never return, but keeps its address until its store is removed too. */
+export const HOST_STATES = ["up", "leaving", "lost", "removed"] as const;
+export type HostState = (typeof HOST_STATES)[number];
+
+/** A host's part in etcd. Only a voter runs a PD that can lead. */
+export const SEAT_KINDS = ["none", "learner", "voter"] as const;
+export type SeatKind = (typeof SEAT_KINDS)[number];
+
+/** What a host says about itself. */
+export interface HostFacts {
+  /** Drawn once for a data directory, so an empty disk at an old address is another host. */
+  readonly id: string;
+  /** Of its PD and of its member of etcd. */
+  readonly name: string;
+  /** host:port of its PD. */
+  readonly address: string;
+  /** host:port on which its member of etcd talks to the others. */
+  readonly peerAddress: string;
+  /** False for `rutile pd`. */
+  readonly hasStore: boolean;
+  /** Both are empty until its store has started once. */
+  readonly storeAddress: string;
+  readonly keyMode: string;
+  /** Whether it would found a cluster if it came back empty. */
+  readonly founds: boolean;
+  /** Of its member of etcd, in hex; empty if it has none or does not know it yet. */
+  readonly memberId: string;
+}
+
+export interface HostRecord extends HostFacts {
+  readonly state: HostState;
+  readonly seat: SeatKind;
+}
+
+export interface Roster {
+  /** In decimal; empty for a host that belongs to no cluster yet. */
+  readonly clusterId: string;
+  /** Grows whenever the cluster gets a new etcd. Members of an earlier one are worthless. */
+  readonly epoch: number;
+  readonly hosts: readonly HostRecord[];
+}
+
+/** A host's member of etcd, as the leader assigns it. */
+export interface Seat {
+  readonly memberId: string;
+  /** For etcd's flag of that name. */
+  readonly initialCluster: string;
+  readonly isVoter: boolean;
+}
+
+/** What hosts tell each other when they meet. */
+export interface HostReport {
+  readonly host: HostRecord;
+  readonly roster: Roster;
+  /** The address of the leading PD; empty if this host knows none. */
+  readonly leader: string;
+  /** A member whose data this host no longer has. It must never start again, because it would vote twice. */
+  readonly droppedMemberId: string;
+  readonly leadsEtcd: boolean;
+}
+
+export const NO_ROSTER: Roster = { clusterId: "", epoch: 0, hosts: [] };
+
+/** So many removed hosts are remembered, to tell them if they come back. */
+const REMOVED_MAX = 32;
+
+/** Returns the hosts that hold their address. */
+export function present({ hosts }: Roster): HostRecord[] {
+  return hosts.filter(({ state }) => state !== "removed");
+}
+
+/** Returns whether the cluster has ended this host for good. */
+export function isBanned({ hosts }: Roster, id: string): boolean {
+  return hosts.some((host) => host.id === id && ["lost", "removed"].includes(host.state));
+}
+
+/** Returns the key mode of the cluster's stores; empty while no host has started one. */
+export function keyModeOf({ hosts }: Roster): string {
+  return hosts.find(({ keyMode }) => keyMode !== "")?.keyMode ?? "";
+}
+
+/** Returns the roster with `host` in place of its earlier record. */
+export function withHost(roster: Roster, host: HostRecord): Roster {
+  const isKnown = roster.hosts.some(({ id }) => id === host.id);
+  const hosts = roster.hosts.map((known) => (known.id === host.id ? host : known));
+  return { ...roster, hosts: isKnown ? hosts : [...hosts, host] };
+}
+
+/** Returns the roster in which the present hosts among `ids` have `state`. */
+export function withState(roster: Roster, ids: readonly string[], state: HostState): Roster {
+  const changed = present(roster).filter(({ id }) => ids.includes(id));
+  const rest = roster.hosts.filter((host) => !changed.includes(host));
+  // The latest change stands last, so the oldest removals are forgotten first.
+  const hosts = [...rest, ...changed.map((host) => ({ ...host, state }))];
+  const forgotten = hosts.filter((host) => host.state === "removed").slice(0, -REMOVED_MAX);
+  return { ...roster, hosts: hosts.filter((host) => !forgotten.includes(host)) };
+}
+
+/** Returns the roster of a new etcd whose only member is on the host `id`. */
+export function refounded(roster: Roster, id: string, lost: readonly HostRecord[]): Roster {
+  const idsOf = (hasStore: boolean): string[] =>
+    lost.filter((host) => host.hasStore === hasStore).map((host) => host.id);
+  const marked = withState(withState(roster, idsOf(true), "lost"), idsOf(false), "removed");
+  const hosts = marked.hosts.map(
+    (host): HostRecord => ({ ...host, memberId: "", seat: host.id === id ? "voter" : "none" }),
+  );
+  return { ...roster, epoch: roster.epoch + 1, hosts };
+}
+
+/** Returns the URL of a member of etcd. Members always use TLS, so that certificates can be added later. */
+export function peerUrlOf(peerAddress: string): string {
+  return `https://${peerAddress}`;
+}
+
+/** Returns the command that retires `host`. */
+export function removeCommand(host: HostRecord, roster: Roster): string {
+  const hostPart = ({ address }: HostRecord): string => address.replace(/:\d+$/, "");
+  const isShared = present(roster).some(
+    (it) => it.id !== host.id && hostPart(it) === hostPart(host),
+  );
+  return `rutile ctl host remove ${isShared ? host.address : hostPart(host)}`;
+}

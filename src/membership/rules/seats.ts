@@ -1,0 +1,208 @@
+/**
+ * Which hosts have a member of etcd, and the next step towards that. Pure.
+ *
+ * Voters are added in pairs, because two survive no more losses than one and fail twice as often. A spare
+ * host waits as a learner, which holds a copy and counts for no majority. etcd up to 3.5 has one learner
+ * at a time, so a pair is: promote, add, promote. Only a removal leaves an even number, and that stays,
+ * since every write is then on more disks.
+ */
+import {
+  type HostRecord,
+  type HostReport,
+  peerUrlOf,
+  present,
+  type Roster,
+  type Seat,
+  type SeatKind,
+} from "./roster.js";
+
+export interface EtcdMember {
+  /** In hex. */
+  readonly id: string;
+  /** Empty until it has started. */
+  readonly name: string;
+  readonly peerUrl: string;
+  readonly isLearner: boolean;
+}
+
+/** A host that the leader hears. */
+export interface Presence extends Pick<HostReport, "droppedMemberId" | "leadsEtcd"> {
+  /** For how long it has run the member that it runs today. */
+  readonly memberAgeMs: number;
+}
+
+export interface Seating {
+  readonly roster: Roster;
+  readonly members: readonly EtcdMember[];
+  /** By the ids of hosts. */
+  readonly heard: ReadonlyMap<string, Presence>;
+  /** The id of the host whose PD leads. */
+  readonly leaderId: string;
+}
+
+export type SeatStep =
+  /** With `resign`, the leading PD hands over to `host`. */
+  | { readonly kind: "add" | "retire" | "resign"; readonly host: HostRecord }
+  | { readonly kind: "promote" | "remove"; readonly member: EtcdMember }
+  | { readonly kind: "move"; readonly member: EtcdMember; readonly host: HostRecord };
+
+/** Voters among hosts with a store. Each `rutile pd` is there to vote, so those count beyond it. */
+const VOTERS = 3;
+/** etcd adds a member only after all voters have been connected for 5 s. */
+export const SETTLED_MS = 6000;
+
+interface Place {
+  readonly host: HostRecord;
+  readonly member: EtcdMember | undefined;
+  readonly presence: Presence | undefined;
+}
+
+function memberOf(host: HostRecord, { members, roster }: Seating): EtcdMember | undefined {
+  if (host.state === "removed") return undefined;
+  if (host.memberId !== "") return members.find(({ id }) => id === host.memberId);
+  const isClaimed = (id: string): boolean => present(roster).some((it) => it.memberId === id);
+  return members.find(
+    ({ id, peerUrl }) => peerUrl === peerUrlOf(host.peerAddress) && !isClaimed(id),
+  );
+}
+
+function kindOf(member: EtcdMember | undefined): SeatKind {
+  if (member === undefined) return "none";
+  return member.isLearner ? "learner" : "voter";
+}
+
+/** Returns the roster with the seats of today. A founder that has never reported stands in it as its member. */
+export function seated(seating: Seating): Roster {
+  const { members, roster } = seating;
+  const own = roster.hosts.map((host) => memberOf(host, seating));
+  const hosts = roster.hosts.map((host, at) => ({ ...host, seat: kindOf(own[at]) }));
+  const strangers = members
+    .filter((member) => !own.includes(member))
+    .map((member): HostRecord => {
+      const address = member.peerUrl.replace(/^https?:\/\//, "");
+      const store = { hasStore: false, storeAddress: "", keyMode: "" };
+      const { id, name } = member;
+      const place = { address, peerAddress: address, memberId: id, seat: kindOf(member) };
+      return {
+        id: `member-${id}`,
+        name: name || id,
+        ...place,
+        ...store,
+        founds: false,
+        state: "up",
+      };
+    });
+  return { ...roster, hosts: [...hosts, ...strangers] };
+}
+
+/** Returns the member that `host` is to run. */
+export function seatOf(host: HostRecord, seating: Seating): Seat | undefined {
+  const own = memberOf(host, seating);
+  if (own === undefined) return undefined;
+  const nameOf = (member: EtcdMember): string => (member === own ? OWN_MEMBER : `m${member.id}`);
+  const initialCluster = seating.members.map((it) => `${nameOf(it)}=${it.peerUrl}`).join();
+  return { memberId: own.id, initialCluster, isVoter: !own.isLearner };
+}
+
+/** Stands for a host's own name in the `initialCluster` of its seat, because the name may change. */
+export const OWN_MEMBER = "self";
+
+function placesOf(seating: Seating): Place[] {
+  const whole = { ...seating, roster: seated(seating) };
+  return present(whole.roster).map((host) => ({
+    host,
+    member: memberOf(host, whole),
+    presence: seating.heard.get(host.id),
+  }));
+}
+
+const isVoter = ({ member }: Place): boolean => member?.isLearner === false;
+const stays = ({ host }: Place): boolean => host.state === "up";
+const hasDropped = ({ member, presence }: Place): boolean =>
+  member !== undefined && presence?.droppedMemberId === member.id;
+const isWell = (place: Place): boolean => place.presence !== undefined && !hasDropped(place);
+
+function hasMajority(voters: readonly Place[]): boolean {
+  return 2 * voters.filter(isWell).length > voters.length;
+}
+
+/** Returns why the hosts `ids` cannot leave; undefined if they can. */
+export function whyNotRemovable(ids: readonly string[], seating: Seating): string | undefined {
+  const rest = placesOf(seating).filter((place) => stays(place) && !ids.includes(place.host.id));
+  if (rest.length === 0) return "it is the last host; stop it instead";
+  const voters = rest.filter(isVoter);
+  // A sole voter waits for a successor.
+  if (voters.length === 0 ? rest.some(isWell) : hasMajority(voters)) return undefined;
+  const silent = rest.filter((place) => !isWell(place)).map(({ host }) => host.address);
+  return `PD would have no majority without it; start or remove ${silent.join(" and ")} first`;
+}
+
+/** Takes out the members that can never serve again, and lets the others follow their hosts' addresses. */
+function repair(places: readonly Place[]): SeatStep | undefined {
+  for (const place of places) {
+    const { host, member, presence } = place;
+    if (member === undefined) {
+      if (host.state === "leaving") return { kind: "retire", host };
+    } else if (hasDropped(place) || (!stays(place) && (member.isLearner || !presence))) {
+      return { kind: "remove", member };
+    } else if (presence !== undefined && member.peerUrl !== peerUrlOf(host.peerAddress)) {
+      const holder = places.find((it) => it.member?.peerUrl === peerUrlOf(host.peerAddress));
+      if (holder === undefined) return { kind: "move", member, host };
+      // Two members cannot have one URL even for a moment, so one of those that have traded joins anew.
+      const rest = places.filter((it) => it !== place && isVoter(it));
+      if (holder.presence !== undefined && !presence.leadsEtcd && hasMajority(rest))
+        return { kind: "remove", member };
+    }
+  }
+  return undefined;
+}
+
+/** Takes the vote from a host that runs. It gives up its leads first, so that nobody has to elect. */
+function unseat(place: Place, voters: readonly Place[], leaderId: string): SeatStep | undefined {
+  const successor = voters.find(isWell)?.host;
+  if (successor === undefined || place.member === undefined || !hasMajority(voters))
+    return undefined;
+  if (place.host.id === leaderId) return { kind: "resign", host: successor };
+  return place.presence?.leadsEtcd === true ? undefined : { kind: "remove", member: place.member };
+}
+
+/** Returns the next change; undefined if there is none, or none can be made yet. */
+export function nextStep(seating: Seating): SeatStep | undefined {
+  const places = placesOf(seating);
+  const repaired = repair(places);
+  if (repaired !== undefined) return repaired;
+  const staying = places.filter(stays);
+  const voters = staying.filter(isVoter);
+  const learner = staying.find(({ member }) => member?.isLearner === true);
+  const spares = staying.filter((place) => place.member === undefined && isWell(place));
+  const seats = Math.max(VOTERS, staying.filter(({ host }) => !host.hasStore).length);
+  const hasRoom = voters.length < seats;
+  const isReplaced = learner?.presence === undefined && spares.length > 0;
+  if (learner?.member !== undefined && (!hasRoom || isReplaced))
+    return { kind: "remove", member: learner.member };
+
+  const able = voters.length + spares.length + (learner !== undefined && isWell(learner) ? 1 : 0);
+  const most = Math.min(seats, able);
+  const wanted = most % 2 === 1 ? most : most - 1;
+  // etcd adds no member while a voter is silent.
+  const canGrow = places.filter(isVoter).every(isWell);
+  const leaver = places.find((place) => isVoter(place) && !stays(place));
+  if (leaver !== undefined && voters.length > 0 && (voters.length >= wanted || !canGrow))
+    return unseat(leaver, voters, seating.leaderId);
+  if (!canGrow) return undefined;
+  if (learner?.member === undefined)
+    return hasRoom && spares[0] !== undefined ? { kind: "add", host: spares[0].host } : undefined;
+  if (voters.length >= wanted || learner.host.memberId === "") return undefined;
+  // With the first of a pair the cluster is weaker, until etcd lets the second in.
+  const isFirstOfPair = voters.length % 2 === 1;
+  const isSettled = ({ presence }: Place): boolean => (presence?.memberAgeMs ?? 0) >= SETTLED_MS;
+  const isDue = !isFirstOfPair || [learner, ...voters].every(isSettled);
+  return isDue ? { kind: "promote", member: learner.member } : undefined;
+}
+
+/** Returns whether a pair of voters is due or half made, so that hosts should report often. */
+export function isSettling(roster: Roster): boolean {
+  const hosts = present(roster);
+  const voters = hosts.filter(({ seat }) => seat === "voter").length;
+  return voters < VOTERS && hosts.length >= VOTERS;
+}

@@ -1,0 +1,92 @@
+/** rutilepb.Hosts on PD's port. */
+import { status } from "@grpc/grpc-js";
+import { TikvError } from "../base/index.js";
+import { type HostHooks, statusError } from "../pd/index.js";
+import { sleep } from "../timers/index.js";
+import type { HostAgent } from "./agent.js";
+import type { RosterKeeper } from "./keeper.js";
+import type { HostDeps } from "./ports.js";
+import { present, removeCommand } from "./rules/roster.js";
+import { reportFromPb, reportToPb, rosterToPb } from "./wire.js";
+
+const POLL_MS = 100;
+
+/** Returns the keeper once it can tell silent hosts from those that have not reported yet. */
+async function keeperOf(agent: HostAgent): Promise<RosterKeeper> {
+  while (agent.leading?.hasHeardAll === false) await sleep(POLL_MS);
+  const keeper = agent.leading;
+  if (keeper === undefined) throw statusError(status.UNAVAILABLE, "not leader");
+  return keeper;
+}
+
+/** Turns what may go wrong into a status. */
+async function answering<T>(
+  work: () => Promise<T>,
+  { onFatal }: Pick<HostDeps, "onFatal">,
+): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!(error instanceof TikvError)) throw error;
+    if (error.code === "RUTILE:Host:Removed" || error.code === "RUTILE:Engine:Io") onFatal(error);
+    const isFinal = error.code === "RUTILE:Host:Recover";
+    throw statusError(isFinal ? status.FAILED_PRECONDITION : status.UNAVAILABLE, error.message);
+  }
+}
+
+/** Returns what PD's port serves for the host. `memberName` is the common name of all members' certificates. */
+export function hostHooks(
+  agent: HostAgent,
+  memberName: string | undefined,
+  deps: Pick<HostDeps, "onFatal">,
+): HostHooks {
+  return {
+    handlers: {
+      Meet: (request, callerName) =>
+        answering(async () => {
+          // Rules do not help here: they are optional, and TiDB has all rights.
+          if (memberName !== undefined && callerName?.() !== memberName) {
+            const text = `only a certificate named "${memberName}" may join; give all hosts the same --certs`;
+            throw statusError(status.PERMISSION_DENIED, text);
+          }
+          const admission = await agent.receive(reportFromPb(request.report), request.isJoining);
+          const report = reportToPb(agent.report());
+          if (admission.isAdmitted) return { report, isAdmitted: true, seat: admission.seat };
+          return {
+            report,
+            obstacle: admission.obstacle?.text,
+            isRefused: admission.obstacle?.isFinal,
+          };
+        }, deps),
+      Remove: ({ ids, isCheck }) =>
+        answering(async () => {
+          // The only PD has no roster in etcd.
+          const { roster } = agent.report();
+          if (roster.epoch === 0 && roster.clusterId !== "" && ids.length === 0)
+            return { roster: rosterToPb(roster) };
+          if (roster.epoch === 0 && roster.clusterId !== "")
+            throw statusError(
+              status.FAILED_PRECONDITION,
+              "it runs the only PD; let another host join first",
+            );
+          const keeper = await keeperOf(agent);
+          const refusal = await keeper.remove(ids, isCheck);
+          if (refusal !== undefined) throw statusError(status.FAILED_PRECONDITION, refusal);
+          return { roster: rosterToPb(keeper.roster) };
+        }, deps),
+      Recover: ({ isConfirmed }) =>
+        answering(async () => {
+          const { isForced, lost, survivors } = await agent.recover(isConfirmed);
+          return { isForced, lost: [...lost], survivors: [...survivors] };
+        }, deps),
+    },
+    removeMember: async (name) => {
+      const keeper = await keeperOf(agent);
+      const host = present(keeper.roster).find((it) => it.name === name);
+      if (host === undefined) return undefined;
+      if (host.hasStore)
+        return `it has a store too; retire both with \`${removeCommand(host, keeper.roster)}\``;
+      return keeper.remove([host.id], false);
+    },
+  };
+}

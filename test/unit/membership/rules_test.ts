@@ -1,0 +1,144 @@
+/** Who is admitted, what a sole PD makes of a caller, what a survivor can do, and the host's file. */
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { readHostFile, writeHostFile } from "../../../src/membership/host_file.js";
+import { admit, HOSTS_MAX } from "../../../src/membership/rules/admission.js";
+import { assessLoss } from "../../../src/membership/rules/loss.js";
+import {
+  type HostRecord,
+  type HostReport,
+  isBanned,
+  NO_ROSTER,
+  type Roster,
+  refounded,
+  withState,
+} from "../../../src/membership/rules/roster.js";
+import { judgeCaller } from "../../../src/membership/rules/sole.js";
+import { tmpDir } from "../../support/tmp.js";
+import { ROOT } from "../../tidy/sources.js";
+
+function host(n: number, more: Partial<HostRecord> = {}): HostRecord {
+  const addresses = {
+    address: `h${n}:2379`,
+    peerAddress: `h${n}:2380`,
+    storeAddress: `h${n}:20160`,
+  };
+  const own = {
+    id: `id${n}`,
+    name: `pd${n}`,
+    hasStore: true,
+    keyMode: "V1",
+    founds: false,
+    memberId: "",
+  };
+  return { ...own, ...addresses, state: "up", seat: "voter", ...more };
+}
+
+const THREE: Roster = { clusterId: "7", epoch: 1, hosts: [1, 2, 3].map((n) => host(n)) };
+
+function report(of: HostRecord, roster = THREE, leader = ""): HostReport {
+  return { host: of, roster, leader, droppedMemberId: "", leadsEtcd: false };
+}
+
+test("an empty disk waits for the removal of the host that had its address", () => {
+  const empty = host(3, { id: "new" });
+  const waiting = admit(THREE, empty);
+  assert.ok(!waiting.ok && !waiting.error.isFinal);
+  assert.match(waiting.error.text, "`rutile ctl host remove h3`");
+  assert.not.ok(admit(withState(THREE, ["id3"], "lost"), empty).ok);
+  assert.ok(admit(withState(THREE, ["id3"], "removed"), empty).ok);
+});
+
+test("a taken name and a full roster are refused for good", () => {
+  const full = { ...THREE, hosts: Array.from({ length: HOSTS_MAX }, (_, n) => host(n)) };
+  const answers = [admit(THREE, host(4, { name: "pd1" })), admit(full, host(HOSTS_MAX))];
+  assert.equal(
+    answers.map((it) => !it.ok && it.error.isFinal),
+    [true, true],
+  );
+});
+
+test("a report neither undoes a removal nor forgets the store", () => {
+  const admitted = admit(
+    withState(THREE, ["id2"], "leaving"),
+    host(2, { storeAddress: "", keyMode: "" }),
+  );
+  assert.equal(admitted.ok && admitted.value.hosts.at(-1), host(2, { state: "leaving" }));
+});
+
+test("the roster remembers only the latest removals", () => {
+  let roster: Roster = { ...THREE, hosts: Array.from({ length: 100 }, (_, n) => host(n)) };
+  for (let n = 99; n > 0; n--) roster = withState(roster, [`id${n}`], "removed");
+  assert.equal(
+    [roster.hosts.length, isBanned(roster, "id1"), isBanned(roster, "id99")],
+    [33, true, false],
+  );
+});
+
+test("a sole PD moves for a newcomer, and stops in the place of a host of several", () => {
+  const sole = (n: number, clusterId: string) =>
+    report(host(n), { clusterId, epoch: 0, hosts: [] });
+  const standby = host(4, { seat: "none" });
+  const verdicts = [
+    judgeCaller(sole(1, "8"), report(standby, NO_ROSTER), true),
+    judgeCaller(sole(1, "8"), report(standby, NO_ROSTER), false),
+    judgeCaller(sole(1, "8"), report(host(2)), true),
+    judgeCaller(sole(9, "8"), report(host(2)), true),
+    judgeCaller(sole(1, "7"), report(host(2)), true),
+    judgeCaller(sole(1, "7"), report(standby, THREE, "h2:2379"), true),
+    judgeCaller(sole(1, "7"), report(standby), true),
+  ];
+  assert.equal(
+    verdicts.map(({ kind }) => kind),
+    ["move", "ignore", "stop", "ignore", "stop", "stop", "move"],
+  );
+});
+
+test("a survivor founds a new etcd only without a majority, and only from a copy", () => {
+  const spare = host(4, { seat: "none" });
+  const roster = { ...THREE, hosts: [...THREE.hosts, spare] };
+  const assess = (...alive: HostRecord[]) => {
+    const reports = alive.map((it) => report(it, roster));
+    const loss = assessLoss(roster, reports[0] as HostReport, reports);
+    return loss.ok ? `${loss.value.lost.map(({ id }) => id)} ${loss.value.isForced}` : loss.error;
+  };
+  assert.is(assess(host(1), host(2)), "id3,id4 false");
+  assert.is(assess(host(1), spare), "id2,id3 true");
+  assert.is(assess(host(1), host(2, { id: "empty disk" })), "id2,id3,id4 true");
+  assert.match(assess(spare, host(1)), "run the command on h1:2379");
+  assert.match(assess(spare), "rutile ctl pd recover");
+  const after = refounded(roster, "id1", [host(2), host(3, { hasStore: false })]);
+  assert.equal(
+    after.hosts.map(({ seat, state }) => `${state} ${seat}`),
+    ["up voter", "up none", "lost none", "removed none"],
+  );
+  assert.is(after.epoch, 2);
+});
+
+test("a host's file of format 1 reads whole, and a damaged or newer one is named", () => {
+  const dir = tmpDir("host");
+  const [path, fixture] = [join(dir, "HOST"), join(ROOT, "test/fixtures/host_1/HOST")];
+  copyFileSync(fixture, path);
+  const file = readHostFile(dir);
+  assert.ok(file?.seat?.isVoter && file.roster.hosts.length === 3);
+  writeHostFile(dir, file);
+  const text = readFileSync(fixture, "utf8");
+  assert.equal(JSON.parse(readFileSync(path, "utf8")), JSON.parse(text));
+  for (const [wrong, said] of [
+    [text.slice(0, 100), /JSON/],
+    ["[]", /no object/],
+    [text.replace('"format": 1', '"format": 2'), /format 2/],
+    [text.replace('"up"', '"upp"'), /"upp"/],
+    [text.replace(/"clusterId": "\d+"/, '"clusterId": "x"'), /no number/],
+  ] as const) {
+    writeFileSync(path, wrong);
+    assert.throws(
+      () => readHostFile(dir),
+      (error: Error) => error.message.includes(path) && said.test(error.message),
+    );
+  }
+});
+
+test.run();
