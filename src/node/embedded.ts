@@ -17,7 +17,7 @@ import { storeRoutes } from "../server/index.js";
 import { startAwakeTimer } from "../timers/index.js";
 import { newPortlessAddresses } from "../tls/index.js";
 import { type NodeDoor, openNodeDoor } from "./door.js";
-import { nodeDirs } from "./layout.js";
+import { nodeDirs, refuseHost } from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
 import { OldLocks } from "./old_locks.js";
 import { startPdNode } from "./pd_node.js";
@@ -124,6 +124,7 @@ async function startRoles(
   makeWay: EmbeddedHooks["makeWay"],
 ): Promise<Omit<EmbeddedNode, "failed" | "stop">> {
   const dirs = dir === "" ? { pd: "", store: "" } : nodeDirs(startDirs(config, dir));
+  refuseHost(dirs.pd);
   const addresses = newPortlessAddresses();
   const values = {
     ...config.values,

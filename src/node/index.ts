@@ -6,6 +6,7 @@ export {
 } from "./certificate_folder.js";
 export { checkDemands } from "./demands.js";
 export { type EmbeddedNode, embeddedConfig, startEmbedded } from "./embedded.js";
+export { wantsOthers } from "./host_options.js";
 export { checkUpDir, claimUpStoreDir, dataState, upStoreDir } from "./layout.js";
 export * from "./local/index.js";
 export type { RootLogger } from "./log/logger.js";

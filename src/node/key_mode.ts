@@ -1,13 +1,16 @@
 /** The key mode in which a store starts: that of its directory, unless the operator asks for another. */
-import type { Logger } from "../base/index.js";
+import { keyModeIn, type Logger, TikvError } from "../base/index.js";
 import { API_VERSION } from "../codec/index.js";
-import type { TikvConfig } from "../config/index.js";
+import type { StartConfig, TikvConfig } from "../config/index.js";
 import type { Engine } from "../engine/index.js";
+import { PdClient } from "../pd_client/index.js";
 import { checkKeyModeSwitch, describeKeyMode, readStoreIdent } from "../raftstore/index.js";
 import { apiVersionOf } from "../storage/index.js";
+import type { PdNode } from "./pd_node.js";
 
 const VERSION = "storage.api-version";
 const TTL = "storage.enable-ttl";
+type ModeKeys = Partial<Pick<TikvConfig, typeof TTL | typeof VERSION>>;
 
 /**
  * Returns `config` with the directory's own values for the keys of the mode that are not in `given`.
@@ -33,4 +36,49 @@ export function inKeyModeOf(
     logger.warn("the key mode changes: the directory has no data that depends on it", modes);
   }
   return { ...config, [VERSION]: version, [TTL]: ttl };
+}
+
+/** Returns the keys that give a new store the mode of this name; none for a name that is unknown. */
+function keysOfMode(mode: string): ModeKeys {
+  if (mode === "V2") return { [VERSION]: 2, [TTL]: true };
+  return mode === "V1" || mode === "V1TTL" ? { [VERSION]: 1, [TTL]: mode === "V1TTL" } : {};
+}
+
+/** Returns why the `given` keys of `config` keep a store out of a cluster with this mode. */
+export function whyNotKeyMode(
+  mode: string,
+  config: TikvConfig,
+  given: ReadonlySet<string>,
+): string | undefined {
+  const keys = keysOfMode(mode);
+  const wrong = ([VERSION, TTL] as const).find(
+    (key) => given.has(key) && keys[key] !== config[key],
+  );
+  if (wrong === undefined) return undefined;
+  const advice = "leave that out, and this host takes the cluster's mode";
+  return `the cluster has the key mode ${mode}, but ${wrong} is ${config[wrong]}; ${advice}`;
+}
+
+/** Returns the mode that the stores have told PD; empty if there are none, or only older ones. */
+async function modeOfStores({ advertisedAddress, clientTls: tls }: PdNode): Promise<string> {
+  const pd = new PdClient({ endpoints: [advertisedAddress], tls });
+  const stores = await pd.getAllStores().finally(() => pd.close());
+  const modes = stores.ok ? stores.value.map(({ gitHash }) => keyModeIn(gitHash)) : [];
+  return modes.find((mode) => mode !== undefined) ?? "";
+}
+
+/**
+ * Returns the keys that give the new store of a host its cluster's mode. `ofHosts` is empty if the other
+ * stores run apart from their PDs. Throws RUTILE:Host:Join.
+ */
+export async function joinedKeyMode(
+  config: StartConfig,
+  given: ReadonlySet<string>,
+  ofHosts: string | undefined,
+  pd: PdNode,
+): Promise<ModeKeys> {
+  const mode = ofHosts === "" && config.join.length > 0 ? await modeOfStores(pd) : (ofHosts ?? "");
+  const refusal = mode === "" ? undefined : whyNotKeyMode(mode, config, given);
+  if (refusal !== undefined) throw new TikvError("RUTILE:Host:Join", refusal);
+  return keysOfMode(mode);
 }

@@ -3,7 +3,7 @@
  * that is refused stays as it was.
  *
  * PERSISTED:
- *   rutile pd      RocksDB's files
+ *   rutile pd      RocksDB's files; among several hosts also HOST and etcd-N (src/membership)
  *   rutile store   db, snap
  *   open, start    pd, store; while it is open, OWNER (src/door)
  *   rutile up      pd (or etcd, pd-1, …), store-1, store-2, …
@@ -22,6 +22,8 @@ export const ETCD_NAME = "etcd";
 const SOLE_STORE = "store";
 /** All that a PD beside an etcd keeps in its directory. */
 const PD_NOTE_FILE = "CLUSTER_IN_ETCD";
+/** In the directory of a PD that is one of several hosts. `open` must not load src/membership to learn that. */
+const HOST_FILE = "HOST";
 const GROWN_FILE = "GROWN_BY_UP";
 
 /** Where `start` and `open` keep their data. The directories of store and PD usually lie below `base`. */
@@ -38,6 +40,10 @@ export function storeName(index: number): string {
 
 function has(dir: string, ...names: string[]): boolean {
   return existsSync(join(dir, ...names));
+}
+
+export function hasHostFile(dir: string): boolean {
+  return dir !== "" && has(dir, HOST_FILE);
 }
 
 function hasEngine(dir: string, ...names: string[]): boolean {
@@ -91,9 +97,18 @@ function refuseMember(dir: string): void {
 }
 
 function refuseCluster(dir: string): void {
-  if (!isOfUp(dir) && !(hasEngine(dir, "pd") && has(dir, SOLE_STORE))) return;
+  const hasPd = hasEngine(dir, "pd") || hasHostFile(join(dir, "pd"));
+  if (!isOfUp(dir) && !(hasPd && has(dir, SOLE_STORE))) return;
   const whole = isOfUp(dir) ? upAdvice(dir) : `serve it with rutile start --data-dir ${dir}`;
   throw refusal(dir, "a whole cluster", `${whole}, or name the directory of one member in it`);
+}
+
+/** Throws RUTILE:Start:Directory if the PD of `dir` is one of several hosts, which cannot serve alone. */
+export function refuseHost(dir: string): void {
+  if (!hasHostFile(dir)) return;
+  const advice =
+    'run it with the command that started it last, and let programs open "rutile://" and the hosts';
+  throw refusal(dir, "the PD of one host of a cluster", advice);
 }
 
 /** Whether a member that starts has run before. */
@@ -103,7 +118,7 @@ export type DataState = "new" | "existing" | "memory";
 export function dataState(kind: "pd" | "store" | "up", dir: string): DataState {
   if (dir === "") return "memory";
   const hasData = {
-    pd: () => hasEngine(dir) || has(dir, PD_NOTE_FILE),
+    pd: () => hasEngine(dir) || has(dir, PD_NOTE_FILE) || hasHostFile(dir),
     store: () => hasEngine(dir, ENGINE_DIR),
     up: () => storesIn(dir).some((name) => hasEngine(dir, name, ENGINE_DIR)),
   };
@@ -127,6 +142,7 @@ export function checkStoreDir(dir: string): void {
 
 /** Throws RUTILE:Start:Directory if `up` would not find the data of `dir`. */
 export function checkUpDir(dir: string): void {
+  refuseHost(join(dir, "pd"));
   if (has(dir, "pd") || hasSeveralPds(dir)) return;
   refuseMember(dir);
   // Its PD is elsewhere, and a new one would not take it.

@@ -3,8 +3,8 @@ import { existsSync } from "node:fs";
 import { NULL_LOGGER, TikvError } from "../base/index.js";
 import type { PdConfig } from "../config/index.js";
 import { openEngine } from "../engine/index.js";
-import { moveToEtcd, withPdDirectory } from "../pd/index.js";
-import { checkPdDir } from "./layout.js";
+import { type EtcdOptions, moveToEtcd, withPdDirectory } from "../pd/index.js";
+import { checkPdDir, refuseHost } from "./layout.js";
 import { etcdOptions } from "./pd_options.js";
 import { REAL_CLOCK } from "./process/real_clock.js";
 
@@ -17,6 +17,16 @@ export async function movePdToEtcd(config: PdConfig): Promise<number> {
   if (!existsSync(dataDir))
     throw new TikvError("RUTILE:Pd:Move", `there is no directory ${dataDir}: check --data-dir`);
   checkPdDir(dataDir);
+  refuseHost(dataDir);
+  return moveDirectory(config, dataDir, etcd);
+}
+
+/** As `movePdToEtcd`, for a directory that is known to be a PD's. */
+export function moveDirectory(
+  config: PdConfig,
+  dataDir: string,
+  etcd: EtcdOptions,
+): Promise<number> {
   const directory = { dataDir, binding: config["engine.binding"] };
   const open: typeof openEngine = (options) =>
     openEngine({ ...options, library: config["engine.library"] });

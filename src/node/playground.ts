@@ -8,9 +8,10 @@ import { requireWebAssembly } from "../kernel/index.js";
 import { sleep } from "../timers/index.js";
 import { checkDemands } from "./demands.js";
 import { openServerDoor } from "./door.js";
+import { startHostNode } from "./host_node.js";
+import { joinedKeyMode, whyNotKeyMode } from "./key_mode.js";
 import { dataState, type NodeDirs, nodeDirs } from "./layout.js";
 import { missingMajority } from "./local/majority.js";
-import { startPdNode } from "./pd_node.js";
 import type { Environment, RunOptions } from "./process/environment.js";
 import type { ReadyInfo } from "./process/ready_file.js";
 import { startBesidePd } from "./process/removal.js";
@@ -59,15 +60,28 @@ export async function runPlayground(
   await startAndAnnounce(env, async () => {
     // While PD opens its directory, Node 22 would fail by itself, with a message that names no remedy.
     requireWebAssembly();
-    const pd = await startPdNode(values, dirs.pd, "--pd-addr", roleEnv("pd"));
-    const pdEndpoints = [pd.advertisedAddress];
-    const options = { config: values, given: config.given, dataDir: dirs.store, pdEndpoints };
+    const { given } = config;
+    const role = {
+      ...{ dir: dirs.pd, flag: "--pd-addr", joinsByFlag: run.joinsByFlag === true },
+      whyNotKeyMode: (mode: string) => whyNotKeyMode(mode, values, given),
+    };
+    const { agent, pd } = await startHostNode({ ...config, values }, role, roleEnv("pd"));
+    const pdEndpoints = [pd.advertisedAddress, ...(agent?.voterAddresses ?? [])];
+    const inherited =
+      states.store === "new" ? await joinedKeyMode(values, given, agent?.keyMode, pd) : {};
+    const options = {
+      config: { ...values, ...inherited },
+      given,
+      dataDir: dirs.store,
+      pdEndpoints,
+    };
     const store = await startBesidePd(
       roleEnv("store"),
       graceMs,
       (own) => startTikvNode(options, own),
       () => env.logger.warn(removalText(dirs)),
     );
+    if (store !== undefined) agent?.setStore(store.address, store.keyMode);
     // The lock of PD stands for the whole directory only if PD lies in it.
     const isWhole = dirs.base !== "" && resolve(dirs.pd) === resolve(dirs.base, "pd");
     if (isWhole) await openServerDoor(dirs.base, pd.advertisedAddress, env);

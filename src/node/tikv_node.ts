@@ -115,9 +115,10 @@ export async function startTikvNode(
 ): Promise<TikvNode> {
   const { metrics, clock, signal, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "tikv" });
-  const tls = openTls(asked, logger);
   const engine = await openStoreEngine(asked, dataDir, env);
   const config = given === undefined ? asked : inKeyModeOf(engine, asked, given, logger);
+  // Access rules depend on the key mode.
+  const tls = openTls(config, logger);
   const live = await openLiveConfig(config, given, dataDir, env);
   const cores = { name: "tikv_server_cpu_cores_quota", help: "Cores that this process may use." };
   metrics.gauge(cores).set(cpuCoresQuota());

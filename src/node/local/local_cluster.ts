@@ -6,7 +6,14 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
 import { assert, TikvError } from "../../base/index.js";
-import { type Loaded, PD_FIELDS, printGiven, TIKV_FIELDS, tlsPaths } from "../../config/index.js";
+import {
+  type Loaded,
+  MEMBERSHIP_FIELDS,
+  PD_FIELDS,
+  printGiven,
+  TIKV_FIELDS,
+  tlsPaths,
+} from "../../config/index.js";
 import { LOOPBACK } from "../../net/index.js";
 import { claimUpStoreDir, ETCD_NAME, soleStoreIndex, storeName } from "../layout.js";
 import type { ReadyInfo } from "../process/ready_file.js";
@@ -87,6 +94,8 @@ export const CHOSEN_KEYS: ReadonlySet<string> = new Set([
   "server.advertise-addr",
   "server.status-addr",
   "server.advertise-status-addr",
+  "server.host",
+  ...Object.keys(MEMBERSHIP_FIELDS),
 ]);
 /** Replicas of a region unless the configuration sets another number, as in PD. */
 const MAX_REPLICAS_DEFAULT = 3;

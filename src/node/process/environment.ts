@@ -21,6 +21,8 @@ export interface RunOptions {
   readonly readyFile: string | undefined;
   /** Whether the end of standard input stops the process like SIGTERM: then its parent is gone. */
   readonly stopWithStdin: boolean;
+  /** Whether a flag asks for other PDs. */
+  readonly joinsByFlag?: boolean;
   /** Called once requests are served; `seconds` = time since the start of the process. */
   readonly onReady: (info: ReadyInfo, seconds: number) => void;
   /** Prints a failure in one line and exits 1; never returns. */

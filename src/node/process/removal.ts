@@ -15,10 +15,23 @@ export function isRemoval(error: unknown): error is TikvError {
   return error instanceof TikvError && error.code === "RUTILE:Store:Tombstone";
 }
 
-/** Stops the parts of the store in order, then ends the process. */
+/** Returns whether `error` says that the cluster has retired this whole host. */
+export function isHostRemoval(error: unknown): error is TikvError {
+  return error instanceof TikvError && error.code === "RUTILE:Host:Removed";
+}
+
+/** Returns the environment of a role that may end before its process. The caller runs its stop. */
+export function partOf(env: Environment, graceMs: number): Environment {
+  const shutdown = new Shutdown(env.logger, graceMs);
+  const { signal } = shutdown;
+  return { ...env, shutdown, signal, metrics: env.metrics.until(signal) };
+}
+
+/** Stops the parts of the process in order, then ends it. */
 export async function leave(env: Environment, removal: TikvError): Promise<void> {
   if (env.shutdown.isRunning) return;
-  env.logger.warn(`${REMOVED_TEXT}, stopping`, {}, removal);
+  const text = isHostRemoval(removal) ? "this host was removed from the cluster" : REMOVED_TEXT;
+  env.logger.warn(`${text}, stopping`, {}, removal);
   await env.shutdown.run();
   env.options.onRemoved(removal);
 }
@@ -33,8 +46,8 @@ export async function startBesidePd<Store>(
   start: (env: Environment) => Promise<Store>,
   onRemoved: () => void,
 ): Promise<Store | undefined> {
-  const shutdown = new Shutdown(env.logger, graceMs);
-  const { signal } = shutdown;
+  const part = partOf(env, graceMs);
+  const { shutdown } = part;
   env.shutdown.add("parts of the store", async () => {
     if (!(await shutdown.run())) throw new Error("the store did not stop cleanly");
   });
@@ -45,13 +58,7 @@ export async function startBesidePd<Store>(
     else env.logger.warn("error while stopping", {}, error);
   };
   try {
-    const store = await start({
-      ...env,
-      shutdown,
-      signal,
-      fatal,
-      metrics: env.metrics.until(signal),
-    });
+    const store = await start({ ...part, fatal });
     if (leaving === undefined) return store;
   } catch (error) {
     if (leaving === undefined && !isRemoval(error)) throw error;

@@ -6,8 +6,9 @@ import { resolve } from "node:path";
 import { type Loaded, type LogOptions, logOptions, usableMemoryBytes } from "../../config/index.js";
 import { speedHint } from "../../engine/index.js";
 import { checkDemands } from "../demands.js";
+import { PD_GRACE_MS, startHostNode } from "../host_node.js";
 import { checkPdDir, checkStoreDir, dataState } from "../layout.js";
-import { type PdNode, startPdNode } from "../pd_node.js";
+import type { PdNode } from "../pd_node.js";
 import { startTikvNode, type TikvNode } from "../tikv_node.js";
 import { shownTls, warnOfOpenPorts } from "../tls.js";
 import {
@@ -128,9 +129,6 @@ export async function runStore(config: Loaded<"store">, run: RunOptions): Promis
   }
 }
 
-/** PD has no key for this; a stop of PD only ends streams. */
-const PD_GRACE_MS = 20_000;
-
 /** Runs PD until a signal. Throws TikvError when it cannot start. */
 export async function runPd(config: Loaded<"pd">, run: RunOptions): Promise<void> {
   const { values } = config;
@@ -144,7 +142,8 @@ export async function runPd(config: Loaded<"pd">, run: RunOptions): Promise<void
   // Without a directory, nothing tells a first start from a restart, which must not fail.
   checkDemands(config.unmet, { pd: hasNone ? "existing" : dataState("pd", dataDir) }, env.logger);
   await startAndAnnounce(env, async () => {
-    const pd = await startPdNode(values, dataDir, "--client-urls", env);
+    const role = { dir: dataDir, flag: "--client-urls", joinsByFlag: run.joinsByFlag === true };
+    const { pd } = await startHostNode(config, role, env);
     warnOfOpenPorts(values, env.logger);
     return {
       ...pdInfo(pd),

@@ -1,0 +1,124 @@
+/** Maps the configuration to the settings of a host, and refuses what cannot join. */
+import { type Logger, NULL_LOGGER, TikvError } from "../base/index.js";
+import {
+  formatAddress,
+  foundersOf,
+  type Host,
+  isUnspecified,
+  type Loaded,
+  membershipProblem,
+  type PdConfig,
+  parseAddress,
+  tlsPaths,
+  withoutScheme,
+} from "../config/index.js";
+import type { HostSettings } from "../membership/index.js";
+import { commonNames } from "../tls/index.js";
+import { type DataState, dataState, hasHostFile } from "./layout.js";
+import { isLoopback, openTls } from "./tls.js";
+
+export interface HostRole {
+  /** PD's directory; empty in memory. */
+  readonly dir: string;
+  /** The flag that sets PD's address, for errors. */
+  readonly flag: string;
+  /** Whether the command line asks for other members. Keys that an old file has may be ignored. */
+  readonly joinsByFlag: boolean;
+  /** Undefined for a host without a store. */
+  readonly whyNotKeyMode?: HostSettings["whyNotKeyMode"];
+}
+
+function hostOf(urls: readonly string[]): Host | undefined {
+  return parseAddress(withoutScheme(urls[0] ?? ""));
+}
+
+/** Returns whether the keys ask for other PDs. */
+export function wantsOthers(values: PdConfig): boolean {
+  const founders = foundersOf(values["initial-cluster"]);
+  return values.join.length > 0 || founders === undefined || founders.size > 1;
+}
+
+/** Returns why this directory cannot do what the keys of membership ask. */
+function whyNotJoining(
+  values: PdConfig,
+  own: string,
+  state: DataState,
+  dir: string,
+): string | undefined {
+  const join = values.join.map(withoutScheme);
+  if (!wantsOthers(values) || hasHostFile(dir)) return undefined;
+  if (state === "memory") return "a PD in memory cannot be one of several; give it a --data-dir";
+  // All hosts may have the same list, once the first has its cluster.
+  if (state === "existing" && join.includes(own)) return undefined;
+  if (state === "existing") {
+    return (
+      `${dir} has a cluster of its own, and cannot join another; ` +
+      "let the others join this host, or join with an empty --data-dir"
+    );
+  }
+  if (join.length > 0 && join.every((address) => address === own))
+    return "join self is forbidden; the first host starts without --join";
+  return membershipProblem(values);
+}
+
+function peerAddresses(
+  values: PdConfig,
+  listen: Host,
+  own: Host,
+): Pick<HostSettings, "peerAdvertised" | "peerListen"> {
+  const founder = parseAddress(foundersOf(values["initial-cluster"])?.get(values.name) ?? "");
+  const advertised =
+    hostOf(values["advertise-peer-urls"]) ?? (wantsOthers(values) ? founder : undefined);
+  const port = advertised?.port ?? (listen.port === 0 ? 0 : listen.port + 1);
+  const peerListen = hostOf(values["peer-urls"]) ?? { host: listen.host, port };
+  const isNamed = values["peer-urls"].length > 0 && !isUnspecified(formatAddress(peerListen));
+  return {
+    peerListen,
+    peerAdvertised: advertised ?? { host: isNamed ? peerListen.host : own.host, port: 0 },
+  };
+}
+
+function hostTls(values: PdConfig): HostSettings["tls"] {
+  // PD reads the same files, and reports on them.
+  const [tls, paths] = [openTls(values, NULL_LOGGER), tlsPaths(values)];
+  if (tls === undefined || paths === undefined) return undefined;
+  const [name = ""] = commonNames(tls.client.certificates.current().texts.cert ?? "");
+  return { client: tls.client, peers: { files: paths.files, name } };
+}
+
+/** Throws RUTILE:Host:Join or RUTILE:Tls:Files. */
+export function hostSettings(
+  { given, values }: Loaded<"pd">,
+  role: HostRole,
+  logger: Logger,
+): HostSettings {
+  const { dir } = role;
+  const listen = hostOf(values["client-urls"]) as Host;
+  const own = hostOf(values["advertise-client-urls"]) ?? listen;
+  const state = dataState("pd", dir);
+  const refusal = whyNotJoining(values, formatAddress(own), state, dir);
+  if (refusal !== undefined && (state !== "existing" || role.joinsByFlag))
+    throw new TikvError("RUTILE:Host:Join", refusal);
+  // An upgrade must not take a cluster down whose file has always had such keys.
+  if (refusal !== undefined) logger.error(`join and initial-cluster have no effect: ${refusal}`);
+  const founders = foundersOf(values["initial-cluster"]) ?? new Map<string, string>();
+  const host = values["server.host"];
+  const byHost = host === "" ? undefined : `pd-${host}${own.port === 2379 ? "" : `-${own.port}`}`;
+  // A file that was printed with the defaults gives all hosts the same name.
+  const isNamed = given.has("name") && (values.name !== "pd" || founders.size > 1);
+  return {
+    ...peerAddresses(values, listen, own),
+    dir,
+    hasOwnCluster: state === "existing" && !hasHostFile(dir),
+    name: isNamed ? values.name : (byHost ?? (values.join.length > 0 ? undefined : values.name)),
+    hasStore: role.whyNotKeyMode !== undefined,
+    whyNotKeyMode: role.whyNotKeyMode ?? (() => undefined),
+    join: values.join.map(withoutScheme),
+    founders: founders.size > 1 ? founders : new Map(),
+    mayBeKnown: dir !== "" && (host !== "" || !isLoopback(formatAddress(own))),
+    forcesNewCluster: values["force-new-cluster"],
+    etcdProgram: values["etcd.program"],
+    leaseMs: Math.round(values.lease * 1000),
+    tls: hostTls(values),
+  };
+}
