@@ -35,8 +35,11 @@ export function exitFailed(error: unknown): never {
   process.exit(EXIT.failed);
 }
 
-/** Says that PD has removed this store, and exits 0, so that no supervisor starts it again. */
+/** Says that PD has removed this store or host, and exits 0, so that no supervisor starts it again. */
 export function exitRemoved(removal: unknown): never {
-  console.error(`rutile: this store was removed from the cluster: ${failureLine(removal)}`);
+  const isHost = removal instanceof TikvError && removal.code === "RUTILE:Host:Removed";
+  console.error(
+    `rutile: this ${isHost ? "host" : "store"} was removed from the cluster: ${failureLine(removal)}`,
+  );
   process.exit(EXIT.ok);
 }

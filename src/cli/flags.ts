@@ -14,6 +14,8 @@ export const UP_DIR_DEFAULT = `${DATA_DIR_DEFAULT}/up`;
 export interface GeneralFlags {
   readonly config?: string;
   readonly dataDir?: string;
+  readonly join?: string;
+  readonly initialCluster?: string;
   readonly memory?: boolean;
   readonly portRetry?: boolean;
   readonly readyFile?: string;
@@ -81,13 +83,46 @@ const STORE_FLAGS: readonly KeyFlag[] = [
 const ETCD_FLAG: KeyFlag = {
   flags: "--etcd-endpoints <urls>",
   key: "etcd.endpoints",
-  help: "keep PD's data in this etcd, so that several PDs can stand in for each other",
+  help: "keep PD's data in this external etcd, so that several PDs can stand in for each other",
 };
+
+const HOST_FLAGS: readonly KeyFlag[] = [
+  {
+    flags: "--host <name>",
+    key: "server.host",
+    help: "name or IP by which others reach this host; sets all addresses, with their default ports",
+  },
+  {
+    flags: "--certs <dir>",
+    key: "security.certs-dir",
+    help: "turn TLS on with a folder of `rutile cert`",
+  },
+];
+
+const JOIN_FLAGS: readonly KeyFlag[] = [
+  {
+    flags: "--join <hosts>",
+    key: "join",
+    help: "hosts of the cluster to join, with commas; needs the program etcd",
+  },
+  {
+    flags: "--peer-urls <url>",
+    key: "peer-urls",
+    help: "where this host's etcd talks to the others (default: the port after PD's)",
+  },
+  {
+    flags: "--advertise-peer-urls <url>",
+    key: "advertise-peer-urls",
+    help: "what the others' etcd connects to (default: that port, at PD's advertised host)",
+  },
+];
 
 /** The key flags of each command. */
 const KEY_FLAGS = {
   up: [ETCD_FLAG, ...KEY_MODE_FLAGS, ...LOG_FLAGS],
   start: [
+    ...HOST_FLAGS,
+    ...JOIN_FLAGS,
     {
       flags: "--pd-addr <host:port>",
       key: "client-urls",
@@ -103,6 +138,7 @@ const KEY_FLAGS = {
     ...LOG_FLAGS,
   ],
   store: [
+    ...HOST_FLAGS,
     {
       flags: "--pd-endpoints <host:port,...>",
       key: "pd.endpoints",
@@ -133,6 +169,18 @@ const KEY_FLAGS = {
       flags: "--advertise-client-urls <url>",
       key: "advertise-client-urls",
       help: "what clients connect to (default: --client-urls)",
+    },
+    ...HOST_FLAGS,
+    ...JOIN_FLAGS,
+    {
+      flags: "--initial-cluster <name=url,...>",
+      key: "initial-cluster",
+      help: "PDs that found a cluster together, with their peer URLs",
+    },
+    {
+      flags: "--force-new-cluster",
+      key: "force-new-cluster",
+      help: "without a majority, give up the other PDs and go on from this one's data; pass it once",
     },
     ETCD_FLAG,
     ...LOG_FLAGS,

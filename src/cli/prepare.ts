@@ -67,6 +67,7 @@ export function runOptions(command: Command): RunOptions {
     portRetry: flags.portRetry ?? false,
     readyFile: flags.readyFile,
     stopWithStdin: flags.stopWithStdin ?? false,
+    joinsByFlag: (flags.join ?? flags.initialCluster) !== undefined,
     onReady: (info, seconds) => console.log(readyBlock(info, seconds)),
     onFatal: exitFailed,
     onRemoved: exitRemoved,

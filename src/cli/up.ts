@@ -102,12 +102,22 @@ async function up(command: Command): Promise<void> {
     ports: portsFrom(flags.basePort),
     labels: flags.labels,
   };
-  const { CHOSEN_KEYS, checkDemands, checkUpDir, dataState, runUp, writeCertificates } =
-    await import("../node/index.js");
+  const {
+    CHOSEN_KEYS,
+    checkDemands,
+    checkUpDir,
+    dataState,
+    runUp,
+    wantsOthers,
+    writeCertificates,
+  } = await import("../node/index.js");
   if (!inMemory) checkUpDir(options.dataDir);
   const state = dataState("up", options.dataDir);
   const error = (text: string): void => console.error(`rutile: error: ${text}`);
-  checkDemands(config.unmet, { pd: state, store: state }, { error });
+  const text = "up runs a cluster of its own; remove join and initial-cluster, or use rutile start";
+  const joining = { where: "up", text, members: ["pd"], isAboutFiles: false } as const;
+  const unmet = wantsOthers(config.values) ? [...config.unmet, joining] : config.unmet;
+  checkDemands(unmet, { pd: state, store: state }, { error });
   if (tlsDir !== undefined) writeCertificates({ ...CERTIFICATES, dir: tlsDir });
   const unused = [...config.given].filter((key) => CHOSEN_KEYS.has(key));
   if (unused.length > 0) {

@@ -7,6 +7,7 @@ import { type Command, Option } from "commander";
 import { addBackupCommands, addDataCommands } from "../data/index.js";
 import { addPageCommand } from "../directory/page.js";
 import { CTL_DESCRIPTION } from "../flags.js";
+import { addHostCommands } from "../host/command.js";
 import { addRecoverCommand } from "../recover/command.js";
 import { endpointsOf, secondsOf } from "./arguments.js";
 import { addClusterCommands } from "./cluster.js";
@@ -97,6 +98,7 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
   addBackupCommands(ctl, context);
   addPageCommand(ctl, context);
   addTxnCommands(ctl, context);
+  addHostCommands(ctl, context);
   addMemberCommands(ctl, context);
   addClusterCommands(ctl, context);
   addStoreCommands(ctl, context);

@@ -7,7 +7,7 @@ import { type CtlContext, CtlError, mustPd } from "./context.js";
 export type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
 
 /** PD has answered with an error, whose HTTP status is `status`. */
-class PdRefusal extends CtlError {
+export class PdRefusal extends CtlError {
   constructor(
     readonly status: number,
     message: string,

@@ -1,0 +1,111 @@
+/** What `ctl host` asks of a cluster whose leader may change meanwhile. */
+import { status } from "@grpc/grpc-js";
+import { errorMessage, type Result } from "../../base/index.js";
+import { parseAddress } from "../../config/index.js";
+import { type MethodInfo, methodInfo, type rutilepb } from "../../pb/index.js";
+import {
+  addressOf,
+  type CallFailure,
+  callUnary,
+  openChannel,
+  type PdClient,
+} from "../../pd_client/index.js";
+import { monotonicMs, sleep } from "../../timers/index.js";
+import { CtlError, mustPd } from "../ctl/context.js";
+import { askPd, PdRefusal } from "../ctl/http.js";
+
+const POLL_MS = 250;
+/** A host may have to wait for the others, and stop its etcd. */
+const CALL_TIMEOUT_MS = 30_000;
+/** Outlasts an election, and the first reports to the new leader. */
+export const PATIENCE_MS = 60_000;
+
+/** An answer that waiting does not change. */
+class FinalAnswer extends CtlError {}
+
+export interface StoreState {
+  readonly id: number;
+  readonly address: string;
+  readonly regions: number;
+}
+
+export async function callHost<Request, Response>(
+  pd: PdClient,
+  address: string,
+  method: MethodInfo<Request, unknown, never, Response>,
+  request: Request,
+): Promise<Result<Response, CallFailure>> {
+  const channel = openChannel(address, pd.tls);
+  const reply = await callUnary(channel, method, request, CALL_TIMEOUT_MS);
+  channel.close();
+  if (
+    reply.ok ||
+    ![status.FAILED_PRECONDITION, status.PERMISSION_DENIED].includes(reply.error.status)
+  )
+    return reply;
+  throw new FinalAnswer(reply.error.message);
+}
+
+/** Repeats `work` while it throws something that may pass. After `limitMs` it throws that. */
+export async function patiently<T>(limitMs: number, work: () => Promise<T>): Promise<T> {
+  for (const endMs = monotonicMs() + limitMs; ; await sleep(POLL_MS)) {
+    try {
+      return await work();
+    } catch (error) {
+      const isFinal =
+        error instanceof FinalAnswer || (error instanceof PdRefusal && error.status !== 503);
+      if (isFinal || !(error instanceof CtlError)) throw error;
+      if (monotonicMs() > endMs)
+        throw new CtlError(`${errorMessage(error)}; run the command again`);
+    }
+  }
+}
+
+/** Lets the hosts `ids` leave, and returns all hosts. A cluster on an external etcd has none. */
+export async function askToLeave(
+  pd: PdClient,
+  ids: string[],
+  isCheck: boolean,
+): Promise<rutilepb.HostRecord[]> {
+  const url = mustPd(await pd.getMembers()).find(({ isLeader }) => isLeader)?.clientUrls[0] ?? "";
+  const method = methodInfo("rutilepb.Hosts", "Remove");
+  const reply = await callHost(pd, addressOf(url) ?? url, method, { ids, isCheck });
+  if (reply.ok) return reply.value.roster?.hosts ?? [];
+  if (reply.error.status === status.UNIMPLEMENTED) return [];
+  throw new CtlError(`PD at ${url}: ${reply.error.message}`);
+}
+
+/** Resolves once the hosts `ids` have no part in the cluster. */
+export function retireHosts(pd: PdClient, ids: string[], limitMs: number): Promise<void> {
+  return patiently(limitMs, async () => {
+    const left = (await askToLeave(pd, ids, false)).find(
+      ({ id, state }) => ids.includes(id) && state !== "removed",
+    );
+    if (left !== undefined) throw new CtlError(`${left.address} still has its member of etcd`);
+  });
+}
+
+interface StoresAnswer {
+  readonly stores: readonly {
+    readonly store: { readonly id: number; readonly address: string; readonly state_name: string };
+    readonly status: { readonly region_count?: number };
+  }[];
+}
+
+/** Returns the stores that are no Tombstones. */
+export async function storesOf(pd: PdClient): Promise<StoreState[]> {
+  if (!mustPd(await pd.isBootstrapped())) return [];
+  const { stores } = (await askPd(pd, "GET", "stores")) as StoresAnswer;
+  return stores
+    .filter(({ store }) => store.state_name !== "Tombstone")
+    .map((it) => ({
+      id: it.store.id,
+      address: it.store.address,
+      regions: it.status.region_count ?? 0,
+    }));
+}
+
+/** Returns the host of host:port, without the brackets of IPv6. */
+export function hostPartOf(address: string): string {
+  return parseAddress(address)?.host ?? address.replace(/^\[(.*)\]$/, "$1");
+}

@@ -1,0 +1,50 @@
+/** `rutile ctl host`: retires a host with all its roles, and goes on after the loss of several. */
+import type { Command } from "commander";
+import { countFrom } from "../ctl/arguments.js";
+import type { CtlContext } from "../ctl/context.js";
+
+const REMOVE_HELP = `
+It moves the host's replicas and its vote to other hosts, or does without them if there are none.
+A host that runs then exits 0. It refuses if data or a majority would be lost. If it is cut off, repeat it.
+
+Example:
+  rutile ctl --pd 10.0.0.1 host remove 10.0.0.3`;
+
+const RECOVER_HELP = `
+Name a surviving host with --pd. Without --yes it only says what may be lost.
+If a lost host can still be started, start it instead. If it is cut off, repeat it.
+
+Example:
+  rutile ctl --pd 10.0.0.1 host recover`;
+
+const WAIT_HELP = "longest time to wait; the removal goes on afterwards";
+
+/** Adds the commands to `ctl`. */
+export function addHostCommands(ctl: Command, context: CtlContext): void {
+  const host = ctl
+    .command("host")
+    .description("removes hosts, and recovers from the loss of several");
+  host
+    .command("remove")
+    .description("retires a live or dead host with its store, its PD and its member of etcd")
+    .argument("<address>", "its name or IP; with the port of its PD if hosts share that")
+    .option("--wait <seconds>", WAIT_HELP, countFrom(1), 3600)
+    .addHelpText("after", REMOVE_HELP)
+    .action((address: string, { wait }: { wait: number }) =>
+      context.withPd(async (pd) =>
+        (await import("./remove.js")).removeHost(context, pd, address, wait * 1000),
+      ),
+    );
+  host
+    .command("recover")
+    .description("serves again after a majority of the hosts is lost for good")
+    .option("--yes", "do it, and accept the loss")
+    .addHelpText("after", RECOVER_HELP)
+    .action(({ yes }: { yes?: true }) =>
+      context.guard(() =>
+        context.usePd(async (pd) =>
+          (await import("./recover.js")).recoverHosts(context, pd, yes === true),
+        ),
+      ),
+    );
+}

@@ -1,0 +1,87 @@
+/**
+ * `ctl host remove`. The stores go first: the address is free for an empty disk as soon as the host has
+ * left the roster, and the store on that disk needs its address too.
+ */
+import { parseAddress } from "../../config/index.js";
+import { addressOf, type PdClient } from "../../pd_client/index.js";
+import { type CtlContext, CtlError, mustPd } from "../ctl/context.js";
+import { askPd } from "../ctl/http.js";
+import type { Row } from "../ctl/output.js";
+import {
+  askToLeave,
+  hostPartOf,
+  PATIENCE_MS,
+  patiently,
+  retireHosts,
+  type StoreState,
+  storesOf,
+} from "./calls.js";
+
+async function retireStore(
+  context: CtlContext,
+  pd: PdClient,
+  { id }: StoreState,
+  waitMs: number,
+): Promise<void> {
+  await patiently(PATIENCE_MS, () => askPd(pd, "DELETE", `store/${id}?shrink=true`));
+  context.note(`Waiting until store ${id} has given up its replicas.`);
+  await patiently(waitMs, async () => {
+    const left = (await storesOf(pd)).find((store) => store.id === id);
+    if (left !== undefined) throw new CtlError(`store ${id} still has ${left.regions} replicas`);
+  });
+}
+
+/** Returns a row for each role that has ended. */
+export async function removeHost(
+  context: CtlContext,
+  pd: PdClient,
+  given: string,
+  waitMs: number,
+): Promise<Row[]> {
+  const named = given.trim().replace(/^https?:\/\/|\/$/g, "");
+  const isNamed = (address: string): boolean =>
+    parseAddress(named) === undefined
+      ? hostPartOf(address) === hostPartOf(named)
+      : address === named;
+  // The first request is not repeated, so that a wrong --pd shows at once.
+  const members = mustPd(await pd.getMembers());
+  const roster = await patiently(PATIENCE_MS, () => askToLeave(pd, [], true));
+  const hosts = roster.filter(({ address, state }) => isNamed(address) && state !== "removed");
+  const allStores = await patiently(PATIENCE_MS, () => storesOf(pd));
+  const stores = allStores.filter(
+    ({ address }) => isNamed(address) || hosts.some((it) => it.storeAddress === address),
+  );
+  const pds =
+    roster.length > 0
+      ? []
+      : members.filter(({ clientUrls: [url = ""] }) => isNamed(addressOf(url) ?? url));
+  if (hosts.length + stores.length + pds.length === 0) {
+    if (roster.some(({ address }) => isNamed(address)))
+      return [{ role: "host", address: named, state: "removed" }];
+    const known = [...roster.filter(({ state }) => state !== "removed"), ...allStores].map((it) =>
+      hostPartOf(it.address),
+    );
+    throw new CtlError(
+      `the cluster has no host ${named}; it has ${[...new Set(known)].join(", ")}`,
+    );
+  }
+
+  const ids = hosts.map(({ id }) => id);
+  await patiently(PATIENCE_MS, () => askToLeave(pd, ids, true));
+  for (const { id } of stores)
+    await patiently(PATIENCE_MS, () => askPd(pd, "DELETE", `store/${id}?shrink=true&check=true`));
+  // PD refuses this for a member that runs, so it comes ahead of what cannot be undone.
+  for (const { name } of pds) await askPd(pd, "DELETE", `members/name/${encodeURIComponent(name)}`);
+  for (const store of stores) await retireStore(context, pd, store, waitMs);
+  await retireHosts(pd, ids, waitMs);
+  const row = (role: string, address: string | undefined): Row => ({
+    role,
+    address,
+    state: "removed",
+  });
+  return [
+    ...stores.map(({ address, id }) => row(`store ${id}`, address)),
+    ...pds.map(({ clientUrls, name }) => row(`pd ${name}`, clientUrls[0])),
+    ...hosts.map(({ address }) => row("host", address)),
+  ];
+}
