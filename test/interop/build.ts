@@ -1,6 +1,7 @@
 /** Builds all check programs, ahead of the tests that run them: `node build/js/test/interop/build.js`. */
 import {
   buildBrTool,
+  buildEtcd,
   buildExpressions,
   buildGo,
   buildRust,
@@ -20,6 +21,7 @@ async function buildAllGo(): Promise<void> {
   await buildGo("current", "failover");
   await buildGo("current", "history");
   await buildGo("current", "calls");
+  await buildEtcd();
   await buildTidb();
   await buildBrTool("br");
   await buildBrTool("tidb-lightning");

@@ -31,8 +31,10 @@ export class GoHistory {
     ];
   }
 
-  start(program: string, pdEndpoints: readonly string[], seed: number): void {
-    const flags = { pd: pdEndpoints, api: this.mode, raw: this.rawKeys, txn: this.txnKeys, seed };
+  /** `tls` has the paths for the flags cacert, cert and key. */
+  start(program: string, pdEndpoints: readonly string[], seed: number, tls: object = {}): void {
+    const { mode: api, rawKeys: raw, txnKeys: txn } = this;
+    const flags = { pd: pdEndpoints, api, raw, txn, seed, ...tls };
     const child = spawn(
       program,
       Object.entries(flags).map(([name, value]) => `-${name}=${value}`),

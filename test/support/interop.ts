@@ -51,6 +51,13 @@ export async function buildGo(client: GoClient, checks: GoChecks): Promise<strin
   return program;
 }
 
+/** Builds etcd 3.6 from its Go module; returns the path. */
+export async function buildEtcd(): Promise<string> {
+  const program = join(BINARIES, "etcd_3_6");
+  await build("etcd", "go", ["build", "-o", program, "."]);
+  return program;
+}
+
 /** Builds the program that evaluates expressions as TiDB does; returns the path. */
 export async function buildExpressions(): Promise<string> {
   const program = join(BINARIES, "expressions");

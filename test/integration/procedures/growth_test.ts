@@ -24,13 +24,13 @@ const PD_LINE = /^rutile pd --data-dir (\S+) --client-urls http:\/\/(\S+)$/m;
 const STORE_LINE =
   /^rutile store --data-dir (\S+) --addr \S+ --status-addr \S+ --pd-endpoints (\S+)$/gm;
 
-procedure(["From a directory to a cluster"], async () => {
+procedure(["Roles as processes of their own"], async () => {
   const data = join(site.dir, "data");
   const embedded = await open(data, PATIENCE);
   await embedded.text.batchPut(USERS, { ttlSeconds: 86_400 });
   await embedded.close();
 
-  const section = sectionOf("docs/operations.md", "From a directory to a cluster");
+  const section = sectionOf("docs/operations.md", "Roles as processes of their own");
   const [, pdDir = "", pdAddress] = PD_LINE.exec(section) ?? [];
   site.pds.push(new Host("pd", "pd", join(site.dir, pdDir), THIS_PROGRAM, {}));
   await site.pd.start();

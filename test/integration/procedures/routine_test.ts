@@ -33,7 +33,7 @@ function statusOf(address: string, path: string, host = address): Promise<number
   });
 }
 
-procedure(["Install a cluster"], async () => {
+procedure(["Install PD and stores"], async () => {
   // PD's first start only finds it a free port.
   const pd = site.newPd();
   await pd.start();

@@ -34,7 +34,7 @@ const QUICK: Settings = {
   "raftstore.pd-store-heartbeat-tick-interval": '"500ms"',
 };
 
-/** Returns the keys of a configuration file in "Install a cluster". Flags replace its addresses and paths. */
+/** Returns the keys of a configuration file in "Install PD and stores". Flags replace its addresses and paths. */
 function installed(file: string): Settings {
   const block = blocksOf("docs/operations.md", "toml").find(({ text }) => text.includes(file));
   const lines = [...(block?.text ?? "").matchAll(/^(\S+) = (.+)$/gm)];

@@ -18,6 +18,7 @@ export interface Ready {
   readonly listen: string | null;
   readonly data_dir: string;
   readonly engine: string | null;
+  readonly key_mode?: string;
   readonly warning?: string;
   readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
 }
@@ -33,6 +34,7 @@ export interface SpawnOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** A program that runs the command line after it, such as a shell that sets limits. */
   readonly under?: readonly string[];
+  readonly cwd?: string;
   readonly nodeFlags?: readonly string[];
   /** The command line of another installation than this build. */
   readonly main?: string;
@@ -61,6 +63,7 @@ export class Rutile {
       ...all,
     ];
     this.child = spawn(program as string, line, {
+      cwd: options.cwd,
       env: { ...process.env, ...options.env },
       stdio: [options.isServer === false ? "ignore" : "pipe", "pipe", "pipe"],
     });

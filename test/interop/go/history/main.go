@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/pingcap/kvproto/pkg/kvrpcpb"
+	"github.com/tikv/client-go/v2/config"
 )
 
 const (
@@ -95,7 +96,11 @@ func main() {
 	rawKeys := flag.String("raw", "", "the raw keys, comma separated")
 	txnKeys := flag.String("txn", "", "the transactional keys, comma separated; none = no transactions")
 	seed := flag.Int64("seed", 1, "chooses the operations")
+	ca := flag.String("cacert", "", "certificates of the cluster's authority; turns TLS on")
+	cert := flag.String("cert", "", "the clients' certificate")
+	key := flag.String("key", "", "its private key")
 	flag.Parse()
+	config.UpdateGlobal(func(c *config.Config) { c.Security = config.NewSecurity(*ca, *cert, *key, nil) })
 
 	addresses := strings.Split(*pd, ",")
 	version := kvrpcpb.APIVersion(kvrpcpb.APIVersion_value[*api])

@@ -5,6 +5,7 @@ import (
 	"math/rand"
 
 	"github.com/pingcap/kvproto/pkg/kvrpcpb"
+	"github.com/tikv/client-go/v2/config"
 	"github.com/tikv/client-go/v2/rawkv"
 	"google.golang.org/grpc"
 )
@@ -30,7 +31,8 @@ func rawWorkload(pd []string, version kvrpcpb.APIVersion, keys []string) workloa
 			grpc.WithChainStreamInterceptor(counted.intercept),
 			grpc.WithChainUnaryInterceptor(counted.interceptCall),
 		)
-		client := must(rawkv.NewClientWithOpts(context.Background(), pd, rawkv.WithAPIVersion(version), dial))
+		security := rawkv.WithSecurity(config.GetGlobalConfig().Security)
+		client := must(rawkv.NewClientWithOpts(context.Background(), pd, rawkv.WithAPIVersion(version), dial, security))
 		load.workers = append(load.workers, &rawWorker{
 			client:   client.SetAtomicForCAS(true),
 			attempts: counted,
