@@ -41,7 +41,7 @@ async function withCluster(run: (pd: TestPd) => Promise<void>): Promise<void> {
   const pd = await startTestPd({ deps: { metricsText } });
   try {
     const labels = [{ key: "zone", value: "z1" }];
-    const store = testStore(1, "127.0.0.1:1", { labels, statusAddress: "127.0.0.1:2" });
+    const store = testStore(1, "127.0.0.1:1", { labels, statusAddress: "127.0.0.1:0" });
     await pd.client.call("Bootstrap", { store, region: testRegion(1) });
     const stats = { storeId: 1, capacity: fromBigInt(100n << 30n), available: 512, startTime: 9 };
     await pd.client.call("StoreHeartbeat", { stats });
@@ -122,7 +122,7 @@ test("stores and one store", () =>
     assert.equal(single, stores.stores?.[0]);
     assert.equal(single.store?.labels, [{ key: "zone", value: "z1" }]);
     assert.is(single.store?.state_name, "Up");
-    assert.is(single.store?.status_address, "127.0.0.1:2");
+    assert.is(single.store?.status_address, "127.0.0.1:0");
     assert.is(single.status?.capacity, "100GiB");
     assert.is(single.status?.available, "512B");
     assert.is(single.status?.region_count, 1);
