@@ -33,6 +33,7 @@ interface Fields {
   readonly tasks?: readonly Fields[];
   readonly cf?: string;
   readonly wanted?: readonly string[];
+  readonly rawLossTs?: Wire64;
   readonly serviceId?: Uint8Array;
   readonly rollbackIfNotExist?: boolean;
   readonly forceSyncCommit?: boolean;
@@ -115,8 +116,10 @@ const eventFeed: NeedOf = ({ deregister, endKey = EMPTY_BYTES, startKey = EMPTY_
 const watch: NeedOf = ({ subscribe }) => (subscribe ? reads(range)(subscribe) : "membership");
 
 /** A watch of raw keys asks for their history, as its subscription does anyway. Other uses are for stores. */
-const capabilities: NeedOf = ({ wanted = [] }) =>
-  wanted.length === 1 && wanted[0] === "raw-feed" ? "membership" : onEverything("admin");
+const capabilities: NeedOf = ({ rawLossTs = 0, wanted = [] }) =>
+  wanted.length === 1 && wanted[0] === "raw-feed" && toBigInt(rawLossTs) === 0n
+    ? "membership"
+    : onEverything("admin");
 
 /** One service moves the safe point, one holds it in all keyspaces; admit.ts confines the others. */
 const serviceSafePoint: NeedOf = ({ serviceId = EMPTY_BYTES }) =>

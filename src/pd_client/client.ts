@@ -6,7 +6,7 @@
  * decides how long to retry. Not here: region caches, the store's heartbeat schedule.
  */
 import { err, ok } from "../base/index.js";
-import { methodInfo, toBigInt } from "../pb/index.js";
+import { fromBigInt, methodInfo, toBigInt } from "../pb/index.js";
 import {
   type CapabilityState,
   idFromPb,
@@ -119,16 +119,27 @@ export class PdClient {
     return reply.ok ? ok(undefined) : reply;
   }
 
-  /** Returns what the members understand, after PD has taken `wanted` into use where all do. */
-  async agreeOnCapabilities(wanted: readonly string[]): Promise<PdReply<CapabilityState[]>> {
-    const reply = await this.caller.call(AGREE, (header) => ({ header, wanted }));
+  /**
+   * Returns what the members understand, after PD has taken `wanted` into use where all do. With
+   * `rawLossTs`, a store announces up to where it will remove the history of raw keys.
+   */
+  async agreeOnCapabilities(
+    wanted: readonly string[],
+    rawLossTs = 0n,
+  ): Promise<PdReply<CapabilityState[]>> {
+    const reply = await this.caller.call(AGREE, (header) => ({
+      header,
+      wanted,
+      rawLossTs: fromBigInt(rawLossTs),
+    }));
     if (!reply.ok) return reply;
     return converted(() =>
       reply.value.capabilities.map(
-        ({ name, isInUse, isUncertain, lackingStoreIds, unregisteredStoreIds }) => ({
+        ({ name, isInUse, isUncertain, rawLostTs, lackingStoreIds, unregisteredStoreIds }) => ({
           name,
           isInUse,
           ...(isUncertain && { isUncertain }),
+          ...(toBigInt(rawLostTs) > 0n && { rawLostTs: toBigInt(rawLostTs) }),
           lackingStoreIds: lackingStoreIds.map((id) => idFromPb(id)),
           unregisteredStoreIds: unregisteredStoreIds.map((id) => idFromPb(id)),
         }),

@@ -52,6 +52,8 @@ export interface StoreMemory {
   readonly marks: Marks;
   /** The lasting capabilities that the store knows to be in use. */
   readonly usedCapabilities?: readonly string[];
+  /** The highest that PD has told; see CapabilityState. */
+  readonly rawLostTs?: bigint;
 }
 
 export const NO_MEMORY: StoreMemory = { generation: 0, highestId: 0, marks: NO_MARKS };
@@ -116,22 +118,25 @@ export function marksFromPb(marks: rutilepb.Marks | null): Marks {
 }
 
 export function storeMemoryToPb(memory: StoreMemory): rutilepb.IStoreMemory {
-  const { generation, highestId, marks, usedCapabilities = [] } = memory;
+  const { generation, highestId, marks, usedCapabilities = [], rawLostTs } = memory;
   return {
     generation,
     highestId,
     marks: marksToPb(marks),
     usedCapabilities: [...usedCapabilities],
+    ...(rawLostTs !== undefined && { rawLostTs: fromBigInt(rawLostTs) }),
   };
 }
 
 /** Throws MalformedWire as idFromPb. */
 export function storeMemoryFromPb(memory: rutilepb.StoreMemory | null): StoreMemory {
   if (memory === null) return NO_MEMORY;
+  const rawLostTs = toBigInt(memory.rawLostTs);
   return {
     generation: idFromPb(memory.generation),
     highestId: idFromPb(memory.highestId),
     marks: marksFromPb(memory.marks),
     ...(memory.usedCapabilities.length > 0 && { usedCapabilities: memory.usedCapabilities }),
+    ...(rawLostTs > 0n && { rawLostTs }),
   };
 }

@@ -143,4 +143,6 @@ export interface CapabilityState extends Lacking {
   readonly isInUse: boolean;
   /** PD runs on an old copy, and a store that it has not heard may know of a use. */
   readonly isUncertain?: boolean;
+  /** Of "raw-feed": up to this timestamp, history may have been removed before its first use. */
+  readonly rawLostTs?: bigint;
 }

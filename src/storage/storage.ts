@@ -315,6 +315,7 @@ export class RaftStorage implements Storage, BatchPath {
     const ttlDeps: TtlCheckerDeps = {
       format,
       kv: this.kv,
+      causalTs,
       latches,
       clock,
       timers: deps.timers,

@@ -19,6 +19,7 @@ import {
   gcStateChanges,
   keyPath,
   loadGcState,
+  rawLostTsChange,
   recordChange,
   regionChange,
   storeChange,
@@ -125,12 +126,14 @@ export async function rebuildWith(
   const usedMs = [highest("mvcc.max_ts"), safePoint].map((ts) => Number(tsPhysical(ts)));
   const untilMs = Math.max(nowMs, marks.timestampMs, ...usedMs) + TIMESTAMP_LEAP_MS;
   const used = new Set(memories.flatMap(({ usedCapabilities = [] }) => usedCapabilities));
+  const rawLostTs = memories.reduce((max, { rawLostTs: ts = 0n }) => (ts > max ? ts : max), 0n);
   await write({ clusterId, lastId, untilMs }, (kv) => {
     const gc = loadGcState(kv, clusterId);
     return [
       clusterChange({ id: clusterId, maxPeerCount: PD_DEFAULTS.schedule.maxReplicas }),
       ...gcStateChanges(clusterId, gc, { ...gc, gcSafePoint: safePoint, txnSafePoint: safePoint }),
       ...[...used].map((name) => recordChange(keyPath.capabilityPrefix(clusterId), name, {})),
+      rawLostTsChange(clusterId, rawLostTs),
       ...new EtcdStore(kv).skipTo(marks.etcdRevision + REVISION_LEAP),
       ...storeIds.map((id) => storeChange(clusterId, storeRecord(id, lost.includes(id), nowMs))),
       ...marks.removedStoreIds

@@ -60,7 +60,7 @@ export interface RegionRouter {
   /** Whether the store is about to stop. */
   readonly isLeaving?: boolean;
   /** What the other members understand. Absent where there are none. */
-  readonly capabilities?: Pick<StoreCapabilities, "allows" | "acquire" | "isInUse">;
+  readonly capabilities?: Pick<StoreCapabilities, "allows" | "acquire" | "isInUse" | "rawLostTs">;
   /**
    * Active peers with data, ordered by region id; a new array after a peer was created, destroyed
    * or changed.

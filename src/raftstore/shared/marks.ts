@@ -77,6 +77,17 @@ export class StoreMarks {
     this.write(true, () => {});
   }
 
+  get rawLostTs(): bigint {
+    return this.current.rawLostTs ?? 0n;
+  }
+
+  /** Notes up to where the history of raw keys may be gone, for the same reason. */
+  noteRawLoss(rawLostTs: bigint): void {
+    if (rawLostTs <= this.rawLostTs) return;
+    this.current = { ...this.current, rawLostTs };
+    this.write(true, () => {});
+  }
+
   /** Begins the next generation; calls `done` when it is durable and may be reported. */
   advance(done: () => void): void {
     const generation = ++this.written;

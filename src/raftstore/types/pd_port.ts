@@ -36,8 +36,12 @@ export interface SchedulePort {
   /**
    * Returns the state of each capability that PD understands, after it has taken `wanted` into use
    * where all stores understand them too. Absent where all members are one program, as in a simulator.
+   * Unless "raw-feed" is in use, PD first notes that the history of raw keys up to `rawLossTs` will be removed.
    */
-  agreeOnCapabilities?(wanted: readonly string[]): Promise<PdReply<readonly CapabilityState[]>>;
+  agreeOnCapabilities?(
+    wanted: readonly string[],
+    rawLossTs?: bigint,
+  ): Promise<PdReply<readonly CapabilityState[]>>;
   /** Absent: this PD has no unsafe recovery. */
   readonly recovery?: RecoveryPort;
 }

@@ -23,7 +23,7 @@ import type { SchedulePort } from "../types/pd_port.js";
 export interface StoreCapabilityDeps {
   readonly pd: Pick<SchedulePort, "agreeOnCapabilities">;
   readonly timers: Timers;
-  readonly marks: Pick<StoreMarks, "hasUsed" | "noteUse">;
+  readonly marks: Pick<StoreMarks, "hasUsed" | "noteUse" | "rawLostTs" | "noteRawLoss">;
   /** Registers the store with PD again. */
   register(): Promise<void>;
   /** See StoreDeps. */
@@ -42,7 +42,7 @@ export class StoreCapabilities {
   /** Why the last question got no answer, if it got none. */
   private failure: PdFailure | undefined = { kind: "unavailable", message: "no answer yet" };
   /** The questions under way, one for each capability at most. */
-  private readonly asking = new Map<Capability, Promise<void>>();
+  private readonly asking = new Map<Capability, Promise<unknown>>();
   private cancelPause = (): void => {};
   private isStopped = false;
 
@@ -108,13 +108,23 @@ export class StoreCapabilities {
     return this.heldBack(capability);
   }
 
-  /** Asks PD whether any member has used a capability. Resolves with undefined if PD cannot tell. */
-  async isInUse(capability: Capability): Promise<boolean | undefined> {
+  /**
+   * Asks PD whether any member has used a capability. Resolves with undefined if PD cannot tell.
+   * The question can announce `rawLossTs`; see SchedulePort.
+   */
+  async isInUse(capability: Capability, rawLossTs?: bigint): Promise<boolean | undefined> {
     if (this.deps.pd.agreeOnCapabilities === undefined) return false;
-    if (this.stateOf(capability)?.isInUse !== true) await this.ask([]);
-    if (this.stateOf(capability)?.isInUse === true) return true;
-    const isOpen = this.failure?.kind === "unavailable" || this.stateOf(capability)?.isUncertain;
-    return isOpen ? undefined : false;
+    const isKnownUsed = (): boolean => this.stateOf(capability)?.isInUse === true;
+    if (isKnownUsed()) return true;
+    // Only the answer to this very question shows that PD has noted `rawLossTs`.
+    const isCertain = await this.ask([], rawLossTs);
+    if (isKnownUsed()) return true;
+    return isCertain && this.failure?.kind !== "unavailable" ? false : undefined;
+  }
+
+  /** See CapabilityState. It is final once this store knows that "raw-feed" is in use. */
+  get rawLostTs(): bigint {
+    return this.deps.marks.rawLostTs;
   }
 
   private stateOf(capability: Capability): CapabilityState | undefined {
@@ -135,13 +145,15 @@ export class StoreCapabilities {
     }
   }
 
-  private async ask(wanted: readonly Capability[]): Promise<void> {
+  /** Resolves to false if PD is unavailable or uncertain. */
+  private async ask(wanted: readonly Capability[], rawLossTs?: bigint): Promise<boolean> {
     // A PD that was rebuilt, or put back from a copy, learns again what the cluster has used.
     const used = OWN_CAPABILITIES.filter((name) => this.deps.marks.hasUsed(name));
-    const reply = await this.deps.pd.agreeOnCapabilities?.([...used, ...wanted]);
-    if (reply === undefined || this.isStopped) return;
+    const reply = await this.deps.pd.agreeOnCapabilities?.([...used, ...wanted], rawLossTs);
+    if (reply === undefined || this.isStopped) return false;
     this.failure = reply.ok ? undefined : reply.error;
-    if (!reply.ok) return;
+    if (!reply.ok) return reply.error.kind !== "unavailable";
+    for (const { rawLostTs = 0n } of reply.value) this.deps.marks.noteRawLoss(rawLostTs);
     // A use is never taken back, whichever answer comes last.
     this.states = reply.value.map((state) => {
       const wasInUse = this.states.some(({ isInUse, name }) => isInUse && name === state.name);
@@ -153,5 +165,6 @@ export class StoreCapabilities {
       this.stateOf(name)?.lackingStoreIds.includes(this.options.storeId),
     );
     if (isMisjudged) await this.deps.register();
+    return !reply.value.some(({ isUncertain }) => isUncertain);
   }
 }

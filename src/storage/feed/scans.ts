@@ -258,7 +258,9 @@ export class FeedScans {
   /** Takes the snapshot of a subscription; undefined if that is refused. */
   private begin(feed: Feed): Reading | undefined {
     const { region, subscription } = feed;
-    const safePoint = this.deps.gcSafePoint.value;
+    const collectedTs = this.deps.gcSafePoint.value;
+    const lostTs = subscription.request.isRaw ? this.deps.kv.rawHistory.lostTs : 0n;
+    const safePoint = lostTs > collectedTs ? lostTs : collectedTs;
     if (subscription.request.checkpointTs < safePoint) {
       this.deps.metrics.oldCheckpoints++;
       if (subscription.request.isWatch) {

@@ -34,6 +34,7 @@ import type { RegionSnapshot } from "../region/kv_engine.js";
 import type { RaftKv } from "../region/raft_kv.js";
 import type { Reply } from "../request.js";
 import type { LatchQueue } from "../txn/latches.js";
+import type { CausalTs } from "./causal_ts.js";
 import { nowSeconds } from "./context.js";
 import { withStored } from "./stored.js";
 
@@ -47,6 +48,7 @@ const SECTION_WAIT = { maxExecutionMs: 10_000 };
 export interface TtlCheckerDeps {
   readonly format: RawFormat;
   readonly kv: RaftKv;
+  readonly causalTs: Pick<CausalTs, "passedTs" | "refresh">;
   readonly latches: LatchQueue;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -59,6 +61,13 @@ export interface TtlCheckerDeps {
 interface Found {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
+}
+
+interface SlicePlan {
+  readonly from: Uint8Array;
+  readonly before: Uint8Array | undefined;
+  /** The history above this timestamp stays. */
+  readonly upToTs: bigint | undefined;
 }
 
 interface Slice {
@@ -134,23 +143,27 @@ export class TtlChecker {
   private async checkRegion(regionId: number, header: RequestHeader): Promise<void> {
     let from: Uint8Array | undefined;
     let before: Uint8Array | undefined;
+    let lossTs: bigint | undefined;
     while (!this.stopped) {
-      const { format, kv, scheduler } = this.deps;
-      const takesHistory = format.versioned && kv.rawHistory.keptAboveTs === undefined;
+      const { causalTs, format, kv, scheduler } = this.deps;
+      const upToTs = kv.rawHistory.keptAboveTs ?? lossTs;
       const opened = await kv.read({ ...header, replicaRead: false, staleRead: false }, (peer) =>
         ok({ snapshot: kv.snapshot(peer), start: from ?? peer.region.startKey }),
       );
       if (!opened.ok) return;
       const { snapshot, start } = opened.value;
-      const read = (portion: Portion): Slice => this.readSlice(snapshot, start, before, portion);
+      const read = (portion: Portion): Slice =>
+        this.readSlice(snapshot, { from: start, before, upToTs }, portion);
       const { dead, last, ended } = await scheduler
         .read("ttl_check", { snapshot, read, ahead: ({ items }) => items, use: (slice) => slice })
         .finally(() => snapshot.close());
-      if (dead.length > 0 && takesHistory) {
+      if (dead.length > 0 && format.versioned && upToTs === undefined) {
         // The first watch may have begun during the pass. One that begins after this question has a
-        // timestamp above all that the slice holds.
-        if (!(await kv.rawHistory.refresh())) return;
-        if (kv.rawHistory.keptAboveTs !== undefined) continue;
+        // timestamp above `lossTs`, or is refused. So the slice is read again, up to that.
+        if (!(await causalTs.refresh())) return;
+        lossTs = causalTs.passedTs;
+        if (!(await kv.rawHistory.refresh(lossTs))) return;
+        continue;
       }
       if (dead.length > 0) {
         const removed = format.versioned
@@ -167,11 +180,10 @@ export class TtlChecker {
 
   private readSlice(
     snapshot: RegionSnapshot,
-    from: Uint8Array,
-    before: Uint8Array | undefined,
+    { before, from, upToTs }: SlicePlan,
     { bytes, items }: Portion,
   ): Slice {
-    const { clock, format, kv } = this.deps;
+    const { clock, format } = this.deps;
     const lower = format.versioned && compareBytes(from, V2_RAW_START) < 0 ? V2_RAW_START : from;
     const upper = format.versioned ? V2_RAW_END : EMPTY_BYTES;
     const cursor = snapshot.cursor("default", lower, upper, false);
@@ -189,11 +201,10 @@ export class TtlChecker {
         before,
         ended: ended || head > 0,
       };
-      const { keptAboveTs } = kv.rawHistory;
       const indexes =
-        keptAboveTs === undefined
+        upToTs === undefined
           ? removable(format, slice, nowSeconds(clock))
-          : removableUpTo(format, slice, keptAboveTs);
+          : removableUpTo(format, slice, upToTs);
       const dead = indexes.map((i) => ({
         key: slice.keys[i] as Uint8Array,
         value: slice.values[i] as Uint8Array,

@@ -4,6 +4,8 @@
  * subscription of raw keys on, all stores keep them down to the GC safe point, as TiKV always does. The
  * capability "raw-feed" says so to the whole cluster, and keeps out stores that would remove them.
  * A client takes it into use itself, before its watch takes a timestamp.
+ *
+ * Until then a pass tells PD up to which timestamp it removes history, and watches from before are refused.
  */
 import type { HeldBack, RegionRouter } from "../../raftstore/index.js";
 
@@ -15,6 +17,11 @@ export class RawHistory {
   /** The versions above this timestamp must stay; undefined if none have to. */
   get keptAboveTs(): bigint | undefined {
     return this.isKept ? this.router.gcSafePoint.value : undefined;
+  }
+
+  /** A watch from below this timestamp may miss changes. Valid after `keep`. */
+  get lostTs(): bigint {
+    return this.router.capabilities?.rawLostTs ?? 0n;
   }
 
   /** Makes all stores keep the history from now on. Resolves with the reason if that is not possible. */
@@ -29,10 +36,13 @@ export class RawHistory {
     return isInUse === true ? undefined : heldBack;
   }
 
-  /** Learns whether a feed has begun elsewhere. Resolves to false if PD cannot tell. */
-  async refresh(): Promise<boolean> {
+  /**
+   * Learns whether a feed has begun elsewhere. Resolves to false if PD cannot tell. If none has, the
+   * history up to `lossTs`, a timestamp that PD has handed out, may be removed.
+   */
+  async refresh(lossTs?: bigint): Promise<boolean> {
     if (this.isKept || this.router.capabilities === undefined) return true;
-    const isInUse = await this.router.capabilities.isInUse("raw-feed");
+    const isInUse = await this.router.capabilities.isInUse("raw-feed", lossTs);
     this.isKept ||= isInUse === true;
     return isInUse !== undefined;
   }

@@ -2,6 +2,7 @@
 import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { WatchTooOldError } from "../../../src/client/index.js";
 import { connect } from "../../../src/open/index.js";
 import { CausalTs } from "../../../src/storage/raw/causal_ts.js";
 import { TtlChecker } from "../../../src/storage/raw/ttl_checker.js";
@@ -33,8 +34,8 @@ for (const when of ["before", "after"]) {
     mock.method(RawHistory.prototype, "keep", function (this: RawHistory) {
       return subscription.wait().then(() => keep.call(this));
     });
-    mock.method(RawHistory.prototype, "refresh", function (this: RawHistory) {
-      return refresh.call(this).finally(() => sweep.wait());
+    mock.method(RawHistory.prototype, "refresh", function (this: RawHistory, lossTs?: bigint) {
+      return refresh.call(this, lossTs).finally(() => sweep.wait());
     });
     const started = mock.method(TtlChecker.prototype, "start");
     const stamped = mock.method(CausalTs.prototype, "with");
@@ -67,6 +68,45 @@ for (const when of ["before", "after"]) {
       sweep.lift();
       mock.restoreAll();
       await Promise.all([reader.close(), writer.close()]);
+      await stop();
+    }
+  });
+}
+
+for (const hasPass of [true, false]) {
+  test(`a first watch from the past ${hasPass ? "is refused after" : "is complete without"} a pass`, async () => {
+    const started = mock.method(TtlChecker.prototype, "start");
+    const stamped = mock.method(CausalTs.prototype, "with");
+    const { cluster, stop } = await startTxnCluster({ config });
+    const checker = started.mock.calls[0]?.this as TtlChecker;
+    const db = (await connect(cluster.pdEndpoints, OPTIONS)).text;
+    const linesSince = async (since: bigint): Promise<string[]> => {
+      const lines = [];
+      for await (const change of db.watch({ since })) {
+        if (change.key === "end") break;
+        lines.push(lineOf(change));
+      }
+      return lines;
+    };
+    try {
+      await db.put("k", "1");
+      const causalTs = stamped.mock.calls[0]?.this as CausalTs;
+      const since = causalTs.passedTs;
+      // It finds nothing to remove, so it costs no watch its past.
+      await checker.runOnce();
+      await db.put("k", "2");
+      await db.delete("k");
+      if (hasPass) await checker.runOnce();
+      await db.put("later", "3");
+      await db.put("end", "");
+      const got = await linesSince(since).catch((error: unknown) => error);
+      if (hasPass) {
+        assert.instance(got, WatchTooOldError);
+        assert.equal(await linesSince((got as WatchTooOldError).gcSafePoint), ["later=3"]);
+      } else assert.equal(got, ["k=2 was 1", "-k was 2", "later=3"]);
+    } finally {
+      mock.restoreAll();
+      await db.close();
       await stop();
     }
   });

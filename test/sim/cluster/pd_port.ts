@@ -51,7 +51,7 @@ export class SimPdPort implements PdPort, SchedulePort {
     if (!isDrawn) return;
     this.exchangeMarks = (report) =>
       this.line.call("marks", `${report.storeId}`, (pd) => pd.exchangeMarks(report));
-    this.agreeOnCapabilities = (wanted) => agreeOver(this.line, wanted);
+    this.agreeOnCapabilities = (wanted, rawLossTs) => agreeOver(this.line, wanted, rawLossTs);
   }
 
   clusterId(): Promise<PdReply<bigint>> {
@@ -155,8 +155,9 @@ export class SimPdPort implements PdPort, SchedulePort {
 export function agreeOver(
   line: PdLine,
   wanted: readonly string[],
+  rawLossTs?: bigint,
 ): Promise<PdReply<CapabilityState[]>> {
   return line.call("capabilities", wanted.join(), async (pd) =>
-    ok((await pd.running?.capabilities.agree(wanted)) ?? []),
+    ok((await pd.running?.capabilities.agree(wanted, rawLossTs)) ?? []),
   );
 }

@@ -9,7 +9,11 @@ import type { PdFailure } from "../../../src/region/index.js";
 import type { FakePd } from "./fake_pd.js";
 import { scheduleStore } from "./stores.js";
 
-const EMPTY_KV = { loadPrefix: () => {}, save: () => Promise.resolve() } as unknown as Kv;
+const EMPTY_KV = {
+  load: () => undefined,
+  loadPrefix: () => {},
+  save: () => Promise.resolve(),
+} as unknown as Kv;
 
 /** The answer of a PD that does not know the question. */
 export const OLD_PD: PdFailure = { kind: "refused", message: "no such method" };
@@ -22,8 +26,10 @@ export class Consent {
 
   constructor(pd: FakePd) {
     const port: Pick<SchedulePort, "agreeOnCapabilities"> = {
-      agreeOnCapabilities: async (wanted) =>
-        this.failure === undefined ? ok(await this.capabilities.agree(wanted)) : err(this.failure),
+      agreeOnCapabilities: async (wanted, rawLossTs) =>
+        this.failure === undefined
+          ? ok(await this.capabilities.agree(wanted, rawLossTs))
+          : err(this.failure),
     };
     Object.assign(pd, port);
   }

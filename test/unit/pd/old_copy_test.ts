@@ -300,4 +300,22 @@ test("an old copy denies no use of a capability while a store is silent, and lea
   assert.is(await state(), true);
 });
 
+test("a loss of raw history counts until the first feed, and an old copy learns it again", async () => {
+  const world = await World.open(2);
+  const [first, second] = [...world.stores.keys()] as [number, number];
+  await world.start();
+  const lostAfter = async (lossTs: bigint) =>
+    (await world.pd.capabilities.agree([], lossTs)).find(({ name }) => name === "raw-feed")
+      ?.rawLostTs;
+  assert.equal(
+    [await lostAfter(0n), await lostAfter(20n), await lostAfter(10n)],
+    [undefined, 20n, 20n],
+  );
+  await world.start();
+  world.pd.marks.hear(first, { ...NO_MEMORY, marks: { ...NO_MEMORY.marks, idEnd: 1e6 } });
+  assert.is(await lostAfter(50n), 20n, "an uncertain PD lets nothing be removed");
+  world.pd.marks.hear(second, { ...NO_MEMORY, usedCapabilities: ["raw-feed"], rawLostTs: 30n });
+  assert.is(await lostAfter(50n), 30n);
+});
+
 test.run();

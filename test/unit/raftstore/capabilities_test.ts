@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8 } from "../../../src/base/index.js";
+import { err, ok, utf8 } from "../../../src/base/index.js";
 import type { AdminCommand, Peer } from "../../../src/raftstore/index.js";
 import {
   StoreCapabilities,
@@ -144,10 +144,26 @@ test("a store knows of a use after its restart, although PD has been rebuilt", a
   assert.is(await capabilities().isInUse("flashback"), false);
 });
 
+test("a store knows what raw history is gone after its restart, although PD has been rebuilt", async () => {
+  const { cluster, consent } = await mixed();
+  consent.register(4, "this");
+  const capabilities = () => cluster.store(1).store?.capabilities as StoreCapabilities;
+  assert.is(await capabilities().isInUse("raw-feed", 70n), false);
+  await cluster.settle();
+  consent.rebuild(2);
+  await cluster.restart(1);
+  assert.is(capabilities().rawLostTs, 70n);
+});
+
 function capabilitiesUnder(pd: FakePd, onInUse?: (name: string) => void): StoreCapabilities {
   const used = new Set<string>();
   const deps = {
-    marks: { hasUsed: (name: string) => used.has(name), noteUse: (name: string) => used.add(name) },
+    marks: {
+      hasUsed: (name: string) => used.has(name),
+      noteUse: (name: string) => used.add(name),
+      rawLostTs: 0n,
+      noteRawLoss: () => {},
+    },
     pd: pd as StoreCapabilityDeps["pd"],
     timers: new FakeTimers(),
     register: async () => {},
@@ -179,6 +195,15 @@ test("a store that a rebuilt PD has not heard from delays a first use, and nothi
   assert.not.ok(capabilities.allows("txn-expiry"));
   for (const id of [2, 4]) consent.register(id, "this");
   assert.is(await capabilities.acquire("merge"), undefined, "the lost store does not count");
+});
+
+test("the answer to another question does not let a store remove raw history", async () => {
+  const pd = new FakePd();
+  const answers = [err({ kind: "unavailable", message: "away" }), ok([])];
+  Object.assign(pd, { agreeOnCapabilities: async () => answers.shift() });
+  const capabilities = capabilitiesUnder(pd);
+  const asked = [capabilities.isInUse("raw-feed", 70n), capabilities.isInUse("raw-feed")];
+  assert.equal(await Promise.all(asked), [undefined, false]);
 });
 
 test("a store uses a lasting capability only after it has noted that on its disk", async () => {

@@ -1,5 +1,5 @@
 /** rutilepb.Capabilities: a store or a client asks what all members understand. */
-import type { rutilepb } from "../../../pb/index.js";
+import { fromBigInt, type rutilepb, toBigInt } from "../../../pb/index.js";
 import type { RaftCluster } from "../cluster.js";
 import { bootstrapped } from "./guards.js";
 import { okHeader } from "./header.js";
@@ -7,9 +7,15 @@ import type { Handlers } from "./unary.js";
 
 export function capabilityHandlers(cluster: RaftCluster): Handlers<"rutilepb.Capabilities"> {
   return {
-    Agree: bootstrapped(cluster, async ({ wanted }: rutilepb.AgreeRequest) => ({
-      header: okHeader(cluster.id),
-      capabilities: await cluster.capabilities.agree(wanted),
-    })),
+    Agree: bootstrapped(cluster, async ({ rawLossTs, wanted }: rutilepb.AgreeRequest) => {
+      const states = await cluster.capabilities.agree(wanted, toBigInt(rawLossTs));
+      return {
+        header: okHeader(cluster.id),
+        capabilities: states.map(({ rawLostTs = 0n, ...state }) => ({
+          rawLostTs: fromBigInt(rawLostTs),
+          ...state,
+        })),
+      };
+    }),
   };
 }

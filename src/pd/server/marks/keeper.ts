@@ -96,7 +96,10 @@ export class MarkKeeper {
   }
 
   /** Takes what a store remembers, and moves PD's numbers beyond it. */
-  hear(storeId: number, { highestId, marks, usedCapabilities = [] }: StoreMemory): void {
+  hear(
+    storeId: number,
+    { highestId, marks, usedCapabilities = [], rawLostTs = 0n }: StoreMemory,
+  ): void {
     const { basic, ids, logger } = this.deps;
     const { rollCall } = this;
     const wasKnown = rollCall.isOldCopy;
@@ -109,7 +112,7 @@ export class MarkKeeper {
       if (!wasKnown) logger.warn("pd runs on an old copy of its data; its numbers leap", fields);
     }
     if (!rollCall.hasHeard(storeId)) this.state?.adopt(marks);
-    this.deps.capabilities.adopt(usedCapabilities);
+    this.deps.capabilities.adopt(usedCapabilities, rawLostTs);
     this.passId(highestId);
     if (basic.getStore(storeId) !== undefined) rollCall.noteHeard(storeId);
   }

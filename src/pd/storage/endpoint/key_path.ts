@@ -34,6 +34,7 @@ export const keyPath = {
   gcGlobalBarrierPrefix: (cluster: bigint) => `/pd/${cluster}/gc/global_gc_barrier/`,
   gcExternalLeader: (cluster: bigint) => `/pd/${cluster}/gc/external_leader`,
   capabilityPrefix: (cluster: bigint) => `/pd/${cluster}/capabilities/`,
+  rawLostTs: (cluster: bigint) => `/pd/${cluster}/raw_lost_ts`,
   config: (cluster: bigint) => `/pd/${cluster}/config`,
   ownConfig: (cluster: bigint) => `/pd/${cluster}/config/rutile`,
   temporaryConfig: (cluster: bigint) => `/pd/${cluster}/config/ttl`,

@@ -2,6 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
+import { composeTs } from "../../../../src/codec/index.js";
 import type { Engine, WriteBatch, WriteOptions } from "../../../../src/engine/index.js";
 import type { RunningStore } from "../../../../src/storage/index.js";
 import { eventually } from "../../../support/eventually.js";
@@ -54,14 +55,19 @@ function slowWrites(engine: Engine): Engine {
 
 async function withStore(
   apiVersion: 1 | 2,
-  use: (fixture: Fixture, clock: FakeClock) => Promise<void>,
+  use: (fixture: Fixture, clock: Pick<FakeClock, "advance">) => Promise<void>,
   given?: Engine,
 ): Promise<void> {
   const clock = new FakeClock();
   const engine = given ?? (await memoryEngine());
   const fixture = await startFixture({ storage: { apiVersion }, clock, engine });
+  // In V2 the pass judges expiries by PD's time.
+  const advance = (ms: number): void => {
+    clock.advance(ms);
+    fixture.pd.nextTs = composeTs(BigInt(clock.nowMs()), 0n);
+  };
   try {
-    await use(fixture, clock);
+    await use(fixture, { advance });
   } finally {
     await fixture.store.stop();
     await fixture.engine.close();
