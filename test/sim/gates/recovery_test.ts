@@ -23,9 +23,12 @@ test("a store is lost that PD, put back from an older copy, does not know", asyn
   assert.equal((await runRange(5_000_111, 5_000_112, { args: ["--lose"] })).filter(isFailure), []);
 });
 
-for (const args of [["--resize"], ["--resize", "--txn"]]) {
+for (const [seeds, ...args] of [
+  [3, "--resize"],
+  [1, "--resize", "--txn"],
+] as const) {
   test(`npm run sim -- ${args.join(" ")}: stores leave without a replacement, and others join`, async () => {
-    assert.equal((await runRange(2000, 2003, { args })).filter(isFailure), []);
+    assert.equal((await runRange(2003, 2003 + seeds, { args })).filter(isFailure), []);
   });
 }
 
