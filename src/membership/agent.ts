@@ -257,7 +257,6 @@ export class HostAgent {
   private async beginMove(epoch: number): Promise<void> {
     const file = await this.roles.newFile(this.id, { ...this.report().roster, epoch });
     await this.roles.beginMove(this.roles.founding(file, "move"));
-    this.loggedMs = this.deps.clock.monotonicMs();
     this.startRounds();
   }
 
@@ -274,6 +273,7 @@ export class HostAgent {
           await Promise.race([woken, sleep(isQuick ? QUICK_ROUND_MS : ROUND_MS)]);
       }
     };
+    this.loggedMs = this.deps.clock.monotonicMs();
     this.rounds ??= run();
   }
 

@@ -170,7 +170,8 @@ export class Candidate implements Membership, MemberCondition {
     const known = this.all().find((member) => member.name === name);
     const isElsewhere =
       known !== undefined && addressOfMember(known) !== addressOfMember(this.self());
-    if (isElsewhere && (await this.isHealthy(known))) {
+    // Hosts with their own etcd have unique names already, and another may have taken the old address.
+    if (isElsewhere && this.link.options.isOwn !== true && (await this.isHealthy(known))) {
       const text = `a PD named "${name}" runs at ${addressOfMember(known)}; give this one another --name`;
       throw new TikvError("RUTILE:Pd:NameTaken", text);
     }
