@@ -1,6 +1,6 @@
 /** The keys by which PDs and hosts find each other, and the two that stand for several others. */
 import { join } from "node:path";
-import { err, ok, type Result } from "../base/index.js";
+import { err, ok, PD_PORT, type Result } from "../base/index.js";
 import {
   addresses,
   bool,
@@ -18,7 +18,6 @@ import {
 } from "./schema.js";
 import type { FlagValue } from "./validate.js";
 
-const PD_PORT = 2379;
 const HOST_NAME =
   /^[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_])?$|^[0-9A-Fa-f.]*(:[0-9A-Fa-f.]*){2,}$/;
 

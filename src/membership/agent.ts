@@ -4,16 +4,16 @@
  * found a cluster, so that such a host learns of this one first.
  */
 import { randomBytes } from "node:crypto";
-import { errorMessage, TikvError } from "../base/index.js";
+import { TikvError } from "../base/index.js";
 import { advertisedAddressOf, writeClusterNote } from "../pd/index.js";
 import { sleep } from "../timers/index.js";
 import { OWN_PREFIX } from "./etcd/member.js";
+import { FirstJoin } from "./first_join.js";
 import { type HostFile, readHostFile, removeHostFile } from "./host_file.js";
 import { type Admission, RosterKeeper, SILENT_MS } from "./keeper.js";
 import { MEET_TIMEOUT_MS, type Meeting, Meetings } from "./meetings.js";
 import type { HostDeps, HostSettings, PdFronts } from "./ports.js";
 import { HostRoles } from "./roles.js";
-import type { Obstacle } from "./rules/admission.js";
 import { assessLoss, type Loss } from "./rules/loss.js";
 import {
   type HostRecord,
@@ -27,7 +27,6 @@ import {
   refounded,
 } from "./rules/roster.js";
 import { isSettling } from "./rules/seats.js";
-import { judgeCaller } from "./rules/sole.js";
 
 const ROUND_MS = 1000;
 const QUICK_ROUND_MS = 200;
@@ -42,6 +41,7 @@ export class HostAgent {
   private readonly id: string;
   private readonly roles: HostRoles;
   private readonly meetings: Meetings;
+  private readonly firstJoin: FirstJoin;
   private keeper: RosterKeeper | undefined;
   private address = "";
   private store = { storeAddress: "", keyMode: "" };
@@ -54,9 +54,6 @@ export class HostAgent {
   private mayJoin = false;
   private leadsEtcd = false;
   private isGreeted = false;
-  private moving: Promise<void> | undefined;
-  /** Why the last move could not begin; the next host that asks hears it. */
-  private moveFailure: Obstacle | undefined;
   private loggedMs: number;
   private rounds: Promise<void> | undefined;
   private wake = (): void => {};
@@ -70,6 +67,7 @@ export class HostAgent {
     const file = readHostFile(settings.dir);
     this.id = file?.id ?? randomBytes(8).toString("hex");
     this.roles = new HostRoles(file, () => this.name, settings, fronts, deps);
+    this.firstJoin = new FirstJoin(this.roles, settings.dir === "", () => this.startRounds(), deps);
     this.meetings = new Meetings(settings.tls?.client);
     this.loggedMs = deps.clock.monotonicMs();
   }
@@ -89,7 +87,8 @@ export class HostAgent {
 
   /** Undefined unless this host leads. */
   get leading(): RosterKeeper | undefined {
-    return this.keeper?.pd.leads() === true ? this.keeper : undefined;
+    const { keeper } = this;
+    return keeper?.pd.leads() === true && keeper.epoch === this.roster.epoch ? keeper : undefined;
   }
 
   /** Resolves once PD's port serves a cluster. It waits for other hosts, and says so. */
@@ -155,7 +154,7 @@ export class HostAgent {
   async receive(caller: HostReport, isJoining: boolean): Promise<Admission> {
     if (caller.host.id === this.id) return NOT_ADMITTED;
     if (this.roles.file === undefined && this.roles.sole !== undefined)
-      return this.receiveAlone(caller, isJoining);
+      return this.firstJoin.receive(this.report(), caller, isJoining);
     // A host that was told where to join believes nobody else.
     const isExpected = this.roster.clusterId !== "" || this.settings.join.length === 0;
     const isOurs = isExpected && this.learn(caller);
@@ -169,17 +168,28 @@ export class HostAgent {
 
   /** Asks all hosts which are lost; if confirmed and needed, founds a new etcd on this one. */
   async recover(isConfirmed: boolean): Promise<Loss> {
-    const reports = await this.meetAll();
-    const own = this.report();
-    const loss = assessLoss(own.roster, own, [own, ...reports]);
-    if (!loss.ok) throw new TikvError("RUTILE:Host:Recover", loss.error);
-    if (isConfirmed && loss.value.isForced) {
-      const { lost } = loss.value;
-      await this.roles.beginRestore(refounded(own.roster, this.id, lost));
+    if (this.roles.sole !== undefined) {
+      const advice = "if stores are lost, use `rutile ctl unsafe remove-failed-stores`";
+      throw new TikvError("RUTILE:Host:Recover", `no other host has joined this one; ${advice}`);
+    }
+    let loss = await this.survey();
+    // A host may only be restarting, and a leader outlives its majority by a lease.
+    if (loss.lost.length > 0) loss = await sleep(SILENT_MS).then(() => this.survey());
+    if (isConfirmed && loss.isForced) {
+      const { lost } = loss;
+      await this.roles.beginRestore(refounded(this.roster, this.id, lost));
       const addresses = lost.map(({ address }) => address);
       this.deps.logger.warn("pd goes on from this host's copy of its data", { lost: addresses });
       this.wake();
     }
+    return loss;
+  }
+
+  private async survey(): Promise<Loss> {
+    const reports = await this.meetAll();
+    const own = this.report();
+    const loss = assessLoss(own.roster, own, [own, ...reports]);
+    if (!loss.ok) throw new TikvError("RUTILE:Host:Recover", loss.error);
     return loss.value;
   }
 
@@ -227,37 +237,6 @@ export class HostAgent {
       this.deps.logger.warn(
         "force-new-cluster has no effect, because a majority of the PDs answers",
       );
-  }
-
-  private receiveAlone(caller: HostReport, isJoining: boolean): Admission {
-    const verdict = judgeCaller(this.report(), caller, isJoining);
-    if (verdict.kind === "stop") this.deps.onFatal(new TikvError("RUTILE:Host:Join", verdict.text));
-    if (verdict.kind !== "move") return NOT_ADMITTED;
-    const refuse = (text: string): Obstacle => ({
-      text: `${this.address}: ${text}`,
-      isFinal: true,
-    });
-    const failure =
-      this.settings.dir === ""
-        ? refuse("its data is in memory; start it without --memory")
-        : this.moveFailure;
-    this.moveFailure = undefined;
-    if (failure !== undefined) return { isAdmitted: false, obstacle: failure };
-    this.moving ??= this.beginMove(caller.roster.epoch + 1).catch((error: unknown) => {
-      this.deps.logger.warn("a host cannot join", { address: caller.host.address }, error);
-      this.moveFailure = refuse(errorMessage(error));
-      this.moving = undefined;
-    });
-    return {
-      isAdmitted: false,
-      obstacle: { text: `${this.address} starts its etcd`, isFinal: false },
-    };
-  }
-
-  private async beginMove(epoch: number): Promise<void> {
-    const file = await this.roles.newFile(this.id, { ...this.report().roster, epoch });
-    await this.roles.beginMove(this.roles.founding(file, "move"));
-    this.startRounds();
   }
 
   private startRounds(): void {
@@ -355,7 +334,8 @@ export class HostAgent {
     if (!this.learn(report)) return false;
     const { file } = this.roles;
     if (file === undefined) return false;
-    if (!admission.isAdmitted) {
+    // The leader of an earlier etcd has no say.
+    if (!admission.isAdmitted || report.roster.epoch < file.roster.epoch) {
       if (file.roster.clusterId === "") this.judgeCluster(report.roster);
       return true;
     }

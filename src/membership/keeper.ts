@@ -85,6 +85,10 @@ export class RosterKeeper {
     return keeper;
   }
 
+  get epoch(): number {
+    return this.kept.epoch;
+  }
+
   /** With the seats of today. */
   get roster(): Roster {
     return seated(this.seating());

@@ -1,5 +1,5 @@
 /** Maps the configuration to the settings of a host, and refuses what cannot join. */
-import { type Logger, NULL_LOGGER, TikvError } from "../base/index.js";
+import { type Logger, NULL_LOGGER, PD_PORT, TikvError } from "../base/index.js";
 import {
   formatAddress,
   foundersOf,
@@ -103,7 +103,8 @@ export function hostSettings(
   if (refusal !== undefined) logger.error(`join and initial-cluster have no effect: ${refusal}`);
   const founders = foundersOf(values["initial-cluster"]) ?? new Map<string, string>();
   const host = values["server.host"];
-  const byHost = host === "" ? undefined : `pd-${host}${own.port === 2379 ? "" : `-${own.port}`}`;
+  const byHost =
+    host === "" ? undefined : `pd-${host}${own.port === PD_PORT ? "" : `-${own.port}`}`;
   // A file that was printed with the defaults gives all hosts the same name.
   const isNamed = given.has("name") && (values.name !== "pd" || founders.size > 1);
   return {
