@@ -43,8 +43,9 @@ export async function removeHost(
     parseAddress(named) === undefined
       ? hostPartOf(address) === hostPartOf(named)
       : address === named;
-  // The first request is not repeated, so that a wrong --pd shows at once.
-  const members = mustPd(await pd.getMembers());
+  // The host may have led a moment ago. But a wrong --pd should show soon.
+  const timeoutMs = context.options.timeout * 1000;
+  const members = await patiently(timeoutMs, async () => mustPd(await pd.getMembers()));
   const roster = await patiently(PATIENCE_MS, () => askToLeave(pd, [], true));
   const hosts = roster.filter(({ address, state }) => isNamed(address) && state !== "removed");
   const allStores = await patiently(PATIENCE_MS, () => storesOf(pd));

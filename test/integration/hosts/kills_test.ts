@@ -95,7 +95,10 @@ async function killAt(step: string, machine: Machine, isDue: () => unknown): Pro
       const removal = "rutile ctl --pd 10.0.0.1,10.0.0.2 host remove 10.0.0.3";
       const interrupted = async (step: string, isDue: (said: string) => unknown): Promise<void> => {
         const command = machines.launch(removal);
-        await eventually(step, () => Boolean(isDue(command.stderr)));
+        await eventually(step, () => {
+          assert.ok([null, 0].includes(command.child.exitCode), command.stderr);
+          return Boolean(isDue(command.stderr));
+        });
         await command.kill();
       };
       await interrupted("the store leaves", (said) => said.includes("Waiting until"));

@@ -85,7 +85,8 @@ withEtcd(
         );
       });
       await machines.at(1).kill();
-      await machines.must("rutile ctl --pd 10.0.0.2,10.0.0.3 tso");
+      const tso = "rutile ctl --pd 10.0.0.2,10.0.0.3 tso";
+      await eventually("the two elect", async () => (await machines.run(tso)).code === 0);
 
       await machines.at(3).kill();
       const survivor = machines.at(2);

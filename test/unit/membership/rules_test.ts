@@ -16,6 +16,8 @@ import {
   withState,
 } from "../../../src/membership/rules/roster.js";
 import { judgeCaller } from "../../../src/membership/rules/sole.js";
+import { rosterFromPb } from "../../../src/membership/wire.js";
+import { rutilepb } from "../../../src/pb/index.js";
 import { tmpDir } from "../../support/tmp.js";
 import { ROOT } from "../../tidy/sources.js";
 
@@ -139,6 +141,12 @@ test("a host's file of format 1 reads whole, and a damaged or newer one is named
       (error: Error) => error.message.includes(path) && said.test(error.message),
     );
   }
+});
+
+test("a roster as etcd holds it reads whole", () => {
+  const folder = join(ROOT, "test/fixtures/host_1");
+  const stored = rutilepb.Roster.decode(readFileSync(join(folder, "roster.bin")));
+  assert.equal(rosterFromPb(stored), readHostFile(folder)?.roster);
 });
 
 test.run();
