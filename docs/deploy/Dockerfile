@@ -2,8 +2,10 @@
 #   npm pack --pack-destination docs/deploy && docker build -t rutile docs/deploy
 FROM node:24-bookworm-slim
 
+# Rutile runs etcd itself once a second host joins. The package's service never starts: the base
+# image's policy-rc.d forbids that during the build, and a container has no service manager.
 RUN apt-get update \
- && apt-get install -y --no-install-recommends librocksdb7.8 \
+ && apt-get install -y --no-install-recommends etcd-server librocksdb7.8 \
  && rm -rf /var/lib/apt/lists/* \
  && install -d -o node -g node /opt/rutile /var/lib/rutile
 
@@ -20,12 +22,12 @@ ENV RUTILE_DATA_DIR=/var/lib/rutile \
     RUTILE_SERVER_ADDR=0.0.0.0:20160 \
     RUTILE_SERVER_STATUS_ADDR=0.0.0.0:20180
 # What clients are told to connect to. These fit ports that are published under the same numbers,
-# for clients on the same host.
+# for clients on the same host. The flag --host replaces all five addresses.
 ENV RUTILE_ADVERTISE_CLIENT_URLS=http://127.0.0.1:2379 \
     RUTILE_SERVER_ADVERTISE_ADDR=127.0.0.1:20160
 
 WORKDIR /var/lib/rutile
 VOLUME /var/lib/rutile
-EXPOSE 2379 20160 20180
+EXPOSE 2379 2380 20160 20180
 ENTRYPOINT ["rutile"]
 CMD ["start"]

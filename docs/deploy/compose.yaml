@@ -1,9 +1,12 @@
-# PD and three stores. Clients join this network and connect to rutile://pd:2379.
+# Three hosts, of which any may fail. Clients join this network and connect to rutile://host-1,host-2,host-3.
+# A host listens only on the address of its name, not on the container's 127.0.0.1.
 name: rutile
 
-x-member: &member
+x-host: &host
   build: .
-  # A store that was removed from the cluster exits 0, and so stays down.
+  # Reaps the processes that etcd leaves behind when it ends.
+  init: true
+  # A host that was removed from the cluster exits 0, and so stays down.
   restart: on-failure
   # Longer than the 20 s that running requests get.
   stop_grace_period: 30s
@@ -15,51 +18,40 @@ x-member: &member
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
 
-x-store: &store
-  <<: *member
-  command: ["store"]
-  healthcheck:
-    test: ["CMD", "node", "-e", "fetch('http://127.0.0.1:20180/ready').then((r) => process.exit(r.ok ? 0 : 1))"]
-    interval: 10s
-    start_period: 5m
+x-patience: &patience
+  interval: 10s
+  start_period: 5m
 
 services:
-  pd:
-    <<: *member
-    command: ["pd"]
-    environment:
-      RUTILE_ADVERTISE_CLIENT_URLS: http://pd:2379
-    # For the page, at http://127.0.0.1:2379/. There is no TLS, so only this host may reach it.
+  host-1:
+    <<: *host
+    command: ["start", "--data-dir", "/var/lib/rutile", "--host", "host-1"]
+    # For the page, at http://127.0.0.1:2379/. There is no TLS, so only this machine may reach it.
     ports: ["127.0.0.1:2379:2379"]
-    volumes: ["pd:/var/lib/rutile"]
-    healthcheck:
-      test: ["CMD", "node", "-e", "fetch('http://127.0.0.1:2379/ready').then((r) => process.exit(r.ok ? 0 : 1))"]
-      interval: 10s
-      start_period: 5m
-
-  store-1:
-    <<: *store
-    environment:
-      RUTILE_PD_ENDPOINTS: pd:2379
-      RUTILE_SERVER_ADVERTISE_ADDR: store-1:20160
     volumes: ["store-1:/var/lib/rutile"]
+    healthcheck:
+      <<: *patience
+      test: ["CMD", "node", "-e", "fetch('http://host-1:20180/ready').then((r) => process.exit(r.ok ? 0 : 1))"]
 
-  store-2:
-    <<: *store
-    environment:
-      RUTILE_PD_ENDPOINTS: pd:2379
-      RUTILE_SERVER_ADVERTISE_ADDR: store-2:20160
+  host-2:
+    <<: *host
+    command: ["start", "--data-dir", "/var/lib/rutile", "--host", "host-2", "--join", "host-1"]
     volumes: ["store-2:/var/lib/rutile"]
+    healthcheck:
+      <<: *patience
+      test: ["CMD", "node", "-e", "fetch('http://host-2:20180/ready').then((r) => process.exit(r.ok ? 0 : 1))"]
 
-  store-3:
-    <<: *store
-    environment:
-      RUTILE_PD_ENDPOINTS: pd:2379
-      RUTILE_SERVER_ADVERTISE_ADDR: store-3:20160
+  host-3:
+    <<: *host
+    command: ["start", "--data-dir", "/var/lib/rutile", "--host", "host-3", "--join", "host-1"]
     volumes: ["store-3:/var/lib/rutile"]
+    healthcheck:
+      <<: *patience
+      test: ["CMD", "node", "-e", "fetch('http://host-3:20180/ready').then((r) => process.exit(r.ok ? 0 : 1))"]
 
+# compose.roles.yaml has the same names, on purpose: a host refuses the data of its stores, and so no
+# empty cluster starts beside one that was made with that file.
 volumes:
-  pd:
   store-1:
   store-2:
   store-3:

@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import { blocksOf, PAGES } from "../../support/docs/pages.js";
 import { runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
-import { ROOT } from "../../tidy/sources.js";
+import { ROOT, textOf } from "../../tidy/sources.js";
 
 const test = suite("files of the manual");
 
@@ -50,6 +50,14 @@ test("the units run the commands with the files that are shown", () => {
     const file = files.find((text) => text.startsWith(`# /etc/rutile/${first}.toml\n`));
     assert.match(file ?? "", `data-dir = "/var/lib/rutile/${first}"`, "the unit may write there");
   }
+});
+
+test("the unit of a host has all settings of a store's, and leaves etcd to Rutile at a stop", () => {
+  const settings = (name: string): string[] =>
+    textOf(`docs/deploy/${name}.service`).match(/^(?!Description|ExecStart)\w+=.*/gm) ?? [];
+  const ofStore = settings("rutile-store@").map((line) => line.replace("store-%i", "data"));
+  const own = ["EnvironmentFile=/etc/rutile/host.env", "KillMode=mixed"];
+  assert.equal(settings("rutile").sort(), [...ofStore, ...own].sort());
 });
 
 test.run();

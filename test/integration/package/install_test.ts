@@ -4,7 +4,7 @@
  * @full
  * @registry
  * @timeout 900
- * @seconds 150
+ * @seconds 180
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import {
@@ -20,13 +20,15 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type Container, composeServices, Image } from "../../support/docs/image.js";
+import { type Container, composeServices, Image, type Service } from "../../support/docs/image.js";
 import { blocksOf, PAGES } from "../../support/docs/pages.js";
 import { takeTour } from "../../support/docs/tour.js";
 import { eventually } from "../../support/eventually.js";
+import { etcdPresent, Machines, startLine } from "../../support/hosts/machines.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { hasProgram, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
+import { textOf } from "../../tidy/sources.js";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../../../../..");
 const TARBALL_BYTES_MAX = 12_250_000;
@@ -201,6 +203,43 @@ function packedTarball(): string {
   return packed;
 }
 
+let built: Image | undefined;
+
+function builtImage(): Image {
+  built ??= new Image(packedTarball());
+  return built;
+}
+
+/** Stops the containers that `work` has started, and asserts that all end well. */
+async function withContainers(work: (running: Container[]) => Promise<void>): Promise<void> {
+  const running: Container[] = [];
+  let codes: unknown[];
+  try {
+    await work(running);
+  } finally {
+    codes = await Promise.all(running.map((container) => container.stop()));
+  }
+  assert.equal(new Set(codes), new Set([0]));
+}
+
+/** Puts addresses in place of the names that Docker would resolve. */
+function onLoopback(machines: Machines, words: readonly string[]): string[] {
+  return words.map((word) => machines.local(word.replaceAll("host-", "10.0.0.")));
+}
+
+/** Returns the services of compose.yaml, which must have the manual's three lines. */
+function composeHosts(machines: Machines): [string, Service][] {
+  const services = [...composeServices("compose.yaml")];
+  assert.is(services.length, 3);
+  return services.map(([name, service], at) => {
+    const line = startLine(at + 1).replace(" data ", " /var/lib/rutile ");
+    assert.is(name, `host-${at + 1}`);
+    assert.is(`rutile ${service.command.join(" ")}`, line.replaceAll("10.0.0.", "host-"));
+    const command = onLoopback(machines, service.command);
+    return [name, { ...service, command, check: onLoopback(machines, service.check) }];
+  });
+}
+
 /** Writes a pair with the image's own `rutile ctl`, as `docker exec` would. */
 function assertTakesPair(image: Image, { ready }: Container): void {
   assert.is(
@@ -229,14 +268,12 @@ if (registry) {
     assertAdapters(project);
   });
 
-  test("the Dockerfile's commands work for a user without rights, alone and as in the compose file", async () => {
-    const image = new Image(packedTarball());
-    const running: Container[] = [];
-    let codes: unknown[];
-    try {
+  test("the Dockerfile's commands work for a user without rights, alone and as in compose.roles.yaml", async () => {
+    const image = builtImage();
+    await withContainers(async (running) => {
       running.push(await image.run("alone"));
       assertTakesPair(image, running[0] as Container);
-      const services = composeServices();
+      const services = composeServices("compose.roles.yaml");
       assert.equal([...services.keys()], ["pd", "store-1", "store-2", "store-3"]);
       for (const [name, service] of services) {
         const { RUTILE_ADVERTISE_CLIENT_URLS: url, RUTILE_SERVER_ADVERTISE_ADDR: address } =
@@ -251,10 +288,33 @@ if (registry) {
         await eventually(`${name} is healthy`, () => image.exec(check) === "");
       }
       assertTakesPair(image, running[1] as Container);
-    } finally {
-      codes = await Promise.all(running.map((container) => container.stop()));
+    });
+    for (const [name, service] of composeHosts(new Machines())) {
+      const outcome = await image.run(name, service).then(({ stop }) => stop(), String);
+      assert.match(String(outcome), "holds the data of one store", "no empty cluster starts");
     }
-    assert.equal(codes, [0, 0, 0, 0, 0]);
+  });
+}
+
+if (registry && etcdPresent()) {
+  test("the Dockerfile's image runs compose.yaml as three hosts, of which any may fail", async () => {
+    const image = builtImage();
+    const machines = new Machines();
+    await withContainers(async (running) => {
+      for (const [name, service] of composeHosts(machines)) {
+        running.push(await image.run(name, { ...service, volume: `empty-${service.volume}` }));
+        assert.match(service.check.join(), `//${running.at(-1)?.ready.status}/`, "its own port");
+        await eventually(`${name} is healthy`, () => image.exec(service.check) === "");
+      }
+      const shown = [
+        ...textOf("docs/deploy/README.md").matchAll(/^docker compose exec \S+ (.*)/gm),
+      ];
+      assert.match(shown.at(-1)?.[1] ?? "", / status$/);
+      for (const [, line = ""] of shown) {
+        const words = onLoopback(machines, line.split(" "));
+        await eventually(line, () => image.exec(words) === "");
+      }
+    });
   });
 }
 

@@ -1,6 +1,6 @@
 /**
  * docs/deploy without Docker: carries out the instructions of the Dockerfile in a directory, as a user
- * without rights, and starts what the image and the compose file would start. Paths move into that
+ * without rights, and starts what the image and the compose files would start. Paths move into that
  * directory, and addresses to free ports of loopback.
  */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
@@ -30,6 +30,7 @@ type Variables = Record<string, string>;
 export interface Service {
   readonly command: readonly string[];
   readonly environment: Variables;
+  readonly volume: string;
   /** The command of its health check. */
   readonly check: readonly string[];
 }
@@ -40,9 +41,9 @@ export interface Container {
   stop(): Promise<unknown>;
 }
 
-/** Returns the services of the compose file by name. It reads the forms of YAML that this file has. */
-export function composeServices(): Map<string, Service> {
-  const [head = "", services = ""] = textOf("docs/deploy/compose.yaml").split(
+/** Returns the services of a compose file by name. It reads the forms of YAML that these files have. */
+export function composeServices(file: string): Map<string, Service> {
+  const [head = "", services = ""] = textOf(`docs/deploy/${file}`).split(
     /^(?:services|volumes):$/m,
   );
   const merged = (block: string): string => {
@@ -58,7 +59,9 @@ export function composeServices(): Map<string, Service> {
       JSON.parse(new RegExp(`${key}: (.*)`).exec(block)?.[1] ?? "");
     const pairs = [...block.matchAll(/(RUTILE_\w+): (.*)/g)].map(([, key, value]) => [key, value]);
     const environment = Object.fromEntries(pairs);
-    return [[name, { command: list("command"), environment, check: list("test").slice(1) }]];
+    const volume = list("volumes")[0]?.replace(":/var/lib/rutile", "") ?? "";
+    const check = list("test").slice(1);
+    return [[name, { command: list("command"), environment, volume, check }]];
   });
   return new Map(entries);
 }
@@ -69,6 +72,7 @@ export class Image {
   private readonly lists: Record<string, string[]> = {};
   private workdir = this.root;
   private volume = "";
+  private starts = 0;
 
   /** Builds it; `tarball` is the package in the context. */
   constructor(tarball: string) {
@@ -78,6 +82,7 @@ export class Image {
       .replace(/^#.*\n/gm, "")
       .replaceAll("\\\n", "");
     const [asRoot = "", asUser = ""] = text.split(/^USER [1-9].*$/m);
+    assert.match(asRoot, /apt-get install .* etcd-server /, "this machine's etcd stands for it");
     const made = /install -d -o node -g node (.*)/.exec(asRoot)?.[1] ?? "";
     for (const directory of made.split(" ")) this.ownDirectory(directory);
     for (const [, instruction, rest] of asUser.matchAll(/^(\w+) (.*)$/gm)) {
@@ -109,7 +114,7 @@ export class Image {
 
   private carryOut(instruction: string, rest: string, tarball: string): void {
     if (instruction === "WORKDIR") this.workdir = join(this.root, rest);
-    else if (instruction === "VOLUME") this.volume = join(this.root, rest);
+    else if (instruction === "VOLUME") this.volume = rest;
     else if (instruction === "RUN") assert.is(this.exec(["sh", "-c", rest]), "");
     else if (instruction === "COPY") {
       const [, pattern = ""] = / (\S+) \.\/$/.exec(rest) ?? [];
@@ -132,18 +137,22 @@ export class Image {
     return status === 0 ? "" : `${program} ended with ${status}: ${error ?? stderr}`;
   }
 
-  /** Starts a container with the volume `name`. `pd` is the address that "pd:2379" stands for. */
+  /** Starts a container. `pd` is the address that "pd:2379" stands for. */
   async run(name: string, service?: Service, pd = ""): Promise<Container> {
-    const volume = this.ownDirectory(`/volumes/${name}`);
+    const volume = this.ownDirectory(`/volumes/${service?.volume ?? name}`);
     const env = { ...this.variables, ...service?.environment };
     for (const [key, value] of Object.entries(env).filter(([key]) => key.startsWith("RUTILE_"))) {
-      const local = value.replace(/[\w.-]+:\d+$/, "127.0.0.1:0").replace(this.volume, volume);
+      const local = value
+        .replace(/[\w.-]+:\d+$/, "127.0.0.1:0")
+        .replace(this.root + this.volume, volume);
       env[key] = key === "RUTILE_PD_ENDPOINTS" ? value.replace("pd:2379", pd) : local;
     }
-    const readyFile = join(this.ownDirectory("/run"), `${name}.json`);
+    const readyFile = join(this.ownDirectory(`/run/${this.starts++}`), "ready.json");
     const [program = "", ...args] = [
       ...(this.lists.ENTRYPOINT ?? []),
-      ...(service?.command ?? this.lists.CMD ?? []),
+      ...(service?.command ?? this.lists.CMD ?? []).map((word) =>
+        word.replace(this.volume, volume),
+      ),
       ...["--ready-file", readyFile, "--stop-with-stdin"],
     ];
     const child = spawn(program, args, {
@@ -157,8 +166,8 @@ export class Image {
     child.stderr.on("data", (chunk: Buffer) => {
       log += chunk.toString();
     });
-    await eventually(`${name} is ready`, () => existsSync(readyFile) || child.exitCode !== null);
-    assert.is(child.exitCode, null, log);
+    await eventually(`${name} is ready`, () => existsSync(readyFile) || child.stderr.closed);
+    assert.ok(existsSync(readyFile), log);
     assert.not.match(log, "rutile: warning");
     const ready: Ready = JSON.parse(readFileSync(readyFile, "utf8"));
     assert.is(ready.data_dir, volume, "the data is in the volume");
