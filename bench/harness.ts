@@ -34,6 +34,7 @@ export const FLAGS = {
   seconds: { type: "string" },
   clients: { type: "string" },
   regions: { type: "string" },
+  hosts: { type: "boolean" },
   awake: { type: "boolean" },
   parallel: { type: "string" },
 } as const;

@@ -20,7 +20,7 @@ import {
 
 const ROOT = dirname(fileURLToPath(import.meta.url));
 /** These take so long that they run only by their full name, or with `--smoke`. */
-const ON_REQUEST = ["failover/calm"];
+const ON_REQUEST = ["failover/calm", "failover/join"];
 
 interface BenchFile {
   readonly area: string;
@@ -90,6 +90,7 @@ Flags of the area failover:
   --clients A,B        write, read, txn, watch, go_write, go_read, etcd (default: all)
   --rounds N           runs of each fault (default: 5)
   --regions N          Regions, over which the calls spread (default: 1, and 30 for failover/calm)
+  --hosts              three hosts of rutile start --join: freeze, kill and restart, for our client
   --awake              Regions do not hibernate; otherwise the fault waits until they do
   --parallel N         clusters side by side (default: 1)
   --seconds N          longest wait after a fault (default: 45); length of a row of failover/calm (600)

@@ -2,9 +2,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorMessage } from "../../src/base/index.js";
 import { positive } from "../goals/options.js";
-import type { BenchContext, Flags, Report } from "../harness.js";
+import { type BenchContext, type Flags, type Report, UsageError } from "../harness.js";
 import { figure } from "../server/support/loads.js";
 import { CLIENTS } from "./support/clients.js";
+import { HOSTS } from "./support/cluster.js";
 import { FAULTS, type FaultName } from "./support/faults.js";
 import { canRun, chosen, serverOf } from "./support/options.js";
 import { gapTable, runText } from "./support/table.js";
@@ -13,6 +14,11 @@ import { Trial, type TrialOptions, type TrialResult } from "./support/trial.js";
 const USUAL = {
   real: { rows: "freeze,cut,deaf,fsync,kill,restart", rounds: 5 },
   smoke: { rows: "kill", rounds: 1 },
+};
+/** Hosts that have joined reach each other without proxies, and nobody else reaches their etcd. */
+const OF_HOSTS = {
+  faults: { freeze: FAULTS.freeze, kill: FAULTS.kill, restart: FAULTS.restart },
+  clients: "write,read,txn,watch",
 };
 const PATIENCE_SECONDS = 45;
 /** Runs side by side begin this far apart, so that their elections do not compete for processors. */
@@ -23,8 +29,15 @@ interface Run extends TrialResult {
 }
 
 function trialOptions(flags: Flags): TrialOptions {
-  const clients = chosen("clients", flags.clients ?? "all", CLIENTS);
+  const clients = chosen(
+    "clients",
+    flags.clients ?? (flags.hosts ? OF_HOSTS.clients : "all"),
+    CLIENTS,
+  );
+  if (flags.hosts && clients.includes("etcd"))
+    throw new UsageError("with --hosts no client reaches etcd; name others with --clients");
   return {
+    joinedHosts: flags.hosts ? HOSTS.length : undefined,
     program: serverOf(flags),
     clients: clients.filter((name) => !name.startsWith("go_") || canRun(name, "go")),
     regions: positive("regions", flags.regions ?? 1),
@@ -62,7 +75,9 @@ function runSideBySide(faults: readonly FaultName[], options: TrialOptions): Pro
 
 /** Bench entry. */
 export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]> {
-  const named = chosen("rows", flags.rows ?? USUAL[mode].rows, FAULTS);
+  const named = flags.hosts
+    ? chosen("rows", flags.rows ?? "all", OF_HOSTS.faults)
+    : chosen("rows", flags.rows ?? USUAL[mode].rows, FAULTS);
   const faults = named.filter((name) => name !== "fsync" || canRun(name, "cc"));
   const rounds = positive("rounds", flags.rounds ?? USUAL[mode].rounds);
   const parallel = positive("parallel", flags.parallel ?? 1);

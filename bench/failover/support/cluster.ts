@@ -45,7 +45,7 @@ export async function allStarted(starts: readonly Promise<unknown>[]): Promise<v
   await Promise.all(starts);
 }
 
-async function putLeaderFirst<T>(
+export async function putLeaderFirst<T>(
   members: T[],
   leads: (member: T) => boolean | Promise<boolean>,
 ): Promise<void> {
@@ -61,12 +61,12 @@ export class Cluster {
   readonly etcds: EtcdMember[] = [];
   readonly pds: Host[] = [];
   readonly stores: Host[] = [];
-  private readonly dir = tmpDir("failover");
+  protected readonly dir = tmpDir("failover");
   private readonly memberAtPort = new Map<number, Member>();
   private readonly proxies = new Map<Member, string>();
   private pd_: PdClient | undefined;
 
-  constructor(private readonly options: ClusterOptions = {}) {}
+  constructor(protected readonly options: ClusterOptions = {}) {}
 
   get pd(): PdClient {
     this.pd_ ??= new PdClient({ endpoints: this.endpoints });
@@ -113,10 +113,7 @@ export class Cluster {
     });
     this.options.prepare?.(store, this.stores.length - 1);
     await this.launch(store, "server.advertise-addr", "");
-    store.id = await until("PD knows the store", async () => {
-      const all = await this.pd.getAllStores();
-      return all.ok && all.value.find(({ address }) => address === this.addressOf(store))?.id;
-    });
+    await this.identify(store);
     return store;
   }
 
@@ -197,11 +194,18 @@ export class Cluster {
     await Promise.all(this.members.map((member) => member.kill()));
   }
 
+  protected async identify(store: Host): Promise<void> {
+    store.id = await until("PD knows the store", async () => {
+      const all = await this.pd.getAllStores();
+      return all.ok && all.value.find(({ address }) => address === this.addressOf(store))?.id;
+    });
+  }
+
   private get members(): Member[] {
     return [...this.stores, ...this.pds, ...this.etcds];
   }
 
-  private async replicated(): Promise<void> {
+  async replicated(): Promise<void> {
     await until("three voters", async () =>
       (await this.regions()).every(
         ({ peers }) => peers.filter(({ role }) => role === PEER_ROLE.voter).length === HOSTS.length,

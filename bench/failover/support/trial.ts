@@ -5,13 +5,16 @@ import type { Program } from "../../../test/support/procedures/host.js";
 import { until } from "../../../test/support/procedures/site.js";
 import { Calls, type Outcome } from "./calls.js";
 import { type Caller, CLIENTS, type ClientName } from "./clients.js";
-import { Cluster } from "./cluster.js";
+import { Cluster, type ClusterOptions } from "./cluster.js";
 import type { Injection } from "./faults.js";
+import { JoinedCluster } from "./joined.js";
 import { Ledger } from "./ledger.js";
 
 export interface TrialOptions {
   readonly program: Program;
   readonly clients: readonly ClientName[];
+  /** So many hosts of `rutile start` take the place of nine processes. */
+  readonly joinedHosts?: number | undefined;
   readonly regions: number;
   /** Whether Regions may hibernate, and whether the run waits for that. */
   readonly sleep: "off" | "allowed" | "awaited";
@@ -32,7 +35,7 @@ const PHASE_MS = 1000;
 const GRACE_MS = 2000;
 
 export class Trial {
-  private readonly cluster: Cluster;
+  readonly cluster: Cluster;
   private readonly ledger: Ledger;
   private readonly callers = new Map<ClientName, Caller>();
 
@@ -40,16 +43,18 @@ export class Trial {
     private readonly injection: Injection,
     private readonly options: TrialOptions,
   ) {
-    const { program, regions } = options;
+    const { joinedHosts, program, regions } = options;
     this.ledger = new Ledger(regions);
-    this.cluster = new Cluster({
+    const plan: ClusterOptions = {
       program,
       hasLinks: injection.hasLinks === true,
       prepare(store, index) {
         if (options.sleep === "off") store.settings["raftstore.hibernate-regions"] = "false";
         if (index === 0) store.program = { ...program, env: { ...program.env, ...injection.env } };
       },
-    });
+    };
+    this.cluster =
+      joinedHosts === undefined ? new Cluster(plan) : new JoinedCluster(plan, joinedHosts);
   }
 
   async start(): Promise<void> {

@@ -18,6 +18,17 @@ export function etcdPresent(): boolean {
   return requires("etcd", () => hasProgram("etcd"));
 }
 
+/** Returns the first three numbers of addresses on loopback, with a dot after each. */
+export function randomNetwork(): string {
+  return `127.${randomInt(1, 255)}.${randomInt(0, 256)}.`;
+}
+
+/** Returns the id of the only child of a host's process. */
+export function etcdPidOf(pid: number | undefined): number | undefined {
+  const path = `/proc/${pid}/task/${pid}/children`;
+  return (existsSync(path) && Number.parseInt(readFileSync(path, "utf8"), 10)) || undefined;
+}
+
 export interface Outcome {
   readonly code: number | null;
   readonly out: string;
@@ -61,9 +72,7 @@ export class Machine {
   }
 
   get etcdPid(): number | undefined {
-    const { pid } = this.process.child;
-    const path = `/proc/${pid}/task/${pid}/children`;
-    return (existsSync(path) && Number.parseInt(readFileSync(path, "utf8"), 10)) || undefined;
+    return etcdPidOf(this.process.child.pid);
   }
 
   launch(line = this.line): this {
@@ -107,7 +116,7 @@ export class Machines {
   readonly dir = tmpDir("hosts");
   /** Follows `rutile ctl` in every command. */
   ctlFlags = "";
-  private readonly network = `127.${randomInt(1, 255)}.${randomInt(0, 256)}.`;
+  private readonly network = randomNetwork();
   private readonly all = new Map<number, Machine>();
 
   /** Returns the host that the manual calls 10.0.0.`number`. */

@@ -61,11 +61,7 @@ export class Host {
     const file = `${this.dir}.toml`;
     const lines = Object.entries(this.settings).map(([key, value]) => `${key} = ${value}\n`);
     writeFileSync(file, lines.join(""));
-    const addresses =
-      this.role === "pd"
-        ? ["--name", this.name, "--client-urls", `http://${this.address}`]
-        : ["--addr", this.address, "--status-addr", this.status];
-    const args = [this.role, "--config", file, "--data-dir", this.dir, ...addresses];
+    const args = [...this.command(), "--config", file, "--data-dir", this.dir];
     const process = new Rutile(args, this.program);
     this.process = process;
     this.isRunning_ = true;
@@ -128,6 +124,13 @@ export class Host {
 
   async logs(line: RegExp): Promise<void> {
     await eventually(`${line} in the log of ${this.name}`, () => line.test(this.log));
+  }
+
+  /** Returns its subcommand with the flags of its addresses. */
+  protected command(): string[] {
+    return this.role === "pd"
+      ? ["pd", "--name", this.name, "--client-urls", `http://${this.address}`]
+      : ["store", "--addr", this.address, "--status-addr", this.status];
   }
 
   private async end(signal: NodeJS.Signals): Promise<Exit | undefined> {
