@@ -22,7 +22,9 @@ for (const { line, page, text } of PAGES.flatMap((page) => blocksOf(page, "toml"
   test(`${page}:${line} is valid`, async () => {
     const file = join(tmpDir("files"), "rutile.toml");
     writeFileSync(file, text);
-    const checked = await runRutile([roleOf(text), "--config", file, "--config-check"]);
+    // Rules need TLS, which the manual gives by this flag if the file has no authority.
+    const certs = /access-rules/.test(text) && !/ca-path/.test(text) ? ["--certs", "certs"] : [];
+    const checked = await runRutile([roleOf(text), "--config", file, ...certs, "--config-check"]);
     assert.is(checked.stderr, "");
     assert.is(checked.stdout, "rutile: the configuration is valid\n");
     assert.is(checked.code, 0);
