@@ -90,6 +90,8 @@ export const BATCH_COMMAND_FIELDS = 24;
 export const BATCH_COMMAND_KEY = 40;
 /** Field 5 of a RawPut; 0 in all other raw commands. */
 export const BATCH_COMMAND_TTL = 64;
+/** Field 1001 of a raw write, in the place of field 7. */
+export const BATCH_COMMAND_WRITE_ID = 80;
 
 export const BATCH_NO_CONTEXT = 0xffffffff;
 

@@ -4,6 +4,8 @@
  * a field that is added to the protocol is never dropped here.
  */
 import {
+  BATCH_COMMAND_FIELDS,
+  BATCH_COMMAND_WRITE_ID,
   BATCH_GROUP_NONE,
   BATCH_GROUP_RAW_READS,
   BATCH_GROUP_RAW_WRITES,
@@ -42,13 +44,13 @@ export function entryOf(cmd: u32): u64 {
     case CMD_RAW_BATCH_GET: // keys, cf
       return entry(BATCH_GROUP_RAW_READS, CONTEXT, KEYS, CF);
     case CMD_RAW_PUT: // key, value, cf, ttl, for_cas
-      return entry(BATCH_GROUP_RAW_WRITES, CONTEXT, BYTES, BYTES, CF, NUMBER, UNSET);
+      return rawWrite(BYTES, BYTES, CF, NUMBER, UNSET);
     case CMD_RAW_BATCH_PUT: // pairs, cf, a deprecated ttl without effect, for_cas
-      return entry(BATCH_GROUP_RAW_WRITES, CONTEXT, PAIRS, CF, NUMBER, UNSET);
+      return rawWrite(PAIRS, CF, NUMBER, UNSET);
     case CMD_RAW_DELETE: // key, cf, for_cas
-      return entry(BATCH_GROUP_RAW_WRITES, CONTEXT, BYTES, CF, UNSET);
+      return rawWrite(BYTES, CF, UNSET);
     case CMD_RAW_BATCH_DELETE: // keys, cf, for_cas
-      return entry(BATCH_GROUP_RAW_WRITES, CONTEXT, KEYS, CF, UNSET);
+      return rawWrite(KEYS, CF, UNSET);
     case CMD_KV_GET: // key, version, need_commit_ts, need_expiry (see `placedTag`)
       return entry(BATCH_GROUP_TXN_READS, CONTEXT, BYTES, NUMBER, UNSET, SMALL);
     case CMD_KV_COMMIT:
@@ -65,18 +67,21 @@ export function groupOf(entry: u64): u32 {
   return <u32>entry & 15;
 }
 
-/** A row has no place for field 1001 of a KvGet, so that changes places with the first unknown field. */
-const NEED_EXPIRY: u32 = 1001;
+/** A row has no place for field 1001, so that changes places with an unknown field. */
+const OWN_FIELD: u32 = 1001;
 const NEED_EXPIRY_PLACE: u32 = 5;
+const WRITE_ID_PLACE: u32 = (BATCH_COMMAND_WRITE_ID - BATCH_COMMAND_FIELDS) / 8;
 
 // @ts-ignore: decorator
 @inline
 /** Returns a tag with the number under which the table and a row have its field. */
 export function placedTag(entry: u64, tag: u32): u32 {
   const field = tag >>> 3;
-  if (groupOf(entry) != BATCH_GROUP_TXN_READS) return tag;
-  if (field != NEED_EXPIRY && field != NEED_EXPIRY_PLACE) return tag;
-  return tag ^ ((NEED_EXPIRY ^ NEED_EXPIRY_PLACE) << 3);
+  const group = groupOf(entry);
+  if (group != BATCH_GROUP_TXN_READS && group != BATCH_GROUP_RAW_WRITES) return tag;
+  const place = group == BATCH_GROUP_TXN_READS ? NEED_EXPIRY_PLACE : WRITE_ID_PLACE;
+  if (field != OWN_FIELD && field != place) return tag;
+  return tag ^ ((OWN_FIELD ^ place) << 3);
 }
 
 // @ts-ignore: decorator
@@ -84,6 +89,14 @@ export function placedTag(entry: u64, tag: u32): u32 {
 /** Returns what field number `field` of a command is. */
 export function kindOf(entry: u64, field: u32): u32 {
   return field < 16 ? <u32>(entry >>> (<u64>field << 2)) & 15 : 0;
+}
+
+// @ts-ignore: decorator
+@inline
+/** Returns the line of a raw write: its context, these fields, and write_id (see `placedTag`). */
+function rawWrite(f2: u64, f3: u64, f4: u64, f5: u64 = 0, f6: u64 = 0): u64 {
+  const writeId = <u64>BYTES << (<u64>WRITE_ID_PLACE << 2);
+  return entry(BATCH_GROUP_RAW_WRITES, CONTEXT, f2, f3, f4, f5, f6) | writeId;
 }
 
 // @ts-ignore: decorator

@@ -32,6 +32,7 @@ interface Fields {
   }[];
   readonly tasks?: readonly Fields[];
   readonly cf?: string;
+  readonly closesWrite?: Uint8Array;
   readonly wanted?: readonly string[];
   readonly rawLossTs?: Wire64;
   readonly serviceId?: Uint8Array;
@@ -144,7 +145,7 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, NeedOf>>>> = {
     ...forMembers("GetHealthFeedback IsAlive GetStoreSafeTS"),
     RawGet: rawGet,
     RawBatchGet: reads(keys),
-    RawScan: reads(range),
+    RawScan: (request) => (request.closesWrite?.length ? writes : reads)(range)(request),
     RawBatchScan: reads(ranges),
     RawGetKeyTTL: reads(key),
     RawChecksum: reads(ranges),

@@ -26,6 +26,8 @@ export const CAPABILITIES = {
   "store-liveness": { isLasting: false },
   /** Lock and write records of transactional values that expire. */
   "txn-expiry": { isLasting: true },
+  /** Ids of raw writes. Clients ask each store's record: an older one would serve such writes slowly. */
+  "write-ids": { isLasting: false },
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;

@@ -317,7 +317,7 @@ export const ERROR_CODES = {
   },
   "RUTILE:Client:Undetermined": {
     cause:
-      "The outcome of a compare-and-swap is unknown: its connection broke or its store stopped.",
+      "The outcome of a compare-and-swap is unknown: its answer was lost, and no store could say what became of it.",
     remedy: "Read the key to see whether the swap happened.",
   },
   "RUTILE:Client:Undecodable": {

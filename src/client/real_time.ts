@@ -1,10 +1,12 @@
 /** The machine's clock, timers and random numbers. */
+import { randomBytes } from "node:crypto";
 import { monotonicMs, offAbort, onAbort, startTimer } from "../timers/index.js";
 import type { ClientTime } from "./ports.js";
 
 export const REAL_TIME: ClientTime = {
   nowMs: () => monotonicMs(),
   random: Math.random,
+  randomBytes,
   after: (delayMs, callback, isUpkeep) => {
     const timer = startTimer(callback, delayMs);
     if (isUpkeep) timer.unref();

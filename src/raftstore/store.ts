@@ -40,6 +40,7 @@ import { GcSafePoint } from "./shared/gc_safe_point.js";
 import { oldCopyError, StoreMarks } from "./shared/marks.js";
 import { StoreMeta } from "./shared/meta.js";
 import { bindRaftstoreMetrics, RaftstoreMetrics } from "./shared/metrics.js";
+import { WriteMemory } from "./shared/write_memory.js";
 import type { SnapFiles } from "./snapshot/files.js";
 import { RegionSnapshots } from "./snapshot/manager.js";
 import { bindSnapshotMetrics } from "./snapshot/metrics.js";
@@ -114,6 +115,8 @@ export class Store implements RegionRouter {
   readonly disk: DiskMonitor;
   readonly watchdog: DiskWatchdog;
   readonly gcSafePoint: GcSafePoint;
+  readonly writeMemory: WriteMemory;
+  private readonly startMs: number;
   readonly capabilities: StoreCapabilities;
   readonly markReports: MarkReports;
   readonly snapshots: RegionSnapshots;
@@ -157,6 +160,8 @@ export class Store implements RegionRouter {
     this.watchdog = this.newWatchdog();
     this.viewStamp = (BigInt(deps.prng.below(2 ** 31)) << 31n) + BigInt(deps.prng.below(2 ** 31));
     this.gcSafePoint = new GcSafePoint(port);
+    this.startMs = clock.monotonicMs();
+    this.writeMemory = new WriteMemory(clock, this.startMs);
     const capabilities = new StoreCapabilities(
       { storeId: ident.storeId, intervalMs: options.pdStoreHeartbeatTickIntervalMs },
       { pd, timers, marks, register: () => this.register(), onInUse: deps.onCapabilityInUse },
@@ -366,6 +371,7 @@ export class Store implements RegionRouter {
       logger,
       onFatal,
       gcSafePoint: this.gcSafePoint,
+      writeMemory: this.writeMemory,
       ownerOf: (span, except) => this.meta.overlapping(span, except)[0],
     });
   }
@@ -381,6 +387,7 @@ export class Store implements RegionRouter {
         storeId: this.storeId,
         port: this.joiner,
         creates: this.meta.creates,
+        writeMemory: this.writeMemory,
         catchUps: this.meta.catchUps,
         isBeforeMerge: (region) => this.meta.isBeforeMerge(region),
         snapshots: this.snapshots,
@@ -448,7 +455,7 @@ export class Store implements RegionRouter {
     const own = {
       // The view stamp begins at random. The time tells two starts apart even if they draw the same.
       process: Number(this.viewStamp >> 12n) + clock.nowMs() + 1,
-      startMs: clock.monotonicMs(),
+      startMs: this.startMs,
       timeoutMs: this.options.replication.storeLivenessTimeoutMs,
       isStalled: () => this.watchdog.isStalled,
     };
@@ -489,6 +496,7 @@ export class Store implements RegionRouter {
       hibernated: new HibernatedPeers(notify),
       liveness: this.newLiveness(transport),
       notices: this.notices,
+      writeMemory: this.writeMemory,
       grantedLease: new GrantedLease(
         this.options.replication.raftStoreMaxLeaderLeaseMs,
         port,

@@ -7,3 +7,4 @@ export * from "./recovery.js";
 export * from "./region.js";
 export * from "./spans.js";
 export * from "./store_names.js";
+export * from "./write_id.js";

@@ -9,10 +9,28 @@ import {
   toBigInt,
   WITH_TTL_SOURCE,
 } from "../pb/index.js";
-import type { Caller, KvPair, RawPair, Reply, Storage, StorageError } from "../storage/index.js";
+import { WRITE_ID_BYTES } from "../region/index.js";
+import type {
+  Caller,
+  KvPair,
+  RawPair,
+  Reply,
+  RequestContext,
+  Storage,
+  StorageError,
+} from "../storage/index.js";
 import { requestContext } from "./context.js";
 import { errorPairs, type FailureFields, failureToProto, regionErrorToProto } from "./error_map.js";
 import { type Answer, answered, type RpcContext } from "./rpc.js";
+
+/** An id of another length is none. */
+function writeContext({
+  context,
+  writeId,
+}: Pick<kvrpcpb.RawPutRequest, "context" | "writeId">): RequestContext {
+  const plain = requestContext(context);
+  return writeId.length === WRITE_ID_BYTES ? { writeIds: writeId, ...plain } : plain;
+}
 
 function done(reply: Reply<void>): FailureFields {
   return reply.ok ? {} : failureToProto(reply.error);
@@ -61,7 +79,7 @@ export async function rawPut(
 ): Promise<kvrpcpb.IRawPutResponse> {
   const { key, value, cf, forCas } = request;
   const pair: RawPair = { key, value, ttl: toBigInt(request.ttl) };
-  return done(await storage.raw.put(requestContext(request.context), cf, pair, forCas));
+  return done(await storage.raw.put(writeContext(request), cf, pair, forCas));
 }
 
 /**
@@ -82,7 +100,7 @@ export async function rawBatchPut(
     const ttl = ttls.length > 1 ? ttls[index] : undefined;
     return { key, value, ttl: ttl === undefined ? sharedTtl : toBigInt(ttl) };
   });
-  return done(await storage.raw.batchPut(requestContext(request.context), cf, rawPairs, forCas));
+  return done(await storage.raw.batchPut(writeContext(request), cf, rawPairs, forCas));
 }
 
 export async function rawDelete(
@@ -90,7 +108,7 @@ export async function rawDelete(
   request: kvrpcpb.RawDeleteRequest,
 ): Promise<kvrpcpb.IRawDeleteResponse> {
   const { key, cf, forCas } = request;
-  return done(await storage.raw.delete(requestContext(request.context), cf, key, forCas));
+  return done(await storage.raw.delete(writeContext(request), cf, key, forCas));
 }
 
 export async function rawBatchDelete(
@@ -98,7 +116,7 @@ export async function rawBatchDelete(
   request: kvrpcpb.RawBatchDeleteRequest,
 ): Promise<kvrpcpb.IRawBatchDeleteResponse> {
   const { keys, cf, forCas } = request;
-  return done(await storage.raw.batchDelete(requestContext(request.context), cf, keys, forCas));
+  return done(await storage.raw.batchDelete(writeContext(request), cf, keys, forCas));
 }
 
 export async function rawDeleteRange(
@@ -106,8 +124,7 @@ export async function rawDeleteRange(
   request: kvrpcpb.RawDeleteRangeRequest,
 ): Promise<kvrpcpb.IRawDeleteRangeResponse> {
   const { startKey, endKey, cf } = request;
-  const context = requestContext(request.context);
-  return done(await storage.raw.deleteRange(context, cf, startKey, endKey));
+  return done(await storage.raw.deleteRange(writeContext(request), cf, startKey, endKey));
 }
 
 /** WITH_TTL_SOURCE describes the form. */
@@ -116,12 +133,22 @@ function pairWithTtl({ key, ttlSeconds, value }: KvPair): kvrpcpb.IKvPair {
   return { key, value, commitTs: Math.min(ttlSeconds + 1, Number.MAX_SAFE_INTEGER) };
 }
 
+async function closeWrite(
+  storage: Storage,
+  { closesWrite, context, startKey }: kvrpcpb.RawScanRequest,
+): Promise<kvrpcpb.IRawScanResponse> {
+  const reply = await storage.raw.closeWrite(requestContext(context), startKey, closesWrite);
+  if (!reply.ok) return scanned(reply);
+  return { writeApplied: reply.value.isApplied, writesKnownMs: reply.value.knownMs };
+}
+
 export async function rawScan(
   storage: Storage,
   request: kvrpcpb.RawScanRequest,
   _rpc: RpcContext,
   caller: Caller | undefined,
 ): Promise<kvrpcpb.IRawScanResponse> {
+  if (request.closesWrite.length === WRITE_ID_BYTES) return closeWrite(storage, request);
   const { startKey, endKey, limit, keyOnly, reverse, cf } = request;
   const withTtl = request.context?.requestSource === WITH_TTL_SOURCE;
   const options = { startKey, endKey, limit, keyOnly, reverse, withTtl };
@@ -157,11 +184,11 @@ export function rawGetKeyTtl(
 /**
  * Clients retry after any region error, even one that they do not know. A swap that may have
  * happened must not be retried, so its undetermined outcome is reported in `error`, which ends the
- * operation.
+ * operation. A client that has named its attempt knows better.
  */
-function casFailure(error: StorageError): FailureFields {
+function casFailure(error: StorageError, { writeIds }: RequestContext): FailureFields {
   const isOpen = error.type === "region" && error.error.kind === "undetermined";
-  return isOpen ? { error: error.error.message } : failureToProto(error);
+  return isOpen && writeIds === undefined ? { error: error.error.message } : failureToProto(error);
 }
 
 /** If the previous value differs, the answer is `succeed: false` with the value that was found. */
@@ -169,8 +196,9 @@ export async function rawCompareAndSwap(
   storage: Storage,
   request: kvrpcpb.RawCASRequest,
 ): Promise<kvrpcpb.IRawCASResponse> {
+  const context = writeContext(request);
   const reply = await storage.raw.compareAndSwap(
-    requestContext(request.context),
+    context,
     request.cf,
     request.key,
     request.previousNotExist ? undefined : request.previousValue,
@@ -178,7 +206,7 @@ export async function rawCompareAndSwap(
     request.context?.requestSource === KEEP_TTL_SOURCE ? "keep" : toBigInt(request.ttl),
     request.delete,
   );
-  if (!reply.ok) return casFailure(reply.error);
+  if (!reply.ok) return casFailure(reply.error, context);
   const { swapped, previous } = reply.value;
   return previous === undefined
     ? { succeed: swapped, previousNotExist: true }

@@ -27,6 +27,7 @@ export interface RequestContext {
   /** See RequestHeader of raftstore. */
   readonly inFlashback?: true;
   readonly readTs?: bigint;
+  readonly writeIds?: Uint8Array | undefined;
   /** The time after which the client no longer waits; 0 or absent = it has not said. */
   readonly maxExecutionMs?: number;
   /** A long read ends when it has gone. */

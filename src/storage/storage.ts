@@ -119,6 +119,7 @@ function rawStorage(reads: RawReads, writes: RawWrites): RawStorage {
     batchDelete: (ctx, cf, keys, forCas) =>
       writes.delete(ctx, cf, keys, { command: "raw_batch_delete", forCas }),
     deleteRange: (ctx, cf, startKey, endKey) => writes.deleteRange(ctx, cf, startKey, endKey),
+    closeWrite: (ctx, key, id) => writes.close(ctx, key, id),
     scan: (ctx, cf, options) => reads.scan(ctx, cf, options),
     batchScan: (ctx, cf, ranges, eachLimit, options) =>
       reads.batchScan(ctx, cf, ranges, eachLimit, options),
@@ -275,7 +276,7 @@ export class RaftStorage implements Storage, BatchPath {
     const reads = new RawReads(raw, this.pool, checksumWith(deps.kernels));
     const causalTs = new CausalTs(deps);
     this.causalTs = causalTs;
-    const writes = new RawWrites(raw, latches, causalTs);
+    const writes = new RawWrites(raw, latches, causalTs, router.writeMemory);
     this.raw = guardingExpiry(rawStorage(reads, writes), options.apiVersion, router);
     this.txn = new RaftTxnStorage(options, {
       ...deps,

@@ -8,6 +8,7 @@
 import type { ApiVersion } from "../codec/index.js";
 import type { ArenaGet } from "../engine/index.js";
 import type { JobScheduler } from "../pace/index.js";
+import type { WriteFate } from "../region/index.js";
 import type { BackupEndpoint } from "./backup/endpoint.js";
 import type { ConsistencyCheck } from "./debug/consistency.js";
 import type { StoreDebug } from "./debug/store.js";
@@ -56,6 +57,8 @@ export interface RawStorage {
     startKey: Uint8Array,
     endKey: Uint8Array,
   ): Promise<Reply<void>>;
+  /** Keeps the attempt at a write of `key` from taking effect from now on, and says whether it has. */
+  closeWrite(ctx: RequestContext, key: Uint8Array, id: Uint8Array): Promise<Reply<WriteFate>>;
   scan(ctx: RequestContext, cf: string, options: RawScanOptions): Promise<Reply<KvPair[]>>;
   batchScan(
     ctx: RequestContext,

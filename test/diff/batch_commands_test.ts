@@ -99,11 +99,12 @@ function rawRequest(context: fc.Arbitrary<kvrpcpb.IContext | null>): fc.Arbitrar
   const pair = fc.record({ key, value: bytesArbitrary });
   const range = fc.record({ startKey: key, endKey: key });
   const many = { maxLength: 5 };
+  const writeId = fc.option(fc.uint8Array({ minLength: 8, maxLength: 10 }));
   return fc.oneof(
     fc.record({ RawGet: fc.record({ context, key, cf }) }),
     fc.record({ RawBatchGet: fc.record({ context, keys: fc.array(key, many), cf }) }),
     fc.record({
-      RawPut: fc.record({ context, key, value: key, cf, ttl: wire64, forCas: seldom }),
+      RawPut: fc.record({ context, key, value: key, cf, ttl: wire64, forCas: seldom, writeId }),
     }),
     fc.record({
       RawBatchPut: fc.record({
@@ -113,11 +114,18 @@ function rawRequest(context: fc.Arbitrary<kvrpcpb.IContext | null>): fc.Arbitrar
         ttl: wire64,
         forCas: seldom,
         ttls: fc.array(wire64, { maxLength: 2 }),
+        writeId,
       }),
     }),
-    fc.record({ RawDelete: fc.record({ context, key, cf, forCas: seldom }) }),
+    fc.record({ RawDelete: fc.record({ context, key, cf, forCas: seldom, writeId }) }),
     fc.record({
-      RawBatchDelete: fc.record({ context, keys: fc.array(key, many), cf, forCas: seldom }),
+      RawBatchDelete: fc.record({
+        context,
+        keys: fc.array(key, many),
+        cf,
+        forCas: seldom,
+        writeId,
+      }),
     }),
     fc.record({
       RawScan: fc.record({
@@ -287,10 +295,10 @@ const hexOf = (bytes: Uint8Array | undefined): string => (bytes === undefined ? 
 const GROUPED: Readonly<Record<string, readonly [group: number, names: string]>> = {
   RawGet: [BATCH_GROUP_RAW_READS, "key"],
   RawBatchGet: [BATCH_GROUP_RAW_READS, ""],
-  RawPut: [BATCH_GROUP_RAW_WRITES, "key,value,,ttl"],
-  RawBatchPut: [BATCH_GROUP_RAW_WRITES, ",,ttl"],
-  RawDelete: [BATCH_GROUP_RAW_WRITES, "key"],
-  RawBatchDelete: [BATCH_GROUP_RAW_WRITES, ""],
+  RawPut: [BATCH_GROUP_RAW_WRITES, "key,value,,ttl,,writeId"],
+  RawBatchPut: [BATCH_GROUP_RAW_WRITES, ",,ttl,,,writeId"],
+  RawDelete: [BATCH_GROUP_RAW_WRITES, "key,,,,,writeId"],
+  RawBatchDelete: [BATCH_GROUP_RAW_WRITES, ",,,,,writeId"],
   Get: [BATCH_GROUP_TXN_READS, "key,version,,needExpiry"],
   Commit: [BATCH_GROUP_TXN_WRITES, ""],
   Prewrite: [BATCH_GROUP_TXN_WRITES, ""],

@@ -18,6 +18,7 @@
  *     --queues                          runs the users of a queue, and --late; in even seeds workers die
  *     --single                          runs the single calls of open(), and --late
  *     --serializable                    runs serializable transactions, and --late; odd seeds have GC
+ *     --once                            runs raw clients whose writes have ids, and --late
  *     --late                            delivers some requests after their repeats were answered
  *     --locks                           runs users of lock(), and --late; odd seeds have GC
  *     --mixed                           lets each seed choose one of these workloads
@@ -51,6 +52,7 @@ const { values } = parseArgs({
     single: { type: "boolean", default: false },
     serializable: { type: "boolean", default: false },
     locks: { type: "boolean", default: false },
+    once: { type: "boolean", default: false },
     late: { type: "boolean", default: false },
     mixed: { type: "boolean", default: false },
     bug: { type: "string" },

@@ -122,6 +122,8 @@ export interface SimOptions {
   readonly hasLocks?: boolean;
   /** Whether some requests of production's clients arrive after their repeats; see calls/late_rpc.ts. */
   readonly deliversLate?: boolean;
+  /** Whether raw clients give ids to their writes, which then must take effect once. */
+  readonly namesWrites?: boolean;
   /** Undefined for the plain cluster; see draw/draw.ts. */
   readonly drawn?: Drawn;
 }

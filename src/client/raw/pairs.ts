@@ -1,7 +1,6 @@
 /**
  * The calls of a client on raw pairs, over any number of regions, against any server that speaks TiKV's
- * protocol. A put or delete that is retried after a broken connection may be executed twice; a
- * compare-and-swap is not repeated then and throws Undetermined.
+ * protocol. What follows when a write gets no answer is decided in region/request.ts.
  */
 import { EMPTY_BYTES } from "../../base/index.js";
 import { toNumberSaturating } from "../../pb/index.js";

@@ -5,12 +5,12 @@
  */
 import { CLIENT_SOURCE, fromBigInt, kvrpcpb, type metapb, toSafeNumber } from "../../pb/index.js";
 import type { PeerInfo } from "../../region/index.js";
-import { refusal } from "../errors.js";
+import { ClientError, refusal } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
 import type { ClientTime, StoreRpc } from "../ports.js";
 import type { HasMoved, SendFailure, SendReply } from "../rpc/batch_conn.js";
 import type { AnyResponse, CommandName, RequestOf, ResponseOf } from "../rpc/commands.js";
-import { isRepeatable } from "../rpc/commands.js";
+import { isRawWrite, isRepeatable } from "../rpc/commands.js";
 import type { Backoffer, BackoffName } from "./backoff.js";
 import type { CachedRegion } from "./cache.js";
 import { onRegionError, regionErrorText } from "./error.js";
@@ -19,6 +19,7 @@ import type { RegionLocator } from "./locator.js";
 import { type Probe, requestProbe } from "./probe.js";
 import { ReplicaSelector } from "./replica_selector.js";
 import type { StoreCache } from "./store_cache.js";
+import { appliedAnswer, isKnownLost, WriteIds } from "./write_ids.js";
 
 /** The request was not executed; its keys must be located again. */
 export const RELOAD = Symbol("reload");
@@ -68,7 +69,21 @@ interface Miss {
   readonly selector: ReplicaSelector;
   readonly probe: () => Probe;
   readonly op: Backoffer;
+  /** Whether the call may go on although the outcome of this attempt is unknown. */
+  readonly mayGoOn: boolean;
 }
+
+/** An attempt at a raw write whose outcome is unknown. */
+interface OpenAttempt {
+  readonly writeId: Uint8Array;
+  readonly sentMs: number;
+  readonly reply: SendReply;
+}
+
+const ENDED_BY_CALLER: ReadonlySet<string> = new Set([
+  "RUTILE:Client:Aborted",
+  "RUTILE:Client:Closed",
+]);
 
 /** Callers' own ports read ids as they read all 64-bit fields. */
 function longOf(id: number): ReturnType<typeof fromBigInt> {
@@ -79,9 +94,11 @@ export class RegionSender {
   readonly #deps: SenderDeps;
   readonly #contexts = new WeakMap<CachedRegion, MadeContext>();
   readonly #searches: LeaderSearches;
+  readonly #writeIds: WriteIds;
 
   constructor(deps: SenderDeps) {
     this.#deps = deps;
+    this.#writeIds = new WriteIds(deps.time);
     this.#searches = new LeaderSearches({ ...deps, ask: this.#sendProbe.bind(this) });
   }
 
@@ -111,7 +128,10 @@ export class RegionSender {
       const made = typeof given === "function" ? given() : given;
       if (made === RELOAD) return RELOAD;
       const body = made instanceof Promise ? await made : made;
-      const request = { context: this.#attempt(region, peer, attempts), ...body };
+      const context = this.#attempt(region, peer, attempts);
+      const isNamed = isRawWrite(command) && stores.takesWriteIds(peer.storeId);
+      const writeId = isNamed ? this.#writeIds.next() : undefined;
+      const request = writeId === undefined ? { context, ...body } : { context, writeId, ...body };
       const mostMs = op.leftMs();
       const timeoutMs = Math.min(requestTimeoutMs, mostMs);
       const probe = (): Probe => requestProbe(command, body, region, mode);
@@ -125,16 +145,14 @@ export class RegionSender {
       }
       const isOpen = reply.ok ? reply.value.regionError?.undeterminedResult : reply.error.sent;
       if (isOpen && attempts !== undefined) attempts.isOpen = true;
-      const miss = { region, peer, address, selector, probe, op };
-      try {
-        const step = await (reply.ok
-          ? this.#onRegionError(command, reply.value, miss)
-          : this.#onSendFailure(command, reply.error, miss));
-        if (step === RELOAD) return RELOAD;
-      } catch (error) {
-        this.#onCallFailed(miss);
-        throw error;
+      const mayGoOn = writeId !== undefined || isRepeatable(command);
+      const miss = { region, peer, address, selector, probe, op, mayGoOn };
+      if (isOpen && writeId !== undefined) {
+        const sentMs = op.deadlineMs - mostMs;
+        const isApplied = await this.#close(command, { writeId, sentMs, reply }, miss);
+        return isApplied ? (appliedAnswer(command, body) as ResponseOf<C>) : RELOAD;
       }
+      if ((await this.#onMiss(reply, miss)) === RELOAD) return RELOAD;
     }
   }
 
@@ -171,6 +189,42 @@ export class RegionSender {
   /** See LeaderSearches.hasMoved(). */
   hasMoved(region: CachedRegion, address: string, probe: () => Probe): HasMoved {
     return this.#searches.hasMoved(region, address, probe);
+  }
+
+  async #onMiss(reply: SendReply, miss: Miss): Promise<Step> {
+    try {
+      return await (reply.ok
+        ? this.#onRegionError(reply.value, miss)
+        : this.#onSendFailure(reply.error, miss));
+    } catch (error) {
+      this.#onCallFailed(miss);
+      throw error;
+    }
+  }
+
+  /**
+   * Has the leader close an attempt at a raw write, and returns whether that was applied. If not, the
+   * write is to be sent again; a swap only if the leader's memory reaches back to the attempt.
+   */
+  async #close(command: CommandName, attempt: OpenAttempt, miss: Miss): Promise<boolean> {
+    const { op, probe } = miss;
+    try {
+      await this.#onMiss(attempt.reply, miss);
+      const body = { closesWrite: attempt.writeId, ...probe().body };
+      const answer = await this.sendTo(body.startKey, "RawScan", body, op);
+      if (answer.writeApplied) return true;
+      const ageMs = this.#deps.time.nowMs() - attempt.sentMs;
+      if (isRepeatable(command) || isKnownLost(answer, ageMs)) return false;
+    } catch (error) {
+      if (isRepeatable(command) || !(error instanceof ClientError)) throw error;
+      if (ENDED_BY_CALLER.has(error.code)) throw error;
+      // Any other code would hide that the swap may have been executed.
+      throw op.error(FAILURES.undetermined, "no store has said what became of the request", error);
+    }
+    throw op.error(
+      FAILURES.undetermined,
+      "the leader does not remember what became of the request",
+    );
   }
 
   async #sendProbe(
@@ -238,14 +292,14 @@ export class RegionSender {
     locator.renew(region, probe().body.startKey).catch(() => {});
   }
 
-  async #onSendFailure(command: CommandName, failure: SendFailure, miss: Miss): Promise<Step> {
+  async #onSendFailure(failure: SendFailure, miss: Miss): Promise<Step> {
     const { address, op, peer, region, selector } = miss;
     if (failure.kind === "tooLarge") throw op.error(FAILURES.entryTooLarge, failure.message);
     // Before check() throws Timeout: the time may have passed while waiting for this very peer.
     if (op.signal?.aborted !== true) selector.giveUp(peer);
     const text = `store ${peer.storeId} at ${address}: ${failure.message}`;
     // Also before check(): Timeout would hide that the request may have been executed.
-    const isUnknown = failure.sent && !isRepeatable(command);
+    const isUnknown = failure.sent && !miss.mayGoOn;
     if (isUnknown && failure.kind === "timeout") throw op.error("RUTILE:Client:Undetermined", text);
     op.check();
     if (failure.kind === "tooMany") throw op.error("RUTILE:Client:TooManyPending", text);
@@ -274,13 +328,13 @@ export class RegionSender {
     return search.region === region ? "again" : RELOAD;
   }
 
-  async #onRegionError(command: CommandName, response: AnyResponse, miss: Miss): Promise<Step> {
+  async #onRegionError(response: AnyResponse, miss: Miss): Promise<Step> {
     const { address, op, peer, region, selector } = miss;
     const error = response.regionError as NonNullable<AnyResponse["regionError"]>;
     const words = regionErrorText(error);
     const text = `store ${peer.storeId}: ${words}`;
     // It is as if the answer were lost.
-    if (error.undeterminedResult !== null && isRepeatable(command)) {
+    if (error.undeterminedResult !== null && miss.mayGoOn) {
       selector.giveUp(peer);
       return this.#awaitLeader("regionScheduling", text, miss);
     }

@@ -3,6 +3,7 @@
  * cluster's size.
  */
 
+import { understands } from "../../base/index.js";
 import type { StoreRecord } from "../../pd_client/index.js";
 import type { PdReply } from "../../region/index.js";
 import type { PdPort } from "../ports.js";
@@ -11,6 +12,8 @@ import { onPdFailure } from "./locator.js";
 
 /** The least time between two questions about a store for which no call waits. */
 const REFRESH_MS = 100;
+/** So often, a writer looks whether a store of an older version has been upgraded. */
+const UPGRADE_CHECK_MS = 60_000;
 
 export class StoreCache {
   readonly #pd: PdPort;
@@ -18,6 +21,8 @@ export class StoreCache {
   /** Pending queries by store id; callers that need the same store share one. */
   readonly #asked = new Map<number, Promise<PdReply<StoreRecord | undefined>>>();
   readonly #refreshedMs = new Map<number, number>();
+  /** For the stores that take no ids of writes: when to ask again; never for TiKV. */
+  readonly #withoutIds = new Map<number, number>();
   readonly #nowMs: () => number;
 
   constructor(pd: PdPort, nowMs: () => number) {
@@ -58,9 +63,28 @@ export class StoreCache {
     this.#ask(storeId).catch(() => this.forget(storeId));
   }
 
+  /** Returns whether a store whose address is known takes the ids of writes. */
+  takesWriteIds(storeId: number): boolean {
+    const checkMs = this.#withoutIds.get(storeId);
+    if (checkMs === undefined) return true;
+    if (checkMs < this.#nowMs()) {
+      this.#withoutIds.set(storeId, this.#nowMs() + UPGRADE_CHECK_MS);
+      this.refresh(storeId);
+    }
+    return false;
+  }
+
   /** Removes a store's address: the next resolve() asks PD. */
   forget(storeId: number): void {
     this.#addresses.delete(storeId);
+  }
+
+  #noteVersion(storeId: number, buildId: string): void {
+    if (understands(buildId, "write-ids")) this.#withoutIds.delete(storeId);
+    else {
+      const isRutile = buildId.startsWith("rutile-");
+      this.#withoutIds.set(storeId, isRutile ? this.#nowMs() + UPGRADE_CHECK_MS : Infinity);
+    }
   }
 
   #ask(storeId: number): Promise<PdReply<StoreRecord | undefined>> {
@@ -71,6 +95,7 @@ export class StoreCache {
         const store = reply.ok ? reply.value : undefined;
         if (store !== undefined && !store.removed && store.address !== "") {
           this.#addresses.set(storeId, store.address);
+          this.#noteVersion(storeId, store.gitHash);
         } else if (reply.ok) this.forget(storeId);
         return reply;
       });

@@ -52,6 +52,20 @@ export function isBatched(command: CommandName): boolean {
   return !UNARY_ONLY.has(command);
 }
 
+const RAW_WRITES: ReadonlySet<CommandName> = new Set([
+  "RawPut",
+  "RawBatchPut",
+  "RawDelete",
+  "RawBatchDelete",
+  "RawDeleteRange",
+  "RawCompareAndSwap",
+]);
+
+/** Returns whether the command's request has a field for the id of its attempt. */
+export function isRawWrite(command: CommandName): boolean {
+  return RAW_WRITES.has(command);
+}
+
 /** Returns whether the command may be sent again when its outcome is unknown. */
 export function isRepeatable(command: CommandName): boolean {
   return command !== "RawCompareAndSwap";

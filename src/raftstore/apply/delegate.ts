@@ -297,6 +297,8 @@ export class ApplyDelegate {
     }
     const refused = this.outsideFlashback(command.header);
     if (refused !== undefined) return err(refused);
+    if (command.writeIds === undefined) this.deps.writeMemory.onIdsDropped();
+    else this.deps.writeMemory.onApplied(command.writeIds);
     // An entry that this peer has not proposed gets its one walk here.
     const records = new BatchRecords(command.data, batchIndex);
     ctx.appendData(records);

@@ -8,6 +8,7 @@ import type { Entry } from "../../raft/index.js";
 import { type Region, type RegionError, refusal } from "../../region/index.js";
 import type { CommandHeader, LoggedAdmin } from "../log/cmd_codec.js";
 import type { PendingCreates } from "../shared/pending_create.js";
+import type { WriteMemory } from "../shared/write_memory.js";
 import type { MergeState } from "../types/local_state.js";
 import type { ExecResult } from "../types/messages.js";
 import type { ApplyMetrics } from "./metrics.js";
@@ -17,6 +18,7 @@ export interface DelegateDeps {
   readonly storeId: number;
   /** Regions whose peer is being made here. */
   readonly creates: PendingCreates;
+  readonly writeMemory: WriteMemory;
   /**
    * Whether the region, at this version, would still have to take over a peer that this store has
    * destroyed.

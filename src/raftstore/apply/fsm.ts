@@ -28,6 +28,7 @@ import type { Entry } from "../../raft/index.js";
 import { type Region, undetermined } from "../../region/index.js";
 import { confStateOf } from "../region/conf_state.js";
 import type { PendingCreates } from "../shared/pending_create.js";
+import type { WriteMemory } from "../shared/write_memory.js";
 import { takeSnapshot } from "../snapshot/delete_range.js";
 import type { EnginePort } from "../types/engine_port.js";
 import { PEER_STATE, readRegionLocalState } from "../types/local_state.js";
@@ -43,6 +44,7 @@ export interface ApplySystemDeps {
   readonly storeId: number;
   readonly port: EnginePort;
   readonly creates: PendingCreates;
+  readonly writeMemory: WriteMemory;
   /** See DelegateDeps. */
   readonly isBeforeMerge: (region: Region) => boolean;
   /** Requests to the sources of merges, by source. */
@@ -252,6 +254,7 @@ export class ApplySystem {
     this.delegateDeps = {
       storeId,
       creates,
+      writeMemory: deps.writeMemory,
       isBeforeMerge: deps.isBeforeMerge,
       haveRegionStates: (ids) =>
         port.engine.multiGet("raft", ids.map(regionStateKey)).map((state) => state !== undefined),

@@ -205,6 +205,7 @@ export function onSnapshotApplied(peer: Peer, ctx: PeerContext, { key }: Applied
   ctx.snapshots.release(key);
   peer.ready.onSnapshotApplied(key.index);
   peer.split.onReplaced();
+  ctx.writeMemory.onSnapshot(peer.region, peer.time.pollMs);
   // The snapshot may contain what this peer proposed when it was leader.
   const covered = peer.proposals.takeUpTo(key.term, key.index);
   abandon(covered, key, "a snapshot came in place of the log");

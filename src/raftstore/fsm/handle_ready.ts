@@ -80,6 +80,12 @@ function persist(peer: Peer, ctx: PeerContext, ready: Ready): void {
   if (part.write === undefined) return;
   const { snapshot, entries } = part.write;
   if (entries.length > 0) ctx.metrics.ready.append++;
+  // Not only when they are applied: this peer may lead before that.
+  for (const entry of entries) {
+    if (hasContext(entry, PROPOSAL_CONTEXT.ClosesWrites)) {
+      ctx.writeMemory.close(entry.context.subarray(1));
+    }
+  }
   if (snapshot !== null) {
     assert(peer.isCaughtUp, "a snapshot is written after everything handed out is applied");
     ctx.metrics.ready.snapshot++;

@@ -21,6 +21,7 @@ import {
   serverIsBusy,
 } from "../../region/index.js";
 import {
+  closingContext,
   commandHeader,
   confChange,
   contextOf,
@@ -90,13 +91,24 @@ function proposeEntry(
   const plain = commandHeader(peer.region, peer.self, peer.rawNode.term);
   const header = inFlashback ? ({ ...plain, inFlashback } as const) : plain;
   const parts = accepted.map(({ data }) => data);
+  const writeIds: Uint8Array[] = [];
+  const closedIds: Uint8Array[] = [];
+  for (const command of accepted) {
+    if (command.header.writeIds !== undefined) writeIds.push(command.header.writeIds);
+    if (command.header.closesWrite !== undefined) closedIds.push(command.header.closesWrite);
+  }
+  // Now, because this poll may propose further entries before its Ready.
+  for (const id of closedIds) ctx.writeMemory.close(id);
   ctx.metrics.proposals.all += accepted.length;
   ctx.metrics.proposals.normal++;
   if (accepted.length > 1) ctx.metrics.proposals.batch += accepted.length;
   const done: ProposalDone = (result) => {
     for (const command of accepted) command.done(result);
   };
-  const proposed = peer.rawNode.propose(encodeWrites(header, parts));
+  const proposed = peer.rawNode.propose(
+    encodeWrites(header, parts, writeIds),
+    closingContext(closedIds),
+  );
   const joined = BatchIndex.join(
     accepted.map(({ batchIndex, data }) => batchIndex ?? BatchIndex.of(data)),
   );
@@ -129,6 +141,8 @@ function checkWrite(peer: Peer, ctx: PeerContext, command: WriteCommand): Region
     checkCommand(peer, ctx, header, "normal", "leader") ?? checkFlashback(header, peer.region);
   if (problem !== undefined) return problem;
   if (peer.merge.prepared !== undefined) return proposalInMergingMode(peer.regionId);
+  // The clients of other writes in the same command send them again.
+  if (header.writeIds !== undefined && ctx.writeMemory.isAnyClosed(header.writeIds)) return STALE;
   if (ctx.disk.refuses(frees)) return diskFull(ctx.storeId);
   if (data.length > ctx.options.raftEntryMaxSizeBytes) {
     return raftEntryTooLarge(peer.region.id, data.length);

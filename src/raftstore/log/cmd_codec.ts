@@ -8,7 +8,13 @@
  * assertion: no peer may skip an entry that others apply. Not here: Raft's own entries and messages
  * (raft/wire.ts).
  */
-import { AssertionError, assert, EMPTY_BYTES, errorMessage } from "../../base/index.js";
+import {
+  AssertionError,
+  assert,
+  concatBytes,
+  EMPTY_BYTES,
+  errorMessage,
+} from "../../base/index.js";
 import { representationCount } from "../../engine/index.js";
 import { WRITE_BATCH_COUNT_OFFSET, WRITE_BATCH_HEADER } from "../../kernel/index.js";
 import {
@@ -62,7 +68,13 @@ export type LoggedAdmin = Exclude<AdminCommand, { readonly kind: "transferLeader
 
 /** The command in an entry. `data` is a view into the entry. */
 export type Command =
-  | { readonly kind: "write"; readonly header: CommandHeader; readonly data: Uint8Array }
+  | {
+      readonly kind: "write";
+      readonly header: CommandHeader;
+      readonly data: Uint8Array;
+      /** A view too; undefined if the proposer's version drops ids. */
+      readonly writeIds: Uint8Array | undefined;
+    }
   | { readonly kind: "admin"; readonly header: CommandHeader; readonly command: LoggedAdmin };
 
 /** Returns the header of a command that `self` proposes for the current region. */
@@ -79,11 +91,13 @@ export function commandHeader(region: Region, self: PeerInfo, term: number): Com
 /**
  * Bits of an entry's context. PERSISTED: TiKV's ProposalContext, do not renumber. Mark is ours: an entry
  * without data, whose context goes on with a note. A store that does not know it applies nothing.
+ * So is ClosesWrites: the context of a write goes on with the ids of attempts that are closed.
  */
 export const PROPOSAL_CONTEXT = {
   Split: 0x02,
   PrepareMerge: 0x04,
   CommitMerge: 0x08,
+  ClosesWrites: 0x40,
   Mark: 0x80,
 } as const;
 
@@ -98,6 +112,12 @@ export function contextOf({ kind }: LoggedAdmin): Uint8Array {
   return CONTEXTS[kind] ?? EMPTY_BYTES;
 }
 
+/** Returns the context of a write that closes attempts. */
+export function closingContext(ids: readonly Uint8Array[]): Uint8Array {
+  if (ids.length === 0) return EMPTY_BYTES;
+  return concatBytes(Uint8Array.of(PROPOSAL_CONTEXT.ClosesWrites), ...ids);
+}
+
 /** Whether the context of an entry has a bit. */
 export function hasContext({ context }: Pick<Entry, "context">, bit: number): boolean {
   return context.length > 0 && ((context[0] as number) & bit) !== 0;
@@ -109,6 +129,13 @@ const LENGTH_DELIMITED = 2;
 const TAG_HEADER = (FIELD_HEADER << 3) | LENGTH_DELIMITED;
 const TAG_CUSTOM = (FIELD_CUSTOM << 3) | LENGTH_DELIMITED;
 const TAG_DATA = (1 << 3) | LENGTH_DELIMITED;
+/** PERSISTED: in CustomRequest, beside the data. Older versions skip it. */
+const TAG_WRITE_IDS = (1001 << 3) | LENGTH_DELIMITED;
+/**
+ * PERSISTED: the first byte of a batch, if the entry has the ids of all its writes that came with one.
+ * It is a part of RocksDB's sequence number, which nobody reads from a log, and which older versions leave 0.
+ */
+const KEEPS_IDS = 1;
 const TAG_REGION_ID = 1 << 3;
 const TAG_PEER = (2 << 3) | LENGTH_DELIMITED;
 const TAG_EPOCH = (5 << 3) | LENGTH_DELIMITED;
@@ -141,7 +168,11 @@ function writeHeader(out: WireWriter, header: CommandHeader): void {
  * Returns the entry data for one or more writes of the same epoch; keeps the order of their
  * records. Asserts that each part has a complete write batch header.
  */
-export function encodeWrites(header: CommandHeader, parts: readonly Uint8Array[]): Uint8Array {
+export function encodeWrites(
+  header: CommandHeader,
+  parts: readonly Uint8Array[],
+  writeIds: readonly Uint8Array[] = [],
+): Uint8Array {
   let count = 0;
   let length = WRITE_BATCH_HEADER;
   for (const part of parts) {
@@ -150,7 +181,9 @@ export function encodeWrites(header: CommandHeader, parts: readonly Uint8Array[]
   }
   assert(count <= 0xffff_ffff, "the record count fits into u32");
   const head = headerSize(header);
-  const custom = 1 + varintSize(length) + length;
+  const idBytes = writeIds.reduce((sum, ids) => sum + ids.length, 0);
+  const idField = idBytes === 0 ? 0 : varintSize(TAG_WRITE_IDS) + varintSize(idBytes) + idBytes;
+  const custom = 1 + varintSize(length) + length + idField;
   const total = 1 + varintSize(head) + head + 1 + varintSize(custom) + custom;
   const out = new WireWriter(new Uint8Array(total));
   out.open(TAG_HEADER, head);
@@ -159,9 +192,15 @@ export function encodeWrites(header: CommandHeader, parts: readonly Uint8Array[]
   out.open(TAG_DATA, length);
   const view = new DataView(out.bytes.buffer);
   view.setUint32(out.at + WRITE_BATCH_COUNT_OFFSET, count, true);
+  out.bytes[out.at] = KEEPS_IDS;
   out.at += WRITE_BATCH_HEADER;
   for (const part of parts) {
     out.copy(part, WRITE_BATCH_HEADER, part.length - WRITE_BATCH_HEADER);
+  }
+  if (idBytes > 0) {
+    out.varint(TAG_WRITE_IDS);
+    out.varint(idBytes);
+    for (const ids of writeIds) out.copy(ids, 0, ids.length);
   }
   return out.finish();
 }
@@ -290,16 +329,6 @@ function readHeader(reader: WireReader): CommandHeader {
   return (flags & FLAG_FLASHBACK) === 0 ? header : { ...header, inFlashback: true };
 }
 
-function readCustom(reader: WireReader): Uint8Array | undefined {
-  let data: Uint8Array | undefined;
-  while (reader.more) {
-    const tag = reader.tag();
-    if (tag === TAG_DATA) data = reader.enter().view();
-    else reader.skip(tag);
-  }
-  return data;
-}
-
 /**
  * Returns the command in the data of an entry. Asserts that there is a valid one; see the head
  * comment.
@@ -317,16 +346,24 @@ function decode(bytes: Uint8Array): Command {
   const reader = new WireReader(bytes);
   let header: CommandHeader | undefined;
   let data: Uint8Array | undefined;
+  let writeIds = EMPTY_BYTES;
   while (reader.more) {
     const tag = reader.tag();
     if (tag === TAG_HEADER) header = readHeader(reader.enter());
-    else if (tag === TAG_CUSTOM) data = readCustom(reader.enter());
-    else reader.skip(tag);
+    else if (tag === TAG_CUSTOM) {
+      const custom = reader.enter();
+      while (custom.more) {
+        const inner = custom.tag();
+        if (inner === TAG_DATA) data = custom.enter().view();
+        else if (inner === TAG_WRITE_IDS) writeIds = custom.enter().view();
+        else custom.skip(inner);
+      }
+    } else reader.skip(tag);
   }
   assert(header !== undefined, "a command in the log has a header");
   if (data === undefined) return { kind: "admin", header, command: decodeAdmin(bytes) };
   assert(data.length >= WRITE_BATCH_HEADER, "a write in the log has a whole batch header");
-  return { kind: "write", header, data };
+  return { kind: "write", header, data, writeIds: data[0] === KEEPS_IDS ? writeIds : undefined };
 }
 
 function decodeAdmin(bytes: Uint8Array): LoggedAdmin {

@@ -13,6 +13,7 @@ import type { DiskReads } from "../log/disk_reads.js";
 import type { JoiningPort } from "../log/joining_port.js";
 import type { RoundWriter } from "../log/write_task.js";
 import type { StoreMeta } from "../shared/meta.js";
+import type { WriteMemory } from "../shared/write_memory.js";
 import type { RegionSnapshots } from "../snapshot/manager.js";
 import type { WriteCommand } from "../types/commands.js";
 import type { EnginePort } from "../types/engine_port.js";
@@ -76,6 +77,7 @@ export interface PeerContext {
   readonly disk: Pick<DiskMonitor, "refuses">;
   readonly capabilities: Pick<StoreCapabilities, "allows" | "heldBack">;
   readonly meta: StoreMeta;
+  readonly writeMemory: WriteMemory;
   readonly peers: PeerTable;
   readonly hibernated: HibernatedTable;
   readonly liveness: StoreLiveness;

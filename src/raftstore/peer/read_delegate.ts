@@ -7,6 +7,7 @@ import type { RouteResult } from "../../batch/index.js";
 import type { PeerInfo, RegionError } from "../../region/index.js";
 import type { PeerView } from "../region/request_check.js";
 import type { GcSafePoint } from "../shared/gc_safe_point.js";
+import type { WriteMemory } from "../shared/write_memory.js";
 import type { WriteCommand } from "../types/commands.js";
 import type { OnMark, PeerMsg, WriteTap } from "../types/messages.js";
 import type { StoreCapabilities } from "../workers/capabilities.js";
@@ -52,6 +53,7 @@ export interface RegionRouter {
   readonly clusterId: bigint;
   /** The GC safe point of this store's data. */
   readonly gcSafePoint: GcSafePoint;
+  readonly writeMemory: Pick<WriteMemory, "fateOf">;
   /**
    * Changes when a peer is created or destroyed, gets another term, leader or region, or may no longer use
    * its lease. It begins at random, so it does not repeat after a restart.

@@ -44,6 +44,10 @@ export interface RequestHeader {
   readonly inFlashback?: true;
   /** Timestamp of a read; 0n or absent = the newest data. */
   readonly readTs?: bigint;
+  /** The ids of the attempts that a write consists of, one after the other; see shared/write_memory.ts. */
+  readonly writeIds?: Uint8Array | undefined;
+  /** The id of an attempt that this write closes. */
+  readonly closesWrite?: Uint8Array;
 }
 
 /**

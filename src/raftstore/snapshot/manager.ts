@@ -7,6 +7,7 @@ import { assert, type Clock, type Logger, TikvError, type Timers } from "../../b
 import { type JobScheduler, RateLimiter } from "../../pace/index.js";
 import type { KeySpan, Region } from "../../region/index.js";
 import type { GcSafePoint } from "../shared/gc_safe_point.js";
+import type { WriteMemory } from "../shared/write_memory.js";
 import type { EnginePort } from "../types/engine_port.js";
 import type { ReplicationOptions } from "../types/options.js";
 import type {
@@ -49,6 +50,7 @@ export interface SnapshotDeps {
   readonly onFatal: (error: TikvError) => void;
   /** The safe point of this store's data; raised to that of each received snapshot. */
   readonly gcSafePoint: GcSafePoint;
+  readonly writeMemory: Pick<WriteMemory, "close" | "closedIds">;
   /**
    * Returns a region of this store, other than `exceptRegionId`, that owns or will own data in the
    * span. Called before data is deleted, which must not belong to another region.
@@ -213,6 +215,7 @@ export class RegionSnapshots implements SnapshotManager {
     // Raise it before any of the data can be read. That is safe at once, because the sender's safe
     // point came from PD.
     this.deps.gcSafePoint.raise(data.value.gcSafePoint);
+    this.deps.writeMemory.close(data.value.closedWrites);
     this.receiving.add(name);
     const here = this.received.has(name);
     return new SnapshotReceiver(

@@ -8,6 +8,7 @@ import { dataRange } from "../../codec/index.js";
 import { type JobScheduler, RateLimiter } from "../../pace/index.js";
 import type { Region } from "../../region/index.js";
 import type { GcSafePoint } from "../shared/gc_safe_point.js";
+import type { WriteMemory } from "../shared/write_memory.js";
 import type { EnginePort } from "../types/engine_port.js";
 import type { ReplicationOptions } from "../types/options.js";
 import type {
@@ -41,6 +42,7 @@ export interface SendDeps {
   readonly logger: Logger;
   readonly metrics: SnapshotMetrics;
   readonly gcSafePoint: Pick<GcSafePoint, "value">;
+  readonly writeMemory: Pick<WriteMemory, "closedIds">;
 }
 
 export type SendOptions = Pick<
@@ -98,7 +100,8 @@ export class OutgoingSnapshots {
     this.deps.metrics.generate.success++;
     // At least the value at the time the engine snapshot was taken, as it only rises.
     const gcSafePoint = this.deps.gcSafePoint.value;
-    const data = encodeSnapshotData({ region, sizeBytes, gcSafePoint });
+    const closedWrites = this.deps.writeMemory.closedIds();
+    const data = encodeSnapshotData({ region, sizeBytes, gcSafePoint, closedWrites });
     const metadata = { index: key.index, term: key.term, confState };
     return { toPeerId, snapshot: { data, metadata } };
   }

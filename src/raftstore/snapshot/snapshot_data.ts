@@ -2,7 +2,15 @@
  * RaftSnapshotData, the bytes in Snapshot.data of a MsgSnapshot: region, approximate size and
  * format version. The region's data is sent separately (format.ts).
  */
-import { err, errorMessage, ok, type Result, utf8, utf8Decode } from "../../base/index.js";
+import {
+  EMPTY_BYTES,
+  err,
+  errorMessage,
+  ok,
+  type Result,
+  utf8,
+  utf8Decode,
+} from "../../base/index.js";
 import { decodeU64, encodeU64 } from "../../codec/index.js";
 import {
   fromBigInt,
@@ -26,6 +34,8 @@ export interface SnapshotData {
   readonly sizeBytes: number;
   /** The sender's GC safe point: versions that a reader at it would not see may be missing. */
   readonly gcSafePoint: bigint;
+  /** The ids of the attempts that the sender knows to be closed; see shared/write_memory.ts. */
+  readonly closedWrites: Uint8Array;
 }
 
 /**
@@ -33,15 +43,20 @@ export interface SnapshotData {
  * big-endian.
  */
 const GC_SAFE_POINT = "gc_safe_point";
+/** Absent if there are none. */
+const CLOSED_WRITES = "closed_writes";
 
 /** Returns RaftSnapshotData as bytes. */
-export function encodeSnapshotData({ gcSafePoint, region, sizeBytes }: SnapshotData): Uint8Array {
+export function encodeSnapshotData(snapshot: SnapshotData): Uint8Array {
+  const { closedWrites, gcSafePoint, region, sizeBytes } = snapshot;
+  const data = [{ key: utf8(GC_SAFE_POINT), value: encodeU64(gcSafePoint) }];
+  if (closedWrites.length > 0) data.push({ key: utf8(CLOSED_WRITES), value: closedWrites });
   return raft_serverpb.RaftSnapshotData.encode({
     region: regionToPb(region),
     fileSize: fromBigInt(BigInt(sizeBytes)),
     version: fromBigInt(BigInt(SNAPSHOT_DATA_VERSION)),
     meta: {},
-    data: [{ key: utf8(GC_SAFE_POINT), value: encodeU64(gcSafePoint) }],
+    data,
   }).finish();
 }
 
@@ -57,9 +72,12 @@ export function decodeSnapshotData(bytes: Uint8Array): Result<SnapshotData, stri
     const region = regionFromPb(data.region as metapb.Region);
     if (region.id === 0 || region.peers.length === 0) return err("snapshot data without a region");
     // Absent if the sender runs a version that does not send it.
-    const field = data.data.find(({ key }) => utf8Decode(key) === GC_SAFE_POINT);
-    const gcSafePoint = field === undefined ? 0n : decodeU64(field.value);
-    return ok({ region, sizeBytes: toNumberSaturating(data.fileSize), gcSafePoint });
+    const field = (name: string): Uint8Array | undefined =>
+      data.data.find(({ key }) => utf8Decode(key) === name)?.value;
+    const safePoint = field(GC_SAFE_POINT);
+    const gcSafePoint = safePoint === undefined ? 0n : decodeU64(safePoint);
+    const closedWrites = field(CLOSED_WRITES) ?? EMPTY_BYTES;
+    return ok({ region, sizeBytes: toNumberSaturating(data.fileSize), gcSafePoint, closedWrites });
   } catch (error) {
     return err(`snapshot data: ${errorMessage(error)}`);
   }

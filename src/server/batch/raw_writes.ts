@@ -7,6 +7,7 @@ import { mergeRepresentations } from "../../engine/index.js";
 import {
   BATCH_COMMAND_CONTEXT,
   BATCH_COMMAND_SUB_COUNT,
+  BATCH_COMMAND_WRITE_ID,
   BATCH_PARAM_WRITE_COMMAND_COUNT,
   type KeyPrefix,
   SLICE_BYTES,
@@ -17,6 +18,7 @@ import {
   writeBatchBuild,
 } from "../../kernel/index.js";
 import { kvrpcpb } from "../../pb/index.js";
+import { WRITE_ID_BYTES } from "../../region/index.js";
 import { API_VERSION, type RegionView, type Reply } from "../../storage/index.js";
 import { failureToProto } from "../error_map.js";
 import type { ContextChecker } from "./contexts.js";
@@ -57,7 +59,9 @@ export class GroupedRawWrites {
     const { counters, storage } = this.deps;
     const { batch } = storage;
     let mustWait = false;
-    for (const { region, writes } of this.groups(tables)) {
+    for (const group of this.groups(tables)) {
+      const { writes } = group;
+      const region = withWriteIds(tables, group);
       let written: Promise<Reply<void>> | undefined;
       if (batch.apiVersion !== API_VERSION.V2) {
         written = batch.writeBytes(region, this.build(tables, prefix, writes, undefined));
@@ -170,6 +174,23 @@ export class GroupedRawWrites {
       : kvrpcpb.RawPutResponse.encode(failureToProto(reply.error)).finish();
     for (const origin of origins) origin.stream.complete({ origin, body });
   }
+}
+
+/** Returns the region of a group, with the ids of its writes in the header. */
+function withWriteIds(tables: TurnTables, { region, writes }: Group): RegionView {
+  const { u8 } = tables.arena;
+  let ids = EMPTY_BYTES;
+  let length = 0;
+  for (const { command } of writes) {
+    if (tables.word(command + BATCH_COMMAND_WRITE_ID + 4) !== WRITE_ID_BYTES) continue;
+    if (length === 0) ids = Buffer.allocUnsafe(writes.length * WRITE_ID_BYTES);
+    const from = tables.word(command + BATCH_COMMAND_WRITE_ID);
+    for (let i = 0; i < WRITE_ID_BYTES; i++) ids[length++] = u8[from + i] as number;
+  }
+  if (length === 0) return region;
+  const writeIds = length === ids.length ? ids : ids.subarray(0, length);
+  const { peer, term } = region;
+  return { term, region: region.region, peer, header: { writeIds, ...region.header } };
 }
 
 /** Returns an upper bound of the bytes that a write needs in a batch. */

@@ -32,7 +32,9 @@ export async function writeRangeDelete(
     const next = slice.value;
     const batch = kv.newBatch();
     batch.deleteRange(cf, dataKey(from), dataEndKey(next ?? end));
-    const reply = await kv.write(peer.value, header, batch, { frees: true });
+    // The request counts as applied with its last slice.
+    const ofSlice = next === undefined ? header : { ...header, writeIds: undefined };
+    const reply = await kv.write(peer.value, ofSlice, batch, { frees: true });
     if (!reply.ok || next === undefined) return reply;
     from = next;
   }

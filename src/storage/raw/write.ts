@@ -7,7 +7,7 @@
 import { assert, ok } from "../../base/index.js";
 import { dataKey, decodeRawValue, keyAppendTs } from "../../codec/index.js";
 import type { CfName, WriteBatch } from "../../engine/index.js";
-import type { RequestHeader } from "../../raftstore/index.js";
+import type { RegionRouter, RequestHeader } from "../../raftstore/index.js";
 import {
   type CasRequest,
   checkKeySize,
@@ -18,6 +18,7 @@ import {
   TTL_NOT_ENABLED,
   V2_TOMBSTONE,
 } from "../../raw/index.js";
+import type { WriteFate } from "../../region/index.js";
 import { keyFailure } from "../errors.js";
 import { keysFailure, rangeFailure } from "../region/key_check.js";
 import { readAsLeader } from "../region/leader_read.js";
@@ -61,6 +62,7 @@ export class RawWrites {
     private readonly deps: RawDeps,
     private readonly latches: LatchQueue,
     private readonly causalTs: CausalTs,
+    private readonly memory: RegionRouter["writeMemory"],
   ) {}
 
   async put(
@@ -148,6 +150,24 @@ export class RawWrites {
         if (reply !== "expired") return reply;
       }
     });
+  }
+
+  /**
+   * Closes an attempt at a write of `key`. The entry has no data, and is applied only while its region
+   * has the key: so it follows every entry that can hold the attempt, through splits and merges too.
+   */
+  async close(ctx: RequestContext, key: Uint8Array, id: Uint8Array): Promise<Reply<WriteFate>> {
+    const { format, kv } = this.deps;
+    const refused = versionFailure(this.deps, ctx, "raw_put", [key]);
+    if (refused !== undefined) return refused;
+    const peer = kv.check(ctx);
+    if (!peer.ok) return peer;
+    const outside = keysFailure([format.encodeKey(key)], peer.value);
+    if (outside !== undefined) return outside;
+    const { region } = peer.value;
+    const header = { closesWrite: id, ...ctx };
+    const written = await kv.write(peer.value, header, kv.newBatch(), { frees: true });
+    return written.ok ? ok(this.memory.fateOf(id, region)) : written;
   }
 
   /**

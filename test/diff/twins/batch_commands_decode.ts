@@ -92,16 +92,24 @@ type Kind = (typeof VARINTS)[number] | "context" | "bytes" | "cf" | "keys" | "pa
 /** A line of assembly/batch_commands_table.ts: the group, then what each field is. */
 type Entry = readonly [group: number, ...fields: Kind[]];
 
-/** need_expiry changes places with the first unknown field. */
-const PLACES_OF_GET: Readonly<Record<number, number>> = { 5: 1001, 1001: 5 };
+/** By group: need_expiry and write_id change places with an unknown field. */
+const PLACES: Readonly<Record<number, Readonly<Record<number, number>>>> = {
+  [BATCH_GROUP_TXN_READS]: { 5: 1001, 1001: 5 },
+  [BATCH_GROUP_RAW_WRITES]: { 7: 1001, 1001: 7 },
+};
+
+function rawWrite(...fields: Kind[]): Entry {
+  const own = Array.from({ length: 5 }, (_, at) => fields[at]);
+  return [BATCH_GROUP_RAW_WRITES, "context", ...own, "bytes"];
+}
 
 const TABLE: Readonly<Record<number, Entry>> = {
   [CMD_RAW_GET]: [BATCH_GROUP_RAW_READS, "context", "bytes", "cf"],
   [CMD_RAW_BATCH_GET]: [BATCH_GROUP_RAW_READS, "context", "keys", "cf"],
-  [CMD_RAW_PUT]: [BATCH_GROUP_RAW_WRITES, "context", "bytes", "bytes", "cf", "number", "unset"],
-  [CMD_RAW_BATCH_PUT]: [BATCH_GROUP_RAW_WRITES, "context", "pairs", "cf", "number", "unset"],
-  [CMD_RAW_DELETE]: [BATCH_GROUP_RAW_WRITES, "context", "bytes", "cf", "unset"],
-  [CMD_RAW_BATCH_DELETE]: [BATCH_GROUP_RAW_WRITES, "context", "keys", "cf", "unset"],
+  [CMD_RAW_PUT]: rawWrite("bytes", "bytes", "cf", "number", "unset"),
+  [CMD_RAW_BATCH_PUT]: rawWrite("pairs", "cf", "number", "unset"),
+  [CMD_RAW_DELETE]: rawWrite("bytes", "cf", "unset"),
+  [CMD_RAW_BATCH_DELETE]: rawWrite("keys", "cf", "unset"),
   [CMD_KV_GET]: [BATCH_GROUP_TXN_READS, "context", "bytes", "number", "unset", "small"],
   [CMD_KV_COMMIT]: [BATCH_GROUP_TXN_WRITES, "context"],
   [CMD_KV_PREWRITE]: [BATCH_GROUP_TXN_WRITES, "context"],
@@ -267,7 +275,7 @@ function decodeCommand(params: number, row: number, entry: Entry, end: number): 
   let status: number = BATCH_STATUS_OK;
   while (pos < end && status === BATCH_STATUS_OK) {
     if (!readTag(end)) return BATCH_STATUS_MALFORMED;
-    const place = entry[0] === BATCH_GROUP_TXN_READS ? PLACES_OF_GET[low >>> 3] : undefined;
+    const place = PLACES[entry[0]]?.[low >>> 3];
     const tag = place === undefined ? low : (place << 3) | (low & 7);
     const kind = entry[tag >>> 3] as Kind;
     if (kind !== undefined || entry[0] !== BATCH_GROUP_TXN_WRITES) {

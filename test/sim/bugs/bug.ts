@@ -28,6 +28,7 @@ export interface Bug {
     | "single"
     | "serializable"
     | "locks"
+    | "once"
     | "lose";
   /** Further files whose asserts would find it before a checker does. */
   readonly quiet?: readonly string[];

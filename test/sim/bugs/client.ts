@@ -15,6 +15,20 @@ export const CLIENT_BUGS: readonly Bug[] = [
     edits: [{ find: "isKept ? keepingAttempts() : undefined", replace: "undefined" }],
   },
   {
+    name: "applied_write_repeated",
+    what: "a raw write is sent again although the store says that it has applied it",
+    file: "src/client/region/request.ts",
+    edits: [{ find: "if (answer.writeApplied)", replace: "if (false)" }],
+    workload: "once",
+  },
+  {
+    name: "closed_write_proposed",
+    what: "a leader proposes an attempt at a raw write that was closed",
+    file: "src/raftstore/fsm/propose.ts",
+    edits: [{ find: "ctx.writeMemory.isAnyClosed(header.writeIds)", replace: "false" }],
+    workload: "once",
+  },
+  {
     name: "refusal_settles_earlier_attempt",
     what: "a commit whose repeat is refused counts as failed, although its first request may still arrive",
     file: "src/client/txn/commit/plan.ts",

@@ -2,10 +2,10 @@
  * Requests that outlive their connection, as in a proxy or in the buffer of a stalled store. The client
  * sees the connection break and sends the request again. The first one arrives after that was answered.
  */
-import { err, type Prng, toHex } from "../../../src/base/index.js";
+import { err, toHex } from "../../../src/base/index.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
 import { type CommandName, unaryMethod } from "../../../src/client/rpc/commands.js";
-import type { SimHost } from "../machine/host.js";
+import type { PortsDeps } from "../txn/ports.js";
 
 /** A late read changes nothing that a later one would not. */
 const READS = /Get|Scan|Checksum/;
@@ -15,6 +15,8 @@ const LATE_EVERY = { prewrite: 4, other: 10 };
 const DELAYS_US = [20_000, 300_000, 2_000_000, 2_000_000, 8_000_000];
 /** A request that is not repeated within this time arrives all the same. */
 const UNREPEATED_US = 2_000_000;
+const LOST_ANSWER_US = 500_000;
+const BROKEN = err({ kind: "unreachable", message: "the connection broke", sent: true } as const);
 
 /** Returns what a request has in common with its repeats, whose context and lock TTL may differ. */
 function subjectOf(command: CommandName, request: object): string {
@@ -23,7 +25,10 @@ function subjectOf(command: CommandName, request: object): string {
 }
 
 /** Returns `rpc` with late requests. Calls `onLate` when a store answers one after its repeat. */
-export function lateRpc(rpc: StoreRpc, host: SimHost, prng: Prng, onLate: () => void): StoreRpc {
+export function lateRpc(rpc: StoreRpc, deps: PortsDeps, onLate: () => void): StoreRpc {
+  const { host, prng } = deps;
+  const processAt = (address: string): number | undefined =>
+    deps.storeById(Number(address))?.host.incarnation;
   /** By subject: what lets the request go on. */
   const held = new Map<string, (isRepeated: boolean) => void>();
   const send: StoreRpc["send"] = async (address, command, request, timeoutMs, signal) => {
@@ -35,19 +40,29 @@ export function lateRpc(rpc: StoreRpc, host: SimHost, prng: Prng, onLate: () => 
       if (reply.ok && reply.value.regionError === null) first?.(true);
       return reply;
     }
+    const isNamed = "writeId" in request;
+    if (isNamed && prng.ratio(1, 2)) {
+      // Only the answer is lost, and others have time to write.
+      await rpc.send(address, command, request, timeoutMs, signal);
+      await new Promise<void>((resolve) => host.afterUs(prng.below(LOST_ANSWER_US), resolve));
+      return BROKEN;
+    }
+    const process = processAt(address);
     const type = unaryMethod(command).request;
     const copy = type.decode(type.encode(request).finish()) as object;
     const release = (isRepeated: boolean): void => {
       if (held.get(subject) !== release) return;
       held.delete(subject);
       host.afterUs(prng.below(prng.pick(DELAYS_US)), async () => {
+        // Closed attempts are kept in memory, because no connection outlives its store's process.
+        if (isNamed && processAt(address) !== process) return;
         const reply = await rpc.send(address, command, copy, timeoutMs);
         if (reply.ok && isRepeated) onLate();
       });
     };
     held.set(subject, release);
     host.afterUs(UNREPEATED_US, () => release(false));
-    return err({ kind: "unreachable", message: "the connection broke", sent: true });
+    return BROKEN;
   };
   return { send, close: () => rpc.close() };
 }

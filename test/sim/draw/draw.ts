@@ -44,6 +44,7 @@ export interface RunKind {
   readonly single?: boolean;
   readonly serializable?: boolean;
   readonly locks?: boolean;
+  readonly once?: boolean;
   readonly late?: boolean;
 }
 
@@ -60,6 +61,7 @@ const FLAGS = [
   "single",
   "serializable",
   "locks",
+  "once",
   "late",
 ] as const;
 
@@ -84,6 +86,10 @@ const LOSES_EVERY = 10;
 export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
   if (kind.late === true)
     return { ...runOptions(seed, { ...kind, late: false }), deliversLate: true };
+  if (kind.once === true) {
+    const plain = { ...optionsOf(seed), namesWrites: true, deliversLate: true };
+    return drawCluster(plain, kind.lose === true, streamsOf(seed).cluster);
+  }
   if (kind.locks === true) {
     const own = { isTxn: true, hasLocks: true, deliversLate: true, hasGc: seed % 2n === 1n };
     return withFeed(

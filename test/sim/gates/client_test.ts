@@ -13,7 +13,7 @@ import { GATE_SEEDS, isFailure, runRange, seedShare } from "./fleet.js";
 const LATE_MIN = 10;
 
 /** Runs the seeds of a workload, which must all pass and prove something. */
-async function reportsOf(workload: "single" | "serializable" | "raw-watch") {
+async function reportsOf(workload: "single" | "serializable" | "raw-watch" | "once") {
   const { from, to } = seedShare(GATE_SEEDS[workload]);
   const lines = await runRange(from, to, { args: [`--${workload}`] });
   return lines.map((line) => {
@@ -27,6 +27,10 @@ async function reportsOf(workload: "single" | "serializable" | "raw-watch") {
 
 test("a single call takes effect once, and not at all if it says that it has failed", async () => {
   await reportsOf("single");
+});
+
+test("a raw write with an id takes effect once", async () => {
+  await reportsOf("once");
 });
 
 test("serializable transactions have no cycle of dependencies, predicates included", async () => {

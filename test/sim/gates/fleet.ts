@@ -96,6 +96,7 @@ export const GATE_SEEDS = {
   single: 2,
   serializable: 2,
   locks: 1,
+  once: 3,
   lose: 12,
 } as const;
 

@@ -2,7 +2,7 @@
  * The ports of production's clients on a simulated machine: the machine's clock, and PD and
  * stores over the simulated network. Requests and answers are sent as bytes, as over gRPC.
  */
-import { err, ok, type Prng, toHex } from "../../../src/base/index.js";
+import { BUILD_ID, err, ok, type Prng, toHex } from "../../../src/base/index.js";
 import type { ClientPorts } from "../../../src/client/connect.js";
 import { type KeyMode, keyModeOf } from "../../../src/client/key_mode.js";
 import type { ClientPd, ClientTime, StoreRpc } from "../../../src/client/ports.js";
@@ -48,6 +48,7 @@ function simTime({ host, prng }: PortsDeps): ClientTime {
   return {
     nowMs: () => host.monotonicMs(),
     random: () => prng.below(1 << 20) / (1 << 20),
+    randomBytes: (count) => Uint8Array.from({ length: count }, () => prng.below(256)),
     after: (delayMs, callback) => host.after(delayMs, callback),
     sleep: (ms, signals) =>
       new Promise((resolve) => {
@@ -71,13 +72,13 @@ function located(found: PdRegion | undefined): LocatedRegion | undefined {
   return { ...region, leader, downPeerIds: [], pendingPeerIds: [] };
 }
 
-function storeRecord(id: number): StoreRecord {
+function storeRecord(id: number, gitHash: string): StoreRecord {
   return {
     id,
     address: `${id}`,
     statusAddress: "",
     version: "8.5.0",
-    gitHash: "",
+    gitHash,
     startTimestamp: 0,
     deployPath: "",
     labels: [],
@@ -88,7 +89,10 @@ function storeRecord(id: number): StoreRecord {
 }
 
 /** Returns a client's port to PD. */
-function simClientPd({ host, network, pds, timestamps }: PortsDeps): ClientPd<number> {
+function simClientPd(
+  { host, network, pds, timestamps }: PortsDeps,
+  buildId: string,
+): ClientPd<number> {
   const line = new PdLine(network, pds, host);
   return {
     getRegion: (key) => line.call("getRegion", toHex(key), async (pd) => ok(located(pd.find(key)))),
@@ -96,7 +100,8 @@ function simClientPd({ host, network, pds, timestamps }: PortsDeps): ClientPd<nu
       line.call("getPrevRegion", toHex(key), async (pd) =>
         ok(located(pd.running?.basic.tree.searchPrev(key))),
       ),
-    getStore: (id) => line.call("getStore", `${id}`, async () => ok(storeRecord(Number(id)))),
+    getStore: (id) =>
+      line.call("getStore", `${id}`, async () => ok(storeRecord(Number(id), buildId))),
     getTimestamps: (count) =>
       timestamps.watch(() => line.call("tso", `${count}`, (pd) => pd.timestamps(count))),
     agreeOnCapabilities: (wanted) => agreeOver(line, wanted),
@@ -167,8 +172,8 @@ export function clientPorts(
   const unary = simStoreRpc(deps);
   const rpc = options.drawn?.batchCommands === true ? batchRpc(deps, unary) : unary;
   return {
-    pd: simClientPd(deps),
-    rpc: options.deliversLate ? lateRpc(rpc, host, prng, () => cluster.lateRequests++) : rpc,
+    pd: simClientPd(deps, options.namesWrites ? BUILD_ID : ""),
+    rpc: options.deliversLate ? lateRpc(rpc, deps, () => cluster.lateRequests++) : rpc,
     time: simTime(deps),
     mode: keyModeFor(options, kind),
     clusterId: CLUSTER_ID,

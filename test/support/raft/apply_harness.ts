@@ -2,6 +2,7 @@
  * One store's apply system on a memory engine, with rounds and engine writes under the test's hand:
  * `round` applies, `written` lets the oldest engine writes end.
  */
+
 import { NULL_METRICS } from "../../../src/base/index.js";
 import { BATCH_CONFIG_DEFAULT, type BatchConfig, BatchMetrics } from "../../../src/batch/index.js";
 import { type Engine, openMemoryEngine, WriteBatchBuilder } from "../../../src/engine/index.js";
@@ -17,6 +18,7 @@ import {
   type LoggedAdmin,
 } from "../../../src/raftstore/log/cmd_codec.js";
 import { PendingCreates } from "../../../src/raftstore/shared/pending_create.js";
+import { WriteMemory } from "../../../src/raftstore/shared/write_memory.js";
 import {
   initialApplyState,
   type RaftApplyState,
@@ -128,6 +130,7 @@ export class ApplyHarness {
           },
         },
         creates: this.creates,
+        writeMemory: new WriteMemory(new FakeClock(), 0),
         catchUps: this.catchUps,
         onMark: () => {},
         isBeforeMerge: () => false,

@@ -3,6 +3,7 @@
  * deliveries are the test's to change. Writes are checked when they are delivered, as a peer does
  * when it proposes, and applied to the engine at once.
  */
+
 import { EMPTY_BYTES, err, ok } from "../../../src/base/index.js";
 import type { Engine } from "../../../src/engine/index.js";
 import {
@@ -15,6 +16,7 @@ import {
   type WriteCommand,
 } from "../../../src/raftstore/index.js";
 import { FlowCounter } from "../../../src/raftstore/peer/flow.js";
+import { WriteMemory } from "../../../src/raftstore/shared/write_memory.js";
 import type { PeerInfo, Region, RegionError } from "../../../src/region/index.js";
 import type { RequestContext } from "../../../src/storage/index.js";
 
@@ -75,6 +77,7 @@ export class FakeRegions implements RegionRouter {
   private sorted: readonly FakePeer[] = [];
 
   readonly gcSafePoint: GcSafePoint;
+  readonly writeMemory = new WriteMemory({ monotonicMs: () => 0 }, 0);
 
   constructor(readonly engine: Engine) {
     this.gcSafePoint = new GcSafePoint(

@@ -1,4 +1,5 @@
 /** Snapshot managers on virtual time, in-memory disks that crash, and data for them. */
+
 import {
   type Clock,
   EMPTY_BYTES,
@@ -26,6 +27,7 @@ import {
   type SnapKey,
   type SnapshotOptions,
 } from "../../../src/raftstore/index.js";
+import { WriteMemory } from "../../../src/raftstore/shared/write_memory.js";
 import { DATA_CFS, type DataCf } from "../../../src/raftstore/types/snapshot.js";
 import type { Region } from "../../../src/region/index.js";
 import { SimLoop } from "../../sim/machine/loop.js";
@@ -122,6 +124,7 @@ export class SnapshotStore {
     const snapshots = new RegionSnapshots(this.options, {
       port,
       gcSafePoint,
+      writeMemory: new WriteMemory(clock, 0),
       files: this.files ?? new MemorySnapFiles(this.snapDisk, timers),
       clock,
       timers,

@@ -26,6 +26,8 @@ import {
   CMD_KV_COMMIT,
   CMD_KV_GET,
   CMD_KV_PREWRITE,
+  CMD_RAW_BATCH_DELETE,
+  CMD_RAW_BATCH_PUT,
   CMD_RAW_DELETE,
   CMD_RAW_GET,
   CMD_RAW_PUT,
@@ -48,8 +50,10 @@ const BYTES_FIELDS: Readonly<Record<number, readonly number[]>> = {
   [CMD_KV_PREWRITE]: [3, 7],
   [CMD_KV_COMMIT]: [7],
   [CMD_RAW_GET]: [2],
-  [CMD_RAW_PUT]: [2, 3],
-  [CMD_RAW_DELETE]: [2],
+  [CMD_RAW_PUT]: [2, 3, 7],
+  [CMD_RAW_BATCH_PUT]: [7],
+  [CMD_RAW_DELETE]: [2, 7],
+  [CMD_RAW_BATCH_DELETE]: [7],
 };
 
 /** One decoded command with its bytes, comparable with what protobufjs decodes. */

@@ -1,4 +1,5 @@
 /** Snapshots on their way in the simulator: whoever dies, the other end gets its place back. */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_LOGGER, Prng } from "../../../src/base/index.js";
@@ -11,6 +12,7 @@ import {
   type RaftMessage,
   RegionSnapshots,
 } from "../../../src/raftstore/index.js";
+import { WriteMemory } from "../../../src/raftstore/shared/write_memory.js";
 import { type SnapshotEnd, SnapshotStream } from "../../sim/cluster/snapshot_stream.js";
 import { SimHost } from "../../sim/machine/host.js";
 import { SimLoop } from "../../sim/machine/loop.js";
@@ -48,6 +50,7 @@ class End implements SnapshotEnd {
     this.snapshots = new RegionSnapshots(SNAPSHOT_OPTIONS, {
       port,
       gcSafePoint: new GcSafePoint(port),
+      writeMemory: new WriteMemory(this.host, 0),
       files: new MemorySnapFiles(new MemorySnapDisk(), this.host),
       clock: this.host,
       timers: this.host,

@@ -43,10 +43,13 @@ test("a write is what the static code encodes", () => {
   });
   const values = fc.array(fc.string({ maxLength: 300 }), { minLength: 1, maxLength: 4 });
   fc.assert(
-    fc.property(headers, values, (header, texts) => {
+    fc.property(headers, values, fc.nat(20), (header, texts, idCount) => {
       const typed = header as CommandHeader;
       const batch = putBatch(...texts.map((text, i) => [`k${i}`, text] as const));
-      const bytes = encodeWrites(typed, [batch]);
+      const ids = Array.from({ length: idCount }, (_, i) => Buffer.alloc(9, i));
+      const bytes = encodeWrites(typed, [batch], ids);
+      // The mark of a version that keeps ids.
+      batch[0] = 1;
       assert.equal(Buffer.from(bytes), Buffer.from(recoded(bytes)));
       const request = raft_cmdpb.RaftCmdRequest.decode(bytes);
       assert.equal(request.customRequest?.data, batch);
@@ -57,6 +60,9 @@ test("a write is what the static code encodes", () => {
       if (command.kind !== "write") return;
       assert.equal(command.header, typed);
       assert.equal(Buffer.from(command.data), Buffer.from(batch));
+      assert.equal(Buffer.from(command.writeIds ?? "none"), Buffer.concat(ids));
+      command.data[0] = 0;
+      assert.is((decodeCommand(bytes) as typeof command).writeIds, undefined);
     }),
     { numRuns: 200 },
   );

@@ -3,6 +3,7 @@
  * binding has only a bounded number of.
  * @variants RUTILE_ENGINE=memory,librocksdb,rocksdb
  */
+
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
@@ -18,6 +19,7 @@ import {
   RegionSnapshots,
   type SnapshotSink,
 } from "../../../../src/raftstore/index.js";
+import { WriteMemory } from "../../../../src/raftstore/shared/write_memory.js";
 import { BUSY_RETRY_MS } from "../../../../src/raftstore/snapshot/delete_range.js";
 import { harnessOfEnvironment } from "../../../support/engine/harness.js";
 import { eventually } from "../../../support/eventually.js";
@@ -55,6 +57,7 @@ async function open(): Promise<Store> {
   const snapshots = new RegionSnapshots(REPLICATION_DEFAULTS, {
     port,
     gcSafePoint: new GcSafePoint(port),
+    writeMemory: new WriteMemory(REAL_CLOCK, 0),
     files: new NodeSnapFiles(folder),
     clock: REAL_CLOCK,
     timers,

@@ -225,9 +225,10 @@ test("another version of the format is named", async () => {
 });
 
 test("snapshot data come back; those of TiKV are refused by their version", () => {
-  const bytes = encodeSnapshotData({ region: REGION, sizeBytes: 123, gcSafePoint: 45n });
-  const back = decodeSnapshotData(bytes);
-  assert.equal(back, { ok: true, value: { region: REGION, sizeBytes: 123, gcSafePoint: 45n } });
+  const closedWrites = Buffer.from("123456789");
+  const value = { region: REGION, sizeBytes: 123, gcSafePoint: 45n, closedWrites };
+  const bytes = encodeSnapshotData(value);
+  assert.equal(decodeSnapshotData(bytes), { ok: true, value });
   // Field 4, version 2: what TiKV writes.
   const foreign = decodeSnapshotData(Uint8Array.of(0x20, 2));
   assert.equal(foreign, {

@@ -1,0 +1,177 @@
+/**
+ * Raw writes whose answers are lost take effect once, in each key mode. The stores are processes.
+ * @full
+ * @timeout 400
+ * @seconds 20
+ * @cluster
+ */
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import { err, utf8 } from "../../../src/base/index.js";
+import { TEXT, type TextForm } from "../../../src/client/coding.js";
+import { assembleParts, connectParts } from "../../../src/client/connect.js";
+import type { ClientError } from "../../../src/client/errors.js";
+import { RAW_CLIENT_DEFAULTS } from "../../../src/client/options.js";
+import { PairOperations } from "../../../src/client/pairs/operations.js";
+import type { StoreRpc } from "../../../src/client/ports.js";
+import { RawPairs } from "../../../src/client/raw/pairs.js";
+import { RawRequests } from "../../../src/client/raw/requests.js";
+import type { SendReply } from "../../../src/client/rpc/batch_conn.js";
+import { isRawWrite } from "../../../src/client/rpc/commands.js";
+import { Cluster } from "../../../src/testing/index.js";
+import { PATIENT } from "../../support/client/cluster.js";
+import { KEY_MODES } from "../../support/key_modes.js";
+
+const KEY = "k";
+const BROKEN: SendReply = err({ kind: "unreachable", message: "it broke", sent: true });
+
+type Send = () => Promise<SendReply>;
+
+class TextPairs extends PairOperations<TextForm> {
+  constructor(requests: RawRequests) {
+    super(new RawPairs(requests), TEXT);
+  }
+}
+
+/** Returns a client whose next write goes through `meddle`, if that is set. */
+async function meddledClient(cluster: Cluster) {
+  const options = { ...RAW_CLIENT_DEFAULTS, ...PATIENT, pdEndpoints: cluster.pdEndpoints };
+  const parts = await connectParts({ ...options, apiVersion: "auto" }, "raw");
+  const next: { meddle?: ((send: Send) => Promise<SendReply>) | undefined } = {};
+  const rpc: StoreRpc = {
+    noticesSilence: true,
+    send(address, command, ...rest) {
+      const send: Send = () => parts.rpc.send(address, command, ...rest);
+      const { meddle } = next;
+      if (meddle === undefined || !isRawWrite(command)) return send();
+      next.meddle = undefined;
+      return meddle(send);
+    },
+    close() {
+      parts.rpc.close();
+      parts.pd.close();
+    },
+  };
+  const { signal } = new AbortController();
+  const requests = new RawRequests(assembleParts({ ...parts, rpc }, options), options, signal);
+  return { db: new TextPairs(requests), next, rpc };
+}
+
+for (const [mode, config] of Object.entries(KEY_MODES)) {
+  const test = suite(`raw writes once, ${mode}`);
+  let cluster: Cluster;
+  let client: Awaited<ReturnType<typeof meddledClient>>;
+  const leader = (): Promise<number> => cluster.leaderOf(utf8(KEY), { kind: "raw" });
+
+  /** The next write is applied, and its answer is lost once `meanwhile` has run. */
+  const loseAnswer = (meanwhile: () => Promise<unknown>): void => {
+    client.next.meddle = async (send) => {
+      const reply = await send();
+      if (!reply.ok || reply.value.regionError !== null) {
+        loseAnswer(meanwhile);
+        return reply;
+      }
+      await meanwhile();
+      return BROKEN;
+    };
+  };
+
+  /** Runs a write that freezes the leader, which thaws afterwards. */
+  const withFrozenLeader = async <T>(write: (freeze: () => void) => Promise<T>): Promise<T> => {
+    const store = await leader();
+    try {
+      return await write(() => cluster.pause(store));
+    } finally {
+      cluster.resume(store);
+      await cluster.ready();
+    }
+  };
+
+  test.before(async () => {
+    cluster = new Cluster({ stores: 3, mode: "processes", config });
+    await cluster.start();
+    await cluster.ready();
+    client = await meddledClient(cluster);
+    await client.db.put(KEY, "first");
+  });
+
+  test.after(async () => {
+    client.rpc.close();
+    await cluster.stop();
+  });
+
+  test("a put that was applied before its store froze does not undo a later one", async () => {
+    const { db } = client;
+    await withFrozenLeader((freeze) => {
+      loseAnswer(() => {
+        freeze();
+        return db.put(KEY, "B");
+      });
+      return db.put(KEY, "A");
+    });
+    assert.is(await db.get(KEY), "B");
+  });
+
+  test("a swap that waits at a frozen store gets its answer from the next leader", async () => {
+    const { db } = client;
+    await db.put(KEY, "1");
+    const result = await withFrozenLeader((freeze) => {
+      freeze();
+      return db.compareAndSwap(KEY, "1", "2");
+    });
+    assert.equal(result, { swapped: true, previous: "1" });
+    assert.is(await db.get(KEY), "2");
+  });
+
+  test("no kind of write is repeated if only its answer was lost", async () => {
+    const { db } = client;
+    const writes: (() => Promise<unknown>)[] = [
+      () => db.delete(KEY),
+      () => db.batchPut([{ key: KEY, value: "A" }]),
+      () => db.batchDelete([KEY]),
+      () => db.deleteRange({ prefix: KEY }),
+      async () => assert.ok((await db.compareAndSwap(KEY, "7", "A")).swapped),
+    ];
+    for (const write of writes) {
+      await db.put(KEY, "7");
+      loseAnswer(() => db.put(KEY, "7"));
+      await write();
+      assert.is(await db.get(KEY), "7", String(write));
+    }
+  });
+
+  test("a request that arrives after its repeat is refused", async () => {
+    const { db, next } = client;
+    const late: Send[] = [];
+    const holdBack = async (send: Send): Promise<SendReply> => {
+      late.push(send);
+      return BROKEN;
+    };
+    next.meddle = holdBack;
+    await db.put(KEY, "A");
+    next.meddle = holdBack;
+    assert.not.ok((await db.compareAndSwap(KEY, "B", "C")).swapped);
+    await db.put(KEY, "B");
+    for (const send of late) await send();
+    assert.is(await db.get(KEY), "B");
+  });
+
+  if (mode === "V1") {
+    test("a swap is undetermined if all stores have restarted since", async () => {
+      const { db } = client;
+      await db.put(KEY, "1");
+      loseAnswer(async () => {
+        await Promise.all(cluster.stores.map(({ index }) => cluster.stopStore(index)));
+        await Promise.all(cluster.stores.map(({ index }) => cluster.restart(index)));
+      });
+      const outcome = await db.compareAndSwap(KEY, "1", "2").then(
+        ({ swapped }) => swapped,
+        (error: ClientError) => error.code,
+      );
+      // A store that applies the entry again after its restart knows the answer.
+      assert.ok([true, "RUTILE:Client:Undetermined"].includes(outcome), String(outcome));
+    });
+  }
+
+  test.run();
+}
