@@ -22,11 +22,13 @@ async function measure(build: string, cluster: Cluster, ms: number): Promise<Rep
   await sleep(ms);
   const row = (name: string, value: number, unit: string): Report =>
     figure(`idle replicas: ${name}`, build, [value], "-", unit, "lower");
-  return [
+  const reports = [
     row("three stores", (total(stores, "cpuUs") - storesUs) / 10 / ms, "% of a core"),
     row("PD", (total(pds, "cpuUs") - pdUs) / 10 / ms, "% of a core"),
     row("memory of three stores", total(stores, "rss") / 1e6, "MB"),
   ];
+  console.log(`${build}: ${await cluster.sleepingRegions()} Regions sleep at the end`);
+  return reports;
 }
 
 /** Bench entry. */
@@ -38,11 +40,10 @@ export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]>
     cluster: new Cluster({ hasSinglePd: true, program: { main: programOf(build), env: {} } }),
   }));
   try {
-    for (const { cluster } of sides) {
+    // One after the other: so many Regions that are awake leave the next cluster no processor.
+    for (const { build, cluster } of sides) {
       await cluster.start();
       await cluster.split(regions);
-    }
-    for (const { build, cluster } of sides) {
       if (mode === "real") await cluster.asleep(regions);
       console.log(`${build}: ${await cluster.sleepingRegions()} of ${regions} Regions sleep`);
     }

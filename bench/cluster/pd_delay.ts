@@ -5,9 +5,8 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { equalBytes, utf8 } from "../../src/base/index.js";
-import { type metapb, methodInfo } from "../../src/pb/index.js";
-import { callUnary, openChannel, PdClient } from "../../src/pd_client/index.js";
-import type { Region } from "../../src/region/index.js";
+import { methodInfo } from "../../src/pb/index.js";
+import { callUnary, type LocatedRegion, openChannel, PdClient } from "../../src/pd_client/index.js";
 import type { Ready } from "../../test/support/process/rutile.js";
 import { startRutile } from "../../test/support/process/rutile_process.js";
 import type { BenchContext, Report } from "../harness.js";
@@ -23,6 +22,7 @@ const SPLIT_KEYS = 500;
  */
 const PAUSE_MS = 170;
 const POLL_MS = 2;
+const RETRY_MS = 1000;
 const TIMEOUT_MS = 60_000;
 
 export function keyOf(index: number, suffix = ""): Uint8Array {
@@ -30,28 +30,41 @@ export function keyOf(index: number, suffix = ""): Uint8Array {
 }
 
 class Cluster {
-  constructor(
-    readonly pd: PdClient,
-    private readonly store: ReturnType<typeof openChannel>,
-  ) {}
+  constructor(readonly pd: PdClient) {}
 
   async regionOf(key: Uint8Array) {
     const region = await this.pd.getRegion(key);
     return region.ok ? region.value : undefined;
   }
 
-  async split(region: Region, keys: readonly Uint8Array[]): Promise<readonly metapb.Region[]> {
-    const [peer] = region.peers;
-    const context = {
-      regionId: region.id,
-      regionEpoch: { confVer: region.confVer, version: region.version },
-      peer: { id: peer?.id ?? 0, storeId: peer?.storeId ?? 0 },
-    };
+  /** Splits the region that holds `keys`. On a busy machine its leader may change meanwhile. */
+  async split(keys: readonly Uint8Array[]): Promise<void> {
+    const last = keys.at(-1) as Uint8Array;
+    const endMs = performance.now() + TIMEOUT_MS;
+    for (;;) {
+      const region = await this.regionOf(last);
+      if (region !== undefined && equalBytes(region.startKey, last)) return;
+      const problem = region === undefined ? "PD has no region" : await this.trySplit(region, keys);
+      if (problem === undefined) return;
+      if (performance.now() > endMs) throw new Error(problem);
+      console.log(`a split is repeated: ${problem}`);
+      await delay(RETRY_MS);
+    }
+  }
+
+  private async trySplit(
+    { confVer, id, leader, version }: LocatedRegion,
+    keys: readonly Uint8Array[],
+  ): Promise<string | undefined> {
+    if (leader === undefined) return "PD knows no leader";
+    const store = await this.pd.getStoreAddress(leader.storeId);
+    if (!store.ok) return store.error.message;
+    const context = { regionId: id, regionEpoch: { confVer, version }, peer: leader };
     const request = { context, splitKeys: [...keys], isRawKv: true };
-    const reply = await callUnary(this.store, SPLIT_REGION, request, TIMEOUT_MS);
-    if (!reply.ok) throw new Error(reply.error.message);
-    if (reply.value.regionError !== null) throw new Error(reply.value.regionError.message);
-    return reply.value.regions;
+    const channel = openChannel(store.value.address);
+    const reply = await callUnary(channel, SPLIT_REGION, request, TIMEOUT_MS);
+    channel.close();
+    return reply.ok ? reply.value.regionError?.message : reply.error.message;
   }
 
   /** Waits until PD knows the region that starts at `key` and its leader; returns the time, ms. */
@@ -72,32 +85,25 @@ class Cluster {
     for (let start = from; start < from + count; start += SPLIT_KEYS) {
       const size = Math.min(SPLIT_KEYS, from + count - start);
       const keys = Array.from({ length: size }, (_, i) => encode(keyOf(start + i)));
-      const last = keys.at(-1) as Uint8Array;
-      const region = await this.regionOf(last);
-      if (region === undefined) throw new Error("PD has no region");
-      await this.split(region, keys);
-      await this.known(last);
+      await this.split(keys);
+      await this.known(keys.at(-1) as Uint8Array);
     }
   }
 }
 
 /** Splits the only region of a new store. Transactions need encoded bounds. */
 export async function growRegions(
-  { pd, store }: Pick<Ready, "pd" | "store">,
+  { pd }: Pick<Ready, "pd">,
   regions: number,
   encode?: (key: Uint8Array) => Uint8Array,
 ): Promise<void> {
-  const [client, channel] = [
-    new PdClient({ endpoints: [pd as string] }),
-    openChannel(store as string),
-  ];
-  const cluster = new Cluster(client, channel);
+  const client = new PdClient({ endpoints: [pd as string] });
+  const cluster = new Cluster(client);
   try {
     await cluster.known(new Uint8Array());
     await cluster.grow(0, regions, encode);
   } finally {
     client.close();
-    channel.close();
   }
 }
 
@@ -108,9 +114,7 @@ async function sample(cluster: Cluster, regions: number, samples: number): Promi
     const index = Math.floor((i * regions) / samples);
     // The suffix keeps the keys of different sizes apart.
     const key = keyOf(index, `m${regions}`);
-    const region = await cluster.regionOf(key);
-    if (region === undefined) throw new Error("PD has no region");
-    await cluster.split(region, [key]);
+    await cluster.split([key]);
     times.push(await cluster.known(key));
   }
   return times;
@@ -121,11 +125,10 @@ export async function run({ mode }: BenchContext): Promise<Report[]> {
   const [sizes, samples] = mode === "smoke" ? [[10], 2] : [[2000, 10_000], 30];
   const node = await startRutile({ config: CONFIG });
   const pd = new PdClient({ endpoints: [node.ready.pd] });
-  const channel = openChannel(node.ready.store);
   const reports: Report[] = [];
   let regions = 0;
   try {
-    const cluster = new Cluster(pd, channel);
+    const cluster = new Cluster(pd);
     for (const size of sizes) {
       await cluster.grow(regions, size - regions);
       regions = size;
@@ -136,7 +139,6 @@ export async function run({ mode }: BenchContext): Promise<Report[]> {
     return reports;
   } finally {
     pd.close();
-    channel.close();
     await node.stop();
   }
 }

@@ -120,8 +120,7 @@ export class Cluster {
   /** Splits the only Region into `count`. The first store leads them all until `balance`. */
   async split(count: number): Promise<void> {
     await this.ctl("scheduler", "pause", BALANCER, DAY_SECONDS);
-    const addresses = { pd: this.endpoints[0] as string, store: (this.stores[0] as Host).address };
-    await growRegions(addresses, count - 1, keyFromRaw);
+    await growRegions({ pd: this.endpoints[0] as string }, count - 1, keyFromRaw);
     await until(`${count} Regions`, async () => (await this.regions()).length >= count);
   }
 
