@@ -67,7 +67,7 @@ export class StoreCache {
   takesWriteIds(storeId: number): boolean {
     const checkMs = this.#withoutIds.get(storeId);
     if (checkMs === undefined) return true;
-    if (checkMs < this.#nowMs()) {
+    if (Number.isFinite(checkMs) && checkMs < this.#nowMs()) {
       this.#withoutIds.set(storeId, this.#nowMs() + UPGRADE_CHECK_MS);
       this.refresh(storeId);
     }
@@ -82,7 +82,7 @@ export class StoreCache {
   #noteVersion(storeId: number, buildId: string): void {
     if (understands(buildId, "write-ids")) this.#withoutIds.delete(storeId);
     else {
-      const isRutile = buildId.startsWith("rutile-");
+      const isRutile = /^rutile-/.test(buildId);
       this.#withoutIds.set(storeId, isRutile ? this.#nowMs() + UPGRADE_CHECK_MS : Infinity);
     }
   }
