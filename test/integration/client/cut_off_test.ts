@@ -25,7 +25,7 @@ const onCluster = onTxnCluster(test, {
 
 const ENDLESS = { requestTimeoutMs: Infinity, timeoutMs: Infinity, retryBudgetMs: Infinity };
 
-test("puts and commits go on at the next leader; a swap is undetermined", () =>
+test("puts, swaps and commits go on at the next leader", () =>
   onCluster(async ({ cluster, connect: connectTxn }) => {
     const batched = await connect(cluster.pdEndpoints, { ...PATIENT, ...ENDLESS });
     const unary = await connect(cluster.pdEndpoints, {
@@ -47,7 +47,7 @@ test("puts and commits go on at the next leader; a swap is undetermined", () =>
         const from = await cluster.leaderOf("a");
         for (const to of [0, 1, 2]) if (to !== from) cluster.cut({ from, to });
         resolve([
-          rejection(batched.compareAndSwap("swapped", undefined, "1")),
+          batched.compareAndSwap("swapped", undefined, "1"),
           batched.put("a", "1"),
           unary.put("b", "1"),
           batched.transaction((txn) => txn.insert("c", "1")),
@@ -57,8 +57,7 @@ test("puts and commits go on at the next leader; a swap is undetermined", () =>
     });
     await twoPhase.transaction((txn) => txn.insert("e", "1"));
     const [swap] = await Promise.all(await others);
-    // After a stall, the leader may have stepped down before the swap arrived.
-    assert.match(String(swap), /^RUTILE:Client:Undetermined: .*lost its quorum|^resolved$/);
+    assert.equal(swap, { swapped: true, previous: undefined });
     assert.equal(await unary.text.batchGet(["a", "b"]), ["1", "1"]);
     const committed = await twoPhase.transaction((txn) => txn.batchGet(["c", "d", "e"]));
     assert.equal(committed.map(text), ["1", "1", "1"]);

@@ -57,7 +57,7 @@ async function meddledClient(cluster: Cluster) {
   return { db: new TextPairs(requests), next, rpc };
 }
 
-for (const [mode, config] of Object.entries(KEY_MODES)) {
+function suiteOf(mode: keyof typeof KEY_MODES): { run(): void } {
   const test = suite(`raw writes once, ${mode}`);
   let cluster: Cluster;
   let client: Awaited<ReturnType<typeof meddledClient>>;
@@ -88,7 +88,7 @@ for (const [mode, config] of Object.entries(KEY_MODES)) {
   };
 
   test.before(async () => {
-    cluster = new Cluster({ stores: 3, mode: "processes", config });
+    cluster = new Cluster({ stores: 3, mode: "processes", config: KEY_MODES[mode] });
     await cluster.start();
     await cluster.ready();
     client = await meddledClient(cluster);
@@ -173,5 +173,7 @@ for (const [mode, config] of Object.entries(KEY_MODES)) {
     });
   }
 
-  test.run();
+  return test;
 }
+
+for (const mode of ["V1", "V1TTL", "V2"] as const) suiteOf(mode).run();
