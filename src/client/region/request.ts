@@ -113,7 +113,7 @@ export class RegionSender {
     op: Backoffer,
     attempts?: Attempts,
   ): Promise<ResponseOf<C> | typeof RELOAD> {
-    const { mode, requestTimeoutMs, rpc, stores } = this.#deps;
+    const { mode, requestTimeoutMs, rpc, stores, time } = this.#deps;
     const selector = new ReplicaSelector(region);
     for (;;) {
       op.check();
@@ -132,6 +132,7 @@ export class RegionSender {
       const isNamed = isRawWrite(command) && stores.takesWriteIds(peer.storeId);
       const writeId = isNamed ? this.#writeIds.next() : undefined;
       const request = writeId === undefined ? { context, ...body } : { context, writeId, ...body };
+      const sentMs = writeId === undefined ? 0 : time.nowMs();
       const mostMs = op.leftMs();
       const timeoutMs = Math.min(requestTimeoutMs, mostMs);
       const probe = (): Probe => requestProbe(command, body, region, mode);
@@ -148,7 +149,6 @@ export class RegionSender {
       const mayGoOn = writeId !== undefined || isRepeatable(command);
       const miss = { region, peer, address, selector, probe, op, mayGoOn };
       if (isOpen && writeId !== undefined) {
-        const sentMs = op.deadlineMs - mostMs;
         const isApplied = await this.#close(command, { writeId, sentMs, reply }, miss);
         return isApplied ? (appliedAnswer(command, body) as ResponseOf<C>) : RELOAD;
       }

@@ -47,7 +47,7 @@ test("puts, swaps and commits go on at the next leader", () =>
         const from = await cluster.leaderOf("a");
         for (const to of [0, 1, 2]) if (to !== from) cluster.cut({ from, to });
         resolve([
-          batched.compareAndSwap("swapped", undefined, "1"),
+          rejection(batched.compareAndSwap("swapped", undefined, "1")),
           batched.put("a", "1"),
           unary.put("b", "1"),
           batched.transaction((txn) => txn.insert("c", "1")),
@@ -57,7 +57,8 @@ test("puts, swaps and commits go on at the next leader", () =>
     });
     await twoPhase.transaction((txn) => txn.insert("e", "1"));
     const [swap] = await Promise.all(await others);
-    assert.equal(swap, { swapped: true, previous: undefined });
+    // The memory of a replica that is only just made may not reach back to the swap.
+    assert.match(String(swap), /^resolved$|^RUTILE:Client:Undetermined: .*does not remember/);
     assert.equal(await unary.text.batchGet(["a", "b"]), ["1", "1"]);
     const committed = await twoPhase.transaction((txn) => txn.batchGet(["c", "d", "e"]));
     assert.equal(committed.map(text), ["1", "1", "1"]);

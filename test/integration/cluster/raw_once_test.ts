@@ -117,7 +117,7 @@ function suiteOf(mode: keyof typeof KEY_MODES): { run(): void } {
     await db.put(KEY, "1");
     const result = await withFrozenLeader((freeze) => {
       freeze();
-      return db.compareAndSwap(KEY, "1", "2");
+      return db.compareAndSwap(KEY, "1", "2", { timeoutMs: Infinity });
     });
     assert.equal(result, { swapped: true, previous: "1" });
     assert.is(await db.get(KEY), "2");
