@@ -88,7 +88,8 @@ export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
     return { ...runOptions(seed, { ...kind, late: false }), deliversLate: true };
   if (kind.once === true) {
     const plain = { ...optionsOf(seed), namesWrites: true, deliversLate: true };
-    return drawCluster(plain, kind.lose === true, streamsOf(seed).cluster);
+    const modes = (["V1TTL", "V1", "V2"] as const).filter((_, at) => BigInt(at) === seed % 3n);
+    return drawCluster(plain, kind.lose === true, streamsOf(seed).cluster, modes);
   }
   if (kind.locks === true) {
     const own = { isTxn: true, hasLocks: true, deliversLate: true, hasGc: seed % 2n === 1n };
