@@ -122,9 +122,9 @@ export class HostRoles {
   /** Commits to a new etcd for `roster`, if the copy of this host can fill it. Rejects with RUTILE:Host:Recover. */
   beginRestore(roster: Roster): Promise<void> {
     return this.inTurn(async () => {
-      if (this.mustFile().roster.epoch >= roster.epoch) return;
-      await this.stopMember();
       const file = this.mustFile();
+      if (file.roster.epoch >= roster.epoch) return;
+      // The front must stay for the answer, and with it the member. Without a majority that writes nothing.
       if (!readDatabase(databaseIn(this.dirOf(file))).has(ROSTER_KEY))
         throw new TikvError("RUTILE:Host:Recover", "this host's etcd has not got PD's data yet");
       this.save(this.founding({ ...file, roster }, "restore"));
@@ -220,6 +220,8 @@ export class HostRoles {
     const { file } = this;
     if (failedStarts < STARTS_MAX || file === undefined || memberKey(file) !== this.runningKey)
       return;
+    // The member of a host that leaves ends when the leader removes it.
+    if (file.roster.hosts.some(({ id, state }) => id === file.id && state !== "up")) return;
     const dir = this.dirOf(file);
     // A learner, or a member that has never run, holds nothing that others count on.
     const isSpare = file.seat?.isVoter === false || (!file.token && !hasMemberData(dir));
