@@ -33,6 +33,8 @@ const QUICK_ROUND_MS = 200;
 /** A host that runs calls each address within a round and a call that has failed. */
 const GREETING_WAIT_MS = 2 * ROUND_MS + MEET_TIMEOUT_MS;
 const LOG_MS = 5000;
+/** How long a stop waits for the handover of etcd. */
+const YIELD_MS = 1000;
 /** The next round tries again after these. */
 const PASSING = ["RUTILE:Pd:Etcd", "RUTILE:Net:Listen", "RUTILE:Host:EtcdProgram"];
 const NOT_ADMITTED: Admission = { isAdmitted: false };
@@ -70,6 +72,7 @@ export class HostAgent {
     this.firstJoin = new FirstJoin(this.roles, settings.dir === "", () => this.startRounds(), deps);
     this.meetings = new Meetings(settings.tls?.client);
     this.loggedMs = deps.clock.monotonicMs();
+    deps.signal.addEventListener("abort", () => this.wake());
   }
 
   /** The key mode of the cluster's hosts; empty if none has told it. */
@@ -126,8 +129,8 @@ export class HostAgent {
 
   /** The signal has been aborted. */
   async stop(): Promise<void> {
-    this.wake();
     this.meetings.close();
+    await Promise.race([this.rounds, sleep(YIELD_MS)]);
     await this.roles.stop();
     await this.rounds;
   }
@@ -251,6 +254,8 @@ export class HostAgent {
         if (!this.deps.signal.aborted)
           await Promise.race([woken, sleep(isQuick ? QUICK_ROUND_MS : ROUND_MS)]);
       }
+      // If this fails, etcd tries it again when it stops.
+      await this.yieldEtcd().catch(() => {});
     };
     this.loggedMs = this.deps.clock.monotonicMs();
     this.rounds ??= run();
@@ -414,15 +419,21 @@ export class HostAgent {
     await keeper.round();
   }
 
-  /** A host that leaves gives up the lead of etcd, so that the others need not elect. */
+  /** A host that leaves or stops gives up the lead of etcd, so that nobody waits for that later. */
   private async yieldEtcd(): Promise<void> {
     const { member, voter } = this.roles;
     this.leadsEtcd =
       member !== undefined && voter !== undefined && (await member.api.status()).isLeader;
     const hosts = present(this.roster);
     const isLeaving = hosts.some(({ id, state }) => id === this.id && state === "leaving");
-    const successor = hosts.find(({ address }) => address === this.leaderAddress);
-    if (this.leadsEtcd && isLeaving && successor !== undefined && successor.id !== this.id)
-      await member?.api.handOver(successor.memberId);
+    if (!this.leadsEtcd || !(isLeaving || this.deps.signal.aborted)) return;
+    // etcd takes no writes for a second if it hands over to a dead member.
+    const silent = this.leading?.silentAddresses();
+    const runs = (address: string): boolean =>
+      silent === undefined ? address === this.leaderAddress : !silent.includes(address);
+    const successor = hosts.find(
+      ({ address, id, seat }) => id !== this.id && seat === "voter" && runs(address),
+    );
+    if (successor !== undefined) await member?.api.handOver(successor.memberId);
   }
 }

@@ -97,7 +97,10 @@ test.after(async () => {
 
 procedure(["Three hosts"], async () => {
   const entry = pathToFileURL(join(old?.main ?? "", "../../open/index.js"));
-  const program = `const db = await (await import("${entry}")).open("data"); await db.put("app/old", "kept"); await db.close();`;
+  const program = `import { open } from "${entry}";
+    const db = await open("data");
+    await db.put("app/old", "kept");
+    await db.close();`;
   execFileSync(process.execPath, ["--input-type=module", "--eval", program], { cwd: first.dir });
   await machines.must(lineOf(SECURITY, /^rutile cert/));
   machines.ctlFlags = /^rutile ctl (--certs \S+)/.exec(
