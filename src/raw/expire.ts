@@ -47,9 +47,15 @@ export function removable(format: RawFormat, slice: StoredSlice, nowSeconds: num
 
 /**
  * As `removable` in V2, but keeps what a change feed from `safePoint` on needs: all versions above it,
- * and the value that a key had there.
+ * and the value that a key had there. Timestamps can be ahead of the clock by which reads judge an
+ * expiry, as after `pd recover`, so a value must have expired by both.
  */
-export function removableUpTo(format: RawFormat, slice: StoredSlice, safePoint: bigint): number[] {
+export function removableUpTo(
+  format: RawFormat,
+  slice: StoredSlice,
+  safePoint: bigint,
+  nowSeconds: number,
+): number[] {
   const isOld = (key: Uint8Array): boolean => keyTs(key) <= safePoint;
   const indexes = slice.keys.flatMap((key, i) => (isOld(key) ? [i] : []));
   const old = {
@@ -58,6 +64,6 @@ export function removableUpTo(format: RawFormat, slice: StoredSlice, safePoint: 
     values: indexes.map((i) => slice.values[i] as Uint8Array),
     before: slice.before !== undefined && isOld(slice.before) ? slice.before : undefined,
   };
-  const seconds = Number(tsPhysical(safePoint) / 1000n);
+  const seconds = Math.min(nowSeconds, Number(tsPhysical(safePoint) / 1000n));
   return removable(format, old, seconds).map((i) => indexes[i] as number);
 }

@@ -204,7 +204,7 @@ export class TtlChecker {
       const indexes =
         upToTs === undefined
           ? removable(format, slice, nowSeconds(clock))
-          : removableUpTo(format, slice, upToTs);
+          : removableUpTo(format, slice, upToTs, nowSeconds(clock));
       const dead = indexes.map((i) => ({
         key: slice.keys[i] as Uint8Array,
         value: slice.values[i] as Uint8Array,

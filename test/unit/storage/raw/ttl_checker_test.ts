@@ -61,7 +61,7 @@ async function withStore(
   const clock = new FakeClock();
   const engine = given ?? (await memoryEngine());
   const fixture = await startFixture({ storage: { apiVersion }, clock, engine });
-  // In V2 the pass judges expiries by PD's time.
+  // In V2 the pass waits for PD's time too.
   const advance = (ms: number): void => {
     clock.advance(ms);
     fixture.pd.nextTs = composeTs(BigInt(clock.nowMs()), 0n);
@@ -134,6 +134,19 @@ test("mode 2: old versions and tombstones go, the newest value stays", async () 
     assert.equal(got.ok && got.value, utf8("9"));
     const gone = await raw.get(ctx, "", utf8("rb"));
     assert.ok(gone.ok && gone.value === undefined);
+  });
+});
+
+test("mode 2: timestamps that are ahead of the clock cost no value its life", async () => {
+  await withStore(2, async (fixture) => {
+    const { store, ctx, pd } = fixture;
+    const { raw } = store.storage;
+    for (const value of ["old", "new"]) await raw.put(ctx, "", pair("ra", value, 5n), false);
+    pd.nextTs = composeTs(BigInt(new FakeClock().nowMs() + 30_000), 0n);
+    await runPass(store);
+    const got = await raw.get(ctx, "", utf8("ra"));
+    assert.equal(got.ok && got.value, utf8("new"));
+    assert.is(dataCount(fixture), 1);
   });
 });
 
