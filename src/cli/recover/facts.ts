@@ -1,7 +1,7 @@
 /** What one store knows of its cluster: asked while it runs, else read from its directory. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { MIB, NULL_LOGGER, NULL_METRICS } from "../../base/index.js";
+import { type Clock, MIB, NULL_LOGGER, NULL_METRICS } from "../../base/index.js";
 import { DATA_MAX_KEY, DATA_MIN_KEY } from "../../codec/index.js";
 import { type Engine, openEngine } from "../../engine/index.js";
 import { ENGINE_DIR, REAL_CLOCK, realTimers } from "../../node/index.js";
@@ -74,7 +74,7 @@ async function read(directory: string, library: string): Promise<StoreFacts> {
     onFatal: () => {},
   });
   try {
-    const facts = await factsIn(engine);
+    const facts = await factsIn(engine, REAL_CLOCK);
     if (facts === undefined) throw noStore;
     return facts;
   } finally {
@@ -83,7 +83,7 @@ async function read(directory: string, library: string): Promise<StoreFacts> {
 }
 
 /** Returns what the store of an engine knows; undefined if the engine is not that of a store. */
-export async function factsIn(engine: Engine): Promise<StoreFacts | undefined> {
+export async function factsIn(engine: Engine, clock: Clock): Promise<StoreFacts | undefined> {
   const snapshot = engine.snapshot();
   try {
     const ident = readStoreIdent(snapshot);
@@ -91,7 +91,7 @@ export async function factsIn(engine: Engine): Promise<StoreFacts | undefined> {
     const { applying, normal } = loadRegions(engine);
     const all = { start: DATA_MIN_KEY, end: DATA_MAX_KEY };
     const scheduler = new JobScheduler({
-      clock: REAL_CLOCK,
+      clock,
       timers: realTimers,
       nextTurn: setImmediate,
       logger: NULL_LOGGER,

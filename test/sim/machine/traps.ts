@@ -21,6 +21,7 @@ export function setTraps(): () => void {
     ...["setTimeout", "setInterval", "setImmediate"].map((name) => trap(globalThis, name)),
     ...["setTimeout", "setImmediate"].map((name) => trap(NODE_TIMERS, name)),
     trap(Date, "now"),
+    trap(Object.getPrototypeOf(performance), "now"),
     trap(Math, "random"),
   ];
   return () => {

@@ -92,7 +92,7 @@ export class Operator {
     const [host] = cluster.clientHosts as [SimHost];
     const rebuild = async (): Promise<void> => {
       const records: PdRecords = new Map();
-      const facts = (await Promise.all(engines.map(factsIn))).filter(
+      const facts = (await Promise.all(engines.map((engine) => factsIn(engine, host)))).filter(
         (known) => known !== undefined,
       );
       await rebuildWith((...data) => writeNewPd(kvOver(records), ...data), facts, [], host.nowMs());

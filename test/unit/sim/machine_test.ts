@@ -247,6 +247,7 @@ test("real time and randomness are traps while a run is under way", () => {
   const remove = setTraps();
   assert.throws(() => Math.random(), /random is used inside/);
   assert.throws(() => Date.now(), /now is used inside/);
+  assert.throws(() => performance.now(), /now is used inside/);
   assert.throws(() => setTimeout(NOTHING, 1), /setTimeout is used inside/);
   remove();
   assert.type(Math.random(), "number");
