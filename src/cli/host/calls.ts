@@ -105,6 +105,14 @@ export async function storesOf(pd: PdClient): Promise<StoreState[]> {
     }));
 }
 
+/** A host without a store has no address for it, and neither has a store that has lost its own. */
+export function hasStoreAt(
+  hosts: readonly Pick<rutilepb.HostRecord, "storeAddress">[],
+  address: string,
+): boolean {
+  return address !== "" && hosts.some(({ storeAddress }) => storeAddress === address);
+}
+
 /** Returns the host of host:port, without the brackets of IPv6. */
 export function hostPartOf(address: string): string {
   return parseAddress(address)?.host ?? address.replace(/^\[(.*)\]$/, "$1");

@@ -4,7 +4,15 @@ import { methodInfo, type rutilepb } from "../../pb/index.js";
 import { addressOf, type PdClient } from "../../pd_client/index.js";
 import { type CtlContext, CtlError } from "../ctl/context.js";
 import { removeFailedStores } from "../ctl/unsafe.js";
-import { callHost, hostPartOf, PATIENCE_MS, patiently, retireHosts, storesOf } from "./calls.js";
+import {
+  callHost,
+  hasStoreAt,
+  hostPartOf,
+  PATIENCE_MS,
+  patiently,
+  retireHosts,
+  storesOf,
+} from "./calls.js";
 
 const RECOVER = methodInfo("rutilepb.Hosts", "Recover");
 
@@ -43,8 +51,7 @@ async function giveUpStores(
   const isOn = (hosts: readonly rutilepb.HostRecord[], address: string): boolean =>
     hosts.some((host) => hostPartOf(host.address) === hostPartOf(address));
   const isLost = (address: string): boolean =>
-    loss.lost.some(({ storeAddress }) => storeAddress === address) ||
-    (isOn(loss.lost, address) && !isOn(loss.survivors, address));
+    hasStoreAt(loss.lost, address) || (isOn(loss.lost, address) && !isOn(loss.survivors, address));
   const stores = await patiently(PATIENCE_MS, () => storesOf(pd));
   const ids = stores.filter(({ address }) => isLost(address)).map(({ id }) => id);
   return ids.length === 0 ? [] : removeFailedStores(pd, ids, { isDryRun });

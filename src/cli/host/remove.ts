@@ -9,6 +9,7 @@ import { askPd } from "../ctl/http.js";
 import type { Row } from "../ctl/output.js";
 import {
   askToLeave,
+  hasStoreAt,
   hostPartOf,
   PATIENCE_MS,
   patiently,
@@ -49,9 +50,7 @@ export async function removeHost(
   const roster = await patiently(PATIENCE_MS, () => askToLeave(pd, [], true));
   const hosts = roster.filter(({ address, state }) => isNamed(address) && state !== "removed");
   const allStores = await patiently(PATIENCE_MS, () => storesOf(pd));
-  const stores = allStores.filter(
-    ({ address }) => isNamed(address) || hosts.some((it) => it.storeAddress === address),
-  );
+  const stores = allStores.filter(({ address }) => isNamed(address) || hasStoreAt(hosts, address));
   const pds =
     roster.length > 0
       ? []

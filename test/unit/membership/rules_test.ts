@@ -3,6 +3,7 @@ import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { hasStoreAt } from "../../../src/cli/host/calls.js";
 import { readHostFile, writeHostFile } from "../../../src/membership/host_file.js";
 import { admit, HOSTS_MAX } from "../../../src/membership/rules/admission.js";
 import { assessLoss } from "../../../src/membership/rules/loss.js";
@@ -68,6 +69,14 @@ test("a report neither undoes a removal nor forgets the store", () => {
     host(2, { storeAddress: "", keyMode: "" }),
   );
   assert.equal(admitted.ok && admitted.value.hosts.at(-1), host(2, { state: "leaving" }));
+});
+
+test("a store that has lost its address is not taken for that of a host without a store", () => {
+  const hosts = [host(1), host(2, { hasStore: false, storeAddress: "" })];
+  assert.equal(
+    ["h1:20160", "h2:20160", ""].map((address) => hasStoreAt(hosts, address)),
+    [true, false, false],
+  );
 });
 
 test("the roster remembers only the latest removals", () => {
