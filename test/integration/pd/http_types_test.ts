@@ -31,10 +31,10 @@ const KEYSPACE = "handlers.KeyspaceMeta http.tempKeyspaceMeta";
 const SETTINGS = /^\S+(Config|Param) /;
 /** Fields that PD's structs lack, and that Go passes over. A misspelt name would show up among them. */
 const ADDED = Object.entries({
-  "config.Config": "engine etcd gc",
+  "config.Config": "engine etcd gc server",
   "config.DashboardConfig": "allowed-hosts enable-key-browser",
   "config.ReplicationConfig": "avoid-two-voters",
-  "configutil.SecurityConfig": "access-rules",
+  "configutil.SecurityConfig": "access-rules certs-dir",
   "handlers.ReadyStatus": "is_bootstrapped",
   "log.Config": "enable-timestamp",
   "operator.OpObject": "current_step details kind_name reason seconds start_time status_name steps",

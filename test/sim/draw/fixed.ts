@@ -16,6 +16,12 @@ export const NOT_DRAWN: Readonly<Record<string, readonly string[]>> = {
     "server.advertise-status-addr",
     "pd.endpoints",
     "etcd.*",
+    "server.host",
+    "join",
+    "peer-urls",
+    "advertise-peer-urls",
+    "initial-cluster",
+    "force-new-cluster",
   ],
   "says what is logged or shown, or who may connect": [
     "log.*",
