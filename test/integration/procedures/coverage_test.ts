@@ -16,6 +16,7 @@ const EXEMPT: Readonly<Record<string, string>> = {
 const ELSEWHERE: Readonly<Record<string, readonly [file: string, title: string]>> = {
   "A lost host": ["failover/frozen_host_test.ts", "no call fails when the leading host freezes"],
   "May a host fail?": ["cli/status_test.ts", "one host may not fail, and one of three may"],
+  "Several PDs": ["hosts/pd_flags_test.ts", "the manual's PDs join"],
   "reach etcd by TLS": ["pd/election/etcd_test.ts", "PD shows its certificate to an etcd with TLS"],
   "log in to etcd": ["pd/election/etcd_test.ts", "PD logs in"],
 };

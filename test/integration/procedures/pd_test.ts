@@ -116,19 +116,24 @@ procedure(["Move timestamps forward"], async () => {
 if (requires("etcd", () => hasProgram("etcd") && hasProgram("etcdctl"))) {
   suite.after(() => etcd?.stop());
 
-  procedure(["From one PD to several", "Several PDs", "add a PD", "see the members"], async () => {
-    etcd = await spawnEtcd(undefined, ETCD_FLAGS);
-    const onEtcd = { "etcd.endpoints": `["${etcd.address}"]` };
-    await site.pd.stop();
-    await moveToEtcd(site.pd.dir);
-    assert.match(await site.pd.refusal(), /etcd/);
-    Object.assign(site.pd.settings, onEtcd);
-    await Promise.all([site.pd, site.newPd(onEtcd), site.newPd(onEtcd)].map((one) => one.start()));
-    await until("all are members", async () => (await site.ctl("members")).length === 3);
-    await until("all are healthy", async () =>
-      (await site.ctl("member", "health")).every(({ health }) => health === true),
-    );
-  });
+  procedure(
+    ["From one PD to several", "An external etcd", "add a PD", "see the members"],
+    async () => {
+      etcd = await spawnEtcd(undefined, ETCD_FLAGS);
+      const onEtcd = { "etcd.endpoints": `["${etcd.address}"]` };
+      await site.pd.stop();
+      await moveToEtcd(site.pd.dir);
+      assert.match(await site.pd.refusal(), /etcd/);
+      Object.assign(site.pd.settings, onEtcd);
+      await Promise.all(
+        [site.pd, site.newPd(onEtcd), site.newPd(onEtcd)].map((one) => one.start()),
+      );
+      await until("all are members", async () => (await site.ctl("members")).length === 3);
+      await until("all are healthy", async () =>
+        (await site.ctl("member", "health")).every(({ health }) => health === true),
+      );
+    },
+  );
 
   procedure(["change the leader", "watch it"], async () => {
     const first = await leader();
