@@ -25,7 +25,7 @@ const OWN_KEYS: ConfigKeys = { "gc.enable": false };
 
 /** Returns whether PD has run in `path`, alone or as one of several. */
 export function holdsData(path: string): boolean {
-  return ["pd", "pd-1"].some((name) => existsSync(join(path, name, "CURRENT")));
+  return ["pd/CURRENT", "pd/HOST", "pd-1/CURRENT"].some((name) => existsSync(join(path, name)));
 }
 
 export class DataDir {

@@ -72,6 +72,7 @@ scenario(
     await third.logs(/ERROR.*join and initial-cluster have no effect/);
 
     assert.is((await second.launch(startLine(2)).process.ready()).key_mode, "V2");
+    assert.match(await machines.must("rutile ctl --data-dir 2/data stores"), "10.0.0.2:20160");
     await second.process.stop();
     const refusal = await open(join(second.dir, "data")).then((db) => db.close(), String);
     assert.match(refusal ?? "it opens", /one host of a cluster.*rutile:\/\//);
