@@ -39,6 +39,9 @@ const MODE_KEYS = {
   V2: { "storage.api-version": 2 },
 };
 
+/** A program's raised limits are not known here, and its pairs were within them. */
+const HIGHEST_LIMITS = { "storage.max-key-size": "64KiB", "raftstore.raft-entry-max-size": "1GiB" };
+
 interface RestoreFlags {
   readonly force?: boolean;
   readonly pdDataDir?: string;
@@ -121,13 +124,16 @@ async function makeDataDir(context: CtlContext, backup: string): Promise<Manifes
   // An interrupted restore may have left a PD alone, and a file system of its own is not empty.
   const isUsed =
     existsSync(path) && readdirSync(path).some((name) => name !== "pd" && name !== "lost+found");
-  if (isUsed && holdsData(path)) return undefined;
+  if (isUsed && holdsData(path)) {
+    await context.endpoints(HIGHEST_LIMITS);
+    return undefined;
+  }
   if (isUsed) {
     throw new CtlError(`--data-dir: ${path} holds other files; name a new or empty directory`);
   }
   const manifest = await verifiedBackup(backup);
   if (!holdsData(path)) await preparePd(context, join(path, "pd"), manifest);
-  await context.endpoints(MODE_KEYS[manifest.mode]);
+  await context.endpoints({ ...MODE_KEYS[manifest.mode], ...HIGHEST_LIMITS });
   return manifest;
 }
 

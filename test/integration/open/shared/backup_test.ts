@@ -117,4 +117,34 @@ test("wrong targets are refused, and an interrupted backup goes on", async () =>
   assert.equal([(await restore(dir, used)).code, existsSync(dir)], [1, false]);
 });
 
+test("pairs that needed raised limits are restored, also over a directory that exists", async () => {
+  const config = { "raftstore.raft-entry-max-size": "32MiB", "storage.max-key-size": "32KiB" };
+  const options = { ...PATIENT, config, entryBytesMax: 24 << 20 };
+  const pairs = [
+    { key: "k", value: "v".repeat(12 << 20) },
+    { key: "k".repeat(10_000), value: "v" },
+  ];
+  const [backup, dir] = [newPath(), newPath()];
+  const db = await open(newPath(), options);
+  await db.batchPut(pairs);
+  await db.backup(backup).finally(() => db.close());
+  for (const force of [[], ["--force"]]) {
+    const { code, error } = await runCtl(
+      "--data-dir",
+      dir,
+      "--timeout",
+      "60",
+      "restore",
+      backup,
+      ...force,
+    );
+    assert.is(code, 0, error);
+  }
+  const restored = await open(dir, options);
+  const found = await restored.text
+    .batchGet(pairs.map(({ key }) => key))
+    .finally(() => restored.close());
+  assert.ok(found.every((value, at) => value === pairs[at]?.value));
+});
+
 test.run();
