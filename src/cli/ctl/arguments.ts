@@ -3,8 +3,8 @@
  * usage: one line and exit code 2.
  */
 import { InvalidArgumentError } from "commander";
-import { errorMessage, nextKey, PD_PORT, parseBytes } from "../../base/index.js";
-import { parseKey } from "../../codec/index.js";
+import { errorMessage, nextKey, PD_PORT, parseBytes, parseDuration } from "../../base/index.js";
+import { composeTs, parseKey } from "../../codec/index.js";
 import { parseAddress } from "../../config/index.js";
 
 /** Returns a reader of whole numbers from `least` on. */
@@ -70,6 +70,34 @@ export function rangeOfKey(key: Uint8Array): {
 export function timestampOf(text: string): bigint {
   if (/^\d{1,20}$/.test(text)) return BigInt(text);
   throw new InvalidArgumentError("Expected a timestamp, as ctl tso prints it.");
+}
+
+export const MOMENT_HELP = "a timestamp, a date such as 2026-03-01T14:05:00Z, or an age such as 5m";
+
+const DATE = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d:?\d\d)?)?$/i;
+/** Milliseconds in one unit of Unix time, by its number of digits in this century. */
+const UNIX_UNITS: Readonly<Record<number, number>> = { 10: 1000, 13: 1 };
+/** Since 1982, PD's timestamps have at least so many digits. */
+const TIMESTAMP_DIGITS = 18;
+
+/** A date without a zone is in this machine's. Returns NaN for anything else. */
+function timeOfDate(text: string): number {
+  const [, day, time = "00:00", zone = ""] = DATE.exec(text) ?? [];
+  // Date would take February 30 for a day in March.
+  const isDay = new Date(`${day}T00:00Z`).toJSON()?.startsWith(`${day}`) === true;
+  return isDay ? Date.parse(`${day}T${time}${zone.toUpperCase()}`) : Number.NaN;
+}
+
+/** Returns the timestamp of a moment. Unix time must not pass for a timestamp: as one, it lies in 1970. */
+export function momentOf(given: string): bigint {
+  const text = given.trim();
+  const isNumber = /^\d+$/.test(text);
+  if (isNumber && (text.length < 10 || text.length >= TIMESTAMP_DIGITS)) return timestampOf(text);
+  const ageMs = isNumber ? undefined : parseDuration(text);
+  const unixMs = Number(text) * (UNIX_UNITS[text.length] ?? Number.NaN);
+  const atMs = ageMs === undefined ? (isNumber ? unixMs : timeOfDate(text)) : Date.now() - ageMs;
+  if (atMs >= 0) return composeTs(BigInt(Math.floor(atMs)), 0n);
+  throw new InvalidArgumentError(`Expected ${MOMENT_HELP}, or Unix seconds or milliseconds.`);
 }
 
 /** Returns the id of a region or store. */

@@ -18,7 +18,7 @@ import {
   withRawClient,
   withTxnClient,
 } from "../data/index.js";
-import { bytesOf, countFrom, keyOf, rangeOfKey, timestampOf } from "./arguments.js";
+import { bytesOf, countFrom, keyOf, MOMENT_HELP, momentOf, rangeOfKey } from "./arguments.js";
 import {
   ARRAY_HELP,
   type ArrayFlags,
@@ -62,7 +62,7 @@ Examples:
   rutile ctl put picture --raw < picture.png && rutile ctl get picture --raw > copy.png`;
 
 const TXN_HELP = "a transactional key, as those of open() are";
-const AT_HELP = "with --txn: as of this timestamp (default: now)";
+const AT_HELP = `with --txn: as of ${MOMENT_HELP} (default: now)`;
 
 const NO_TXN_HELP = "raw keys, without looking whether there are transactional ones";
 /** Most long values of transactions that a scan of raw keys passes in API V1. */
@@ -75,10 +75,10 @@ interface Site {
   readonly kinds: () => Promise<ClusterKinds>;
 }
 
-async function siteOf(context: CtlContext, { txn }: SideFlags): Promise<Site> {
+async function siteOf(context: CtlContext, { at, txn }: ReadFlags): Promise<Site> {
   const config = await (txn === true ? context.clientOptions() : context.rawOptions());
   let asked: Promise<ClusterKinds> | undefined;
-  return { config, kinds: () => (asked ??= ClusterKinds.of(config)) };
+  return { config, kinds: () => (asked ??= ClusterKinds.of(config, at)) };
 }
 
 /** Runs `work`, which uses transactions; if it fails on stores that have none, says that. */
@@ -306,7 +306,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
-    .option("--at <timestamp>", AT_HELP, timestampOf)
+    .option("--at <moment>", AT_HELP, momentOf)
     .action((key: Uint8Array, flags: GetFlags) => get(context, key, flags));
   ctl
     .command("put")
@@ -354,7 +354,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--txn", "transactional keys")
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
-    .option("--at <timestamp>", AT_HELP, timestampOf)
+    .option("--at <moment>", AT_HELP, momentOf)
     .action((start = EMPTY_BYTES, end = EMPTY_BYTES, flags: ScanFlags) =>
       scan(context, { start, end, prefix: flags.prefix ?? EMPTY_BYTES }, flags),
     );

@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { EMPTY_BYTES } from "../../base/index.js";
 import type { Change, Client } from "../../client/index.js";
-import { bytesOf, countFrom, keyOf, timestampOf } from "./arguments.js";
+import { bytesOf, countFrom, keyOf, MOMENT_HELP, momentOf } from "./arguments.js";
 import { type Bounds, isSpelledAsArray, keyNamed, rangeNamed } from "./array_keys.js";
 import type { CtlContext } from "./context.js";
 import { decodedText, shownKey, wholeText } from "./output.js";
@@ -36,7 +36,7 @@ export function addWatchCommand(ctl: Command, context: CtlContext): void {
     .option("--start <key>", "first key", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
     .option("--initial", "begin with the pairs that are there")
-    .option("--since <timestamp>", "the changes after it (default: now)", timestampOf)
+    .option("--since <moment>", `the changes after ${MOMENT_HELP} (default: now)`, momentOf)
     .option("--limit <count>", "end after so many lines", countFrom(1))
     .option("--txn", "transactional keys, as those of open() are (the default)")
     .option("--no-txn", "raw keys, which needs API V2")

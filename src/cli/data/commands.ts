@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { EMPTY_BYTES, toHex } from "../../base/index.js";
 import type { KeyRange } from "../../client/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import { bytesOf, timestampOf } from "../ctl/arguments.js";
+import { bytesOf, MOMENT_HELP, momentOf } from "../ctl/arguments.js";
 import { ARRAY_HELP, type ArrayFlags, rangeNamed } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
 import type { Exported } from "./export.js";
@@ -45,7 +45,7 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
       "transactional keys, as of one timestamp (default: if raw ones are absent or stray)",
     )
     .option("--no-txn", "raw keys, also if there are only transactional ones")
-    .option("--at <timestamp>", "with --txn: the timestamp (default: now)", timestampOf)
+    .option("--at <moment>", `with --txn: as of ${MOMENT_HELP} (default: now)`, momentOf)
     .option("--no-ttl", "leaves expiry times out")
     .option("--start <key>", "first key; 0x… for hex", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
@@ -129,7 +129,7 @@ async function rangeOf(context: CtlContext, flags: DataFlags): Promise<KeyRange<
   };
   let kinds: ClusterKinds | undefined;
   const named = await rangeNamed(given, flags, async (range) => {
-    kinds ??= await ClusterKinds.of(await context.patientOptions());
+    kinds ??= await ClusterKinds.of(await context.patientOptions(), flags.at);
     // Only texts speak against the arrays: a question that fails must not lead to an empty export.
     return range.prefix.length === 0 || kinds.hasTexts(range, txn);
   });

@@ -3,7 +3,7 @@ import { TikvError } from "../../base/index.js";
 import type { ApiVersionName, KeyRange, RawClientConfig } from "../../client/index.js";
 import { isMainlyTransactional, STRAY_PAIRS_LIMIT } from "../../codec/index.js";
 import { CtlError } from "../ctl/context.js";
-import { withRawClient, withTxnClient } from "./sides.js";
+import { snapshotAt, withRawClient, withTxnClient } from "./sides.js";
 import { hasRecords, rawPairs } from "./versions.js";
 
 const PATIENCE_MS = 15_000;
@@ -53,17 +53,18 @@ export class ClusterKinds {
      * names a column family wants to see it as it is stored, so this is false then.
      */
     readonly showsVersions: boolean,
+    private readonly at: bigint | undefined,
   ) {}
 
-  /** Throws ClientError when no store answers. */
-  static async of(given: RawClientConfig): Promise<ClusterKinds> {
+  /** Transactional keys count as of `at`, or now. Throws ClientError when no store answers. */
+  static async of(given: RawClientConfig, at?: bigint): Promise<ClusterKinds> {
     const { apiVersion = "auto", cf = "" } = given;
     // A client of V1 also serves stores with TTLs, and TiDB's keys on stores of V2.
     const mode = apiVersion === "auto" || apiVersion === "V1" ? await storeMode(given) : apiVersion;
     const config = { ...given, apiVersion: apiVersion === "auto" ? mode : apiVersion };
     const mayShow = mode === "V1" && cf === "";
     const showsVersions = mayShow && (await unlessRefused(hasRecords(config, PROBED_PAIRS), false));
-    return new ClusterKinds(config, mode, showsVersions);
+    return new ClusterKinds(config, mode, showsVersions, at);
   }
 
   /**
@@ -110,9 +111,12 @@ export class ClusterKinds {
   private countTransactional(range: KeyRange<Uint8Array>, limit: number): Promise<number> {
     // A call of its own: a server without transactions then answers UNIMPLEMENTED.
     const config = { ...this.config, cf: "", timeoutMs: HINT_MS, batchCommands: false };
-    const asked = withTxnClient(config, async (client) =>
-      countUpTo(limit, (await client.snapshot()).scan({ ...range, keyOnly: true, limit })),
-    );
+    const asked = withTxnClient(config, async (client) => {
+      const snapshot = await (this.at === undefined
+        ? client.snapshot()
+        : snapshotAt(client, this.at));
+      return countUpTo(limit, snapshot.scan({ ...range, keyOnly: true, limit }));
+    });
     return unlessRefused(asked, this.showsVersions ? limit : 0);
   }
 

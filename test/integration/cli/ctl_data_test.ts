@@ -9,6 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { RawClient } from "../../../src/client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
+import { eventually } from "../../support/eventually.js";
 import { runAsync } from "../../support/process/run_async.js";
 import { MAIN } from "../../support/process/rutile.js";
 import { type RutileProcess, startRutile } from "../../support/process/rutile_process.js";
@@ -106,6 +107,29 @@ test("get, put, delete and scan of transactional keys, now and as of a timestamp
   assert.match(raw.error, /^not found; .* --txn$/);
   const future = await runCtl(...globals(), "get", "--txn", "--at", `${2n ** 62n}`, "t/a");
   assert.match(future.error, /^error: the timestamp \d+ is in the future; it is \d+ now$/);
+});
+
+test("a moment in each of its forms shows array keys that have been deleted since", async () => {
+  const key = '["gone",1]';
+  await ctl("put", "--txn", "--array", key, "was");
+  const clockMs = async () =>
+    Number(BigInt(JSON.parse(await ctl("--json", "tso"))[0].timestamp) >> 18n);
+  const passed = (ms: number) =>
+    eventually("PD's clock goes on", async () => (await clockMs()) > ms);
+  const atMs = (await clockMs()) + 1;
+  await passed(atMs);
+  await ctl("delete", "--txn", key);
+  // Neither does a text of today hide the array of then.
+  assert.is((await runCtl(...globals(), "put", "--txn", key, "text")).code, 0);
+  for (const at of [`${BigInt(atMs) << 18n}`, `${atMs}`, new Date(atMs).toISOString()]) {
+    const then = ["--txn", "--at", at];
+    assert.is(await ctl("get", ...then, key), "was", at);
+    assert.match(await ctl("scan", ...then, "--prefix", '["gone"]'), /\["gone",1\] +was$/, at);
+    const file = join(tmpDir("moment"), "gone.jsonl");
+    await ctl("export", ...then, "--prefix", '["gone"]', file);
+    assert.match(readFileSync(file, "utf8"), '"was"', at);
+  }
+  assert.is((await runCtl(...globals(), "delete", "--txn", key)).code, 0);
 });
 
 test("a transactional export shows one moment, which it names", async () => {

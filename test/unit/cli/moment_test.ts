@@ -1,0 +1,37 @@
+/** What `--at` and `--since` take. */
+import { mock } from "node:test";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { momentOf } from "../../../src/cli/ctl/arguments.js";
+
+const AT_MS = Date.UTC(2026, 2, 1, 14, 5);
+const msOf = (text: string): number => Number(momentOf(text) >> 18n);
+
+test("timestamps stay as they are", () => {
+  for (const ts of [0n, 5n, 470638505651601409n, 2n ** 64n - 1n]) assert.is(momentOf(`${ts}`), ts);
+});
+
+test("Unix time, dates and ages name the same moment", () => {
+  mock.method(Date, "now", () => AT_MS + 90_000);
+  const dates = [
+    "2026-03-01T14:05:00Z",
+    "2026-03-01 16:05+02:00",
+    " 2026-03-01t13:05:00.000-0100 ",
+  ];
+  try {
+    for (const text of [`${AT_MS}`, `${AT_MS / 1000}`, ...dates, "90s", "1m30s"])
+      assert.is(msOf(text), AT_MS, text);
+  } finally {
+    mock.restoreAll();
+  }
+  assert.is(msOf("2026-03-01"), new Date(2026, 2, 1).getTime());
+  assert.is(msOf("2026-03-01T14:05"), new Date(2026, 2, 1, 14, 5).getTime());
+});
+
+test("what would silently be another moment is refused", () => {
+  const dates = ["2026-02-30T00:00Z", "2026-03-01T25:00Z", "03/01/2026", "1969-12-31T00:00Z"];
+  for (const text of ["", "now", "-5m", "99999d", `${AT_MS}000`, "1e12", ...dates])
+    assert.throws(() => momentOf(text), /Expected a timestamp, a date/, text);
+});
+
+test.run();
