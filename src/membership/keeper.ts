@@ -155,8 +155,9 @@ export class RosterKeeper {
     });
   }
 
-  private isFresh({ heardMs }: Heard): boolean {
-    return this.deps.clock.monotonicMs() - heardMs < SILENT_MS;
+  /** The leader reports in its rounds, which may wait for etcd. It runs all the same. */
+  private isFresh({ heardMs, report }: Heard): boolean {
+    return report.host.id === this.ownId || this.deps.clock.monotonicMs() - heardMs < SILENT_MS;
   }
 
   private seating(): Seating {
