@@ -25,7 +25,7 @@ const REPEAT_MS = 60_000;
 const TOPICS_MAX = 256;
 /** What etcd says about features that PD does not use, or about the choices of program.ts. */
 const HARMLESS =
-  /simple token|established TCP|invalid file under|on single port|auto TLS|deprecated|backend quota/i;
+  /simple token|established TCP|invalid file under|on single port|generate certificates|schema version|storage version|deprecated|backend quota/i;
 
 export interface ChildDeps {
   readonly clock: Clock;

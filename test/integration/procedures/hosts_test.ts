@@ -10,6 +10,7 @@
 import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
@@ -44,6 +45,8 @@ const REMOVE = lineOf(OPERATIONS, /host remove/);
 const URL = /open\("(rutile:.*?)"\)/.exec(OPERATIONS)?.[1] as string;
 const SEED = seedOf(Date.now() % 1e6);
 const THINK_MS = 200;
+/** TiDB asks for the list of PDs once a minute, and tells nobody. */
+const TIDB_LEARNS_MS = 65_000;
 
 const machines = new Machines();
 const [first, second, third] = STARTS.map((line) => machines.of(line)) as [
@@ -127,6 +130,7 @@ procedure(["Three hosts"], async () => {
 
   await Promise.all([second.start(STARTS[1]), third.start(STARTS[2])]);
   await isWhole();
+  await sleep(TIDB_LEARNS_MS);
   assert.is(await application.db.get("app/old"), "kept");
   assert.match(await application.db.put("other", "1").then(String, String), /may not|denied/i);
 
