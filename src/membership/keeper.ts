@@ -226,8 +226,22 @@ export class RosterKeeper {
       this.failingSinceMs = undefined;
       const advice = "hosts must reach each other at their peer URLs";
       logger.warn("the members of etcd cannot change", { step: step.kind, subject, advice }, error);
+      if (errorMessage(error).includes("unhealthy cluster")) await this.letAnotherTry();
       return false;
     }
+  }
+
+  /**
+   * The member that is asked judges the cluster's health by its own notes on connections, and renews them
+   * only when it connects. If each voter's PD sees the leader through its own member, those notes are wrong.
+   */
+  private async letAnotherTry(): Promise<void> {
+    const others = present(this.roster).filter(
+      ({ id, seat }) => seat === "voter" && id !== this.ownId,
+    );
+    const [successor] = others;
+    const areWell = others.every(({ id }) => Boolean(this.heard.get(id)?.report.leader));
+    if (successor !== undefined && areWell) await this.pd.resign(successor.name);
   }
 
   private make(step: SeatStep): Promise<void> {
