@@ -11,7 +11,7 @@ import { randomBytes } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, MIB, utf8 } from "../../../src/base/index.js";
-import { dataKey, keyFromRaw } from "../../../src/codec/index.js";
+import { composeTs, dataKey, keyFromRaw } from "../../../src/codec/index.js";
 import { librocksdbPresent, openEngine } from "../../../src/engine/index.js";
 import { REPLICATION_DEFAULTS } from "../../../src/raftstore/index.js";
 import { API_VERSION, type StorageOptions } from "../../../src/storage/index.js";
@@ -201,6 +201,8 @@ for (const name of ["V1TTL", "V2"] as const) {
     await store.shrinksTo(COUNT * VALUE_BYTES * 1.4);
     assert.is(await store.keysLeft(), COUNT + 1);
     store.clock.offsetMs = 7_200_000;
+    // In API V2 a pair must have expired by PD's time too.
+    store.pd.nextTs = composeTs(BigInt(store.clock.nowMs()), 0n);
     await store.shrinksTo(REST_BYTES);
     await store.reports(1, 2 * VALUE_BYTES);
     assert.is(await store.keysLeft(), 1);
