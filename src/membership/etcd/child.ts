@@ -24,8 +24,20 @@ const STOP_MS = 2000;
 const REPEAT_MS = 60_000;
 const TOPICS_MAX = 256;
 /** What etcd says about features that PD does not use, or about the choices of program.ts. */
-const HARMLESS =
-  /simple token|established TCP|invalid file under|on single port|generate certificates|schema version|storage version|deprecated|backend quota/i;
+const HARMLESS = new RegExp(
+  [
+    "simple token",
+    "established TCP",
+    "invalid file under",
+    "on single port",
+    "generate certificates",
+    "schema version",
+    "storage version",
+    "deprecated",
+    "backend quota",
+  ].join("|"),
+  "i",
+);
 
 export interface ChildDeps {
   readonly clock: Clock;
