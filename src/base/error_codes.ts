@@ -140,12 +140,11 @@ export const ERROR_CODES = {
   },
   "RUTILE:Host:File": {
     cause: "The file HOST in PD's directory is damaged, or is of a newer version.",
-    remedy:
-      "Start the version that wrote it, or run `rutile ctl host remove` and join with an empty directory.",
+    remedy: "Start the version that wrote it, or retire this host and join with a new --data-dir.",
   },
   "RUTILE:Host:Removed": {
     cause: "This host was removed from its cluster, or was given up as lost.",
-    remedy: "Join with an empty --data-dir.",
+    remedy: "Keep this directory, and join with a new --data-dir.",
   },
   "RUTILE:Host:Recover": {
     cause: "This host has no usable copy of PD's data.",
