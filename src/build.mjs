@@ -19,7 +19,7 @@ const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 const MODULES = join(ROOT, "build/js");
 const OUT = join(ROOT, "build/app");
 const ENTRIES = [
-  "cli/data/backup/thread.js",
+  "archive/thread/main.js",
   "cli/main.js",
   "client/index.js",
   "engine/librocksdb/reader_thread.js",

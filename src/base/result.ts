@@ -32,6 +32,9 @@ export class TikvError extends Error {
   }
 }
 
+/** A tool cannot do what it was asked: the cluster refuses, or lacks it. It is shown without a code. */
+export class ToolError extends Error {}
+
 /** Returns the message of anything that was thrown. */
 export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);

@@ -49,3 +49,9 @@ export interface ExternalStorage {
   /** Returns undefined if there is no such file. */
   open(name: string): Promise<FileReader | undefined>;
 }
+
+/** A file that is read in another way than by its path. */
+export interface InputFile {
+  readonly size: number;
+  chunks(): AsyncIterable<Uint8Array>;
+}

@@ -77,7 +77,7 @@ function targetOf(given: unknown): string {
 
 async function inThread(task: BackupTask, end: AbortSignal): Promise<BackupResult> {
   end.throwIfAborted();
-  const worker = startWorker(new URL("../cli/data/backup/thread.js", import.meta.url), {
+  const worker = startWorker(new URL("../archive/thread/main.js", import.meta.url), {
     workerData: task,
   });
   let grace: Timer | undefined;

@@ -49,6 +49,8 @@ const LAYERS: Readonly<Record<string, number>> = {
   server: 5,
   client: 5,
   worker: 5,
+  transfer: 6,
+  archive: 6,
   status: 6,
   membership: 6,
   page: 6,
@@ -79,6 +81,11 @@ const SAME_LAYER = new Set([
   "server>pd_client",
   "client>pd_client",
   "worker>copr",
+  "archive>transfer",
+  "node>archive",
+  "open>archive",
+  "cli>transfer",
+  "cli>archive",
   "node>status",
   "node>membership",
   "node>page",
@@ -97,9 +104,6 @@ const FORBIDDEN = new Set([
   "pd_client>engine",
 ]);
 
-/** `db.backup()` starts this thread, and imports nothing of the command line. */
-const BACKUP_THREAD = "src/cli/data/backup/thread.ts";
-
 function folderOf(path: string): string {
   const parts = (insideSrc(path) as string).split("/");
   const nested = parts.slice(0, 2).join("/");
@@ -111,7 +115,7 @@ function topOf(folder: string): string {
 }
 
 function problemOf(edge: Import): string | undefined {
-  if (edge.target === undefined || edge.target === BACKUP_THREAD) return undefined;
+  if (edge.target === undefined) return undefined;
   const where = `${edge.from} imports ${edge.specifier}`;
   if (insideSrc(edge.target) === undefined) {
     const abi = /^assembly\/(\w+_)?abi\.ts$/.test(edge.target) && folderOf(edge.from) === "kernel";

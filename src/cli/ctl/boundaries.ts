@@ -1,5 +1,5 @@
 /** Turns the keys that a user names into those that PD and single stores know. */
-import { concatBytes, EMPTY_BYTES, startsWith, TikvError } from "../../base/index.js";
+import { concatBytes, EMPTY_BYTES, startsWith, TikvError, ToolError } from "../../base/index.js";
 import {
   inKeyspace,
   isEncodedKey,
@@ -11,9 +11,9 @@ import {
   parseArrayKey,
 } from "../../codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import { ClusterKinds, checkTransactional, storeMode } from "../data/index.js";
+import { ClusterKinds, checkTransactional, mustPd, storeMode } from "../../transfer/index.js";
 import { spelledKeyOf } from "./arguments.js";
-import { type CtlContext, CtlError, mustPd } from "./context.js";
+import type { CtlContext } from "./context.js";
 
 export const TXN_KEYS_HELP = "transactional keys, as those of open() are (default: by the cluster)";
 
@@ -58,7 +58,7 @@ async function isTxnInV1(
 ): Promise<boolean> {
   if (kinds?.showsVersions === true) {
     if (txn !== false) return true;
-    throw new CtlError(
+    throw new ToolError(
       "the cluster holds transactional keys, so a raw key cannot be a boundary; leave --no-txn out",
     );
   }

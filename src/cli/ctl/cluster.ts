@@ -1,13 +1,13 @@
 /** `rutile ctl` stores, regions, region, tso: questions to PD. */
 import { type Command, InvalidArgumentError } from "commander";
-import { EMPTY_BYTES, errorMessage, LOGICAL_BITS } from "../../base/index.js";
+import { EMPTY_BYTES, errorMessage, LOGICAL_BITS, ToolError } from "../../base/index.js";
 import { printWireKey, wireKeyOf } from "../../codec/index.js";
 import type { LocatedRegion, PdClient } from "../../pd_client/index.js";
 import { hasMajority } from "../../region/index.js";
+import { askPd, mustPd, timeOf } from "../../transfer/index.js";
 import { countFrom, idOf, spelledKeyOf, timestampOf } from "./arguments.js";
 import { boundariesAt, type KindFlags, splitKind, TXN_KEYS_HELP } from "./boundaries.js";
-import { type CtlContext, CtlError, mustPd, timeOf } from "./context.js";
-import { askPd } from "./http.js";
+import type { CtlContext } from "./context.js";
 import { noteOutage } from "./outage.js";
 import { bytesText, type Row } from "./output.js";
 
@@ -150,7 +150,7 @@ export function addClusterCommands(ctl: Command, context: CtlContext): void {
             ? await regionOfKey(context, pd, key ?? EMPTY_BYTES, flags)
             : await pd.locateRegionById(id);
         const region = mustPd(reply);
-        if (region === undefined) throw new CtlError("PD knows no such region");
+        if (region === undefined) throw new ToolError("PD knows no such region");
         return regionRows([region], await noteOutage(context, pd));
       });
     });

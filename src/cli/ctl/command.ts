@@ -4,7 +4,8 @@
  * error is one line on stderr and exit code 1, wrong usage 2.
  */
 import { type Command, Option } from "commander";
-import { addBackupCommands, addDataCommands } from "../data/index.js";
+import { addBackupCommands } from "../backup/commands.js";
+import { addDataCommands } from "../data/commands.js";
 import { addPageCommand } from "../directory/page.js";
 import { CTL_DESCRIPTION } from "../flags.js";
 import { addHostCommands } from "../host/command.js";

@@ -1,13 +1,13 @@
 /** `rutile ctl compact`: makes stores rewrite their files, which frees the space of deleted data. */
 import type { Command } from "commander";
-import { EMPTY_BYTES, errorMessage, type KeyRange } from "../../base/index.js";
+import { EMPTY_BYTES, errorMessage, type KeyRange, ToolError } from "../../base/index.js";
 import { dataRange } from "../../codec/index.js";
 import { debugpb, methodInfo } from "../../pb/index.js";
 import type { PdClient } from "../../pd_client/index.js";
+import { askPd } from "../../transfer/index.js";
 import { idOf } from "./arguments.js";
-import { type CtlContext, CtlError } from "./context.js";
+import type { CtlContext } from "./context.js";
 import { type DebugClient, mustLocate, NO_TIMEOUT, withDebug } from "./debug_client.js";
-import { askPd } from "./http.js";
 import type { Row } from "./output.js";
 
 const COMPACT = methodInfo("debugpb.Debug", "Compact");
@@ -47,7 +47,7 @@ async function scopeOf(
   const { endKey, peers, startKey } = await mustLocate(pd, regionId);
   const storeIds = peers.map((peer) => peer.storeId).filter((id) => id === (storeId ?? id));
   if (storeIds.length === 0)
-    throw new CtlError(`region ${regionId} has no peer on store ${storeId}`);
+    throw new ToolError(`region ${regionId} has no peer on store ${storeId}`);
   return { storeIds, cfs: DATA_CFS, range: dataRange(startKey, endKey) };
 }
 
@@ -94,6 +94,6 @@ export function addCompactCommand(ctl: Command, context: CtlContext): void {
       });
       const failed = rows.filter(({ problem }) => problem !== undefined).map(({ store }) => store);
       if (failed.length > 0)
-        context.fail(new CtlError(`not compacted: store ${failed.join(", ")}`));
+        context.fail(new ToolError(`not compacted: store ${failed.join(", ")}`));
     });
 }

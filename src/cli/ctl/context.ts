@@ -6,8 +6,8 @@
 import { type Command, CommanderError, InvalidArgumentError } from "commander";
 import {
   errorMessage,
-  LOGICAL_BITS,
   TikvError,
+  ToolError,
   utf8Decode,
   withoutSecrets,
 } from "../../base/index.js";
@@ -15,8 +15,8 @@ import type { ApiVersionOption } from "../../client/index.js";
 import type { TxnAdmin } from "../../client/internal.js";
 import { printWireKey } from "../../codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import type { PdReply } from "../../region/index.js";
 import type { ClientTls } from "../../tls/index.js";
+import { PATIENCE_MS } from "../../transfer/index.js";
 import type { ConfigKeys, DataDir } from "../directory/data_dir.js";
 import { EXIT } from "../exit.js";
 import { withFlags } from "./flags/advice.js";
@@ -48,28 +48,10 @@ export interface CtlOptions {
   readonly hex?: boolean;
 }
 
-/** The cluster refused, or does not have what was asked for; shown without a code. */
-export class CtlError extends Error {}
-
-/** Returns PD's answer; throws CtlError with its message. */
-export function mustPd<T>(reply: PdReply<T>): T {
-  if (reply.ok) return reply.value;
-  throw new CtlError(`PD: ${reply.error.message} (${reply.error.kind})`);
-}
-
-/** Returns the time of a timestamp in ISO 8601; undefined for 0 and for none. */
-export function timeOf(ts: bigint): string | undefined {
-  const date = new Date(Number(ts >> LOGICAL_BITS));
-  return ts === 0n || Number.isNaN(date.getTime()) ? undefined : date.toISOString();
-}
-
 /** The names of pd-ctl and tikv-ctl. */
 const TLS_FLAGS = { ca: "--cacert", cert: "--cert", key: "--key" };
 
 export const API_VERSIONS: readonly ApiVersionOption[] = ["auto", "V1", "V1TTL", "V2"];
-
-/** How long a command that may run for hours retries one operation, ms. */
-export const PATIENCE_MS = 180_000;
 
 export class CtlContext {
   private readonly ctl: Command;
@@ -270,12 +252,12 @@ export class CtlContext {
     return true;
   }
 
-  /** Prints bytes and nothing else. Throws CtlError if a terminal would act on them. */
+  /** Prints bytes and nothing else. Throws ToolError if a terminal would act on them. */
   printBytes(bytes: Uint8Array): void {
     const text = this.io.isTerminal?.() === true ? utf8Decode(bytes) : "";
     if (text.includes("\ufffd") || forTerminal(text) !== text) {
       const fix = "send it to a file or a pipe, or leave --raw out to see it as hex";
-      throw new CtlError(`the value has bytes that a terminal cannot show; ${fix}`);
+      throw new ToolError(`the value has bytes that a terminal cannot show; ${fix}`);
     }
     this.io.bytes(bytes);
   }

@@ -1,5 +1,6 @@
 /** The Debug service of stores, for `rutile ctl`. */
 import { type Client, status } from "@grpc/grpc-js";
+import { ToolError } from "../../base/index.js";
 import { deserializer, type MethodInfo, serializer } from "../../pb/index.js";
 import {
   callUnary,
@@ -8,7 +9,8 @@ import {
   openChannel,
   type PdClient,
 } from "../../pd_client/index.js";
-import { type CtlContext, CtlError, mustPd } from "./context.js";
+import { mustPd } from "../../transfer/index.js";
+import type { CtlContext } from "./context.js";
 import type { Row } from "./output.js";
 
 /** For calls that read a range whole. A store that dies meanwhile ends the connection. */
@@ -25,7 +27,7 @@ export class DebugClient {
     private readonly timeoutMs: number,
   ) {}
 
-  /** Throws CtlError with the store's message. */
+  /** Throws ToolError with the store's message. */
   async ask<Q, R>(
     store: StoreName,
     method: MethodInfo<Q, unknown, never, R>,
@@ -34,7 +36,7 @@ export class DebugClient {
   ): Promise<R> {
     const reply = await callUnary(await this.channel(store), method, request, timeoutMs);
     if (reply.ok) return reply.value;
-    throw new CtlError(`store ${store}: ${reply.error.message}`);
+    throw new ToolError(`store ${store}: ${reply.error.message}`);
   }
 
   /** As `ask`, but returns undefined if the store's version lacks the method. */
@@ -46,7 +48,7 @@ export class DebugClient {
     const reply = await callUnary(await this.channel(store), method, request, this.timeoutMs);
     if (reply.ok) return reply.value;
     if (reply.error.status === status.UNIMPLEMENTED) return undefined;
-    throw new CtlError(`store ${store}: ${reply.error.message}`);
+    throw new ToolError(`store ${store}: ${reply.error.message}`);
   }
 
   /** Returns all answers of a stream. */
@@ -71,7 +73,7 @@ export class DebugClient {
     if (known !== undefined) return known;
     const address =
       typeof store === "string" ? store : mustPd(await this.pd.getStore(store))?.address;
-    if (!address) throw new CtlError(`PD knows no address of store ${store}`);
+    if (!address) throw new ToolError(`PD knows no address of store ${store}`);
     const channel = this.channels.get(store) ?? openChannel(address, this.pd.tls);
     this.channels.set(store, channel);
     return channel;
@@ -91,6 +93,6 @@ export function withDebug(
 
 export async function mustLocate(pd: PdClient, regionId: number): Promise<LocatedRegion> {
   const region = mustPd(await pd.locateRegionById(regionId));
-  if (region === undefined) throw new CtlError("PD knows no such region");
+  if (region === undefined) throw new ToolError("PD knows no such region");
   return region;
 }

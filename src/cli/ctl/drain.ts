@@ -3,11 +3,12 @@
  * it; `undrain` lets leaders back. PD keeps the store empty in between, also across restarts.
  */
 import type { Command } from "commander";
+import { ToolError } from "../../base/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { sleep } from "../../timers/index.js";
+import { askPd } from "../../transfer/index.js";
 import { countFrom, idOf } from "./arguments.js";
-import { type CtlContext, CtlError } from "./context.js";
-import { askPd } from "./http.js";
+import type { CtlContext } from "./context.js";
 
 const SCHEDULER = "evict-leader-scheduler";
 const POLL_MS = 500;
@@ -108,7 +109,7 @@ function idsText(stores: readonly StoreStatus[]): string {
 
 async function drain(context: CtlContext, pd: PdClient, id: number, waitMs: number): Promise<void> {
   const stores = await storesOf(pd);
-  if (!stores.some(({ store }) => store.id === id)) throw new CtlError(`PD: no store ${id}`);
+  if (!stores.some(({ store }) => store.id === id)) throw new ToolError(`PD: no store ${id}`);
   const state = new Drain(pd, id, stores);
   await askPd(pd, "POST", "schedulers", { name: SCHEDULER, store_id: id });
   const endMs = performance.now() + waitMs;
@@ -118,7 +119,7 @@ async function drain(context: CtlContext, pd: PdClient, id: number, waitMs: numb
     if (obstacle === undefined) return;
     if (performance.now() > endMs) {
       const undo = `it stays without new leaders until: rutile ctl undrain ${id}`;
-      throw new CtlError(`store ${id} cannot stop yet: ${obstacle}; ${undo}`);
+      throw new ToolError(`store ${id} cannot stop yet: ${obstacle}; ${undo}`);
     }
     if (obstacle !== shown) context.note(`store ${id}: ${obstacle}`);
     shown = obstacle;

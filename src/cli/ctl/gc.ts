@@ -1,8 +1,10 @@
 /** `rutile ctl gc`: safe points, barriers, and the GC leader. */
 import type { Command } from "commander";
+import { ToolError } from "../../base/index.js";
+import { askPd, mustPd, timeOf } from "../../transfer/index.js";
 import { countFrom, timestampOf } from "./arguments.js";
-import { type CtlContext, CtlError, mustPd, timeOf } from "./context.js";
-import { askPd, sendToPd } from "./http.js";
+import type { CtlContext } from "./context.js";
+import { sendToPd } from "./http.js";
 
 /** Adds the commands to `ctl`. */
 export function addGcCommands(ctl: Command, context: CtlContext): void {
@@ -43,7 +45,7 @@ export function addGcCommands(ctl: Command, context: CtlContext): void {
     .action((id: string) =>
       context.withPd(async (pd) => {
         const gone = mustPd(await pd.deleteGcBarrier(id));
-        if (gone === undefined) throw new CtlError(`PD knows no barrier ${id}`);
+        if (gone === undefined) throw new ToolError(`PD knows no barrier ${id}`);
         return [{ id: gone.id, timestamp: gone.ts.toString() }];
       }),
     );

@@ -1,72 +1,7 @@
-/** PD's HTTP API for `rutile ctl`: for what gRPC does not offer. */
-import { errorMessage } from "../../base/index.js";
+/** The commands of `rutile ctl` that are one request to PD's HTTP API. */
 import type { PdClient } from "../../pd_client/index.js";
-import type { HttpAnswer } from "../../tls/index.js";
-import { type CtlContext, CtlError, mustPd } from "./context.js";
-
-export type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
-
-/** PD has answered with an error, whose HTTP status is `status`. */
-export class PdRefusal extends CtlError {
-  constructor(
-    readonly status: number,
-    message: string,
-  ) {
-    super(message);
-  }
-}
-
-/** Returns the URL of the PD that leads now. Throws CtlError. */
-export async function leaderUrl(pd: PdClient): Promise<string> {
-  const members = mustPd(await pd.getMembers());
-  const url = (members.find(({ isLeader }) => isLeader) ?? members[0])?.clientUrls[0];
-  if (url === undefined) throw new CtlError("PD reports no client URL");
-  return url;
-}
-
-/**
- * Asks the leader of PD; `path` is what follows /pd/api/v1/, or a whole path. Throws CtlError with PD's
- * message.
- */
-export async function askPd(
-  pd: PdClient,
-  method: Method,
-  path: string,
-  body?: object,
-): Promise<unknown> {
-  const url = await leaderUrl(pd);
-  let answer: HttpAnswer;
-  try {
-    const { askHttp } = await import("../../tls/index.js");
-    const address = url.replace(/^https?:\/\/|\/$/g, "");
-    const whole = path.startsWith("/") ? path : `/pd/api/v1/${path}`;
-    answer = await askHttp(address, whole, { method, body }, pd.tls);
-  } catch (error) {
-    throw new CtlError(`PD at ${url}: ${errorMessage(error)}`);
-  }
-  if (!answer.ok) throw new PdRefusal(answer.status, `PD: ${plain(answer.text)}`);
-  return JSON.parse(answer.text);
-}
-
-/** Returns PD's answer; undefined if PD has no such thing. Other failures are thrown. */
-export async function unlessMissing(asked: Promise<unknown>): Promise<unknown> {
-  try {
-    return await asked;
-  } catch (error) {
-    if (error instanceof PdRefusal && error.status === 404) return undefined;
-    throw error;
-  }
-}
-
-/** Returns the text of an error, which PD mostly sends as a JSON string. */
-export function plain(text: string): string {
-  try {
-    const parsed: unknown = JSON.parse(text);
-    return typeof parsed === "string" ? parsed : text.trim();
-  } catch {
-    return text.trim();
-  }
-}
+import { askPd, type Method } from "../../transfer/index.js";
+import type { CtlContext } from "./context.js";
 
 interface PdCommand {
   readonly path: string;

@@ -1,10 +1,11 @@
 /** `rutile ctl operator`: what PD does to Regions, why, and operators on request. */
 import { type Command, InvalidArgumentError } from "commander";
 import { toHex } from "../../base/index.js";
+import { askPd } from "../../transfer/index.js";
 import { idOf, spelledKeyOf } from "./arguments.js";
 import { boundariesAt, type KindFlags, TXN_KEYS_HELP } from "./boundaries.js";
 import type { CtlContext } from "./context.js";
-import { askPd, sendToPd } from "./http.js";
+import { sendToPd } from "./http.js";
 import type { Row } from "./output.js";
 
 interface OperatorJson {

@@ -5,8 +5,8 @@
 import { fromHex } from "../../base/index.js";
 import { printWireKey } from "../../codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
+import { askPd } from "../../transfer/index.js";
 import type { CtlContext } from "./context.js";
-import { askPd } from "./http.js";
 
 /** A part of GET /dashboard/api/overview. An older PD sends neither `isLost` nor `unavailable`. */
 interface Overview {

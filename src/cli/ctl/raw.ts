@@ -1,6 +1,6 @@
 /** `rutile ctl` get, put, delete, scan: raw keys and values, or with --txn transactional ones. */
 import { type Command, InvalidArgumentError } from "commander";
-import { EMPTY_BYTES, TikvError } from "../../base/index.js";
+import { EMPTY_BYTES, TikvError, ToolError } from "../../base/index.js";
 import type {
   KeyRange,
   KvPair,
@@ -17,7 +17,7 @@ import {
   snapshotAt,
   withRawClient,
   withTxnClient,
-} from "../data/index.js";
+} from "../../transfer/index.js";
 import { bytesOf, countFrom, keyOf, MOMENT_HELP, momentOf, rangeOfKey } from "./arguments.js";
 import {
   ARRAY_HELP,
@@ -27,7 +27,7 @@ import {
   keyNamed,
   rangeNamed,
 } from "./array_keys.js";
-import { type CtlContext, CtlError } from "./context.js";
+import type { CtlContext } from "./context.js";
 import { bytesText, decodedText, linesText, type Row, shownKey, wholeText } from "./output.js";
 
 interface SideFlags extends ArrayFlags {
@@ -152,7 +152,7 @@ function read<T>(
 
 /**
  * Looks at a raw write that no flag has asked for, and returns a note if it may miss what was meant.
- * Throws CtlError if it would miss the very key that `get` shows. It does not take that key instead:
+ * Throws ToolError if it would miss the very key that `get` shows. It does not take that key instead:
  * a script for raw keys would then overwrite or delete the data of another program.
  */
 async function checkRawWrite(site: Site, key: Uint8Array): Promise<string | undefined> {
@@ -170,7 +170,7 @@ async function checkRawWrite(site: Site, key: Uint8Array): Promise<string | unde
     (await kinds.seemsToHaveRaw(own)) ||
     ((await kinds.seemsToHaveRaw({}, PASSED_MAX)) && !(await kinds.isTransactional(PASSED_MAX)));
   if (usesRaw) return otherKeyText({});
-  throw new CtlError(
+  throw new ToolError(
     `${quoteKey(key)} is a transactional key, as those of open() are, and stays as it is; ` +
       "give --txn to change it, or --no-txn for a raw key of this name",
   );

@@ -1,6 +1,6 @@
 /** `rutile ctl` region-properties, consistency-check, mvcc-scan: the data of single replicas. */
 import type { Command } from "commander";
-import { errorMessage } from "../../base/index.js";
+import { errorMessage, ToolError } from "../../base/index.js";
 import { dataRange, keyFromRaw, keyToRaw, originKey } from "../../codec/index.js";
 import { methodInfo } from "../../pb/index.js";
 import type { LocatedRegion } from "../../pd_client/index.js";
@@ -8,7 +8,7 @@ import { sleep } from "../../timers/index.js";
 import { countFrom, idOf } from "./arguments.js";
 import { wireKeyNamed } from "./boundaries.js";
 import { allRegions } from "./cluster.js";
-import { type CtlContext, CtlError } from "./context.js";
+import type { CtlContext } from "./context.js";
 import { type DebugClient, mustLocate, NO_TIMEOUT, withDebug } from "./debug_client.js";
 import type { Row } from "./output.js";
 import { mvccRows } from "./txn.js";
@@ -128,7 +128,7 @@ export function addReplicaCommands(ctl: Command, context: CtlContext): void {
         for (const region of regions) rows.push(await checkRow(debug, region, tries));
         const open = rows.filter(({ result }) => result !== "equal").length;
         if (open > 0)
-          context.fail(new CtlError(`${open} of ${rows.length} regions differ or are undecided`));
+          context.fail(new ToolError(`${open} of ${rows.length} regions differ or are undecided`));
         return rows;
       }),
     );

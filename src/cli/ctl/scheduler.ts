@@ -1,10 +1,11 @@
 /** `rutile ctl scheduler`: what balances the cluster, and what empties or fills stores. */
 import type { Command } from "commander";
 import type { PdClient } from "../../pd_client/index.js";
+import { askPd } from "../../transfer/index.js";
 import { countFrom, idOf, type Pairs, pairsOf } from "./arguments.js";
 import { temporaryValues } from "./config/command.js";
 import type { CtlContext } from "./context.js";
-import { askPd, sendToPd } from "./http.js";
+import { sendToPd } from "./http.js";
 import type { Row } from "./output.js";
 
 /** Returns a value as PD expects it in JSON: a number, true, false, a list, or text. */

@@ -1,8 +1,9 @@
 /** `rutile ctl` store and config: what stores hold, and commands to PD about them. */
 import type { Command } from "commander";
+import { askPd } from "../../transfer/index.js";
 import { countFrom, idOf, type Pairs, pairsOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
-import { askPd, sendToPd } from "./http.js";
+import { sendToPd } from "./http.js";
 import { noteOutage } from "./outage.js";
 import type { Row } from "./output.js";
 

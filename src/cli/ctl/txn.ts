@@ -4,10 +4,10 @@ import { EMPTY_BYTES, errorMessage, LOGICAL_BITS, startsWith } from "../../base/
 import type { LockView, TxnAdmin } from "../../client/internal.js";
 import { kvrpcpb, toBigInt } from "../../pb/index.js";
 import type { ClientTls } from "../../tls/index.js";
-import { ClusterKinds } from "../data/index.js";
+import { ClusterKinds, mustPd, timeOf } from "../../transfer/index.js";
 import { bytesOf, countFrom, keyOf, rangeOfKey, timestampOf } from "./arguments.js";
 import { ARRAY_HELP, type ArrayFlags, type Bounds, keyNamed, rangeNamed } from "./array_keys.js";
-import { type CtlContext, mustPd, timeOf } from "./context.js";
+import type { CtlContext } from "./context.js";
 import type { Row } from "./output.js";
 
 const MVCC_HELP = `

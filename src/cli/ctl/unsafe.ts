@@ -1,11 +1,11 @@
 /** `rutile ctl unsafe`: recovery of Regions whose majority is lost for good, under pd-ctl's names. */
 import type { Command } from "commander";
-import { errorMessage } from "../../base/index.js";
+import { errorMessage, ToolError } from "../../base/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { sleep } from "../../timers/index.js";
+import { askPd } from "../../transfer/index.js";
 import { countFrom, idOf } from "./arguments.js";
-import { type CtlContext, CtlError } from "./context.js";
-import { askPd } from "./http.js";
+import type { CtlContext } from "./context.js";
 import type { Row } from "./output.js";
 
 const PATH = "admin/unsafe/remove-failed-stores";
@@ -51,7 +51,7 @@ async function journalAtEnd(pd: PdClient): Promise<readonly Stage[]> {
   for (; ; await sleep(POLL_MS)) {
     const journal = await journalOf(pd);
     const last = journal.at(-1) as Stage;
-    if (last.details === undefined) throw new CtlError("PD has restarted; run the command again");
+    if (last.details === undefined) throw new ToolError("PD has restarted; run the command again");
     if (hasFailed(last) || last.info.startsWith("Unsafe recovery Finished")) return journal;
   }
 }
@@ -61,14 +61,14 @@ async function recover(context: CtlContext, pd: PdClient, body: object): Promise
   context.note("Asking the other stores for their replicas; this can take a minute.");
   const journal = await journalAtEnd(pd);
   const last = journal.at(-1) as Stage;
-  if (hasFailed(last)) context.fail(new CtlError(last.info));
+  if (hasFailed(last)) context.fail(new ToolError(last.info));
   return rowsOf(journal);
 }
 
 /**
  * Runs a recovery from the loss of `stores` to its end, and returns a line for each range of keys that
  * may lose writes. A dry run changes nothing. It waits until PD takes the stores for failed, which a PD
- * that has just started does after 20 s. Throws CtlError if PD refuses, or the recovery fails.
+ * that has just started does after 20 s. Throws ToolError if PD refuses, or the recovery fails.
  */
 export async function removeFailedStores(
   pd: PdClient,
@@ -86,7 +86,7 @@ export async function removeFailedStores(
   }
   const journal = await journalAtEnd(pd);
   const last = journal.at(-1) as Stage;
-  if (hasFailed(last)) throw new CtlError([last.info, ...(last.details ?? [])].join("; "));
+  if (hasFailed(last)) throw new ToolError([last.info, ...(last.details ?? [])].join("; "));
   return journal.find(({ info }) => info.endsWith("lost their majority"))?.details ?? [];
 }
 

@@ -3,17 +3,22 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { EMPTY_BYTES, toHex } from "../../base/index.js";
 import type { KeyRange } from "../../client/index.js";
 import type { PdClient } from "../../pd_client/index.js";
+import type { Exported } from "../../transfer/index.js";
+import {
+  ClusterKinds,
+  FORMAT_NAMES,
+  type FormatName,
+  formatOf,
+  ProgressLine,
+  patiently,
+  savedTotals,
+  totalsText,
+} from "../../transfer/index.js";
 import { bytesOf, MOMENT_HELP, momentOf } from "../ctl/arguments.js";
 import { ARRAY_HELP, type ArrayFlags, rangeNamed } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
-import type { Exported } from "./export.js";
 import { exportFromCluster } from "./export_command.js";
-import { FORMAT_NAMES, type FormatName, formatOf } from "./format/index.js";
 import { addImportCommand } from "./import_command.js";
-import { ClusterKinds } from "./modes.js";
-import { patiently } from "./patience.js";
-import { ProgressLine } from "./progress.js";
-import { savedTotals, totalsText } from "./totals.js";
 
 interface DataFlags extends KeyRange<Uint8Array>, ArrayFlags {
   readonly format?: FormatName;

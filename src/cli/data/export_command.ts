@@ -1,25 +1,27 @@
 /** What `rutile ctl export` does with its flags: which kind of keys it reads, and through what. */
 import { EMPTY_BYTES, prefixNext } from "../../base/index.js";
 import type { KeyRange, RawClientConfig } from "../../client/index.js";
+import { SAVE_MS } from "../../external_storage/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import type { CtlContext } from "../ctl/context.js";
-import { type Exported, type ExportPlan, exportPairs } from "./export.js";
-import type { FormatName } from "./format/index.js";
-import { ClusterKinds, checkTransactional } from "./modes.js";
-import { SAVE_MS } from "./part_file.js";
-import { patiently } from "./patience.js";
-import type { ProgressLine } from "./progress.js";
-import { RegionShare } from "./region_share.js";
+import type { FormatName, ProgressLine } from "../../transfer/index.js";
 import {
+  ClusterKinds,
+  checkTransactional,
+  type Exported,
+  type ExportPlan,
+  exportPairs,
+  patiently,
   type Reader,
+  RegionShare,
   rawReader,
   snapshotAt,
   txnReader,
   withRawClient,
+  withRawOnly,
   withTtlReader,
   withTxnClient,
-} from "./sides.js";
-import { withRawOnly } from "./versions.js";
+} from "../../transfer/index.js";
+import type { CtlContext } from "../ctl/context.js";
 
 export interface ExportOrder {
   readonly path: string;

@@ -2,18 +2,25 @@
 import { type Command, Option } from "commander";
 import { formatSize, TikvError } from "../../base/index.js";
 import type { RawClientConfig } from "../../client/index.js";
+import { SAVE_MS } from "../../external_storage/index.js";
 import type { PdClient } from "../../pd_client/index.js";
+import {
+  type ColumnChoice,
+  FORMAT_NAMES,
+  type FormatName,
+  type ImportPlan,
+  importPairs,
+  ProgressLine,
+  patiently,
+  savedTotals,
+  type Totals,
+  totalsText,
+  withRawClient,
+} from "../../transfer/index.js";
 import type { CtlContext } from "../ctl/context.js";
-import { type ColumnChoice, FORMAT_NAMES, type FormatName, type Totals } from "./format/index.js";
-import { type ImportPlan, importPairs } from "./import.js";
 import { ImportKindCheck } from "./import_kind.js";
 import { ImportSide } from "./import_side.js";
-import { SAVE_MS } from "./part_file.js";
-import { patiently } from "./patience.js";
-import { ProgressLine } from "./progress.js";
-import { withRawClient } from "./sides.js";
 import { askLimits, checkPair, DEFAULT_SIZES, type ImportLimits } from "./store_limits.js";
-import { savedTotals, totalsText } from "./totals.js";
 
 interface ImportFlags extends ColumnChoice {
   readonly format?: FormatName;

@@ -1,8 +1,15 @@
 /** Decides whether an import writes raw or transactional keys: by the flags, else by the file. */
 import { assert } from "../../base/index.js";
 import type { RawClientConfig } from "../../client/index.js";
-import { DataError, type DataPair } from "./format/index.js";
-import { rawWriter, txnWriter, type Writer, withRawClient, withTxnClient } from "./sides.js";
+import {
+  DataError,
+  type DataPair,
+  rawWriter,
+  txnWriter,
+  type Writer,
+  withRawClient,
+  withTxnClient,
+} from "../../transfer/index.js";
 
 const MIXED =
   "the file has both raw and transactional pairs; import each kind from a file of its own, " +

@@ -7,8 +7,7 @@ import type { ApiVersionName, RawClientConfig } from "../../client/index.js";
 import { memcomparableLength } from "../../kernel/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { startDeadline } from "../../timers/index.js";
-import { DataError, type DataPair, quoted } from "./format/index.js";
-import { storeMode } from "./modes.js";
+import { DataError, type DataPair, quoted, storeMode } from "../../transfer/index.js";
 
 export interface Sizes {
   /** storage.max-key-size */

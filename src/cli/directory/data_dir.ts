@@ -5,10 +5,16 @@
 import { existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { NULL_LOGGER, TikvError } from "../../base/index.js";
-import { type Entry, KnownStore, type Service, Visitor, visitOrOwn } from "../../door/index.js";
+import {
+  type Entry,
+  KnownStore,
+  OwnerRoutes,
+  type Service,
+  Visitor,
+  visitOrOwn,
+} from "../../door/index.js";
 import type { EmbeddedNode } from "../../node/index.js";
 import { sleep } from "../../timers/index.js";
-import { OwnerRoutes } from "./routes.js";
 
 /** Keys of the configuration file. */
 export type ConfigKeys = Readonly<Record<string, string | number | boolean>>;

@@ -1,8 +1,8 @@
 /** `rutile ctl page`: the address of the page. Where a browser could not open PD's, it serves the page. */
 import { type Command, InvalidArgumentError } from "commander";
 import { PORT_MAX } from "../../base/index.js";
+import { leaderUrl } from "../../transfer/index.js";
 import type { CtlContext } from "../ctl/context.js";
-import { leaderUrl } from "../ctl/http.js";
 
 const HELP = `
 For a directory, with TLS, or with --port, it serves the page on 127.0.0.1 until Ctrl-C. Whoever knows

@@ -4,11 +4,10 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { pipeline } from "node:stream";
-import { errorMessage } from "../../base/index.js";
+import { errorMessage, ToolError } from "../../base/index.js";
 import { webGuard } from "../../net/index.js";
 import { startInterval } from "../../timers/index.js";
 import { type ClientTls, openHttp } from "../../tls/index.js";
-import { CtlError } from "../ctl/context.js";
 import type { PageSource } from "./leader.js";
 
 export const PAGE_PATH = "/dashboard/";
@@ -77,7 +76,7 @@ export async function servePage(
   };
   const server = createServer(relay).listen(port, "127.0.0.1");
   await once(server, "listening").catch((error: unknown) => {
-    throw new CtlError(`${errorMessage(error)}; choose another --port`);
+    throw new ToolError(`${errorMessage(error)}; choose another --port`);
   });
   const served = new AbortController();
   const stopped = Promise.race(SIGNALS.map((name) => once(process, name, served)));

@@ -1,6 +1,6 @@
 /** What `ctl host` asks of a cluster whose leader may change meanwhile. */
 import { status } from "@grpc/grpc-js";
-import { errorMessage, type Result } from "../../base/index.js";
+import { errorMessage, type Result, ToolError } from "../../base/index.js";
 import { parseAddress } from "../../config/index.js";
 import { type MethodInfo, methodInfo, type rutilepb } from "../../pb/index.js";
 import {
@@ -11,8 +11,7 @@ import {
   type PdClient,
 } from "../../pd_client/index.js";
 import { monotonicMs, sleep } from "../../timers/index.js";
-import { CtlError, mustPd } from "../ctl/context.js";
-import { askPd, PdRefusal } from "../ctl/http.js";
+import { askPd, mustPd, PdRefusal } from "../../transfer/index.js";
 
 const POLL_MS = 250;
 /** A host may have to wait for the others, and stop its etcd. */
@@ -21,7 +20,7 @@ const CALL_TIMEOUT_MS = 30_000;
 export const PATIENCE_MS = 60_000;
 
 /** An answer that waiting does not change. */
-class FinalAnswer extends CtlError {}
+class FinalAnswer extends ToolError {}
 
 export interface StoreState {
   readonly id: number;
@@ -54,9 +53,9 @@ export async function patiently<T>(limitMs: number, work: () => Promise<T>): Pro
     } catch (error) {
       const isFinal =
         error instanceof FinalAnswer || (error instanceof PdRefusal && error.status !== 503);
-      if (isFinal || !(error instanceof CtlError)) throw error;
+      if (isFinal || !(error instanceof ToolError)) throw error;
       if (monotonicMs() > endMs)
-        throw new CtlError(`${errorMessage(error)}; run the command again`);
+        throw new ToolError(`${errorMessage(error)}; run the command again`);
     }
   }
 }
@@ -72,7 +71,7 @@ export async function askToLeave(
   const reply = await callHost(pd, addressOf(url) ?? url, method, { ids, isCheck });
   if (reply.ok) return reply.value.roster?.hosts ?? [];
   if (reply.error.status === status.UNIMPLEMENTED) return [];
-  throw new CtlError(`PD at ${url}: ${reply.error.message}`);
+  throw new ToolError(`PD at ${url}: ${reply.error.message}`);
 }
 
 /** Resolves once the hosts `ids` have no part in the cluster. */
@@ -81,7 +80,7 @@ export function retireHosts(pd: PdClient, ids: string[], limitMs: number): Promi
     const left = (await askToLeave(pd, ids, false)).find(
       ({ id, state }) => ids.includes(id) && state !== "removed",
     );
-    if (left !== undefined) throw new CtlError(`${left.address} still has its member of etcd`);
+    if (left !== undefined) throw new ToolError(`${left.address} still has its member of etcd`);
   });
 }
 

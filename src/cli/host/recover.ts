@@ -1,8 +1,9 @@
 /** `ctl host recover`: first PD from the survivor's copy, then the Regions, then the roster. */
 import { status } from "@grpc/grpc-js";
+import { ToolError } from "../../base/index.js";
 import { methodInfo, type rutilepb } from "../../pb/index.js";
 import { addressOf, type PdClient } from "../../pd_client/index.js";
-import { type CtlContext, CtlError } from "../ctl/context.js";
+import type { CtlContext } from "../ctl/context.js";
 import { removeFailedStores } from "../ctl/unsafe.js";
 import {
   callHost,
@@ -35,11 +36,11 @@ async function askSurvivor(
     if (reply.ok) return reply.value;
     if (reply.error.status === status.UNIMPLEMENTED) {
       const advice = "use `rutile ctl unsafe remove-failed-stores` and `rutile ctl pd recover`";
-      throw new CtlError(`the PD at ${endpoint} does not run its own etcd; ${advice}`);
+      throw new ToolError(`the PD at ${endpoint} does not run its own etcd; ${advice}`);
     }
     failures.push(`${endpoint}: ${reply.error.message}`);
   }
-  throw new CtlError(`${failures.join("; ")}; start a surviving host, and name it with --pd`);
+  throw new ToolError(`${failures.join("; ")}; start a surviving host, and name it with --pd`);
 }
 
 /** Returns a line for each range that loses its majority with the stores of the lost hosts. */

@@ -2,10 +2,12 @@
  * `ctl host remove`. The stores go first: the address is free for an empty disk as soon as the host has
  * left the roster, and the store on that disk needs its address too.
  */
+
+import { ToolError } from "../../base/index.js";
 import { parseAddress } from "../../config/index.js";
 import { addressOf, type PdClient } from "../../pd_client/index.js";
-import { type CtlContext, CtlError, mustPd } from "../ctl/context.js";
-import { askPd } from "../ctl/http.js";
+import { askPd, mustPd } from "../../transfer/index.js";
+import type { CtlContext } from "../ctl/context.js";
 import type { Row } from "../ctl/output.js";
 import {
   askToLeave,
@@ -28,7 +30,7 @@ async function retireStore(
   context.note(`Waiting until store ${id} has given up its replicas.`);
   await patiently(waitMs, async () => {
     const left = (await storesOf(pd)).find((store) => store.id === id);
-    if (left !== undefined) throw new CtlError(`store ${id} still has ${left.regions} replicas`);
+    if (left !== undefined) throw new ToolError(`store ${id} still has ${left.regions} replicas`);
   });
 }
 
@@ -61,7 +63,7 @@ export async function removeHost(
     const known = [...roster.filter(({ state }) => state !== "removed"), ...allStores].map((it) =>
       hostPartOf(it.address),
     );
-    throw new CtlError(
+    throw new ToolError(
       `the cluster has no host ${named}; it has ${[...new Set(known)].join(", ")}`,
     );
   }

@@ -1,7 +1,7 @@
 /** What one store knows of its cluster: asked while it runs, else read from its directory. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type Clock, MIB, NULL_LOGGER, NULL_METRICS } from "../../base/index.js";
+import { type Clock, MIB, NULL_LOGGER, NULL_METRICS, ToolError } from "../../base/index.js";
 import { DATA_MAX_KEY, DATA_MIN_KEY } from "../../codec/index.js";
 import { type Engine, openEngine } from "../../engine/index.js";
 import { ENGINE_DIR, REAL_CLOCK, realTimers } from "../../node/index.js";
@@ -17,7 +17,6 @@ import {
   storeMemoryFromPb,
 } from "../../region/index.js";
 import { type Properties, propertiesOf } from "../../storage/index.js";
-import { CtlError } from "../ctl/context.js";
 import { type DebugClient, NO_TIMEOUT } from "../ctl/debug_client.js";
 
 export interface StoreFacts {
@@ -60,7 +59,7 @@ async function asked(address: string, debug: DebugClient): Promise<StoreFacts> {
 
 async function read(directory: string, library: string): Promise<StoreFacts> {
   const path = join(directory, ENGINE_DIR);
-  const noStore = new CtlError(
+  const noStore = new ToolError(
     `${directory} is neither host:port nor the data directory of a store`,
   );
   // Opening would create a database.

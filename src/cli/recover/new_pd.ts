@@ -3,6 +3,7 @@
  * it had given out: stores and clients of the old cluster never see an id or timestamp twice.
  */
 import { mkdir } from "node:fs/promises";
+import { ToolError } from "../../base/index.js";
 import { openEngine } from "../../engine/index.js";
 import { withPdDirectory } from "../../pd/index.js";
 import {
@@ -13,7 +14,6 @@ import {
   saveClusterId,
   saveTimestamp,
 } from "../../pd/storage/index.js";
-import { CtlError } from "../ctl/context.js";
 
 /** An earlier cluster, and up to where it may have given out ids and timestamps. */
 export interface Predecessor {
@@ -31,7 +31,7 @@ export interface PdPlace {
   readonly library: string;
 }
 
-/** Throws CtlError if PD has already run in this directory. */
+/** Throws ToolError if PD has already run in this directory. */
 export async function prepareNewPd(
   { dataDir, library }: PdPlace,
   predecessor: Predecessor,
@@ -42,7 +42,7 @@ export async function prepareNewPd(
   await withPdDirectory({ dataDir, binding: "auto" }, open, async (kv) => {
     const known = loadClusterId(kv);
     if (known !== undefined) {
-      throw new CtlError(`${dataDir} belongs to the cluster ${known}; name an empty directory`);
+      throw new ToolError(`${dataDir} belongs to the cluster ${known}; name an empty directory`);
     }
     await writeNewPd(kv, predecessor, moreRecords);
   });

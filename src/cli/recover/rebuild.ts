@@ -1,6 +1,6 @@
 /** Puts together what the stores know, and writes it as the directory of a PD. */
 
-import { NANOS_PER_MS } from "../../base/index.js";
+import { NANOS_PER_MS, ToolError } from "../../base/index.js";
 import { printWireKey, tsPhysical, wireKeyOf } from "../../codec/index.js";
 import { metapb } from "../../pb/index.js";
 import {
@@ -26,7 +26,6 @@ import {
 } from "../../pd/storage/index.js";
 import { gapsBetween } from "../../raftstore/index.js";
 import { highestIdOf, mergeMarks, NO_MARKS, NO_MEMORY, type Region } from "../../region/index.js";
-import { CtlError } from "../ctl/context.js";
 import type { Row } from "../ctl/output.js";
 import type { StoreFacts } from "./facts.js";
 import { type MoreRecords, type PdPlace, type Predecessor, prepareNewPd } from "./new_pd.js";
@@ -50,21 +49,21 @@ function checkStores(
 ): void {
   if (new Set(stores.map(({ clusterId }) => clusterId)).size > 1) {
     const each = stores.map(({ clusterId, storeId }) => `store ${storeId} to ${clusterId}`);
-    throw new CtlError(`the stores belong to different clusters: ${each.join(", ")}`);
+    throw new ToolError(`the stores belong to different clusters: ${each.join(", ")}`);
   }
   const named = [...stores.map(({ storeId }) => storeId), ...lost];
   const twice = named.find((id, at) => named.indexOf(id) !== at);
-  if (twice !== undefined) throw new CtlError(`store ${twice} is named twice`);
+  if (twice !== undefined) throw new ToolError(`store ${twice} is named twice`);
   const holders = new Set(regions.flatMap(({ peers }) => peers.map(({ storeId }) => storeId)));
   const missing = [...holders].filter((id) => !named.includes(id));
   if (missing.length > 0) {
-    throw new CtlError(
+    throw new ToolError(
       `store ${missing.join(", ")} holds replicas too: name it, or declare it with --lost`,
     );
   }
   const [gap] = gapsBetween(regions);
   if (gap !== undefined && lost.length === 0) {
-    throw new CtlError(
+    throw new ToolError(
       `no store holds the key "${printWireKey(wireKeyOf(gap.startKey))}": name all, or declare them with --lost`,
     );
   }
@@ -89,7 +88,7 @@ function tombstoneRecord(id: number): StoreDescriptor {
   return { ...blank, state: STORE_STATE.tombstone, nodeState: NODE_STATE.removed };
 }
 
-/** Returns what was written. Throws CtlError, before it writes, if the stores do not fit together. */
+/** Returns what was written. Throws ToolError, before it writes, if the stores do not fit together. */
 export function rebuildPd(
   place: PdPlace,
   stores: readonly StoreFacts[],

@@ -7,10 +7,10 @@
 import { createHash, randomBytes } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { backUp } from "../../../src/archive/snapshot/backup.js";
 import { toHex } from "../../../src/base/index.js";
-import { backUp } from "../../../src/cli/data/backup/backup.js";
-import { ProgressLine } from "../../../src/cli/data/progress.js";
 import { Cluster } from "../../../src/testing/index.js";
+import { ProgressLine } from "../../../src/transfer/progress.js";
 import { filesOf, withTwoStores } from "../../support/backup/rig.js";
 import {
   BUCKET,

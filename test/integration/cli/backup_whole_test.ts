@@ -7,9 +7,9 @@
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { openEtcd } from "../../../src/archive/snapshot/etcd.js";
+import { verifiedBackup } from "../../../src/archive/snapshot/manifest.js";
 import { toHex, utf8 } from "../../../src/base/index.js";
-import { openEtcd } from "../../../src/cli/data/backup/etcd.js";
-import { verifiedBackup } from "../../../src/cli/data/backup/manifest.js";
 import { RawClient, TxnClient } from "../../../src/client/index.js";
 import { keyAppendTs, keyFromRaw } from "../../../src/codec/index.js";
 import type { Cluster } from "../../../src/testing/index.js";

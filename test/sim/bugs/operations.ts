@@ -76,13 +76,13 @@ export const OPERATION_BUGS: readonly Bug[] = [
   {
     name: "backup_drops_raw_keys",
     what: "a backup of API V1 leaves out raw keys that look like versions",
-    file: "src/cli/data/versions.ts",
+    file: "src/transfer/versions.ts",
     edits: [{ find: " || raw.has(toHex(key))", replace: "" }],
   },
   {
     name: "backup_keeps_temporary_config",
     what: "a backup takes PD's temporary settings for permanent ones",
-    file: "src/cli/data/backup/pd_state.ts",
+    file: "src/archive/snapshot/pd_state.ts",
     edits: [{ find: "layers?.permanent ?? ", replace: "" }],
   },
 ];

@@ -6,7 +6,7 @@
  * and gives again the orders that it lacks.
  */
 import type { Prng } from "../../../src/base/index.js";
-import { CtlError } from "../../../src/cli/ctl/context.js";
+import { ToolError } from "../../../src/base/index.js";
 import { factsIn } from "../../../src/cli/recover/facts.js";
 import { writeNewPd } from "../../../src/cli/recover/new_pd.js";
 import { rebuildWith } from "../../../src/cli/recover/rebuild.js";
@@ -105,7 +105,7 @@ export class Operator {
     host.turn(() => {
       rebuild().catch((error: unknown) => {
         const { loop, trace } = cluster.deps;
-        if (error instanceof CtlError) trace.line(loop.nowUs, "nem", `refused: ${error.message}`);
+        if (error instanceof ToolError) trace.line(loop.nowUs, "nem", `refused: ${error.message}`);
         else loop.fail(error);
       });
     });

@@ -8,7 +8,7 @@ import {
   FORMAT_NAMES,
   FORMATS,
   type FormatName,
-} from "../../../src/cli/data/format/index.js";
+} from "../../../src/transfer/format/index.js";
 import { testPrng } from "../../support/seeds.js";
 
 const NOW = 1_800_000_000;

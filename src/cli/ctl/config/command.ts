@@ -2,9 +2,10 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { PD_FIELDS, TIKV_FIELDS } from "../../../config/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
+import { askPd, unlessMissing } from "../../../transfer/index.js";
 import { countFrom, type Pairs, pairsOf } from "../arguments.js";
 import type { CtlContext } from "../context.js";
-import { askPd, sendToPd, unlessMissing } from "../http.js";
+import { sendToPd } from "../http.js";
 import type { Row } from "../output.js";
 import { changeStores, type StoreChoice, showStores, storeChoiceOf } from "./stores.js";
 

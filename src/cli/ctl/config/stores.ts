@@ -1,11 +1,12 @@
 /** `rutile ctl config --store`: asks and changes running stores on their status ports. */
-import { err, errorMessage, ok, type Result } from "../../../base/index.js";
+import { err, errorMessage, ok, type Result, ToolError } from "../../../base/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import type { OnlineKey } from "../../../status/index.js";
 import { startTimer } from "../../../timers/index.js";
 import type { HttpRequest } from "../../../tls/index.js";
+import { mustPd } from "../../../transfer/index.js";
 import { idOf } from "../arguments.js";
-import { type CtlContext, CtlError, mustPd } from "../context.js";
+import type { CtlContext } from "../context.js";
 import type { Row } from "../output.js";
 
 export type StoreChoice = number | "all";
@@ -53,7 +54,7 @@ function askStores(
       .filter(({ id }) => choice === "all" || id === choice)
       .sort((a, b) => a.id - b.id);
     if (stores.length === 0)
-      throw new CtlError("PD knows no such store; `rutile ctl stores` lists them");
+      throw new ToolError("PD knows no such store; `rutile ctl stores` lists them");
     const answers = await Promise.all(
       stores.map(async ({ id, statusAddress }) => {
         return { store: id, answer: await ask(context, pd, statusAddress, path, request) };
@@ -66,7 +67,7 @@ function askStores(
     const failures = answers.flatMap(({ answer, store }) =>
       answer.ok ? [] : [`store ${store}: ${answer.error}`],
     );
-    if (failures.length > 0) throw new CtlError(failures.join("; "));
+    if (failures.length > 0) throw new ToolError(failures.join("; "));
   };
   return context.guard(() => context.usePd(work));
 }

@@ -1,8 +1,10 @@
 /** Gets the verdict from the leading PD, and says no itself if there is none. */
+
+import { ToolError } from "../../../base/index.js";
 import type { Finding, Verdict } from "../../../pd/index.js";
 import { sleep, startDeadline } from "../../../timers/index.js";
-import { type CtlContext, CtlError } from "../context.js";
-import { plain } from "../http.js";
+import { plain } from "../../../transfer/index.js";
+import type { CtlContext } from "../context.js";
 
 const PATH = "/pd/api/v1/tolerance";
 const RETRY_MS = 200;
@@ -21,10 +23,10 @@ interface Miss {
 function withoutLeader(misses: ReadonlyMap<string, Miss>): Verdict {
   const all = [...misses.values()];
   const refusal = all.find(({ status }) => status !== undefined && status !== NO_LEADER);
-  if (refusal?.status === 404) throw new CtlError("this PD cannot tell; upgrade it");
+  if (refusal?.status === 404) throw new ToolError("this PD cannot tell; upgrade it");
   if (refusal?.reason.includes("expects TLS"))
-    throw new CtlError("PD expects TLS: give --certs DIR");
-  if (refusal !== undefined) throw new CtlError(`PD: ${refusal.reason}`);
+    throw new ToolError("PD expects TLS: give --certs DIR");
+  if (refusal !== undefined) throw new ToolError(`PD: ${refusal.reason}`);
   const reasons = [...misses].map(([address, { reason }]) => `${address}: ${reason}`).join("; ");
   const finding: Finding = all.some(({ status }) => status === NO_LEADER)
     ? {
@@ -60,7 +62,7 @@ export async function askVerdict(context: CtlContext): Promise<Verdict> {
       if (answer.ok) return JSON.parse(answer.text);
       const reason = plain(answer.text).replace(/^\[PD:[\w:]+\]/, "");
       misses.set(address, { reason, status: answer.status });
-      if (answer.status !== NO_LEADER) throw new CtlError(reason);
+      if (answer.status !== NO_LEADER) throw new ToolError(reason);
       await sleep(RETRY_MS);
     }
   };

@@ -1,0 +1,140 @@
+/**
+ * manifest.json of a backup: what it holds, and size and SHA-256 of each file. It is written last, so a
+ * directory with one is complete. PERSISTED: a change that an older program would misread needs a new
+ * number; a field that it can ignore does not.
+ */
+import { createHash } from "node:crypto";
+import { ToolError } from "../../base/index.js";
+import type { ApiVersionName } from "../../client/index.js";
+import type { InputFile } from "../../external_storage/index.js";
+import { type BackupPlace, backupPlace, textIn } from "../../external_storage/index.js";
+import type { SavedTotals } from "../../transfer/index.js";
+import type { PdState } from "./pd_state.js";
+
+export const MANIFEST_NAME = "manifest.json";
+const BR_META_NAME = "backupmeta";
+/**
+ * Format 2 adds files of the kind "tidb", and format 3 transactional pairs that expire, which an older
+ * program would restore for ever. A backup gets the lowest number that covers what it holds.
+ */
+const FORMAT_NUMBERS = [1, 2, 3];
+
+/** Where the pairs of a file belong. */
+export interface Part {
+  /** "tidb": the transactional keys that TiDB keeps outside of all keyspaces in API V2. */
+  readonly kind: "raw" | "txn" | "tidb" | "etcd";
+  /** Raw pairs of API V1; "" is the default column family. */
+  readonly cf: string;
+  /** Its name; "" for clusters without keyspaces. */
+  readonly keyspace: string;
+}
+
+export interface BackupFile extends Part, SavedTotals {
+  readonly name: string;
+  readonly size: number;
+  readonly sha256: string;
+  /** Present if the file has a transactional pair that expires. */
+  readonly hasTxnExpiry?: boolean;
+}
+
+export interface Manifest {
+  readonly format: number;
+  readonly mode: ApiVersionName;
+  readonly clusterId: string;
+  /** All transactional pairs are as of this one. */
+  readonly timestamp: string;
+  /** Above every id that PD had given out. */
+  readonly nextId: string;
+  readonly files: readonly BackupFile[];
+  readonly pd: PdState;
+  /** What the cluster had and the backup does not; missing in the backups of older versions. */
+  readonly leftOut?: readonly string[];
+}
+
+export type ManifestContent = Omit<Manifest, "format">;
+
+async function sha256Of(file: InputFile): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const chunk of file.chunks()) hash.update(chunk);
+  return hash.digest("hex");
+}
+
+/** Returns what the manifest says of a file that has just been written. */
+export async function fileOf(
+  place: BackupPlace,
+  name: string,
+  part: Part,
+  totals: SavedTotals,
+): Promise<BackupFile> {
+  const file = await place.input(name);
+  if (file === undefined)
+    throw new ToolError(`${place.pathOf(name)} was removed during the backup`);
+  return { name, ...part, ...totals, size: file.size, sha256: await sha256Of(file) };
+}
+
+const checksumOf = (manifest: object): string =>
+  createHash("sha256").update(JSON.stringify(manifest)).digest("hex");
+
+function formatOf({ files }: ManifestContent): number {
+  if (files.some(({ hasTxnExpiry }) => hasTxnExpiry === true)) return 3;
+  return files.some(({ kind }) => kind === "tidb") ? 2 : 1;
+}
+
+export async function writeManifest(
+  place: BackupPlace,
+  content: ManifestContent,
+): Promise<Manifest> {
+  const manifest = { format: formatOf(content), ...content };
+  const whole = { ...manifest, sha256: checksumOf(manifest) };
+  await place.replace(MANIFEST_NAME, `${JSON.stringify(whole, null, 2)}\n`);
+  return manifest;
+}
+
+/** Returns what is wrong with a file; undefined if it is as it was written. */
+export async function problemWith(
+  place: BackupPlace,
+  { name, sha256, size }: BackupFile,
+): Promise<string | undefined> {
+  const path = place.pathOf(name);
+  const found = await place.input(name);
+  if (found === undefined) return `${path} is missing`;
+  if (found.size !== size) return `${path} has ${found.size} bytes instead of ${size}`;
+  return (await sha256Of(found)) === sha256 ? undefined : `${path} is damaged`;
+}
+
+/** Returns the manifest of a backup whose files are all as they were written. Throws ToolError. */
+export async function verifiedBackup(where: string): Promise<Manifest> {
+  const place = backupPlace(where);
+  const manifest = await readManifest(place);
+  for (const file of manifest.files) {
+    const problem = await problemWith(place, file);
+    if (problem !== undefined) throw new ToolError(`${problem}; take another copy of the backup`);
+  }
+  return manifest;
+}
+
+async function readManifest(place: BackupPlace): Promise<Manifest> {
+  const path = place.pathOf(MANIFEST_NAME);
+  const text = await textIn(place, MANIFEST_NAME);
+  if (text === undefined && (await place.input(BR_META_NAME)) !== undefined) {
+    throw new ToolError(
+      `${place.pathOf()} is a backup of BR; restore it with br, or with RESTORE in TiDB`,
+    );
+  }
+  if (text === undefined) {
+    throw new ToolError(`${path} is missing: this is no backup, or one that did not finish`);
+  }
+  const manifest = parsed(text);
+  if (manifest === undefined) throw new ToolError(`${path} is damaged; take another copy`);
+  if (FORMAT_NUMBERS.includes(manifest.format)) return manifest;
+  throw new ToolError(`${path} has format ${manifest.format}; use the Rutile that wrote it`);
+}
+
+function parsed(text: string): Manifest | undefined {
+  try {
+    const { sha256, ...manifest } = JSON.parse(text) as Manifest & { readonly sha256: string };
+    return checksumOf(manifest) === sha256 ? manifest : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,92 @@
+/**
+ * Writes batches side by side, with a bound, and knows up to which pair everything is written. Two
+ * pairs with the same key are never under way together: the later one wins, as in the file.
+ */
+import { assert } from "../base/index.js";
+import type { DataPair } from "./format/index.js";
+import type { Writer } from "./sides.js";
+
+interface Write {
+  readonly pairs: number;
+  readonly done: Promise<void>;
+  isDone: boolean;
+}
+
+const nameOf = ({ key }: DataPair): string =>
+  Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+
+export class ImportQueue {
+  private batch = new Map<string, DataPair>();
+  /** Pairs of the batch, those with the same key too. */
+  private taken = 0;
+  private bytes = 0;
+  /** In the order of the file. */
+  private writes: Write[] = [];
+  private readonly keys = new Set<string>();
+  private failure: { readonly error: unknown } | undefined;
+  private _written = 0;
+
+  constructor(private readonly writer: Writer) {}
+
+  /** Number of pairs, from the start of the file, that are written. */
+  get written(): number {
+    while (this.writes[0]?.isDone === true) this._written += this.writes.shift()?.pairs ?? 0;
+    return this._written;
+  }
+
+  /** Counts pairs that an earlier run has written. */
+  skip(pairs: number): void {
+    this._written += pairs;
+  }
+
+  /** Takes a pair; waits while too many batches are under way. Throws the first error of a write. */
+  async put(pair: DataPair): Promise<void> {
+    const { bytes, pairs } = this.writer.most;
+    const size = pair.key.length + pair.value.length;
+    if (this.batch.size >= pairs || (this.taken > 0 && this.bytes + size > bytes))
+      await this.send();
+    this.batch.set(nameOf(pair), pair);
+    this.taken++;
+    this.bytes += size;
+  }
+
+  /** Resolves when everything is written. */
+  async end(): Promise<void> {
+    if (this.taken > 0) await this.send();
+    await this.room(0);
+    assert(this.keys.size === 0, "no key is under way after the last write");
+  }
+
+  private async send(): Promise<void> {
+    const { batch, taken } = this;
+    const names = [...batch.keys()];
+    const overlaps = names.some((name) => this.keys.has(name));
+    await this.room(overlaps ? 0 : this.writer.most.writes - 1);
+    assert(!overlaps || this.keys.size === 0, "two writes of a key are never under way together");
+    this.batch = new Map();
+    this.taken = 0;
+    this.bytes = 0;
+    for (const name of names) this.keys.add(name);
+    const done = this.writer.write([...batch.values()]).then(
+      () => {
+        write.isDone = true;
+        for (const name of names) this.keys.delete(name);
+      },
+      (error: unknown) => {
+        this.failure ??= { error };
+      },
+    );
+    const write: Write = { pairs: taken, done, isDone: false };
+    this.writes.push(write);
+  }
+
+  /** Waits until at most `most` batches are under way. */
+  private async room(most: number): Promise<void> {
+    for (;;) {
+      if (this.failure !== undefined) throw this.failure.error;
+      const open = this.writes.filter(({ isDone }) => !isDone);
+      if (open.length <= most) return;
+      await Promise.race(open.map(({ done }) => done));
+    }
+  }
+}

@@ -1,0 +1,32 @@
+export { type Exported, type ExportPlan, exportPairs } from "./export.js";
+export {
+  type ColumnChoice,
+  DataError,
+  type DataPair,
+  FORMAT_NAMES,
+  type FormatName,
+  formatOf,
+  quoted,
+  type Totals,
+} from "./format/index.js";
+export { type ImportPlan, importPairs } from "./import.js";
+export { ClusterKinds, checkTransactional, storeMode } from "./modes.js";
+export { mustPd, PATIENCE_MS, patiently } from "./patience.js";
+export { askPd, leaderUrl, type Method, PdRefusal, plain, unlessMissing } from "./pd_http.js";
+export { ProgressLine } from "./progress.js";
+export { RegionShare } from "./region_share.js";
+export {
+  type Reader,
+  rawReader,
+  rawWriter,
+  snapshotAt,
+  txnReader,
+  txnWriter,
+  type Writer,
+  withRawClient,
+  withTtlReader,
+  withTxnClient,
+} from "./sides.js";
+export { timeOf } from "./time.js";
+export { type SavedTotals, savedTotals, totalsText } from "./totals.js";
+export { hasRecords, rawPairs, withRawOnly } from "./versions.js";

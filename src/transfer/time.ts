@@ -1,0 +1,8 @@
+/** Timestamps as people read them. */
+import { LOGICAL_BITS } from "../base/index.js";
+
+/** Returns the time of a timestamp in ISO 8601; undefined for 0 and for none. */
+export function timeOf(ts: bigint): string | undefined {
+  const date = new Date(Number(ts >> LOGICAL_BITS));
+  return ts === 0n || Number.isNaN(date.getTime()) ? undefined : date.toISOString();
+}
