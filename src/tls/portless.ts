@@ -78,7 +78,9 @@ export function portlessStream(address: string): Duplex {
       }, done);
     },
     read: () => void socket?.resume(),
-    write: (chunk: Buffer, _encoding, done) => void socket?.write(chunk, done),
+    // Node's HTTP ends a request with an empty write, by when the server may have answered and closed.
+    write: (chunk: Buffer, _encoding, done) =>
+      chunk.length === 0 ? done() : void socket?.write(chunk, done),
     final(done) {
       socket?.end();
       done();
