@@ -46,6 +46,13 @@ groups:
         annotations:
           summary: A certificate has ended, or ends within 14 days
           description: "`rutile ctl status` names its host."
+      - alert: RutileBackupLags
+        expr: max(rutile_backup_lag_seconds) > 300 or max(rutile_host_findings{kind="backup"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The continuous backup lags or has stopped
+          description: "`rutile ctl status` says why."
       - alert: RutileStoreOverloaded
         expr: nodejs_eventloop_lag_p99_seconds{job="rutile"} > 0.5
         for: 10m

@@ -35,6 +35,7 @@ interface Fields {
   readonly closesWrite?: Uint8Array;
   readonly wanted?: readonly string[];
   readonly rawLossTs?: Wire64;
+  readonly unloggedMs?: number;
   readonly serviceId?: Uint8Array;
   readonly rollbackIfNotExist?: boolean;
   readonly forceSyncCommit?: boolean;
@@ -117,8 +118,8 @@ const eventFeed: NeedOf = ({ deregister, endKey = EMPTY_BYTES, startKey = EMPTY_
 const watch: NeedOf = ({ subscribe }) => (subscribe ? reads(range)(subscribe) : "membership");
 
 /** A watch of raw keys asks for their history, as its subscription does anyway. Other uses are for stores. */
-const capabilities: NeedOf = ({ rawLossTs = 0, wanted = [] }) =>
-  wanted.length === 1 && wanted[0] === "raw-feed" && toBigInt(rawLossTs) === 0n
+const capabilities: NeedOf = ({ rawLossTs = 0, unloggedMs = 0, wanted = [] }) =>
+  wanted.length === 1 && wanted[0] === "raw-feed" && toBigInt(rawLossTs) === 0n && unloggedMs === 0
     ? "membership"
     : onEverything("admin");
 

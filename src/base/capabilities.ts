@@ -12,6 +12,8 @@ import { VERSION } from "./version.js";
  * store is a member.
  */
 export const CAPABILITIES = {
+  /** A store tells PD of the writes that the change feed does not show. A continuous backup relies on it. */
+  "backup-notices": { isLasting: false },
   /** PrepareFlashback and FinishFlashback in a log, and a region that is closed between the two. */
   flashback: { isLasting: true },
   /** The messages by which peers agree to sleep. */

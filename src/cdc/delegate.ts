@@ -26,7 +26,7 @@ import {
   type WriteVersion,
   writeVersionOf,
 } from "./records.js";
-import { commitRow, rawRow, rollbackRow } from "./rows.js";
+import { commitRow, rawRow, rollbackRow, rowAtHand } from "./rows.js";
 import { SpanIndex } from "./span_index.js";
 import type { Subscription } from "./subscription.js";
 import type { FeedRow } from "./types.js";
@@ -166,7 +166,10 @@ export class FeedDelegate {
       if (entry.index <= subscription.scannedIndex || !subscription.wantsSource(txnSource))
         continue;
       const isWanted = subscription.wantsCommit(ts, txnSource);
-      if (lock === undefined || !getsSteps(subscription, entry)) {
+      if (subscription.request.isForLog === true) {
+        const logged: RowsRead = (reader) => [reader.logged(version)];
+        if (isWanted) entry.add(subscription, rowAtHand(version, longValue) ?? logged, ts);
+      } else if (lock === undefined || !getsSteps(subscription, entry)) {
         if (isWanted) entry.add(subscription, whole, ts);
       } else if (isWanted) {
         decision ??= (reader) =>
@@ -230,7 +233,7 @@ export class FeedDelegate {
     for (const subscription of this.rawSubscriptions.holding(keyText(encoded))) {
       if (entry.index <= subscription.scannedIndex || !subscription.wantsCommit(ts, 0n)) continue;
       const key = feedKeyOf(encoded);
-      if (subscription.request.isWatch) {
+      if (subscription.request.isWatch && subscription.request.isForLog !== true) {
         withOldValue ??= (reader) => [rawRow(key, ts, stored, reader.rawOldValue(key, ts))];
         entry.add(subscription, withOldValue, ts);
       } else {

@@ -58,6 +58,31 @@ export function commitRow({ key, ts, write }: WriteVersion): FeedRow {
   };
 }
 
+function committedRow(
+  { key, ts, write }: WriteVersion,
+  value: FeedValue | undefined,
+  oldValue?: FeedValue,
+): FeedRow {
+  return {
+    type: "committed",
+    key: key.user,
+    startTs: write.startTs,
+    commitTs: ts,
+    value,
+    oldValue,
+    txnSource: write.txnSource,
+    generation: 0n,
+  };
+}
+
+/** Returns the row of a commit without its old value; undefined if the new value has to be read. */
+export function rowAtHand(version: WriteVersion, longValue?: Uint8Array): FeedRow | undefined {
+  const { expiresTs, shortValue = longValue, type } = version.write;
+  if (type !== WRITE_TYPE.put) return committedRow(version, undefined);
+  // Node's pool of small buffers: a buffer for each value would cost more than all else of the row.
+  return shortValue && committedRow(version, { bytes: Buffer.from(shortValue), expiresTs });
+}
+
 /** Returns the value in a stored version of a raw key; undefined for a deletion. */
 function rawValueOf(stored: Uint8Array): FeedValue | undefined {
   const { expireTs = 0n, isDelete, value } = decodeRawValue(API_VERSION.V2, stored);
@@ -89,34 +114,21 @@ export class RowBuilder {
     };
   }
 
-  committed({ key, ts, write }: WriteVersion, longValue?: Uint8Array): FeedRow {
-    const isPut = write.type === WRITE_TYPE.put;
-    return {
-      type: "committed",
-      key: key.user,
-      startTs: write.startTs,
-      commitTs: ts,
-      value: isPut ? this.valueOf(key, write, longValue) : undefined,
-      oldValue: ts === 0n ? undefined : this.oldValue(key, ts - 1n, ts),
-      txnSource: write.txnSource,
-      generation: 0n,
-    };
+  committed(version: WriteVersion, longValue?: Uint8Array): FeedRow {
+    const { key, ts } = version;
+    const oldValue = ts === 0n ? undefined : this.oldValue(key, ts - 1n, ts);
+    return committedRow(version, this.newValue(version, longValue), oldValue);
+  }
+
+  /** As `committed`, without the old value. */
+  logged(version: WriteVersion): FeedRow {
+    return committedRow(version, this.newValue(version));
   }
 
   /** Returns the row of a version as a standing value; undefined if it is a deletion. */
-  standing({ key, ts, write }: WriteVersion): FeedRow | undefined {
-    if (write.type !== WRITE_TYPE.put) return undefined;
-    return {
-      type: "committed",
-      key: key.user,
-      startTs: write.startTs,
-      commitTs: ts,
-      value: this.valueOf(key, write),
-      oldValue: undefined,
-      txnSource: write.txnSource,
-      generation: 0n,
-      isStanding: true,
-    };
+  standing(version: WriteVersion): FeedRow | undefined {
+    if (version.write.type !== WRITE_TYPE.put) return undefined;
+    return { isStanding: true, ...this.logged(version) };
   }
 
   /** Returns whether the value that a key had at `readTs` has expired by `commitTs`. */
@@ -141,6 +153,10 @@ export class RowBuilder {
 
   close(): void {
     this.reader.close();
+  }
+
+  private newValue({ key, write }: WriteVersion, longValue?: Uint8Array): FeedValue | undefined {
+    return write.type === WRITE_TYPE.put ? this.valueOf(key, write, longValue) : undefined;
   }
 
   private valueOf(

@@ -219,7 +219,7 @@ class RowWalk {
   private takeVersion(cursor: EntryCursor): FeedRow | undefined {
     const { subscription } = this;
     const { key, value } = cursor;
-    const { checkpointTs, standing, untilTs } = subscription.request;
+    const { checkpointTs, isForLog, standing, untilTs } = subscription.request;
     const ts = key.length >= TS_SUFFIX_BYTES ? keyTs(key) : undefined;
     if (ts !== undefined && ts <= checkpointTs) {
       if (standing !== undefined) return this.takeStanding(cursor);
@@ -234,8 +234,8 @@ class RowWalk {
     cursor.next();
     const version = writeVersionOf(key, value);
     if (version === undefined || !isChange(version.write)) return undefined;
-    const isWanted = subscription.wantsCommit(version.ts, version.write.txnSource);
-    return isWanted ? this.reader.committed(version) : undefined;
+    if (!subscription.wantsCommit(version.ts, version.write.txnSource)) return undefined;
+    return isForLog === true ? this.reader.logged(version) : this.reader.committed(version);
   }
 
   /** Takes a record at or below the checkpoint. The first change among them is the key's state there. */
@@ -269,6 +269,7 @@ class RowWalk {
       return rawRow(key, ts, stored);
     }
     cursor.next();
+    if (this.subscription.request.isForLog === true) return rawRow(key, ts, stored);
     return rawRow(key, ts, stored, this.reader.rawOldValue(key, ts));
   }
 }

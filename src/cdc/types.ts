@@ -30,6 +30,8 @@ export interface FeedRequest {
   readonly standing?: "expiring" | "all" | undefined;
   /** Whether the client takes a resolved timestamp of region 0 for all subscriptions of its watch. */
   readonly resolvesJointly?: boolean;
+  /** A watch that wants no old values, and is in no hurry. */
+  readonly isForLog?: boolean;
   /** The scan leaves out the commits and the expiries above this timestamp. */
   readonly untilTs?: bigint | undefined;
 }

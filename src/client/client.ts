@@ -114,10 +114,11 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   }
 
   /**
-   * Returns what transactions have committed up to `ts`, by default until now. Throws GcTooEarly if
+   * Returns what transactions have committed up to a timestamp or Date, by default until now.
+   * Throws GcTooEarly if
    * GC has passed `ts`. It waits for a `ts` of the next minute, and refuses a later one.
    */
-  async snapshot(ts?: bigint, options: OperationOptions = {}): Promise<Snapshot<F>> {
+  async snapshot(ts?: bigint | Date, options: OperationOptions = {}): Promise<Snapshot<F>> {
     return this.#transactions().snapshot(this.#coding, ts, options);
   }
 

@@ -1,8 +1,9 @@
 /** The face for sister folders, wider than what is published. */
 export { toKeyBytes } from "./arguments.js";
+export { connectLogFeed, type LogFeed, type LogWatch } from "./change_feed.js";
 export { invalidArgument } from "./errors.js";
 export { keyModeOf } from "./key_mode.js";
-export { checkKinds } from "./option_kinds.js";
+export { CALL_KINDS } from "./option_kinds.js";
 export type { BackupOutcome, BackupSource, Backups, BackupTask } from "./options/backup.js";
 export { connectOptions } from "./options/connect.js";
 export { CLIENT_DEFAULTS } from "./options.js";

@@ -1,6 +1,16 @@
-/** `[backup]` and `[import]`: backups and restores by BR, and the places that a store may touch for them. */
+/** `[backup]` and `[import]`: PD's continuous backup; backups and restores by BR, and where a store may put them. */
 import { err, ok, type Result } from "../base/index.js";
-import { type Field, int, online, size, type TomlValue, texts } from "./schema.js";
+import {
+  duration,
+  type Field,
+  filePath,
+  int,
+  online,
+  size,
+  type TomlValue,
+  text,
+  texts,
+} from "./schema.js";
 
 /** The entry that stands for what suits one machine; see external_storage/allowed.ts. */
 const AUTO = "auto";
@@ -50,5 +60,33 @@ export const BACKUP_FIELDS = {
   ),
   "import.num-threads": online(
     int(2, 1, 1024, "Files of a restore that are read at a time, each by a thread."),
+  ),
+} as const;
+
+export const CONTINUOUS_FIELDS = {
+  "backup.continuous": text(
+    "",
+    "A folder or s3://BUCKET/PREFIX that gets every change, so that any moment can be restored.",
+  ),
+  "backup.retention": duration(
+    "7d",
+    "1s",
+    "3650d",
+    "How far back the continuous backup keeps its moments.",
+  ),
+  "backup.interval": duration(
+    "5s",
+    "100ms",
+    "1h",
+    "How often the continuous backup uploads what has changed.",
+  ),
+  "backup.gc-hold-time": duration(
+    "24h",
+    "1s",
+    "365d",
+    "How long GC waits for a continuous backup that makes no progress; after that it needs a new base.",
+  ),
+  "backup.key-path": filePath(
+    "File with the key that encrypts the continuous backup and those of db.backup().",
   ),
 } as const;

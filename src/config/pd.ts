@@ -1,4 +1,5 @@
 /** The configuration of the placement driver: PD's keys and defaults. */
+import { CONTINUOUS_FIELDS } from "./backup.js";
 import { LOG_FIELDS } from "./log.js";
 import { MEMBERSHIP_FIELDS } from "./membership.js";
 import {
@@ -152,6 +153,7 @@ export const PD_FIELDS = {
     "365d",
     "How much longer PD keeps versions for a backup or a read that goes on without a barrier; 0 = not at all.",
   ),
+  ...CONTINUOUS_FIELDS,
   "dashboard.enable-key-browser": bool(
     true,
     "Whether the page shows keys and values, read-only, to everybody who can open it.",

@@ -1,4 +1,6 @@
 export type { AllowedStorage } from "./allowed.js";
+export { ExactReader } from "./exact_reader.js";
+export { readBackupKey } from "./key_file.js";
 export { openStorage } from "./open.js";
 export {
   isOrdinary,
@@ -9,7 +11,9 @@ export {
   replaceFile,
   SAVE_MS,
 } from "./part_file.js";
-export { type BackupPlace, backupPlace, textIn } from "./place.js";
+export type { PlaceOptions } from "./place.js";
+export { backupPlace, textIn } from "./place.js";
 export { S3Storage } from "./s3.js";
+export { BackupKeyError } from "./sealed.js";
 export type * from "./types.js";
 export { parseLocation } from "./url.js";

@@ -10,7 +10,7 @@ import { partsOfName, storageFailure } from "./errors.js";
 import type { ExternalStorage, FileReader, FileWriter } from "./types.js";
 
 /** Runs file operations, and gives their error a code and the path. */
-async function onFile<T>(verb: string, path: string, work: () => Promise<T>): Promise<T> {
+export async function onFile<T>(verb: string, path: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
@@ -20,7 +20,7 @@ async function onFile<T>(verb: string, path: string, work: () => Promise<T>): Pr
 }
 
 /** Makes the entries of `folder` and of its parents up to `top` durable. */
-async function syncFolders(folder: string, top: string): Promise<void> {
+export async function syncFolders(folder: string, top: string): Promise<void> {
   // Windows cannot open a folder, and needs no such sync.
   if (process.platform === "win32") return;
   const handle = await open(folder, "r");

@@ -36,10 +36,10 @@ export async function readJsonObject(path: string): Promise<object | undefined> 
 }
 
 /** Replaces a file as a whole, also when the machine stops. */
-export async function replaceFile(path: string, text: string): Promise<void> {
+export async function replaceFile(path: string, content: string | Uint8Array): Promise<void> {
   const file = await open(`${path}.new`, "w");
   try {
-    await file.writeFile(text);
+    await file.writeFile(content);
     await syncFileData(file);
   } finally {
     await file.close();

@@ -1,11 +1,15 @@
-/** Where the files of a backup lie: in a directory, or below a prefix in S3. */
+/** Where the files of our own backups lie: in a directory, or below a prefix in S3. */
+import { randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { mkdir, readdir, rm, stat } from "node:fs/promises";
-import { join } from "node:path";
-import { concatBytes, MIB, utf8, utf8Decode } from "../base/index.js";
+import { link, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { concatBytes, MIB, utf8Decode } from "../base/index.js";
+import { syncFileData } from "../host/index.js";
+import { onFile, syncFolders } from "./local.js";
 import { lock, type Output, openOutput, replaceFile, unlock } from "./part_file.js";
 import { S3Storage } from "./s3.js";
-import type { InputFile, S3Location } from "./types.js";
+import { sealed } from "./sealed.js";
+import type { BackupPlace, S3Location } from "./types.js";
 import { parseLocation } from "./url.js";
 
 /** Bytes of one request for a part of an object, and of the pieces in which they are passed on. */
@@ -13,38 +17,79 @@ const S3_READ_BYTES = 8 * MIB;
 const CHUNK_BYTES = MIB / 4;
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
-export interface BackupPlace {
-  /** Returns the place of a file, or without a name that of the backup, for messages. It has no secret. */
-  pathOf(name?: string): string;
-  /** Makes the directory if it is missing, and returns the names in it. */
-  list(): Promise<readonly string[]>;
-  /** Returns undefined if there is no such file. */
-  input(name: string): Promise<InputFile | undefined>;
-  /** As `openOutput`. In S3, a file that was not finished begins anew. */
-  output<S>(name: string, identity: string, saveMs: number): Promise<Output<S>>;
-  replace(name: string, text: string): Promise<void>;
-  remove(name: string): Promise<void>;
-  /** Runs `work` while no other command holds the lock `name`. S3 has no locks. */
-  locked<T>(name: string, work: () => Promise<T>): Promise<T>;
+/** What a kill may leave of a file that `createNew` was writing. */
+const UNFINISHED = /\.[0-9a-f-]{36}\.tmp$/;
+
+export interface PlaceOptions {
+  /** Encrypts what is written, and authenticates what is read. */
+  readonly key?: Uint8Array | undefined;
+  /** Estimates the largest file. */
+  readonly fileBytesMax?: () => Promise<number>;
+  /** Tries of a request to S3, for a caller that repeats them by itself. */
+  readonly triesMax?: number;
+}
+
+function unlessMissing<T>(work: Promise<T>): Promise<T | undefined> {
+  return work.catch((error: NodeJS.ErrnoException) =>
+    error.code === "ENOENT" ? undefined : Promise.reject(error),
+  );
+}
+
+async function createNewFile(path: string, bytes: Uint8Array): Promise<boolean> {
+  const unfinished = `${path}.${randomUUID()}.tmp`;
+  const file = await open(unfinished, "wx");
+  try {
+    await file.writeFile(bytes);
+    await syncFileData(file);
+    await file.close();
+    // Unlike a rename, a link replaces nothing. Some file systems have none.
+    const isNew = await link(unfinished, path).then(
+      () => true,
+      async () =>
+        (await unlessMissing(stat(path))) === undefined &&
+        rename(unfinished, path).then(() => true),
+    );
+    await syncFolders(dirname(path), dirname(path));
+    return isNew;
+  } finally {
+    await file.close();
+    await rm(unfinished, { force: true });
+  }
 }
 
 function inFolder(folder: string): BackupPlace {
   const pathOf = (name?: string): string => (name === undefined ? folder : join(folder, name));
+  const make = async (): Promise<void> => {
+    const made = await mkdir(folder, { recursive: true });
+    if (made !== undefined) await syncFolders(folder, dirname(made));
+  };
+  const names = async (): Promise<string[]> => (await unlessMissing(readdir(folder))) ?? [];
   return {
     pathOf,
-    list: async () => {
-      await mkdir(folder, { recursive: true });
-      return readdir(folder);
-    },
+    below: (name) => inFolder(pathOf(name)),
+    exists: async () => (await unlessMissing(stat(folder))) !== undefined,
+    make: () => onFile("make", folder, make),
+    list: () => onFile("list", folder, names),
     input: async (name) => {
-      const found = await stat(pathOf(name)).catch(() => undefined);
+      const found = await onFile("read", pathOf(name), () => unlessMissing(stat(pathOf(name))));
       const chunks = () => createReadStream(pathOf(name), { highWaterMark: CHUNK_BYTES });
       return found?.isFile() === true ? { size: found.size, chunks } : undefined;
     },
     output: (name, identity, saveMs) => openOutput(pathOf(name), identity, saveMs),
-    replace: (name, text) => replaceFile(pathOf(name), text),
-    remove: (name) => rm(pathOf(name)),
+    replace: async (name, bytes) => {
+      await replaceFile(pathOf(name), bytes);
+      await syncFolders(folder, folder);
+    },
+    createNew: (name, bytes) =>
+      onFile("write", pathOf(name), () => createNewFile(pathOf(name), bytes)),
+    remove: (name) => rm(pathOf(name), { force: true }),
+    removeAll: () => rm(folder, { recursive: true, force: true }),
+    removeUnfinished: async () => {
+      for (const name of await names())
+        if (UNFINISHED.test(name)) await rm(pathOf(name), { force: true });
+    },
     locked: async (name, work) => {
+      await make();
       await lock(pathOf(name));
       return work().finally(() => unlock(pathOf(name)));
     },
@@ -64,9 +109,10 @@ function beforeSignal(cleanUp: () => Promise<void>): () => void {
   return undo;
 }
 
-function inS3(location: S3Location, fileBytesMax: () => Promise<number>): BackupPlace {
+function inS3(location: S3Location, options: PlaceOptions): BackupPlace {
+  const { fileBytesMax = async () => 0, triesMax } = options;
   const cancel = new AbortController();
-  const storage = new S3Storage(location, { signal: cancel.signal });
+  const storage = new S3Storage(location, { signal: cancel.signal, triesMax });
   let expectedBytes: number | undefined;
   const output = async <S>(name: string): Promise<Output<S>> => {
     expectedBytes ??= await fileBytesMax();
@@ -87,6 +133,9 @@ function inS3(location: S3Location, fileBytesMax: () => Promise<number>): Backup
   };
   return {
     pathOf: (name = "") => storage.placeOf(name),
+    below: (name) => inS3({ ...location, prefix: `${location.prefix}/${name}` }, options),
+    exists: async () => true,
+    make: async () => {},
     list: () => storage.list(),
     input: async (name) => {
       const file = await storage.open(name);
@@ -102,16 +151,24 @@ function inS3(location: S3Location, fileBytesMax: () => Promise<number>): Backup
       return { size, chunks };
     },
     output,
-    replace: async (name, text) => (await output(name)).finish(utf8(text)),
+    replace: async (name, bytes) => (await output(name)).finish(bytes),
+    createNew: (name, bytes) => storage.createNew(name, bytes),
     remove: (name) => storage.remove(name),
+    removeAll: async () => {
+      for (const name of await storage.list()) await storage.remove(name);
+    },
+    removeUnfinished: async () => {},
     locked: (_name, work) => work(),
   };
 }
 
-/** Takes a path, local://… or s3://…. It touches nothing yet. `fileBytesMax` estimates the largest file. */
-export function backupPlace(given: string, fileBytesMax = async () => 0): BackupPlace {
+/** Takes a path, local://… or s3://…. It touches nothing yet. */
+export function backupPlace(given: string, options: PlaceOptions = {}): BackupPlace {
   const location = parseLocation(given);
-  return location.kind === "s3" ? inS3(location, fileBytesMax) : inFolder(location.path);
+  return sealed(
+    location.kind === "s3" ? inS3(location, options) : inFolder(location.path),
+    options.key,
+  );
 }
 
 /** Returns the text of a small file, or undefined if there is none. */

@@ -1,10 +1,15 @@
 /** The objects below a prefix of a bucket, in S3 or in a service that speaks its protocol. */
+
 import { ok } from "../base/index.js";
 import { partsOfName } from "./errors.js";
+import { etagOf, notOfS3 } from "./s3_answers.js";
 import { listKeys, openObject } from "./s3_reads.js";
 import { type S3Deps, S3Requests } from "./s3_requests.js";
 import { Upload } from "./s3_upload.js";
 import type { ExternalStorage, FileReader, FileWriter, S3Location } from "./types.js";
+
+const NAME_TAKEN = 412;
+const NOT_IMPLEMENTED = 501;
 
 export class S3Storage implements ExternalStorage {
   private readonly requests: S3Requests;
@@ -27,15 +32,32 @@ export class S3Storage implements ExternalStorage {
 
   /** `expectedBytes`: how large the file may get, if that can be more than 24 GiB. */
   async create(name: string, expectedBytes = 0): Promise<FileWriter> {
-    const { acl, sse, sseKmsKeyId, storageClass } = this.location;
-    const settings = Object.entries({
-      "x-amz-acl": acl,
-      "x-amz-server-side-encryption": sse,
-      "x-amz-server-side-encryption-aws-kms-key-id": sseKmsKeyId,
-      "x-amz-storage-class": storageClass,
-    });
-    const headers = Object.fromEntries(settings.filter(([, text]) => text !== ""));
-    return new Upload(this.requests, this.keyOf(name), headers, expectedBytes);
+    return new Upload(this.requests, this.keyOf(name), this.headers(), expectedBytes);
+  }
+
+  /**
+   * Stores a small file unless its name is taken, and returns whether it has. False may also follow a try
+   * whose answer was lost.
+   */
+  async createNew(name: string, body: Uint8Array): Promise<boolean> {
+    // Some services ignore the condition, and some refuse it.
+    if ((await this.open(name)) !== undefined) return false;
+    const request = {
+      method: "PUT",
+      key: this.keyOf(name),
+      body,
+      headers: this.headers(),
+    } as const;
+    const headers = { ...request.headers, "if-none-match": "*" };
+    const status = await this.requests.send(
+      { ...request, headers, answers: [NAME_TAKEN, NOT_IMPLEMENTED] },
+      (answer) =>
+        answer.status >= 400 || etagOf(answer).ok
+          ? ok(answer.status)
+          : notOfS3("the object got no ETag"),
+    );
+    if (status === NOT_IMPLEMENTED) await this.requests.send(request, etagOf);
+    return status !== NAME_TAKEN;
   }
 
   async open(name: string): Promise<FileReader | undefined> {
@@ -52,6 +74,17 @@ export class S3Storage implements ExternalStorage {
 
   async remove(name: string): Promise<void> {
     await this.requests.send({ method: "DELETE", key: this.keyOf(name), mayBeMissing: true }, ok);
+  }
+
+  private headers(): Record<string, string> {
+    const { acl, sse, sseKmsKeyId, storageClass } = this.location;
+    const settings = Object.entries({
+      "x-amz-acl": acl,
+      "x-amz-server-side-encryption": sse,
+      "x-amz-server-side-encryption-aws-kms-key-id": sseKmsKeyId,
+      "x-amz-storage-class": storageClass,
+    });
+    return Object.fromEntries(settings.filter(([, text]) => text !== ""));
   }
 
   private keyOf(name: string): string {

@@ -15,7 +15,7 @@ import type { FileReader } from "./types.js";
 /** A page has up to 1,000 keys of up to 1 KiB, which XML may make several times as long. */
 const PAGE_BYTES_MAX = 8 * MIB;
 /** A longer listing fails. */
-const KEYS_MAX = 100_000;
+const KEYS_MAX = 1_000_000;
 const PAGES_MAX = 10_000;
 
 interface Head {

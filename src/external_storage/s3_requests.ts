@@ -51,6 +51,8 @@ export interface S3Deps {
   /** Ends requests and waits that are under way. */
   readonly signal?: AbortSignal | undefined;
   readonly timers?: Timers;
+  /** For a caller that repeats failed requests by itself. */
+  readonly triesMax?: number | undefined;
 }
 
 export interface S3Request {
@@ -64,6 +66,8 @@ export interface S3Request {
   readonly answerBytesMax?: number;
   /** Whether 404 is an answer, and no failure. */
   readonly mayBeMissing?: boolean;
+  /** Further statuses that are answers. */
+  readonly answers?: readonly number[];
   /** Whether something would stay behind if a cancellation ended it at once. */
   readonly outlivesCancel?: boolean;
   readonly triesMax?: number;
@@ -126,12 +130,13 @@ export class S3Requests {
   private readonly origin: string;
   private readonly signal: AbortSignal | undefined;
   private readonly timers: Timers;
+  private readonly triesMax: number;
   /** Whether the endpoint has behaved like S3. */
   private hasAnswered = false;
 
   constructor(
     private readonly location: S3Location,
-    { signal, timers = REAL_TIMERS }: S3Deps,
+    { signal, timers = REAL_TIMERS, triesMax = TRIES_MAX }: S3Deps,
   ) {
     const { bucket, forcePathStyle } = location;
     const { host, hostname, origin, pathname, protocol } = endpointOf(location);
@@ -140,6 +145,7 @@ export class S3Requests {
     const isInHost = !forcePathStyle && hasSubdomains && HOST_LABEL.test(bucket);
     this.signal = signal;
     this.timers = timers;
+    this.triesMax = triesMax;
     this.origin = origin;
     this.bucketUrl = isInHost
       ? `${protocol}//${bucket}.${host}${path}`
@@ -174,7 +180,7 @@ export class S3Requests {
     read: ReadAnswer<T>,
     cancel: AbortSignal,
   ): Promise<T> {
-    const { triesMax = TRIES_MAX } = request;
+    const { triesMax = this.triesMax } = request;
     for (let tries = 1; !cancel.aborted; tries++) {
       const answer = await this.sendOnce(request, cancel);
       const outcome = answer.ok ? read(answer.value) : answer;
@@ -246,7 +252,9 @@ export class S3Requests {
       }
       const { status } = response;
       const answer = { status, headers: response.headers, body: concatBytes(...chunks) };
-      return response.ok || (mayBeMissing && status === 404) ? ok(answer) : err(problemOf(answer));
+      const isExpected =
+        (mayBeMissing && status === 404) || request.answers?.includes(status) === true;
+      return response.ok || isExpected ? ok(answer) : err(problemOf(answer));
     } catch (error) {
       return err(networkProblem(error));
     } finally {

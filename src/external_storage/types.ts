@@ -1,4 +1,5 @@
 /** Where the files of a backup lie, and what their writers and readers need. Locations are plain data. */
+import type { Output } from "./part_file.js";
 
 /** The fields are those of backup.S3; one that is not given is empty. */
 export interface S3Location {
@@ -54,4 +55,31 @@ export interface ExternalStorage {
 export interface InputFile {
   readonly size: number;
   chunks(): AsyncIterable<Uint8Array>;
+}
+
+/** The folder of one of our own backups, or its prefix in S3. */
+export interface BackupPlace {
+  /** Returns the place of a file, or without a name that of the backup, for messages. It has no secret. */
+  pathOf(name?: string): string;
+  /** Returns a folder inside this one. */
+  below(name: string): BackupPlace;
+  /** In S3, every prefix exists. */
+  exists(): Promise<boolean>;
+  make(): Promise<void>;
+  /** Returns the names in it. In S3, those of the folders inside have slashes. */
+  list(): Promise<readonly string[]>;
+  /** Returns undefined if there is no such file. */
+  input(name: string): Promise<InputFile | undefined>;
+  /** As `openOutput`. In S3, and with a key, a file that was not finished begins anew. */
+  output<S>(name: string, identity: string, saveMs: number): Promise<Output<S>>;
+  /** When it resolves, the names of all files here are durable too. */
+  replace(name: string, bytes: Uint8Array): Promise<void>;
+  /** Stores a whole file unless its name is taken. False may also mean that an earlier try has stored it. */
+  createNew(name: string, bytes: Uint8Array): Promise<boolean>;
+  remove(name: string): Promise<void>;
+  removeAll(): Promise<void>;
+  /** Removes what kills have left of `createNew`. */
+  removeUnfinished(): Promise<void>;
+  /** Makes the folder, and runs `work` while no other command holds the lock `name`. S3 has no locks. */
+  locked<T>(name: string, work: () => Promise<T>): Promise<T>;
 }

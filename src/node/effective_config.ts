@@ -3,6 +3,7 @@
  * follow the machine, the binding that opened. Keys and notation are those of the configuration
  * file.
  */
+import { withoutSecrets } from "../base/index.js";
 import {
   blockCacheBytes,
   configToJson,
@@ -48,5 +49,10 @@ export function storeConfigJson(config: TikvConfig, facts: StoreFacts): object {
 export function pdConfigJson(config: PdConfig, binding: PdConfig["engine.binding"]): object {
   // Programs written for PD read `lease` as whole seconds.
   const lease = Math.ceil(config.lease);
-  return configToJson(PD_FIELDS, { ...config, lease, "engine.binding": binding });
+  return configToJson(PD_FIELDS, {
+    ...config,
+    lease,
+    "engine.binding": binding,
+    "backup.continuous": withoutSecrets(config["backup.continuous"]),
+  });
 }

@@ -3,6 +3,7 @@
  * on the same directory, but they have no port and leave the process alone: no signal handlers, no
  * output, no exit.
  */
+
 import { once, setMaxListeners } from "node:events";
 import { existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
@@ -21,6 +22,7 @@ import { nodeDirs, refuseHost } from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
 import { OldLocks } from "./old_locks.js";
 import { startPdNode } from "./pd_node.js";
+import { type ContinuousBackup, continuousBackupOf } from "./process/continuous_backup.js";
 import { type Environment, memberEnvironment } from "./process/environment.js";
 import { checkDataDir } from "./process/startup_checks.js";
 import { ENGINE_DIR, startTikvNode, type TikvNode } from "./tikv_node.js";
@@ -101,13 +103,19 @@ export async function startEmbedded(
     logger.error("the embedded store has failed, and stops", { dir }, failure.signal.reason);
     void env.shutdown.run();
   });
-  const stop = async (): Promise<void> => void (await env.shutdown.run());
+  let backup: ContinuousBackup | undefined;
+  const stop = async (): Promise<void> => {
+    // Not a step of the shutdown, at whose start the door closes.
+    await backup?.stop(failure.signal.aborted ? 0 : graceMs);
+    await env.shutdown.run();
+  };
   try {
+    backup = continuousBackupOf(config.values, env);
     const isInMemory = dir === "" || config.values["engine.binding"] === "memory";
     // The part that has failed may never end its start.
     const failed = once(failure.signal, "abort").then(() => Promise.reject(failure.signal.reason));
     const started = await Promise.race([
-      startRoles(isInMemory ? "" : dir, config, env, makeWay),
+      startRoles(isInMemory ? "" : dir, config, env, { backup, makeWay }),
       failed,
     ]);
     return { ...started, failed: failure.signal, stop };
@@ -121,7 +129,10 @@ async function startRoles(
   dir: string,
   config: Loaded<"start">,
   env: Environment,
-  makeWay: EmbeddedHooks["makeWay"],
+  {
+    backup,
+    makeWay,
+  }: { readonly backup?: ContinuousBackup | undefined; readonly makeWay: EmbeddedHooks["makeWay"] },
 ): Promise<Omit<EmbeddedNode, "failed" | "stop">> {
   const dirs = dir === "" ? { pd: "", store: "" } : nodeDirs(startDirs(config, dir));
   refuseHost(dirs.pd);
@@ -137,9 +148,12 @@ async function startRoles(
     "gc.max-wait-time": 0,
   };
   env.metrics.audience.isPresent = false;
+  env.metrics.onCollect(() => {
+    env.metrics.audience.isPresent = true;
+  });
   const links = new LinkServer();
   env.shutdown.add("links", async () => links.close());
-  const pd = await startOwnPd(values, dirs.pd, links, env);
+  const pd = await startOwnPd(values, dirs.pd, links, env, backup);
   if (dir !== "") await checkAlone(dir, dirs.store, links);
   let limit: ReturnType<typeof limitStart> | undefined;
   const store = await startTikvNode(
@@ -167,17 +181,20 @@ async function startRoles(
   const { engineWarning, keyMode } = store;
   const node = { engineWarning, keyMode, checkPlace, serve: (pipe: Pipe) => links.serve(pipe) };
   const listen = async (): Promise<void> => {
-    env.metrics.audience.isPresent = true;
+    // A continuous backup visits too, and reads no metrics.
+    if (backup === undefined) env.metrics.audience.isPresent = true;
     await Promise.all([pd.listen(), store.listen()]);
   };
   const oldLocks = new OldLocks(links, store.keyMode, env);
   // Before the door opens: no new transaction may be taken for an old one.
   if (dir !== "") await oldLocks.resolve(() => true);
   const serve = (pipe: Pipe): void => links.serve(oldLocks.following(pipe));
-  return {
-    ...node,
-    ...(await openNodeDoor({ ...node, dir, addresses, makeWay, listen, serve }, env)),
-  };
+  const door = await openNodeDoor({ ...node, dir, addresses, makeWay, listen, serve }, env);
+  backup?.start({
+    leads: () => !env.signal.aborted,
+    source: async () => ({ way: await door.pass() }),
+  });
+  return { ...node, ...door };
 }
 
 /** Counts from when the engines are open, which takes as long as their logs are. */
@@ -200,6 +217,7 @@ async function startOwnPd(
   dir: string,
   links: LinkServer,
   env: Environment,
+  backup: ContinuousBackup | undefined,
 ): Promise<LinkedPd> {
   const toStore = onlyStoreAt(values["server.addr"], links.connect());
   let pd: Promise<LinkedPd> | undefined;
@@ -207,6 +225,7 @@ async function startOwnPd(
     start: (options, deps) =>
       (pd = startLinkedPd(options, { ...deps, ...toStore, tickAtRestMs: PD_REST_MS }, links)),
     connect: () => links.connect(),
+    backupLag: backup?.lag,
   });
   assert(pd !== undefined, "an embedded PD keeps its own data");
   return pd;

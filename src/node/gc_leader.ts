@@ -101,7 +101,7 @@ export class GcLeader {
     const now = await pd.now();
     if (now === undefined) return this.failed("no timestamp");
     const { barriers, gcSafePoint } = await pd.state();
-    const target = barriers.reduce(least, before(now, this.options.lifeTimeMs));
+    const target = barriers.reduce(least, before(now, this.lifeTimeMs));
     if (target <= gcSafePoint) return { kind: "nothing" };
     let below: bigint;
     try {
@@ -115,9 +115,14 @@ export class GcLeader {
     return this.publish(await this.behindReads(below, now), gcSafePoint);
   }
 
+  private get lifeTimeMs(): number {
+    return this.deps.pd.lifeTimeMs ?? this.options.lifeTimeMs;
+  }
+
   /** Returns how far towards `target` the reads without a barrier let the safe point go. */
   private async behindReads(target: bigint, now: bigint): Promise<bigint> {
-    const { lifeTimeMs, maxWaitMs } = this.options;
+    const { lifeTimeMs } = this;
+    const { maxWaitMs } = this.options;
     const { logger, pd } = this.deps;
     const bound = before(now, lifeTimeMs + maxWaitMs);
     if (target <= bound) return target;

@@ -1,5 +1,7 @@
 /** The PD of `start` and `pd`: alone at first, and one of several hosts once others join (src/membership). */
+
 import { assert } from "../base/index.js";
+import { tlsOptionOf } from "../client/internal.js";
 import type { Loaded, PdConfig } from "../config/index.js";
 import { type Front, HostAgent, hostHooks, type PdFronts } from "../membership/index.js";
 import {
@@ -15,6 +17,7 @@ import { addressOf } from "../pd_client/index.js";
 import { type HostRole, hostSettings } from "./host_options.js";
 import { moveDirectory } from "./pd_move.js";
 import { type PdNode, startPdNode } from "./pd_node.js";
+import { type ContinuousBackup, continuousBackupOf } from "./process/continuous_backup.js";
 import type { Environment } from "./process/environment.js";
 import { isHostRemoval, leave, partOf } from "./process/removal.js";
 import { checkDataDir } from "./process/startup_checks.js";
@@ -22,10 +25,15 @@ import { checkDataDir } from "./process/startup_checks.js";
 /** A stop of PD only ends streams. */
 export const PD_GRACE_MS = 20_000;
 
+/** The share of a stop that a continuous backup may take. The store needs half of it for its leaders. */
+const BACKUP_GRACE_SHARE = 0.25;
+
 export interface HostNode {
   readonly pd: PdNode;
   /** Undefined beside an external etcd, where PDs find each other without it. */
   readonly agent?: HostAgent;
+  /** Call it when the process has started all else, so that the backup is the first to stop. */
+  startBackup(graceMs: number): void;
 }
 
 class NodeFronts implements PdFronts {
@@ -37,6 +45,7 @@ class NodeFronts implements PdFronts {
     private readonly role: HostRole,
     private readonly env: Environment,
     private readonly hooks: () => HostHooks,
+    private readonly backupLag: PdDeps["backupLag"],
   ) {}
 
   sole: PdFronts["sole"] = () => this.open(this.config, startPd);
@@ -63,6 +72,7 @@ class NodeFronts implements PdFronts {
     const starting = new AbortController();
     let pd: P;
     const started = startPdNode(config, this.role.dir, this.role.flag, env, {
+      backupLag: this.backupLag,
       start: async (options, deps) =>
         (pd = await start(options, { ...deps, hosts: this.hooks() }, starting.signal)),
     }).then((node) => {
@@ -85,6 +95,25 @@ class NodeFronts implements PdFronts {
   }
 }
 
+/** `current` returns the PD that serves the port, which is another one after a join. */
+function backupStarter(
+  backup: ContinuousBackup | undefined,
+  current: () => PdNode,
+  env: Environment,
+): HostNode["startBackup"] {
+  return (graceMs) => {
+    if (backup === undefined) return;
+    backup.start({
+      leads: () => current().leads(),
+      source: async () => ({
+        pdEndpoints: [current().advertisedAddress],
+        tls: tlsOptionOf(current().clientTls),
+      }),
+    });
+    env.shutdown.add("continuous backup", () => backup.stop(graceMs * BACKUP_GRACE_SHARE));
+  };
+}
+
 /** Starts PD and waits until its port serves a cluster. Ends the process if the host was removed. */
 export async function startHostNode(
   config: Loaded<"pd">,
@@ -92,8 +121,11 @@ export async function startHostNode(
   env: Environment,
 ): Promise<HostNode> {
   const { values } = config;
-  if (values["etcd.endpoints"].length > 0)
-    return { pd: await startPdNode(values, role.dir, role.flag, env) };
+  const backup = continuousBackupOf(values, env);
+  if (values["etcd.endpoints"].length > 0) {
+    const pd = await startPdNode(values, role.dir, role.flag, env, { backupLag: backup?.lag });
+    return { pd, startBackup: backupStarter(backup, () => pd, env) };
+  }
   const logger = env.logger.child({ component: "host" });
   const settings = hostSettings(config, role, logger);
   if (role.dir !== "") checkDataDir(role.dir);
@@ -103,9 +135,8 @@ export async function startHostNode(
   };
   const deps = { clock: env.clock, logger, signal: env.signal, onFatal };
   const named = { ...values, name: settings.name ?? values.name };
-  const fronts = new NodeFronts(named, role, env, () =>
-    hostHooks(agent, settings.tls?.peers.name, deps),
-  );
+  const hooks = (): HostHooks => hostHooks(agent, settings.tls?.peers.name, deps);
+  const fronts = new NodeFronts(named, role, env, hooks, backup?.lag);
   const agent: HostAgent = new HostAgent(settings, fronts, deps);
   env.shutdown.add("host", () => agent.stop());
   await agent.start().catch(async (error: unknown) => {
@@ -113,5 +144,6 @@ export async function startHostNode(
     throw error;
   });
   assert(fronts.node !== undefined, "a host that has started has a front");
-  return { pd: fronts.node, agent };
+  const pd = fronts.node;
+  return { pd, agent, startBackup: backupStarter(backup, () => fronts.node ?? pd, env) };
 }

@@ -27,12 +27,15 @@ export interface PdNode {
   readonly engine: string;
   /** What this process connects to members with. */
   readonly clientTls: ClientTls | undefined;
+  /** Whether this PD leads a cluster that has a store. */
+  leads(): boolean;
 }
 
 /** How a PD without etcd starts, and how its GC leader reaches the cluster if not by its ports. */
 interface PdWays {
-  readonly start: typeof startPd;
+  readonly start?: typeof startPd;
   readonly connect?: () => Link;
+  readonly backupLag?: PdDeps["backupLag"];
 }
 
 /**
@@ -44,7 +47,7 @@ export async function startPdNode(
   dataDir: string,
   flag: string,
   env: Environment,
-  { connect, start }: PdWays = { start: startPd },
+  { backupLag, connect, start = startPd }: PdWays = {},
 ): Promise<PdNode> {
   const { clock, metrics, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "pd" });
@@ -80,6 +83,7 @@ export async function startPdNode(
     },
     diagnostics: diagnosticsHandlers(dataDir, env),
     page: (view) => clusterPage(config, view, () => endpoint, tls?.client, env),
+    backupLag,
     onFatal: fatal,
     randomU32: () => randomBytes(4).readUInt32LE(),
   };
@@ -103,5 +107,6 @@ export async function startPdNode(
     advertisedAddress: endpoint,
     engine: pd.engine,
     clientTls: tls?.client,
+    leads: () => pd.gc.isBootstrapped,
   };
 }

@@ -65,7 +65,11 @@ export async function runPlayground(
       ...{ dir: dirs.pd, flag: "--pd-addr", joinsByFlag: run.joinsByFlag === true },
       whyNotKeyMode: (mode: string) => whyNotKeyMode(mode, values, given),
     };
-    const { agent, pd } = await startHostNode({ ...config, values }, role, roleEnv("pd"));
+    const { agent, pd, startBackup } = await startHostNode(
+      { ...config, values },
+      role,
+      roleEnv("pd"),
+    );
     const pdEndpoints = [pd.advertisedAddress, ...(agent?.voterAddresses ?? [])];
     const inherited =
       states.store === "new" ? await joinedKeyMode(values, given, agent?.keyMode, pd) : {};
@@ -85,6 +89,7 @@ export async function runPlayground(
     // The lock of PD stands for the whole directory only if PD lies in it.
     const isWhole = dirs.base !== "" && resolve(dirs.pd) === resolve(dirs.base, "pd");
     if (isWhole) await openServerDoor(dirs.base, pd.advertisedAddress, env);
+    startBackup(graceMs);
     warnOfOpenPorts(values, env.logger);
     const storePart =
       store === undefined

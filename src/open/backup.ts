@@ -1,18 +1,24 @@
 /** `db.backup()`: starts and ends the threads that write backups. */
 import { resolve } from "node:path";
-import { errorMessage, invalidValueText, withoutSecrets } from "../base/index.js";
+import {
+  errorMessage,
+  invalidValueText,
+  optionsProblem,
+  TEXT,
+  withoutSecrets,
+} from "../base/index.js";
 import { type BackupOptions, type BackupResult, ClientError } from "../client/index.js";
 import {
   type BackupOutcome,
   type BackupSource,
   type Backups,
   type BackupTask,
-  checkKinds,
+  CALL_KINDS,
   invalidArgument,
 } from "../client/internal.js";
 import { startWorker } from "../host/index.js";
 import { startTimer, type Timer } from "../timers/index.js";
-import { pathOf } from "./target.js";
+import { type OpenOptions, pathOf } from "./target.js";
 
 /** How long an interrupted backup has to close its files, ms. */
 const CANCEL_MS = 2000;
@@ -25,11 +31,17 @@ export class BackupThreads implements Backups {
   private readonly running = new Map<AbortController, Promise<unknown>>();
   private isClosed = false;
 
-  constructor(private readonly source: () => Promise<BackupSource>) {}
+  constructor(
+    private readonly source: () => Promise<BackupSource>,
+    private readonly config: OpenOptions["config"],
+  ) {}
 
   async run(given: string | URL, options: BackupOptions): Promise<BackupResult> {
     const target = targetOf(given);
-    checkKinds(options);
+    const problem = optionsProblem("options", options, { ...CALL_KINDS, keyFile: TEXT });
+    if (problem !== undefined) throw invalidArgument(problem);
+    const configured = this.config?.["backup.key-path"];
+    const keyFile = options.keyFile ?? (configured ? `${configured}` : undefined);
     if (this.isClosed) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
     if (targets.has(target)) {
       throw invalidArgument(`a backup to ${withoutSecrets(target)} runs already; await it`);
@@ -41,7 +53,7 @@ export class BackupThreads implements Backups {
     const timer = startTimer(onTime, timeoutMs ?? Number.POSITIVE_INFINITY);
     if (signal?.aborted) onAbort();
     signal?.addEventListener("abort", onAbort);
-    const work = this.source().then((source) => inThread({ source, target }, end.signal));
+    const work = this.source().then((source) => inThread({ source, target, keyFile }, end.signal));
     targets.add(target);
     this.running.set(end, work);
     try {

@@ -26,7 +26,7 @@ export async function openEmbedded(
   let hold: Hold | undefined;
   try {
     hold = await holdStore({ path, keys, shared, log }, options);
-    const store = { backups: new BackupThreads(hold.backupSource), ...hold };
+    const store = { backups: new BackupThreads(hold.backupSource, config), ...hold };
     return await connectInside(hold.link, hold.keyMode, options, store);
   } catch (error) {
     await hold?.release();

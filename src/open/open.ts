@@ -26,7 +26,7 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
   }
   if ("cluster" in place) {
     const { pdEndpoints, tls } = connectOptions(place.cluster, ofClient);
-    const backups = new BackupThreads(async () => ({ pdEndpoints, tls }));
+    const backups = new BackupThreads(async () => ({ pdEndpoints, tls }), config);
     return connectTransactional(place.cluster, ofClient, backups);
   }
   // Loaded here, so that a program that opens only clusters loads no server.

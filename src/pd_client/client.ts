@@ -121,24 +121,36 @@ export class PdClient {
 
   /**
    * Returns what the members understand, after PD has taken `wanted` into use where all do. With
-   * `rawLossTs`, a store announces up to where it will remove the history of raw keys.
+   * `rawLossTs`, a store announces up to where it will remove the history of raw keys, and with
+   * `unloggedMs` for how long it may make writes that the change feed does not show.
    */
   async agreeOnCapabilities(
     wanted: readonly string[],
     rawLossTs = 0n,
+    unloggedMs = 0,
   ): Promise<PdReply<CapabilityState[]>> {
     const reply = await this.caller.call(AGREE, (header) => ({
       header,
       wanted,
       rawLossTs: fromBigInt(rawLossTs),
+      unloggedMs,
     }));
     if (!reply.ok) return reply;
     return converted(() =>
       reply.value.capabilities.map(
-        ({ name, isInUse, isUncertain, rawLostTs, lackingStoreIds, unregisteredStoreIds }) => ({
+        ({
+          name,
+          isDemanded,
+          isInUse,
+          isUncertain,
+          rawLostTs,
+          lackingStoreIds,
+          unregisteredStoreIds,
+        }) => ({
           name,
           isInUse,
           ...(isUncertain && { isUncertain }),
+          ...(isDemanded && { isDemanded }),
           ...(toBigInt(rawLostTs) > 0n && { rawLostTs: toBigInt(rawLostTs) }),
           lackingStoreIds: lackingStoreIds.map((id) => idFromPb(id)),
           unregisteredStoreIds: unregisteredStoreIds.map((id) => idFromPb(id)),

@@ -199,6 +199,10 @@ export class Store implements RegionRouter {
     this.bindMetrics();
   }
 
+  get backupNotices(): StoreCapabilities {
+    return this.capabilities;
+  }
+
   get storeId(): number {
     return this.ident.storeId;
   }

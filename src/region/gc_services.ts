@@ -6,6 +6,9 @@ export const READ_PAUSE_MAX_MS = 5 * 60_000;
 /** The service whose safe point is the txn safe point itself. */
 export const GC_WORKER_SERVICE_ID = "gc_worker";
 
+/** The service whose safe point follows the log of a continuous backup. */
+export const BACKUP_SERVICE_ID = "rutile-backup";
+
 /** The service whose safe point holds for all keyspaces. */
 export const GLOBAL_SERVICE_ID = "native_br";
 

@@ -145,4 +145,6 @@ export interface CapabilityState extends Lacking {
   readonly isUncertain?: boolean;
   /** Of "raw-feed": up to this timestamp, history may have been removed before its first use. */
   readonly rawLostTs?: bigint;
+  /** Of "backup-notices": a continuous backup runs, so stores must give them. */
+  readonly isDemanded?: boolean;
 }

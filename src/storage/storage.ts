@@ -2,6 +2,7 @@
  * The facade that every RPC uses: raw commands with their checks, the batch path, and what acts on
  * the whole store. Not here: gRPC (server/), regions (raftstore/), formats (raw/).
  */
+
 import { setMaxListeners } from "node:events";
 import { assert, type Clock, type MetricsRegistry, ok, type Timers } from "../base/index.js";
 import { API_VERSION, keyFromRaw, keyToRawVersioned } from "../codec/index.js";
@@ -45,6 +46,7 @@ import { regionAdmin } from "./region/admin.js";
 import { isStillLeader, wakeLeader } from "./region/own_reads.js";
 import { RaftKv } from "./region/raft_kv.js";
 import { answerLeaver } from "./region/successors.js";
+import { UnloggedWrites } from "./region/unlogged.js";
 import { RegionViews } from "./region/views.js";
 import type { WritePlace } from "./region/write_order.js";
 import type { Reply } from "./request.js";
@@ -106,25 +108,34 @@ export interface StorageDeps {
 }
 
 /** Maps each raw RPC to a read or a write. */
-function rawStorage(reads: RawReads, writes: RawWrites): RawStorage {
+function rawStorage(
+  reads: RawReads,
+  writes: RawWrites,
+  unlogged: UnloggedWrites,
+  hasFeed: boolean,
+): RawStorage {
+  const guard = <T>(write: () => Promise<Reply<T>>): Promise<Reply<T>> =>
+    hasFeed ? write() : unlogged.guard(write);
   return {
     get: (ctx, cf, key) => reads.get(ctx, cf, key),
     batchGet: (ctx, cf, keys) => reads.batchGet(ctx, cf, keys),
     getKeyTtl: (ctx, cf, key) => reads.getKeyTtl(ctx, cf, key),
-    put: (ctx, cf, pair, forCas) => writes.put(ctx, cf, [pair], { command: "raw_put", forCas }),
+    put: (ctx, cf, pair, forCas) =>
+      guard(() => writes.put(ctx, cf, [pair], { command: "raw_put", forCas })),
     batchPut: (ctx, cf, pairs, forCas) =>
-      writes.put(ctx, cf, pairs, { command: "raw_batch_put", forCas }),
+      guard(() => writes.put(ctx, cf, pairs, { command: "raw_batch_put", forCas })),
     delete: (ctx, cf, key, forCas) =>
-      writes.delete(ctx, cf, [key], { command: "raw_delete", forCas }),
+      guard(() => writes.delete(ctx, cf, [key], { command: "raw_delete", forCas })),
     batchDelete: (ctx, cf, keys, forCas) =>
-      writes.delete(ctx, cf, keys, { command: "raw_batch_delete", forCas }),
-    deleteRange: (ctx, cf, startKey, endKey) => writes.deleteRange(ctx, cf, startKey, endKey),
+      guard(() => writes.delete(ctx, cf, keys, { command: "raw_batch_delete", forCas })),
+    deleteRange: (ctx, cf, startKey, endKey) =>
+      unlogged.guard(() => writes.deleteRange(ctx, cf, startKey, endKey)),
     closeWrite: (ctx, key, id) => writes.close(ctx, key, id),
     scan: (ctx, cf, options) => reads.scan(ctx, cf, options),
     batchScan: (ctx, cf, ranges, eachLimit, options) =>
       reads.batchScan(ctx, cf, ranges, eachLimit, options),
     compareAndSwap: (ctx, cf, key, previous, value, ttl, remove) =>
-      writes.compareAndSwap(ctx, cf, key, { previous, value, ttl, remove }),
+      guard(() => writes.compareAndSwap(ctx, cf, key, { previous, value, ttl, remove })),
     checksum: (ctx, ranges) => reads.checksum(ctx, ranges),
   };
 }
@@ -232,6 +243,7 @@ export class RaftStorage implements Storage, BatchPath {
   private readonly deadSpans: DeadSpans;
   private readonly kv: RaftKv;
   private readonly causalTs: CausalTs;
+  private readonly unlogged: UnloggedWrites;
   private readonly pool: ReadPool;
   private readonly quota: WriteQuota;
   private readonly flow: FlowLimiter;
@@ -277,10 +289,14 @@ export class RaftStorage implements Storage, BatchPath {
     const causalTs = new CausalTs(deps);
     this.causalTs = causalTs;
     const writes = new RawWrites(raw, latches, causalTs, router.writeMemory);
-    this.raw = guardingExpiry(rawStorage(reads, writes), options.apiVersion, router);
+    const unlogged = new UnloggedWrites(deps);
+    this.unlogged = unlogged;
+    const rawCalls = rawStorage(reads, writes, unlogged, format.versioned);
+    this.raw = guardingExpiry(rawCalls, options.apiVersion, router);
     this.txn = new RaftTxnStorage(options, {
       ...deps,
       nextTurn,
+      unlogged,
       kv: this.kv,
       pool: this.pool,
       quota,
@@ -298,7 +314,7 @@ export class RaftStorage implements Storage, BatchPath {
       threads: this.threads,
       fileMetrics: new FileMetrics(deps.metrics),
     };
-    this.importer = new Importer(options, { ...files, causalTs });
+    this.importer = new Importer(options, { ...files, causalTs, unlogged });
     this.backup = new BackupEndpoint(options.backup, {
       ...files,
       readers: this.txn.readers,
@@ -437,11 +453,18 @@ export class RaftStorage implements Storage, BatchPath {
     // With the term, the write is refused if another store can have written its keys since.
     const header = { ...region.header, term: region.peer.term };
     return this.causalTs.tryWith(region.peer, count, ({ place, ts }) =>
-      this.writeBytes({ ...region, header }, build(ts), place),
+      this.writeBatch({ ...region, header }, build(ts), place),
     );
   }
 
-  async writeBytes(
+  writeBytes(region: RegionView, representation: Uint8Array): Promise<Reply<void>> {
+    if (this.unlogged.passes()) return this.writeBatch(region, representation);
+    // The caller uses its memory again.
+    const own = representation.slice();
+    return this.unlogged.guard(() => this.writeBatch(region, own));
+  }
+
+  private async writeBatch(
     region: RegionView,
     representation: Uint8Array,
     place?: WritePlace,
@@ -471,7 +494,9 @@ export class RaftStorage implements Storage, BatchPath {
     }
     const span = { startKey: keyFromRaw(startKey), endKey: keyFromRaw(endKey) };
     if (Buffer.compare(span.startKey, span.endKey) >= 0) return ok(undefined);
-    const reply = await destroyRange(span, this.deps, this.closing.signal);
+    const reply = await this.unlogged.guard(() =>
+      destroyRange(span, this.deps, this.closing.signal),
+    );
     this.feed.onDestroyed({ start: span.startKey, end: span.endKey });
     return reply;
   }

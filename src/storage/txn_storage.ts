@@ -54,6 +54,7 @@ import type { ReadPool } from "./read_pool.js";
 import { rangeFailure } from "./region/key_check.js";
 import type { KvEngine, RegionSnapshot } from "./region/kv_engine.js";
 import { judgeChecks } from "./region/read_check.js";
+import type { UnloggedWrites } from "./region/unlogged.js";
 import type { Reply } from "./request.js";
 import type { SlowCommands } from "./slow_commands.js";
 import { acquireCapability, capabilityFor } from "./txn/capabilities.js";
@@ -88,6 +89,7 @@ export interface TxnStorageDeps {
   readonly kv: KvEngine;
   readonly kernels: Kernels;
   readonly router: RegionRouter;
+  readonly unlogged: UnloggedWrites;
   readonly pool: ReadPool;
   readonly jobs: JobScheduler;
   readonly quota: WriteQuota;
@@ -186,7 +188,7 @@ export class RaftTxnStorage implements TxnStorage {
       lockWaits: this.waits,
       memoryLocks: this.memoryLocks,
     });
-    this.flashbacks = new Flashbacks(deps.router, (ctx, request, details) =>
+    this.flashbacks = new Flashbacks(deps.router, deps.unlogged, (ctx, request, details) =>
       this.scheduler.run(ctx, request, details),
     );
     bindTxnMetrics(deps.registry, txnMetrics, () => this.gauges());
@@ -360,7 +362,7 @@ export class RaftTxnStorage implements TxnStorage {
       for (const cf of DATA_CFS) batch.deleteRange(cf, start, end);
     }
     if (batch.count === 0 && !notifyOnly) return ok(undefined);
-    return kv.write(peer.value, ctx, batch, { frees: true });
+    return this.deps.unlogged.guard(() => kv.write(peer.value, ctx, batch, { frees: true }));
   }
 
   safeTs(startKey: Uint8Array, endKey: Uint8Array): bigint {

@@ -4,7 +4,7 @@
  */
 import { assert } from "../base/index.js";
 import type { DataPair } from "./format/index.js";
-import type { Writer } from "./sides.js";
+import type { KeyChange, Writer } from "./sides.js";
 
 interface Write {
   readonly pairs: number;
@@ -12,11 +12,12 @@ interface Write {
   isDone: boolean;
 }
 
-const nameOf = ({ key }: DataPair): string =>
+/** Returns the key as a text that sorts like its bytes. */
+export const keyNameOf = ({ key }: Pick<DataPair, "key">): string =>
   Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
 
-export class ImportQueue {
-  private batch = new Map<string, DataPair>();
+export class ImportQueue<P extends Pick<KeyChange, "key" | "value"> = DataPair> {
+  private batch = new Map<string, P>();
   /** Pairs of the batch, those with the same key too. */
   private taken = 0;
   private bytes = 0;
@@ -26,7 +27,7 @@ export class ImportQueue {
   private failure: { readonly error: unknown } | undefined;
   private _written = 0;
 
-  constructor(private readonly writer: Writer) {}
+  constructor(private readonly writer: Writer<P>) {}
 
   /** Number of pairs, from the start of the file, that are written. */
   get written(): number {
@@ -40,12 +41,12 @@ export class ImportQueue {
   }
 
   /** Takes a pair; waits while too many batches are under way. Throws the first error of a write. */
-  async put(pair: DataPair): Promise<void> {
+  async put(pair: P): Promise<void> {
     const { bytes, pairs } = this.writer.most;
-    const size = pair.key.length + pair.value.length;
+    const size = pair.key.length + (pair.value?.length ?? 0);
     if (this.batch.size >= pairs || (this.taken > 0 && this.bytes + size > bytes))
       await this.send();
-    this.batch.set(nameOf(pair), pair);
+    this.batch.set(keyNameOf(pair), pair);
     this.taken++;
     this.bytes += size;
   }

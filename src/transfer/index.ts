@@ -4,22 +4,29 @@ export {
   DataError,
   type DataPair,
   FORMAT_NAMES,
+  FORMATS,
   type FormatName,
   formatOf,
   quoted,
   type Totals,
 } from "./format/index.js";
 export { type ImportPlan, importPairs } from "./import.js";
+export { ImportQueue, keyNameOf } from "./import_queue.js";
 export { ClusterKinds, checkTransactional, storeMode } from "./modes.js";
 export { mustPd, PATIENCE_MS, patiently } from "./patience.js";
 export { askPd, leaderUrl, type Method, PdRefusal, plain, unlessMissing } from "./pd_http.js";
 export { ProgressLine } from "./progress.js";
 export { RegionShare } from "./region_share.js";
 export {
+  type KeyChange,
   type Reader,
+  rawChangeWriter,
   rawReader,
   rawWriter,
+  secondsOfTs,
   snapshotAt,
+  tsOfSeconds,
+  txnChangeWriter,
   txnReader,
   txnWriter,
   type Writer,
@@ -27,6 +34,6 @@ export {
   withTtlReader,
   withTxnClient,
 } from "./sides.js";
-export { timeOf } from "./time.js";
+export { momentText, timeOf } from "./time.js";
 export { type SavedTotals, savedTotals, totalsText } from "./totals.js";
 export { hasRecords, rawPairs, withRawOnly } from "./versions.js";

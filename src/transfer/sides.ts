@@ -21,7 +21,16 @@ export interface Reader {
   read(range: KeyRange<Uint8Array>): AsyncIterable<readonly DataPair[]>;
 }
 
-export interface Writer {
+/** A value for a key, or its deletion. */
+export interface KeyChange {
+  readonly key: Uint8Array;
+  /** Undefined for a deletion. */
+  readonly value: Uint8Array | undefined;
+  /** The value is gone from this timestamp on; 0n: never. */
+  readonly expiresTs: bigint;
+}
+
+export interface Writer<P = DataPair> {
   /**
    * Most pairs and bytes that one `write` takes, and most writes under way. A single pair may be
    * larger.
@@ -30,7 +39,7 @@ export interface Writer {
   /** Pairs that were left out because they had expired. */
   readonly expired: number;
   /** Writes pairs with distinct keys. Idempotent. */
-  write(pairs: readonly DataPair[]): Promise<void>;
+  write(pairs: readonly P[]): Promise<void>;
 }
 
 /** Pairs that are encoded together, and asked for in one request. */
@@ -43,7 +52,10 @@ const RAW_WRITES = 16;
 const TXN_PAIRS = 256;
 const TXN_BYTES = 12 * 1024;
 const TXN_WRITES = 128;
-const ENTRY_BYTES_MAX = 64 * MIB;
+/** The same for changes, which come by the gigabyte. The client commits a larger one in one phase too. */
+const TXN_CHANGES = { pairs: TXN_PAIRS, bytes: MIB / 4, writes: 16 };
+/** Above the largest pair that a file carries. */
+const ENTRY_BYTES_MAX = 128 * MIB;
 
 /** Yields pairs in lists of a bounded size. */
 export async function* batches<P extends KvPair>(pairs: AsyncIterable<P>): AsyncGenerator<P[]> {
@@ -144,12 +156,12 @@ export function rawWriter(client: RawClient): Writer {
 }
 
 /** Returns the expiry of a file for that of a store. Files have whole seconds, and no pair ends early. */
-function secondsOfTs(expiresTs: bigint): number {
+export function secondsOfTs(expiresTs: bigint): number {
   return expiresTs === 0n ? 0 : Math.max(1, Math.ceil(Number(tsPhysical(expiresTs)) / 1000));
 }
 
 /** The other way round; a time beyond all timestamps becomes the last one. */
-function tsOfSeconds(expires: number): bigint {
+export function tsOfSeconds(expires: number): bigint {
   const atMs = BigInt(expires) * 1000n;
   return atMs > tsPhysical(TS_MAX) ? TS_MAX : composeTs(atMs, 0n);
 }
@@ -196,6 +208,40 @@ export function txnWriter(client: TxnClient): Writer {
     },
     write,
   };
+}
+
+/** Returns a writer of changes of raw keys. A value that has expired is a deletion. */
+export function rawChangeWriter(client: RawClient): Writer<KeyChange> {
+  const pairs = rawWriter(client);
+  const write = async (changes: readonly KeyChange[]): Promise<void> => {
+    const [puts, gone]: [DataPair[], Uint8Array[]] = [[], []];
+    for (const { expiresTs, key, value } of changes) {
+      const expires = secondsOfTs(expiresTs);
+      // The writer of pairs looks at the clock a moment later, and would leave the old value.
+      if (value === undefined || (expires !== 0 && expires <= nowSeconds() + 1)) gone.push(key);
+      if (value !== undefined) puts.push({ key, value, expires });
+    }
+    await client.batchDelete(gone);
+    await pairs.write(puts);
+  };
+  return { most: pairs.most, expired: 0, write };
+}
+
+/** As rawChangeWriter, with one transaction for each call. */
+export function txnChangeWriter(client: TxnClient): Writer<KeyChange> {
+  const internal = import("../client/internal.js");
+  const write = async (changes: readonly KeyChange[]): Promise<void> => {
+    const { putUntil } = await internal;
+    await client.transaction(async (txn) => {
+      for (const { expiresTs, key, value } of changes) {
+        if (value === undefined || (expiresTs !== 0n && expiresTs <= txn.startTs))
+          await txn.delete(key);
+        else if (expiresTs === 0n) await txn.put(key, value);
+        else await putUntil(txn, key, value, expiresTs);
+      }
+    });
+  };
+  return { most: TXN_CHANGES, expired: 0, write };
 }
 
 /** Runs `work` with a client of raw pairs. */

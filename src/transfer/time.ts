@@ -6,3 +6,8 @@ export function timeOf(ts: bigint): string | undefined {
   const date = new Date(Number(ts >> LOGICAL_BITS));
   return ts === 0n || Number.isNaN(date.getTime()) ? undefined : date.toISOString();
 }
+
+/** Returns a moment for a message. The number is exact, and the time only to the millisecond. */
+export function momentText(ts: bigint): string {
+  return `${ts} (${timeOf(ts) ?? "no time"})`;
+}

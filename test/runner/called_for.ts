@@ -41,6 +41,10 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
     /^src\/(backup|external_storage|sst|server\/backup|storage\/(backup|threads|import))\//,
     ["integration/backup/", "interop/tidb/backup", "interop/tidb/br"],
   ],
+  [
+    /^src\/(archive|transfer|cli\/backup|node\/process\/continuous_backup|pd\/server\/backup)/,
+    ["integration/archive/", "integration/cli/backup", "integration/cli/ctl_backup"],
+  ],
   [/^src\/sst\//, ["integration/engine/"]],
   [/^test\/support\/backup\//, ["integration/backup/", "interop/tidb/backup", "interop/tidb/br"]],
   [

@@ -33,6 +33,10 @@ export interface BackupOptions {
   readonly note?: (text: string) => void;
   /** Interval at which the progress within a file is saved, ms. */
   readonly saveMs?: number;
+  /** Encrypts the backup. */
+  readonly key?: Uint8Array | undefined;
+  /** The way from `where` to the folder that takes the backup. */
+  readonly folders?: readonly string[];
 }
 
 /** One run of a backup. */
@@ -52,12 +56,14 @@ interface Run {
 export async function backUp(
   where: string,
   { config, pd, progress }: Session,
-  { note = () => {}, saveMs = SAVE_MS }: BackupOptions = {},
+  { folders = [], key, note = () => {}, saveMs = SAVE_MS }: BackupOptions = {},
 ): Promise<Manifest> {
-  const place = backupPlace(where, async () => {
+  const fileBytesMax = async (): Promise<number> => {
     const { regions } = await RegionShare.of(pd, EMPTY_BYTES, EMPTY_BYTES);
     return regions * REGION_BYTES_MAX;
-  });
+  };
+  const outer = backupPlace(where, { fileBytesMax, key });
+  const place = folders.reduce((within, name) => within.below(name), outer);
   // Taken first: if the cluster has no transactional keys after it, it had none at this timestamp.
   const began = await patiently(() => pd.getTimestamps(1));
   const access = await accessTo(pd, config);
@@ -131,12 +137,7 @@ async function copyPart(
   at: bigint,
 ): Promise<FinishedPart> {
   const leftOut: string[] = [];
-  let isResumed = false;
-  const selection = {
-    at,
-    leaveOut: (what: string) => void leftOut.push(what),
-    isResumed: () => isResumed,
-  };
+  const selection = { at, leaveOut: (what: string) => void leftOut.push(what) };
   const isTxn = part.kind === "txn" || part.kind === "tidb";
   const { hasExpiry, totals } = await readingPart(access, part, selection, (reader) =>
     exportPairs(
@@ -151,9 +152,7 @@ async function copyPart(
         // The keys of etcd are read at one revision, which another run may not find: it reads all again.
         saveMs: part.kind === "etcd" ? Infinity : saveMs,
         progress,
-        onResume: () => {
-          isResumed = true;
-        },
+        onResume: () => {},
       },
       (_path, ...resumption) => place.output(name, ...resumption),
     ),

@@ -17,9 +17,16 @@ const OF_PD = /^\/pd\/(cluster_id$|\d+\/)/;
 /** Writing it takes the lead of GC from PD, which a restore must not do. */
 const SAVED_SAFE_POINT = utf8("/tidb/store/gcworker/saved_safe_point");
 
+const RESOURCE_CONTROLLER = utf8("resource_group/controller");
+
 /** Whether a key means something in another cluster. */
 function isMovable({ key }: mvccpb.KeyValue): boolean {
   return !OF_PD.test(Buffer.from(key).toString("latin1")) && !equalBytes(key, SAVED_SAFE_POINT);
+}
+
+/** Whether every PD has this key, also one whose etcd API nobody uses. */
+export function isPdsOwn({ key }: DataPair): boolean {
+  return equalBytes(key, RESOURCE_CONTROLLER);
 }
 
 export interface Etcd extends Reader, Writer {

@@ -2,7 +2,7 @@
  * What a backup that is under way has finished, in a file of its directory. The same command resumes
  * from it after a kill. It is removed when the manifest is written, so no finished backup has one.
  */
-import { assert, ToolError } from "../../base/index.js";
+import { assert, ToolError, utf8 } from "../../base/index.js";
 import { type BackupPlace, jsonObjectOf, textIn } from "../../external_storage/index.js";
 import { type BackupFile, MANIFEST_NAME, problemWith } from "./manifest.js";
 
@@ -93,7 +93,7 @@ export class BackupJournal {
   }
 
   private async save(saved: Saved): Promise<void> {
-    await this.place.replace(NAME, JSON.stringify(saved));
+    await this.place.replace(NAME, utf8(JSON.stringify(saved)));
     this.saved = saved;
   }
 }

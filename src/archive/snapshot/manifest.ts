@@ -3,8 +3,9 @@
  * directory with one is complete. PERSISTED: a change that an older program would misread needs a new
  * number; a field that it can ignore does not.
  */
+
 import { createHash } from "node:crypto";
-import { ToolError } from "../../base/index.js";
+import { ToolError, utf8 } from "../../base/index.js";
 import type { ApiVersionName } from "../../client/index.js";
 import type { InputFile } from "../../external_storage/index.js";
 import { type BackupPlace, backupPlace, textIn } from "../../external_storage/index.js";
@@ -86,7 +87,7 @@ export async function writeManifest(
 ): Promise<Manifest> {
   const manifest = { format: formatOf(content), ...content };
   const whole = { ...manifest, sha256: checksumOf(manifest) };
-  await place.replace(MANIFEST_NAME, `${JSON.stringify(whole, null, 2)}\n`);
+  await place.replace(MANIFEST_NAME, utf8(`${JSON.stringify(whole, null, 2)}\n`));
   return manifest;
 }
 
@@ -103,8 +104,8 @@ export async function problemWith(
 }
 
 /** Returns the manifest of a backup whose files are all as they were written. Throws ToolError. */
-export async function verifiedBackup(where: string): Promise<Manifest> {
-  const place = backupPlace(where);
+export async function verifiedBackup(where: string | BackupPlace): Promise<Manifest> {
+  const place = typeof where === "string" ? backupPlace(where) : where;
   const manifest = await readManifest(place);
   for (const file of manifest.files) {
     const problem = await problemWith(place, file);
@@ -113,7 +114,7 @@ export async function verifiedBackup(where: string): Promise<Manifest> {
   return manifest;
 }
 
-async function readManifest(place: BackupPlace): Promise<Manifest> {
+export async function readManifest(place: BackupPlace): Promise<Manifest> {
   const path = place.pathOf(MANIFEST_NAME);
   const text = await textIn(place, MANIFEST_NAME);
   if (text === undefined && (await place.input(BR_META_NAME)) !== undefined) {

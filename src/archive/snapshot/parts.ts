@@ -1,20 +1,18 @@
 /** The parts of a cluster that a backup keeps in files of their own, and how each is read and written. */
+
 import { EMPTY_BYTES, nextKey, ToolError, utf8 } from "../../base/index.js";
-import type {
-  ApiVersionName,
-  KeyRange,
-  KvPair,
-  RawClient,
-  RawClientConfig,
-} from "../../client/index.js";
+import type { ApiVersionName, KeyRange, RawClient, RawClientConfig } from "../../client/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import {
   hasRecords,
+  type KeyChange,
   type Reader,
+  rawChangeWriter,
   rawReader,
   rawWriter,
   snapshotAt,
   storeMode,
+  txnChangeWriter,
   txnReader,
   txnWriter,
   type Writer,
@@ -30,7 +28,7 @@ import type { Keyspace } from "./pd_state.js";
 
 const CFS = ["", "lock", "write"] as const;
 /** In API V2, stores serve TiDB's keys, which begin with these letters, to clients of API V1. */
-const TIDB_PREFIXES = [utf8("m"), utf8("t")];
+export const TIDB_PREFIXES = [utf8("m"), utf8("t")];
 
 /** The lowest key that is not empty. */
 const FIRST_KEY = nextKey(EMPTY_BYTES);
@@ -81,17 +79,15 @@ export function partsOf(
   return [...parts, { name: "tidb.bin", kind: "tidb", cf: "", keyspace: "" }, etcd];
 }
 
-function configOf({ config, mode }: Access, { cf, keyspace, kind }: Part): RawClientConfig {
+export function configOf({ config, mode }: Access, { cf, keyspace, kind }: Part): RawClientConfig {
   return { ...config, cf, keyspace, apiVersion: kind === "tidb" ? "V1" : mode };
 }
 
 /** What a backup reads of a part. */
 export interface BackupSelection {
-  /** The timestamp for transactional pairs. */
-  readonly at: bigint;
+  /** The timestamp for transactional pairs; undefined: a new one. */
+  readonly at: bigint | undefined;
   readonly leaveOut: LeaveOut;
-  /** Returns whether an earlier run has read the beginning of the part. */
-  readonly isResumed: () => boolean;
 }
 
 /**
@@ -120,24 +116,8 @@ export async function readingPart<T>(
     await leaveOutEmptyKey(client, part, selection.leaveOut);
     const withKeys = (reader: Reader): Promise<T> => work(afterEmptyKey(reader));
     if (access.mode !== "V1") return withTtlReader(config, withKeys);
-    return withRawOnly(config, client, async (rawOnly) => {
-      let stored = 0;
-      const select = async (pairs: readonly KvPair[]): Promise<readonly KvPair[]> => {
-        const raw = await rawOnly(pairs);
-        stored += pairs.length - raw.length;
-        return raw;
-      };
-      const result = await withKeys(rawReader(client, select));
-      // A run that resumes does not know how many such pairs the runs before it have passed.
-      const isUncounted = selection.isResumed() && access.hasTransactions;
-      if (stored > 0 || isUncounted) {
-        const what = `${isUncounted ? "those" : stored} of the pairs in the column family ${part.cf || "default"}`;
-        selection.leaveOut(
-          `${what}, which transactions stored; their keys' newest values are in txn.bin`,
-        );
-      }
-      return result;
-    });
+    // What transactions have stored in these column families is in their own part.
+    return withRawOnly(config, client, (rawOnly) => withKeys(rawReader(client, rawOnly)));
   });
 }
 
@@ -174,4 +154,15 @@ export async function writingPart<T>(
   if (part.kind !== "etcd") return withTxnClient(config, (client) => work(txnWriter(client)));
   const etcd = await openEtcd(access.pd);
   return work(etcd).finally(() => etcd.close());
+}
+
+/** Runs `work` with a writer of changes to a part that is not etcd's. */
+export function changingPart<T>(
+  access: Access,
+  part: Part,
+  work: (writer: Writer<KeyChange>) => Promise<T>,
+): Promise<T> {
+  const config = configOf(access, part);
+  if (part.kind === "raw") return withRawClient(config, (client) => work(rawChangeWriter(client)));
+  return withTxnClient(config, (client) => work(txnChangeWriter(client)));
 }

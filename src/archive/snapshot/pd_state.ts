@@ -26,7 +26,7 @@ interface SavedBarrier {
 
 export interface PdState {
   readonly keyspaces: readonly Keyspace[];
-  /** The permanent values of the sections "schedule" and "replication". */
+  /** The permanent values of the sections "schedule" and "replication", and a changed gc.life-time. */
   readonly config: Readonly<Record<string, unknown>>;
   /** Missing in the backups of older versions. */
   readonly schedulers?: Schedulers;
@@ -35,8 +35,8 @@ export interface PdState {
   readonly barriers: readonly SavedBarrier[];
 }
 
-/** Barriers of running clients; they end with their processes. */
-const OF_CLIENT = /^rutile-client-/;
+/** Barriers of running clients, of an undo and of a continuous backup; they mean nothing in another cluster. */
+const OF_CLIENT = /^rutile-(client-|undo-|backup$)/;
 const KEYSPACES = "/pd/api/v2/keyspaces";
 const PAGE = 100;
 const SECTIONS = ["schedule", "replication"] as const;
@@ -80,6 +80,8 @@ async function configOf(pd: PdClient, leaveOut: LeaveOut): Promise<Record<string
     if (!isJsonObject(values)) throw new ToolError(`PD's config has no section ${section}`);
     for (const [key, value] of Object.entries(values)) config[`${section}.${key}`] = value;
   }
+  const gc = isJsonObject(layers?.permanent) ? layers.permanent.gc : undefined;
+  if (isJsonObject(gc) && "life-time" in gc) config["gc.life-time"] = gc["life-time"];
   return config;
 }
 

@@ -1,28 +1,41 @@
 /**
- * The thread in which `db.backup()` runs the backup of `rutile ctl`, away from the program's event loop,
- * timers and signals. It posts one BackupOutcome. Any message to it cancels the backup.
+ * The thread of a backup, away from the event loop, timers and signals of a program or a server. For
+ * `db.backup()` it posts one BackupOutcome, and a message cancels it. For a continuous backup it posts
+ * ContinuousNews, and a message asks it to catch up and end. It closes nothing: its starter ends it.
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { errorMessage, TikvError, ToolError, withoutSecrets } from "../../base/index.js";
 import type { BackupResult } from "../../client/index.js";
-import { type BackupOutcome, type BackupTask, openTls } from "../../client/internal.js";
+import {
+  type BackupOutcome,
+  type BackupSource,
+  type BackupTask,
+  openTls,
+} from "../../client/internal.js";
 import { OwnerRoutes, Visitor, type Way } from "../../door/index.js";
+import { readBackupKey } from "../../external_storage/index.js";
 import { PdClient } from "../../pd_client/index.js";
 import { sleep } from "../../timers/index.js";
 import { PATIENCE_MS, ProgressLine } from "../../transfer/index.js";
-import { backUp } from "../snapshot/backup.js";
+import type { ContinuousPlan, TellNews } from "../continuous/plan.js";
+import { LogWriter } from "../continuous/writer.js";
+import { backUp, type Session } from "../snapshot/backup.js";
 
 /** A shared directory may be between two owners. */
 const VISIT_PAUSE_MS = 100;
 const VISITS_MAX = 300;
 
-const cancel = new AbortController();
-parentPort?.once("message", () => cancel.abort());
+const asked = new AbortController();
+parentPort?.once("message", () => asked.abort());
 
 /** Shows nothing. It is called after each batch, where a backup can end in good order. */
 class Cancellation extends ProgressLine {
+  constructor(private readonly signal?: AbortSignal) {
+    super();
+  }
+
   override show(): void {
-    cancel.signal.throwIfAborted();
+    this.signal?.throwIfAborted();
   }
 }
 
@@ -40,14 +53,23 @@ async function pdAddressAt(way: Way): Promise<string> {
   return (await routes.owner()).pdAddress;
 }
 
-/** Closes nothing: the thread is ended after its outcome. */
-async function run({ source, target }: BackupTask): Promise<BackupResult> {
+async function sessionWith(source: BackupSource, progress: ProgressLine): Promise<Session> {
   const { pdEndpoints, tls } =
     "way" in source ? { pdEndpoints: [await pdAddressAt(source.way)], tls: undefined } : source;
   const patience = { timeoutMs: PATIENCE_MS, retryBudgetMs: PATIENCE_MS };
   const config = { pdEndpoints, tls, apiVersion: "auto", cf: "", ...patience } as const;
-  const pd = new PdClient({ endpoints: pdEndpoints, tls: openTls(tls, pdEndpoints) });
-  const manifest = await backUp(target, { config, pd, progress: new Cancellation() });
+  return {
+    config,
+    progress,
+    pd: new PdClient({ endpoints: pdEndpoints, tls: openTls(tls, pdEndpoints) }),
+  };
+}
+
+async function backUpOnce({ keyFile, source, target }: BackupTask): Promise<BackupResult> {
+  const key = keyFile === undefined ? undefined : readBackupKey(keyFile, "the key");
+  const manifest = await backUp(target, await sessionWith(source, new Cancellation(asked.signal)), {
+    key,
+  });
   const files = manifest.files.filter(({ kind }) => kind !== "etcd");
   return {
     timestamp: BigInt(manifest.timestamp),
@@ -63,6 +85,24 @@ function failureOf(error: unknown): BackupOutcome {
   return { code, message: withoutSecrets(errorMessage(error)) };
 }
 
-void run(workerData as BackupTask)
-  .catch(failureOf)
-  .then((outcome) => parentPort?.postMessage(outcome));
+async function keepLog(source: BackupSource, plan: ContinuousPlan): Promise<void> {
+  const tell: TellNews = (news) => parentPort?.postMessage(news);
+  try {
+    const writer = new LogWriter(plan, await sessionWith(source, new Cancellation()), tell);
+    if (asked.signal.aborted) writer.end();
+    asked.signal.addEventListener("abort", () => writer.end());
+    tell({ kind: "ended", isCaughtUp: await writer.run() });
+  } catch (error) {
+    tell({ kind: "ended", isCaughtUp: false, failure: errorMessage(error) });
+  }
+}
+
+const task = workerData as
+  | BackupTask
+  | { readonly source: BackupSource; readonly plan: ContinuousPlan };
+if ("plan" in task) void keepLog(task.source, task.plan);
+else {
+  void backUpOnce(task)
+    .catch(failureOf)
+    .then((outcome) => parentPort?.postMessage(outcome));
+}

@@ -41,6 +41,7 @@ Examples:
   rutile ctl --data-dir ./data scan                      the keys of open("./data"), also while it runs
   rutile ctl watch hello                                 its changes while they happen
   rutile ctl export pairs.jsonl                          pairs into a file, and from there by ctl import
+  rutile ctl undo --prefix '["user"]' --at 5m            what would bring these keys back to five minutes ago
   rutile ctl mvcc account/alice                          versions of a transactional key, and its lock
   rutile ctl locks && rutile ctl resolve-locks           locks of transactions; resolve those of dead ones
   rutile ctl txn                                         running and waiting transactions, store by store

@@ -11,6 +11,11 @@ export interface BackupOptions {
    * @default Infinity
    */
   readonly timeoutMs?: number | undefined;
+  /**
+   * Encrypts the backup with the key in this file.
+   * @default backup.key-path in the config of open()
+   */
+  readonly keyFile?: string | undefined;
 }
 
 export interface BackupResult {
@@ -35,6 +40,7 @@ export type BackupSource =
 export interface BackupTask {
   readonly source: BackupSource;
   readonly target: string;
+  readonly keyFile: string | undefined;
 }
 
 export type BackupOutcome = BackupResult | { readonly code: ErrorCode; readonly message: string };

@@ -1,7 +1,9 @@
 /** Begins, runs and repeats transactions; behind every client that has them. */
+
 import { setMaxListeners } from "node:events";
+import { isDate } from "node:util/types";
 import { equalBytes, FUNCTION, invalidValueText, problemOf } from "../../base/index.js";
-import { TS_MAX } from "../../codec/index.js";
+import { composeTs, TS_MAX } from "../../codec/index.js";
 import type { Coding, Form } from "../coding.js";
 import type { ClientParts } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
@@ -56,12 +58,14 @@ export class Transactions {
   /** Returns a snapshot at `ts`, by default at a fresh timestamp. Throws GcTooEarly. */
   async snapshot<F extends Form>(
     coding: Coding<F>,
-    ts: bigint | undefined,
+    moment: bigint | Date | undefined,
     options: OperationOptions,
   ): Promise<Snapshot<F>> {
+    const ts =
+      isDate(moment) && moment.getTime() >= 0 ? composeTs(BigInt(moment.getTime()), 0n) : moment;
     if (ts !== undefined && (typeof ts !== "bigint" || ts < 0n || ts > TS_MAX)) {
       throw invalidArgument(
-        invalidValueText("the timestamp", ts, "a bigint, as timestamp() returns"),
+        invalidValueText("the timestamp", ts, "a bigint, as timestamp() returns, or a Date"),
       );
     }
     checkOptions(options, OF_SNAPSHOT, NO_RANGE, WITH_VALUES);

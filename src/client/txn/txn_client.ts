@@ -64,7 +64,7 @@ export class TxnClient {
    * Returns a snapshot at `ts`, by default at a fresh timestamp. Throws GcTooEarly if GC has passed
    * `ts`.
    */
-  snapshot(ts?: bigint, options: OperationOptions = {}): Promise<Snapshot> {
+  snapshot(ts?: bigint | Date, options: OperationOptions = {}): Promise<Snapshot> {
     return this.#transactions.snapshot(BYTES, ts, options);
   }
 

@@ -52,6 +52,7 @@ export class OpenWatch {
   #closedAt: { readonly checkpoint: bigint | undefined } | undefined;
   #hold: { readonly ts: bigint; readonly release: () => void } | undefined;
   #ticks = 0;
+  #interruptions = 0;
 
   constructor(plan: WatchPlan, deps: FeedDeps, onEnded: () => void) {
     this.#plan = plan;
@@ -96,6 +97,36 @@ export class OpenWatch {
     } finally {
       this.close();
     }
+  }
+
+  /** Stays the same number while all changes come as they are made; undefined while stores look for past ones. */
+  get liveRun(): number | undefined {
+    return this.#feed?.isInitialized === true ? this.#interruptions : undefined;
+  }
+
+  /** All changes up to this timestamp are queued, or were taken. */
+  get resolvedTs(): bigint {
+    return this.#timeline?.position ?? 0n;
+  }
+
+  /** Returns the queued changes up to a timestamp, in place of `changes`. Throws if the watch has failed. */
+  take(ts: bigint): WireChange[] {
+    if (this.#failure !== undefined) throw this.#failure.error;
+    const taken: WireChange[] = [];
+    for (
+      let next = this.#queue[this.#head];
+      next && next.timestamp <= ts;
+      next = this.#queue[this.#head]
+    ) {
+      taken.push(next);
+      this.#dequeue(next);
+    }
+    return taken;
+  }
+
+  /** Asks the stores to resolve up to `ts` without waiting for their interval. */
+  hurry(ts: bigint): void {
+    this.#feed?.hurry(ts);
   }
 
   /** Called about once a second. */
@@ -156,7 +187,7 @@ export class OpenWatch {
     await this.#holdGc(fromTs);
     if (this.#ended.signal.aborted) return;
     this.#began = { fromTs, nowTs };
-    this.#timeline = new Timeline(fromTs, this.#shareBytes);
+    this.#timeline = new Timeline(fromTs, this.#shareBytes, this.#plan.isForLog);
     this.#subscribe(this.#timeline);
   }
 
@@ -174,6 +205,7 @@ export class OpenWatch {
 
   /** Keeps GC from passing `ts`, in place of the timestamp that was held before. Throws GcTooEarly. */
   async #holdGc(ts: bigint): Promise<void> {
+    if (this.#plan.isForLog === true) return;
     const release = await this.#deps.context.gcHold.addOld(this, ts);
     this.#hold?.release();
     this.#hold = { ts, release };
@@ -183,14 +215,17 @@ export class OpenWatch {
   #subscribe(timeline: Timeline): void {
     assert(this.#feed === undefined, "a watch has one feed at a time");
     const feed: RangeFeed = new RangeFeed(this.#plan.range, this.#began.nowTs, this.#deps, {
-      standing: "expiring",
+      standing: this.#plan.isForLog === true ? "none" : "expiring",
       window: () => ({ checkpointTs: timeline.position, untilTs: timeline.horizon }),
       newOp: (signal) => this.#newOp(signal),
       isPatient: () => this.#isReady,
       onChanges: (changes) => {
         for (const change of changes) timeline.add(change);
       },
-      onReset: (range) => timeline.forget(range),
+      onReset: (range) => {
+        this.#interruptions++;
+        timeline.forget(range);
+      },
       onProgress: () => this.#onProgress(feed, timeline),
       onFailed: (error) => this.fail(error),
     });
@@ -198,6 +233,7 @@ export class OpenWatch {
   }
 
   #pause(): void {
+    this.#interruptions++;
     this.#feed?.stop();
     this.#feed = undefined;
     this.#timeline?.restart();

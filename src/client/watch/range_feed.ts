@@ -139,6 +139,12 @@ export class RangeFeed {
     });
   }
 
+  /** Asks the stores to resolve up to `ts` without waiting for their interval. */
+  hurry(ts: bigint): void {
+    if (ts > this.#wantedTs) this.#wantedTs = ts;
+    this.#afterMessage();
+  }
+
   /** Ends all subscriptions. The owner is not called again. */
   stop(): void {
     this.#stopping.abort();

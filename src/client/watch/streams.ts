@@ -26,8 +26,8 @@ export interface SubscribeRequest {
   readonly checkpointTs: bigint;
   /** The store may leave out what happens later. */
   readonly untilTs: bigint;
-  /** Which of the values at the checkpoint are wanted. */
-  readonly standing: "expiring" | "all";
+  /** Which of the values at the checkpoint are wanted. A watch for a log wants none. */
+  readonly standing: "none" | "expiring" | "all";
 }
 
 export type SubscriptionEnd = FeedBreak | { readonly kind: "tooOld"; readonly safePoint: bigint };
@@ -65,6 +65,8 @@ interface Group extends StoreWatch {
   readonly listeners: Map<number, SubscriptionListener | undefined>;
   /** The store will resolve the group this far without being asked. */
   askedTs: bigint;
+  /** The store resolves the changes of a log only when it is asked. */
+  isForLog: boolean;
 }
 
 interface Stream {
@@ -83,7 +85,14 @@ function newGroup(stream: Stream, watchId: number, { afterMessage }: Subscriptio
     group.askedTs = ts;
     send(stream, { watchId, advance: { ts: fromBigInt(ts) } });
   };
-  const group: Group = { listeners: new Map(), askedTs: 0n, resolvedTs: 0n, afterMessage, advance };
+  const progress = { askedTs: 0n, resolvedTs: 0n };
+  const group: Group = {
+    listeners: new Map(),
+    isForLog: false,
+    afterMessage,
+    advance,
+    ...progress,
+  };
   return group;
 }
 
@@ -99,6 +108,20 @@ function changeOf(change: rutilepb.WatchChange): FeedChange {
     expiresTs: current ? toBigInt(current.expiresTs) : 0n,
     previous: previous ? new Uint8Array(previous.value) : undefined,
     isStanding,
+  };
+}
+
+/** A log takes all changes of a message soon, and needs no order within a transaction. Hot path. */
+function loggedChangeOf({ commitTs, current, key }: rutilepb.WatchChange): FeedChange {
+  return {
+    key,
+    name: "",
+    startTs: 0n,
+    commitTs: toBigInt(commitTs),
+    value: current?.value,
+    expiresTs: current ? toBigInt(current.expiresTs) : 0n,
+    previous: undefined,
+    isStanding: false,
   };
 }
 
@@ -145,6 +168,7 @@ export class FeedStreams {
     group.listeners.set(regionId, listener);
     // The store forgets what a group has asked for when its last subscription ends.
     group.askedTs = 0n;
+    group.isForLog = request.standing === "none";
     stream.count++;
     send(stream, { watchId, subscribe: this.#subscribeOf(request) });
     const isActive = (): boolean => group.listeners.get(regionId) === listener;
@@ -174,7 +198,8 @@ export class FeedStreams {
       endKey: range.end,
       isRaw,
       resolvesJointly: true,
-      standing: standing === "all" ? Standing.ALL : Standing.EXPIRING,
+      ...(standing === "none" && { isForLog: true }),
+      standing: { none: Standing.NONE, expiring: Standing.EXPIRING, all: Standing.ALL }[standing],
       untilTs: untilTs === TS_MAX ? null : fromBigInt(untilTs),
     };
   }
@@ -236,8 +261,9 @@ export class FeedStreams {
     if (event.end) listener.onEnd(endOf(event.end));
     else if (event.isInitialized) listener.onInitialized();
     else if (event.changes.length > 0) {
-      const changes = event.changes.map(changeOf);
-      for (const { commitTs } of changes) if (commitTs > group.askedTs) group.askedTs = commitTs;
+      const changes = event.changes.map(group.isForLog ? loggedChangeOf : changeOf);
+      for (const { commitTs } of group.isForLog ? [] : changes)
+        if (commitTs > group.askedTs) group.askedTs = commitTs;
       listener.onChanges(changes);
     } else listener.onResolved(toBigInt(event.resolvedTs), event.isHeldByLock);
     return listener;

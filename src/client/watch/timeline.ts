@@ -44,8 +44,13 @@ function wireChangeOf({ change, isExpiry, ts }: Entry): WireChange {
   return { key, timestamp: ts, value: isBornExpired ? undefined : value, previous };
 }
 
+function loggedChangeOf({ change: { expiresTs, key, value }, ts }: Entry): WireChange {
+  return { key, timestamp: ts, value, previous: undefined, expiresTs };
+}
+
 export class Timeline {
   readonly #bytesMax: number;
+  readonly #isForLog: boolean;
   #entries = new MinHeap(compareEntries);
   /** The expiry that counts for each key. Other expiries among the entries are obsolete. */
   readonly #expiries = new Map<string, Entry>();
@@ -58,7 +63,8 @@ export class Timeline {
   #restartedAt: bigint;
   #hasShed = false;
 
-  constructor(position: bigint, bytesMax: number) {
+  constructor(position: bigint, bytesMax: number, isForLog = false) {
+    this.#isForLog = isForLog;
     this.#position = position;
     this.#restartedAt = position;
     this.#bytesMax = bytesMax;
@@ -101,7 +107,8 @@ export class Timeline {
       if (this.#isObsolete(entry)) continue;
       if (entry.isExpiry) this.#expiries.delete(entry.change.name);
       else this.#trackExpiry(entry.change);
-      if (entry.ts > this.#position) released.push(wireChangeOf(entry));
+      if (entry.ts <= this.#position) continue;
+      released.push(this.#isForLog ? loggedChangeOf(entry) : wireChangeOf(entry));
     }
     this.#position = upTo;
     if (this.#bytes <= this.#bytesMax) this.#shedAtBytes = this.#bytesMax;
@@ -140,6 +147,7 @@ export class Timeline {
 
   /** Notes that a key holds the value of `change` from now on. */
   #trackExpiry(change: FeedChange): void {
+    if (this.#isForLog) return;
     const { commitTs, expiresTs, name } = change;
     // Stores of earlier versions apply raw writes out of order, so one can be older than the standing value.
     if (commitTs < (this.#expiries.get(name)?.change.commitTs ?? 0n)) return;

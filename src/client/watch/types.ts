@@ -24,12 +24,19 @@ export interface WireChange {
   /** Undefined for a deletion or an expiry. */
   readonly value: Uint8Array | undefined;
   readonly previous: Uint8Array | undefined;
+  /** As in FeedChange; only in a log. */
+  readonly expiresTs?: bigint;
 }
 
 /** The checked arguments of a watch. */
 export interface WatchPlan {
   readonly range: WireRange;
   readonly initial: boolean;
+  /**
+   * A log gets values with their expiries, and neither previous values nor a change when one expires.
+   * Its writer holds GC back by itself.
+   */
+  readonly isForLog?: boolean;
   readonly since: bigint | undefined;
   readonly bufferBytes: number;
   readonly signal: AbortSignal | undefined;

@@ -143,7 +143,8 @@ export async function runPd(config: Loaded<"pd">, run: RunOptions): Promise<void
   checkDemands(config.unmet, { pd: hasNone ? "existing" : dataState("pd", dataDir) }, env.logger);
   await startAndAnnounce(env, async () => {
     const role = { dir: dataDir, flag: "--client-urls", joinsByFlag: run.joinsByFlag === true };
-    const { pd } = await startHostNode(config, role, env);
+    const { pd, startBackup } = await startHostNode(config, role, env);
+    startBackup(PD_GRACE_MS);
     warnOfOpenPorts(values, env.logger);
     return {
       ...pdInfo(pd),

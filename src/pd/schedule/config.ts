@@ -71,6 +71,8 @@ export interface ScheduleConfig {
   readonly enableTikvSplitRegion: boolean;
   /** `schedule.halt-scheduling` */
   readonly haltScheduling: boolean;
+  /** `gc.life-time`, Rutile's own, if it was changed while PD ran; 0: as PD is configured. */
+  readonly gcLifeTimeMs: number;
 }
 
 export const SCHEDULE_DEFAULTS: ScheduleConfig = {
@@ -107,4 +109,5 @@ export const SCHEDULE_DEFAULTS: ScheduleConfig = {
   enableLocationReplacement: true,
   enableTikvSplitRegion: true,
   haltScheduling: false,
+  gcLifeTimeMs: 0,
 };

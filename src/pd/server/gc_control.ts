@@ -10,6 +10,8 @@ export interface PdGc {
   /** Whether a client leads GC: it has moved a safe point. */
   readonly isLedOutside: boolean;
   readonly isBootstrapped: boolean;
+  /** `gc.life-time`, if it was changed while PD ran. */
+  readonly lifeTimeMs?: number | undefined;
   /** Returns a new timestamp; undefined while PD cannot give one. */
   now(): Promise<bigint | undefined>;
   /** Returns the GC safe point, and the timestamps that barriers protect now. */
@@ -38,6 +40,9 @@ export function pdGc(
     },
     get isBootstrapped() {
       return cluster.bootstrapped;
+    },
+    get lifeTimeMs() {
+      return cluster.config.gcLifeTimeMs || undefined;
     },
     now: () => tso.next(),
     state: async () => {

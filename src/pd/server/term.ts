@@ -2,11 +2,13 @@
  * Everything that the leading PD serves, loaded from its data. A PD alone has one term, as long as its
  * process; one of several has a new one each time that it is elected. Not here: the port.
  */
+
 import type { RequestListener } from "node:http";
 import { Prng } from "../../base/index.js";
 import type { ServiceName } from "../../pb/index.js";
 import { startTimer } from "../../timers/index.js";
 import { EtcdStore, type Kv, loadClusterId, saveClusterId } from "../storage/index.js";
+import { BackupLedger } from "./backup/ledger.js";
 import { RaftCluster } from "./cluster.js";
 import type { PdDeps } from "./deps.js";
 import { Lessor } from "./etcd/lessor.js";
@@ -75,8 +77,10 @@ function configJson(
   section: typeof configSection,
 ): Json {
   const { clientUrls } = membership.self();
+  const settings = deps.settings?.() as Readonly<Record<string, Record<string, Json>>> | undefined;
   return {
-    ...(deps.settings?.() as { readonly [key: string]: Json } | undefined),
+    ...settings,
+    gc: { ...settings?.gc, ...section(cluster.config, "gc") },
     name: options.name,
     "data-dir": options.dataDir,
     "client-urls": membership.urls.listening,
@@ -95,6 +99,7 @@ export interface TermParts extends SharedState {
   readonly tso: TsoService;
   readonly ids: IdService;
   readonly gc: GcManager;
+  readonly backupLedger: BackupLedger;
   readonly store: EtcdStore;
   readonly lessor: Lessor;
   readonly kvWriter: KvWriter;
@@ -119,7 +124,7 @@ function grpcServices(parts: TermParts): ClientPortServices["grpc"] {
   const [group, groupMethods] = unary("resource_manager.ResourceManager", groupHandlers);
   return [
     [pdName, { ...pdUnary, ...streams }],
-    unary("rutilepb.Capabilities", capabilityHandlers(cluster)),
+    unary("rutilepb.Capabilities", capabilityHandlers(cluster, parts.backupLedger)),
     unary("rutilepb.PdMarks", marksHandlers(cluster, parts.messenger)),
     unary("rutilepb.Recovery", recoveryHandlers(cluster)),
     [keyspace, { ...lookUps, ...keyspaceStreams(cluster, keyspaces) }],
@@ -203,7 +208,8 @@ export async function startTerm(
   const gc = new GcManager(clusterId, { kv, etcd: store, keyspaces, kvWriter, clock, logger });
   const own = { cluster, tso, ids, gc, store, lessor, kvWriter, heartbeats, metrics, ...shared };
   const messenger = new MarkMessenger(cluster, deps.tls?.client, deps.callStore);
-  const parts: TermParts = { ...own, messenger, membership, options, deps };
+  const backupLedger = new BackupLedger(deps.backupLag !== undefined, { ...own, kv, clock });
+  const parts: TermParts = { ...own, backupLedger, messenger, membership, options, deps };
   bindStateMetrics(deps.metrics, {
     cluster,
     gc,
@@ -212,7 +218,7 @@ export async function startTerm(
   });
   const stores = new StoreSurvey(() => clock.monotonicMs(), deps.tls?.client);
   const survey: PdView["survey"] = () => stores.run(storeViews({ clock, cluster, store }));
-  const inspector = new Inspector(cluster, membership, survey, deps);
+  const inspector = new Inspector(parts, survey, deps);
   const services = {
     grpc: grpcServices(parts),
     interceptors: [

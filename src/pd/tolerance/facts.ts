@@ -42,6 +42,12 @@ export interface EtcdFacts {
   readonly isNearQuota: boolean;
 }
 
+export interface BackupLag {
+  /** The age of the newest moment that is safe in the continuous backup. */
+  readonly lagMs: number;
+  readonly reason: string;
+}
+
 export interface Facts {
   readonly nowMs: number;
   /** Without those that have left the cluster. */
@@ -52,6 +58,8 @@ export interface Facts {
   readonly pds: readonly PdFacts[];
   /** Undefined for a PD that keeps its data itself. */
   readonly etcd: EtcdFacts | undefined;
+  /** "orphaned": another PD has run it, and the leader is not configured to. */
+  readonly backup?: BackupLag | "orphaned" | undefined;
 }
 
 /** Returns whether a member does its part now. */

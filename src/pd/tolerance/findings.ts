@@ -12,6 +12,7 @@ export const FINDING_KINDS = [
   "layout",
   "disk",
   "certificate",
+  "backup",
 ] as const;
 
 export type Finding = {
@@ -164,6 +165,20 @@ export function crowdedEtcdFinding(host: string, isOwn: boolean): Finding {
 export function soleEndpointFinding(host: string): Finding {
   const text = `PD reaches etcd only on ${host}.`;
   return { kind: "layout", text, advice: "Name all its members in `--etcd-endpoints`." };
+}
+
+export function backupFindings({ backup }: Facts): Finding[] {
+  if (backup === undefined) return [];
+  if (backup === "orphaned") {
+    const text =
+      "The continuous backup has stopped, because the leading PD has no backup.continuous.";
+    const advice =
+      "Set it on every host. To end the backup, run `rutile ctl gc barrier-delete rutile-backup`.";
+    return [{ kind: "backup", text, advice }];
+  }
+  const text = `The continuous backup is ${Math.round(backup.lagMs / 1000)} s behind: ${backup.reason}.`;
+  const advice = "`rutile ctl backup status TARGET` shows what can be restored.";
+  return [{ kind: "backup", text, advice }];
 }
 
 export const UNKNOWN_ETCD: Finding = {

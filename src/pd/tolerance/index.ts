@@ -1,4 +1,5 @@
 export type {
+  BackupLag,
   DiskTrouble,
   EtcdFacts,
   EtcdMemberFacts,

@@ -1,6 +1,7 @@
 /** May any one host fail now? The one function behind `rutile ctl status`, the page and the metric. */
 import { type EtcdFacts, type Facts, hostsOf, isWell, type MemberFacts } from "./facts.js";
 import {
+  backupFindings,
   crowdedEtcdFinding,
   ETCD_QUOTA,
   type Finding,
@@ -122,6 +123,7 @@ export function verdictOf(facts: Facts): Verdict {
     findings.push(...pd.layout, ...(etcd?.layout ?? []));
   if (facts.etcd?.members.length === 0) findings.push(UNKNOWN_ETCD);
   if (facts.etcd?.isNearQuota) findings.push(ETCD_QUOTA);
+  findings.push(...backupFindings(facts));
   // The others would have to take over the host's work, on disks and certificates that are giving out.
   const isWorn = findings.some(({ kind }) => kind === "disk" || kind === "certificate");
   const hasSpare = facts.regions.length > 0 && replicas.atRisk === 0;

@@ -63,6 +63,8 @@ export interface RegionRouter {
   readonly isLeaving?: boolean;
   /** What the other members understand. Absent where there are none. */
   readonly capabilities?: Pick<StoreCapabilities, "allows" | "acquire" | "isInUse" | "rawLostTs">;
+  /** For the writes that the change feed does not show. */
+  readonly backupNotices?: Pick<StoreCapabilities, "giveNotice" | "hasUnnoticed" | "owesNotices">;
   /**
    * Active peers with data, ordered by region id; a new array after a peer was created, destroyed
    * or changed.

@@ -37,10 +37,12 @@ export interface SchedulePort {
    * Returns the state of each capability that PD understands, after it has taken `wanted` into use
    * where all stores understand them too. Absent where all members are one program, as in a simulator.
    * Unless "raw-feed" is in use, PD first notes that the history of raw keys up to `rawLossTs` will be removed.
+   * It also notes that the store may make writes for `unloggedMs` that the change feed does not show.
    */
   agreeOnCapabilities?(
     wanted: readonly string[],
     rawLossTs?: bigint,
+    unloggedMs?: number,
   ): Promise<PdReply<readonly CapabilityState[]>>;
   /** Absent: this PD has no unsafe recovery. */
   readonly recovery?: RecoveryPort;

@@ -16,7 +16,7 @@ import {
   olderStoreIds,
   type Timers,
 } from "../../base/index.js";
-import type { CapabilityState, PdFailure } from "../../region/index.js";
+import type { CapabilityState, PdFailure, PdReply } from "../../region/index.js";
 import type { StoreMarks } from "../shared/marks.js";
 import type { SchedulePort } from "../types/pd_port.js";
 
@@ -45,6 +45,9 @@ export class StoreCapabilities {
   private readonly asking = new Map<Capability, Promise<unknown>>();
   private cancelPause = (): void => {};
   private isStopped = false;
+  private hasAnswer = false;
+  /** Whether there were unlogged writes of which PD has no notice. The next question tells of them. */
+  hasUnnoticed = false;
 
   constructor(
     private readonly options: { readonly storeId: number; readonly intervalMs: number },
@@ -127,6 +130,17 @@ export class StoreCapabilities {
     return this.deps.marks.rawLostTs;
   }
 
+  /** Whether a continuous backup may run, which must hear of unlogged writes before they are made. */
+  get owesNotices(): boolean {
+    if (this.deps.pd.agreeOnCapabilities === undefined) return false;
+    return !this.hasAnswer || this.stateOf("backup-notices")?.isDemanded === true;
+  }
+
+  /** Tells PD that unlogged writes may follow for `ms`. Resolves to whether PD has answered. */
+  async giveNotice(ms: number): Promise<boolean> {
+    return (await this.exchange([], undefined, ms))?.ok === true || !this.owesNotices;
+  }
+
   private stateOf(capability: Capability): CapabilityState | undefined {
     return this.states.find(({ name }) => name === capability);
   }
@@ -147,12 +161,30 @@ export class StoreCapabilities {
 
   /** Resolves to false if PD is unavailable or uncertain. */
   private async ask(wanted: readonly Capability[], rawLossTs?: bigint): Promise<boolean> {
+    const reply = await this.exchange(wanted, rawLossTs);
+    if (reply === undefined) return false;
+    if (!reply.ok) return reply.error.kind !== "unavailable";
+    return !reply.value.some(({ isUncertain }) => isUncertain);
+  }
+
+  private async exchange(
+    wanted: readonly Capability[],
+    rawLossTs?: bigint,
+    unloggedMs = Number(this.hasUnnoticed),
+  ): Promise<PdReply<readonly CapabilityState[]> | undefined> {
     // A PD that was rebuilt, or put back from a copy, learns again what the cluster has used.
     const used = OWN_CAPABILITIES.filter((name) => this.deps.marks.hasUsed(name));
-    const reply = await this.deps.pd.agreeOnCapabilities?.([...used, ...wanted], rawLossTs);
-    if (reply === undefined || this.isStopped) return false;
+    this.hasUnnoticed = false;
+    const reply = await this.deps.pd.agreeOnCapabilities?.(
+      [...used, ...wanted],
+      rawLossTs,
+      unloggedMs,
+    );
+    if (reply === undefined || this.isStopped) return undefined;
     this.failure = reply.ok ? undefined : reply.error;
-    if (!reply.ok) return reply.error.kind !== "unavailable";
+    this.hasAnswer ||= this.failure?.kind !== "unavailable";
+    this.hasUnnoticed ||= !reply.ok && unloggedMs > 0;
+    if (!reply.ok) return reply;
     for (const { rawLostTs = 0n } of reply.value) this.deps.marks.noteRawLoss(rawLostTs);
     // A use is never taken back, whichever answer comes last.
     this.states = reply.value.map((state) => {
@@ -165,6 +197,6 @@ export class StoreCapabilities {
       this.stateOf(name)?.lackingStoreIds.includes(this.options.storeId),
     );
     if (isMisjudged) await this.deps.register();
-    return !reply.value.some(({ isUncertain }) => isUncertain);
+    return reply;
   }
 }

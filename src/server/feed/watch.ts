@@ -91,6 +91,7 @@ export class WatchProtocol implements FeedProtocol<rutilepb.WatchRequest, rutile
         ignoredSources: 0n,
         isWatch: true,
         resolvesJointly: subscribe.resolvesJointly,
+        isForLog: subscribe.isForLog,
         standing: STANDING[subscribe.standing],
         untilTs: toBigInt(subscribe.untilTs) || undefined,
       });

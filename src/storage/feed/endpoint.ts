@@ -174,7 +174,7 @@ export class ChangeFeed {
       onSent: (subscriptions) => {
         for (const subscription of subscriptions) {
           const feed = this.feeds.get(subscription);
-          if (feed !== undefined) this.hurry(feed);
+          if (feed !== undefined && subscription.request.isForLog !== true) this.hurry(feed);
         }
         this.relieve();
       },
@@ -187,6 +187,7 @@ export class ChangeFeed {
     return {
       quota: this.quota,
       clock: this.deps.clock,
+      timers: this.deps.timers,
       nextTurn: this.deps.nextTurn,
       subscribe: (stream, request) => this.subscribe(stream, request),
       finish: (feed, end) => this.finish(feed, end),

@@ -3,7 +3,7 @@
  * its way at a time, so that what the client has not read stays where the quota counts it.
  * Source: tikv components/cdc/src/service.rs Conn, channel.rs Drain.
  */
-import { type Clock, KIB } from "../../base/index.js";
+import { type Clock, KIB, type Timers } from "../../base/index.js";
 import {
   FeedChannel,
   type FeedEnd,
@@ -15,6 +15,8 @@ import type { Feed, FeedGroup } from "./state.js";
 
 /** The events of one batch take at most so many bytes, unless a single one is larger. */
 const BATCH_BYTES = 512 * KIB;
+/** How long events are gathered for a client that keeps a log, ms. */
+const LOG_BATCH_MS = 100;
 /** A client that leaves more ends than this unread loses its stream. */
 const UNREAD_ENDS_MAX = 1 << 19;
 
@@ -33,6 +35,7 @@ export interface FeedSink {
 export interface StreamOwner {
   readonly quota: FeedQuota;
   readonly clock: Clock;
+  readonly timers: Timers;
   nextTurn(next: () => void): void;
   subscribe(stream: FeedStream, request: FeedRequest): void;
   /** Ends a subscription; without `end`, the client is not told. */
@@ -49,6 +52,7 @@ export class FeedStream {
   /** When the batch that is on its way was sent, by the monotonic clock. */
   private sentMs: number | undefined;
   private isFlushDue = false;
+  private isForLog = false;
   private isClosed = false;
 
   constructor(
@@ -70,6 +74,7 @@ export class FeedStream {
 
   /** Begins a subscription. Each request is answered by exactly one "end", at once or later. */
   subscribe(request: FeedRequest): void {
+    this.isForLog = request.isForLog === true;
     if (!this.isClosed) this.owner.subscribe(this, request);
   }
 
@@ -123,7 +128,9 @@ export class FeedStream {
   private scheduleFlush(): void {
     if (this.isFlushDue || this.sentMs !== undefined) return;
     this.isFlushDue = true;
-    this.owner.nextTurn(() => this.flush());
+    const mayWait = this.isForLog && this.channel.queuedBytes < BATCH_BYTES;
+    if (mayWait) this.owner.timers.after(LOG_BATCH_MS, () => this.flush());
+    else this.owner.nextTurn(() => this.flush());
   }
 
   private flush(): void {

@@ -1,4 +1,5 @@
 /** The way of all bulk loads into the log: in small entries, marked for the change feed, and patiently. */
+
 import { KIB, ok, type Timers } from "../../base/index.js";
 import { LOAD_BEGIN_KEY, LOAD_END_KEY } from "../../codec/index.js";
 import { BatchIndex, mergeRepresentations, WriteBatchBuilder } from "../../engine/index.js";
@@ -7,11 +8,13 @@ import { NO_TIMESTAMP } from "../../region/index.js";
 import { busyFailure, keyFailure } from "../errors.js";
 import type { StorageOptions } from "../options.js";
 import type { KvEngine } from "../region/kv_engine.js";
+import type { UnloggedWrites } from "../region/unlogged.js";
 import type { Caller, Reply } from "../request.js";
 
 export interface LoadDeps {
   readonly kv: KvEngine;
   readonly timers: Timers;
+  readonly unlogged: UnloggedWrites;
   /** The timestamps of raw writes in API V2. */
   readonly causalTs: { readonly passedTs: bigint; refresh(): Promise<boolean> };
 }
@@ -40,7 +43,7 @@ export function loadBatchBytes({ raftEntryMaxSizeBytes }: StorageOptions): numbe
  * header, so they are in the region if that version still holds.
  */
 export async function writeLoad(
-  { kv, timers }: LoadDeps,
+  { kv, timers, unlogged }: LoadDeps,
   header: RequestHeader,
   records: Uint8Array,
   caller: Caller,
@@ -52,8 +55,10 @@ export async function writeLoad(
     bytes: () => data,
   };
   for (let tries = 1; ; tries++) {
-    const peer = kv.check(header);
-    const reply = peer.ok ? await kv.write(peer.value, header, changes, { frees: false }) : peer;
+    const reply = await unlogged.guard(async () => {
+      const peer = kv.check(header);
+      return peer.ok ? kv.write(peer.value, header, changes, { frees: false }) : peer;
+    });
     const isBusy =
       !reply.ok && reply.error.type === "region" && reply.error.error.kind === "serverIsBusy";
     if (!isBusy || tries === BUSY_TRIES || caller.cancelled) return reply;

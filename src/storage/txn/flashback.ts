@@ -4,11 +4,13 @@
  * whatever store leads the region meanwhile. The rules are in txn/commands/flashback.ts.
  * Source: tikv src/server/service/kv.rs future_{prepare_,}flashback_to_version.
  */
+
 import { ok, type Result } from "../../base/index.js";
 import type { AdminCommand, AdminResult, RegionRouter } from "../../raftstore/index.js";
 import { flashbackNotPrepared } from "../../region/index.js";
 import type { FlashbackRange, FlashbackRequest } from "../../txn/index.js";
 import { ask } from "../region/admin.js";
+import type { UnloggedWrites } from "../region/unlogged.js";
 import type { TxnStorageError } from "../request.js";
 import { acquireCapability } from "./capabilities.js";
 import { failed, fromFailure, invalidRequest, txnRegionFailure } from "./errors.js";
@@ -19,6 +21,7 @@ type Done = Result<undefined, TxnStorageError>;
 export class Flashbacks {
   constructor(
     private readonly router: RegionRouter,
+    private readonly unlogged: UnloggedWrites,
     private readonly run: TxnStorage["run"],
   ) {}
 
@@ -31,7 +34,11 @@ export class Flashbacks {
   }
 
   async finish(ctx: TxnContext, range: FlashbackRange, details: ExecDetails): Promise<Done> {
-    const written = await this.steps(ctx, range, details, ["write", "commit"]);
+    // Its client takes the commit_ts before the writes, so the change feed may have passed it.
+    const guarded = await this.unlogged.guard(async () =>
+      ok(await this.steps(ctx, range, details, ["write", "commit"])),
+    );
+    const written = guarded.ok ? guarded.value : fromFailure(guarded);
     return written.ok ? this.admin(ctx, { kind: "finishFlashback" }) : written;
   }
 

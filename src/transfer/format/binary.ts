@@ -2,9 +2,11 @@
  * The binary format: a head, then blocks of compressed pairs, each with its own checksum, then a block
  * with the totals. docs/data.md describes it byte by byte. PERSISTED: a change needs a new number.
  */
+
 import { promisify } from "node:util";
 import { crc32, deflateRaw, inflateRaw } from "node:zlib";
 import { concatBytes, MIB, utf8 } from "../../base/index.js";
+import { ExactReader } from "../../external_storage/index.js";
 import {
   DataError,
   type DataPair,
@@ -120,32 +122,6 @@ function* batchesOf({ content, count, isTxn }: Block, before: number): Generator
     if (pairs.length < BATCH_PAIRS && i < count) continue;
     yield pairs;
     pairs = [];
-  }
-}
-
-/** Hands out exactly as many bytes as are asked for. */
-class ExactReader {
-  private parts: Uint8Array[] = [];
-  private length = 0;
-  offset = 0;
-
-  constructor(private readonly chunks: AsyncIterator<Uint8Array>) {}
-
-  /** Returns `count` bytes, fewer only at the end of the file. */
-  async take(count: number): Promise<Buffer> {
-    while (this.length < count) {
-      const next = await this.chunks.next();
-      if (next.done === true) break;
-      this.parts.push(next.value);
-      this.length += next.value.length;
-    }
-    const all =
-      this.parts.length === 1 ? (this.parts[0] as Uint8Array) : concatBytes(...this.parts);
-    const taken = all.subarray(0, count);
-    this.parts = [all.subarray(taken.length)];
-    this.length -= taken.length;
-    this.offset += taken.length;
-    return Buffer.from(taken.buffer, taken.byteOffset, taken.length);
   }
 }
 

@@ -58,6 +58,8 @@ export class Bucket {
   readonly uploads = new Map<string, Buffer[]>();
   /** Returns what to answer, or undefined if it has taken care of the connection. */
   serve = ({ apply }: Exchange): Reply | undefined => apply();
+  /** Keys on each page that has any. */
+  pageKeys = 2;
   private readonly etags = new WeakMap<Buffer, string>();
   private ids = 0;
 
@@ -72,6 +74,8 @@ export class Bucket {
       if (query.has("uploadId")) return this.onUpload(operation, key, query, body);
       if (operation === "list") return this.page(query);
       if (operation === "get" || operation === "head") return this.read(key, request);
+      if (request.headers["if-none-match"] === "*" && this.objects.has(key))
+        return refusal(412, "PreconditionFailed");
       return this.change(operation, key, body);
     };
     const reply = this.serve({ operation, response, apply });
@@ -131,15 +135,16 @@ export class Bucket {
     return { status: 206, headers: range, body: object.subarray(from, to + 1) };
   }
 
-  /** Every other page is empty, also the first; the others have two keys. */
+  /** Every other page is empty, also the first; the others have `pageKeys`. */
   private page(query: URLSearchParams): Reply {
     const number = Number(query.get("continuation-token")?.replace("+&/", "") ?? 0);
     const keys = [...this.objects.keys()]
       .filter((key) => key.startsWith(query.get("prefix") ?? ""))
       .sort();
-    const listed = number % 2 === 0 ? [] : keys.slice(number - 1, number + 1);
+    const from = Math.floor(number / 2) * this.pageKeys;
+    const listed = number % 2 === 0 ? [] : keys.slice(from, from + this.pageKeys);
     const contents = listed.map((key) => `<Contents><Key>${escaped(key)}</Key></Contents>`);
-    const hasMore = number < keys.length;
+    const hasMore = from + listed.length < keys.length;
     const next = hasMore
       ? `<NextContinuationToken>+&amp;/${number + 1}</NextContinuationToken>`
       : "";

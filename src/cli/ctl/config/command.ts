@@ -30,7 +30,7 @@ function unquoted(value: Row[string]): Row[string] {
 
 async function show(pd: PdClient): Promise<Row[]> {
   const all = (await askPd(pd, "GET", "config")) as Record<string, Row>;
-  return ["replication", "schedule"].flatMap((section) =>
+  return ["gc", "replication", "schedule"].flatMap((section) =>
     Object.entries(all[section] ?? {}).map(([key, value]) => ({
       key: `${section}.${key}`,
       value: unquoted(value),

@@ -30,6 +30,9 @@ function leadersGc(candidate: Candidate): PdGc {
     get isBootstrapped() {
       return candidate.term?.gc.isBootstrapped ?? false;
     },
+    get lifeTimeMs() {
+      return candidate.term?.gc.lifeTimeMs;
+    },
     now: async () => {
       const { leadership, term } = candidate;
       return Promise.race([term?.gc.now(), leadership?.lease.lost.then(() => undefined)]);

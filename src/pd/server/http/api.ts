@@ -2,9 +2,11 @@
  * PD's HTTP API on the client port: for pd-ctl, dashboards and people. Errors are a JSON string, as
  * in PD. The other files of this folder hold the routes. Source: pd server/api/router.go.
  */
+
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { errorMessage, isJsonObject, type JsonObject, MIB } from "../../../base/index.js";
 import { readBody } from "../../../net/index.js";
+import { BACKUP_ROUTES } from "../backup/routes.js";
 import { ADMIN_ROUTES } from "./admin.js";
 import { CONFIG_ROUTES } from "./config.js";
 import { GC_ROUTES } from "./gc.js";
@@ -48,6 +50,7 @@ export const V1_ROUTES: Routes = {
   ...LABEL_ROUTES,
   ...HOTSPOT_ROUTES,
   ...TOLERANCE_ROUTES,
+  ...BACKUP_ROUTES,
 };
 
 interface Found {

@@ -80,6 +80,7 @@ function layers({ cluster, nowMs, storeSettings }: HttpDeps): Answer {
     permanent: {
       schedule: configSection(permanent, "schedule"),
       replication,
+      gc: configSection(permanent, "gc"),
     },
     temporary,
     temporary_values: cluster.settings.temporaryValues().map(({ key, leftMs, value }) => {

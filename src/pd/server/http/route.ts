@@ -2,11 +2,13 @@
  * What the routes of PD's HTTP API share: dependencies, request and answer, parsing of ids and
  * keys.
  */
+
 import type { RequestListener } from "node:http";
 import { fromHex, type JsonObject, type Logger, utf8 } from "../../../base/index.js";
 import type { LogLevel } from "../../../config/index.js";
 import { parseId, type Refusal, type StoreInfo } from "../../core/index.js";
 import type { Verdict } from "../../tolerance/index.js";
+import type { BackupLedger } from "../backup/ledger.js";
 import type { RaftCluster } from "../cluster.js";
 import type { GcManager } from "../gc_manager.js";
 import type { KeyspaceManager } from "../keyspace_manager.js";
@@ -23,6 +25,7 @@ export interface HttpDeps {
   readonly cluster: RaftCluster;
   readonly tso: TsoService;
   readonly gc: GcManager;
+  readonly backupLedger: BackupLedger;
   readonly keyspaces: KeyspaceManager;
   readonly placement: PlacementManager;
   readonly labels: LabelManager;

@@ -3,12 +3,14 @@
  * from storage, and shows the values. As in PD, a key may carry its section
  * ("schedule.low-space-ratio") or not.
  */
-import { err, ok, parseDuration, type Result } from "../../../base/index.js";
+
+import { err, formatDuration, ok, parseDuration, type Result } from "../../../base/index.js";
+import { PD_FIELDS } from "../../../config/index.js";
 import type { ScheduleConfig } from "../../schedule/index.js";
 import { durationText } from "../http/answers.js";
 import type { Json } from "../http/json.js";
 
-export type ConfigSection = "schedule" | "replication";
+export type ConfigSection = "schedule" | "replication" | "gc";
 /** Values by full key, as JSON has them. */
 export type ConfigChanges = Readonly<Record<string, unknown>>;
 
@@ -52,6 +54,9 @@ function duration(field: keyof ScheduleConfig, minMs: number): Key {
   };
   return { section: "schedule", field, parse, show: (ms) => durationText(ms as number) };
 }
+
+/** The value that takes a change of gc.life-time back. */
+const CONFIGURED = "configured";
 
 /** What BR and Lightning send to lift a limit. */
 const INT32_MAX = 2 ** 31 - 1;
@@ -106,6 +111,16 @@ const KEYS: Readonly<Record<string, Key>> = {
   "enable-location-replacement": flag("enableLocationReplacement"),
   "halt-scheduling": flag("haltScheduling"),
   "enable-tikv-split-region": flag("enableTikvSplitRegion"),
+  "gc.life-time": {
+    section: "gc",
+    field: "gcLifeTimeMs",
+    parse: (value) => {
+      if (value === CONFIGURED) return 0;
+      const parsed = PD_FIELDS["gc.life-time"].parse(typeof value === "string" ? value : "");
+      return parsed.ok ? parsed.value : undefined;
+    },
+    show: (ms) => (ms === 0 ? CONFIGURED : formatDuration(ms as number)),
+  },
 };
 
 interface Fixed {
@@ -162,7 +177,8 @@ export function configSection(
 ): { readonly [key: string]: Json } {
   const shown: Record<string, Json> = {};
   for (const [name, key] of Object.entries(KEYS)) {
-    if (key.section === section) shown[name] = key.show(config[key.field]);
+    const value = key.show(config[key.field]);
+    if (key.section === section && value !== CONFIGURED) shown[name.replace("gc.", "")] = value;
   }
   for (const [name, fixed] of Object.entries(FIXED)) {
     if (fixed.section === section) shown[name] = fixed.value;

@@ -2,9 +2,13 @@
  * Gathers the facts for the verdict whether a host may fail (`pd/tolerance`), and keeps its metrics. It
  * works only when somebody asks, and asks all members at once.
  */
+
+import { BACKUP_SERVICE_ID } from "../../../region/index.js";
 import { isDisconnected, isLowSpace, isRemoving } from "../../core/index.js";
+import { isExpired } from "../../gc/index.js";
 import {
   type EtcdFacts,
+  type Facts,
   FINDING_KINDS,
   type PdFacts,
   type StoreFacts,
@@ -14,6 +18,7 @@ import {
 import type { RaftCluster } from "../cluster.js";
 import type { PdDeps } from "../deps.js";
 import { addressOfMember } from "../election/forward.js";
+import type { GcManager } from "../gc_manager.js";
 import { allRegions } from "../http/regions.js";
 import type { Member, Membership } from "../member.js";
 import { askTwice, hostOf } from "./ask.js";
@@ -45,10 +50,16 @@ export class Inspector {
   private isStopped = false;
 
   constructor(
-    private readonly cluster: RaftCluster,
-    private readonly membership: Membership,
+    private readonly parts: {
+      readonly cluster: RaftCluster;
+      readonly gc: GcManager;
+      readonly membership: Membership;
+    },
     private readonly survey: () => Promise<readonly Surveyed<StoreRecord>[]>,
-    private readonly deps: Pick<PdDeps, "clock" | "etcdFacts" | "logger" | "metrics" | "tls">,
+    private readonly deps: Pick<
+      PdDeps,
+      "backupLag" | "clock" | "etcdFacts" | "logger" | "metrics" | "tls"
+    >,
   ) {
     const mayFail = deps.metrics.gauge({
       name: "rutile_host_may_fail",
@@ -89,10 +100,11 @@ export class Inspector {
   }
 
   private async inspect(): Promise<Verdict> {
-    const { cluster, deps } = this;
+    const { deps } = this;
+    const { cluster } = this.parts;
     const [surveyed, pds, etcd] = await Promise.all([
       this.survey(),
-      Promise.all(this.membership.all().map((member) => this.pdFacts(member))),
+      Promise.all(this.parts.membership.all().map((member) => this.pdFacts(member))),
       deps.etcdFacts?.(),
     ]);
     const verdict = verdictOf({
@@ -102,14 +114,24 @@ export class Inspector {
       replicasMax: cluster.config.maxReplicas,
       pds,
       etcd: etcd?.isOwn ? withHealthOf(pds, etcd) : etcd,
+      backup: this.backupFacts(pds),
     });
     this.last = { verdict, atMs: deps.clock.monotonicMs() };
     return verdict;
   }
 
+  /** A lone PD without the setting may be that of a tool, which has opened a program's directory. */
+  private backupFacts(pds: readonly PdFacts[]): Facts["backup"] {
+    const { gc } = this.parts;
+    if (this.deps.backupLag !== undefined) return this.deps.backupLag();
+    const barrier = gc.unsettled.barriers.find(({ id }) => id === BACKUP_SERVICE_ID);
+    const hasRun = barrier !== undefined && !isExpired(barrier, gc.nowSeconds);
+    return hasRun && pds.length > 1 ? "orphaned" : undefined;
+  }
+
   private storeFacts(surveyed: Surveyed<StoreRecord>): StoreFacts | undefined {
     const { certificateEndMs, disk, isLost, leaderless, store } = surveyed;
-    const { basic, config } = this.cluster;
+    const { basic, config } = this.parts.cluster;
     const info = basic.getStore(store.id);
     if (info === undefined || store.state === "Tombstone") return undefined;
     const { meta, stats } = info;
@@ -134,7 +156,7 @@ export class Inspector {
     const address = addressOfMember(member);
     const tls = this.deps.tls?.client;
     const known = { name, host: hostOf(address) };
-    if (name === this.membership.self().name) {
+    if (name === this.parts.membership.self().name) {
       const certificateEndMs = tls?.certificates.current().texts.until?.date.getTime();
       return { isLeader: true, isDown: false, certificateEndMs, ...known };
     }

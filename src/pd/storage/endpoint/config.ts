@@ -16,7 +16,7 @@ function loadJson(kv: Kv, key: string): JsonObject {
  * Keys that older versions do not know. They have a record of their own, because such a version applies
  * no change at all from a record with an unknown key.
  */
-const OWN_KEY = /(^|\.)avoid-two-voters$/;
+const OWN_KEY = /(^|\.)avoid-two-voters$|^gc\.life-time$/;
 
 /** Returns the changed keys with their values; empty when nothing was changed. */
 export function loadConfigChanges(kv: Kv, clusterId: bigint): JsonObject {

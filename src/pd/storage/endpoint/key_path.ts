@@ -35,6 +35,7 @@ export const keyPath = {
   gcExternalLeader: (cluster: bigint) => `/pd/${cluster}/gc/external_leader`,
   capabilityPrefix: (cluster: bigint) => `/pd/${cluster}/capabilities/`,
   rawLostTs: (cluster: bigint) => `/pd/${cluster}/raw_lost_ts`,
+  backupPrefix: (cluster: bigint) => `/pd/${cluster}/backup/`,
   config: (cluster: bigint) => `/pd/${cluster}/config`,
   ownConfig: (cluster: bigint) => `/pd/${cluster}/config/rutile`,
   temporaryConfig: (cluster: bigint) => `/pd/${cluster}/config/ttl`,

@@ -46,10 +46,7 @@ async function assertRoundTrip(
   ]);
   const expected = await (await db.text.snapshot(timestamp)).scan().toArray();
   await db.close();
-  assert.equal(
-    [pairs, leftOut.filter((what) => !what.endsWith("in txn.bin"))],
-    [expected.length, []],
-  );
+  assert.equal([pairs, leftOut], [expected.length, []]);
   const { code, error } = await restore(dir, backup);
   assert.equal([code, error], [0, leftOut.map((what) => `left out: ${what}`).join("\n")]);
   const restored = await open(dir);

@@ -1,0 +1,225 @@
+/**
+ * One file of the log: all changes of a stretch of time. PERSISTED; docs/backup.md has the bytes. A change that
+ * an older program would misread needs a new number.
+ */
+import { promisify } from "node:util";
+import { crc32, deflateRaw, inflateRaw } from "node:zlib";
+import { assert, MIB, ToolError, utf8 } from "../../base/index.js";
+import { ExactReader, type InputFile } from "../../external_storage/index.js";
+import type { KeyChange } from "../../transfer/index.js";
+import type { Part } from "../snapshot/manifest.js";
+import type { PdState } from "../snapshot/pd_state.js";
+
+const MAGIC = Buffer.from("RUTILE-LOG\n");
+const FORMAT_NUMBER = 1;
+/** The stored length and the CRC-32 of a frame. */
+const FRAME_HEAD_BYTES = 8;
+/** Two lengths, the timestamp and the expiry. */
+const CHANGE_HEAD_BYTES = 24;
+const DELETION = -1;
+const BLOCK_BYTES = MIB;
+/** Above the largest value that a store takes. */
+const FRAME_BYTES_MAX = 1100 * MIB;
+
+const pack = promisify<Uint8Array, { level: number }, Buffer>(deflateRaw);
+const unpack = promisify<Uint8Array, { maxOutputLength: number }, Buffer>(inflateRaw);
+
+export interface SegmentHead {
+  /** From 1 on, without gaps. */
+  readonly number: number;
+  readonly id: string;
+  readonly previousId: string;
+  /** It has the changes after `fromTs`, up to and with `toTs`. */
+  readonly fromTs: bigint;
+  readonly toTs: bigint;
+  /** The log lacks no change from here to `toTs`. Invariant: it never falls from one segment to the next. */
+  readonly wholeSinceTs: bigint;
+  /** If `wholeSinceTs` has risen with this segment: up to here the log before it goes on. */
+  readonly breakTs?: bigint | undefined;
+  /** The keys and values of all segments so far. */
+  readonly logBytes: number;
+  /** No id above it was given out. */
+  readonly lastId: number;
+  /** PD's state, if that may have changed at some moment after `pdAfterTs`. */
+  readonly pd?: PdState | undefined;
+  readonly pdAfterTs?: bigint | undefined;
+}
+
+export interface LoggedChange extends KeyChange {
+  readonly ts: bigint;
+}
+
+/** The blocks of a part, and the changes in each, are in the order of their timestamps. */
+export interface ChangeBlock {
+  readonly part: Part;
+  readonly changes: readonly LoggedChange[];
+}
+
+/** Timestamps are texts in JSON, under names that end with "Ts". */
+export function jsonWithTimestamps(value: object): Uint8Array {
+  return utf8(JSON.stringify(value, (_, it: unknown) => (typeof it === "bigint" ? `${it}` : it)));
+}
+
+export function parseWithTimestamps(text: string): object {
+  const entries = Object.entries(JSON.parse(text) as Record<string, unknown>);
+  return Object.fromEntries(
+    entries.map(([name, it]) => [name, name.endsWith("Ts") ? BigInt(it as string) : it]),
+  );
+}
+
+async function frameOf(content: Uint8Array): Promise<Buffer> {
+  const stored = await pack(content, { level: 1 });
+  const head = Buffer.allocUnsafe(FRAME_HEAD_BYTES);
+  head.writeUInt32LE(stored.length, 0);
+  head.writeUInt32LE(crc32(stored), 4);
+  return Buffer.concat([head, stored]);
+}
+
+interface OpenBlock {
+  bytes: Buffer;
+  length: number;
+}
+
+/** Gathers the changes of the next segment. */
+export class SegmentBuilder {
+  /** Of their keys and values. */
+  bytes = 0;
+  private readonly open = new Map<Part, OpenBlock>();
+  private readonly frames: Promise<Buffer>[] = [];
+
+  get isEmpty(): boolean {
+    return this.open.size === 0;
+  }
+
+  add(part: Part, { expiresTs, key, ts, value }: LoggedChange): void {
+    const size = CHANGE_HEAD_BYTES + key.length + (value?.length ?? 0);
+    const block = this.blockFor(part, size);
+    const { bytes, length: at } = block;
+    bytes.writeUInt32LE(key.length, at);
+    bytes.writeInt32LE(value?.length ?? DELETION, at + 4);
+    bytes.writeBigUInt64LE(ts, at + 8);
+    bytes.writeBigUInt64LE(expiresTs, at + 16);
+    bytes.set(key, at + CHANGE_HEAD_BYTES);
+    if (value !== undefined) bytes.set(value, at + CHANGE_HEAD_BYTES + key.length);
+    block.length += size;
+    this.bytes += size - CHANGE_HEAD_BYTES;
+  }
+
+  /** Returns the file. Nothing may be added afterwards. */
+  async finish(head: SegmentHead): Promise<Uint8Array> {
+    assert(head.fromTs <= head.toTs, "a segment ends after it begins");
+    for (const block of this.open.values()) this.close(block);
+    const first = frameOf(jsonWithTimestamps({ ...head, blocks: this.frames.length }));
+    return Buffer.concat([
+      MAGIC,
+      Uint8Array.of(FORMAT_NUMBER),
+      ...(await Promise.all([first, ...this.frames])),
+    ]);
+  }
+
+  private blockFor(part: Part, size: number): OpenBlock {
+    const known = this.open.get(part);
+    if (known !== undefined && known.length + size <= known.bytes.length) return known;
+    if (known !== undefined) this.close(known);
+    const { cf, keyspace, kind } = part;
+    const name = utf8(JSON.stringify({ kind, cf, keyspace }));
+    const length = 4 + name.length;
+    const bytes = Buffer.allocUnsafe(Math.max(BLOCK_BYTES, length + size));
+    bytes.writeUInt32LE(name.length, 0);
+    bytes.set(name, 4);
+    const block = { bytes, length };
+    this.open.set(part, block);
+    return block;
+  }
+
+  private close({ bytes, length }: OpenBlock): void {
+    this.frames.push(frameOf(bytes.subarray(0, length)));
+  }
+}
+
+function blockOf(content: Buffer): ChangeBlock {
+  let at = 4 + content.readUInt32LE(0);
+  const part = JSON.parse(content.toString("utf8", 4, at)) as Part;
+  const changes: LoggedChange[] = [];
+  while (at < content.length) {
+    const valueLength = content.readInt32LE(at + 4);
+    const valueAt = at + CHANGE_HEAD_BYTES + content.readUInt32LE(at);
+    const end = valueAt + Math.max(0, valueLength);
+    if (end > content.length) throw new RangeError("a change is longer than its block");
+    changes.push({
+      key: content.subarray(at + CHANGE_HEAD_BYTES, valueAt),
+      value: valueLength === DELETION ? undefined : content.subarray(valueAt, end),
+      ts: content.readBigUInt64LE(at + 8),
+      expiresTs: content.readBigUInt64LE(at + 16),
+    });
+    at = end;
+  }
+  return { part, changes };
+}
+
+/** All methods throw ToolError if the file is not as it was written. */
+export class SegmentReader {
+  private readonly source: AsyncIterator<Uint8Array>;
+  private readonly reader: ExactReader;
+  private blocksLeft = 0;
+
+  constructor(
+    file: InputFile,
+    private readonly path: string,
+  ) {
+    this.source = file.chunks()[Symbol.asyncIterator]();
+    this.reader = new ExactReader(this.source);
+  }
+
+  /** Call it first. */
+  async head(): Promise<SegmentHead> {
+    const start = await this.reader.take(MAGIC.length + 1);
+    const format = start[MAGIC.length];
+    if (format === undefined || !start.subarray(0, -1).equals(MAGIC)) throw this.damaged();
+    if (format !== FORMAT_NUMBER) {
+      throw new ToolError(`${this.path} has format ${format}; use the Rutile that wrote it`);
+    }
+    const read = (content: Buffer) =>
+      parseWithTimestamps(content.toString()) as SegmentHead & { blocks: number };
+    const head = await this.parsed(read);
+    this.blocksLeft = head.blocks;
+    return head;
+  }
+
+  async *blocks(): AsyncGenerator<ChangeBlock> {
+    for (; this.blocksLeft > 0; this.blocksLeft--) yield await this.parsed(blockOf);
+    await this.checkRest();
+  }
+
+  /** Checks the sums of the blocks without unpacking them. */
+  async checkRest(): Promise<void> {
+    for (; this.blocksLeft > 0; this.blocksLeft--) await this.frame();
+    if ((await this.reader.take(1)).length > 0) throw this.damaged();
+  }
+
+  async close(): Promise<void> {
+    await this.source.return?.();
+  }
+
+  private async parsed<T>(read: (content: Buffer) => T): Promise<T> {
+    const stored = await this.frame();
+    try {
+      return read(await unpack(stored, { maxOutputLength: FRAME_BYTES_MAX }));
+    } catch {
+      throw this.damaged();
+    }
+  }
+
+  private async frame(): Promise<Buffer> {
+    const head = await this.reader.take(FRAME_HEAD_BYTES);
+    const length = head.length < FRAME_HEAD_BYTES ? 0 : head.readUInt32LE(0);
+    if (length === 0 || length > FRAME_BYTES_MAX) throw this.damaged();
+    const stored = await this.reader.take(length);
+    if (stored.length < length || crc32(stored) !== head.readUInt32LE(4)) throw this.damaged();
+    return stored;
+  }
+
+  private damaged(): ToolError {
+    return new ToolError(`${this.path} is damaged`);
+  }
+}

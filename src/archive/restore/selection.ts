@@ -1,0 +1,30 @@
+/** The keys to which a restore or an undo is confined. */
+import { type KeyRange, keyInRange } from "../../base/index.js";
+import type { Part } from "../snapshot/manifest.js";
+import type { RestorePoint } from "./point.js";
+
+export interface KeySelection {
+  readonly range: KeyRange;
+  /** Only API V2 has them. */
+  readonly keyspace: string;
+}
+
+export const partName = ({ cf, keyspace, kind }: Part): string => `${kind}/${cf}/${keyspace}`;
+
+export function isSelected(selection: KeySelection | undefined, key: Uint8Array): boolean {
+  return selection === undefined || keyInRange(key, selection.range.start, selection.range.end);
+}
+
+/** A keyspace that was archived by the moment of the point takes no keys. */
+export function selectsPart(
+  { manifest }: RestorePoint,
+  selection: KeySelection | undefined,
+  part: Part,
+): boolean {
+  const { keyspace, kind } = part;
+  const isEnabled =
+    keyspace === "" ||
+    manifest.pd.keyspaces.some((it) => it.name === keyspace && it.state === "ENABLED");
+  if (selection === undefined || !isEnabled) return isEnabled;
+  return (kind === "raw" || kind === "txn") && (keyspace === "" || keyspace === selection.keyspace);
+}

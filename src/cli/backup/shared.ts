@@ -1,0 +1,111 @@
+/** What the commands of backups share: flags, the session with the cluster, and the list of files. */
+import { type Command, InvalidArgumentError } from "commander";
+import type { Manifest, Session } from "../../archive/index.js";
+import { compareBytes, EMPTY_BYTES, type KeyRange, prefixNext } from "../../base/index.js";
+import { arrayPrefixRange, parseArrayKey } from "../../codec/index.js";
+import { type BackupPlace, backupPlace, readBackupKey } from "../../external_storage/index.js";
+import { ProgressLine } from "../../transfer/index.js";
+import { bytesOf, spelledKeyOf } from "../ctl/arguments.js";
+import type { CtlContext } from "../ctl/context.js";
+
+export const KEY_FLAG = [
+  "--key-file <file>",
+  "the key of an encrypted backup: 32 bytes as hex",
+] as const;
+
+export interface KeyFlags {
+  readonly keyFile?: string;
+}
+
+export function keyOfFlags({ keyFile }: KeyFlags): Uint8Array | undefined {
+  return keyFile === undefined ? undefined : readBackupKey(keyFile, "--key-file");
+}
+
+export function placeOfFlags(given: string, flags: KeyFlags): BackupPlace {
+  if (given.trim() === "") throw new InvalidArgumentError("the place of the backup is empty");
+  return backupPlace(given, { key: keyOfFlags(flags) });
+}
+
+export interface RangeFlags {
+  readonly prefix?: KeyRange;
+  readonly start?: Uint8Array;
+  readonly end?: Uint8Array;
+}
+
+/** An empty text is refused: an unset variable of a script must not select all keys. */
+function nonEmpty<T>(parse: (text: string) => T): (text: string) => T {
+  return (text) => {
+    if (text !== "" && text !== "0x") return parse(text);
+    throw new InvalidArgumentError("It is empty; leave the flag out to take all keys.");
+  };
+}
+
+function prefixRangeOf(text: string): KeyRange {
+  const parts = parseArrayKey(text);
+  return parts === undefined
+    ? { start: bytesOf(text), end: prefixNext(bytesOf(text)) }
+    : arrayPrefixRange(parts);
+}
+
+export function addRangeFlags(command: Command): Command {
+  return command
+    .option(
+      "--prefix <key>",
+      `only keys that begin with it: text, 0x… or an array such as '["user"]'`,
+      nonEmpty(prefixRangeOf),
+    )
+    .option("--start <key>", "first key", nonEmpty(spelledKeyOf))
+    .option("--end <key>", "end, exclusive", nonEmpty(spelledKeyOf));
+}
+
+/** Returns undefined if no flag names a range. */
+export function rangeOfFlags({ end, prefix, start }: RangeFlags): KeyRange | undefined {
+  if ((end ?? prefix ?? start) === undefined) return undefined;
+  const starts = [start, prefix?.start].filter((key) => key !== undefined).sort(compareBytes);
+  const ends = [end, prefix?.end].filter(
+    (key): key is Uint8Array => key !== undefined && key.length > 0,
+  );
+  const range = {
+    start: starts.at(-1) ?? EMPTY_BYTES,
+    end: ends.sort(compareBytes)[0] ?? EMPTY_BYTES,
+  };
+  if (range.end.length === 0 || compareBytes(range.start, range.end) < 0) return range;
+  throw new InvalidArgumentError("--prefix, --start and --end leave no key");
+}
+
+/** Returns a function that prints a note without mixing it into the line of progress. */
+export function noteBeside(context: CtlContext, { progress }: Session): (text: string) => void {
+  return (text) => {
+    progress.end();
+    context.note(text);
+  };
+}
+
+export function inSession(
+  context: CtlContext,
+  work: (session: Session) => Promise<void>,
+): Promise<void> {
+  return context.guard(async () => {
+    const progress = new ProgressLine();
+    const config = await context.patientOptions();
+    await context.usePd((pd) => work({ config, pd, progress })).finally(() => progress.end());
+  });
+}
+
+/** Prints a line for each file, and a note for each thing that the backup leaves out. */
+export function reportFiles(
+  context: CtlContext,
+  { files, leftOut = [], timestamp }: Manifest,
+): void {
+  for (const what of leftOut) context.note(`left out: ${what}`);
+  context.print(
+    files.map(({ bytes, checksum, keyspace, name, pairs }) => ({
+      file: name,
+      keyspace: keyspace === "" ? undefined : keyspace,
+      pairs,
+      bytes,
+      checksum,
+      timestamp,
+    })),
+  );
+}

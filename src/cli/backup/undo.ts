@@ -1,0 +1,106 @@
+/** `rutile ctl undo`: its flags and its report. */
+import { type Command, InvalidArgumentError } from "commander";
+import { restorePoint, type Undone, undo } from "../../archive/index.js";
+import { EMPTY_BYTES } from "../../base/index.js";
+import { momentText, timeOf } from "../../transfer/index.js";
+import { MOMENT_HELP, momentOf } from "../ctl/arguments.js";
+import type { CtlContext } from "../ctl/context.js";
+import { table } from "../ctl/output.js";
+import { HIGHEST_LIMITS } from "./restore.js";
+import {
+  addRangeFlags,
+  inSession,
+  KEY_FLAG,
+  type KeyFlags,
+  noteBeside,
+  placeOfFlags,
+  type RangeFlags,
+  rangeOfFlags,
+} from "./shared.js";
+
+const HELP = `
+Without --yes it only says what it would change. It writes ordinary transactions while the cluster serves, so
+watches see them. The cluster keeps old versions for gc.life-time; --from reaches further back.
+An undo that was interrupted goes on when the same command runs again within an hour.
+
+Examples:
+  rutile ctl undo --prefix '["user"]' --at 5m
+  rutile ctl undo --prefix '["user"]' --at 3h --from s3://backups/shop --yes`;
+
+interface UndoFlags extends KeyFlags, RangeFlags {
+  readonly at?: { readonly text: string; readonly ts: bigint };
+  readonly from?: string;
+  readonly txn: boolean;
+  readonly yes?: boolean;
+}
+
+export function addUndoCommand(ctl: Command, context: CtlContext): void {
+  const command = ctl
+    .command("undo")
+    .description("makes a range of keys what it was at a moment")
+    .option("--at <moment>", MOMENT_HELP, (text) => ({ text, ts: momentOf(text) }));
+  addRangeFlags(command)
+    .option(
+      "--from <backup>",
+      "takes the moment from this directory or s3://…; without --at, its newest",
+    )
+    .option(...KEY_FLAG)
+    .option("--no-txn", "raw keys in place of transactional ones; needs --from")
+    .option("--yes", "writes the changes")
+    .addHelpText("after", HELP)
+    .action((flags: UndoFlags) => context.guard(() => run(context, flags)));
+}
+
+async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
+  const { at, from, txn, yes = false } = flags;
+  if (from === undefined && at === undefined)
+    throw new InvalidArgumentError("give the moment by --at, such as --at 5m");
+  if (from === undefined && !txn)
+    throw new InvalidArgumentError("raw keys have no old versions; name a backup by --from");
+  const range = rangeOfFlags(flags) ?? { start: EMPTY_BYTES, end: EMPTY_BYTES };
+  const place = from === undefined ? undefined : placeOfFlags(from, flags);
+  await context.endpoints(HIGHEST_LIMITS);
+  await inSession(context, async (session) => {
+    const note = noteBeside(context, session);
+    const undone = await undo(
+      {
+        ...{
+          range,
+          keyspace: context.options.keyspace,
+          isTxn: txn,
+          at: at?.ts,
+          isConfirmed: yes,
+          note,
+        },
+        from: place && ((moment) => restorePoint(place, moment)),
+        spelling: `${at?.text} ${place?.pathOf()}`,
+        onBegin: (moment, before) =>
+          note(`goes back to ${momentText(moment)}; --at ${before} undoes this undo`),
+      },
+      session,
+    );
+    session.progress.end();
+    report(context, undone, yes);
+  });
+}
+
+function report(
+  context: CtlContext,
+  { at, before, counts, examples }: Undone,
+  isDone: boolean,
+): void {
+  const rows = examples.map(({ action, key }) => ({ action, key: context.showKey(key) }));
+  const total = counts.restore + counts.change + counts.delete;
+  const numbers = `${counts.restore} to restore, ${counts.change} to change, ${counts.delete} to delete`;
+  const lines = [
+    ...(rows.length === 0
+      ? []
+      : [table(rows), total > rows.length ? `and ${total - rows.length} more\n` : ""]),
+    `Keys that differ${isDone ? "ed" : ""} from ${momentText(at)}: ${numbers}.`,
+    isDone
+      ? `Done. The same command with --at ${before} undoes it.`
+      : `Nothing was written. To do it, give --at ${at} --yes.`,
+  ];
+  const moments = { at: `${at}`, time: timeOf(at), undone_by_at: isDone ? `${before}` : undefined };
+  context.printOne(lines.join("\n"), { written: isDone, ...moments, ...counts, examples: rows });
+}

@@ -1,0 +1,43 @@
+/** The changes of a range in the form that a log keeps, for continuous backups. Not a part of the published client. */
+import { toWireRange } from "./arguments.js";
+import { connectParts } from "./connect.js";
+import { keyModeOf } from "./key_mode.js";
+import { clientOptions } from "./option_kinds.js";
+import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "./options/txn.js";
+import { Gate } from "./region/gate.js";
+import { Transactions } from "./txn/transactions.js";
+import type { TxnClientConfig } from "./txn/txn_client.js";
+import type { KeyRange } from "./types.js";
+import type { OpenWatch } from "./watch/open_watch.js";
+import { Watches } from "./watch/watches.js";
+
+export type LogWatch = Pick<OpenWatch, "hurry" | "liveRun" | "ready" | "resolvedTs" | "take">;
+
+export interface LogFeed {
+  /** Returns the user's key in a change. */
+  keyOf(wireKey: Uint8Array): Uint8Array;
+  watch(range: KeyRange<Uint8Array>, since: bigint, bufferBytes: number): LogWatch;
+  close(): Promise<void>;
+}
+
+/** Connects as TxnClient.connect does. Raw keys need API V2. */
+export async function connectLogFeed(config: TxnClientConfig, isRaw: boolean): Promise<LogFeed> {
+  const options: TxnClientOptions = clientOptions(TXN_CLIENT_DEFAULTS, config);
+  const parts = await connectParts(options, "txn");
+  const mode = isRaw ? keyModeOf("V2", "raw", parts.mode.keyspaceId) : parts.mode;
+  const transactions = new Transactions(parts, options);
+  const raw = { parts: { ...parts, mode }, gate: new Gate(), admit: (): void => {} };
+  const watches = new Watches(transactions, isRaw ? raw : undefined);
+  const manner = { isForLog: true, initial: false, signal: undefined, timeoutMs: undefined };
+  return {
+    keyOf: (wireKey) => (mode.isPlain === true ? wireKey : mode.fromWire(wireKey)),
+    watch: (range, since, bufferBytes) =>
+      watches.begin({ range: toWireRange(mode, range), since, bufferBytes, ...manner }),
+    async close() {
+      watches.close();
+      await transactions.close();
+      parts.rpc.close();
+      parts.pd.close();
+    },
+  };
+}

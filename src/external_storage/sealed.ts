@@ -1,0 +1,159 @@
+/**
+ * Encrypts and authenticates the files of a backup with AES-256-GCM. PERSISTED; docs/backup.md has the bytes.
+ *
+ * Each file has a key of its own, derived from the user's key, a random salt and the file's name. The nonce
+ * of a chunk is its number and whether it is the last. So a file that was cut, reordered or renamed fails.
+ */
+import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
+import { concatBytes, equalBytes, KIB, ToolError, utf8 } from "../base/index.js";
+import { ExactReader } from "./exact_reader.js";
+import type { Output } from "./part_file.js";
+import type { BackupPlace, InputFile } from "./types.js";
+
+export const KEY_BYTES = 32;
+const CIPHER = "aes-256-gcm";
+const MAGIC = utf8("RUTILE-SEALED\n\x01");
+const KEY_ID_BYTES = 8;
+const SALT_BYTES = 32;
+const HEAD_BYTES = MAGIC.length + KEY_ID_BYTES + SALT_BYTES;
+const NONCE_BYTES = 12;
+const TAG_BYTES = 16;
+/** The last chunk of a file is shorter, and may be empty. */
+const CHUNK_BYTES = 256 * KIB;
+
+/** The key does not suit the backup, so no other file of it would do better. */
+export class BackupKeyError extends ToolError {}
+
+function derived(key: Uint8Array, salt: Uint8Array, purpose: string, bytes: number): Uint8Array {
+  return new Uint8Array(hkdfSync("sha256", key, salt, purpose, bytes));
+}
+
+const idOf = (key: Uint8Array): Uint8Array => derived(key, MAGIC, "key id", KEY_ID_BYTES);
+
+function nonceOf(number: number, isLast: boolean): Uint8Array {
+  const nonce = Buffer.alloc(NONCE_BYTES);
+  nonce.writeBigUInt64LE(BigInt(number));
+  nonce[NONCE_BYTES - 1] = Number(isLast);
+  return nonce;
+}
+
+class Sealer {
+  private readonly key: Uint8Array;
+  private ready: Uint8Array[];
+  private held: Uint8Array = new Uint8Array(0);
+  private chunks = 0;
+
+  constructor(key: Uint8Array, name: string) {
+    const salt = randomBytes(SALT_BYTES);
+    this.key = derived(key, salt, `file ${name}`, KEY_BYTES);
+    this.ready = [MAGIC, idOf(key), salt];
+  }
+
+  /** Takes more of the file, and returns what can be written. */
+  seal(bytes: Uint8Array, isEnd: boolean): Uint8Array {
+    let rest: Uint8Array = Buffer.concat([this.held, bytes]);
+    for (; rest.length >= CHUNK_BYTES; rest = rest.subarray(CHUNK_BYTES))
+      this.add(rest.subarray(0, CHUNK_BYTES), false);
+    if (isEnd) this.add(rest, true);
+    this.held = rest;
+    return Buffer.concat(this.ready.splice(0));
+  }
+
+  private add(chunk: Uint8Array, isLast: boolean): void {
+    const cipher = createCipheriv(CIPHER, this.key, nonceOf(this.chunks++, isLast));
+    this.ready.push(cipher.update(chunk), cipher.final(), cipher.getAuthTag());
+  }
+}
+
+async function* opened(
+  file: InputFile,
+  key: Uint8Array,
+  name: string,
+  path: string,
+): AsyncGenerator<Uint8Array> {
+  const source = file.chunks()[Symbol.asyncIterator]();
+  try {
+    const reader = new ExactReader(source);
+    const head = await reader.take(HEAD_BYTES);
+    if (!isSealed(head)) {
+      throw new BackupKeyError(`${path} is not encrypted; if it never was, leave the key out`);
+    }
+    const damaged = new ToolError(`${path} is damaged`);
+    if (head.length < HEAD_BYTES) throw damaged;
+    if (!equalBytes(head.subarray(MAGIC.length, -SALT_BYTES), idOf(key))) {
+      throw new BackupKeyError(`${path} was encrypted with another key`);
+    }
+    const own = derived(key, head.subarray(-SALT_BYTES), `file ${name}`, KEY_BYTES);
+    for (let number = 0, isLast = false; !isLast; number++) {
+      const stored = await reader.take(CHUNK_BYTES + TAG_BYTES);
+      isLast = stored.length < CHUNK_BYTES + TAG_BYTES;
+      const chunk = decrypted(stored, own, nonceOf(number, isLast));
+      if (chunk === undefined) throw damaged;
+      yield chunk;
+    }
+  } finally {
+    await source.return?.();
+  }
+}
+
+function decrypted(stored: Uint8Array, key: Uint8Array, nonce: Uint8Array): Uint8Array | undefined {
+  try {
+    const decipher = createDecipheriv(CIPHER, key, nonce, { authTagLength: TAG_BYTES });
+    decipher.setAuthTag(stored.subarray(-TAG_BYTES));
+    return concatBytes(decipher.update(stored.subarray(0, -TAG_BYTES)), decipher.final());
+  } catch {
+    return undefined;
+  }
+}
+
+function isSealed(start: Uint8Array): boolean {
+  return equalBytes(start.subarray(0, MAGIC.length), MAGIC);
+}
+
+async function* unlessSealed(file: InputFile, path: string): AsyncGenerator<Uint8Array> {
+  let isFirst = true;
+  for await (const chunk of file.chunks()) {
+    if (isFirst && isSealed(chunk))
+      throw new BackupKeyError(
+        `${path} is encrypted; give its key by --key-file or backup.key-path`,
+      );
+    isFirst = false;
+    yield chunk;
+  }
+}
+
+function plainSize(stored: number): number {
+  const body = stored - HEAD_BYTES;
+  return Math.max(0, body - TAG_BYTES * (Math.floor(body / (CHUNK_BYTES + TAG_BYTES)) + 1));
+}
+
+/** Returns the place with all its files encrypted. Without a key it only recognizes such files. */
+export function sealed(place: BackupPlace, key: Uint8Array | undefined): BackupPlace {
+  const below = (name: string): BackupPlace => sealed(place.below(name), key);
+  const input = async (name: string): Promise<InputFile | undefined> => {
+    const [file, path] = [await place.input(name), place.pathOf(name)];
+    if (file === undefined) return undefined;
+    if (key === undefined) return { size: file.size, chunks: () => unlessSealed(file, path) };
+    return { size: plainSize(file.size), chunks: () => opened(file, key, name, path) };
+  };
+  if (key === undefined) return { ...place, below, input };
+  return {
+    ...place,
+    below,
+    input,
+    async output<S>(name: string): Promise<Output<S>> {
+      // To go on in the middle of a file would use its nonces twice.
+      const file = await place.output<S>(name, randomBytes(SALT_BYTES).toString("hex"), Infinity);
+      const sealer = new Sealer(key, name);
+      return {
+        saved: undefined,
+        isTerminal: false,
+        write: (bytes, state) => file.write(sealer.seal(bytes, false), state),
+        finish: (last) => file.finish(sealer.seal(last, true)),
+        close: () => file.close(),
+      };
+    },
+    replace: (name, bytes) => place.replace(name, new Sealer(key, name).seal(bytes, true)),
+    createNew: (name, bytes) => place.createNew(name, new Sealer(key, name).seal(bytes, true)),
+  };
+}
