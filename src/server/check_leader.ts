@@ -53,14 +53,19 @@ function leaderInfo(info: kvrpcpb.LeaderInfo): LeaderInfo {
 /** Answers with the regions for which this store agrees with the caller about the leader. */
 export function checkLeader(
   storage: Storage,
-  { regions, ts }: kvrpcpb.CheckLeaderRequest,
+  { regions, sleepers, ts }: kvrpcpb.CheckLeaderRequest,
 ): kvrpcpb.ICheckLeaderResponse {
   if (toBigInt(ts) === ASKS_FOR_SUCCESSOR) {
     const answer = storage.answerLeaver(regions.map(leaderInfo));
     return answer === "away" ? { ts: fromBigInt(IS_LEAVING) } : { ts, regions: answer };
   }
+  if (sleepers.length > 0) storage.applySleepers(sleepers, toBigInt(ts));
   const told = toBigInt(ts) === ASKS_FOR_STAMP ? fromBigInt(storage.viewStamp) : ts;
-  return { ts: told, regions: storage.applyLeaderInfos(regions.map(leaderInfo)) };
+  return {
+    ts: told,
+    regions: storage.applyLeaderInfos(regions.map(leaderInfo)),
+    takesSleepers: true,
+  };
 }
 
 function toProto(info: LeaderInfo): kvrpcpb.ILeaderInfo {
@@ -90,6 +95,7 @@ interface Route {
   address?: string;
   channel?: Client | undefined;
   restsUntilMs: number;
+  takesSleepers?: boolean;
 }
 
 type Answer = kvrpcpb.CheckLeaderResponse | "away" | "silent";
@@ -131,6 +137,16 @@ export class CheckLeaderClient implements CheckLeaderPort {
     const answer = await this.call(storeId, { ts: fromBigInt(ASKS_FOR_STAMP) });
     const stamp = typeof answer === "string" ? undefined : toBigInt(answer.ts);
     return stamp === ASKS_FOR_STAMP ? undefined : stamp;
+  }
+
+  takesSleepers(storeId: number): boolean {
+    return this.routes.get(storeId)?.takesSleepers === true;
+  }
+
+  sendSleepers(storeId: number, sleepers: Uint8Array, safeTs: bigint): void {
+    void this.mayAsk(storeId).then(async (may) => {
+      if (may) await this.call(storeId, { sleepers, ts: fromBigInt(safeTs) });
+    });
   }
 
   /** See AskSuccessor. */
@@ -182,7 +198,10 @@ export class CheckLeaderClient implements CheckLeaderPort {
     const { channel } = route;
     const method = methodInfo("tikvpb.Tikv", "CheckLeader");
     const reply = await callUnary(channel, method, request, TIMEOUT_MS);
-    if (reply.ok) return reply.value;
+    if (reply.ok) {
+      route.takesSleepers = reply.value.takesSleepers;
+      return reply.value;
+    }
     logger.debug("check leader was not answered", { store_id: storeId, err: reply.error.message });
     const isSilent = reply.error.status === status.DEADLINE_EXCEEDED;
     if (route.channel === channel) {

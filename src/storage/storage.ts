@@ -60,6 +60,7 @@ import {
 import { ResolvedTsMetrics, resolvedTsView } from "./resolved_ts/metrics.js";
 import { ReadProgress } from "./resolved_ts/progress.js";
 import { TsResolver } from "./resolved_ts/resolver.js";
+import { takeSleepers } from "./resolved_ts/sleepers.js";
 import { AdvanceTsWorker } from "./resolved_ts/stale_reads.js";
 import { SlowCommands } from "./slow_commands.js";
 import { FileMetrics } from "./threads/file_metrics.js";
@@ -418,6 +419,10 @@ export class RaftStorage implements Storage, BatchPath {
 
   applyLeaderInfos(regions: readonly LeaderInfo[]): number[] {
     return takeLeaders(regions, this.progress, this.deps.router);
+  }
+
+  applySleepers(list: Uint8Array, safeTs: bigint): void {
+    takeSleepers(list, safeTs, this.progress, this.deps.router);
   }
 
   region(id: number): RegionView | undefined {

@@ -147,6 +147,8 @@ export interface Storage {
    * regions for which this store knows the same leader, term and epoch.
    */
   applyLeaderInfos(regions: readonly LeaderInfo[]): number[];
+  /** Takes one timestamp for a list of regions that hibernate. */
+  applySleepers(list: Uint8Array, safeTs: bigint): void;
   /** Tells a store that is about to stop for which of its regions this one keeps up, unless it stops too. */
   answerLeaver(regions: readonly LeaderInfo[]): number[] | "away";
   /** While it stays the same, `applyLeaderInfos` returns the same ids. */

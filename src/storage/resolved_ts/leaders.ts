@@ -19,6 +19,10 @@ export interface CheckLeaderPort {
   ask(storeId: number, regions: readonly LeaderInfo[]): Promise<readonly number[]>;
   /** Resolves with RegionRouter.viewStamp of that store; undefined if it does not tell. */
   viewStampOf(storeId: number): Promise<bigint | undefined>;
+  /** Whether the last answer of that store has said that it reads what `sendSleepers` sends. */
+  takesSleepers?(storeId: number): boolean;
+  /** As `send`, for a list of sleepers.ts. */
+  sendSleepers?(storeId: number, list: Uint8Array, safeTs: bigint): void;
 }
 
 /** The port of a store that reaches no other. */
@@ -92,7 +96,10 @@ export function safeTsOfRange(
   let least: bigint | undefined;
   for (const peer of router.delegates()) {
     const { region } = peer;
-    const before = region.endKey.length > 0 && Buffer.compare(region.endKey, startKey) <= 0;
+    const before =
+      startKey.length > 0 &&
+      region.endKey.length > 0 &&
+      Buffer.compare(region.endKey, startKey) <= 0;
     const after = endKey.length > 0 && Buffer.compare(endKey, region.startKey) <= 0;
     if (before || after) continue;
     const safeTs = peer.dataReady ? progress.safeTs(peer) : 0n;

@@ -45,6 +45,15 @@ export class ReadProgress {
     waiting.push(state);
   }
 
+  /** As `advance`. It keeps no object for a replica that has applied far enough. */
+  raise(peer: AppliedPeer, appliedIndex: number, safeTs: bigint): void {
+    const progress = this.regions.get(peer.regionId);
+    if (progress?.waiting.length !== 0) this.safeTs(peer);
+    if (progress?.waiting.length !== 0 || peer.applied < appliedIndex)
+      this.advance(peer.regionId, { appliedIndex, safeTs });
+    else if (safeTs > progress.safeTs) progress.safeTs = safeTs;
+  }
+
   /** Returns the timestamp up to which a replica may answer; 0n = none is known. */
   safeTs({ regionId, applied }: AppliedPeer): bigint {
     const progress = this.regions.get(regionId);
@@ -57,7 +66,7 @@ export class ReadProgress {
       assert(state.safeTs > progress.safeTs, "what a replica promises never goes back");
       progress.safeTs = state.safeTs;
     }
-    waiting.splice(0, taken);
+    if (taken > 0) waiting.splice(0, taken);
     return progress.safeTs;
   }
 

@@ -4,7 +4,15 @@
  * have applied as far as that snapshot, whose apply state says how far that is. The snapshot keeps its
  * moment, so its locks can be read in many steps.
  */
-import { type Clock, type KeyRange, type Logger, type Timers, U64_MAX } from "../../base/index.js";
+
+import {
+  type Clock,
+  EMPTY_BYTES,
+  type KeyRange,
+  type Logger,
+  type Timers,
+  U64_MAX,
+} from "../../base/index.js";
 import { dataRange, LOCK_TYPE, parseLock } from "../../codec/index.js";
 import type { Engine, Snapshot } from "../../engine/index.js";
 import { type JobScheduler, type Page, type Portion, readPage } from "../../pace/index.js";
@@ -15,6 +23,7 @@ import { type CheckLeaderPort, LeaderInfos } from "./leaders.js";
 import type { ResolvedTsMetrics } from "./metrics.js";
 import type { ReadProgress, ReadState } from "./progress.js";
 import type { Leads, TsResolver } from "./resolver.js";
+import { SleeperList } from "./sleepers.js";
 
 /** For fewer leaders, a question about each is cheaper than a second round trip. */
 const SLEEPERS_MIN = 100;
@@ -26,7 +35,7 @@ export interface AdvanceDeps {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly progress: ReadProgress;
-  readonly port: Pick<CheckLeaderPort, "send">;
+  readonly port: Pick<CheckLeaderPort, "send" | "sendSleepers" | "takesSleepers">;
   readonly clock: Clock;
   readonly metrics: Pick<ResolvedTsMetrics, "onFail" | "onScan" | "onSent">;
   peers(): readonly ReadDelegate[];
@@ -51,13 +60,20 @@ interface Claims {
   readonly claims: readonly Claim[];
 }
 
+/** The leaders that hibernate. */
+interface Sleepers {
+  readonly peers: readonly ReadDelegate[];
+  readonly set: LeaderSet;
+  list?: SleeperList | undefined;
+}
+
 export class AdvanceTsWorker {
   readonly interval: RoundInterval;
   /** The applied index at which a leader was last seen without locks. */
   private readonly unlockedAt = new WeakMap<ReadDelegate, number>();
-  private sleepers:
-    | { readonly peers: readonly ReadDelegate[]; readonly set: LeaderSet }
-    | undefined;
+  private sleepers: Sleepers | undefined;
+  /** The peers of the last round. */
+  private known: readonly ReadDelegate[] = [];
   private scanning: Promise<void> = Promise.resolve();
   private isStopped = false;
 
@@ -93,14 +109,21 @@ export class AdvanceTsWorker {
       return;
     }
     const { ts } = resolver;
-    const here = new Set(peers().map(({ regionId }) => regionId));
-    progress.retain((regionId) => here.has(regionId));
+    if (peers() !== this.known) {
+      this.known = peers();
+      const here = new Set(this.known.map(({ regionId }) => regionId));
+      progress.retain((regionId) => here.has(regionId));
+    }
     // A flashback writes versions at a timestamp that it has taken before.
     const leading = peers().filter((peer) => peer.isLeader && peer.region.isInFlashback !== true);
     for (const peer of leading) resolver.onInterval(peer, this.interval.ms);
-    const leads = await resolver.confirm(leading, this.sleepersAmong(leading));
+    const sleepers = this.sleepersAmong(leading);
+    const awake = leading.filter((peer) => !peer.isHibernating);
+    const isJoint = sleepers !== undefined && (await this.promiseJointly(sleepers, ts));
+    const left = isJoint ? awake : leading;
+    const leads = await resolver.confirm(left, isJoint ? undefined : sleepers?.set);
     const round = { ts, leads, infos: new LeaderInfos() };
-    this.scanning = this.advance(leading, round);
+    this.scanning = this.advance(left, round);
     await this.scanning;
     if (this.isStopped) return;
     for (const [storeId, regions] of round.infos.byStore) {
@@ -110,13 +133,36 @@ export class AdvanceTsWorker {
   }
 
   /** Returns the leaders that hibernate. While they stay the same, other stores are not asked about each. */
-  private sleepersAmong(leaders: readonly ReadDelegate[]): LeaderSet | undefined {
+  private sleepersAmong(leaders: readonly ReadDelegate[]): Sleepers | undefined {
     const peers = leaders.filter((peer) => peer.isHibernating);
     const known = this.sleepers?.peers;
     if (peers.length < SLEEPERS_MIN) this.sleepers = undefined;
     else if (known?.length !== peers.length || known.some((peer, at) => peer !== peers[at]))
       this.sleepers = { peers, set: new LeaderSet(peers, this.deps.resolver) };
-    return this.sleepers?.set;
+    return this.sleepers;
+  }
+
+  /** Returns false if they must be resolved one by one. */
+  private async promiseJointly(sleepers: Sleepers, ts: bigint): Promise<boolean> {
+    const { port, progress, resolver } = this.deps;
+    if (sleepers.list?.isUnchanged !== true)
+      sleepers.list = SleeperList.of(
+        sleepers.peers,
+        (peer) => this.unlockedAt.get(peer) === peer.applied,
+      );
+    const { list, set } = sleepers;
+    if (list === undefined || !(await set.allLead()) || !list.isUnchanged) return false;
+    if (![...list.byStore.keys()].every((storeId) => port.takesSleepers?.(storeId))) return false;
+    // Locks in memory are rarely theirs, and one look at all of them usually shows that none matters.
+    const isFree = (start: Uint8Array, end: Uint8Array): boolean =>
+      resolver.belowMemoryLocks({ start, end }, ts) === ts;
+    const areFree =
+      isFree(EMPTY_BYTES, EMPTY_BYTES) ||
+      sleepers.peers.every(({ region }) => isFree(region.startKey, region.endKey));
+    if (!areFree) return false;
+    list.promise(ts, progress);
+    for (const [storeId, bytes] of list.byStore) port.sendSleepers?.(storeId, bytes, ts);
+    return true;
   }
 
   private async advance(left: ReadDelegate[], round: Round): Promise<void> {

@@ -1,4 +1,5 @@
 /** What a leader promises: everything at or below it is in the snapshot, or the promise is lower. */
+
 import { mock } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { test } from "uvu";
@@ -24,6 +25,7 @@ import type { LeaderInfo } from "../../../../src/storage/resolved_ts/leaders.js"
 import { ResolvedTsMetrics } from "../../../../src/storage/resolved_ts/metrics.js";
 import { ReadProgress } from "../../../../src/storage/resolved_ts/progress.js";
 import { TsResolver } from "../../../../src/storage/resolved_ts/resolver.js";
+import { takeSleepers } from "../../../../src/storage/resolved_ts/sleepers.js";
 import { AdvanceTsWorker } from "../../../../src/storage/resolved_ts/stale_reads.js";
 import { ConcurrencyManager } from "../../../../src/txn/index.js";
 import { type FakePeer, FakeRegions } from "../../../support/raft/fake_regions.js";
@@ -189,6 +191,59 @@ test("a leader that hibernates promises only when a majority confirms it", async
   };
   await worker.runOnce();
   assert.equal(safe(), [1000n, 2000n], "an answer about another term does not count");
+});
+
+test("many sleeping leaders share one promise, unless one has changed, has a lock, or a store is old", async () => {
+  const made = await parts();
+  const { engine, left, progress, regions, resolver, right, told, worker } = made;
+  const batch = engine.newWriteBatch();
+  for (let id = 100; id < 200; id++) {
+    regions.add(id, key(`x${id}`), key(`x${id + 1}`));
+    batch.put(
+      "raft",
+      applyStateKey(id),
+      encodeRaftApplyState({ ...initialApplyState(), appliedIndex: 10 }),
+    );
+  }
+  await engine.write(batch, { sync: false });
+  [left.applied, right.applied] = [20, 30];
+  for (const peer of regions.delegates())
+    Object.assign(peer, { hasLease: false, isHibernating: true });
+  made.onAsked = (infos) => infos.map(({ regionId }) => regionId);
+  const followers = new ReadProgress();
+  const behind = { regionId: 2, applied: 19 };
+  let isNew = true;
+  Object.assign(resolver.deps.port, {
+    takesSleepers: () => isNew,
+    sendSleepers: (_: number, list: Uint8Array, ts: bigint) =>
+      takeSleepers(list, ts, followers, {
+        delegate: (id) => (id === 2 ? (behind as ReadDelegate) : regions.delegate(id)),
+      }),
+  });
+  /** Returns whether the round has sent a promise for each Region. */
+  const isApart = async (ts: bigint): Promise<boolean> => {
+    [made.ts, told.length] = [ts, 0];
+    await worker.runOnce();
+    return told.length > 0;
+  };
+  assert.equal([await isApart(1000n), await isApart(2000n)], [true, false]);
+  assert.equal(
+    [progress.safeTs(left), followers.safeTs(right), followers.safeTs(behind)],
+    [2000n, 2000n, 0n],
+  );
+  assert.is(followers.safeTs(left), 2000n, "once it has applied as far");
+  isNew = false;
+  assert.ok(await isApart(3000n));
+  isNew = true;
+  made.stamp = 2n;
+  made.onAsked = () => [];
+  await isApart(4000n);
+  assert.equal([progress.safeTs(left), followers.safeTs(right)], [3000n, 2000n], "nobody follows");
+  made.onAsked = (infos) => infos.map(({ regionId }) => regionId);
+  await lock(engine, "a", LOCK_TYPE.put, 4500n);
+  left.applied++;
+  assert.ok(await isApart(5000n));
+  assert.equal([progress.safeTs(left), progress.safeTs(right)], [4499n, 5000n]);
 });
 
 test("many sleeping leaders are confirmed one by one only when a follower's store has changed", async () => {
