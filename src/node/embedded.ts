@@ -44,7 +44,7 @@ export interface EmbeddedHooks {
   /** Whoever aborts it fails the node. */
   readonly failure?: AbortController;
   /** Called when a program wants the directory. With it, the node takes no guests. */
-  readonly makeWay?: () => void;
+  readonly makeWay?: (() => void) | undefined;
 }
 
 /** Keys of the configuration file, as a program gives them. */

@@ -5,7 +5,6 @@ export {
   writeCertificates,
 } from "./certificate_folder.js";
 export { checkDemands } from "./demands.js";
-export { type EmbeddedNode, embeddedConfig, startEmbedded } from "./embedded.js";
 export { wantsOthers } from "./host_options.js";
 export { checkUpDir, claimUpStoreDir, dataState, upStoreDir } from "./layout.js";
 export * from "./local/index.js";

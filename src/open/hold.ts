@@ -34,10 +34,10 @@ export async function holdStore(
   { connectTimeoutMs, signal }: ConnectOptions,
 ): Promise<Hold> {
   const { keys, log, path, shared } = wanted;
-  if (path === IN_MEMORY) return asOwner(await leaseNode(path, keys, log, signal));
+  if (path === IN_MEMORY) return asOwner(await leaseNode(path, keys, log, { signal }));
   const dir = resolve(path);
   const patienceMs = connectTimeoutMs ?? PATIENCE_MS;
-  const sharing = { dir, patienceMs, lease: () => leaseNode(dir, keys, log, signal) };
+  const sharing = { dir, patienceMs, lease: () => leaseNode(dir, keys, log, { signal }) };
   if (!shared) return asOwner(await leaseAlone(sharing, signal));
   if (keys["engine.binding"] === "memory") {
     throw invalidArgument(

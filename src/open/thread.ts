@@ -85,7 +85,10 @@ class NodePort {
   private passing: Promise<Pass> | undefined;
   private isOver = false;
 
-  constructor(private readonly log: Logger) {
+  constructor(
+    private readonly log: Logger,
+    private readonly makeWay: (() => void) | undefined,
+  ) {
     const { signal } = this.failure;
     this.opened = new Promise((resolve, reject) => {
       this.onOpened = resolve;
@@ -106,6 +109,7 @@ class NodePort {
       path,
       keys,
       wantsLog: this.log !== NULL_LOGGER,
+      makesWay: this.makeWay !== undefined,
     };
     try {
       this.worker.postMessage(request, [port]);
@@ -148,7 +152,7 @@ class NodePort {
     const { failure, pass, pipe, release } = this;
     switch (message.kind) {
       case "opened":
-        if (this.log === NULL_LOGGER) warnOnce(message.engineWarning);
+        if (this.log === NULL_LOGGER && this.makeWay === undefined) warnOnce(message.engineWarning);
         this.onOpened({ pipe, keyMode: message.keyMode, failed: failure.signal, pass, release });
         return;
       case "failed":
@@ -157,6 +161,9 @@ class NodePort {
         return;
       case "pass":
         this.onPass(message.answer);
+        return;
+      case "wanted":
+        this.makeWay?.();
         return;
       case "released":
         this.end();
@@ -171,15 +178,21 @@ class NodePort {
   }
 }
 
+export interface LeaseOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** Called when a program wants the directory. With it, the node takes no guests. */
+  readonly makeWay?: () => void;
+}
+
 /** Returns a share of the node on `path`, which starts unless it runs already. Throws TikvError. */
 export async function leaseNode(
   path: string,
   keys: LeaseRequest["keys"],
   log: Logger,
-  signal?: AbortSignal,
+  { makeWay, signal }: LeaseOptions = {},
 ): Promise<Lease> {
   const absolute = path === IN_MEMORY ? "" : resolve(path);
-  const port = new NodePort(log);
+  const port = new NodePort(log, makeWay);
   const abort = (): void =>
     port.end(new TikvError("RUTILE:Client:Aborted", "aborted", { cause: signal?.reason }));
   port.ask(absolute, keys);

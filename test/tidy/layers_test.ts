@@ -91,6 +91,7 @@ const SAME_LAYER = new Set([
   "node>page",
   "open>node",
   "cli>node",
+  "cli>open",
   "cli>status",
   "cli>testing",
   "testing>node",

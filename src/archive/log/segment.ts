@@ -3,7 +3,7 @@
  * an older program would misread needs a new number.
  */
 import { promisify } from "node:util";
-import { crc32, deflateRaw, inflateRaw } from "node:zlib";
+import { crc32, deflateRaw, inflateRaw, type ZlibOptions } from "node:zlib";
 import { assert, MIB, ToolError, utf8 } from "../../base/index.js";
 import { ExactReader, type InputFile } from "../../external_storage/index.js";
 import type { KeyChange } from "../../transfer/index.js";
@@ -18,11 +18,15 @@ const FRAME_HEAD_BYTES = 8;
 const CHANGE_HEAD_BYTES = 24;
 const DELETION = -1;
 const BLOCK_BYTES = MIB;
+/** A block that is packed more tightly takes several chunks. */
+const USUAL_PACKING_MAX = 8;
 /** Above the largest value that a store takes. */
 const FRAME_BYTES_MAX = 1100 * MIB;
 
-const pack = promisify<Uint8Array, { level: number }, Buffer>(deflateRaw);
-const unpack = promisify<Uint8Array, { maxOutputLength: number }, Buffer>(inflateRaw);
+const pack = promisify<Uint8Array, ZlibOptions, Buffer>(deflateRaw);
+const unpack = promisify<Uint8Array, ZlibOptions, Buffer>(inflateRaw);
+/** Each chunk of zlib's output waits for a turn of the event loop, so a block gets only one. */
+const chunkSizeFor = (bytes: number): number => Math.min(bytes, BLOCK_BYTES) + 1024;
 
 export interface SegmentHead {
   /** From 1 on, without gaps. */
@@ -68,7 +72,7 @@ export function parseWithTimestamps(text: string): object {
 }
 
 async function frameOf(content: Uint8Array): Promise<Buffer> {
-  const stored = await pack(content, { level: 1 });
+  const stored = await pack(content, { level: 1, chunkSize: chunkSizeFor(content.length) });
   const head = Buffer.allocUnsafe(FRAME_HEAD_BYTES);
   head.writeUInt32LE(stored.length, 0);
   head.writeUInt32LE(crc32(stored), 4);
@@ -204,7 +208,8 @@ export class SegmentReader {
   private async parsed<T>(read: (content: Buffer) => T): Promise<T> {
     const stored = await this.frame();
     try {
-      return read(await unpack(stored, { maxOutputLength: FRAME_BYTES_MAX }));
+      const chunkSize = chunkSizeFor(stored.length * USUAL_PACKING_MAX);
+      return read(await unpack(stored, { maxOutputLength: FRAME_BYTES_MAX, chunkSize }));
     } catch {
       throw this.damaged();
     }

@@ -1,6 +1,6 @@
 /**
  * The directory of `rutile ctl --data-dir`. The command is a client of whoever has it open. While nobody
- * has, it runs the directory's node itself, and gives it up when a program asks for it.
+ * has, it runs the directory's node in a thread, as open() does, and gives it up when a program asks for it.
  */
 import { existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
@@ -13,17 +13,13 @@ import {
   Visitor,
   visitOrOwn,
 } from "../../door/index.js";
-import type { EmbeddedNode } from "../../node/index.js";
-import { sleep } from "../../timers/index.js";
+import { type Lease, leaseNode } from "../../open/internal.js";
 
 /** Keys of the configuration file. */
 export type ConfigKeys = Readonly<Record<string, string | number | boolean>>;
 
 /** How long the directory is left to a program that has asked for it, ms. */
 const MAKE_WAY_MS = 3000;
-/** Other commands that have come meanwhile get 3 s to finish, because the short ones repeat no request. */
-const LINGER_POLLS = 300;
-const POLL_MS = 10;
 const ADVICE = "stop it, raise --timeout, or name a server by --pd";
 
 /** The program's gc.life-time is not known here, and may keep more versions than the default. */
@@ -39,7 +35,7 @@ export class DataDir {
   private readonly visitor: Visitor;
   private readonly routes = new OwnerRoutes((service) => this.enter(service));
   private readonly closing = new AbortController();
-  private node: Promise<EmbeddedNode> | undefined;
+  private node: Promise<Lease> | undefined;
   private known: KnownStore | undefined;
   private makesWayUntilMs = 0;
 
@@ -66,9 +62,6 @@ export class DataDir {
     this.closing.abort();
     this.routes.close();
     this.known?.close();
-    const node = await this.node?.catch(() => undefined);
-    for (let left = LINGER_POLLS; left > 0 && (await node?.hasVisitors()); left--)
-      await sleep(POLL_MS);
     await this.stopNode();
   }
 
@@ -85,7 +78,7 @@ export class DataDir {
     return visitOrOwn(this.dir, ways, { patienceMs: this.timeoutMs, signal, advice: ADVICE });
   }
 
-  private ownNode(): Promise<EmbeddedNode> {
+  private ownNode(): Promise<Lease> {
     if (performance.now() < this.makesWayUntilMs) throw this.givenUp();
     this.node ??= this.startNode().catch((error: unknown) => {
       this.node = undefined;
@@ -94,11 +87,10 @@ export class DataDir {
     return this.node;
   }
 
-  private async startNode(): Promise<EmbeddedNode> {
-    const { embeddedConfig, startEmbedded } = await import("../../node/index.js");
+  private async startNode(): Promise<Lease> {
     checkHoldsData(this.dir);
-    const config = embeddedConfig({ ...OWN_KEYS, ...this.keys });
-    return startEmbedded(this.dir, config, NULL_LOGGER, { makeWay: () => void this.makeWay() });
+    const makeWay = (): void => void this.makeWay();
+    return leaseNode(this.dir, { ...OWN_KEYS, ...this.keys }, NULL_LOGGER, { makeWay });
   }
 
   private async makeWay(): Promise<void> {
@@ -108,7 +100,7 @@ export class DataDir {
   }
 
   private async stopNode(): Promise<void> {
-    await (await this.node?.catch(() => undefined))?.stop();
+    await (await this.node?.catch(() => undefined))?.release();
     this.node = undefined;
   }
 

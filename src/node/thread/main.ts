@@ -1,12 +1,17 @@
 /** The program of the thread in which open() runs its stores. src/open/thread.ts is the other side. */
 import { parentPort } from "node:worker_threads";
 import { PortPipe } from "../../link/index.js";
+import { sleep } from "../../timers/index.js";
 import { failNodes, joinNode } from "./nodes.js";
 import type { FromNode, LeaseRequest, ToNode } from "./protocol.js";
 import { sentError } from "./sent_log.js";
 
+/** Other commands that have come to a command's node get 3 s to finish, because the short ones repeat no request. */
+const LINGER_POLLS = 300;
+const POLL_MS = 10;
+
 /** Serves one client, from its request until it has left. */
-async function serveClient({ port, wantsLog, ...wanted }: LeaseRequest): Promise<void> {
+async function serveClient({ makesWay, port, wantsLog, ...wanted }: LeaseRequest): Promise<void> {
   const post = (message: FromNode): void => void port.postMessage(message);
   const fail = (error: unknown): void => post({ kind: "failed", error: sentError(error) });
   let leave = (): void => {};
@@ -18,7 +23,13 @@ async function serveClient({ port, wantsLog, ...wanted }: LeaseRequest): Promise
   };
   const pipe = new PortPipe<ToNode>(port, ({ kind }) => (kind === "pass" ? sendPass() : leave()));
   port.on("close", leave);
-  const lease = await joinNode({ ...wanted, log: wantsLog ? post : undefined }).catch(fail);
+  let lingers = makesWay ? LINGER_POLLS : 0;
+  const makeWay = (): void => {
+    lingers = 0;
+    post({ kind: "wanted" });
+  };
+  const hooks = { log: wantsLog ? post : undefined, makeWay: makesWay ? makeWay : undefined };
+  const lease = await joinNode({ ...wanted, ...hooks }).catch(fail);
   const node = await lease?.starting.catch(fail);
   if (node) {
     const onFailure = (): void => fail(node.failed.reason);
@@ -29,6 +40,7 @@ async function serveClient({ port, wantsLog, ...wanted }: LeaseRequest): Promise
     // For cached_script.ts.
     (process as NodeJS.EventEmitter).emit("rutile:started");
     await left;
+    for (; lingers > 0 && (await node.hasVisitors()); lingers--) await sleep(POLL_MS);
     node.failed.removeEventListener("abort", onFailure);
   }
   await lease?.release();

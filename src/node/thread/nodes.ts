@@ -6,6 +6,7 @@ import { sep } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { TikvError } from "../../base/index.js";
 import {
+  type EmbeddedHooks,
   type EmbeddedNode,
   embeddedConfig,
   embeddedDir,
@@ -18,6 +19,8 @@ import { type LineSink, sendingLogger } from "./sent_log.js";
 export interface NodeClient extends Pick<LeaseRequest, "keys" | "path"> {
   /** The oldest client that has one gets the node's log. */
   readonly log: LineSink | undefined;
+  /** Counts for the client that starts the node. */
+  readonly makeWay: EmbeddedHooks["makeWay"];
 }
 
 export interface NodeLease {
@@ -42,10 +45,11 @@ class SharedNode {
     readonly dir: string,
     readonly keys: ProgramKeys,
     config: ReturnType<typeof embeddedConfig>,
+    makeWay: NodeClient["makeWay"],
   ) {
     const logger = sendingLogger(() => [...this.clients].find(({ log }) => log)?.log);
     nodes.add(this);
-    this.starting = startEmbedded(dir, config, logger, { failure: this.failure });
+    this.starting = startEmbedded(dir, config, logger, { failure: this.failure, makeWay });
     this.starting.then(
       (node) => {
         this.started = node;
@@ -86,7 +90,7 @@ export async function joinNode(client: NodeClient): Promise<NodeLease> {
   const dir = path === "" ? "" : embeddedDir(path);
   if (dir !== "") await Promise.all([...nodes].map((node) => node.stopIfDisplaced()));
   while (nodeOn(dir)?.stopping !== undefined) await nodeOn(dir)?.stopping;
-  const node = nodeOn(dir) ?? new SharedNode(dir, keys, config);
+  const node = nodeOn(dir) ?? new SharedNode(dir, keys, config, client.makeWay);
   if (Object.keys(keys).length > 0 && !isDeepStrictEqual(keys, node.keys)) {
     const what = `${dir} is open in this process with another config or apiVersion`;
     const text = `${what}; give the same or none, or close the other clients first`;

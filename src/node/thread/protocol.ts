@@ -13,6 +13,8 @@ export interface LeaseRequest {
   readonly path: string;
   readonly keys: ProgramKeys;
   readonly wantsLog: boolean;
+  /** For `rutile ctl`: the node takes no guests, and says "wanted" when a program asks for its directory. */
+  readonly makesWay: boolean;
 }
 
 /** An error as data: a port would drop its code and its class. */
@@ -37,6 +39,7 @@ export type FromNode =
   /** The node has not started, or has stopped. */
   | { readonly kind: "failed"; readonly error: SentError }
   | { readonly kind: "pass"; readonly answer: Pass | SentError }
+  | { readonly kind: "wanted" }
   /** The last message. If this client was the last one, the directory is free. */
   | { readonly kind: "released" }
   | SentLine;
