@@ -31,7 +31,7 @@ const KEYSPACE = "handlers.KeyspaceMeta http.tempKeyspaceMeta";
 const SETTINGS = /^\S+(Config|Param) /;
 /** Fields that PD's structs lack, and that Go passes over. A misspelt name would show up among them. */
 const ADDED = Object.entries({
-  "config.Config": "engine etcd gc server",
+  "config.Config": "backup engine etcd gc server",
   "config.DashboardConfig": "allowed-hosts enable-key-browser",
   "config.ReplicationConfig": "avoid-two-voters",
   "configutil.SecurityConfig": "access-rules certs-dir",
@@ -177,6 +177,8 @@ const CASES: readonly Case[] = [
   ["GET gc/safepoint", "api.ListServiceGCSafepoint http.ListServiceGCSafepoint"],
   change("DELETE gc/safepoint/{br}"),
   ["GET gc/state", OWN],
+  ["GET backup/ledger", 404],
+  ["POST backup/claim", 404, { id: "a", number: 1, target: "t", toTs: "1" }],
   ["POST gc/leader", OWN, { leader: "builtin" }],
 
   change("POST store/{1}/label", { host: "h" }),
