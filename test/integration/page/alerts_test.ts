@@ -1,15 +1,19 @@
 /** The alert rules for Prometheus ask for metrics and labels that a running node has. @seconds 4 */
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ROOT } from "../../support/interop.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
+import { tmpDir } from "../../support/tmp.js";
 
 const FILE = join(ROOT, "docs/deploy/alerts.yaml");
 
 test("each rule names a metric that exists, and kinds that it has", async () => {
-  const node = new Rutile(["start", "--memory", ...ANY_PORTS]);
+  const dir = tmpDir("alerts");
+  const config = join(dir, "rutile.toml");
+  writeFileSync(config, `backup.continuous = ${JSON.stringify(join(dir, "backup"))}`);
+  const node = new Rutile(["start", "--memory", "--config", config, ...ANY_PORTS]);
   try {
     const metrics = await (await fetch(`http://${(await node.ready()).pd}/metrics`)).text();
     const rules = [...readFileSync(FILE, "utf8").matchAll(/expr: (.+)/g)];
