@@ -7,22 +7,11 @@
  *
  * PERSISTED: the file's name and both lines.
  */
-import {
-  accessSync,
-  closeSync,
-  constants,
-  existsSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  statSync,
-  writeSync,
-} from "node:fs";
+
+import { accessSync, constants, existsSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { TikvError, VERSION } from "../base/index.js";
-import { syncParents, syncPath } from "./directory/sync.js";
+import { replaceFileSync, syncParents } from "../host/index.js";
 
 const FORMAT_FILE = "RUTILE_FORMAT";
 /** CF prefixes in one RocksDB column family; CRC32c, table format 4, Snappy. */
@@ -109,14 +98,8 @@ function readMarker(path: string): string | undefined {
 
 /** Writes the marker atomically: after a crash it is either whole or absent. */
 function writeMarker(path: string, format: number): void {
-  const temporary = join(path, `${FORMAT_FILE}.tmp`);
-  const file = openSync(temporary, "w");
-  try {
-    writeSync(file, `rutile-engine-format ${format}\nwritten-by ${VERSION}\n`);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
-  renameSync(temporary, join(path, FORMAT_FILE));
-  syncPath(path);
+  replaceFileSync(
+    join(path, FORMAT_FILE),
+    `rutile-engine-format ${format}\nwritten-by ${VERSION}\n`,
+  );
 }

@@ -5,7 +5,6 @@ export { CF_PREFIX, cfKey, cfUpperBound } from "./cf.js";
 export { attempt, type ColdReads, type MayBeCold, Miss, readThrough } from "./cold/attempt.js";
 export { addDataChanges, type DataChanges, noDataChanges } from "./data_changes.js";
 export { DirectoryPlace } from "./directory/place.js";
-export { syncDirectory, syncParents, syncPath } from "./directory/sync.js";
 export { noSpaceError } from "./disk_full.js";
 export { EngineFaults, FaultEngine } from "./fault.js";
 export { markExpiryFormat } from "./format.js";

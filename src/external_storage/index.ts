@@ -8,7 +8,6 @@ export {
   type Output,
   openOutput,
   readJsonObject,
-  replaceFile,
   SAVE_MS,
 } from "./part_file.js";
 export type { PlaceOptions } from "./place.js";

@@ -1,10 +1,10 @@
 /** A folder on this host, as BR's local:// names it. */
 import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
-import { type FileHandle, mkdir, open, rename, rm } from "node:fs/promises";
+import { type FileHandle, mkdir, open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { errorMessage, TikvError } from "../base/index.js";
-import { syncFile, syncFileData } from "../host/index.js";
+import { finishFile, syncDirectory } from "../host/index.js";
 import { type AllowedStorage, allowedPath } from "./allowed.js";
 import { partsOfName, storageFailure } from "./errors.js";
 import type { ExternalStorage, FileReader, FileWriter } from "./types.js";
@@ -17,15 +17,6 @@ export async function onFile<T>(verb: string, path: string, work: () => Promise<
     if (error instanceof TikvError) throw error;
     throw storageFailure(`cannot ${verb} ${path}: ${errorMessage(error)}`, error);
   }
-}
-
-/** Makes the entries of `folder` and of its parents up to `top` durable. */
-export async function syncFolders(folder: string, top: string): Promise<void> {
-  // Windows cannot open a folder, and needs no such sync.
-  if (process.platform === "win32") return;
-  const handle = await open(folder, "r");
-  await syncFile(handle).finally(() => handle.close());
-  if (folder !== top) await syncFolders(dirname(folder), top);
 }
 
 export class LocalStorage implements ExternalStorage {
@@ -48,10 +39,8 @@ export class LocalStorage implements ExternalStorage {
       write: (bytes) => writing(() => file.appendFile(bytes)),
       finish: () =>
         writing(async () => {
-          await syncFileData(file);
-          await file.close();
-          await rename(unfinished, path);
-          await syncFolders(dirname(path), dirname(made ?? path));
+          await finishFile(file, unfinished, path);
+          if (made !== undefined) await syncDirectory(dirname(dirname(path)), dirname(made));
         }),
       abort: async () => {
         await file.close().catch(() => {});

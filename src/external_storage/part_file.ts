@@ -7,7 +7,6 @@ import {
   open,
   readFile,
   realpath,
-  rename,
   rm,
   stat,
   truncate,
@@ -15,7 +14,7 @@ import {
 } from "node:fs/promises";
 import { isatty } from "node:tty";
 import { isJsonObject, ToolError } from "../base/index.js";
-import { syncFileData } from "../host/index.js";
+import { finishFile, replaceFile, syncFileData } from "../host/index.js";
 
 /** Interval at which a command saves its progress, ms. */
 export const SAVE_MS = 2000;
@@ -33,18 +32,6 @@ export function jsonObjectOf(text = ""): object | undefined {
 /** Returns the JSON object in a file; undefined if there is none. */
 export async function readJsonObject(path: string): Promise<object | undefined> {
   return jsonObjectOf(await readFile(path, "utf8").catch(() => undefined));
-}
-
-/** Replaces a file as a whole, also when the machine stops. */
-export async function replaceFile(path: string, content: string | Uint8Array): Promise<void> {
-  const file = await open(`${path}.new`, "w");
-  try {
-    await file.writeFile(content);
-    await syncFileData(file);
-  } finally {
-    await file.close();
-  }
-  await rename(`${path}.new`, path);
 }
 
 const lockOf = (path: string): string => `${path}.part.lock`;
@@ -122,8 +109,7 @@ class PartFile<S> implements Output<S> {
 
   async finish(last: Uint8Array): Promise<void> {
     await this.file.appendFile(last);
-    await syncFileData(this.file);
-    await rename(`${this.path}.part`, this.path);
+    await finishFile(this.file, `${this.path}.part`, this.path);
     await rm(`${this.path}.part.json`, { force: true });
     await this.close();
   }

@@ -4,9 +4,9 @@ import { createReadStream } from "node:fs";
 import { link, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { concatBytes, MIB, utf8Decode } from "../base/index.js";
-import { syncFileData } from "../host/index.js";
-import { onFile, syncFolders } from "./local.js";
-import { lock, type Output, openOutput, replaceFile, unlock } from "./part_file.js";
+import { replaceFile, syncDirectory, syncFileData } from "../host/index.js";
+import { onFile } from "./local.js";
+import { lock, type Output, openOutput, unlock } from "./part_file.js";
 import { S3Storage } from "./s3.js";
 import { sealed } from "./sealed.js";
 import type { BackupPlace, S3Location } from "./types.js";
@@ -49,7 +49,7 @@ async function createNewFile(path: string, bytes: Uint8Array): Promise<boolean> 
         (await unlessMissing(stat(path))) === undefined &&
         rename(unfinished, path).then(() => true),
     );
-    await syncFolders(dirname(path), dirname(path));
+    await syncDirectory(dirname(path));
     return isNew;
   } finally {
     await file.close();
@@ -61,7 +61,7 @@ function inFolder(folder: string): BackupPlace {
   const pathOf = (name?: string): string => (name === undefined ? folder : join(folder, name));
   const make = async (): Promise<void> => {
     const made = await mkdir(folder, { recursive: true });
-    if (made !== undefined) await syncFolders(folder, dirname(made));
+    if (made !== undefined) await syncDirectory(folder, dirname(made));
   };
   const names = async (): Promise<string[]> => (await unlessMissing(readdir(folder))) ?? [];
   return {
@@ -76,10 +76,7 @@ function inFolder(folder: string): BackupPlace {
       return found?.isFile() === true ? { size: found.size, chunks } : undefined;
     },
     output: (name, identity, saveMs) => openOutput(pathOf(name), identity, saveMs),
-    replace: async (name, bytes) => {
-      await replaceFile(pathOf(name), bytes);
-      await syncFolders(folder, folder);
-    },
+    replace: (name, bytes) => replaceFile(pathOf(name), bytes),
     createNew: (name, bytes) =>
       onFile("write", pathOf(name), () => createNewFile(pathOf(name), bytes)),
     remove: (name) => rm(pathOf(name), { force: true }),

@@ -1,5 +1,6 @@
 export { guardExit, throughExitGate } from "./exit_gate.js";
-export { syncFile, syncFileData } from "./file_sync.js";
+export { syncDirectory, syncFileData, syncParents, syncPath, syncPathLater } from "./file_sync.js";
 export { nodeOptionsText, ownNodeOptions } from "./node_options.js";
 export { IS_NODE } from "./runtime.js";
+export { finishFile, NEW_SUFFIX, replaceFile, replaceFileSync } from "./whole_file.js";
 export { startWorker } from "./worker.js";

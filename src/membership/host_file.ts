@@ -3,10 +3,11 @@
  *
  * PERSISTED: the file HOST, as JSON; the member of etcd has the folder `etcd-EPOCH` beside it.
  */
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage, isJsonObject, TikvError } from "../base/index.js";
-import { syncParents, syncPath } from "../engine/index.js";
+import { replaceFileSync, syncParents } from "../host/index.js";
 import { rutilepb } from "../pb/index.js";
 import type { Roster, Seat } from "./rules/roster.js";
 import { rosterFromPb, seatFromPb } from "./wire.js";
@@ -71,10 +72,7 @@ export function writeHostFile(dir: string, file: HostFile): void {
   const path = join(dir, NAME);
   const isFirst = !hasHostFile(dir);
   try {
-    writeFileSync(`${path}.new`, `${JSON.stringify({ format: FORMAT, ...file }, null, 2)}\n`);
-    syncPath(`${path}.new`);
-    renameSync(`${path}.new`, path);
-    syncPath(dir);
+    replaceFileSync(path, `${JSON.stringify({ format: FORMAT, ...file }, null, 2)}\n`);
     if (isFirst) syncParents(dir);
   } catch (cause) {
     throw new TikvError("RUTILE:Engine:Io", `cannot write ${path}: ${errorMessage(cause)}`, {

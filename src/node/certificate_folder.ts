@@ -3,9 +3,11 @@
  * for each client. Writing it again renews the certificates; authority and private keys stay, so
  * nothing has to be handed out again, and a running process never sees a pair that does not fit.
  */
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { DAY_MS, errorMessage, TikvError } from "../base/index.js";
+import { replaceFileSync } from "../host/index.js";
 import { type Issued, issueAuthority, issueCertificate, readPemTexts } from "../tls/index.js";
 import { makeDir } from "./process/make_dir.js";
 
@@ -43,14 +45,7 @@ export function pathsIn(dir: string, name: string): CertificatePaths {
 
 /** Writes a file that only this user reads, all at once. */
 function writeSecret(path: string, text: string): void {
-  const temporary = `${path}.${process.pid}.new`;
-  try {
-    writeFileSync(temporary, text, { mode: 0o600 });
-    renameSync(temporary, path);
-  } catch (error) {
-    rmSync(temporary, { force: true });
-    throw error;
-  }
+  replaceFileSync(path, text, { mode: 0o600, isShared: true });
 }
 
 function validFor(days: number): { readonly from: Date; readonly until: Date } {

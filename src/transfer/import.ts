@@ -3,12 +3,8 @@
 import { createReadStream } from "node:fs";
 import { rm, stat } from "node:fs/promises";
 import { type ErrorCode, errorMessage, TikvError } from "../base/index.js";
-import {
-  type InputFile,
-  isOrdinary,
-  readJsonObject,
-  replaceFile,
-} from "../external_storage/index.js";
+import { type InputFile, isOrdinary, readJsonObject } from "../external_storage/index.js";
+import { replaceFile } from "../host/index.js";
 import {
   type ColumnChoice,
   DataError,

@@ -2,14 +2,16 @@
  * What a backup that is under way has finished, in a file of its directory. The same command resumes
  * from it after a kill. It is removed when the manifest is written, so no finished backup has one.
  */
+
 import { assert, ToolError, utf8 } from "../../base/index.js";
 import { type BackupPlace, jsonObjectOf, textIn } from "../../external_storage/index.js";
+import { NEW_SUFFIX } from "../../host/index.js";
 import { type BackupFile, MANIFEST_NAME, problemWith } from "./manifest.js";
 
 const STEM = "backup";
 const NAME = `${STEM}.part.json`;
 /** What a file system keeps in its root, and what a backup writes before it has a journal. */
-const NO_CONTENT = new Set(["lost+found", `${STEM}.part.lock`, `${NAME}.new`]);
+const NO_CONTENT = new Set(["lost+found", `${STEM}.part.lock`, NAME + NEW_SUFFIX]);
 /** The files of parts, finished or not. */
 const OF_A_PART = /^(?:(?:raw|txn)-\w+|txn|tidb|etcd)\.bin(?:\.part.*)?$/;
 

@@ -3,10 +3,11 @@
  * gap, an older state or an empty database. The caller holds the lock of the directory.
  * Not here: the format marker and the lock.
  */
+
 import { existsSync, readdirSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
+import { syncPath } from "../../host/index.js";
 import { damaged } from "../../sst/index.js";
-import { syncPath } from "../directory/sync.js";
 import { tablePath } from "../tables/files.js";
 import { currentManifest, type Manifest, readManifest } from "./manifest_check.js";
 import { checkSeen, SEEN_FILE } from "./manifest_seen.js";

@@ -8,12 +8,10 @@
  *   RUTILE_MANIFEST: `MANIFEST-000005 1234 <crc32c of the text before it, hex>\n`
  */
 import { existsSync, readFileSync, statSync } from "node:fs";
-import { open, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { MIB, utf8, utf8Decode } from "../../base/index.js";
-import { syncFile } from "../../host/index.js";
+import { replaceFile, syncPathLater } from "../../host/index.js";
 import { crc32c, damaged } from "../../sst/index.js";
-import { syncPathLater } from "../directory/sync.js";
 
 /** PERSISTED. */
 export const SEEN_FILE = "RUTILE_MANIFEST";
@@ -81,15 +79,7 @@ export class ManifestNote {
     if (text === this.noted) return;
     // RocksDB may be between an append and its sync, and the record must not promise more than the disk has.
     await syncPathLater(join(this.directory, name));
-    const file = join(this.directory, SEEN_FILE);
-    const handle = await open(`${file}.tmp`, "w");
-    try {
-      await handle.write(`${text}${checksum(text)}\n`);
-      await syncFile(handle);
-    } finally {
-      await handle.close();
-    }
-    await rename(`${file}.tmp`, file);
+    await replaceFile(join(this.directory, SEEN_FILE), `${text}${checksum(text)}\n`);
     this.noted = text;
   }
 }

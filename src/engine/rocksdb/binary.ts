@@ -10,21 +10,12 @@
  * iterators are corrected too (edits.ts).
  */
 
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { homedir, tmpdir } from "node:os";
 import { dirname, join, toNamespacedPath } from "node:path";
-import { threadId } from "node:worker_threads";
 import { errorMessage, TikvError } from "../../base/index.js";
+import { replaceFileSync } from "../../host/index.js";
 import { installCommand } from "../install_hint.js";
 import { correctIterators } from "./edits.js";
 import { damagedBinary, hideSymbols, renameImport } from "./elf.js";
@@ -185,12 +176,9 @@ function adaptedCopy(name: string, read: () => Buffer): string {
 /** Writes a file atomically, even if other processes write it too; returns its path. */
 function writeWhole(path: string, bytes: Uint8Array): string {
   mkdirSync(dirname(path), { recursive: true });
-  const temporary = `${path}.${process.pid}-${threadId}`;
-  writeFileSync(temporary, bytes, { mode: 0o755, flush: true });
   try {
-    renameSync(temporary, path);
+    replaceFileSync(path, bytes, { mode: 0o755, isShared: true });
   } catch (error) {
-    rmSync(temporary);
     // Windows does not replace a library that a quicker process has written and loaded.
     if (!existsSync(path)) throw error;
   }

@@ -17,8 +17,8 @@
  */
 
 import { workerData } from "node:worker_threads";
+import { syncDirectory } from "../../host/index.js";
 import type { Need } from "../cold/need.js";
-import { syncDirectory } from "../directory/sync.js";
 import { loadBinding, makesLatin1 } from "./binary.js";
 import type { NativeOpenOptions, WorkerStart } from "./protocol.js";
 import { type Part, withBytes, withUtf8Message } from "./text_bytes.js";

@@ -6,10 +6,10 @@
  * is what the file, a variable or a flag said when the change was made, and null if none did. If they
  * say something else at a start, the operator has edited them since, and that later word counts.
  */
-import { open, readFile, rename } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { errorMessage, isJsonObject, type JsonObject, type Logger } from "../../base/index.js";
-import { syncFile } from "../../host/index.js";
+import { replaceFile } from "../../host/index.js";
 import {
   type Changes,
   type Configured,
@@ -25,16 +25,6 @@ function configuredJson({ given, values }: Configured, key: string): unknown {
   return given.has(key) ? ONLINE_FIELDS.get(key)?.toJson(value) : null;
 }
 
-async function sync(path: string, flags: string, text?: string): Promise<void> {
-  const file = await open(path, flags);
-  try {
-    if (text !== undefined) await file.writeFile(text);
-    await syncFile(file);
-  } finally {
-    await file.close();
-  }
-}
-
 /** Replaces the file as a whole, durably. Rejects with the error of the file system. */
 export async function saveChanges(
   dataDir: string,
@@ -45,11 +35,10 @@ export async function saveChanges(
     key,
     { value: ONLINE_FIELDS.get(key)?.toJson(value), configured: configuredJson(configured, key) },
   ]);
-  const path = join(dataDir, FILE);
-  await sync(`${path}.new`, "w", `${JSON.stringify(Object.fromEntries(records), null, 2)}\n`);
-  await rename(`${path}.new`, path);
-  // Windows cannot open a directory.
-  if (process.platform !== "win32") await sync(dataDir, "r");
+  await replaceFile(
+    join(dataDir, FILE),
+    `${JSON.stringify(Object.fromEntries(records), null, 2)}\n`,
+  );
 }
 
 async function readRecords(path: string, logger: Logger): Promise<JsonObject> {

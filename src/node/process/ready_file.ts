@@ -2,8 +2,10 @@
  * The file of --ready-file: the chosen addresses, written once requests are served, completely or
  * not at all.
  */
-import { renameSync, rmSync, writeFileSync } from "node:fs";
+
+import { rmSync } from "node:fs";
 import { errorMessage, TikvError } from "../../base/index.js";
+import { replaceFileSync } from "../../host/index.js";
 import type { CertificatePaths } from "../certificate_folder.js";
 
 /** Addresses as clients use them; null if the role has no such address. */
@@ -40,12 +42,9 @@ export function clearReadyFile(path: string): void {
 
 /** Writes `info` as JSON. Errs with RUTILE:Start:ReadyFile. */
 export function writeReadyFile(path: string, info: ReadyInfo): void {
-  const temporary = `${path}.${process.pid}.tmp`;
   try {
-    writeFileSync(temporary, `${JSON.stringify(info)}\n`);
-    renameSync(temporary, path);
+    replaceFileSync(path, `${JSON.stringify(info)}\n`, { isShared: true, isDurable: false });
   } catch (cause) {
-    rmSync(temporary, { force: true });
     const text = `cannot write the ready file ${path}: ${errorMessage(cause)}`;
     throw new TikvError("RUTILE:Start:ReadyFile", text, { cause });
   }

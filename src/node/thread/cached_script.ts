@@ -4,21 +4,12 @@
  *
  *     hash of the script | u32 CRC-32 of the rest, which V8 does not check | V8's data
  */
-import {
-  accessSync,
-  constants,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { accessSync, constants, mkdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { runInThisContext, Script } from "node:vm";
-import { threadId } from "node:worker_threads";
 import { crc32 } from "node:zlib";
-import { IS_NODE } from "../../host/index.js";
+import { IS_NODE, replaceFileSync } from "../../host/index.js";
 
 export interface CachedScript {
   readonly name: string;
@@ -66,17 +57,14 @@ function readCache(file: string, hash: string): Buffer | undefined {
 }
 
 function writeCache(file: string, hash: string, script: Script): void {
-  const temporary = `${file}.${process.pid}-${threadId}`;
   try {
     mkdirSync(dirname(file), { recursive: true });
     accessSync(dirname(file), constants.W_OK);
     const data = script.createCachedData();
-    try {
-      writeFileSync(temporary, Buffer.concat([headOf(hash, data), data]));
-      renameSync(temporary, file);
-    } finally {
-      rmSync(temporary, { force: true });
-    }
+    replaceFileSync(file, Buffer.concat([headOf(hash, data), data]), {
+      isShared: true,
+      isDurable: false,
+    });
   } catch {
     // The package is read-only, or the disk is full.
   }

@@ -20,7 +20,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { errorMessage, TikvError } from "../../base/index.js";
-import { syncDirectory } from "../../engine/index.js";
+import { syncDirectory } from "../../host/index.js";
 import type { SnapFileReader, SnapFiles, SnapFileWriter } from "./files.js";
 
 const TEMPORARY = ".tmp";

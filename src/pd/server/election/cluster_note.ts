@@ -2,8 +2,10 @@
  * The one thing that a PD with its data in etcd keeps in its own directory: which cluster that is. With
  * it, a PD that starts over an emptied etcd can tell a loss from a first start.
  */
-import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from "node:fs";
+
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { replaceFileSync } from "../../../host/index.js";
 
 /** PERSISTED: one line with the id of the cluster, a space, and `etcd.prefix`. */
 const NOTE_FILE = "CLUSTER_IN_ETCD";
@@ -27,14 +29,5 @@ export function readClusterNote(dataDir: string): ClusterNote | undefined {
 
 /** Replaces the note as a whole. Throws the error of the file system. */
 export function writeClusterNote(dataDir: string, { clusterId, prefix }: ClusterNote): void {
-  const path = join(dataDir, NOTE_FILE);
-  const temporary = `${path}.${process.pid}`;
-  const file = openSync(temporary, "w");
-  try {
-    writeSync(file, `${clusterId} ${prefix}\n`);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
-  renameSync(temporary, path);
+  replaceFileSync(join(dataDir, NOTE_FILE), `${clusterId} ${prefix}\n`, { isShared: true });
 }

@@ -1,0 +1,66 @@
+/** Files that are replaced by a rename: what is synced when, and what a failure leaves. */
+import { spawnSync } from "node:child_process";
+import { mkdirSync, readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { replaceFileSync } from "../../../src/host/index.js";
+import { hasProgram, requires } from "../../support/requires.js";
+import { tmpDir } from "../../support/tmp.js";
+
+const SRC = new URL("../../../src/", import.meta.url);
+
+/** Runs a statement on the file `path`, and returns its syncs and renames, each with the path that it names first. */
+function stepsOf(statement: string): string[] {
+  const dir = realpathSync(tmpDir("whole"));
+  const log = join(tmpDir("trace"), "log");
+  const program = `const host = await import("${SRC}host/index.js");
+    const storage = await import("${SRC}external_storage/index.js");
+    const path = ${JSON.stringify(join(dir, "f"))}; ${statement};`;
+  const strace = ["-fy", "-o", log, "-e", "trace=fsync,fdatasync,rename,renameat,renameat2"];
+  const run = spawnSync("strace", [
+    ...strace,
+    process.execPath,
+    "--input-type=module",
+    "-e",
+    program,
+  ]);
+  assert.is(run.status, 0, `${run.stderr}`);
+  assert.equal(readdirSync(dir), ["f"]);
+  assert.is(readFileSync(join(dir, "f"), "utf8"), "new");
+  const calls = readFileSync(log, "utf8").matchAll(
+    new RegExp(`(sync|rename).*?${dir}([^>"]*)`, "g"),
+  );
+  return [...calls].map(([, call, path]) => `${call} ${path || "folder"}`);
+}
+
+if (requires("strace", () => hasProgram("strace"))) {
+  test("the content is durable before its name, and the name before the call ends", () => {
+    const durable = (name: string) => [`sync /${name}`, `rename /${name}`, "sync folder"];
+    assert.equal(stepsOf('host.replaceFileSync(path, "new")'), durable("f.new"));
+    assert.equal(stepsOf('await host.replaceFile(path, "new")'), durable("f.new"));
+    const exported = 'await (await storage.openOutput(path, "", 1e9)).finish(Buffer.from("new"))';
+    assert.equal(stepsOf(exported), durable("f.part"));
+  });
+
+  test("a file that need not last costs no sync", () => {
+    const steps = stepsOf('host.replaceFileSync(path, "new", { isDurable: false })');
+    assert.equal(steps, ["rename /f.new"]);
+  });
+}
+
+test("a write that fails names its cause and leaves nothing behind", () => {
+  const dir = tmpDir("whole");
+  mkdirSync(join(dir, "f", "inside"), { recursive: true });
+  assert.throws(() => replaceFileSync(join(dir, "f"), "new", { isShared: true }), /rename/);
+  assert.equal(readdirSync(dir), ["f"]);
+});
+
+test("a secret is never readable for others", () => {
+  const path = join(tmpDir("whole"), "key");
+  replaceFileSync(path, "old");
+  replaceFileSync(path, "new", { mode: 0o600, isShared: true });
+  assert.is(statSync(path).mode & 0o777, 0o600);
+});
+
+test.run();
