@@ -156,7 +156,7 @@ export class Machines {
   }
 
   /** Waits until any one host may fail. */
-  async tolerant(line = "rutile ctl --pd 10.0.0.1 status"): Promise<void> {
+  async tolerant(line = "rutile ctl --pd 10.0.0.1 status"): Promise<string> {
     let last = "";
     const isTolerant = async (): Promise<boolean> => {
       const { code, out } = await this.run(line);
@@ -166,6 +166,7 @@ export class Machines {
     await eventually("any host may fail", isTolerant).catch((error: Error) => {
       throw new Error(`${error.message}: ${last}`);
     });
+    return last;
   }
 
   /** Waits until these hosts, and no others that run, have a vote. */
