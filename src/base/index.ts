@@ -11,6 +11,7 @@ export * from "./heap.js";
 export * from "./json_fields.js";
 export * from "./limits.js";
 export * from "./log.js";
+export * from "./meters.js";
 export * from "./metrics.js";
 export * from "./nearest.js";
 export * from "./prng.js";

@@ -1,7 +1,6 @@
 /**
- * Metric interfaces; node/ implements them with prom-client. Pure modules increment plain numbers
- * in an exported record instead, which the driver folder's metrics.ts binds at scrape time. Names
- * are TiKV's and PD's; units are seconds and bytes.
+ * Metric interfaces; node/ implements them with prom-client, and meters.ts declares metrics with them. Names are
+ * TiKV's and PD's; units are seconds and bytes.
  */
 export type Labels = Readonly<Record<string, string>>;
 
@@ -49,31 +48,6 @@ export const NULL_METRICS: MetricsRegistry = {
   histogram: () => sink,
   onCollect: () => {},
 };
-
-/**
- * Returns a function that brings `counter` up to a running total, for totals kept as plain numbers.
- * A total must not shrink; the label set identifies it.
- */
-export function totalOf(counter: Counter): (total: number, labels?: Labels) => void {
-  const seen = new Map<string, number>();
-  return (total, labels) => {
-    const key = labels === undefined ? "" : Object.values(labels).join("\u0000");
-    const growth = total - (seen.get(key) ?? 0);
-    if (growth <= 0) return;
-    seen.set(key, total);
-    counter.inc(growth, labels);
-  };
-}
-
-/** Registers a counter and returns what brings it up to a running total; see totalOf. */
-export function registerTotal(
-  registry: MetricsRegistry,
-  name: string,
-  help: string,
-  labelNames: readonly string[] = [],
-): ReturnType<typeof totalOf> {
-  return totalOf(registry.counter({ name, help, labelNames }));
-}
 
 /** Returns camelCase as snake_case: "notLeader" → "not_leader". */
 export function snakeCase(name: string): string {

@@ -21,7 +21,7 @@ import type { Kernels } from "../kernel/index.js";
 import { JobScheduler } from "../pace/index.js";
 import type { Region, RegionError, StoreInfo } from "../region/index.js";
 import { ApplySystem } from "./apply/fsm.js";
-import { ApplyMetrics, bindApplyMetrics } from "./apply/metrics.js";
+import { ApplyMetrics } from "./apply/metrics.js";
 import { newRaftSystem, type RaftSystem } from "./fsm/raft.js";
 import { HibernatedPeers } from "./hibernate/hibernated_peers.js";
 import { GrantedLease } from "./liveness/granted_lease.js";
@@ -32,14 +32,14 @@ import { JoiningPort } from "./log/joining_port.js";
 import { truncateSoleLog } from "./log/sole_log.js";
 import { RoundWriter } from "./log/write_task.js";
 import type { PeerContext, StorageHooks } from "./peer/context.js";
-import { bindRaftMetrics, RaftMetrics } from "./peer/metrics.js";
+import { RaftMetrics } from "./peer/metrics.js";
 import type { Peer } from "./peer/peer.js";
 import type { ReadDelegate, RegionRouter } from "./peer/read_delegate.js";
 import { RecoveryWorker } from "./recovery/worker.js";
 import { GcSafePoint } from "./shared/gc_safe_point.js";
 import { oldCopyError, StoreMarks } from "./shared/marks.js";
 import { StoreMeta } from "./shared/meta.js";
-import { bindRaftstoreMetrics, RaftstoreMetrics } from "./shared/metrics.js";
+import { RaftstoreMetrics } from "./shared/metrics.js";
 import { WriteMemory } from "./shared/write_memory.js";
 import type { SnapFiles } from "./snapshot/files.js";
 import { RegionSnapshots } from "./snapshot/manager.js";
@@ -111,7 +111,7 @@ export interface StoreOptions extends RaftstoreOptions {
 }
 
 export class Store implements RegionRouter {
-  readonly counters = new RaftstoreMetrics();
+  readonly counters: RaftstoreMetrics;
   readonly disk: DiskMonitor;
   readonly watchdog: DiskWatchdog;
   readonly gcSafePoint: GcSafePoint;
@@ -122,14 +122,14 @@ export class Store implements RegionRouter {
   readonly snapshots: RegionSnapshots;
   viewStamp: bigint;
   readonly meta = new StoreMeta();
-  private readonly raftMetrics = new RaftMetrics();
-  readonly router = new RaftRouter(this.raftMetrics);
+  private readonly raftMetrics: RaftMetrics;
+  readonly router: RaftRouter;
   private readonly storage: StorageHooks = {
     beforeHandover: () => undefined,
     onViewChanged: () => void this.viewStamp++,
     judgeRead: () => EMPTY_BYTES,
   };
-  private readonly peers = new StorePeers(this.router, this.storage);
+  private readonly peers: StorePeers;
   private readonly ticker: Ticker;
   private readonly beats: Ticker;
   private readonly notices: NeighbourNotices;
@@ -155,6 +155,10 @@ export class Store implements RegionRouter {
   ) {
     const { clock, logger, metrics, pd, port, runner = immediateRunner, statFs, timers } = deps;
     const { dataDir, replication, reserveSpaceBytes: reserveBytes } = options;
+    this.counters = new RaftstoreMetrics(metrics);
+    this.raftMetrics = new RaftMetrics(metrics);
+    this.router = new RaftRouter(this.raftMetrics);
+    this.peers = new StorePeers(this.router, this.storage);
     const { notify } = this.router;
     this.disk = new DiskMonitor({ dataDir, reserveBytes }, { clock, statFs, logger });
     this.watchdog = this.newWatchdog();
@@ -383,8 +387,6 @@ export class Store implements RegionRouter {
   private newApplySystem(runner: Runner): ApplySystem {
     const { clock, metrics } = this.deps;
     const { applyBatch: batch, applyYieldWriteSizeBytes } = this.options.replication;
-    const applyMetrics = new ApplyMetrics();
-    bindApplyMetrics(metrics, applyMetrics);
     return new ApplySystem(
       { batch, yieldWriteSizeBytes: applyYieldWriteSizeBytes },
       {
@@ -399,7 +401,7 @@ export class Store implements RegionRouter {
         onMark: (...mark) => this.onMark(...mark),
         clock,
         runner,
-        metrics: applyMetrics,
+        metrics: new ApplyMetrics(metrics),
         batchMetrics: new BatchMetrics("apply", metrics),
       },
     );
@@ -530,8 +532,8 @@ export class Store implements RegionRouter {
 
   private bindMetrics(): void {
     const { metrics } = this.deps;
-    bindRaftstoreMetrics(metrics, this.counters, () => this.reports.gauges());
-    bindRaftMetrics(metrics, this.raftMetrics, this.ctx.writer.counters);
+    this.counters.bind(() => this.reports.gauges());
+    this.raftMetrics.bind(this.ctx.writer.counters);
     bindSnapshotMetrics(metrics, this.snapshots.metrics, () => this.snapshots.stats());
     bindPdTaskMetrics(metrics, this.pdTasks);
     this.liveness.bindMetrics(metrics);

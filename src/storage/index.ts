@@ -12,6 +12,7 @@ export type { GroupedGetsResult, ReadLater } from "./raw/grouped_gets.js";
 export type { SuccessorAnswer } from "./region/successors.js";
 export type { Caller } from "./request.js";
 export type { CheckLeaderPort, LeaderInfo } from "./resolved_ts/leaders.js";
+export { addScanned, scanDetailsBy } from "./scan_details.js";
 export { inSlices, nextSlice, SLICE_ITEMS } from "./slices.js";
 export { type RunningStore, type StartDeps, type StartOptions, startStore } from "./start.js";
 export { spareThreads } from "./threads/reads.js";

@@ -1,28 +1,24 @@
 /** What reads cost, under TiKV's tags (GcKeysDetail), for every metric that is split by them. */
-import type { CfStatistics, Statistics } from "../mvcc/index.js";
+import type { Values } from "../base/index.js";
+import { Statistics } from "../mvcc/index.js";
 
-const CFS = ["lock", "write", "default"] as const;
+type Figures = Readonly<Record<string, number>>;
 
-/** One figure of one column family. */
-export interface ScanDetail {
-  readonly cf: (typeof CFS)[number];
-  readonly tag: string;
-  readonly total: number;
+/** Returns the figures by column family and tag. */
+export function scanDetails(statistics: Statistics): Record<"lock" | "write" | "default", Figures> {
+  const of = (cf: Parameters<Statistics["of"]>[0]): Figures => {
+    const { get, next, prev, processedKeys, seek, seekForPrev } = statistics.of(cf);
+    return { processedKeys, get, next, prev, seek, seekForPrev };
+  };
+  return { lock: of("lock"), write: of("write"), default: of("default") };
 }
 
-const TAGS: readonly (readonly [string, keyof CfStatistics])[] = [
-  ["processed_keys", "processedKeys"],
-  ["get", "get"],
-  ["next", "next"],
-  ["prev", "prev"],
-  ["seek", "seek"],
-  ["seek_for_prev", "seekForPrev"],
-];
+/** Adds what a request has scanned to the sum of its kind. */
+export function addScanned(sums: Map<string, Statistics>, kind: string, more: Statistics): void {
+  if (!sums.has(kind)) sums.set(kind, new Statistics());
+  sums.get(kind)?.add(more);
+}
 
-/** Returns all figures of `statistics`. */
-export function scanDetails(statistics: Statistics): ScanDetail[] {
-  return CFS.flatMap((cf) => {
-    const figures = statistics.of(cf);
-    return TAGS.map(([tag, field]) => ({ cf, tag, total: figures[field] }));
-  });
+export function scanDetailsBy(sums: ReadonlyMap<string, Statistics>): Values {
+  return new Map([...sums].map(([kind, sum]) => [kind, scanDetails(sum)]));
 }

@@ -191,7 +191,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
     slowCommands: () => storage.slowCommands(),
     recallMarks: (told) => store.markReports.recall(told),
     warning: () => store.disk.warning(),
-    isConnectedToPd: () => store.counters.storeHeartbeats > 0,
+    isConnectedToPd: () => store.counters.heartbeats.store > 0,
     arePeersCaughtUp: () => {
       hasCaughtUp ||= store
         .delegates()

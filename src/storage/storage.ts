@@ -20,7 +20,7 @@ import { closingFailure, keyFailure } from "./errors.js";
 import { ChangeFeed } from "./feed/endpoint.js";
 import { ENGINE_PREFIX_BYTES, type KeyLoad } from "./flow/key_load.js";
 import { FlowLimiter } from "./flow/limiter.js";
-import { bindFlowMetrics, FlowMetrics } from "./flow/metrics.js";
+import { FlowMetrics } from "./flow/metrics.js";
 import { RefusalLog } from "./flow/refusal_log.js";
 import { WriteQuota } from "./flow/write_quota.js";
 import { destroyRange } from "./gc/destroy_range.js";
@@ -31,7 +31,7 @@ import { SpaceReclaimer } from "./gc/space/reclaimer.js";
 import { GcWorker } from "./gc/worker.js";
 import { Importer } from "./import/importer.js";
 import type { OpenDeadlockTransport } from "./lock/deadlock.js";
-import { bindStorageMetrics, StorageMetrics } from "./metrics.js";
+import { StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
 import { CausalTs } from "./raw/causal_ts.js";
 import { checksumWith } from "./raw/checksum.js";
@@ -210,7 +210,7 @@ function flowLimiter({ flowControl }: StorageOptions, deps: StorageDeps): FlowLi
     pressure: () => engine.stats().pressure,
     onHeld: (waitedMs) => metrics.observeHeld(waitedMs),
   });
-  bindFlowMetrics(deps.metrics, () => flow.state());
+  metrics.bind(() => flow.state());
   return flow;
 }
 
@@ -349,7 +349,7 @@ export class RaftStorage implements Storage, BatchPath {
     this.reclaimer = spaceReclaimer(options, leftovers, { ...deps, roomBytes });
     this.advance = this.newAdvance(options.advanceTsIntervalMs, resolver);
     this.gcWorker = gcWorker(options, this.kv, this.txn.maxTs, deps);
-    bindStorageMetrics(deps.metrics, metrics, () => ({
+    metrics.bind(() => ({
       writingBytes: this.quota.usedBytes,
       runningReads: this.pool.running,
       ttlPollIntervalMs: options.ttlCheckPollIntervalMs,

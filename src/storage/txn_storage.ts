@@ -65,7 +65,7 @@ import { Flashbacks } from "./txn/flashback.js";
 import { MemoryLockKeeper } from "./txn/lock_keeper.js";
 import { LockWaitDriver } from "./txn/lock_waits.js";
 import { MaxTs } from "./txn/max_ts.js";
-import { bindTxnMetrics, type TxnGauges, TxnMetrics } from "./txn/metrics.js";
+import { type TxnGauges, TxnMetrics } from "./txn/metrics.js";
 import { Readers } from "./txn/readers.js";
 import { TxnScheduler } from "./txn/scheduler.js";
 import { COMMANDS_SHOWN, type TxnStatusSources } from "./txn/status.js";
@@ -191,7 +191,7 @@ export class RaftTxnStorage implements TxnStorage {
     this.flashbacks = new Flashbacks(deps.router, deps.unlogged, (ctx, request, details) =>
       this.scheduler.run(ctx, request, details),
     );
-    bindTxnMetrics(deps.registry, txnMetrics, () => this.gauges());
+    txnMetrics.bind(() => this.gauges());
     lockMetrics.bind(manager, this.deadlocks);
   }
 

@@ -2,6 +2,8 @@
  * Counters of scheduling as plain numbers; server/scheduling/metrics.ts gives them PD's names.
  * PURE. Keys are label values joined by "/".
  */
+import { Tally } from "../../base/index.js";
+
 /** Durations kept between two scrapes; further ones are not observed. */
 const DURATIONS_MAX = 4096;
 
@@ -13,26 +15,26 @@ export interface OperatorDuration {
 
 export class ScheduleMetrics {
   /** desc/event */
-  readonly operators = new Map<string, number>();
+  readonly operators = new Tally();
   /** desc/status of finished operators */
-  readonly finishedOperators = new Map<string, number>();
+  readonly finishedOperators = new Tally();
   /** kind of step → orders sent */
-  readonly steps = new Map<string, number>();
+  readonly steps = new Tally();
   /** checker/event */
-  readonly checkers = new Map<string, number>();
+  readonly checkers = new Tally();
   /** scheduler/event */
-  readonly schedulers = new Map<string, number>();
+  readonly schedulers = new Tally();
   /** Durations of the operators that finished since the last `takeDurations`. */
   private durations: OperatorDuration[] = [];
   /** Milliseconds that the last patrol of all regions took. */
   patrolMs = 0;
 
   operator(desc: string, event: string): void {
-    grow(this.operators, `${desc}/${event}`);
+    this.operators.add(`${desc}/${event}`);
   }
 
   finished(desc: string, status: string, tookMs: number): void {
-    grow(this.finishedOperators, `${desc}/${status}`);
+    this.finishedOperators.add(`${desc}/${status}`);
     if (this.durations.length < DURATIONS_MAX) this.durations.push({ desc, ms: tookMs });
   }
 
@@ -44,18 +46,14 @@ export class ScheduleMetrics {
   }
 
   step(kind: string): void {
-    grow(this.steps, kind);
+    this.steps.add(kind);
   }
 
   checker(name: string, event: string): void {
-    grow(this.checkers, `${name}/${event}`);
+    this.checkers.add(`${name}/${event}`);
   }
 
   scheduler(name: string, event: string): void {
-    grow(this.schedulers, `${name}/${event}`);
+    this.schedulers.add(`${name}/${event}`);
   }
-}
-
-function grow(counts: Map<string, number>, key: string): void {
-  counts.set(key, (counts.get(key) ?? 0) + 1);
 }

@@ -1,5 +1,5 @@
 /** PD's metrics under PD's names. */
-import type { Counter, Histogram, MetricsRegistry } from "../../base/index.js";
+import { type Counter, type Histogram, Meters, type MetricsRegistry } from "../../base/index.js";
 import { type StoreStateName, storeStateName } from "../core/index.js";
 import type { RaftCluster } from "./cluster.js";
 import type { GcManager } from "./gc_manager.js";
@@ -19,22 +19,20 @@ const STATES: readonly StoreStateName[] = ["Up", "Disconnected", "Down", "Offlin
 
 /** Registers the metrics of calls; those of state are bound by `bindStateMetrics`. */
 export function pdMetrics(registry: MetricsRegistry): PdMetrics {
-  const heartbeats = registry.counter({
-    name: "pd_scheduler_region_heartbeat",
-    help: "Region heartbeats by outcome, and orders pushed in answer.",
-    labelNames: ["type", "status"],
-  });
+  const meters = new Meters(registry);
+  const heartbeats = meters.counter(
+    "pd_scheduler_region_heartbeat{type,status}",
+    "Region heartbeats by outcome, and orders pushed in answer.",
+  );
   return {
-    grpcHandled: registry.counter({
-      name: "grpc_server_handled_total",
-      help: "Calls completed, by service, method and status.",
-      labelNames: ["grpc_service", "grpc_method", "grpc_code"],
-    }),
-    grpcSeconds: registry.histogram({
-      name: "grpc_server_handling_seconds",
-      help: "Time from request to answer of unary calls.",
-      labelNames: ["grpc_service", "grpc_method"],
-    }),
+    grpcHandled: meters.counter(
+      "grpc_server_handled_total{grpc_service,grpc_method,grpc_code}",
+      "Calls completed, by service, method and status.",
+    ),
+    grpcSeconds: meters.histogram(
+      "grpc_server_handling_seconds{grpc_service,grpc_method}",
+      "Time from request to answer of unary calls.",
+    ),
     regionHeartbeats: heartbeats,
     orders: heartbeats,
   };
@@ -49,27 +47,30 @@ export interface StateMetricsDeps {
 
 /** Copies state into gauges at each scrape. */
 export function bindStateMetrics(registry: MetricsRegistry, deps: StateMetricsDeps): void {
-  const gauge = (name: string, help: string, labelNames: readonly string[]) =>
-    registry.gauge({ name, help, labelNames });
-  const info = gauge("pd_server_info", "Version of this PD; the value is 1.", ["version"]);
-  const status = gauge("pd_cluster_status", "Stores by state, regions and leaders.", ["type"]);
-  const safePoints = gauge("pd_gc_gc_safepoint", "Safe points, as timestamps.", ["type"]);
-  const gcLeader = gauge("rutile_gc_leader", "1 for who leads GC: builtin or external.", ["type"]);
-  const tsoEvents = registry.counter({
-    name: "pd_tso_events",
-    help: "Events of the timestamp oracle.",
-    labelNames: ["type"],
-  });
+  const meters = new Meters(registry);
+  const status = meters.gauge("pd_cluster_status{type}", "Stores by state, regions and leaders.");
+  const tsoEvents = meters.counter("pd_tso_events{type}", "Events of the timestamp oracle.");
+  meters
+    .scrape(() => deps.gc)
+    .gauge(
+      "pd_server_info{version}",
+      "Version of this PD; the value is 1.",
+      () => new Map([[PD_VERSION, 1]]),
+    )
+    .gauge("pd_gc_gc_safepoint{type}", "Safe points, as timestamps.", ({ unsettled }) => ({
+      gcSafepoint: Number(unsettled.gcSafePoint),
+      txnSafepoint: Number(unsettled.txnSafePoint),
+    }))
+    .gauge(
+      "rutile_gc_leader{type}",
+      "1 for who leads GC: builtin or external.",
+      ({ isLedOutside }) => ({ builtin: Number(!isLedOutside), external: Number(isLedOutside) }),
+    );
   const seen = new Map<string, number>();
   bindScheduleMetrics(registry, deps.cluster, deps.monotonicMs, (type, value) => {
     status.set(value, { type });
   });
   registry.onCollect(() => {
-    info.set(1, { version: PD_VERSION });
-    safePoints.set(Number(deps.gc.unsettled.gcSafePoint), { type: "gc_safepoint" });
-    safePoints.set(Number(deps.gc.unsettled.txnSafePoint), { type: "txn_safepoint" });
-    gcLeader.set(deps.gc.isLedOutside ? 0 : 1, { type: "builtin" });
-    gcLeader.set(deps.gc.isLedOutside ? 1 : 0, { type: "external" });
     for (const [type, total] of Object.entries(deps.tso.metrics) as [string, number][]) {
       tsoEvents.inc(total - (seen.get(type) ?? 0), { type });
       seen.set(type, total);

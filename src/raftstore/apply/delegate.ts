@@ -265,7 +265,7 @@ export class ApplyDelegate {
     this._appliedTerm = entry.term;
     if (this.compacts) this.truncate(entry.index, entry.term);
     ctx.touch(this);
-    ctx.metrics.entries++;
+    ctx.metrics.entries.value++;
     const proposal = this.pending.take(entry.index, entry.term, (lost) => this.stale(lost, ctx));
     const before = this._region;
     const result = this.exec(entry, ctx, proposal?.batchIndex);
@@ -292,7 +292,7 @@ export class ApplyDelegate {
       return this.execAdmin(entry, command, ctx);
     }
     if (command.header.version !== this.version) {
-      ctx.metrics.epochNotMatch++;
+      ctx.metrics.epochNotMatch.value++;
       return err(this.epochNotMatch(command.header));
     }
     const refused = this.outsideFlashback(command.header);
@@ -387,7 +387,7 @@ export class ApplyDelegate {
   }
 
   private stale(proposal: Proposal, ctx: ApplyContext): void {
-    ctx.metrics.stale++;
+    ctx.metrics.stale.value++;
     ctx.answer(proposal.done, STALE_COMMAND);
   }
 }

@@ -22,7 +22,7 @@ export function execAdmin(input: ExecInput): ExecOutcome {
   counts.all++;
   const refusal = checkAdmin(input);
   if (refusal !== undefined) {
-    if (refusal.kind === "epochNotMatch") metrics.epochNotMatch++;
+    if (refusal.kind === "epochNotMatch") metrics.epochNotMatch.value++;
     return err(refusal);
   }
   const recordsCount = input.states.count;

@@ -129,7 +129,7 @@ class ApplyPoller implements PollHandler<ApplyFsm, ApplyMsg, Fsm, never> {
         }
         if (fsm.delegate.mark !== undefined) this.showMark(fsm, fsm.delegate.mark);
         if (!drained) {
-          deps.metrics.yields++;
+          deps.metrics.yields.value++;
           return KEEP_PROCESSING;
         }
         fsm.priority = "normal";

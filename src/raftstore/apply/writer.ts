@@ -64,7 +64,7 @@ export class ApplyWriter {
   }
 
   get isFull(): boolean {
-    return this.deps.metrics.pendingBytes >= APPLY_PENDING_BYTES_MAX;
+    return this.deps.metrics.pendingBytes.value >= APPLY_PENDING_BYTES_MAX;
   }
 
   /** Resumes the region's delegate once there is room again. */
@@ -80,10 +80,10 @@ export class ApplyWriter {
     const bytes = representation.length;
     const { metrics, clock } = this.deps;
     const startMs = clock.monotonicMs();
-    metrics.pendingBytes += bytes;
-    metrics.writtenBytes += bytes;
-    metrics.writes++;
-    metrics.regions += completion.results.length;
+    metrics.pendingBytes.value += bytes;
+    metrics.writtenBytes.value += bytes;
+    metrics.writes.value++;
+    metrics.regions.value += completion.results.length;
     for (const { regionId, applyState } of completion.results) {
       this.truncated?.set(regionId, applyState.truncatedIndex);
     }
@@ -92,7 +92,7 @@ export class ApplyWriter {
     const number = ++this.submitted;
     const onWritten = (): void => {
       assert(number === ++this.written, "writes end in the order of submission");
-      metrics.pendingBytes -= bytes;
+      metrics.pendingBytes.value -= bytes;
       metrics.logSeconds.observe((clock.monotonicMs() - startMs) / 1000);
       this.underWay.delete(completion);
       if (this.last === completion) this.last = undefined;

@@ -113,7 +113,7 @@ function applyCommitted(peer: Peer, ctx: PeerContext, committed: readonly Entry[
 function applyAhead(peer: Peer, ctx: PeerContext): void {
   const entries = entriesAhead(peer, ctx);
   if (entries.length === 0) return;
-  ctx.metrics.appliedAhead += entries.length;
+  ctx.metrics.appliedAhead.value += entries.length;
   ctx.apply.send(peer.regionId, { kind: "apply", task: taskOf(peer, entries, true) });
 }
 

@@ -244,7 +244,7 @@ export class WriteCounters {
   writes = 0;
   bytes = 0;
   readies = 0;
-  /** Time from the submission of a write until it is durable. Replaced by bindRaftMetrics. */
+  /** Time from the submission of a write until it is durable. Replaced by RaftMetrics.bind. */
   seconds: Histogram = { observe: () => {} };
 }
 

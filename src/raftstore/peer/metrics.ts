@@ -1,7 +1,8 @@
-/** Counters of peers and their Readies, under TiKV's names; copied at scrape time. */
-import { type Histogram, type MetricsRegistry, NULL_METRICS, totalOf } from "../../base/index.js";
+/** Metrics of peers and their Readies, under TiKV's names. */
+import { Meters, zeros } from "../../base/index.js";
 import { MessageType } from "../../raft/index.js";
 import type { WriteCounters } from "../log/write_task.js";
+import { WRITE_SECONDS } from "../shared/metrics.js";
 
 /** Labels of tikv_raftstore_raft_sent_message_total by message type. */
 const SENT_LABELS: Readonly<Record<number, string>> = {
@@ -34,77 +35,54 @@ const DROP_REASONS = [
 ] as const;
 export type DropReason = (typeof DROP_REASONS)[number];
 
-const PROPOSAL_KINDS = [
-  "all",
-  "local_read",
-  "read_index",
-  "normal",
-  "conf_change",
-  "transfer_leader",
-  "batch",
-] as const;
-function zeros<K extends string>(keys: readonly K[]): Record<K, number> {
-  return Object.fromEntries(keys.map((key) => [key, 0])) as Record<K, number>;
-}
-
-/** What the raft batch system counts. */
-export class RaftMetrics {
+export class RaftMetrics extends Meters {
+  /** By message type. */
   readonly sent: number[] = new Array<number>(MessageType.RequestPreVoteResponse + 1).fill(0);
-  readonly dropped = zeros(DROP_REASONS);
-  readonly proposals = zeros(PROPOSAL_KINDS);
-  /** By how many entries the slowest follower lags, observed at each log gc tick of a leader. */
-  logLag: Histogram = NULL_METRICS.histogram(LOG_LAG);
-  /** Entries that went to the delegate before they were durable. */
-  appliedAhead = 0;
-  readonly ready = { message: 0, commit: 0, append: 0, snapshot: 0, pendingRegion: 0 };
-}
-
-const LOG_LAG = {
-  name: "tikv_raftstore_log_lag",
-  help: "Entries that a leader's slowest follower is behind.",
-  buckets: [2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 4096, 16_384, 65_536],
-} as const;
-const WRITE_DURATION = {
-  name: "tikv_raftstore_append_log_duration_seconds",
-  help: "Time of a round's raft log write, until it is durable.",
-  buckets: [0.000_1, 0.000_5, 0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5],
-} as const;
-
-/** Registers the metrics. */
-export function bindRaftMetrics(
-  registry: MetricsRegistry,
-  counters: RaftMetrics,
-  writes: WriteCounters,
-): void {
-  counters.logLag = registry.histogram(LOG_LAG);
-  writes.seconds = registry.histogram(WRITE_DURATION);
-  const labeled = (name: string, help: string): ReturnType<typeof totalOf> =>
-    totalOf(registry.counter({ name, help, labelNames: ["type"] }));
-  const plain = (name: string, help: string): ReturnType<typeof totalOf> =>
-    totalOf(registry.counter({ name, help }));
-  const sent = labeled("tikv_raftstore_raft_sent_message_total", "Raft messages sent.");
-  const dropped = labeled("tikv_raftstore_raft_dropped_message_total", "Raft messages dropped.");
-  const proposals = labeled("tikv_raftstore_proposal_total", "Proposals by kind.");
-  const ready = labeled("tikv_raftstore_raft_ready_handled_total", "Parts of Readies handled.");
-  const written = plain("tikv_raftstore_store_write_bytes_total", "Bytes of raft log writes.");
-  const count = plain("tikv_raftstore_store_write_total", "Synced raft log writes, one a round.");
-  const ahead = plain(
+  readonly dropped = this.counts(
+    "tikv_raftstore_raft_dropped_message_total{type}",
+    "Raft messages dropped.",
+    zeros(...DROP_REASONS),
+  );
+  readonly proposals = this.counts(
+    "tikv_raftstore_proposal_total{type}",
+    "Proposals by kind.",
+    zeros("all", "local_read", "read_index", "normal", "conf_change", "transfer_leader", "batch"),
+  );
+  readonly ready = this.counts(
+    "tikv_raftstore_raft_ready_handled_total{type}",
+    "Parts of Readies handled.",
+    zeros("message", "commit", "append", "snapshot", "pendingRegion"),
+  );
+  /** Observed at each log gc tick of a leader. */
+  readonly logLag = this.histogram(
+    "tikv_raftstore_log_lag",
+    "Entries that a leader's slowest follower is behind.",
+    [2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 4096, 16_384, 65_536],
+  );
+  readonly appliedAhead = this.count(
     "rutile_raftstore_applied_ahead_total",
     "Entries of Regions with one replica that were applied without waiting for their log write.",
   );
-  registry.onCollect(() => {
-    ahead(counters.appliedAhead);
-    for (const [type, label] of Object.entries(SENT_LABELS)) {
-      sent(counters.sent[Number(type)] as number, { type: label });
-    }
-    for (const type of DROP_REASONS) dropped(counters.dropped[type], { type });
-    for (const type of PROPOSAL_KINDS) proposals(counters.proposals[type], { type });
-    ready(counters.ready.message, { type: "message" });
-    ready(counters.ready.commit, { type: "commit" });
-    ready(counters.ready.append, { type: "append" });
-    ready(counters.ready.snapshot, { type: "snapshot" });
-    ready(counters.ready.pendingRegion, { type: "pending_region" });
-    written(writes.bytes);
-    count(writes.writes);
-  });
+
+  bind(writes: WriteCounters): void {
+    writes.seconds = this.histogram(
+      "tikv_raftstore_append_log_duration_seconds",
+      "Time of a round's raft log write, until it is durable.",
+      WRITE_SECONDS,
+    );
+    const sent = () =>
+      new Map(Object.entries(SENT_LABELS).map(([type, label]) => [label, this.sent[Number(type)]]));
+    this.scrape(() => writes)
+      .total("tikv_raftstore_raft_sent_message_total{type}", "Raft messages sent.", sent)
+      .total(
+        "tikv_raftstore_store_write_bytes_total",
+        "Bytes of raft log writes.",
+        (it) => it.bytes,
+      )
+      .total(
+        "tikv_raftstore_store_write_total",
+        "Synced raft log writes, one a round.",
+        (it) => it.writes,
+      );
+  }
 }

@@ -1,5 +1,5 @@
 /** Metrics of snapshots under TiKV's names, copied from plain counters at scrape time. */
-import { type Histogram, type MetricsRegistry, totalOf } from "../../base/index.js";
+import { type Histogram, Meters, type MetricsRegistry } from "../../base/index.js";
 import type { SnapshotStats } from "../types/snapshot.js";
 
 /** Counters that the manager increments. */
@@ -15,53 +15,46 @@ export class SnapshotMetrics {
   applySeconds: Histogram | undefined;
 }
 
+const SECONDS = [0.005, 0.02, 0.1, 0.5, 1, 2, 5, 10, 20, 60, 300];
+
 /** Registers the metrics; `stats` is called at each scrape. */
 export function bindSnapshotMetrics(
   registry: MetricsRegistry,
   counters: SnapshotMetrics,
   stats: () => SnapshotStats,
 ): void {
-  const total = totalOf(
-    registry.counter({
-      name: "tikv_raftstore_snapshot_total",
-      help: "Snapshots by step and outcome.",
-      labelNames: ["type", "status"],
-    }),
+  const meters = new Meters(registry);
+  const { generate, apply, receive, send } = counters;
+  meters
+    .scrape(stats)
+    .total("tikv_raftstore_snapshot_total{type,status}", "Snapshots by step and outcome.", () => ({
+      generate,
+      apply,
+      receive,
+      send,
+    }))
+    .total(
+      "tikv_snapshot_limit_transport_bytes{type}",
+      "Bytes of snapshots sent and received.",
+      () => ({ send: counters.sentBytes, recv: counters.receivedBytes }),
+    )
+    .gauge(
+      "tikv_raftstore_snapshot_traffic_total{type}",
+      "Snapshots that are sent, received or applied now.",
+      (it) => ({
+        sending: it.sendingCount,
+        receiving: it.receivingCount,
+        applying: it.applyingCount,
+      }),
+    );
+  counters.sendSeconds = meters.histogram(
+    "tikv_server_send_snapshot_duration_seconds",
+    "Time from the first chunk of a snapshot sent to the last.",
+    SECONDS,
   );
-  const limits = totalOf(
-    registry.counter({
-      name: "tikv_snapshot_limit_transport_bytes",
-      help: "Bytes of snapshots sent and received.",
-      labelNames: ["type"],
-    }),
+  counters.applySeconds = meters.histogram(
+    "tikv_raftstore_snapshot_duration_seconds{type}",
+    "Time that applying a snapshot took, without waiting for its turn.",
+    SECONDS,
   );
-  const traffic = registry.gauge({
-    name: "tikv_raftstore_snapshot_traffic_total",
-    help: "Snapshots that are sent, received or applied now.",
-    labelNames: ["type"],
-  });
-  const buckets = [0.005, 0.02, 0.1, 0.5, 1, 2, 5, 10, 20, 60, 300];
-  counters.sendSeconds = registry.histogram({
-    name: "tikv_server_send_snapshot_duration_seconds",
-    help: "Time from the first chunk of a snapshot sent to the last.",
-    buckets,
-  });
-  counters.applySeconds = registry.histogram({
-    name: "tikv_raftstore_snapshot_duration_seconds",
-    help: "Time that applying a snapshot took, without waiting for its turn.",
-    labelNames: ["type"],
-    buckets,
-  });
-  registry.onCollect(() => {
-    const { generate, apply, receive, send } = counters;
-    for (const [type, outcomes] of Object.entries({ generate, apply, receive, send })) {
-      for (const [status, count] of Object.entries(outcomes)) total(count, { type, status });
-    }
-    limits(counters.sentBytes, { type: "send" });
-    limits(counters.receivedBytes, { type: "recv" });
-    const now = stats();
-    traffic.set(now.sendingCount, { type: "sending" });
-    traffic.set(now.receivingCount, { type: "receiving" });
-    traffic.set(now.applyingCount, { type: "applying" });
-  });
 }

@@ -189,10 +189,10 @@ export class Heartbeats {
     const reply = await pd.storeHeartbeat(stats);
     if (reply.ok) {
       this.lastStoreSeconds = end;
-      metrics.storeHeartbeats++;
+      metrics.heartbeats.store++;
       return;
     }
-    metrics.storeHeartbeatErrors++;
+    metrics.heartbeats.storeError++;
     await this.onFailure("store heartbeat", reply.error);
   }
 
@@ -275,11 +275,11 @@ export class Heartbeats {
     if (report === undefined) return true;
     const reply = await pd.regionHeartbeat(report);
     if (reply.ok) {
-      metrics.regionHeartbeats++;
+      metrics.heartbeats.region++;
       this.lastRegionSeconds.set(regionId, end);
       return true;
     }
-    metrics.regionHeartbeatErrors++;
+    metrics.heartbeats.regionError++;
     await this.onFailure("region heartbeat", reply.error);
     return false;
   }

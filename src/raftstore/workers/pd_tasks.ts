@@ -4,7 +4,7 @@
  * Not here: heartbeats (heartbeats.ts), addresses of stores (the transport's).
  * Source: tikv raftstore/store/worker/pd.rs.
  */
-import { type Logger, type MetricsRegistry, totalOf } from "../../base/index.js";
+import { type Logger, type MetricsRegistry, Scrape } from "../../base/index.js";
 import {
   CLOSING,
   type PdFailure,
@@ -179,30 +179,20 @@ function failed(error: RegionError): { readonly ok: false; readonly error: Regio
 
 /** Registers the metrics. */
 export function bindPdTaskMetrics(registry: MetricsRegistry, tasks: PdTasks): void {
-  const validated = totalOf(
-    registry.counter({
-      name: "tikv_pd_validate_peer_total",
-      help: "Peers that PD was asked about, by its answer.",
-      labelNames: ["type"],
-    }),
-  );
-  const requests = totalOf(
-    registry.counter({
-      name: "tikv_pd_ask_batch_split_total",
-      help: "Splits for which PD was asked for ids, by outcome.",
-      labelNames: ["type"],
-    }),
-  );
-  const orders = totalOf(
-    registry.counter({ name: "tikv_pd_region_order_total", help: "Orders from PD to regions." }),
-  );
-  registry.onCollect(() => {
-    const { counts } = tasks;
-    validated(counts.stalePeer, { type: "peer_stale" });
-    validated(counts.validPeer, { type: "peer_valid" });
-    validated(counts.epochUnknown, { type: "region_epoch_error" });
-    requests(counts.asked, { type: "all" });
-    requests(counts.askFailed, { type: "error" });
-    orders(counts.orders);
-  });
+  new Scrape(registry, () => tasks.counts)
+    .total(
+      "tikv_pd_validate_peer_total{type}",
+      "Peers that PD was asked about, by its answer.",
+      (it) => ({
+        peerStale: it.stalePeer,
+        peerValid: it.validPeer,
+        regionEpochError: it.epochUnknown,
+      }),
+    )
+    .total(
+      "tikv_pd_ask_batch_split_total{type}",
+      "Splits for which PD was asked for ids, by outcome.",
+      (it) => ({ all: it.asked, error: it.askFailed }),
+    )
+    .total("tikv_pd_region_order_total", "Orders from PD to regions.", (it) => it.orders);
 }

@@ -9,7 +9,7 @@
  * HALVE_REQUESTS_MAX waiting requests to halve a region, a new one is answered ServerIsBusy.
  */
 
-import { err, type KeyRange, type MetricsRegistry, MIB, totalOf } from "../../base/index.js";
+import { err, type KeyRange, type MetricsRegistry, MIB, Scrape } from "../../base/index.js";
 import { dataRange } from "../../codec/index.js";
 import type { Engine } from "../../engine/index.js";
 import type { JobScheduler } from "../../pace/index.js";
@@ -266,14 +266,9 @@ export class SplitCheckWorker {
 
 /** Registers the metrics. */
 export function bindSplitCheckMetrics(registry: MetricsRegistry, worker: SplitCheckWorker): void {
-  const total = totalOf(
-    registry.counter({
-      name: "tikv_raftstore_check_split_total",
-      help: "Split checks: skipped for their size (ignored), scanned (all), split keys found (success).",
-      labelNames: ["type"],
-    }),
+  new Scrape(registry, () => worker.counts).total(
+    "tikv_raftstore_check_split_total{type}",
+    "Split checks: skipped for their size (ignored), scanned (all), split keys found (success).",
+    ({ all, ignored, success }) => ({ ignored, all, success }),
   );
-  registry.onCollect(() => {
-    for (const type of ["ignored", "all", "success"] as const) total(worker.counts[type], { type });
-  });
 }

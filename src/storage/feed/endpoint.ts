@@ -194,7 +194,7 @@ export class ChangeFeed {
       hurry: (group, ts) => this.advance.hurry(group, ts),
       onTaken: () => this.scans.wake(),
       onClosed: (stream, why) => {
-        if (why === "notRead") this.metrics.abortedStreams++;
+        if (why === "notRead") this.metrics.abortedStreams.value++;
         this.streams.delete(stream);
         if (this.streams.size > 0) return;
         this.cancelTick?.();
@@ -275,7 +275,7 @@ export class ChangeFeed {
     if (region.delegate === undefined) return;
     try {
       const entry = region.delegate.onWrite(index, batch);
-      this.metrics.lateCommits += entry.lateCommits;
+      this.metrics.lateCommits.value += entry.lateCommits;
       this.liveRows.send(region, entry, batch.bytes.length);
     } catch (error) {
       this.fail(region, error);

@@ -262,7 +262,7 @@ export class FeedScans {
     const lostTs = subscription.request.isRaw ? this.deps.kv.rawHistory.lostTs : 0n;
     const safePoint = lostTs > collectedTs ? lostTs : collectedTs;
     if (subscription.request.checkpointTs < safePoint) {
-      this.deps.metrics.oldCheckpoints++;
+      this.deps.metrics.oldCheckpoints.value++;
       if (subscription.request.isWatch) {
         this.deps.finish(feed, { type: "checkpointTooOld", safePoint });
         return undefined;
@@ -292,8 +292,8 @@ export class FeedScans {
       scan.read(Math.min(items, STEP_ENTRIES_MAX), Math.min(bytes, this.queuedBytesMax));
     const use = ({ apply, isComplete, readBytes, sentBytes }: ScanStep): void => {
       reading.cancel = undefined;
-      metrics.scanReadBytes += readBytes;
-      metrics.scanSentBytes += sentBytes;
+      metrics.scanReadBytes.value += readBytes;
+      metrics.scanSentBytes.value += sentBytes;
       this.readLimit.spend(readBytes);
       this.sendLimit.spend(sentBytes);
       apply();

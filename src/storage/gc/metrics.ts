@@ -2,10 +2,8 @@
 import {
   COMMAND_SECONDS,
   exponentialBuckets,
-  type Gauge,
-  type Histogram,
+  Meters,
   type MetricsRegistry,
-  registerTotal,
 } from "../../base/index.js";
 import { type GcSlice, Statistics } from "../../mvcc/index.js";
 import { scanDetails } from "../scan_details.js";
@@ -15,7 +13,7 @@ const VERSION_COUNTS = exponentialBuckets(1, 2, 30);
 /** GC here is for transactional keys only. */
 const KEY_MODE = "txn";
 
-export class GcMetrics {
+export class GcMetrics extends Meters {
   failures = 0;
   /** The longest slice since the start, milliseconds: how long GC held the event loop. */
   longestSliceMs = 0;
@@ -29,47 +27,65 @@ export class GcMetrics {
   readonly regions = { collected: 0, skipped: 0 };
   /** Regions of the current pass, or of the last one. */
   private passRegions = 0;
-  private readonly sliceSeconds: Histogram;
-  private readonly taskSeconds: Histogram;
-  private readonly keyVersions: Histogram;
-  private readonly keyDeletes: Histogram;
-  private readonly safePoint: Gauge;
-  private readonly status: Gauge;
+  private readonly sliceSeconds = this.histogram(
+    "rutile_gc_slice_duration_seconds",
+    "Time of one slice of GC, which the event loop spends on nothing else.",
+    COMMAND_SECONDS,
+  );
+  private readonly taskSeconds = this.histogram(
+    "tikv_gcworker_gc_task_duration_vec{task}",
+    "Time of GC of one region, seconds.",
+    COMMAND_SECONDS,
+  );
+  private readonly keyVersions = this.histogram(
+    "tikv_storage_mvcc_versions{key_mode}",
+    "Versions of a key at or below the safe point.",
+    VERSION_COUNTS,
+  );
+  private readonly keyDeletes = this.histogram(
+    "tikv_storage_mvcc_gc_delete_versions{key_mode}",
+    "Versions of a key that GC deleted, where there were any.",
+    VERSION_COUNTS,
+  );
+  private readonly safePoint = this.gauge(
+    "tikv_gcworker_autogc_safe_point",
+    "The GC safe point of the current pass, or of the last one.",
+  );
+  private readonly status = this.gauge(
+    "tikv_gcworker_autogc_status{state}",
+    "1 for what GC does now: working or idle.",
+  );
 
   constructor(registry: MetricsRegistry) {
-    this.sliceSeconds = registry.histogram({
-      name: "rutile_gc_slice_duration_seconds",
-      help: "Time of one slice of GC, which the event loop spends on nothing else.",
-      buckets: COMMAND_SECONDS,
-    });
-    this.taskSeconds = registry.histogram({
-      name: "tikv_gcworker_gc_task_duration_vec",
-      help: "Time of GC of one region, seconds.",
-      labelNames: ["task"],
-      buckets: COMMAND_SECONDS,
-    });
-    this.keyVersions = registry.histogram({
-      name: "tikv_storage_mvcc_versions",
-      help: "Versions of a key at or below the safe point.",
-      labelNames: ["key_mode"],
-      buckets: VERSION_COUNTS,
-    });
-    this.keyDeletes = registry.histogram({
-      name: "tikv_storage_mvcc_gc_delete_versions",
-      help: "Versions of a key that GC deleted, where there were any.",
-      labelNames: ["key_mode"],
-      buckets: VERSION_COUNTS,
-    });
-    this.safePoint = registry.gauge({
-      name: "tikv_gcworker_autogc_safe_point",
-      help: "The GC safe point of the current pass, or of the last one.",
-    });
-    this.status = registry.gauge({
-      name: "tikv_gcworker_autogc_status",
-      help: "1 for what GC does now: working or idle.",
-      labelNames: ["state"],
-    });
-    this.bind(registry);
+    super(registry);
+    this.scrape(() => scanDetails(this.scanned))
+      .gauge(
+        "tikv_gcworker_autogc_processed_regions{type}",
+        "Regions that the current pass, or the last one, has processed.",
+        () => ({ scan: this.passRegions }),
+      )
+      .total("tikv_gcworker_gc_tasks_vec{task}", "Regions that were collected.", () => ({
+        gc: this.regions.collected,
+      }))
+      .total("tikv_gcworker_gc_task_fail_vec{task}", "Regions whose GC failed.", () => ({
+        gc: this.failures,
+      }))
+      .total(
+        "tikv_storage_gc_skipped_counter",
+        "Regions that GC skipped: they have no data here, or it is being replaced.",
+        () => this.regions.skipped,
+      )
+      .total(
+        "tikv_gcworker_gc_keys{key_mode,cf,tag}",
+        "Entries that GC scanned, by operation, and those it deleted (tag deleted, ours).",
+        (it) => ({
+          [KEY_MODE]: {
+            lock: it.lock,
+            default: { ...it.default, deleted: this.deleted.default },
+            write: { ...it.write, deleted: this.deleted.write },
+          },
+        }),
+      );
     this.onPassEnd();
   }
 
@@ -105,48 +121,5 @@ export class GcMetrics {
     this.regions[outcome]++;
     this.passRegions++;
     this.taskSeconds.observe(ms / 1000, { task: "gc" });
-  }
-
-  private bind(registry: MetricsRegistry): void {
-    const processed = registry.gauge({
-      name: "tikv_gcworker_autogc_processed_regions",
-      help: "Regions that the current pass, or the last one, has processed.",
-      labelNames: ["type"],
-    });
-    const tasks = registerTotal(
-      registry,
-      "tikv_gcworker_gc_tasks_vec",
-      "Regions that were collected.",
-      ["task"],
-    );
-    const failures = registerTotal(
-      registry,
-      "tikv_gcworker_gc_task_fail_vec",
-      "Regions whose GC failed.",
-      ["task"],
-    );
-    const skipped = registerTotal(
-      registry,
-      "tikv_storage_gc_skipped_counter",
-      "Regions that GC skipped: they have no data here, or it is being replaced.",
-    );
-    const keys = registerTotal(
-      registry,
-      "tikv_gcworker_gc_keys",
-      "Entries that GC scanned, by operation, and those it deleted (tag deleted, ours).",
-      ["key_mode", "cf", "tag"],
-    );
-    registry.onCollect(() => {
-      processed.set(this.passRegions, { type: "scan" });
-      tasks(this.regions.collected, { task: "gc" });
-      failures(this.failures, { task: "gc" });
-      skipped(this.regions.skipped);
-      for (const { cf, tag, total } of scanDetails(this.scanned)) {
-        keys(total, { key_mode: KEY_MODE, cf, tag });
-      }
-      for (const cf of ["default", "write"] as const) {
-        keys(this.deleted[cf], { key_mode: KEY_MODE, cf, tag: "deleted" });
-      }
-    });
   }
 }

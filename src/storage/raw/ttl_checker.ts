@@ -96,7 +96,7 @@ export class TtlChecker {
     this.interval.wait(() => {
       this.round = this.runOnce()
         .catch((error: unknown) => {
-          this.deps.metrics.onTtlAction("error");
+          this.deps.metrics.ttlActions.add("error");
           this.deps.logger.error("ttl checker failed", {}, error);
         })
         .then(() => this.start());
@@ -114,12 +114,12 @@ export class TtlChecker {
   /** Checks all regions that this store leads. */
   async runOnce(): Promise<void> {
     const { metrics, peers } = this.deps;
-    metrics.ttlProcessedRegions = 0;
+    metrics.ttlProcessedRegions.value = 0;
     for (const peer of peers()) {
       await this.sweep(peer);
-      metrics.ttlProcessedRegions++;
+      metrics.ttlProcessedRegions.value++;
     }
-    metrics.onTtlAction("finish");
+    metrics.ttlActions.add("finish");
   }
 
   /**
@@ -229,7 +229,7 @@ export class TtlChecker {
         if (value !== undefined && equalBytes(value, expected))
           batch.delete("default", dataKey(key));
       });
-      metrics.onTtlAction("changed", found.length - batch.count);
+      metrics.ttlActions.add("changed", found.length - batch.count);
       if (batch.count === 0) return undefined;
       this.onSubmit(batch);
       return batch;
@@ -264,8 +264,8 @@ export class TtlChecker {
   }
 
   private onSubmit(batch: WriteBatch): void {
-    this.deps.metrics.onTtlAction("delete");
-    this.deps.metrics.onTtlAction("removed", batch.count);
+    this.deps.metrics.ttlActions.add("delete");
+    this.deps.metrics.ttlActions.add("removed", batch.count);
   }
 }
 

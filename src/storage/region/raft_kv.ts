@@ -138,14 +138,14 @@ export class RaftKv implements KvEngine {
       if (!peer.dataReady) {
         return regionFailure(dataIsNotReady(peer.region.id, peer.peerId, 0n));
       }
-      metrics.localStaleReads++;
+      metrics.localStaleReads.value++;
       return use(peer);
     }
     if (peer.canReadLocally()) {
-      metrics.localReads++;
+      metrics.localReads.value++;
       return use(peer);
     }
-    metrics.onReadIndex(peer.isLeader ? "lease_expire" : "no_lease");
+    metrics.readIndexes.add(peer.isLeader ? "lease_expire" : "no_lease");
     const answer = (result: CommandResult<Confirmed>): ReadReply<T> => {
       if (!result.ok) return this.refusal(result.error, header);
       const { blocked } = result.value;

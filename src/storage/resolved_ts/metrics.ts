@@ -3,14 +3,7 @@
  * answer lag behind the clock, and why rounds failed.
  * Source: tikv components/resolved_ts/src/metrics.rs, endpoint.rs collect_stats.
  */
-import {
-  type Clock,
-  exponentialBuckets,
-  type Gauge,
-  type Histogram,
-  type MetricsRegistry,
-  totalOf,
-} from "../../base/index.js";
+import { type Clock, exponentialBuckets, Meters, type MetricsRegistry } from "../../base/index.js";
 import { tsPhysical } from "../../codec/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { ReadProgress } from "./progress.js";
@@ -19,7 +12,7 @@ import type { ReadProgress } from "./progress.js";
 export type FailReason = "tso" | "lease";
 
 /** The region that is furthest behind. */
-interface Least {
+export interface Least {
   readonly ts: bigint;
   readonly regionId: number;
 }
@@ -66,31 +59,70 @@ export function resolvedTsView({
   return { all, leaders, followers, resolved, unresolved };
 }
 
-function leastOf(known: Least | undefined, other: Least): Least {
+export function leastOf(known: Least | undefined, other: Least): Least {
   return known === undefined || other.ts < known.ts ? other : known;
 }
 
-export class ResolvedTsMetrics {
-  private readonly failures: Record<FailReason, number> = { tso: 0, lease: 0 };
-  private readonly scan: Histogram;
-  private readonly itemCount: Histogram;
+export function lagMsOf(least: Least | undefined, clock: Clock): number {
+  return least === undefined ? 0 : Math.max(0, clock.nowMs() - Number(tsPhysical(least.ts)));
+}
+
+const SCOPES = [
+  ["all", "min_resolved_ts", "all replicas here"],
+  ["leaders", "min_leader_resolved_ts", "the leaders here"],
+  ["followers", "min_follower_safe_ts", "the followers here"],
+] as const;
+
+export class ResolvedTsMetrics extends Meters {
+  private readonly failures = this.tally<FailReason>(
+    "tikv_resolved_ts_fail_advance_count{reason}",
+    "Rounds without a timestamp of PD (tso), and regions without a lease.",
+  );
+  private readonly scan = this.histogram(
+    "tikv_resolved_ts_scan_duration_seconds",
+    "Time to scan the locks of the regions that share a snapshot.",
+    exponentialBuckets(0.0001, 2, 20),
+  );
+  private readonly itemCount = this.histogram(
+    "tikv_check_leader_request_item_count",
+    "Regions in the message to one store in a round.",
+    exponentialBuckets(1, 2, 20),
+  );
 
   constructor(registry: MetricsRegistry, deps: ResolvedTsDeps) {
-    this.scan = registry.histogram({
-      name: "tikv_resolved_ts_scan_duration_seconds",
-      help: "Time to scan the locks of the regions that share a snapshot.",
-      buckets: exponentialBuckets(0.0001, 2, 20),
-    });
-    this.itemCount = registry.histogram({
-      name: "tikv_check_leader_request_item_count",
-      help: "Regions in the message to one store in a round.",
-      buckets: exponentialBuckets(1, 2, 20),
-    });
-    this.bind(registry, deps);
+    super(registry);
+    const scrape = this.scrape(() => resolvedTsView(deps))
+      .gauge(
+        "tikv_resolved_ts_region_resolve_status{type}",
+        "Replicas here that answer stale reads up to some timestamp, and the others.",
+        ({ resolved, unresolved }) => ({ resolved, unresolved }),
+      )
+      .gauge(
+        "tikv_resolved_ts_zero_resolved_ts",
+        "Replicas here without a timestamp yet.",
+        (it) => it.unresolved,
+      );
+    for (const [scope, stem, whose] of SCOPES) {
+      const name = `tikv_resolved_ts_${stem}`;
+      scrape
+        .gauge(name, `Smallest timestamp below which everything is known of ${whose}.`, (it) =>
+          Number(it[scope]?.ts ?? 0n),
+        )
+        .gauge(
+          `${name}_region`,
+          `Region with the smallest such timestamp of ${whose}.`,
+          (it) => it[scope]?.regionId ?? 0,
+        )
+        .gauge(
+          `${name}_gap_millis`,
+          `How far that timestamp is behind this machine's clock of ${whose}.`,
+          (it) => lagMsOf(it[scope], deps.clock),
+        );
+    }
   }
 
   onFail(reason: FailReason): void {
-    this.failures[reason]++;
+    this.failures.add(reason);
   }
 
   onScan(ms: number): void {
@@ -100,55 +132,4 @@ export class ResolvedTsMetrics {
   onSent(regions: number): void {
     this.itemCount.observe(regions);
   }
-
-  private bind(registry: MetricsRegistry, deps: ResolvedTsDeps): void {
-    const failed = totalOf(
-      registry.counter({
-        name: "tikv_resolved_ts_fail_advance_count",
-        help: "Rounds without a timestamp of PD (tso), and regions without a lease.",
-        labelNames: ["reason"],
-      }),
-    );
-    const status = registry.gauge({
-      name: "tikv_resolved_ts_region_resolve_status",
-      help: "Replicas here that answer stale reads up to some timestamp, and the others.",
-      labelNames: ["type"],
-    });
-    const zero = registry.gauge({
-      name: "tikv_resolved_ts_zero_resolved_ts",
-      help: "Replicas here without a timestamp yet.",
-    });
-    const all = leastGauges(registry, "min_resolved_ts", "all replicas here");
-    const leaders = leastGauges(registry, "min_leader_resolved_ts", "the leaders here");
-    const followers = leastGauges(registry, "min_follower_safe_ts", "the followers here");
-    registry.onCollect(() => {
-      const view = resolvedTsView(deps);
-      const nowMs = deps.clock.nowMs();
-      for (const [reason, total] of Object.entries(this.failures)) failed(total, { reason });
-      status.set(view.resolved, { type: "resolved" });
-      status.set(view.unresolved, { type: "unresolved" });
-      zero.set(view.unresolved);
-      all(view.all, nowMs);
-      leaders(view.leaders, nowMs);
-      followers(view.followers, nowMs);
-    });
-  }
-}
-
-/** Three gauges of one minimum: the timestamp, its region, how far it is behind. */
-function leastGauges(
-  registry: MetricsRegistry,
-  stem: string,
-  scope: string,
-): (least: Least | undefined, nowMs: number) => void {
-  const gauge = (suffix: string, help: string): Gauge =>
-    registry.gauge({ name: `tikv_resolved_ts_${stem}${suffix}`, help: `${help} of ${scope}.` });
-  const ts = gauge("", "Smallest timestamp below which everything is known");
-  const region = gauge("_region", "Region with the smallest such timestamp");
-  const gap = gauge("_gap_millis", "How far that timestamp is behind this machine's clock");
-  return (least, nowMs) => {
-    ts.set(Number(least?.ts ?? 0n));
-    region.set(least?.regionId ?? 0);
-    gap.set(least === undefined ? 0 : Math.max(0, nowMs - Number(tsPhysical(least.ts))));
-  };
 }

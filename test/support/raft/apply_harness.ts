@@ -8,7 +8,7 @@ import { BATCH_CONFIG_DEFAULT, type BatchConfig, BatchMetrics } from "../../../s
 import { type Engine, openMemoryEngine, WriteBatchBuilder } from "../../../src/engine/index.js";
 import { type Entry, EntryType, encodeConfChange } from "../../../src/raft/index.js";
 import { ApplySystem } from "../../../src/raftstore/apply/fsm.js";
-import { ApplyMetrics, bindApplyMetrics } from "../../../src/raftstore/apply/metrics.js";
+import { ApplyMetrics } from "../../../src/raftstore/apply/metrics.js";
 import {
   type CommandHeader,
   commandHeader,
@@ -142,7 +142,6 @@ export class ApplyHarness {
         batchMetrics: new BatchMetrics("apply", NULL_METRICS),
       },
     );
-    bindApplyMetrics(NULL_METRICS, this.metrics);
   }
 
   register(region: Region, change: Partial<ApplyRegistration> = {}): void {

@@ -1,5 +1,5 @@
 /** Metrics of scheduling under PD's names, copied from plain counters and state at each scrape. */
-import { type Counter, type MetricsRegistry, totalOf } from "../../../base/index.js";
+import { Meters, type MetricsRegistry, Tally, type Values } from "../../../base/index.js";
 import {
   isDisconnected,
   isLowSpace,
@@ -12,39 +12,16 @@ import {
 import type { RaftCluster } from "../cluster.js";
 import { allRegions, REGION_CHECKS } from "../http/regions.js";
 
-interface Totals {
-  readonly counts: () => ReadonlyMap<string, number>;
-  readonly set: (total: number, labels?: Readonly<Record<string, string>>) => void;
-  readonly first: string;
-  readonly second: string;
-}
-
-/** Copies totals whose keys are "value of the first label/value of the second". */
-function copy({ counts, set, first, second }: Totals): void {
-  for (const [key, total] of counts()) {
+/** Returns totals whose keys are "value of the first label/value of the second" by their labels. */
+function byTwoLabels(...all: readonly ReadonlyMap<string, number>[]): Values {
+  const nested = new Map<string, Tally>();
+  for (const [key, total] of all.flatMap((totals) => [...totals])) {
     const at = key.lastIndexOf("/");
-    set(total, { [first]: key.slice(0, at), [second]: key.slice(at + 1) });
+    const inner = nested.get(key.slice(0, at)) ?? new Tally();
+    inner.add(key.slice(at + 1), total);
+    nested.set(key.slice(0, at), inner);
   }
-}
-
-function counters(registry: MetricsRegistry, { coordinator }: RaftCluster): Totals[] {
-  const { metrics } = coordinator;
-  const counter = (name: string, help: string, labelNames: readonly string[]): Counter =>
-    registry.counter({ name, help, labelNames });
-  const operators = counter("pd_schedule_operators_count", "Operators, by what became of them.", [
-    "type",
-    "event",
-  ]);
-  const set = totalOf(operators);
-  const checkers = counter("pd_checker_event_count", "Events of checkers.", ["type", "name"]);
-  const schedulers = counter("pd_scheduler_event_count", "Events of schedulers.", ["type", "name"]);
-  const [first, second] = ["type", "event"];
-  return [
-    { counts: () => metrics.operators, set, first, second },
-    { counts: () => metrics.finishedOperators, set, first, second },
-    { counts: () => metrics.checkers, set: totalOf(checkers), first, second: "name" },
-    { counts: () => metrics.schedulers, set: totalOf(schedulers), first, second: "name" },
-  ];
+  return nested;
 }
 
 type SetStatus = (type: string, value: number) => void;
@@ -91,27 +68,36 @@ export function bindScheduleMetrics(
   monotonicMs: () => number,
   setCluster: SetStatus,
 ): void {
-  const gauge = (name: string, help: string, labelNames: readonly string[]) =>
-    registry.gauge({ name, help, labelNames });
-  const stores = gauge("pd_scheduler_store_status", "What stores hold, and their scores.", [
-    "address",
-    "store",
-    "type",
-  ]);
-  const regions = gauge("pd_regions_status", "Regions that lack something.", ["type"]);
-  const patrol = gauge("pd_checker_patrol_regions_time", "Seconds of the last round.", []);
-  const durations = registry.histogram({
-    name: "pd_schedule_finish_operators_duration_seconds",
-    help: "Time from start to end of operators.",
-    labelNames: ["type"],
-  });
-  const totals = counters(registry, cluster);
+  const meters = new Meters(registry);
+  const stores = meters.gauge(
+    "pd_scheduler_store_status{address,store,type}",
+    "What stores hold, and their scores.",
+  );
+  const regions = meters.gauge("pd_regions_status{type}", "Regions that lack something.");
+  const durations = meters.histogram(
+    "pd_schedule_finish_operators_duration_seconds{type}",
+    "Time from start to end of operators.",
+  );
+  meters
+    .scrape(() => cluster.coordinator.metrics)
+    .gauge(
+      "pd_checker_patrol_regions_time",
+      "Seconds of the last round.",
+      (it) => it.patrolMs / 1000,
+    )
+    .total("pd_schedule_operators_count{type,event}", "Operators, by what became of them.", (it) =>
+      byTwoLabels(it.operators, it.finishedOperators),
+    )
+    .total("pd_checker_event_count{type,name}", "Events of checkers.", (it) =>
+      byTwoLabels(it.checkers),
+    )
+    .total("pd_scheduler_event_count{type,name}", "Events of schedulers.", (it) =>
+      byTwoLabels(it.schedulers),
+    );
   registry.onCollect(() => {
-    for (const total of totals) copy(total);
     for (const { desc, ms } of cluster.coordinator.metrics.takeDurations()) {
       durations.observe(ms / 1000, { type: desc });
     }
-    patrol.set(cluster.coordinator.metrics.patrolMs / 1000);
     for (const store of cluster.basic.getStores()) {
       const { address, id } = store.meta;
       storeStatus(cluster, store, (type, value) => {

@@ -75,7 +75,7 @@ test("a write for another version is refused, and the applied index moves on", a
   assert.is(harness.get("k1"), undefined);
   assert.is(harness.get("k2"), "v");
   assert.is(harness.results()[0]?.applyState.appliedIndex, 8);
-  assert.is(harness.metrics.epochNotMatch, 2);
+  assert.is(harness.metrics.epochNotMatch.value, 2);
 });
 
 /** Proposals by (index, term), entries by (index, term): what each proposal hears. */
@@ -171,7 +171,7 @@ test("a region yields after its share, so that another's entries come in the sam
   assert.is(harness.round(), 9);
   await harness.settle();
   assert.is(harness.results().at(-1)?.applyState.appliedIndex, 15);
-  assert.is(harness.metrics.yields, 9);
+  assert.is(harness.metrics.yields.value, 9);
 });
 
 test("destroy answers everything, after what was applied is written", async () => {
@@ -237,7 +237,7 @@ test("with too much under way delegates wait, and go on when it is written", asy
     harness.apply(2, [writeEntry(REGION, { index }, large)]);
   }
   harness.round();
-  const { pendingBytes } = harness.metrics;
+  const pendingBytes = harness.metrics.pendingBytes.value;
   assert.ok(pendingBytes >= 32 * MIB && pendingBytes < 36 * MIB, `${pendingBytes} bytes under way`);
   const held = harness.submitted.length;
   assert.is(harness.round(), 0, "nothing runs meanwhile");
@@ -246,7 +246,7 @@ test("with too much under way delegates wait, and go on when it is written", asy
   assert.ok(harness.submitted.length > held);
   await harness.settle();
   assert.is(harness.results().at(-1)?.applyState.appliedIndex, 25);
-  assert.is(harness.metrics.pendingBytes, 0);
+  assert.is(harness.metrics.pendingBytes.value, 0);
 });
 
 test("a large task is applied in the low lane, and order is kept", async () => {

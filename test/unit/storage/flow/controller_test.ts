@@ -6,7 +6,7 @@ import { type EnginePressure, NO_PRESSURE } from "../../../../src/engine/index.j
 import type { Failure } from "../../../../src/storage/errors.js";
 import { FlowController } from "../../../../src/storage/flow/controller.js";
 import { FlowLimiter } from "../../../../src/storage/flow/limiter.js";
-import { bindFlowMetrics, FlowMetrics } from "../../../../src/storage/flow/metrics.js";
+import { FlowMetrics } from "../../../../src/storage/flow/metrics.js";
 import { MetricValues } from "../../../support/metrics/values.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 import { FakeTimers } from "../../../support/time/fake_timers.js";
@@ -195,7 +195,7 @@ test("metrics under TiKV's names", () => {
   const setup = newLimiter();
   const values = new MetricValues();
   const metrics = new FlowMetrics(values.registry);
-  bindFlowMetrics(values.registry, () => setup.limiter.state());
+  metrics.bind(() => setup.limiter.state());
   setup.pass("before", MIB);
   setup.pressure = { immutableMemtables: 1, level0Files: 21, pendingCompactionBytes: 32 * 1024 };
   setup.timers.advance(1000);

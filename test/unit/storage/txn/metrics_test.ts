@@ -3,7 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { err, ok, utf8 } from "../../../../src/base/index.js";
 import { PromMetrics } from "../../../../src/node/metrics/registry.js";
-import { bindTxnMetrics, type TxnGauges, TxnMetrics } from "../../../../src/storage/txn/metrics.js";
+import { type TxnGauges, TxnMetrics } from "../../../../src/storage/txn/metrics.js";
 import { MetricsPage } from "../../../support/metrics/page.js";
 
 const GAUGES: TxnGauges = {
@@ -20,7 +20,7 @@ const GAUGES: TxnGauges = {
 async function pageAfter(use: (metrics: TxnMetrics) => void): Promise<MetricsPage> {
   const registry = new PromMetrics();
   const metrics = new TxnMetrics(registry);
-  bindTxnMetrics(registry, metrics, () => GAUGES);
+  metrics.bind(() => GAUGES);
   use(metrics);
   return new MetricsPage(await registry.scrape());
 }
