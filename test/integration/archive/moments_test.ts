@@ -218,7 +218,9 @@ async function dropChange(
       );
       const dropped = all.findLast(
         ({ change }) =>
-          change.ts <= BigInt(then?.ts ?? 0) && utf8Decode(change.key).startsWith("account/"),
+          change.ts > (marks.at(-1)?.snapshotTs ?? 0n) &&
+          change.ts <= BigInt(then?.ts ?? 0) &&
+          utf8Decode(change.key).startsWith("account/"),
       );
       if (dropped === undefined) return undefined;
       const builder = new SegmentBuilder();
@@ -295,13 +297,11 @@ const canRun = PLACE !== "hosts" || requires("etcd", () => hasProgram("etcd"));
         await refused("--data-dir", tmpDir("never"), "restore", target, "--at", ts);
 
       const planted = await dropChange(bucket, target, covered);
-      assert.match(
-        await checkMoment(target, planted).then(
-          () => "it passed",
-          (error: Error) => error.message,
-        ),
-        /^the moment \d+$/,
+      const verdict = await checkMoment(target, planted).then(
+        () => "it passed",
+        (error: Error) => error.message,
       );
+      assert.match(verdict, /^the moment \d+$/, verdict);
     }),
 );
 

@@ -40,7 +40,9 @@ function step({ text }: Client, prng: Prng): Promise<unknown> {
   if (draw < 4) return text.put(key("session"), value);
   if (draw < 9) return text.batchPut([key("cart"), key("temp")].map((it) => ({ key: it, value })));
   if (draw < 10) return text.deleteRange({ prefix: `cart/${prng.below(3)}` });
-  const [from, to, amount] = [key("account"), key("account"), prng.below(100)];
+  const [from, to, amount] = [key("account"), key("account"), 1 + prng.below(100)];
+  // Each change of an account must show, or a test that drops it would find nothing.
+  if (from === to) return Promise.resolve();
   return text.transaction(
     async (txn) => {
       await txn.put(from, `${Number((await txn.get(from)) ?? 0) - amount}`);
