@@ -1,0 +1,29 @@
+/**
+ * The way of a small call does not grow by a tenth unnoticed. Whoever shortens it lowers its figure here.
+ * @full
+ * @timeout 900
+ * @seconds 60
+ */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { run } from "../../../bench/open/way.js";
+
+/** Without Node's own calls, which differ between its versions. */
+const COUNTS = {
+  "open_get: calls outside Node": 575,
+  "open_put: calls outside Node": 2335,
+  // Its calls vary by a third from run to run, so its different functions stand for them.
+  "open_transaction: functions": 1315,
+  "server_raw_put: calls outside Node": 2150,
+  "server_put: calls outside Node": 3150,
+};
+
+test("no count of `npm run bench -- open/way` has grown by a tenth", async () => {
+  const reports = await run({ mode: "real" });
+  for (const [name, known] of Object.entries(COUNTS)) {
+    const count = reports.find((report) => report.name === name)?.median ?? 0;
+    assert.ok(count > known / 2 && count < known * 1.1, `${name}: ${count}, and it was ${known}`);
+  }
+});
+
+test.run();
