@@ -1,34 +1,14 @@
 /**
- * Direct calls: the store takes their timestamps itself, so each is one round trip. Requests and answers
- * are lists of parts, each of which is bytes or missing. Numbers are u64Bytes(). Hot path.
- *
- *     00 | for each part: varint of its length + 1, or 0 if it is missing | its bytes
- *
- * Any other answer declines the call, which has had no effect then. No protobuf message begins with 00.
+ * Direct calls: the store takes their timestamps itself, so each is one round trip. Requests and answers are lists of
+ * parts (parts.ts), whose order only this file knows. It never changes: a guest may be of another version. Any other
+ * answer declines the call, which has had no effect then. A request that lacks a part throws MalformedWire. Hot path.
  */
-import { MalformedWire, varintSize, WireReader, WireWriter } from "../pb/index.js";
+import { EMPTY_BYTES } from "../base/index.js";
+import { MalformedWire } from "../pb/index.js";
+import { type Part, packParts, partsOf } from "./parts.js";
+import { leadingU64, u64Bytes } from "./timestamps.js";
 
-export const DIRECT = {
-  /**
-   * Request: Context, the timestamp if the caller has one, keys.
-   * Answer: a value for each key; then, if one of them expires, an expiry for each.
-   */
-  read: "/link/Read",
-  /**
-   * Request: start_ts if the caller has one, a PrewriteRequest for one phase without timestamps, and an
-   * empty part if that has expiries. Those count from the present.
-   * Answer: commit_ts, or 0 if nothing is committed; and a new timestamp for a caller that has brought one.
-   */
-  write: "/link/Write",
-  /**
-   * Reads a key and writes it in one transaction.
-   * Request: start_ts if the caller has one, Context, key, one of UPDATE, operand, value, and the time to
-   * live as a difference of timestamps (0: for ever; missing: the key keeps its expiry).
-   * Answer: as that of a write, both missing if there was none; then the value and the expiry that were read,
-   * and the timestamp of that read.
-   */
-  update: "/link/Update",
-} as const;
+export const DIRECT = { read: "/link/Read", write: "/link/Write", update: "/link/Update" } as const;
 
 export const UPDATE = {
   /** Writes nothing. */
@@ -41,31 +21,138 @@ export const UPDATE = {
   renew: 3,
 } as const;
 
-export type Part = Uint8Array | undefined;
-
-export function packParts(parts: readonly Part[]): Uint8Array {
-  let size = 1;
-  for (const part of parts) size += part ? varintSize(part.length + 1) + part.length : 1;
-  const writer = new WireWriter(Buffer.allocUnsafe(size));
-  writer.varint(0);
-  for (const part of parts) {
-    writer.varint(part ? part.length + 1 : 0);
-    if (part) writer.append(part);
-  }
-  return writer.finish();
+export interface ReadRequest {
+  /** An encoded kvrpcpb.Context. */
+  readonly context: Uint8Array;
+  /** Undefined: the present. */
+  readonly ts: bigint | undefined;
+  readonly keys: readonly Uint8Array[];
 }
 
-/** Returns views of the parts; undefined if the bytes are no list. Throws MalformedWire for a broken one. */
-export function partsOf(bytes: Uint8Array): Part[] | undefined {
-  if (bytes[0] !== 0) return undefined;
-  const { buffer, byteOffset } = bytes;
-  const parts: Part[] = [];
-  for (const reader = new WireReader(bytes, 1); reader.more; ) {
-    const length = reader.number() - 1;
-    if (length < -1 || length > reader.end - reader.at)
-      throw new MalformedWire("a part is cut short");
-    parts.push(length < 0 ? undefined : new Uint8Array(buffer, byteOffset + reader.at, length));
-    reader.at += Math.max(0, length);
-  }
-  return parts;
+/** Both lists are in the order of the keys. */
+export interface ReadAnswer {
+  readonly values: readonly Part[];
+  /** It ends after the last key that expires; the others have 0n. */
+  readonly expiries: readonly bigint[];
+}
+
+export interface WriteRequest {
+  /** A PrewriteRequest for one phase, without timestamps. */
+  readonly prewrite: Uint8Array;
+  /** Whether that has expiries, which count from the present. */
+  readonly hasExpiries: boolean;
+}
+
+/** Reads a key and writes it in one transaction. */
+export interface UpdateRequest {
+  readonly context: Uint8Array;
+  readonly key: Uint8Array;
+  /** One of UPDATE. */
+  readonly kind: number | undefined;
+  readonly operand: Part;
+  readonly value: Part;
+  /** The time to live, as a difference of timestamps. 0n: for ever; undefined: the key keeps its expiry. */
+  readonly life: bigint | undefined;
+}
+
+/** Without a start_ts, the store chooses one. */
+export type Started<R> = R & { readonly startTs: bigint | undefined };
+
+/** The answer to a write or an update. */
+export interface WriteAnswer {
+  /** 0n: nothing is committed; undefined: an update has found nothing to write. */
+  readonly commitTs: bigint | undefined;
+  /** A new timestamp, for a caller that has brought one. */
+  readonly spareTs: bigint | undefined;
+  /** What an update has read, and at which timestamp. */
+  readonly seen:
+    | { readonly value: Part; readonly expiresTs: bigint; readonly ts: bigint }
+    | undefined;
+}
+
+const partOf = (number: bigint | undefined): Part =>
+  number === undefined ? undefined : u64Bytes(number);
+const numberOf = (part: Part): bigint | undefined => part && leadingU64(part);
+
+function needed<T>(part: T | undefined): T {
+  if (part === undefined) throw new MalformedWire("a direct call lacks a part");
+  return part;
+}
+
+export function packRead({ context, keys, ts }: ReadRequest): Uint8Array {
+  return packParts([context, partOf(ts), ...keys]);
+}
+
+export function readOf(bytes: Uint8Array): ReadRequest {
+  const parts = needed(partsOf(bytes));
+  return { context: needed(parts[0]), ts: numberOf(parts[1]), keys: parts.slice(2).map(needed) };
+}
+
+export function packReadAnswer({ expiries, values }: ReadAnswer): Uint8Array {
+  if (expiries.length === 0) return packParts(values);
+  return packParts([...values, ...Array.from(expiries, (ts) => partOf(ts || undefined))]);
+}
+
+/** `count` is the number of keys. Returns undefined if the call was declined. */
+export function readAnswerOf(bytes: Uint8Array, count: number): ReadAnswer | undefined {
+  const values = partsOf(bytes);
+  return values && { values, expiries: values.splice(count).map((part) => numberOf(part) ?? 0n) };
+}
+
+export function packWrite(startTs: bigint | undefined, request: WriteRequest): Uint8Array {
+  return packParts([
+    partOf(startTs),
+    request.prewrite,
+    request.hasExpiries ? EMPTY_BYTES : undefined,
+  ]);
+}
+
+export function writeOf(bytes: Uint8Array): Started<WriteRequest> {
+  const [start, prewrite, expiries] = needed(partsOf(bytes));
+  return {
+    startTs: numberOf(start),
+    prewrite: needed(prewrite),
+    hasExpiries: expiries !== undefined,
+  };
+}
+
+export function packUpdate(startTs: bigint | undefined, request: UpdateRequest): Uint8Array {
+  const { context, key, kind = UPDATE.look, life, operand, value } = request;
+  return packParts([
+    partOf(startTs),
+    context,
+    key,
+    Uint8Array.of(kind),
+    operand,
+    value,
+    partOf(life),
+  ]);
+}
+
+export function updateOf(bytes: Uint8Array): Started<UpdateRequest> {
+  const [start, context, key, kind, operand, value, life] = needed(partsOf(bytes));
+  return {
+    startTs: numberOf(start),
+    context: needed(context),
+    key: needed(key),
+    kind: kind?.[0],
+    operand,
+    value,
+    life: numberOf(life),
+  };
+}
+
+export function packWriteAnswer({ commitTs, seen, spareTs }: WriteAnswer): Uint8Array {
+  const parts = [partOf(commitTs), partOf(spareTs)];
+  if (seen) parts.push(seen.value, u64Bytes(seen.expiresTs), u64Bytes(seen.ts));
+  return packParts(parts);
+}
+
+/** Returns undefined if the call was declined. */
+export function writeAnswerOf(bytes: Uint8Array): WriteAnswer | undefined {
+  const parts = partsOf(bytes);
+  if (parts === undefined) return undefined;
+  const [commit, spare, value, expiry, read] = parts;
+  const seen = read && { value, expiresTs: numberOf(expiry) ?? 0n, ts: leadingU64(read) };
+  return { commitTs: numberOf(commit), spareTs: numberOf(spare), seen };
 }

@@ -11,7 +11,7 @@ import {
   type MetricsRegistry,
   NULL_METRICS,
   snakeCase,
-} from "./metrics.js";
+} from "./registry.js";
 
 /** A number, within one level of keys for each label. What is undefined is not shown. */
 export type Values =
@@ -20,7 +20,7 @@ export type Values =
   | ReadonlyMap<string, Values>
   | { readonly [label: string]: Values };
 
-export interface Count {
+export interface Meter {
   value: number;
 }
 
@@ -112,14 +112,14 @@ export class Meters {
     return new Scrape(this.registry, state);
   }
 
-  count(series: string, help: string): Count {
+  count(series: string, help: string): Meter {
     const count = { value: 0 };
     this.own.total(series, help, () => count.value);
     return count;
   }
 
   /** As count, for a number that may fall. */
-  level(series: string, help: string): Count {
+  level(series: string, help: string): Meter {
     const level = { value: 0 };
     this.own.gauge(series, help, () => level.value);
     return level;

@@ -4,8 +4,19 @@
  * lock, a conflict or a changed region, has had no effect and is left to that path. Hot path.
  */
 
-import { EMPTY_BYTES, keyInRange, MIB } from "../../base/index.js";
-import { DIRECT, leadingU64, type Part, packParts, partsOf, u64Bytes } from "../../link/index.js";
+import { keyInRange, MIB } from "../../base/index.js";
+import {
+  DIRECT,
+  packRead,
+  packUpdate,
+  packWrite,
+  type ReadAnswer,
+  readAnswerOf,
+  type UpdateRequest,
+  type WriteAnswer,
+  type WriteRequest,
+  writeAnswerOf,
+} from "../../link/index.js";
 import { TXN_BATCH_GET_KEYS_MAX } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { DirectReply } from "../rpc/direct_port.js";
@@ -23,7 +34,7 @@ export interface DirectOutcome {
   /** Why it may be committed all the same. */
   readonly doubt?: string;
   /** The store's answer, if there is one. */
-  readonly parts?: readonly Part[] | undefined;
+  readonly answer?: WriteAnswer | undefined;
 }
 
 export function hasDirectCalls({ options, parts }: TxnClientContext): boolean {
@@ -49,11 +60,11 @@ export function directContext(
 function call(
   context: TxnClientContext,
   path: string,
-  parts: readonly Part[],
+  request: Uint8Array,
   op: Backoffer,
 ): Promise<DirectReply> | undefined {
   op.check();
-  return context.parts.rpc.direct?.call(path, packParts(parts), op.leftMs(), op.signal);
+  return context.parts.rpc.direct?.call(path, request, op.leftMs(), op.signal);
 }
 
 /**
@@ -65,22 +76,16 @@ export function readDirect(
   keys: readonly Uint8Array[],
   op: Backoffer,
   ts?: bigint,
-): Promise<Part[] | undefined> | undefined {
+): Promise<ReadAnswer | undefined> | undefined {
   const { sizes } = context.parts;
   const region = directContext(context, keys);
   if (region === undefined || keys.length > sizes.fit(TXN_BATCH_GET_KEYS_MAX)) return undefined;
-  const at = ts === undefined ? undefined : u64Bytes(ts);
-  return call(context, DIRECT.read, [region, at, ...keys], op)?.then((reply) => {
+  return call(context, DIRECT.read, packRead({ context: region, ts, keys }), op)?.then((reply) => {
     if (!reply.ok) return undefined;
-    const parts = partsOf(reply.value);
-    if (parts && keys.length > 1) sizes.note(keys.length, reply.value.length);
-    return parts;
+    const answer = readAnswerOf(reply.value, keys.length);
+    if (answer && keys.length > 1) sizes.note(keys.length, reply.value.length);
+    return answer;
   });
-}
-
-/** Returns the number in a part; 0n if that is missing. */
-export function u64Of(part: Part): bigint {
-  return part ? leadingU64(part) : 0n;
 }
 
 /** Returns the most bytes of keys and values in a direct write. The complete path reports a broken limit. */
@@ -88,42 +93,38 @@ export function directBytesMax({ options }: TxnClientContext): number {
   return Math.min(WRITE_BYTES_MAX, options.entryBytesMax, options.txnBytesMax);
 }
 
-/** Returns the parts of DIRECT.write after start_ts; undefined if it cannot commit these sorted mutations. */
-export function writeParts(
+/** Returns undefined if a direct write cannot commit these sorted mutations. */
+export function writeRequest(
   context: TxnClientContext,
   mutations: readonly DirectMutation[],
   primary?: Uint8Array,
-): Part[] | undefined {
+): WriteRequest | undefined {
   const first = (mutations[0] as DirectMutation).key;
   const region = directContext(context, [first, (mutations.at(-1) as DirectMutation).key]);
   if (region === undefined) return undefined;
   let bytes = 0;
-  let hasExpiries: Part;
+  let hasExpiries = false;
   for (const { expiry, key, value } of mutations) {
     bytes += key.length + value.length;
     if (expiry === undefined) continue;
     if ("atTs" in expiry) return undefined;
-    hasExpiries = EMPTY_BYTES;
+    hasExpiries = true;
   }
   if (bytes > directBytesMax(context) || mutations.length > ONE_PC_KEYS_MAX) return undefined;
-  return [prewriteBytes(region, mutations, primary ?? first), hasExpiries];
+  return { prewrite: prewriteBytes(region, mutations, primary ?? first), hasExpiries };
 }
 
-/** Sends DIRECT.write or DIRECT.update once. With `startTs` 0n the store chooses one. */
+/** Sends a write or an update once. With `startTs` 0n the store chooses one. */
 export async function writeDirect(
   context: TxnClientContext,
-  path: string,
   startTs: bigint,
-  request: readonly Part[],
+  request: WriteRequest | UpdateRequest,
   op: Backoffer,
 ): Promise<DirectOutcome> {
-  const reply = await call(
-    context,
-    path,
-    [startTs ? u64Bytes(startTs) : undefined, ...request],
-    op,
-  );
+  const reply = await ("prewrite" in request
+    ? call(context, DIRECT.write, packWrite(startTs || undefined, request), op)
+    : call(context, DIRECT.update, packUpdate(startTs || undefined, request), op));
   if (!reply?.ok) return { commitTs: 0n, ...(reply?.error.sent && { doubt: reply.error.message }) };
-  const parts = partsOf(reply.value);
-  return { commitTs: u64Of(parts?.[0]), parts };
+  const answer = writeAnswerOf(reply.value);
+  return { commitTs: answer?.commitTs ?? 0n, answer };
 }

@@ -6,7 +6,7 @@
 
 import { EMPTY_BYTES } from "../../base/index.js";
 import { TS_MAX } from "../../codec/index.js";
-import type { Part } from "../../link/index.js";
+import type { Part, ReadAnswer } from "../../link/index.js";
 import { fromBigInt, type kvrpcpb, toBigInt } from "../../pb/index.js";
 import { mapKey } from "../arguments.js";
 import type { WireRange } from "../key_mode.js";
@@ -18,7 +18,7 @@ import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
 import { type Attempts, RELOAD } from "../region/request.js";
 import { lastOfFull, type Page, type PagePair, type ScanDeps, scanBounds } from "../region/scan.js";
 import { freshAttempts, type TxnClientContext } from "./context.js";
-import { readDirect, u64Of } from "./direct.js";
+import { readDirect } from "./direct.js";
 import { WriteConflictError } from "./errors.js";
 import { type Entry, type Expiry, expiryAt, secondsLeft } from "./expiry.js";
 import type { OnExpiry } from "./isolation/read_set.js";
@@ -131,14 +131,17 @@ export class SnapshotReader {
     };
   }
 
-  #readDirect(keys: readonly Uint8Array[], op: Backoffer): ReturnType<typeof readDirect> {
+  #readDirect(
+    keys: readonly Uint8Array[],
+    op: Backoffer,
+  ): Promise<ReadAnswer["values"] | undefined> | undefined {
     // A direct read passes no locks.
     if (keys.length === 0 || this.#nextAttempts() !== undefined) return undefined;
     const { onExpiry } = this.#options;
-    return readDirect(this.#context, keys, op, this.ts)?.then((parts) => {
-      if (parts && onExpiry)
-        for (const [i, key] of keys.entries()) onExpiry(key, u64Of(parts[keys.length + i]));
-      return parts;
+    return readDirect(this.#context, keys, op, this.ts)?.then((answer) => {
+      if (answer && onExpiry)
+        for (const [i, key] of keys.entries()) onExpiry(key, answer.expiries[i] ?? 0n);
+      return answer?.values;
     });
   }
 

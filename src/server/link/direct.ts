@@ -6,15 +6,17 @@ import { EMPTY_BYTES, equalBytes, utf8 } from "../../base/index.js";
 import { composeTs, keyFromRaw, TS_MAX, tsPhysical } from "../../codec/index.js";
 import {
   type LinkAnswer,
-  leadingU64,
   type Part,
-  packParts,
-  partsOf,
+  packReadAnswer,
+  packWriteAnswer,
+  readOf,
   type TimestampSource,
   UPDATE,
-  u64Bytes,
+  updateOf,
+  type WriteAnswer,
+  writeOf,
 } from "../../link/index.js";
-import { fromBigInt, kvrpcpb, MalformedWire, toBigInt, WireWriter } from "../../pb/index.js";
+import { fromBigInt, kvrpcpb, toBigInt, WireWriter } from "../../pb/index.js";
 import { newExecDetails, type Storage, type TxnPair } from "../../storage/index.js";
 import { unavailable } from "../grpc_status.js";
 import { type Answer, answered } from "../rpc.js";
@@ -35,44 +37,38 @@ export class DirectCalls {
   ) {}
 
   read(request: Uint8Array, nowTs: bigint): Answer<Uint8Array> {
-    const parts = needed(partsOf(request));
+    const { context, keys: given, ts = nowTs } = readOf(request);
     const { txn } = this.storage;
-    const { ctx } = this.commits.contextOf(needed(parts[0]));
-    const ts = parts[1] ? leadingU64(parts[1]) : nowTs;
-    if (parts.length === 3) {
-      return answered(txn.get(ctx, keyFromRaw(needed(parts[2])), ts, newExecDetails()), (reply) => {
+    const { ctx } = this.commits.contextOf(context);
+    const keys = given.map((key) => keyFromRaw(key));
+    if (keys.length === 1) {
+      return answered(txn.get(ctx, keys[0] as Uint8Array, ts, newExecDetails()), (reply) => {
         if (!reply.ok) return DECLINED;
         const { expiresTs, value } = reply.value;
-        return packParts(expiresTs ? [value, u64Bytes(expiresTs)] : [value]);
+        return packReadAnswer({ values: [value], expiries: expiresTs ? [expiresTs] : [] });
       });
     }
-    const keys = parts.slice(2).map((key) => keyFromRaw(needed(key)));
     return answered(txn.batchGet(ctx, keys, ts, newExecDetails()), (reply) =>
       reply.ok ? valuesOf(keys, reply.value) : DECLINED,
     );
   }
 
   write(request: Uint8Array, nowTs: bigint): Answer<LinkAnswer> {
-    const [start, body, hasExpiries] = needed(partsOf(request));
-    const whole = stamped(
-      hasExpiries ? expiringFrom(needed(body), nowTs) : needed(body),
-      start,
-      nowTs,
-    );
-    return this.commits.run(whole).then((reply) => this.written(reply, start));
+    const { hasExpiries, prewrite, startTs } = writeOf(request);
+    const whole = stamped(hasExpiries ? expiringFrom(prewrite, nowTs) : prewrite, startTs, nowTs);
+    return this.commits.run(whole).then((reply) => this.written(reply, startTs));
   }
 
   async update(request: Uint8Array, nowTs: bigint): Promise<LinkAnswer> {
-    const [start, context, given, kind, operand, value, life] = needed(partsOf(request));
-    const { ctx, message } = this.commits.contextOf(needed(context));
-    const key = needed(given);
+    const { context, key, kind, life, operand, startTs, value } = updateOf(request);
+    const { ctx, message } = this.commits.contextOf(context);
     const reply = await this.storage.txn.get(ctx, keyFromRaw(key), nowTs, newExecDetails());
     if (!reply.ok) return DECLINED;
     const { expiresTs: keptTs = 0n, value: present } = reply.value;
-    const seen = [present, u64Bytes(keptTs), u64Bytes(nowTs)];
-    const next = updated(kind?.[0], present, operand, value);
-    if (next === false) return packParts([undefined, undefined, ...seen]);
-    const expiresTs = life ? expiryOf(leadingU64(life), nowTs) : keptTs;
+    const seen = { value: present, expiresTs: keptTs, ts: nowTs };
+    const next = updated(kind, present, operand, value);
+    if (next === false) return packWriteAnswer({ commitTs: undefined, spareTs: undefined, seen });
+    const expiresTs = life === undefined ? keptTs : expiryOf(life, nowTs);
     const op = expiresTs === 0n ? Op.Put : Op.PutExpiring;
     const mutation = next
       ? { op, key, value: next, expiresTs: fromBigInt(expiresTs) }
@@ -85,32 +81,31 @@ export class DirectCalls {
       txnSize: 1,
       tryOnePc: true,
     }).finish();
-    return this.written(await this.commits.run(stamped(body, start, nowTs)), start, seen);
+    return this.written(await this.commits.run(stamped(body, startTs, nowTs)), startTs, seen);
   }
 
-  private written(reply: CommitReply, start: Part, seen: readonly Part[] = []): Answer<LinkAnswer> {
+  private written(
+    reply: CommitReply,
+    startTs: bigint | undefined,
+    seen?: WriteAnswer["seen"],
+  ): Answer<LinkAnswer> {
     const failure =
       reply?.ok === false && reply.error.type === "region" ? reply.error.error : undefined;
     if (failure?.kind === "undetermined") return unavailable(failure.message);
     // Should the store lock the keys instead, that commits nothing, and the locks expire.
-    const commitTs = u64Bytes(reply?.ok ? reply.value.onePcCommitTs : 0n);
-    return answered(start && this.timestamps(1), (ts) =>
-      packParts([commitTs, typeof ts === "bigint" ? u64Bytes(ts) : undefined, ...seen]),
+    const commitTs = reply?.ok ? reply.value.onePcCommitTs : 0n;
+    return answered(startTs === undefined ? undefined : this.timestamps(1), (ts) =>
+      packWriteAnswer({ commitTs, spareTs: typeof ts === "bigint" ? ts : undefined, seen }),
     );
   }
 }
 
-function needed<T>(part: T | undefined): T {
-  if (part === undefined) throw new MalformedWire("a direct call lacks a part");
-  return part;
-}
-
 /** Returns a PrewriteRequest with its timestamps. No snapshot that exists already may see the commit. */
-function stamped(body: Uint8Array, start: Part, nowTs: bigint): Uint8Array {
+function stamped(body: Uint8Array, startTs: bigint | undefined, nowTs: bigint): Uint8Array {
   const writer = new WireWriter(Buffer.allocUnsafe(body.length + STAMPS_BYTES_MAX));
   writer.append(body);
-  writer.u64Field(TAG_START_TS, start ? leadingU64(start) : nowTs);
-  if (start) writer.u64Field(TAG_MIN_COMMIT_TS, nowTs + 1n);
+  writer.u64Field(TAG_START_TS, startTs ?? nowTs);
+  if (startTs !== undefined) writer.u64Field(TAG_MIN_COMMIT_TS, nowTs + 1n);
   return writer.bytes.subarray(0, writer.at);
 }
 
@@ -132,15 +127,16 @@ function expiringFrom(body: Uint8Array, nowTs: bigint): Uint8Array {
 
 /** `pairs` are in the order of `keys`, and lack those that have no value. */
 function valuesOf(keys: readonly Uint8Array[], pairs: readonly TxnPair[]): Uint8Array {
-  const parts = new Array<Part>(keys.length);
+  const values = new Array<Part>(keys.length);
+  const expiries: bigint[] = [];
   let at = 0;
   for (const pair of pairs) {
     if ("error" in pair) return DECLINED;
-    while (!equalBytes(needed(keys[at]), pair.key)) at++;
-    if (pair.expiresTs) parts[keys.length + at] = u64Bytes(pair.expiresTs);
-    parts[at++] = pair.value;
+    while (!equalBytes(keys[at] as Uint8Array, pair.key)) at++;
+    if (pair.expiresTs) expiries[at] = pair.expiresTs;
+    values[at++] = pair.value;
   }
-  return packParts(parts);
+  return packReadAnswer({ values, expiries });
 }
 
 /** Returns the new value of a key; undefined deletes it, and false leaves it alone. */

@@ -15,7 +15,6 @@ export const newRaftCounters = () => ({
   snapshots: zeros("sent", "sendFailed", "received", "receiveFailed"),
 });
 export type RaftCounters = ReturnType<typeof newRaftCounters>;
-export type RaftDrop = keyof RaftCounters["dropped"];
 
 const BATCH_BUCKETS = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512];
 

@@ -4,14 +4,13 @@
  */
 
 import { TS_MAX } from "../../../codec/index.js";
-import { DIRECT } from "../../../link/index.js";
 import { fromBigInt } from "../../../pb/index.js";
 import { UNDO_WAIT_MS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { sendChunks } from "../../region/chunks.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
-import { type DirectOutcome, writeDirect, writeParts } from "../direct.js";
+import { type DirectOutcome, writeDirect, writeRequest } from "../direct.js";
 import { CommitUndeterminedError, GcTooEarlyError } from "../errors.js";
 import { errorOf } from "../key_error.js";
 import { fenceOwn } from "../lock/fence.js";
@@ -82,10 +81,10 @@ function commitDirect(
   const { isPessimistic, isSingleCall, modes, mutations, primary, serialCheck, startTs } = input;
   if (!modes.onePc || isPessimistic || isSingleCall) return undefined;
   if (serialCheck !== undefined && serialCheck.cap(TS_MAX) !== TS_MAX) return undefined;
-  const request = writeParts(context, mutations, primary);
+  const request = writeRequest(context, mutations, primary);
   if (request === undefined) return undefined;
   context.gcHold.check(startTs);
-  return writeDirect(context, DIRECT.write, startTs, request, op);
+  return writeDirect(context, startTs, request, op);
 }
 
 /**

@@ -51,9 +51,9 @@ export class GetGroups {
   async #serve(region: Uint8Array, { answers, keys, ops }: GetGroup, op: Backoffer): Promise<void> {
     await undefined;
     this.#groups.delete(region);
-    let values: Value[] | undefined;
+    let values: readonly Value[] | undefined;
     try {
-      values = await readDirect(this.#context, keys, op);
+      values = (await readDirect(this.#context, keys, op))?.values;
     } catch {
       // Each get meets the error again, and throws it to its caller.
     }

@@ -3,7 +3,13 @@
  * must do the work. Each throws CommitUndetermined if nobody can tell. Hot path.
  */
 import { utf8, utf8Decode } from "../../../base/index.js";
-import { DIRECT, type Part, UPDATE, u64Bytes } from "../../../link/index.js";
+import {
+  type Part,
+  UPDATE,
+  type UpdateRequest,
+  type WriteAnswer,
+  type WriteRequest,
+} from "../../../link/index.js";
 import type { Swap } from "../../pairs/access.js";
 import { type Addend, addUp } from "../../pairs/sums.js";
 import type { CasResult } from "../../pairs/types.js";
@@ -13,9 +19,8 @@ import {
   type DirectOutcome,
   directBytesMax,
   directContext,
-  u64Of,
   writeDirect,
-  writeParts,
+  writeRequest,
 } from "../direct.js";
 import { CommitUndeterminedError } from "../errors.js";
 import { expiresTsOf, expiryAt, secondsLeft } from "../expiry.js";
@@ -53,8 +58,8 @@ export class OneTrip {
 
   /** `mutations` are in key order. */
   async write(mutations: readonly DirectMutation[], op: Backoffer): Done<void> {
-    const request = writeParts(this.#context, mutations);
-    const outcome = request && (await this.#send(DIRECT.write, request, mutations, op));
+    const request = writeRequest(this.#context, mutations);
+    const outcome = request && (await this.#send(request, mutations, op));
     return outcome?.commitTs ? { result: undefined } : undefined;
   }
 
@@ -68,8 +73,9 @@ export class OneTrip {
         op,
       );
       if (outcome?.commitTs) return { result: { swapped: true, previous } };
-      if (!hasOnlyRead(outcome)) return undefined;
-      previous = outcome.parts[2];
+      const seen = onlySeen(outcome);
+      if (seen === undefined) return undefined;
+      previous = seen.value;
       if (!matches(previous)) return { result: { swapped: false, previous } };
     }
     return undefined;
@@ -85,7 +91,7 @@ export class OneTrip {
       op,
     );
     if (!outcome?.commitTs) return undefined;
-    if (outcome.parts) return { result: addUp(outcome.parts[2], round).answer };
+    if (outcome.answer) return { result: addUp(outcome.answer.seen?.value, round).answer };
     // The answer is lost, but the commit shows what it has added to.
     const reader = new SnapshotReader(outcome.commitTs, this.#context, this.#resolver);
     const sum = await reader.get(key, op).catch(() => undefined);
@@ -97,35 +103,36 @@ export class OneTrip {
   async expire(key: Uint8Array, ttl: number, op: Backoffer): Done<boolean> {
     const outcome = await this.#update(key, { kind: UPDATE.renew, ttl }, op);
     if (outcome?.commitTs) return { result: true };
-    return hasOnlyRead(outcome) ? { result: false } : undefined;
+    return onlySeen(outcome) && { result: false };
   }
 
   /** See PairAccess.ttl(). */
   async ttl(key: Uint8Array, op: Backoffer): Done<number | undefined> {
-    const request = this.#updateParts(key, { kind: UPDATE.look });
-    const outcome = request && (await writeDirect(this.#context, DIRECT.update, 0n, request, op));
-    if (!hasOnlyRead(outcome)) return undefined;
-    const [value, expiry, now] = outcome.parts.slice(2);
-    return { result: value && secondsLeft(expiryAt(u64Of(expiry)), u64Of(now)) };
+    const request = this.#updateRequest(key, { kind: UPDATE.look });
+    const outcome = request && (await writeDirect(this.#context, 0n, request, op));
+    const seen = onlySeen(outcome);
+    return seen && { result: seen.value && secondsLeft(expiryAt(seen.expiresTs), seen.ts) };
   }
 
-  #updateParts(key: Uint8Array, { kind, operand, ttl, value }: Update): Part[] | undefined {
+  #updateRequest(
+    key: Uint8Array,
+    { kind, operand, ttl, value }: Update,
+  ): UpdateRequest | undefined {
     if (key.length + (value?.length ?? NUMBER_BYTES_MAX) > directBytesMax(this.#context))
       return undefined;
     const region = directContext(this.#context, [key]);
-    const life = ttl === undefined ? undefined : u64Bytes(expiresTsOf({ afterSeconds: ttl }, 0n));
-    return region && [region, key, Uint8Array.of(kind), operand, value, life];
+    const life = ttl === undefined ? undefined : expiresTsOf({ afterSeconds: ttl }, 0n);
+    return region && { context: region, key, kind, operand, value, life };
   }
 
   #update(key: Uint8Array, update: Update, op: Backoffer): Promise<DirectOutcome> | undefined {
-    const request = this.#updateParts(key, update);
-    return request && this.#send(DIRECT.update, request, [{ key }], op);
+    const request = this.#updateRequest(key, update);
+    return request && this.#send(request, [{ key }], op);
   }
 
   /** Returns an outcome without doubt. A guest brings its start_ts, by which it can ask the next owner. */
   async #send(
-    path: string,
-    request: readonly Part[],
+    request: WriteRequest | UpdateRequest,
     written: readonly { readonly key: Uint8Array }[],
     op: Backoffer,
   ): Promise<DirectOutcome> {
@@ -134,8 +141,9 @@ export class OneTrip {
     const startTs = rpc.direct?.stampsWrites
       ? 0n
       : (this.#takeSpare() ?? (await context.timestamp(op)));
-    const outcome = await writeDirect(context, path, startTs, request, op);
-    if (outcome.parts?.[1]) this.#spare = { ts: u64Of(outcome.parts[1]), atMs: time.nowMs() };
+    const outcome = await writeDirect(context, startTs, request, op);
+    const spareTs = outcome.answer?.spareTs;
+    if (spareTs !== undefined) this.#spare = { ts: spareTs, atMs: time.nowMs() };
     if (outcome.doubt === undefined) return outcome;
     if (startTs === 0n) throw undetermined(op, outcome.doubt);
     const keys = written.map(({ key }) => key);
@@ -151,11 +159,9 @@ export class OneTrip {
   }
 }
 
-/** Returns whether an update has read its key, and found nothing to write. */
-function hasOnlyRead(
-  outcome: DirectOutcome | undefined,
-): outcome is DirectOutcome & { readonly parts: readonly Part[] } {
-  return outcome?.parts !== undefined && outcome.parts[0] === undefined;
+/** Returns what an update has read, if it has found nothing to write. */
+function onlySeen(outcome: DirectOutcome | undefined): WriteAnswer["seen"] {
+  return outcome?.answer?.commitTs === undefined ? outcome?.answer?.seen : undefined;
 }
 
 /** The error has 0 as its start_ts, which only the store may know. */

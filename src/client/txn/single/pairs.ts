@@ -228,8 +228,8 @@ export class TxnPairs implements PairAccess {
     return this.#context.window.run(
       op,
       () =>
-        readDirect(this.#context, keys, op)?.then((values) =>
-          values ? byMapKey(keys, values) : complete(),
+        readDirect(this.#context, keys, op)?.then((answer) =>
+          answer ? byMapKey(keys, answer.values) : complete(),
         ) ?? complete(),
     );
   }
