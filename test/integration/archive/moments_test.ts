@@ -284,7 +284,12 @@ const canRun = PLACE !== "hosts" || requires("etcd", () => hasProgram("etcd"));
 
       await done("backup", "verify", target);
       const spans = await spansOf(target);
-      assert.is(spans.length, 2, "only the bypass has left a gap");
+      // A base that begins before all stores have heard of the backup is a single moment.
+      assert.is(
+        spans.filter(({ first, last }) => last > first).length,
+        2,
+        `only the bypass leaves a gap: ${await done("backup", "status", target)}`,
+      );
       const isCovered = ({ ts }: SeenSnapshot): boolean =>
         spans.some(({ first, last }) => first <= BigInt(ts) && BigInt(ts) <= last);
       const covered = banks.seen.filter(isCovered);
