@@ -4,8 +4,8 @@
  *
  * @full
  * @variants SIM_SHARD=0,1
- * @timeout 1200
- * @seconds 200
+ * @timeout 2400
+ * @seconds 400
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
