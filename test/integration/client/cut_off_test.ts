@@ -71,18 +71,24 @@ test("without a next leader, a commit that may yet happen is never called a fail
   onCluster(async ({ cluster, connect: connectTxn }) => {
     const wire = new Wire();
     const client = await connectTxn({ ...ENDLESS, apiVersion: "V2" }, wire);
-    await client.transaction((txn) => txn.put("f", "0"));
-    const txn = await client.begin();
-    await txn.put("f", "1");
-    cluster.dropRaft(1);
-    const ending = new AbortController();
-    const sent = wire.sent("Prewrite");
-    wire.before = (command) => {
-      if (command === "Prewrite" && wire.sent("Prewrite") > sent + 3) ending.abort();
-    };
-    const end = await rejection(txn.commit({ signal: ending.signal }));
-    assert.match(end, /^RUTILE:Client:CommitUndetermined/);
-    cluster.heal();
+    // If no store leads at the cut, each refuses the prewrite for certain. That failure must be true.
+    for (let tries = 1; ; tries++) {
+      await client.transaction((txn) => txn.put("f", "0"));
+      const txn = await client.begin();
+      await txn.put("f", "1");
+      cluster.dropRaft(1);
+      const ending = new AbortController();
+      const sent = wire.sent("Prewrite");
+      wire.before = (command) => {
+        if (command === "Prewrite" && wire.sent("Prewrite") > sent + 3) ending.abort();
+      };
+      const end = await rejection(txn.commit({ signal: ending.signal }));
+      cluster.heal();
+      if (end.startsWith("RUTILE:Client:CommitUndetermined")) return;
+      assert.ok(end.startsWith("RUTILE:Client:Aborted") && tries < 4, end);
+      await cluster.ready();
+      assert.is(text(await client.transaction((after) => after.get("f"))), "0", end);
+    }
   }));
 
 test.run();
