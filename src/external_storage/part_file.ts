@@ -103,13 +103,13 @@ class PartFile<S> implements Output<S> {
     if (Date.now() - this.savedMs < this.saveMs) return;
     await syncFileData(this.file);
     const saved: Saved<S> = { identity: this.identity, size: this.size, state: state() };
-    await replaceFile(`${this.path}.part.json`, JSON.stringify(saved));
+    await replaceFile(`${this.path}.part.json`, JSON.stringify(saved), { takesAnyFolder: true });
     this.savedMs = Date.now();
   }
 
   async finish(last: Uint8Array): Promise<void> {
     await this.file.appendFile(last);
-    await finishFile(this.file, `${this.path}.part`, this.path);
+    await finishFile(this.file, `${this.path}.part`, this.path, { takesAnyFolder: true });
     await rm(`${this.path}.part.json`, { force: true });
     await this.close();
   }

@@ -7,12 +7,6 @@ import { promisify } from "node:util";
 /** Windows syncs only files, and only those that are open for writing. NTFS keeps names in its journal. */
 const IS_WINDOWS = process.platform === "win32";
 const SYNC_FLAGS = IS_WINDOWS ? "r+" : "r";
-/** A directory may be closed to reading, or lie on a file system that has nothing to sync. */
-const UNSYNCABLE = new Set(["EACCES", "EBADF", "EINVAL", "ENOTSUP"]);
-
-function throwUnlessUnsyncable(error: unknown): void {
-  if (!UNSYNCABLE.has((error as NodeJS.ErrnoException).code ?? "")) throw error;
-}
 
 /** It takes the descriptor, because the FileHandle of Yarn's Plug'n'Play cannot sync. */
 export function syncFileData({ fd }: FileHandle): Promise<void> {
@@ -38,17 +32,22 @@ export function syncPath(path: string): void {
 /** Syncs the names in a directory, and in its parents up to `top`, on the thread pool. */
 export async function syncDirectory(path: string, top = path): Promise<void> {
   if (IS_WINDOWS) return;
-  await syncPathLater(path).catch(throwUnlessUnsyncable);
+  await syncPathLater(path);
   if (path !== top) await syncDirectory(dirname(path), top);
 }
 
 /** Syncs the names in a directory, in this thread. */
 export function syncNames(path: string): void {
-  try {
-    if (!IS_WINDOWS) syncPath(path);
-  } catch (error) {
-    throwUnlessUnsyncable(error);
-  }
+  if (!IS_WINDOWS) syncPath(path);
+}
+
+/**
+ * Passes over the failed sync of a directory that holds no store: it may be closed to reading, be hidden by a
+ * sandbox, or lie on a file system that cannot sync it. Only a fault of the disk counts.
+ */
+export function throwIfDiskFault(error: unknown): void {
+  if (["EIO", "ENOSPC", "EDQUOT"].includes((error as NodeJS.ErrnoException).code ?? ""))
+    throw error;
 }
 
 /** Makes the names that lead to a directory durable: each of them may be as new as the directory. */
@@ -57,8 +56,7 @@ export function syncParents(path: string): void {
     try {
       syncNames(dirname(child));
     } catch (error) {
-      // A sandbox may hide a parent in any way.
-      if ((error as NodeJS.ErrnoException).code === "EIO") throw error;
+      throwIfDiskFault(error);
     }
   }
 }

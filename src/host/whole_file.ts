@@ -6,12 +6,17 @@ import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { type FileHandle, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
 import { threadId } from "node:worker_threads";
-import { syncDirectory, syncFileData, syncNames, syncPath } from "./file_sync.js";
+import { syncDirectory, syncFileData, syncNames, syncPath, throwIfDiskFault } from "./file_sync.js";
 
 /** Of the file that becomes the new content. The next write takes over one that a kill has left. */
 export const NEW_SUFFIX = ".new";
 
-export interface ReplaceOptions {
+interface FolderOptions {
+  /** Whether the file may lie in a folder that cannot be synced. Never for the files of a store or a backup's manifest. */
+  readonly takesAnyFolder?: boolean;
+}
+
+export interface ReplaceOptions extends FolderOptions {
   readonly mode?: number;
   /** Whether other processes or threads may write the file at the same time. */
   readonly isShared?: boolean;
@@ -22,7 +27,7 @@ export interface ReplaceOptions {
 export function replaceFileSync(
   path: string,
   content: string | Uint8Array,
-  { isDurable = true, isShared = false, mode }: ReplaceOptions = {},
+  { isDurable = true, isShared = false, mode, takesAnyFolder }: ReplaceOptions = {},
 ): void {
   const temporary = `${path}${isShared ? `.${process.pid}-${threadId}` : ""}${NEW_SUFFIX}`;
   try {
@@ -37,24 +42,38 @@ export function replaceFileSync(
     }
     throw error;
   }
-  if (isDurable) syncNames(dirname(path));
+  try {
+    if (isDurable) syncNames(dirname(path));
+  } catch (error) {
+    if (!takesAnyFolder) throw error;
+    throwIfDiskFault(error);
+  }
 }
 
-/** As replaceFileSync without options, on the thread pool. */
-export async function replaceFile(path: string, content: string | Uint8Array): Promise<void> {
+/** As replaceFileSync, on the thread pool. */
+export async function replaceFile(
+  path: string,
+  content: string | Uint8Array,
+  options: FolderOptions = {},
+): Promise<void> {
   const file = await open(path + NEW_SUFFIX, "w");
   try {
     await file.writeFile(content);
-    await finishFile(file, path + NEW_SUFFIX, path);
+    await finishFile(file, path + NEW_SUFFIX, path, options);
   } finally {
     await file.close();
   }
 }
 
 /** Closes a file that was written piece by piece, and makes it durable under `path`. */
-export async function finishFile(file: FileHandle, temporary: string, path: string): Promise<void> {
+export async function finishFile(
+  file: FileHandle,
+  temporary: string,
+  path: string,
+  { takesAnyFolder }: FolderOptions = {},
+): Promise<void> {
   await syncFileData(file);
   await file.close();
   await rename(temporary, path);
-  await syncDirectory(dirname(path));
+  await syncDirectory(dirname(path)).catch(takesAnyFolder ? throwIfDiskFault : undefined);
 }

@@ -45,7 +45,7 @@ export function pathsIn(dir: string, name: string): CertificatePaths {
 
 /** Writes a file that only this user reads, all at once. */
 function writeSecret(path: string, text: string): void {
-  replaceFileSync(path, text, { mode: 0o600, isShared: true });
+  replaceFileSync(path, text, { mode: 0o600, isShared: true, takesAnyFolder: true });
 }
 
 function validFor(days: number): { readonly from: Date; readonly until: Date } {

@@ -177,7 +177,7 @@ function adaptedCopy(name: string, read: () => Buffer): string {
 function writeWhole(path: string, bytes: Uint8Array): string {
   mkdirSync(dirname(path), { recursive: true });
   try {
-    replaceFileSync(path, bytes, { mode: 0o755, isShared: true });
+    replaceFileSync(path, bytes, { mode: 0o755, isShared: true, takesAnyFolder: true });
   } catch (error) {
     // Windows does not replace a library that a quicker process has written and loaded.
     if (!existsSync(path)) throw error;

@@ -10,14 +10,20 @@ import { tmpDir } from "../../support/tmp.js";
 
 const SRC = new URL("../../../src/", import.meta.url);
 
-/** Runs a statement on the file `path`, and returns its syncs and renames, each with the path that it names first. */
-function stepsOf(statement: string): string[] {
+const EXPORT = 'await (await storage.openOutput(path, "", 1e9)).finish(Buffer.from("new"))';
+
+/**
+ * Runs a statement on the file `path`, and returns its syncs and renames, each with the path that it names first.
+ * With `refusal`, the sync of the folder fails with that code.
+ */
+function stepsOf(statement: string, refusal?: string): string[] {
   const dir = realpathSync(tmpDir("whole"));
   const log = join(tmpDir("trace"), "log");
   const program = `const host = await import("${SRC}host/index.js");
     const storage = await import("${SRC}external_storage/index.js");
     const path = ${JSON.stringify(join(dir, "f"))}; ${statement};`;
   const strace = ["-fy", "-o", log, "-e", "trace=fsync,fdatasync,rename,renameat,renameat2"];
+  if (refusal) strace.push("-P", dir, "-e", `inject=fsync:error=${refusal}`);
   const run = spawnSync("strace", [
     ...strace,
     process.execPath,
@@ -39,8 +45,23 @@ if (requires("strace", () => hasProgram("strace"))) {
     const durable = (name: string) => [`sync /${name}`, `rename /${name}`, "sync folder"];
     assert.equal(stepsOf('host.replaceFileSync(path, "new")'), durable("f.new"));
     assert.equal(stepsOf('await host.replaceFile(path, "new")'), durable("f.new"));
-    const exported = 'await (await storage.openOutput(path, "", 1e9)).finish(Buffer.from("new"))';
-    assert.equal(stepsOf(exported), durable("f.part"));
+    assert.equal(stepsOf(EXPORT), durable("f.part"));
+  });
+
+  test("a folder that cannot be synced takes an export, but no file of a store", () => {
+    for (const call of [
+      "replaceFileSync(path, 'new')",
+      "replaceFile(path, 'new')",
+      "syncDirectory(path.slice(0, -2))",
+    ])
+      assert.throws(() => stepsOf(`await host.${call}`, "EINVAL"), /EINVAL/);
+    for (const statement of [
+      EXPORT,
+      'host.replaceFileSync(path, "new", { takesAnyFolder: true })',
+    ]) {
+      assert.equal(stepsOf(statement, "EINVAL"), ["sync folder"]);
+      assert.throws(() => stepsOf(statement, "EIO"), /EIO/);
+    }
   });
 
   test("a file that need not last costs no sync", () => {
