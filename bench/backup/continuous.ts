@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { SegmentBuilder } from "../../src/archive/log/segment.js";
+import { packChanges, SegmentBuilder } from "../../src/archive/log/segment.js";
 import { LogTarget } from "../../src/archive/log/target.js";
 import { MIB, utf8 } from "../../src/base/index.js";
 import { backupPlace } from "../../src/external_storage/index.js";
@@ -101,7 +101,10 @@ async function logOf(count: number): Promise<string> {
     const builder = new SegmentBuilder();
     const toTs = last.toTs + 1n;
     for (; index < count && builder.bytes < SEGMENT_BYTES; index++)
-      builder.add(part, { ts: toTs, expiresTs: 0n, ...pairAt(index, REPLAYED_VALUE_BYTES) });
+      builder.add(
+        part,
+        packChanges([{ ts: toTs, expiresTs: 0n, ...pairAt(index, REPLAYED_VALUE_BYTES) }]),
+      );
     const links = { number: last.number + 1, id: randomUUID(), previousId: last.id };
     last = { ...last, ...links, fromTs: last.toTs, toTs, logBytes: last.logBytes + builder.bytes };
     await target.append(last, await builder.finish(last));

@@ -157,9 +157,9 @@ export function parseBytes(text: string): Uint8Array {
   return text.startsWith("0x") ? fromHex(text.slice(2)) : utf8(text);
 }
 
-/** Returns a character for each byte, so that bytes can be the key of a Map. */
+/** Returns a character for each byte, so that bytes can be the key of a Map. The texts sort like the bytes. */
 export function latin1(bytes: Uint8Array): string {
-  // For a short key this costs less than the view of a Buffer.
+  // For a short key this costs less than the view of a Buffer, which would also move it off the heap.
   if (bytes.length <= 64) return Reflect.apply(String.fromCharCode, undefined, bytes);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }

@@ -3,7 +3,7 @@
  * locks. An entry joins the writes of many commands, so one key can occur in it several times; its
  * records are taken one by one, in order. Source: tikv components/cdc/src/delegate.rs.
  */
-import { assert, equalBytes } from "../base/index.js";
+import { assert, equalBytes, latin1 } from "../base/index.js";
 import {
   API_VERSION,
   keyModeOf,
@@ -15,7 +15,7 @@ import {
 import { type BatchRecords, CF_PREFIX } from "../engine/index.js";
 import type { FeedQuota } from "./channel.js";
 import { EntryRows, type RowsRead } from "./entry_rows.js";
-import { keyText, textSpanOf } from "./key_span.js";
+import { textSpanOf } from "./key_span.js";
 import { FeedLockTable, type TrackedLock, trackedLock } from "./lock_table.js";
 import {
   type ChangeLock,
@@ -114,14 +114,14 @@ export class FeedDelegate {
       if (version !== undefined) this.onVersion(entry, version);
     } else if (cf === CF_PREFIX.default) {
       const isRaw = this.rawCount > 0 && keyModeOf(API_VERSION.V2, key) === "raw";
-      if (isRaw) entry.rawVersions.set(keyText(key), { key, value });
-      else entry.longValues.set(keyText(key), value);
+      if (isRaw) entry.rawVersions.set(latin1(key), { key, value });
+      else entry.longValues.set(latin1(key), value);
     }
   }
 
   private onLock(entry: EntryRows, changeLock: ChangeLock): void {
     const { key, lock } = changeLock;
-    const text = keyText(key.encoded);
+    const text = latin1(key.encoded);
     const held = this.locks.get(text);
     const isOwn = held?.startTs === lock.startTs;
     // A heartbeat or a reader has rewritten the lock. Its row has been sent, live or by the scan.
@@ -153,14 +153,12 @@ export class FeedDelegate {
   private onCommit(entry: EntryRows, version: WriteVersion): void {
     const { key, ts, write } = version;
     const { startTs, txnSource } = write;
-    const text = keyText(key.encoded);
+    const text = latin1(key.encoded);
     const subscriptions = this.txnSubscriptions.holding(text);
     const lock = this.release(entry, text, startTs, subscriptions);
     if (subscriptions.length === 0) return;
     const longValue = entry.longValue(key, startTs);
     const whole: RowsRead = (reader) => [reader.committed(version, longValue)];
-    // It lets a client forget a prewrite that it must not use.
-    const rollback = rollbackRow(key.user, startTs);
     let decision: RowsRead | undefined;
     for (const subscription of subscriptions) {
       if (entry.index <= subscription.scannedIndex || !subscription.wantsSource(txnSource))
@@ -172,17 +170,18 @@ export class FeedDelegate {
       } else if (lock === undefined || !getsSteps(subscription, entry)) {
         if (isWanted) entry.add(subscription, whole, ts);
       } else if (isWanted) {
+        // A rollback lets a client forget a prewrite that it must not use.
         decision ??= (reader) =>
           lock.isRevised || reader.expiresBetween(key, lock.readTs, ts)
-            ? [rollback, ...whole(reader)]
+            ? [rollbackRow(key.user, startTs), ...whole(reader)]
             : [commitRow(version)];
         entry.add(subscription, decision, ts);
-      } else entry.add(subscription, rollback);
+      } else entry.add(subscription, rollbackRow(key.user, startTs));
     }
   }
 
   private onRollback(entry: EntryRows, key: FeedKey, startTs: bigint): void {
-    const text = keyText(key.encoded);
+    const text = latin1(key.encoded);
     const subscriptions = this.txnSubscriptions.holding(text);
     this.release(entry, text, startTs, subscriptions);
     const row = rollbackRow(key.user, startTs);
@@ -193,7 +192,7 @@ export class FeedDelegate {
 
   /** A lock that goes without a record of its transaction's end will never be committed. */
   private dropLock(entry: EntryRows, encoded: Uint8Array): void {
-    const text = keyText(encoded);
+    const text = latin1(encoded);
     const lock = this.locks.get(text);
     if (lock === undefined) this.locks.set(text, undefined);
     else this.onRollback(entry, { encoded, user: keyToRaw(encoded) }, lock.startTs);
@@ -230,7 +229,7 @@ export class FeedDelegate {
     const { key: encoded, ts } = keySplitTs(versioned);
     let plain: FeedRow | undefined;
     let withOldValue: RowsRead | undefined;
-    for (const subscription of this.rawSubscriptions.holding(keyText(encoded))) {
+    for (const subscription of this.rawSubscriptions.holding(latin1(encoded))) {
       if (entry.index <= subscription.scannedIndex || !subscription.wantsCommit(ts, 0n)) continue;
       const key = feedKeyOf(encoded);
       if (subscription.request.isWatch && subscription.request.isForLog !== true) {

@@ -2,10 +2,9 @@
  * What one applied entry has for the subscriptions of its region. The delegate decides at once who gets
  * which row. The values are read afterwards, so that a driver can wait for the disk and read again.
  */
-import { assert } from "../base/index.js";
+import { assert, latin1 } from "../base/index.js";
 import { keyAppendTs } from "../codec/index.js";
 import type { MvccSnapshot } from "../mvcc/index.js";
-import { keyText } from "./key_span.js";
 import type { FeedKey } from "./records.js";
 import { RowBuilder } from "./rows.js";
 import type { Subscription } from "./subscription.js";
@@ -13,6 +12,8 @@ import type { FeedRow } from "./types.js";
 
 /** Makes rows that need reads. It changes nothing, and subscriptions that share it share the rows. */
 export type RowsRead = (reader: RowBuilder) => readonly FeedRow[];
+
+type Draft = FeedRow | RowsRead;
 
 export type RowsBySubscription = ReadonlyMap<Subscription, readonly FeedRow[]>;
 
@@ -27,7 +28,7 @@ export class EntryRows {
   /** Commits that were not above a resolved timestamp: their client has broken the protocol. */
   lateCommits = 0;
   needsSnapshot = false;
-  private readonly drafts = new Map<Subscription, (FeedRow | RowsRead)[]>();
+  private readonly drafts = new Map<Subscription, Draft[]>();
 
   constructor(readonly index: number) {}
 
@@ -38,25 +39,31 @@ export class EntryRows {
 
   longValue({ encoded }: FeedKey, startTs: bigint): Uint8Array | undefined {
     if (this.longValues.size === 0) return undefined;
-    return this.longValues.get(keyText(keyAppendTs(encoded, startTs)));
+    return this.longValues.get(latin1(keyAppendTs(encoded, startTs)));
   }
 
-  touch(subscription: Subscription): void {
-    if (!this.drafts.has(subscription)) this.drafts.set(subscription, []);
+  /** Returns what the subscription gets so far. */
+  touch(subscription: Subscription): Draft[] {
+    let drafts = this.drafts.get(subscription);
+    if (drafts === undefined) {
+      drafts = [];
+      this.drafts.set(subscription, drafts);
+    }
+    return drafts;
   }
 
-  add(subscription: Subscription, draft: FeedRow | RowsRead, commitTs = 0n): void {
+  add(subscription: Subscription, draft: Draft, commitTs = 0n): void {
     if (commitTs !== 0n && commitTs <= subscription.resolvedTs) this.lateCommits++;
     this.needsSnapshot ||= typeof draft === "function";
-    this.touch(subscription);
-    this.drafts.get(subscription)?.push(draft);
+    this.touch(subscription).push(draft);
   }
 
   /** `snapshot` holds the entry, and perhaps later ones. */
   read(snapshot?: MvccSnapshot): RowsBySubscription {
+    if (!this.needsSnapshot) return this.drafts as RowsBySubscription;
     const reader = snapshot && new RowBuilder(snapshot);
     const made = new Map<RowsRead, readonly FeedRow[]>();
-    const rowsOf = (draft: FeedRow | RowsRead): FeedRow | readonly FeedRow[] => {
+    const rowsOf = (draft: Draft): FeedRow | readonly FeedRow[] => {
       if (typeof draft !== "function") return draft;
       assert(reader !== undefined, "an entry that needs a snapshot gets one");
       const rows = made.get(draft) ?? draft(reader);

@@ -2,7 +2,7 @@
  * Encoded keys as strings with one character for each byte. They sort as the bytes do, compare
  * faster, and can be the keys of a Map.
  */
-import { compareBytes, EMPTY_BYTES, type KeyRange } from "../base/index.js";
+import { compareBytes, EMPTY_BYTES, type KeyRange, latin1 } from "../base/index.js";
 import { keyFromRaw, keyToRaw } from "../codec/index.js";
 import type { Region } from "../region/index.js";
 
@@ -16,12 +16,8 @@ export interface TextSpan {
 const AFTER_ALL_KEYS = "\u0100";
 const ALL_KEYS: KeyRange = { start: EMPTY_BYTES, end: EMPTY_BYTES };
 
-export function keyText(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
-}
-
 export function textSpanOf({ start, end }: KeyRange): TextSpan {
-  return { start: keyText(start), end: end.length === 0 ? AFTER_ALL_KEYS : keyText(end) };
+  return { start: latin1(start), end: end.length === 0 ? AFTER_ALL_KEYS : latin1(end) };
 }
 
 export function spanHolds({ start, end }: TextSpan, key: string): boolean {

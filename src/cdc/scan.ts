@@ -4,7 +4,7 @@
  * the lock comes first, then the versions from the newest on.
  * Source: tikv components/cdc/src/initializer.rs, storage/mvcc/reader/scanner/forward.rs.
  */
-import { compareBytes, EMPTY_BYTES, type KeyRange, nextKey } from "../base/index.js";
+import { compareBytes, EMPTY_BYTES, type KeyRange, latin1, nextKey } from "../base/index.js";
 import {
   isVersionOf,
   keyAppendTs,
@@ -14,7 +14,6 @@ import {
   TS_SUFFIX_BYTES,
 } from "../codec/index.js";
 import { EntryCursor, type MvccCf, type MvccSnapshot, Statistics } from "../mvcc/index.js";
-import { keyText } from "./key_span.js";
 import { type FeedLockTable, type TrackedLock, trackedLock } from "./lock_table.js";
 import { changeLockOf, feedKeyOf, isChange, writeVersionOf } from "./records.js";
 import { RowBuilder, rawRow, rowBytes } from "./rows.js";
@@ -92,7 +91,7 @@ export class LockLoad implements FeedScan {
       for (let left = maxEntries; cursor.valid && left > 0 && readBytes < maxBytes; left--) {
         readBytes += entryBytes(cursor);
         const found = changeLockOf(cursor.key, cursor.value);
-        if (found !== undefined) locks.set(keyText(cursor.key), trackedLock(found.lock));
+        if (found !== undefined) locks.set(latin1(cursor.key), trackedLock(found.lock));
         cursor.next();
       }
       const rest = restOf(cursor, this.rest);

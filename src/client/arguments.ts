@@ -300,9 +300,4 @@ export function scanCaller(
   }
 }
 
-/** Returns bytes as a map key: one UTF-16 unit per byte, so that map keys sort like the bytes. */
-export function mapKey(key: Uint8Array): string {
-  // Asking such an array for its buffer would move it off the heap.
-  if (key.length <= ON_HEAP_BYTES) return Reflect.apply(String.fromCharCode, undefined, key);
-  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString("latin1");
-}
+export { latin1 as mapKey } from "../base/index.js";

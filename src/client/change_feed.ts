@@ -9,28 +9,46 @@ import { Transactions } from "./txn/transactions.js";
 import type { TxnClientConfig } from "./txn/txn_client.js";
 import type { KeyRange } from "./types.js";
 import type { OpenWatch } from "./watch/open_watch.js";
+import type { FeedChange, PackRun } from "./watch/types.js";
 import { Watches } from "./watch/watches.js";
 
 export type LogWatch = Pick<OpenWatch, "hurry" | "liveRun" | "ready" | "resolvedTs" | "take">;
 
+export interface LoggedChange extends Pick<FeedChange, "expiresTs" | "value"> {
+  /** The user's key. */
+  readonly key: Uint8Array;
+  readonly ts: bigint;
+}
+
 export interface LogFeed {
-  /** Returns the user's key in a change. */
-  keyOf(wireKey: Uint8Array): Uint8Array;
+  /** The value of each change that is taken from it is what `pack` has made of a run. */
   watch(range: KeyRange<Uint8Array>, since: bigint, bufferBytes: number): LogWatch;
   close(): Promise<void>;
 }
 
 /** Connects as TxnClient.connect does. Raw keys need API V2. */
-export async function connectLogFeed(config: TxnClientConfig, isRaw: boolean): Promise<LogFeed> {
+export async function connectLogFeed(
+  config: TxnClientConfig,
+  isRaw: boolean,
+  pack: (changes: readonly LoggedChange[]) => Uint8Array,
+): Promise<LogFeed> {
   const options: TxnClientOptions = clientOptions(TXN_CLIENT_DEFAULTS, config);
   const parts = await connectParts(options, "txn");
   const mode = isRaw ? keyModeOf("V2", "raw", parts.mode.keyspaceId) : parts.mode;
   const transactions = new Transactions(parts, options);
   const raw = { parts: { ...parts, mode }, gate: new Gate(), admit: (): void => {} };
   const watches = new Watches(transactions, isRaw ? raw : undefined);
-  const manner = { isForLog: true, initial: false, signal: undefined, timeoutMs: undefined };
+  const packForLog: PackRun = (run) =>
+    pack(
+      run.map(({ commitTs, expiresTs, key, value }) => ({
+        key: mode.isPlain === true ? key : mode.fromWire(key),
+        value,
+        expiresTs,
+        ts: commitTs,
+      })),
+    );
+  const manner = { packForLog, initial: false, signal: undefined, timeoutMs: undefined };
   return {
-    keyOf: (wireKey) => (mode.isPlain === true ? wireKey : mode.fromWire(wireKey)),
     watch: (range, since, bufferBytes) =>
       watches.begin({ range: toWireRange(mode, range), since, bufferBytes, ...manner }),
     async close() {

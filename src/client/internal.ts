@@ -1,6 +1,6 @@
 /** The face for sister folders, wider than what is published. */
 export { toKeyBytes } from "./arguments.js";
-export { connectLogFeed, type LogFeed, type LogWatch } from "./change_feed.js";
+export { connectLogFeed, type LogFeed, type LoggedChange, type LogWatch } from "./change_feed.js";
 export { invalidArgument } from "./errors.js";
 export { keyModeOf } from "./key_mode.js";
 export { CALL_KINDS } from "./option_kinds.js";
@@ -21,5 +21,5 @@ export { type PairWithExpiry, scanWithExpiry } from "./txn/expiry_scan.js";
 export type { GcLocksResult } from "./txn/lock/gc_locks.js";
 export type { LockView } from "./txn/lock/view.js";
 export { type KeySpan, KeyTurns } from "./txn/order/key_turns.js";
-export { putUntil } from "./txn/transaction.js";
+export { adoptWrite } from "./txn/transaction.js";
 export { valueText } from "./values/text.js";

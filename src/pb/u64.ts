@@ -12,26 +12,32 @@ export type Wire64 = Long | number;
 /** The largest number that a u64 field takes. */
 const U64_NUMBER_MAX = 2 ** 64 - 2 ** 11;
 const MAP_KEY_DIGITS = /^(?:0|[1-9][0-9]*)$/;
+/** Splits and joins 64 bits. Shifts and masks would make a bigint each. */
+const HALVES = new DataView(new ArrayBuffer(8));
 
 /** Returns the exact value of a decoded field; signed fields keep their sign. */
 export function toBigInt(value: Wire64): bigint {
   if (typeof value === "number") return BigInt(value);
-  const low = BigInt(value.low >>> 0);
-  const high = value.unsigned ? BigInt(value.high >>> 0) : BigInt(value.high);
-  return (high << 32n) | low;
+  HALVES.setInt32(0, value.high);
+  HALVES.setInt32(4, value.low);
+  return value.unsigned ? HALVES.getBigUint64(0) : HALVES.getBigInt64(0);
+}
+
+function longOf(value: bigint, isUnsigned: boolean): Long {
+  HALVES.setBigUint64(0, value);
+  return new Long(HALVES.getInt32(4), HALVES.getInt32(0), isUnsigned);
 }
 
 /** Returns a u64 field for encoding; asserts 0 ≤ value ≤ 2^64 - 1. */
 export function fromBigInt(value: bigint): Long {
   assert(value >= 0n && value <= U64_MAX, "a u64 field holds 0 to 2^64 - 1");
-  return Long.fromBits(Number(value & 0xffff_ffffn) | 0, Number(value >> 32n) | 0, true);
+  return longOf(value, true);
 }
 
 /** Returns an i64 field for encoding; asserts -2^63 ≤ value ≤ 2^63 - 1. */
 export function fromSignedBigInt(value: bigint): Long {
   assert(value >= I64_MIN && value <= I64_MAX, "an i64 field holds -2^63 to 2^63 - 1");
-  const bits = BigInt.asUintN(64, value);
-  return Long.fromBits(Number(bits & 0xffff_ffffn) | 0, Number(bits >> 32n) | 0, false);
+  return longOf(value, false);
 }
 
 /** Returns a field as a number, or undefined if that would not be exact. For untrusted input. */

@@ -70,7 +70,9 @@ class Journal {
     if (this.path === undefined || this.isBroken) return;
     if (!isLast && Date.now() - this.savedMs < this.plan.saveMs) return;
     try {
-      await replaceFile(this.path, JSON.stringify({ identity: this.identity, written }));
+      await replaceFile(this.path, JSON.stringify({ identity: this.identity, written }), {
+        takesAnyFolder: true,
+      });
     } catch (error) {
       this.isBroken = true;
       this.plan.note(`if this import is killed, it begins anew: ${errorMessage(error)}`);
@@ -92,7 +94,6 @@ const sizeOf = ({ key, value }: DataPair): number => key.length + value.length;
 const REFUSALS: Partial<Record<ErrorCode, ((pair: DataPair) => number) | undefined>> = {
   "KV:Storage:KeyTooLarge": ({ key }) => key.length,
   "KV:Raftstore:EntryTooLarge": sizeOf,
-  "RUTILE:Client:TxnTooLarge": sizeOf,
   "KV:Storage:TtlNotEnabled": ({ expires }) => expires,
   "RUTILE:Client:InvalidArgument": undefined,
   "RUTILE:Client:Refused": undefined,

@@ -2,7 +2,7 @@
  * Writes batches side by side, with a bound, and knows up to which pair everything is written. Two
  * pairs with the same key are never under way together: the later one wins, as in the file.
  */
-import { assert } from "../base/index.js";
+import { assert, latin1 } from "../base/index.js";
 import type { DataPair } from "./format/index.js";
 import type { KeyChange, Writer } from "./sides.js";
 
@@ -11,10 +11,6 @@ interface Write {
   readonly done: Promise<void>;
   isDone: boolean;
 }
-
-/** Returns the key as a text that sorts like its bytes. */
-export const keyNameOf = ({ key }: Pick<DataPair, "key">): string =>
-  Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
 
 export class ImportQueue<P extends Pick<KeyChange, "key" | "value"> = DataPair> {
   private batch = new Map<string, P>();
@@ -31,7 +27,6 @@ export class ImportQueue<P extends Pick<KeyChange, "key" | "value"> = DataPair> 
 
   /** Number of pairs, from the start of the file, that are written. */
   get written(): number {
-    while (this.writes[0]?.isDone === true) this._written += this.writes.shift()?.pairs ?? 0;
     return this._written;
   }
 
@@ -45,21 +40,23 @@ export class ImportQueue<P extends Pick<KeyChange, "key" | "value"> = DataPair> 
     const { bytes, pairs } = this.writer.most;
     const size = pair.key.length + (pair.value?.length ?? 0);
     if (this.batch.size >= pairs || (this.taken > 0 && this.bytes + size > bytes))
-      await this.send();
-    this.batch.set(keyNameOf(pair), pair);
+      await this.flush();
+    this.batch.set(latin1(pair.key), pair);
     this.taken++;
     this.bytes += size;
   }
 
   /** Resolves when everything is written. */
   async end(): Promise<void> {
-    if (this.taken > 0) await this.send();
+    await this.flush();
     await this.room(0);
     assert(this.keys.size === 0, "no key is under way after the last write");
   }
 
-  private async send(): Promise<void> {
+  /** Sends the pairs that wait for a full batch. */
+  async flush(): Promise<void> {
     const { batch, taken } = this;
+    if (taken === 0) return;
     const names = [...batch.keys()];
     const overlaps = names.some((name) => this.keys.has(name));
     await this.room(overlaps ? 0 : this.writer.most.writes - 1);
@@ -72,6 +69,7 @@ export class ImportQueue<P extends Pick<KeyChange, "key" | "value"> = DataPair> 
       () => {
         write.isDone = true;
         for (const name of names) this.keys.delete(name);
+        while (this.writes[0]?.isDone === true) this._written += this.writes.shift()?.pairs ?? 0;
       },
       (error: unknown) => {
         this.failure ??= { error };

@@ -11,7 +11,7 @@ export {
   type Totals,
 } from "./format/index.js";
 export { type ImportPlan, importPairs } from "./import.js";
-export { ImportQueue, keyNameOf } from "./import_queue.js";
+export { ImportQueue } from "./import_queue.js";
 export { ClusterKinds, checkTransactional, storeMode } from "./modes.js";
 export { mustPd, PATIENCE_MS, patiently } from "./patience.js";
 export { askPd, leaderUrl, type Method, PdRefusal, plain, unlessMissing } from "./pd_http.js";

@@ -11,7 +11,7 @@ import type {
   TxnClientConfig,
 } from "../client/index.js";
 import type { PairWithTtl } from "../client/internal.js";
-import { composeTs, TS_MAX, tsPhysical } from "../codec/index.js";
+import { composeTs, hasExpired, TS_MAX, tsPhysical } from "../codec/index.js";
 import { type DataPair, EXPIRES_MAX } from "./format/index.js";
 
 export interface Reader {
@@ -49,13 +49,9 @@ const BATCH_BYTES = MIB;
 const TTLS_ASKED_MAX = 64;
 const RAW_WRITES = 16;
 /** A transaction of this size in one Region is committed by a single request. */
-const TXN_PAIRS = 256;
-const TXN_BYTES = 12 * 1024;
-const TXN_WRITES = 128;
-/** The same for changes, which come by the gigabyte. The client commits a larger one in one phase too. */
-const TXN_CHANGES = { pairs: TXN_PAIRS, bytes: MIB / 4, writes: 16 };
-/** Above the largest pair that a file carries. */
-const ENTRY_BYTES_MAX = 128 * MIB;
+const TXN_WRITE = { pairs: BATCH_PAIRS, bytes: MIB / 2, writes: 8 };
+/** Whatever a file or a log holds was within the limits of its store, which may have been raised. */
+const ANY_SIZE = { requestBytesMax: Number.MAX_SAFE_INTEGER };
 
 /** Yields pairs in lists of a bounded size. */
 export async function* batches<P extends KvPair>(pairs: AsyncIterable<P>): AsyncGenerator<P[]> {
@@ -189,20 +185,20 @@ export function txnWriter(client: TxnClient): Writer {
   let expired = 0;
   const internal = import("../client/internal.js");
   const write = async (pairs: readonly DataPair[]): Promise<void> => {
-    const { putUntil } = await internal;
+    const { adoptWrite } = await internal;
     const leftOut = await client.transaction(async (txn) => {
       let gone = 0;
       for (const { expires, key, value } of pairs) {
-        if (expires === 0) await txn.put(key, value);
-        else if (tsOfSeconds(expires) <= txn.startTs) gone++;
-        else await putUntil(txn, key, value, tsOfSeconds(expires));
+        const expiresTs = expires === 0 ? 0n : tsOfSeconds(expires);
+        if (hasExpired({ expiresTs }, txn.startTs)) gone++;
+        else adoptWrite(txn, key, value, expiresTs);
       }
       return gone;
     });
     expired += leftOut;
   };
   return {
-    most: { pairs: TXN_PAIRS, bytes: TXN_BYTES, writes: TXN_WRITES },
+    most: TXN_WRITE,
     get expired() {
       return expired;
     },
@@ -231,17 +227,15 @@ export function rawChangeWriter(client: RawClient): Writer<KeyChange> {
 export function txnChangeWriter(client: TxnClient): Writer<KeyChange> {
   const internal = import("../client/internal.js");
   const write = async (changes: readonly KeyChange[]): Promise<void> => {
-    const { putUntil } = await internal;
+    const { adoptWrite } = await internal;
     await client.transaction(async (txn) => {
-      for (const { expiresTs, key, value } of changes) {
-        if (value === undefined || (expiresTs !== 0n && expiresTs <= txn.startTs))
-          await txn.delete(key);
-        else if (expiresTs === 0n) await txn.put(key, value);
-        else await putUntil(txn, key, value, expiresTs);
+      for (const change of changes) {
+        const value = hasExpired(change, txn.startTs) ? undefined : change.value;
+        adoptWrite(txn, change.key, value, change.expiresTs);
       }
     });
   };
-  return { most: TXN_CHANGES, expired: 0, write };
+  return { most: TXN_WRITE, expired: 0, write };
 }
 
 /** Runs `work` with a client of raw pairs. */
@@ -250,7 +244,7 @@ export async function withRawClient<T>(
   work: (client: RawClient) => Promise<T>,
 ): Promise<T> {
   const { RawClient } = await import("../client/index.js");
-  const client = await RawClient.connect(config);
+  const client = await RawClient.connect({ ...config, ...ANY_SIZE });
   try {
     return await work(client);
   } finally {
@@ -264,7 +258,7 @@ export async function withTxnClient<T>(
   work: (client: TxnClient) => Promise<T>,
 ): Promise<T> {
   const { TxnClient } = await import("../client/index.js");
-  const client = await TxnClient.connect({ ...config, entryBytesMax: ENTRY_BYTES_MAX });
+  const client = await TxnClient.connect({ ...config, ...ANY_SIZE });
   try {
     return await work(client);
   } finally {

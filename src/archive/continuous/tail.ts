@@ -2,6 +2,7 @@
 import { MIB } from "../../base/index.js";
 import { connectLogFeed, type LogFeed, type LogWatch } from "../../client/internal.js";
 import type { SegmentBuilder } from "../log/segment.js";
+import { packChanges } from "../log/segment.js";
 import type { Part } from "../snapshot/manifest.js";
 import { type Access, configOf, partsOf, TIDB_PREFIXES } from "../snapshot/parts.js";
 import type { Keyspace } from "../snapshot/pd_state.js";
@@ -31,7 +32,7 @@ export class FeedTail {
     const bufferBytes = Math.max(WATCH_BYTES_MIN, BUFFER_BYTES / Math.max(2, parts.length));
     const followed: Followed[] = [];
     for (const part of parts) {
-      const feed = await connectLogFeed(configOf(access, part), part.kind === "raw");
+      const feed = await connectLogFeed(configOf(access, part), part.kind === "raw", packChanges);
       const ranges = part.kind === "tidb" ? TIDB_PREFIXES.map((prefix) => ({ prefix })) : [{}];
       for (const range of ranges)
         followed.push({ part, feed, watch: feed.watch(range, since, bufferBytes) });
@@ -59,9 +60,8 @@ export class FeedTail {
       const resolvedTs = watch.resolvedTs;
       if (least === undefined || resolvedTs < least) least = resolvedTs;
     }
-    for (const { feed, part, watch } of this.followed) {
-      for (const { expiresTs = 0n, key, timestamp, value } of watch.take(least ?? 0n))
-        builder.add(part, { key: feed.keyOf(key), value, expiresTs, ts: timestamp });
+    for (const { part, watch } of this.followed) {
+      for (const { value } of watch.take(least ?? 0n)) builder.add(part, value as Uint8Array);
     }
     return least;
   }

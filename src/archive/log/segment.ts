@@ -5,8 +5,8 @@
 import { promisify } from "node:util";
 import { crc32, deflateRaw, inflateRaw, type ZlibOptions } from "node:zlib";
 import { assert, MIB, ToolError, utf8 } from "../../base/index.js";
+import type { LoggedChange } from "../../client/internal.js";
 import { ExactReader, type InputFile } from "../../external_storage/index.js";
-import type { KeyChange } from "../../transfer/index.js";
 import type { Part } from "../snapshot/manifest.js";
 import type { PdState } from "../snapshot/pd_state.js";
 
@@ -49,10 +49,6 @@ export interface SegmentHead {
   readonly pdAfterTs?: bigint | undefined;
 }
 
-export interface LoggedChange extends KeyChange {
-  readonly ts: bigint;
-}
-
 /** The blocks of a part, and the changes in each, are in the order of their timestamps. */
 export interface ChangeBlock {
   readonly part: Part;
@@ -79,6 +75,28 @@ async function frameOf(content: Uint8Array): Promise<Buffer> {
   return Buffer.concat([head, stored]);
 }
 
+/** Returns changes as a block holds them. Hot path. */
+export function packChanges(changes: readonly LoggedChange[]): Uint8Array {
+  let size = 0;
+  for (const { key, value } of changes)
+    size += CHANGE_HEAD_BYTES + key.length + (value?.length ?? 0);
+  const bytes = Buffer.allocUnsafe(size);
+  const view = new DataView(bytes.buffer, bytes.byteOffset, size);
+  let at = 0;
+  for (const { expiresTs, key, ts, value } of changes) {
+    view.setUint32(at, key.length, true);
+    view.setInt32(at + 4, value?.length ?? DELETION, true);
+    view.setBigUint64(at + 8, ts, true);
+    view.setBigUint64(at + 16, expiresTs, true);
+    bytes.set(key, at + CHANGE_HEAD_BYTES);
+    at += CHANGE_HEAD_BYTES + key.length;
+    if (value === undefined) continue;
+    bytes.set(value, at);
+    at += value.length;
+  }
+  return bytes;
+}
+
 interface OpenBlock {
   bytes: Buffer;
   length: number;
@@ -95,18 +113,17 @@ export class SegmentBuilder {
     return this.open.size === 0;
   }
 
-  add(part: Part, { expiresTs, key, ts, value }: LoggedChange): void {
-    const size = CHANGE_HEAD_BYTES + key.length + (value?.length ?? 0);
-    const block = this.blockFor(part, size);
-    const { bytes, length: at } = block;
-    bytes.writeUInt32LE(key.length, at);
-    bytes.writeInt32LE(value?.length ?? DELETION, at + 4);
-    bytes.writeBigUInt64LE(ts, at + 8);
-    bytes.writeBigUInt64LE(expiresTs, at + 16);
-    bytes.set(key, at + CHANGE_HEAD_BYTES);
-    if (value !== undefined) bytes.set(value, at + CHANGE_HEAD_BYTES + key.length);
-    block.length += size;
-    this.bytes += size - CHANGE_HEAD_BYTES;
+  /** Takes what packChanges has made. */
+  add(part: Part, packed: Uint8Array): void {
+    const block = this.blockFor(part, packed.length);
+    const { bytes } = block;
+    bytes.set(packed, block.length);
+    for (const end = block.length + packed.length; block.length < end; ) {
+      const size =
+        bytes.readUInt32LE(block.length) + Math.max(0, bytes.readInt32LE(block.length + 4));
+      block.length += CHANGE_HEAD_BYTES + size;
+      this.bytes += size;
+    }
   }
 
   /** Returns the file. Nothing may be added afterwards. */
@@ -145,6 +162,7 @@ function blockOf(content: Buffer): ChangeBlock {
   let at = 4 + content.readUInt32LE(0);
   const part = JSON.parse(content.toString("utf8", 4, at)) as Part;
   const changes: LoggedChange[] = [];
+  const view = new DataView(content.buffer, content.byteOffset, content.length);
   while (at < content.length) {
     const valueLength = content.readInt32LE(at + 4);
     const valueAt = at + CHANGE_HEAD_BYTES + content.readUInt32LE(at);
@@ -153,8 +171,8 @@ function blockOf(content: Buffer): ChangeBlock {
     changes.push({
       key: content.subarray(at + CHANGE_HEAD_BYTES, valueAt),
       value: valueLength === DELETION ? undefined : content.subarray(valueAt, end),
-      ts: content.readBigUInt64LE(at + 8),
-      expiresTs: content.readBigUInt64LE(at + 16),
+      ts: view.getBigUint64(at + 8, true),
+      expiresTs: view.getBigUint64(at + 16, true),
     });
     at = end;
   }

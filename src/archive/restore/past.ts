@@ -1,12 +1,6 @@
 /** Reads a range as it was at a restore point, in key order, without a cluster. */
-import { type KeyRange, KIB, keyInRange, MIB, ToolError } from "../../base/index.js";
-import {
-  type DataPair,
-  FORMATS,
-  type KeyChange,
-  keyNameOf,
-  tsOfSeconds,
-} from "../../transfer/index.js";
+import { type KeyRange, KIB, keyInRange, latin1, MIB, ToolError } from "../../base/index.js";
+import { type DataPair, FORMATS, type KeyChange, tsOfSeconds } from "../../transfer/index.js";
 import type { Part } from "../snapshot/manifest.js";
 import { eachLogged, type RestorePoint } from "./point.js";
 import { partName } from "./selection.js";
@@ -22,7 +16,7 @@ export interface NamedChange extends KeyChange {
 
 export function namedPair(pair: DataPair): NamedChange {
   const { expires, key, value } = pair;
-  return { name: keyNameOf(pair), key, value, expiresTs: tsOfSeconds(expires) };
+  return { name: latin1(pair.key), key, value, expiresTs: tsOfSeconds(expires) };
 }
 
 /** Yields what two sorted streams have for each key. */
@@ -81,7 +75,7 @@ async function* newestChanges(
       if (partName(own) !== partName(part)) return;
       for (const { expiresTs, key, value } of changes) {
         if (!keyInRange(key, range.start, range.end)) continue;
-        const name = keyNameOf({ key });
+        const name = latin1(key);
         if (name < first || (until !== undefined && name >= until)) continue;
         // Copies, because a view keeps its whole block.
         const change = {

@@ -1,32 +1,73 @@
 /** Writes the changes of a log into a cluster, in memory that does not grow with the log. */
-import { MIB } from "../../base/index.js";
-import { ImportQueue, type KeyChange, keyNameOf, type ProgressLine } from "../../transfer/index.js";
+import { latin1, MIB } from "../../base/index.js";
+import { ImportQueue, type KeyChange, type ProgressLine } from "../../transfer/index.js";
 import type { Part } from "../snapshot/manifest.js";
 import { type Access, changingPart } from "../snapshot/parts.js";
 import { eachLogged, type RestorePoint } from "./point.js";
 import { isSelected, type KeySelection, partName, selectsPart } from "./selection.js";
 
 /** Of so many bytes of changes, only the last one of each key is written. Two such rounds are in memory. */
-const ROUND_BYTES = 16 * MIB;
+const ROUND_BYTES = 8 * MIB;
 const CHANGE_OVERHEAD_BYTES = 64;
 
 type Round = Map<string, { readonly part: Part; readonly newest: Map<string, KeyChange> }>;
 
-/** Its keys are distinct, so all of its writes can be under way together. */
-async function write(access: Access, round: Round): Promise<void> {
-  for (const { newest, part } of round.values()) {
-    await changingPart(access, part, async (writer) => {
-      const queue = new ImportQueue(writer);
+/** A client and a queue for each part, which last for all rounds. */
+class PartWriters {
+  private readonly queues = new Map<string, ImportQueue<KeyChange>>();
+  private readonly clients: Promise<void>[] = [];
+  private release = (): void => {};
+  private readonly released = new Promise<void>((resolve) => {
+    this.release = resolve;
+  });
+
+  constructor(private readonly access: Access) {}
+
+  /** Resolves when the last writes of the round are under way. The queues keep the order of each key. */
+  async write(round: Round): Promise<void> {
+    for (const [name, { newest, part }] of round) {
+      const queue = this.queues.get(name) ?? (await this.connect(part));
+      this.queues.set(name, queue);
       // Neighbours share a Region, and so a request.
-      for (const name of [...newest.keys()].sort()) await queue.put(newest.get(name) as KeyChange);
-      await queue.end();
+      for (const key of [...newest.keys()].sort()) await queue.put(newest.get(key) as KeyChange);
+      // A part may get no further round, and what waits in its queue keeps whole blocks in memory.
+      await queue.flush();
+    }
+  }
+
+  async end(): Promise<void> {
+    for (const queue of this.queues.values()) await queue.end();
+  }
+
+  async close(): Promise<void> {
+    this.release();
+    await Promise.all(this.clients);
+  }
+
+  private connect(part: Part): Promise<ImportQueue<KeyChange>> {
+    return new Promise((resolve, reject) => {
+      const client = changingPart(this.access, part, (writer) => {
+        resolve(new ImportQueue(writer));
+        return this.released;
+      });
+      this.clients.push(client.catch(reject));
     });
   }
 }
 
 /** Returns the number of changes. */
-export async function replay(
+export function replay(
   access: Access,
+  point: RestorePoint,
+  selection: KeySelection | undefined,
+  progress: ProgressLine,
+): Promise<number> {
+  const writers = new PartWriters(access);
+  return writeRounds(writers, point, selection, progress).finally(() => writers.close());
+}
+
+async function writeRounds(
+  writers: PartWriters,
   point: RestorePoint,
   selection: KeySelection | undefined,
   progress: ProgressLine,
@@ -37,7 +78,7 @@ export async function replay(
   let [roundBytes, count] = [0, 0];
   const endRound = async (): Promise<void> => {
     await writing;
-    writing = write(access, round);
+    writing = writers.write(round);
     // The next await reports its failure.
     writing.catch(() => {});
     [round, roundBytes] = [new Map(), 0];
@@ -51,7 +92,7 @@ export async function replay(
       roundBytes += bytes + CHANGE_OVERHEAD_BYTES;
       seen.bytes += bytes;
       if (!isSelected(selection, change.key)) continue;
-      newest.set(keyNameOf(change), change);
+      newest.set(latin1(change.key), change);
       count++;
     }
     if (newest.size > 0) round.set(partName(part), { part, newest });
@@ -61,5 +102,6 @@ export async function replay(
   });
   await endRound();
   await writing;
+  await writers.end();
   return count;
 }

@@ -3,14 +3,13 @@
  * writes the differences by ordinary calls. So it can be repeated, and a second run writes only what is left.
  */
 import { createHash } from "node:crypto";
-import { equalBytes, type KeyRange, ToolError, toHex } from "../../base/index.js";
+import { equalBytes, type KeyRange, latin1, ToolError, toHex } from "../../base/index.js";
 import { GcTooEarlyError } from "../../client/index.js";
 import { scanWithExpiry } from "../../client/internal.js";
 import {
   checkTransactional,
   ImportQueue,
   type KeyChange,
-  keyNameOf,
   momentText,
   patiently,
   secondsOfTs,
@@ -29,6 +28,8 @@ const PAGE = 1024;
 const EXAMPLES_MAX = 10;
 /** For so long after its start, GC keeps the moment of an undo, and the same command goes on with it. */
 const RESUME_SECONDS = 3600n;
+/** The range is in use, and a larger transaction would meet more conflicts. */
+const KEYS_AT_ONCE = 256;
 
 export interface UndoOrder extends KeySelection {
   readonly isTxn: boolean;
@@ -76,7 +77,7 @@ function reading<T>(
     const snapshot = await snapshotAt(client, at);
     const pairs = async function* (): Pairs {
       for await (const pair of scanWithExpiry(snapshot, range, PAGE))
-        yield { name: keyNameOf(pair), ...pair };
+        yield { name: latin1(pair.key), ...pair };
     };
     return work(pairs());
   });
@@ -152,7 +153,7 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
     order.onBegin(at, before);
     const written = { pairs: 0, bytes: 0, checksum: 0n };
     const found = await changingPart(access, part, async (writer) => {
-      const queue = new ImportQueue(writer);
+      const queue = new ImportQueue({ ...writer, most: { ...writer.most, pairs: KEYS_AT_ONCE } });
       const differences = await compare(past, present, nowTs, (change) => {
         written.pairs++;
         written.bytes += change.key.length + (change.value?.length ?? 0);

@@ -44,6 +44,12 @@ export const HIGHEST_LIMITS = {
   "raftstore.raft-entry-max-size": "1GiB",
 };
 
+/** A restore reads nothing again, so larger caches would only grow with the backup. */
+const SMALL_CACHES = {
+  "in-memory-engine.capacity": "16MiB",
+  "storage.block-cache.capacity": "32MiB",
+};
+
 interface RestoreFlags extends KeyFlags, RangeFlags {
   readonly at?: bigint;
   readonly force?: boolean;
@@ -127,6 +133,10 @@ async function withDataDir(
   }
   const point = await find();
   if (!holdsData(path)) await preparePd(context, join(path, "pd"), point.manifest);
-  await context.endpoints({ ...(isUsed ? {} : MODE_KEYS[point.manifest.mode]), ...HIGHEST_LIMITS });
+  await context.endpoints({
+    ...(isUsed ? {} : MODE_KEYS[point.manifest.mode]),
+    ...HIGHEST_LIMITS,
+    ...SMALL_CACHES,
+  });
   return point;
 }

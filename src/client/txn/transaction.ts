@@ -38,13 +38,16 @@ import { KeyReads } from "./key_reads.js";
 import type { OpenTransaction, TxnState } from "./open_transaction.js";
 import type { ReadView } from "./own_reads.js";
 
-/** As put, for a pair that expires at a given timestamp; not for applications. */
-export let putUntil: (
+/**
+ * As UnionStore.adopt, for a load of many pairs in an optimistic transaction; not for applications. A value expires at
+ * `atTs`, unless that is 0n. Only the stores limit its size.
+ */
+export let adoptWrite: (
   txn: Transaction,
   key: Uint8Array,
-  value: Uint8Array,
+  value: Uint8Array | undefined,
   atTs: bigint,
-) => Promise<void>;
+) => void;
 
 /** Returns the view of bytes, if `given` is a transaction of the client with these parts; not for applications. */
 export let bytesViewOf: (
@@ -73,7 +76,8 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   static {
-    putUntil = (txn, key, value, atTs) => txn.#open.put(txn.#key(key, {}), value, {}, { atTs });
+    adoptWrite = (txn, key, value, atTs) =>
+      txn.#open.own.adopt(txn.#key(key, {}), value, value && atTs !== 0n ? { atTs } : undefined);
     bytesViewOf = (given, parts) =>
       given instanceof Transaction && given.#parts === parts
         ? new Transaction(given.#open, parts, BYTES)

@@ -5,7 +5,7 @@
  * Invariant: an entry whose key must be absent (`mustBeAbsent`) is checked by the store at commit.
  */
 
-import { compareBytes, EMPTY_BYTES, keyInRange, lowerBound } from "../../base/index.js";
+import { assert, compareBytes, EMPTY_BYTES, keyInRange, lowerBound } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import type { WireRange } from "../key_mode.js";
 import type { Expiry } from "./expiry.js";
@@ -75,6 +75,24 @@ export class UnionStore {
 
   delete(key: Uint8Array): void {
     this.#set(key, "delete", EMPTY_BYTES, this.#flags(key));
+  }
+
+  /** Writes a key for the first time, and keeps the caller's bytes, which must not change. Without a value it deletes. */
+  adopt(key: Uint8Array, value: Uint8Array | undefined, expiry: Expiry): void {
+    const count = this.#writes.size;
+    this.#writes.set(mapKey(key), {
+      key,
+      kind: value === undefined ? "delete" : "put",
+      value: value ?? EMPTY_BYTES,
+      expiry,
+      mustBeAbsent: false,
+      wasAbsent: false,
+      mustExist: false,
+    });
+    assert(this.#writes.size > count, "an adopted key has no earlier write");
+    this.#bytes += key.length + (value?.length ?? 0);
+    this.#changes++;
+    this.#order = undefined;
   }
 
   /** Deletes a key that must have a value. Strict assertions check that, unless the transaction has written it. */

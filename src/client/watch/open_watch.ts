@@ -15,6 +15,7 @@ import { GcTooEarlyError } from "../txn/errors.js";
 import { WatchTooOldError } from "./errors.js";
 import { initialPairs } from "./initial.js";
 import { type FeedDeps, RangeFeed } from "./range_feed.js";
+import { runsOf } from "./runs.js";
 import { Timeline } from "./timeline.js";
 import { changeBytes, type WatchPlan, type WireChange } from "./types.js";
 
@@ -187,7 +188,7 @@ export class OpenWatch {
     await this.#holdGc(fromTs);
     if (this.#ended.signal.aborted) return;
     this.#began = { fromTs, nowTs };
-    this.#timeline = new Timeline(fromTs, this.#shareBytes, this.#plan.isForLog);
+    this.#timeline = new Timeline(fromTs, this.#shareBytes);
     this.#subscribe(this.#timeline);
   }
 
@@ -205,7 +206,7 @@ export class OpenWatch {
 
   /** Keeps GC from passing `ts`, in place of the timestamp that was held before. Throws GcTooEarly. */
   async #holdGc(ts: bigint): Promise<void> {
-    if (this.#plan.isForLog === true) return;
+    if (this.#plan.packForLog !== undefined) return;
     const release = await this.#deps.context.gcHold.addOld(this, ts);
     this.#hold?.release();
     this.#hold = { ts, release };
@@ -214,13 +215,15 @@ export class OpenWatch {
 
   #subscribe(timeline: Timeline): void {
     assert(this.#feed === undefined, "a watch has one feed at a time");
+    const { packForLog } = this.#plan;
     const feed: RangeFeed = new RangeFeed(this.#plan.range, this.#began.nowTs, this.#deps, {
-      standing: this.#plan.isForLog === true ? "none" : "expiring",
+      standing: packForLog ? "none" : "expiring",
       window: () => ({ checkpointTs: timeline.position, untilTs: timeline.horizon }),
       newOp: (signal) => this.#newOp(signal),
       isPatient: () => this.#isReady,
       onChanges: (changes) => {
-        for (const change of changes) timeline.add(change);
+        for (const change of packForLog ? runsOf(changes, packForLog) : changes)
+          timeline.add(change);
       },
       onReset: (range) => {
         this.#interruptions++;

@@ -111,7 +111,7 @@ function changeOf(change: rutilepb.WatchChange): FeedChange {
   };
 }
 
-/** A log takes all changes of a message soon, and needs no order within a transaction. Hot path. */
+/** A log packs the changes of a message at once, and needs no order within a transaction. Hot path. */
 function loggedChangeOf({ commitTs, current, key }: rutilepb.WatchChange): FeedChange {
   return {
     key,

@@ -44,13 +44,8 @@ function wireChangeOf({ change, isExpiry, ts }: Entry): WireChange {
   return { key, timestamp: ts, value: isBornExpired ? undefined : value, previous };
 }
 
-function loggedChangeOf({ change: { expiresTs, key, value }, ts }: Entry): WireChange {
-  return { key, timestamp: ts, value, previous: undefined, expiresTs };
-}
-
 export class Timeline {
   readonly #bytesMax: number;
-  readonly #isForLog: boolean;
   #entries = new MinHeap(compareEntries);
   /** The expiry that counts for each key. Other expiries among the entries are obsolete. */
   readonly #expiries = new Map<string, Entry>();
@@ -63,8 +58,7 @@ export class Timeline {
   #restartedAt: bigint;
   #hasShed = false;
 
-  constructor(position: bigint, bytesMax: number, isForLog = false) {
-    this.#isForLog = isForLog;
+  constructor(position: bigint, bytesMax: number) {
     this.#position = position;
     this.#restartedAt = position;
     this.#bytesMax = bytesMax;
@@ -108,7 +102,7 @@ export class Timeline {
       if (entry.isExpiry) this.#expiries.delete(entry.change.name);
       else this.#trackExpiry(entry.change);
       if (entry.ts <= this.#position) continue;
-      released.push(this.#isForLog ? loggedChangeOf(entry) : wireChangeOf(entry));
+      released.push(wireChangeOf(entry));
     }
     this.#position = upTo;
     if (this.#bytes <= this.#bytesMax) this.#shedAtBytes = this.#bytesMax;
@@ -147,7 +141,6 @@ export class Timeline {
 
   /** Notes that a key holds the value of `change` from now on. */
   #trackExpiry(change: FeedChange): void {
-    if (this.#isForLog) return;
     const { commitTs, expiresTs, name } = change;
     // Stores of earlier versions apply raw writes out of order, so one can be older than the standing value.
     if (commitTs < (this.#expiries.get(name)?.change.commitTs ?? 0n)) return;

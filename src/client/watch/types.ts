@@ -24,9 +24,10 @@ export interface WireChange {
   /** Undefined for a deletion or an expiry. */
   readonly value: Uint8Array | undefined;
   readonly previous: Uint8Array | undefined;
-  /** As in FeedChange; only in a log. */
-  readonly expiresTs?: bigint;
 }
+
+/** Returns changes with one commit_ts as the bytes that a log keeps. The changes are views of a message. */
+export type PackRun = (changes: readonly FeedChange[]) => Uint8Array;
 
 /** The checked arguments of a watch. */
 export interface WatchPlan {
@@ -34,9 +35,9 @@ export interface WatchPlan {
   readonly initial: boolean;
   /**
    * A log gets values with their expiries, and neither previous values nor a change when one expires.
-   * Its writer holds GC back by itself.
+   * Its writer holds GC back by itself. Each of its changes stands for a run of them, which is its value.
    */
-  readonly isForLog?: boolean;
+  readonly packForLog?: PackRun;
   readonly since: bigint | undefined;
   readonly bufferBytes: number;
   readonly signal: AbortSignal | undefined;

@@ -15,7 +15,7 @@ import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { JoinedCluster } from "../../../bench/failover/support/joined.js";
-import { SegmentBuilder } from "../../../src/archive/log/segment.js";
+import { packChanges, SegmentBuilder } from "../../../src/archive/log/segment.js";
 import { LogTarget } from "../../../src/archive/log/target.js";
 import { type Prng, utf8, utf8Decode } from "../../../src/base/index.js";
 import { backupPlace } from "../../../src/external_storage/index.js";
@@ -224,7 +224,8 @@ async function dropChange(
       );
       if (dropped === undefined) return undefined;
       const builder = new SegmentBuilder();
-      for (const { change, part } of all) if (change !== dropped.change) builder.add(part, change);
+      for (const { change, part } of all)
+        if (change !== dropped.change) builder.add(part, packChanges([change]));
       bucket.objects.set(
         log.pathOf(number).replace("s3://bucket/", ""),
         Buffer.from(await builder.finish(head)),

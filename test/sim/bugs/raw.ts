@@ -55,7 +55,7 @@ export const RAW_BUGS: readonly Bug[] = [
     name: "raw_change_for_each_mention",
     what: "API V2: a batch that names a key twice is reported as two changes",
     file: "src/cdc/delegate.ts",
-    edits: [{ find: "rawVersions.set(keyText(key),", replace: "rawVersions.set(key," }],
+    edits: [{ find: "rawVersions.set(latin1(key),", replace: "rawVersions.set(key," }],
     workload: "raw-watch",
   },
 ];

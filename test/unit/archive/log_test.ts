@@ -2,15 +2,12 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { oldestNeeded, pauseMs, wantsBase } from "../../../src/archive/continuous/base_rules.js";
-import {
-  type LoggedChange,
-  SegmentBuilder,
-  type SegmentHead,
-} from "../../../src/archive/log/segment.js";
+import { packChanges, SegmentBuilder, type SegmentHead } from "../../../src/archive/log/segment.js";
 import { type BaseMark, LogTarget } from "../../../src/archive/log/target.js";
 import { pastPairs } from "../../../src/archive/restore/past.js";
 import type { Manifest, Part } from "../../../src/archive/snapshot/manifest.js";
 import { EMPTY_BYTES, GIB, HOUR_MS, Prng, toHex } from "../../../src/base/index.js";
+import type { LoggedChange } from "../../../src/client/internal.js";
 import { composeTs } from "../../../src/codec/index.js";
 import { backupPlace } from "../../../src/external_storage/index.js";
 import { seedsFrom } from "../../support/seeds.js";
@@ -54,7 +51,7 @@ test("the pairs of a moment are those of a map, however little memory there is",
           ...{ ts: ++ts, expiresTs: prng.pick([0n, 2n ** 64n - 1n]) },
         };
         const part = prng.pick(PARTS);
-        builder.add(part, change);
+        builder.add(part, packChanges([change]));
         if (part === PARTS[0] && ts <= at) model.set(toHex(change.key), change);
       }
       assert.ok(await target.append(headOf(number), await builder.finish(headOf(number))));

@@ -2,9 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { EMPTY_BYTES, MIB, utf8, utf8Decode } from "../../../src/base/index.js";
+import { EMPTY_BYTES, latin1, MIB, utf8, utf8Decode } from "../../../src/base/index.js";
 import { FeedChannel, FeedDelegate, FeedQuota, Subscription } from "../../../src/cdc/index.js";
-import { keyText } from "../../../src/cdc/key_span.js";
 import { trackedLock } from "../../../src/cdc/lock_table.js";
 import {
   dataKey,
@@ -106,7 +105,7 @@ test("locks that entries change while the table is loaded keep their newer state
   const region = new Watched();
   const { locks } = region.delegate;
   const load = (key: string, startTs: bigint): void =>
-    locks.load(keyText(encoded(key)), trackedLock(lockOf(startTs)));
+    locks.load(latin1(encoded(key)), trackedLock(lockOf(startTs)));
   region.apply(10, new Entry().prewrite("in the snapshot, and gone there", 1n));
   load("a", 2n);
   const entry = new Entry()

@@ -59,7 +59,7 @@ export function toMutations(
   locked: ReadonlySet<string>,
 ): CommitMutation[] {
   return writes
-    .map((write) => toMutation(write, locked.has(mapKey(write.key))))
+    .map((write) => toMutation(write, locked.size > 0 && locked.has(mapKey(write.key))))
     .filter((mutation) => mutation !== undefined);
 }
 

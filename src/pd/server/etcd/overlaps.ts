@@ -8,7 +8,7 @@
  * later one. Operations still run in their order.
  * Source: etcd server/etcdserver/api/v3rpc/key.go checkIntervals.
  */
-import { lowerBound } from "../../../base/index.js";
+import { latin1, lowerBound } from "../../../base/index.js";
 import type { etcdserverpb } from "../../../pb/index.js";
 import { REFUSAL } from "./refusals.js";
 
@@ -54,9 +54,6 @@ class DeletedKeys {
   }
 }
 
-const keyOf = (bytes: Uint8Array): Key =>
-  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
-
 /** Throws etcd's refusal if the operations of one branch change a key twice. */
 export function checkOverlaps(ops: readonly etcdserverpb.RequestOp[]): void {
   changesOf(ops);
@@ -80,7 +77,7 @@ function changesOf(ops: readonly etcdserverpb.RequestOp[]): Changes {
     deletes.addAll(failure.deletes);
   }
   for (const { requestPut } of ops) {
-    if (requestPut !== null) add(keyOf(requestPut.key), false);
+    if (requestPut !== null) add(latin1(requestPut.key), false);
   }
   return { puts, deletes };
 }
@@ -88,9 +85,9 @@ function changesOf(ops: readonly etcdserverpb.RequestOp[]): Changes {
 /** What an operation deletes; an end at or before the key makes no range. */
 function deletedRange({ requestDeleteRange }: etcdserverpb.RequestOp): Range[] {
   if (requestDeleteRange === null) return [];
-  const from = keyOf(requestDeleteRange.key);
+  const from = latin1(requestDeleteRange.key);
   const { rangeEnd } = requestDeleteRange;
-  const to = rangeEnd.length === 0 ? `${from}\0` : keyOf(rangeEnd);
+  const to = rangeEnd.length === 0 ? `${from}\0` : latin1(rangeEnd);
   return from < to ? [{ from, to }] : [];
 }
 
