@@ -93,7 +93,11 @@ export class RangeCache implements ReaderHost {
   /** Like `snapshot`, for reads that use pages and load none. */
   passing(inner: Snapshot): Snapshot {
     if (this.pages.count === 0) return inner;
-    return new CachedSnapshot(new CacheReader(this, this.ended, undefined), inner, this.handles);
+    return new CachedSnapshot(
+      new CacheReader(this, this.ended, undefined, inner.cold),
+      inner,
+      this.handles,
+    );
   }
 
   /** Returns `engine`'s reads of the newest state, with the cache in front. For this turn only. */

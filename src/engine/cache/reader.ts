@@ -11,7 +11,7 @@ import type { Snapshot } from "../types.js";
 import type { LoadCredit } from "./credit.js";
 import type { RangeCacheLimits } from "./limits.js";
 import { type LoadRequest, type PageLoader, pageOfKey } from "./load.js";
-import { type CachePage, TIMESTAMP_BYTES } from "./page.js";
+import { type CachePage, NEVER_KNOWN, TIMESTAMP_BYTES } from "./page.js";
 import type { Pages } from "./pages.js";
 
 /** What readers need of the cache. */
@@ -49,6 +49,8 @@ export type Loading = "never" | "sought" | "onward";
 const CAPACITY_SHARE_MAX = 1 / 4;
 /** Most deleted entries that a load passes outside the reader's bounds, where the binding can tell. */
 const SKIP_MAX = 1024;
+/** After so many runs that have each met a newer write than the last one could, a reader leaves the pages. */
+const OVERTAKINGS_MAX = 3;
 const HEAT_MAX = 3;
 /** The numbers of readers begin again here, so that they stay small integers. */
 const READER_NUMBERS = 1 << 30;
@@ -57,18 +59,22 @@ export class CacheReader {
   private soughtLoads = 0;
   private loads = 0;
   private neededLoads = 0;
+  private overtakings = 0;
+  /** The writes that had started at the last of them. */
+  private overtakenAt = 0;
   private readonly number: number;
   /** The keys of the loads that are paid for and wait for the disk. The reader's next run finishes them. */
   private waiting: Uint8Array[] | undefined;
 
   /**
    * `state`: the number of native writes that had ended when the read began. `source`: the snapshot
-   * from which pages are loaded; without it none are.
+   * from which pages are loaded; without it none are. `cold`: of the snapshot that answers where the pages do not.
    */
   constructor(
     readonly host: ReaderHost,
     readonly state: number,
     private readonly source: Snapshot | undefined,
+    private readonly cold = source?.cold,
   ) {
     this.number = host.lastReader = (host.lastReader + 1) % READER_NUMBERS;
   }
@@ -108,6 +114,17 @@ export class CacheReader {
     if (loading !== "never" && this.source !== undefined) this.host.credit.earn(prefix, weight);
   }
 
+  /**
+   * Notes that a walk has stopped at a key of a later write, where the engine must go on. That place moves with
+   * the writes: each new version of a hot key lies before all that the reader has fetched, so it would miss for as
+   * long as the key is written. Without pages, every run asks the engine at the same place.
+   */
+  onLaterWrite(stamp: number): void {
+    if (this.cold?.isRerun !== true || stamp <= this.overtakenAt || stamp === NEVER_KNOWN) return;
+    this.overtakings++;
+    this.overtakenAt = this.host.started;
+  }
+
   /** Gives up the loads that wait. */
   close(): void {
     if (this.waiting === undefined) return;
@@ -118,6 +135,7 @@ export class CacheReader {
 
   private use(page: CachePage | undefined, loading: Loading): CachePage | undefined {
     if (page === undefined || page.since > this.state) return undefined;
+    if (this.overtakings >= OVERTAKINGS_MAX) return undefined;
     if (loading !== "never") {
       if (page.heat < HEAT_MAX) page.heat++;
       page.unreadBytes = 0;
@@ -141,6 +159,7 @@ export class CacheReader {
 
   private mayLoad(loading: Loading, prefix: number): boolean {
     if (loading === "never" || this.source === undefined) return false;
+    if (this.overtakings >= OVERTAKINGS_MAX) return false;
     const sought = Math.max(this.soughtLoads, this.host.waitingLoads);
     if (loading === "sought" && sought >= this.host.credit.loadsAtOnce(prefix)) return false;
     const { capacityBytes, pageBytes } = this.host.limits;

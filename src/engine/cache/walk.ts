@@ -86,6 +86,7 @@ export class Walk {
       for (let slot = this.slot + 1; slot < this.limit; slot++) {
         if (page.stamp(slot) > reader.state) {
           if (this.isIgnored(page, slot)) continue;
+          reader.onLaterWrite(page.stamp(slot));
           return this.unknown(page.key(slot));
         }
         if (page.valueLength(slot) === DELETED) continue;
@@ -114,6 +115,7 @@ export class Walk {
       for (let slot = this.slot - 1; slot > this.limit; slot--) {
         if (page.stamp(slot) > reader.state) {
           if (this.isIgnored(page, slot)) continue;
+          reader.onLaterWrite(page.stamp(slot));
           return this.unknown(nextKey(page.key(slot)));
         }
         if (page.valueLength(slot) === DELETED) continue;

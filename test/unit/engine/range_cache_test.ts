@@ -4,9 +4,11 @@ import * as assert from "uvu/assert";
 import { EMPTY_BYTES, MIB, utf8, utf8Decode } from "../../../src/base/index.js";
 import { cfKey } from "../../../src/engine/cf.js";
 import {
+  attempt,
   type CfName,
   EngineFaults,
   FaultEngine,
+  Miss,
   openMemoryEngine,
   type RangeCacheStats,
   rangeCacheLimits,
@@ -18,7 +20,7 @@ import { OpenHandles } from "../../../src/engine/open_handles.js";
 import { apply, bounds, getText, NO_BOUNDS, scanText } from "../../conformance/engine_case.js";
 import { Arena } from "../../conformance/engine_cases_arena.js";
 import { runCacheModel } from "../../support/engine/cache_model.js";
-import { CachedEngine } from "../../support/engine/cached_engine.js";
+import { CachedEngine, coldEngine } from "../../support/engine/cached_engine.js";
 import { IS_REPLAY, seedsFrom } from "../../support/seeds.js";
 
 const SEEDS = 60;
@@ -232,5 +234,38 @@ test("a write that fails is never shown, and ends the cache", async () => {
   assert.is(scan(engine), 10);
   assert.is(stats().sizeBytes, 0);
 });
+
+for (const kind of ["snapshot", "passing"] as const) {
+  for (const reverse of [false, true]) {
+    test(`a cold scan ends while new keys keep coming before it: ${kind}, reverse ${reverse}`, async () => {
+      const engine = coldEngine({ hitPercent: 0, cutsShort: false }, rangeCacheLimits(8 * MIB));
+      await putMany(engine, 100, 110);
+      assert.is(scan(engine), 10);
+      const snapshot = engine.cache[kind]((engine.disk ?? engine.inner).snapshot());
+      const read = (): string[] => {
+        const iter = snapshot.iterate("write", NO_BOUNDS);
+        if (reverse) iter.seekToLast();
+        else iter.seekToFirst();
+        const { keys } = iter.take(100, MIB, reverse);
+        iter.close();
+        return keys.map((key) => utf8Decode(key)).sort();
+      };
+      let found: string[] | Miss;
+      for (let run = 0; ; run++) {
+        assert.ok(run < 8, "it misses as long as writes come");
+        const next = reverse ? 110 + run : 99 - run;
+        await putMany(engine, next, next + 1);
+        found = attempt(snapshot, read, 100);
+        if (!(found instanceof Miss)) break;
+        await found.fetch();
+      }
+      snapshot.close();
+      assert.equal(
+        found,
+        Array.from({ length: 10 }, (_, i) => name(100 + i)),
+      );
+    });
+  }
+}
 
 test.run();
