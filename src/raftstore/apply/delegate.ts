@@ -9,7 +9,6 @@ import { assert, err, ok } from "../../base/index.js";
 import { applyStateKey } from "../../codec/index.js";
 import {
   addDataChanges,
-  type BatchIndex,
   BatchRecords,
   noDataChanges,
   type WriteBatch,
@@ -24,13 +23,13 @@ import {
 } from "../../region/index.js";
 import {
   type Command,
-  type CommandHeader,
   decodeCommand,
   hasContext,
   type LoggedAdmin,
   PROPOSAL_CONTEXT,
 } from "../log/cmd_codec.js";
 import { checkFlashback } from "../region/request_check.js";
+import type { CommandHeader } from "../types/commands.js";
 import {
   encodeRaftApplyState,
   type MergeState,
@@ -268,17 +267,13 @@ export class ApplyDelegate {
     ctx.metrics.entries.value++;
     const proposal = this.pending.take(entry.index, entry.term, (lost) => this.stale(lost, ctx));
     const before = this._region;
-    const result = this.exec(entry, ctx, proposal?.batchIndex);
+    const result = this.exec(entry, ctx, proposal);
     if (proposal !== undefined) ctx.answer(proposal.done, result);
     // The peer must learn of its new region before more entries are applied.
     if (this._region !== before) ctx.flush();
   }
 
-  private exec(
-    entry: Entry,
-    ctx: ApplyContext,
-    batchIndex: BatchIndex | undefined,
-  ): ProposalResult {
+  private exec(entry: Entry, ctx: ApplyContext, proposal: Proposal | undefined): ProposalResult {
     if (entry.type !== EntryType.Normal) return this.execConfChange(entry, ctx);
     if (entry.data.length === 0) {
       // The first entry of a new leader: proposals of older terms that are not in the log by now
@@ -286,7 +281,7 @@ export class ApplyDelegate {
       this.pending.takeOlderTerms(entry.term, (lost) => this.stale(lost, ctx));
       return NOTHING_CHANGED;
     }
-    const command = this.decode(entry.data);
+    const command = proposal?.write ?? this.decode(entry.data);
     if (command.kind === "admin") {
       assert(command.command.kind !== "changePeer", "a change of peers is a membership entry");
       return this.execAdmin(entry, command, ctx);
@@ -300,7 +295,7 @@ export class ApplyDelegate {
     if (command.writeIds === undefined) this.deps.writeMemory.onIdsDropped();
     else this.deps.writeMemory.onApplied(command.writeIds);
     // An entry that this peer has not proposed gets its one walk here.
-    const records = new BatchRecords(command.data, batchIndex);
+    const records = new BatchRecords(command.data, proposal?.batchIndex);
     ctx.appendData(records);
     addDataChanges(this.changes, records);
     this.writtenBytes += command.data.length;

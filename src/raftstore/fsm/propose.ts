@@ -43,7 +43,7 @@ import type {
   Done,
   WriteCommand,
 } from "../types/commands.js";
-import type { ProposalDone } from "../types/messages.js";
+import type { Proposal, ProposalDone } from "../types/messages.js";
 import { checkAppliedTerm, checkConfChange, checkSplit, type LeaderView } from "./propose_admin.js";
 
 /**
@@ -105,14 +105,13 @@ function proposeEntry(
   const done: ProposalDone = (result) => {
     for (const command of accepted) command.done(result);
   };
-  const proposed = peer.rawNode.propose(
-    encodeWrites(header, parts, writeIds),
-    closingContext(closedIds),
-  );
-  const joined = BatchIndex.join(
+  const { bytes, write } = encodeWrites(header, parts, writeIds);
+  const proposed = peer.rawNode.propose(bytes, closingContext(closedIds));
+  const batchIndex = BatchIndex.join(
     accepted.map(({ batchIndex, data }) => batchIndex ?? BatchIndex.of(data)),
   );
-  const index = onProposed(peer, proposed, done, committedHook(peer, accepted), joined);
+  const onCommitted = committedHook(peer, accepted);
+  const index = onProposed(peer, proposed, done, { write, batchIndex, onCommitted });
   if (index === undefined) return;
   peer.pace ??= new WritePace();
   peer.pace.onProposed(index, peer.time.pollMs);
@@ -166,12 +165,11 @@ function onProposed(
   peer: Peer,
   proposed: Proposed,
   done: ProposalDone,
-  onCommitted?: () => void,
-  batchIndex?: BatchIndex,
+  { batchIndex, onCommitted, write }: Pick<Proposal, "batchIndex" | "onCommitted" | "write"> = {},
 ): number | undefined {
   if (proposed.ok && proposed.value !== null) {
     const { index, term } = proposed.value;
-    peer.proposals.push({ index, term, batchIndex, onCommitted, done });
+    peer.proposals.push({ index, term, write, batchIndex, onCommitted, done });
     return index;
   }
   const error = proposed.ok ? notLeader(peer) : stepError(peer, proposed.error);

@@ -45,36 +45,15 @@ import {
   peerToPb,
   type Region,
 } from "../../region/index.js";
-import type { AdminCommand, SplitPart } from "../types/commands.js";
+import type { AdminCommand, CommandHeader, LoggedWrite, SplitPart } from "../types/commands.js";
 import { epochSize, peerSize, writePeer } from "../wire/encode.js";
 import { mergeFromPb, mergeToPb } from "./merge_codec.js";
-
-/** The fields of raft_cmdpb.RaftRequestHeader that applying needs. Numbers are below 2^53. */
-export interface CommandHeader {
-  readonly regionId: number;
-  /** The peer that proposed the command. */
-  readonly peer: PeerInfo;
-  /** The region's epoch when the command was proposed; checked again when it is applied. */
-  readonly confVer: number;
-  readonly version: number;
-  /** The proposer's term. */
-  readonly term: number;
-  /** A write of a flashback. */
-  readonly inFlashback?: true;
-}
 
 /** Admin commands that go through the log. */
 export type LoggedAdmin = Exclude<AdminCommand, { readonly kind: "transferLeader" }>;
 
-/** The command in an entry. `data` is a view into the entry. */
 export type Command =
-  | {
-      readonly kind: "write";
-      readonly header: CommandHeader;
-      readonly data: Uint8Array;
-      /** A view too; undefined if the proposer's version drops ids. */
-      readonly writeIds: Uint8Array | undefined;
-    }
+  | LoggedWrite
   | { readonly kind: "admin"; readonly header: CommandHeader; readonly command: LoggedAdmin };
 
 /** Returns the header of a command that `self` proposes for the current region. */
@@ -165,14 +144,14 @@ function writeHeader(out: WireWriter, header: CommandHeader): void {
 }
 
 /**
- * Returns the entry data for one or more writes of the same epoch; keeps the order of their
- * records. Asserts that each part has a complete write batch header.
+ * Returns the entry data for one or more writes of the same epoch, and what decodeCommand would read from it.
+ * Keeps the order of their records. Asserts that each part has a complete write batch header.
  */
 export function encodeWrites(
   header: CommandHeader,
   parts: readonly Uint8Array[],
   writeIds: readonly Uint8Array[] = [],
-): Uint8Array {
+): { readonly bytes: Uint8Array; readonly write: LoggedWrite } {
   let count = 0;
   let length = WRITE_BATCH_HEADER;
   for (const part of parts) {
@@ -190,6 +169,7 @@ export function encodeWrites(
   writeHeader(out, header);
   out.open(TAG_CUSTOM, custom);
   out.open(TAG_DATA, length);
+  const data = out.bytes.subarray(out.at, out.at + length);
   const view = new DataView(out.bytes.buffer);
   view.setUint32(out.at + WRITE_BATCH_COUNT_OFFSET, count, true);
   out.bytes[out.at] = KEEPS_IDS;
@@ -202,7 +182,9 @@ export function encodeWrites(
     out.varint(idBytes);
     for (const ids of writeIds) out.copy(ids, 0, ids.length);
   }
-  return out.finish();
+  const bytes = out.finish();
+  const ids = idBytes === 0 ? EMPTY_BYTES : bytes.subarray(total - idBytes);
+  return { bytes, write: { kind: "write", header, data, writeIds: ids } };
 }
 
 function headerToPb(header: CommandHeader): raft_cmdpb.IRaftRequestHeader {

@@ -133,3 +133,26 @@ export interface SplitRequest {
   readonly reason: "size" | "client" | "pd";
   readonly done: Done<AdminResult>;
 }
+
+/** The fields of raft_cmdpb.RaftRequestHeader that applying needs. Numbers are below 2^53. */
+export interface CommandHeader {
+  readonly regionId: number;
+  /** The peer that proposed the command. */
+  readonly peer: PeerInfo;
+  /** The region's epoch when the command was proposed; checked again when it is applied. */
+  readonly confVer: number;
+  readonly version: number;
+  /** The proposer's term. */
+  readonly term: number;
+  /** A write of a flashback. */
+  readonly inFlashback?: true;
+}
+
+/** The writes in an entry. `data` is a view into the entry. */
+export interface LoggedWrite {
+  readonly kind: "write";
+  readonly header: CommandHeader;
+  readonly data: Uint8Array;
+  /** A view too; undefined if the proposer's version drops ids. */
+  readonly writeIds: Uint8Array | undefined;
+}

@@ -10,6 +10,7 @@ import type {
   AdminRequest,
   AdminResult,
   Done,
+  LoggedWrite,
   ReadCommand,
   SplitRequest,
   WriteCommand,
@@ -124,7 +125,8 @@ export type StoreMsg =
 export interface Proposal {
   readonly index: number;
   readonly term: number;
-  /** Of the records in its entry; only a write has one. */
+  /** Only a write has these: what its entry holds, which spares decoding it, and the index of its records. */
+  readonly write?: LoggedWrite | undefined;
   readonly batchIndex?: BatchIndex | undefined;
   /** Called when its entry is committed, if it is then sure to take effect. */
   readonly onCommitted?: (() => void) | undefined;

@@ -10,7 +10,6 @@ import { type Entry, EntryType, encodeConfChange } from "../../../src/raft/index
 import { ApplySystem } from "../../../src/raftstore/apply/fsm.js";
 import { ApplyMetrics } from "../../../src/raftstore/apply/metrics.js";
 import {
-  type CommandHeader,
   commandHeader,
   confChange,
   encodeAdmin,
@@ -19,6 +18,7 @@ import {
 } from "../../../src/raftstore/log/cmd_codec.js";
 import { PendingCreates } from "../../../src/raftstore/shared/pending_create.js";
 import { WriteMemory } from "../../../src/raftstore/shared/write_memory.js";
+import type { CommandHeader } from "../../../src/raftstore/types/commands.js";
 import {
   initialApplyState,
   type RaftApplyState,
@@ -65,7 +65,7 @@ export function writeEntry(
   data: Uint8Array,
 ): Entry {
   const term = at.term ?? 6;
-  const bytes = encodeWrites(commandHeader(region, SELF, term), [data]);
+  const bytes = encodeWrites(commandHeader(region, SELF, term), [data]).bytes;
   return normalEntry(at.index, bytes, term);
 }
 

@@ -6,13 +6,12 @@ import { type Prng, utf8 } from "../../../src/base/index.js";
 import { WriteBatchBuilder } from "../../../src/engine/index.js";
 import { type Entry, EntryType, encodeConfChange } from "../../../src/raft/index.js";
 import {
-  type CommandHeader,
   confChange,
   encodeAdmin,
   encodeWrites,
   type LoggedAdmin,
 } from "../../../src/raftstore/log/cmd_codec.js";
-import type { SplitPart } from "../../../src/raftstore/types/commands.js";
+import type { CommandHeader, SplitPart } from "../../../src/raftstore/types/commands.js";
 import type { PeerChange, Region } from "../../../src/region/index.js";
 
 type Role = "V" | "L" | "I" | "D";
@@ -175,7 +174,7 @@ export class ApplyModel {
         if (applies) this.data.set(key, value);
       }
     }
-    const bytes = encodeWrites(header, [batch.bytes()]);
+    const bytes = encodeWrites(header, [batch.bytes()]).bytes;
     this.append(region, bytes, applies ? "ok" : "epochNotMatch");
   }
 

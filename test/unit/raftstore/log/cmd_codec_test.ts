@@ -6,13 +6,13 @@ import * as assert from "uvu/assert";
 import { concatBytes, utf8 } from "../../../../src/base/index.js";
 import { raft_cmdpb } from "../../../../src/pb/index.js";
 import {
-  type CommandHeader,
   confChange,
   decodeCommand,
   encodeAdmin,
   encodeWrites,
   type LoggedAdmin,
 } from "../../../../src/raftstore/log/cmd_codec.js";
+import type { CommandHeader } from "../../../../src/raftstore/types/commands.js";
 import { writeRecords } from "../../../support/engine/records.js";
 import { normalEntry, putBatch, testRegion } from "../../../support/raft/apply_harness.js";
 
@@ -47,7 +47,7 @@ test("a write is what the static code encodes", () => {
       const typed = header as CommandHeader;
       const batch = putBatch(...texts.map((text, i) => [`k${i}`, text] as const));
       const ids = Array.from({ length: idCount }, (_, i) => Buffer.alloc(9, i));
-      const bytes = encodeWrites(typed, [batch], ids);
+      const bytes = encodeWrites(typed, [batch], ids).bytes;
       // The mark of a version that keeps ids.
       batch[0] = 1;
       assert.equal(Buffer.from(bytes), Buffer.from(recoded(bytes)));
@@ -70,7 +70,7 @@ test("a write is what the static code encodes", () => {
 
 test("several writes are one batch with their records in order", () => {
   const parts = [putBatch(["a", "1"], ["b", "2"]), putBatch(["a", "3"]), putBatch()];
-  const command = decodeCommand(encodeWrites(HEADER, parts));
+  const command = decodeCommand(encodeWrites(HEADER, parts).bytes);
   assert.is(command.kind, "write");
   if (command.kind !== "write") return;
   const puts = [...writeRecords(command.data)].map((record) =>
@@ -135,7 +135,7 @@ test("a change of peers: one is simple, several are joint and explicit, none lea
 });
 
 test("fields of later versions are skipped", () => {
-  const bytes = encodeWrites(HEADER, [putBatch(["a", "1"])]);
+  const bytes = encodeWrites(HEADER, [putBatch(["a", "1"])]).bytes;
   const later = concatBytes(bytes, Uint8Array.of(0xa2, 0x06, 1, 0xff, 0xa8, 0x06, 0x80, 0x01));
   assert.equal(decodeCommand(later), decodeCommand(bytes));
   const header = raft_cmdpb.RaftCmdRequest.decode(bytes);
@@ -145,7 +145,7 @@ test("fields of later versions are skipped", () => {
 });
 
 test("any bytes are a command or an assertion", () => {
-  const bytes = encodeWrites(HEADER, [putBatch(["a", "1"])]);
+  const bytes = encodeWrites(HEADER, [putBatch(["a", "1"])]).bytes;
   const damaged = fc.array(fc.tuple(fc.nat(bytes.length - 1), fc.nat(255)), { minLength: 1 });
   const decodes = (input: Uint8Array): void => {
     try {
@@ -166,7 +166,7 @@ test("any bytes are a command or an assertion", () => {
 });
 
 test("damage is an assertion, whatever byte is cut off", () => {
-  const bytes = encodeWrites(HEADER, [putBatch(["a", "1"])]);
+  const bytes = encodeWrites(HEADER, [putBatch(["a", "1"])]).bytes;
   for (let end = 1; end < bytes.length; end++) {
     assert.throws(() => decodeCommand(bytes.subarray(0, end)), undefined, `cut at ${end}`);
   }
