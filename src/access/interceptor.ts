@@ -13,14 +13,8 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { errorMessage } from "../base/index.js";
-import {
-  type CallListener,
-  type CallWithStream,
-  forbid,
-  forwardCall,
-  http2Stream,
-  peerName,
-} from "../net/index.js";
+import { type CallListener, type CallWithStream, forwardCall, http2Stream } from "../grpc/index.js";
+import { forbid, peerName } from "../net/index.js";
 import { methodsOf, type ServiceName } from "../pb/index.js";
 import { type Admission, Admitter, type StoreFacts } from "./admit.js";
 import { type BatchParts, checkBatch } from "./batch.js";

@@ -6,9 +6,9 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import { type Server, ServerCredentials } from "@grpc/grpc-js";
+import { newestHttp2Server, raiseResetLimit, streamsRequests } from "../grpc/index.js";
 import { startTimer, TIMER_MAX_MS } from "../timers/index.js";
 import { connectionName, PROCESS_CONNECTIONS } from "./connection_budget.js";
-import { newestHttp2Server, raiseResetLimit, streamsRequests } from "./grpc_internals.js";
 import { LINK_DEFAULTS, type LinkOptions } from "./grpc_link.js";
 import { linkStreams } from "./grpc_streams.js";
 import { GrpcWindows } from "./grpc_windows.js";

@@ -1,12 +1,12 @@
 /**
  * Decides how large the receive windows of a server's connections are. Not here: how they follow the
- * speed of a link (tls/flow/receive_windows.ts).
+ * speed of a link (grpc/flow/receive_windows.ts).
  *
  * A call that streams requests holds a whole window while the server does not read it, so all such
  * calls share a budget. Calls with one request are always read, and do not count.
  */
 import type { Http2Server, Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
-import { mayWidenRequests, ReceiveWindows } from "../tls/index.js";
+import { mayWidenRequests, ReceiveWindows } from "../grpc/index.js";
 
 /** Streams that may have the whole window. Twice as many get half of it each, and so on. */
 export const WHOLE_WINDOWS_MAX = 256;

@@ -1,6 +1,4 @@
 export { PROCESS_CONNECTIONS } from "./connection_budget.js";
-export { directRead } from "./direct_read.js";
-export { type CallListener, forwardCall } from "./forward_call.js";
 export {
   FRONT_DEFAULTS,
   type Front,
@@ -11,15 +9,6 @@ export {
   listenFront,
 } from "./front.js";
 export { type GrpcInjector, grpcInjector } from "./grpc.js";
-export {
-  FRAME_HEADER_BYTES,
-  FrameSplitter,
-  firstMessageOf,
-  frameHeaderOf,
-  frameOf,
-  messageOf,
-} from "./grpc_frames.js";
-export { type CallWithStream, http2Stream, readingCall, sessionOf } from "./grpc_internals.js";
 export { takenBytes } from "./grpc_link.js";
 export {
   forbid,

@@ -4,22 +4,19 @@
  */
 import { type CallOptions, Client, type ClientUnaryCall, Metadata, status } from "@grpc/grpc-js";
 import { err, errorMessage, ok, type Result } from "../base/index.js";
+import { allowDirectCalls, closeQuietly, onSession, widenAnswers } from "../grpc/index.js";
 import { Link } from "../link/index.js";
 import { deserializer, type MethodInfo, serializer } from "../pb/index.js";
 import { startDeadline, TIMER_MAX_MS } from "../timers/index.js";
 import {
   type ClientTls,
   channelCredentials,
-  closeQuietly,
   dialAddress,
   dialPortless,
   isPortless,
   type OnSocket,
-  onSession,
   PORTLESS_TARGET,
-  widenAnswers,
 } from "../tls/index.js";
-import { allowDirectCalls } from "./direct_call.js";
 
 /** A call that did not get an answer. `status` is gRPC's number. */
 export interface CallFailure {
@@ -54,7 +51,7 @@ const CHANNEL_OPTIONS = {
 /**
  * Returns a channel to host:port. It connects at the first call. The caller closes it. `onSocket`
  * receives each connection that it makes. Over a long link, its answers are fast, and its requests
- * are limited to 64 KiB in a round trip (tls/flow/one_way.ts).
+ * are limited to 64 KiB in a round trip (grpc/flow/one_way.ts).
  */
 export function openChannel(address: string, tls?: ClientTls, onSocket?: OnSocket): Client {
   const channel = openUploadChannel(address, tls, onSocket);

@@ -8,7 +8,6 @@ export {
 } from "./channel.js";
 export { PdClient, type PdClientConfig } from "./client.js";
 export { converted, regionInfo } from "./convert.js";
-export { allowDirectCalls, DirectCall } from "./direct_call.js";
 export type { GcBarrier, GcState, TxnSafePointAdvance } from "./gc.js";
 export { Line } from "./line.js";
 export { addressOf, PD_CLIENT_DEFAULTS, type PdClientOptions } from "./options.js";

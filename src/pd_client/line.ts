@@ -4,8 +4,9 @@
  */
 import { connect, type NetConnectOpts, type Socket } from "node:net";
 import { type Client, connectivityState } from "@grpc/grpc-js";
+import { connectBy, onSession } from "../grpc/index.js";
 import { monotonicMs, startAwakeTimer } from "../timers/index.js";
-import { isPortless, onConnector, onSession } from "../tls/index.js";
+import { isPortless } from "../tls/index.js";
 
 /** The least time between two channels, however many calls fail. */
 const REDIAL_MS = 200;
@@ -89,9 +90,7 @@ export class Line {
     this.dialledMs = monotonicMs();
     onSession(channel, () => this.handshakes++);
     if (isPortless(this.address)) return channel;
-    onConnector(channel, (connector) => {
-      connector.tcpConnect = (target) => this.connect(target);
-    });
+    connectBy(channel, (target) => this.connect(target));
     return channel;
   }
 

@@ -8,7 +8,7 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, constants } from "node:http2";
 import { status } from "@grpc/grpc-js";
 import { errorMessage, MIB } from "../base/index.js";
-import { FrameSplitter, frameOf, messageOf } from "../net/internal.js";
+import { FrameSplitter, frameOf, messageOf } from "../grpc/index.js";
 import { type ClientTls, connectSession } from "../tls/index.js";
 import { type CallFailure, KEEPALIVE_TIME_MS, KEEPALIVE_TIMEOUT_MS } from "./channel.js";
 

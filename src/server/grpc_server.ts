@@ -10,9 +10,9 @@ import {
 } from "@grpc/grpc-js";
 import { type AccessRules, accessInterceptor } from "../access/index.js";
 import { assert, type Clock, type Logger, type MetricsRegistry } from "../base/index.js";
+import { directRead } from "../grpc/index.js";
 import type { Kernels } from "../kernel/index.js";
 import {
-  directRead,
   type Front,
   type GrpcInjector,
   grpcInjector,

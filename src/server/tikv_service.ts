@@ -5,7 +5,7 @@
  */
 import type { ServerUnaryCall, sendUnaryData, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { Clock } from "../base/index.js";
-import { sessionOf } from "../net/index.js";
+import { sessionOf } from "../grpc/index.js";
 import type { ReadAccount } from "./admission/account.js";
 import type { ReadBudget } from "./admission/budget.js";
 import { checkLeader } from "./check_leader.js";

@@ -15,6 +15,7 @@ import {
   credentials,
   Metadata,
 } from "@grpc/grpc-js";
+import { credentialsWith } from "../grpc/index.js";
 import type { Certificates } from "./certificates.js";
 import { explainClientError, explainCut, explainPlaintextCut } from "./explain.js";
 import { dialAddress } from "./own_addresses.js";
@@ -96,30 +97,20 @@ function bearer(token: string): CallCredentials {
 
 /**
  * Returns credentials for a grpc-js channel to host:port. Each new connection uses the certificates of
- * its time. grpc-js has a place for this, a connector, that only its own credentials fill.
+ * its time.
  */
 export function channelCredentials(
   address: string,
   tls: ClientTls | undefined,
   onSocket?: OnSocket,
 ): ChannelCredentials {
-  const made = credentials.createInsecure();
-  const create = made._createSecureConnector.bind(made);
-  made._createSecureConnector = (...args) => {
-    const connector = create(...args);
-    connector.connect = async (socket) => {
-      const own = tls === undefined ? socket : await secure(socket, address, tls);
-      if (tls === undefined) reportCut(socket, explainPlaintextCut(address));
-      onSocket?.(own);
-      return { socket: own, secure: tls !== undefined };
-    };
-    if (tls?.token !== undefined) {
-      const sent = bearer(tls.token);
-      connector.getCallCredentials = () => sent;
-    }
-    return connector;
-  };
-  return made;
+  const sent = tls?.token === undefined ? undefined : bearer(tls.token);
+  return credentialsWith(async (socket) => {
+    const own = tls === undefined ? socket : await secure(socket, address, tls);
+    if (tls === undefined) reportCut(socket, explainPlaintextCut(address));
+    onSocket?.(own);
+    return { socket: own, secure: tls !== undefined };
+  }, sent);
 }
 
 /** Opens an HTTP/2 connection to host:port. Throws if that is not an address. */

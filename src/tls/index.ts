@@ -6,11 +6,7 @@ export {
   type OnSocket,
   socketAddress,
 } from "./connect.js";
-export { onConnector, onSession } from "./connector.js";
 export { explainServerError } from "./explain.js";
-export { mayWidenRequests } from "./flow/one_way.js";
-export { HTTP2_WINDOW_BYTES, ReceiveWindows } from "./flow/receive_windows.js";
-export { widenAnswers } from "./flow/wide_channel.js";
 export { askHttp, type HttpAnswer, type HttpRequest, openHttp } from "./http.js";
 export { type Issued, type IssueOptions, issueAuthority, issueCertificate } from "./issue.js";
 export { addOwnAddress, dialAddress } from "./own_addresses.js";
@@ -32,4 +28,3 @@ export {
   type PortlessAddresses,
   routePortless,
 } from "./portless.js";
-export { closeQuietly } from "./quiet_close.js";

@@ -9,7 +9,7 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import type { Client } from "@grpc/grpc-js";
 import { assert } from "../base/index.js";
-import { onConnector } from "./connector.js";
+import { connectBy } from "../grpc/index.js";
 
 export type PortlessRole = "pd" | "store" | "status";
 export type PortlessAddresses = Readonly<Record<PortlessRole, string>>;
@@ -97,7 +97,5 @@ export const PORTLESS_TARGET = "unix:portless";
 
 /** Makes a new channel to PORTLESS_TARGET connect to `address`. */
 export function dialPortless(channel: Client, address: string): void {
-  onConnector(channel, (connector) => {
-    connector.tcpConnect = () => connectPortless(address);
-  });
+  connectBy(channel, () => connectPortless(address));
 }

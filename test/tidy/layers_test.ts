@@ -12,6 +12,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   kernel: 1,
   config: 1,
   sst: 1,
+  grpc: 1,
   external_storage: 2,
   codec: 2,
   engine: 2,

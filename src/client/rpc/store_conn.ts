@@ -1,5 +1,5 @@
 /**
- * The connections to one store. The main one has a large window only for answers (tls/flow/one_way.ts),
+ * The connections to one store. The main one has a large window only for answers (grpc/flow/one_way.ts),
  * so raw writes and large prewrites take a second one.
  *
  * While the store is silent, new requests stay here, so that their outcome is known. A request is given
@@ -7,6 +7,7 @@
  */
 import { type Client, status } from "@grpc/grpc-js";
 import { err, MIB } from "../../base/index.js";
+import { HTTP2_WINDOW_BYTES } from "../../grpc/index.js";
 import {
   type CallFailure,
   callUnary,
@@ -17,7 +18,7 @@ import {
   Silence,
 } from "../../pd_client/index.js";
 import { monotonicMs, onAbort } from "../../timers/index.js";
-import { type ClientTls, HTTP2_WINDOW_BYTES, isPortless } from "../../tls/index.js";
+import { type ClientTls, isPortless } from "../../tls/index.js";
 import { Arrivals } from "./arrivals.js";
 import {
   BatchConn,

@@ -5,9 +5,9 @@
 import type { RequestListener } from "node:http";
 import { Server, type ServerInterceptor, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import { accessInterceptor, guardedListener } from "../../access/index.js";
+import { directRead } from "../../grpc/index.js";
 import {
   admitUrlAuthority,
-  directRead,
   type FrontDeps,
   grpcInjector,
   HTTP1_DEFAULTS,

@@ -8,8 +8,8 @@
 import { nextTick } from "node:process";
 import type { ServerInterceptingCallInterface, ServerInterceptor } from "@grpc/grpc-js";
 import type { Logger } from "../../base/index.js";
+import { forwardCall } from "../../grpc/index.js";
 import type { Kernels } from "../../kernel/index.js";
-import { forwardCall } from "../../net/index.js";
 import type { ReadBudget } from "../admission/budget.js";
 import type { WaitingGet } from "../admission/lane.js";
 import { type GrpcStatus, resourceExhausted, SERVER_DRAINING } from "../grpc_status.js";

@@ -7,7 +7,8 @@
  */
 import type { ServerInterceptingCallInterface } from "@grpc/grpc-js";
 import { assert } from "../../base/index.js";
-import { http2Stream, takenBytes } from "../../net/index.js";
+import { http2Stream } from "../../grpc/index.js";
+import { takenBytes } from "../../net/index.js";
 import type { ReadAccount } from "../admission/account.js";
 import { type GrpcStatus, OK } from "../grpc_status.js";
 

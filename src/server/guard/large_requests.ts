@@ -5,12 +5,12 @@
  */
 import type { ServerInterceptingCallInterface, ServerInterceptor } from "@grpc/grpc-js";
 import { MIB } from "../../base/index.js";
+import { divertChunks, http2Stream, lowerMessageLimit } from "../../grpc/index.js";
 import {
   BATCH_STATUS_MALFORMED,
   BATCH_STATUS_MISMATCH,
   BATCH_STATUS_TOO_MANY,
 } from "../../kernel/index.js";
-import { http2Stream, readingCall } from "../../net/index.js";
 import { fromBigInt, kvrpcpb, type MethodName, tikvpb } from "../../pb/index.js";
 import { BATCH_COMMANDS_PATH } from "../batch/commands.js";
 import { frameStatus } from "../batch/oversize.js";
@@ -61,12 +61,8 @@ function refusalOf(bytes: number, entryBytesMax: number): kvrpcpb.IRawPutRespons
 }
 
 function guardUnary(call: ServerInterceptingCallInterface, entryBytesMax: number): void {
-  const reading = readingCall(call);
-  const { handleDataFrame, maxReceiveMessageSize: configured } = reading;
   const bytesMax = requestBytesMaxOf(entryBytesMax);
-  if (configured !== -1 && configured <= bytesMax) return;
-  // grpc-js stops unpacking a compressed message at this size.
-  Object.assign(reading, { maxReceiveMessageSize: bytesMax });
+  if (!lowerMessageLimit(call, bytesMax)) return;
   let discarded = 0;
   const discard = (chunk: Buffer): void => {
     const stream = http2Stream(call);
@@ -75,20 +71,21 @@ function guardUnary(call: ServerInterceptingCallInterface, entryBytesMax: number
     if (discarded > DISCARDED_BYTES_MAX) stream.close();
   };
   let held: Buffer | undefined;
-  reading.handleDataFrame = (chunk) => {
+  let take = (chunk: Buffer): void => {
     const first = held === undefined ? chunk : Buffer.concat([held, chunk]);
     held = first.length < FRAME_HEAD_BYTES ? first : undefined;
     if (held !== undefined) return;
     const bytes = first.readUInt32BE(1);
-    reading.handleDataFrame = bytes > bytesMax ? discard : handleDataFrame;
+    take = bytes > bytesMax ? discard : pass;
     if (bytes > bytesMax) {
       call.sendMessage(
         kvrpcpb.RawPutResponse.encode(refusalOf(bytes, entryBytesMax)).finish(),
         ignore,
       );
       call.sendStatus(OK);
-    } else reading.handleDataFrame(first);
+    } else pass(first);
   };
+  const pass = divertChunks(call, (chunk) => take(chunk));
 }
 
 /** Returns the interceptor. It must come before every interceptor that wraps calls. */
@@ -110,9 +107,9 @@ export function largeRequests(
     messageBytesMax: receiveMessageMaxBytes === -1 ? Infinity : receiveMessageMaxBytes,
   };
   const guardBatch = (call: ServerInterceptingCallInterface): void => {
-    const reading = readingCall(call);
+    const sift = (chunk: Buffer): void => sieve.push(chunk);
     const events: SieveEvents = {
-      pass: reading.handleDataFrame.bind(reading),
+      pass: divertChunks(call, sift),
       dropped: ({ bytes, cmd }, id) => {
         const responses = [{ [names.get(cmd) as string]: refusalOf(bytes, entryBytesMax) }];
         const message = tikvpb.BatchCommandsResponse.encode({ responses, requestIds: [id] });
@@ -121,7 +118,6 @@ export function largeRequests(
       failed: (reason) => call.sendStatus(frameStatus(STATUS_OF[reason], requestsMax)),
     };
     const sieve = new RequestSieve(limits, events);
-    reading.handleDataFrame = (chunk) => sieve.push(chunk);
   };
   return ({ path }, call) => {
     if (path === BATCH_COMMANDS_PATH) guardBatch(call);

@@ -7,7 +7,7 @@
  * BatchCommands refused: client-go would open the next one without a pause.
  */
 import type { ServerInterceptingCallInterface, ServerInterceptor } from "@grpc/grpc-js";
-import { forwardCall, http2Stream } from "../../net/index.js";
+import { forwardCall, http2Stream } from "../../grpc/index.js";
 import type { DiskHealth } from "../../raftstore/index.js";
 import type { BatchCommands } from "../batch/commands.js";
 import { DISK_STALLED } from "../grpc_status.js";

@@ -11,7 +11,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import type { Logger } from "../../base/index.js";
-import { type CallListener, forwardCall } from "../../net/index.js";
+import { type CallListener, forwardCall } from "../../grpc/index.js";
 import { AwakeTimeouts, startDeadline, type Timer } from "../../timers/index.js";
 import { BATCH_COMMANDS_PATH } from "../batch/commands.js";
 import { resourceExhausted } from "../grpc_status.js";

@@ -5,7 +5,7 @@
 
 import { Client, connectivityState, Metadata } from "@grpc/grpc-js";
 import { MIB } from "../../base/index.js";
-import { allowDirectCalls, DirectCall } from "../../pd_client/index.js";
+import { allowDirectCalls, DirectCall } from "../../grpc/index.js";
 import { type ClientTls, channelCredentials } from "../../tls/index.js";
 import type { RaftTransportOptions } from "./options.js";
 

@@ -1,5 +1,5 @@
 /** Applies faults to single commands inside a BatchCommands message. */
-import { frameOf, messageOf } from "../../net/index.js";
+import { frameOf, messageOf } from "../../grpc/index.js";
 import { kvrpcpb, tikvpb } from "../../pb/index.js";
 import { startTimer } from "../../timers/index.js";
 import { regionError } from "../region_errors.js";

@@ -20,9 +20,10 @@ import {
 } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { MIB } from "../../base/index.js";
-import { FrameSplitter, frameOf, LOOPBACK, messageOf } from "../../net/index.js";
+import { FrameSplitter, frameOf, mayWidenRequests, messageOf } from "../../grpc/index.js";
+import { LOOPBACK } from "../../net/index.js";
 import { sleep } from "../../timers/index.js";
-import { type ClientTls, connectSession, mayWidenRequests } from "../../tls/index.js";
+import { type ClientTls, connectSession } from "../../tls/index.js";
 import type { Network, Party } from "../network.js";
 import { contextOf, errorResponse, regionError } from "../region_errors.js";
 import type { RpcFaults } from "../rpc_faults.js";
@@ -99,7 +100,7 @@ export class RpcRelay {
       if (mayWidenRequests(session, headers)) session.setLocalWindowSize(WINDOW_BYTES);
     });
     const port = session.socket.remotePort as number;
-    // This connection keeps its small window, or both ends could block (tls/flow/one_way.ts).
+    // This connection keeps its small window, or both ends could block (grpc/flow/one_way.ts).
     const upstream = connectSession(`${LOOPBACK}:${this.#targetPort}`, this.#options.tls, {
       maxSessionMemory: SESSION_MEMORY_MB,
       settings: { initialWindowSize: WINDOW_BYTES, enablePush: false },

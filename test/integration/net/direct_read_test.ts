@@ -6,7 +6,8 @@ import { Server, type ServerDuplexStream, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_LOGGER, NULL_METRICS } from "../../../src/base/index.js";
-import { directRead, frameOf, grpcInjector, listenFront } from "../../../src/net/index.js";
+import { directRead, frameOf } from "../../../src/grpc/index.js";
+import { grpcInjector, listenFront } from "../../../src/net/index.js";
 import { eventually } from "../../support/eventually.js";
 import { REAL_CLOCK } from "../../support/time/clocks.js";
 

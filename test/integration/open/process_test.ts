@@ -149,7 +149,7 @@ once("a program that opens only URLs loads no server code", async () => {
       "host",
       "kernel",
       "link",
-      "net/grpc_frames",
+      "grpc/frames",
       "open",
       "pb",
       "pd_client",

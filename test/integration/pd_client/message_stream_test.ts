@@ -6,7 +6,7 @@ import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
-import { frameOf } from "../../../src/net/index.js";
+import { frameOf } from "../../../src/grpc/index.js";
 import { MessageStream } from "../../../src/pd_client/message_stream.js";
 
 interface Outcome {

@@ -8,7 +8,7 @@ import { httpNeed, needOf } from "../../../src/access/needs.js";
 import type { Subject } from "../../../src/access/rules.js";
 import { EMPTY_BYTES, fromHex, type KeyRange, nextKey, utf8 } from "../../../src/base/index.js";
 import { formatProblem, loadConfig, TIKV_FIELDS } from "../../../src/config/index.js";
-import type { CallListener } from "../../../src/net/index.js";
+import type { CallListener } from "../../../src/grpc/index.js";
 import {
   kvrpcpb,
   methodsOf,

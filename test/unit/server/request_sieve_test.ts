@@ -1,7 +1,7 @@
 /** The sieve of BatchCommands takes out the requests that are too large, however the bytes are cut. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { FrameSplitter, frameOf } from "../../../src/net/index.js";
+import { FrameSplitter, frameOf } from "../../../src/grpc/index.js";
 import { tikvpb, toNumber } from "../../../src/pb/index.js";
 import { RequestSieve } from "../../../src/server/guard/request_sieve.js";
 import { testPrng } from "../../support/seeds.js";

@@ -6,7 +6,7 @@
  */
 import { type ClientHttp2Session, constants } from "node:http2";
 import { status } from "@grpc/grpc-js";
-import { FrameSplitter, frameOf, messageOf } from "../../../net/index.js";
+import { FrameSplitter, frameOf, messageOf } from "../../../grpc/index.js";
 import { startTimer } from "../../../timers/index.js";
 import { type ClientTls, connectSession } from "../../../tls/index.js";
 import type { ProbeAnswer } from "../../core/index.js";

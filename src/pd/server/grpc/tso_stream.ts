@@ -10,7 +10,7 @@ import {
   type ServerInterceptor,
   status,
 } from "@grpc/grpc-js";
-import { forwardCall } from "../../../net/index.js";
+import { forwardCall } from "../../../grpc/index.js";
 import type { pdpb } from "../../../pb/index.js";
 import type { TsoService } from "../tso.js";
 import { mismatch, okHeader } from "./header.js";

@@ -12,7 +12,8 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { type Clock, errorMessage, type Logger } from "../../../base/index.js";
-import { peerName, sessionOf } from "../../../net/index.js";
+import { sessionOf } from "../../../grpc/index.js";
+import { peerName } from "../../../net/index.js";
 import {
   MalformedWire,
   type MethodInfo,

@@ -21,7 +21,7 @@ function passed(): string[] {
   Error.prepareStackTrace = (_, sites) =>
     sites.flatMap((site) => {
       const path = site.getFileName() ?? "";
-      // grpc-js or net/direct_read.ts cuts a message out of its stream; then it has arrived.
+      // grpc-js or grpc/direct_read.ts cuts a message out of its stream; then it has arrived.
       const file = /node_modules|direct_read/.test(path)
         ? undefined
         : /\/src\/(.*)\.[jt]s$/.exec(path)?.[1];

@@ -11,7 +11,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../../src/base/index.js";
 import { connect } from "../../../../src/client/index.js";
-import { FrameSplitter, messageOf } from "../../../../src/net/index.js";
+import { FrameSplitter, messageOf } from "../../../../src/grpc/index.js";
 import { kvrpcpb, tikvpb, toNumber, varintSize, WireWriter } from "../../../../src/pb/index.js";
 import { PATIENT, rejection } from "../../../support/client/cluster.js";
 import { ANY_PORTS, Rutile } from "../../../support/process/rutile.js";

@@ -1,6 +1,6 @@
 /** The relay's own connection to a store. One stream carries its requests, which costs less than calls. */
 import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
-import { frameOf } from "../../../../src/net/index.js";
+import { frameOf } from "../../../../src/grpc/index.js";
 import {
   type coprocessor,
   kvrpcpb,

@@ -4,8 +4,13 @@
  * the stream for each. It still gets all other bytes, and reports every error. Hot path.
  */
 import type { ServerInterceptor } from "@grpc/grpc-js";
-import { FRAME_HEADER_BYTES, firstMessageOf } from "./grpc_frames.js";
-import { BETWEEN_MESSAGES, forgetChunks, type ReadingCall, readingCall } from "./grpc_internals.js";
+import { FRAME_HEADER_BYTES, firstMessageOf } from "./frames.js";
+import {
+  BETWEEN_MESSAGES,
+  forgetChunks,
+  type ReadingCall,
+  readingCall,
+} from "./server_internals.js";
 
 /** Returns the bytes of the first message; 0, without any effect, if grpc-js must handle it. */
 function deliver(call: ReadingCall, chunk: Buffer): number {

@@ -1,8 +1,4 @@
-/**
- * The internals of grpc-js that this folder uses, in one place: its HTTP/2 server, the HTTP/2
- * stream of a call, and how a call reads. For this reason package.json allows only patch releases of
- * grpc-js, and the tests of test/integration/net fail when the internals change.
- */
+/** The internals of a grpc-js server: its HTTP/2 server, the HTTP/2 stream of a call, and how a call reads. */
 import type { Http2Server, Http2Session, ServerHttp2Stream } from "node:http2";
 import type { Server, ServerInterceptingCallInterface, ServerUnaryCall } from "@grpc/grpc-js";
 import { assert } from "../base/index.js";
@@ -73,7 +69,7 @@ export interface ReadingCall {
   readonly listener: { onReceiveMessage(message: unknown): void } | null;
   readonly handler: { deserialize(bytes: Buffer): unknown };
   /** -1 = any. */
-  readonly maxReceiveMessageSize: number;
+  maxReceiveMessageSize: number;
   isReadPending: boolean;
   checkCancelled(): boolean;
   handleDataFrame(chunk: Buffer): void;
@@ -96,4 +92,26 @@ export function readingCall(call: ServerInterceptingCallInterface): ReadingCall 
   const reading = call as Partial<ReadingCall>;
   assert(reading.decoder?.readState === BETWEEN_MESSAGES, "a call of grpc-js has a decoder");
   return reading as ReadingCall;
+}
+
+type TakeChunk = ReadingCall["handleDataFrame"];
+
+/** Gives the bytes of a new call's requests to `take`. Returns the function that has got them so far. */
+export function divertChunks(call: ServerInterceptingCallInterface, take: TakeChunk): TakeChunk {
+  const reading = readingCall(call);
+  const pass = reading.handleDataFrame.bind(reading);
+  reading.handleDataFrame = take;
+  return pass;
+}
+
+/** Lets a new call stop unpacking a compressed message at `bytesMax`. Returns false if its limit is no higher. */
+export function lowerMessageLimit(
+  call: ServerInterceptingCallInterface,
+  bytesMax: number,
+): boolean {
+  const reading = readingCall(call);
+  if (reading.maxReceiveMessageSize !== -1 && reading.maxReceiveMessageSize <= bytesMax)
+    return false;
+  reading.maxReceiveMessageSize = bytesMax;
+  return true;
 }

@@ -2,7 +2,7 @@
 import type { ClientHttp2Session } from "node:http2";
 import type { Client } from "@grpc/grpc-js";
 import { LIMITS } from "../../base/index.js";
-import { onSession } from "../connector.js";
+import { onSession } from "../channel_internals.js";
 import { HTTP2_WINDOW_BYTES, ReceiveWindows } from "./receive_windows.js";
 
 /** A client takes the window that its server has, so one key of a store governs both directions. */

@@ -14,8 +14,8 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { KIB } from "../base/index.js";
-import { FRAME_HEADER_BYTES, firstMessageOf, frameHeaderOf, frameOf } from "../net/internal.js";
-import { onSession } from "../tls/index.js";
+import { onSession } from "./channel_internals.js";
+import { FRAME_HEADER_BYTES, firstMessageOf, frameHeaderOf, frameOf } from "./frames.js";
 
 /** Marks a call on its way through grpc-js; it is not sent. */
 const TAG = "rutile-direct-call";

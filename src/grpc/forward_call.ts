@@ -1,6 +1,6 @@
 /** Wraps a server call, below grpc-js's stream objects, to replace its start. */
 import type { ServerInterceptingCallInterface } from "@grpc/grpc-js";
-import { type CallWithStream, http2Stream } from "./grpc_internals.js";
+import { type CallWithStream, http2Stream } from "./server_internals.js";
 
 /** Receives the events of a call's request. */
 export type CallListener = Parameters<ServerInterceptingCallInterface["start"]>[0];

@@ -1,10 +1,11 @@
 /**
  * The internals of grpc-js through which a channel makes its connections. grpc-js has no options for
- * this; package.json allows only its patch releases.
+ * this.
  */
 import type { ClientHttp2Session } from "node:http2";
 import type { NetConnectOpts, Socket } from "node:net";
 import type { Client } from "@grpc/grpc-js";
+import { type CallCredentials, type ChannelCredentials, credentials } from "@grpc/grpc-js";
 import { assert } from "../base/index.js";
 
 interface Connector {
@@ -21,7 +22,7 @@ interface SubchannelPool {
 }
 
 /** Calls `adapt` once for each connector of a new channel, which must have its own subchannel pool. */
-export function onConnector(channel: Client, adapt: (connector: Connector) => void): void {
+function onConnector(channel: Client, adapt: (connector: Connector) => void): void {
   const internals = channel.getChannel() as {
     internalChannel?: { subchannelPool?: SubchannelPool };
   };
@@ -55,4 +56,30 @@ export function onSession(
       return transport;
     };
   });
+}
+
+/** Makes a new channel get its sockets from `connect`. */
+export function connectBy(channel: Client, connect: Connector["tcpConnect"]): void {
+  onConnector(channel, (connector) => {
+    connector.tcpConnect = connect;
+  });
+}
+
+/**
+ * Returns credentials that pass each new socket through `secure`, and add `sent` to each call. grpc-js has a place
+ * for this that only its own credentials fill.
+ */
+export function credentialsWith(
+  secure: (socket: Socket) => Promise<{ socket: Socket; secure: boolean }>,
+  sent: CallCredentials | undefined,
+): ChannelCredentials {
+  const made = credentials.createInsecure();
+  const create = made._createSecureConnector.bind(made);
+  made._createSecureConnector = (...given) => {
+    const connector = create(...given);
+    connector.connect = secure;
+    if (sent !== undefined) connector.getCallCredentials = () => sent;
+    return connector;
+  };
+  return made;
 }
