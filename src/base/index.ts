@@ -21,4 +21,5 @@ export * from "./size.js";
 export * from "./sorted.js";
 export { SpareBuffers } from "./spare_buffers.js";
 export * from "./u64.js";
+export * from "./varint.js";
 export * from "./version.js";

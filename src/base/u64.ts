@@ -14,21 +14,26 @@ export const U64_BYTES = 8;
 export const VARINT_BYTES_MAX = 10;
 export const I64_MIN = -(1n << 63n);
 export const I64_MAX = (1n << 63n) - 1n;
-const LOW_MASK = 0xffff_ffffn;
+/** Splits and joins 64 bits. Shifts and masks would make a bigint each. */
+const HALVES = new DataView(new ArrayBuffer(8));
 
 /** Returns bits 0..31 as an unsigned Number. */
 export function u64Low(value: bigint): number {
-  return Number(value & LOW_MASK);
+  HALVES.setBigUint64(0, value);
+  return HALVES.getUint32(4);
 }
 
 /** Returns bits 32..63 as an unsigned Number. */
 export function u64High(value: bigint): number {
-  return Number((value >> 32n) & LOW_MASK);
+  HALVES.setBigUint64(0, value);
+  return HALVES.getUint32(0);
 }
 
 /** Returns high * 2^32 + low; both parts are taken as unsigned 32-bit numbers. */
 export function u64FromParts(low: number, high: number): bigint {
-  return (BigInt(high >>> 0) << 32n) | BigInt(low >>> 0);
+  HALVES.setUint32(0, high);
+  HALVES.setUint32(4, low);
+  return HALVES.getBigUint64(0);
 }
 
 /** Writes `value` big-endian at `offset`. */

@@ -1,18 +1,9 @@
 /** A bounds-checked reader over the fields of lock and write records (lock.ts, write.ts). Hot path. */
-import { VARINT_BYTES_MAX } from "../base/index.js";
+import { u64FromParts, VARINT_BYTES_MAX } from "../base/index.js";
 import { codecError } from "./error.js";
-
-/** Joins two halves to a u64; several times faster than arithmetic on BigInts. */
-const HALVES = new DataView(new ArrayBuffer(8));
 
 /** Most that the tenth byte of a varint of 64 bits holds. */
 const VARINT_LAST_MAX = 1;
-
-function join(high: number, low: number): bigint {
-  HALVES.setUint32(0, high);
-  HALVES.setUint32(4, low);
-  return HALVES.getBigUint64(0);
-}
 
 function cut(): Error {
   return codecError("KV:Codec:Io", "a lock or write record is cut");
@@ -47,7 +38,7 @@ export class RecordReader {
   u64(): bigint {
     if (this.at + 8 > this.bytes.length) throw cut();
     const high = this.u32();
-    return join(high, this.u32());
+    return u64FromParts(this.u32(), high);
   }
 
   varU64(): bigint {
@@ -63,7 +54,7 @@ export class RecordReader {
       else if (i > 4) high = (high | (bits << (7 * i - 32))) >>> 0;
       if (byte >= 0x80) continue;
       if (i === VARINT_BYTES_MAX - 1 && byte > VARINT_LAST_MAX) break;
-      return high === 0 ? BigInt(low) : join(high, low);
+      return high === 0 ? BigInt(low) : u64FromParts(low, high);
     }
     throw codecError("KV:Codec:Io", "a number in a record exceeds 64 bits");
   }

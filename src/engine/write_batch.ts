@@ -3,7 +3,7 @@
  * Not here: reading it (batch_index.ts), and the kernel that builds the same bytes (kernel/write_batch.ts).
  * Source: the format notes of RocksDB's db/write_batch.cc. Hot path: builder and merge.
  */
-import { assert, compareBytes } from "../base/index.js";
+import { assert, compareBytes, putVarint } from "../base/index.js";
 import {
   WRITE_BATCH_COUNT_OFFSET,
   WRITE_BATCH_DELETE,
@@ -45,7 +45,7 @@ export class WriteBatchBuilder implements WriteBatch {
   put(cf: CfName, key: Uint8Array, value: Uint8Array): void {
     this.reserve(1 + 2 * VARINT32_MAX_BYTES + 1 + key.length + value.length);
     this.start(WRITE_BATCH_PUT, cf, key);
-    this.varint(value.length);
+    this.end = putVarint(this.buffer, this.end, value.length);
     this.append(value);
   }
 
@@ -60,7 +60,7 @@ export class WriteBatchBuilder implements WriteBatch {
     const upper = cfUpperBound(cf, end);
     this.reserve(1 + 2 * VARINT32_MAX_BYTES + 1 + start.length + upper.length);
     this.start(WRITE_BATCH_DELETE_RANGE, cf, start);
-    this.varint(upper.length);
+    this.end = putVarint(this.buffer, this.end, upper.length);
     this.append(upper);
   }
 
@@ -111,18 +111,9 @@ export class WriteBatchBuilder implements WriteBatch {
   private start(tag: number, cf: CfName, key: Uint8Array): void {
     this._count++;
     this.buffer[this.end++] = tag;
-    this.varint(key.length + 1);
+    this.end = putVarint(this.buffer, this.end, key.length + 1);
     this.buffer[this.end++] = CF_PREFIX[cf];
     this.append(key);
-  }
-
-  private varint(value: number): void {
-    let rest = value;
-    while (rest >= 0x80) {
-      this.buffer[this.end++] = (rest & 0x7f) | 0x80;
-      rest >>>= 7;
-    }
-    this.buffer[this.end++] = rest;
   }
 
   private append(bytes: Uint8Array): void {

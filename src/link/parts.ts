@@ -3,7 +3,9 @@
  *
  *     00 | for each part: varint of its length + 1, or 0 if it is missing | its bytes
  */
-import { MalformedWire, varintSize, WireReader, WireWriter } from "../pb/index.js";
+
+import { varintSize } from "../base/index.js";
+import { MalformedWire, WireReader, WireWriter } from "../pb/index.js";
 
 export type Part = Uint8Array | undefined;
 

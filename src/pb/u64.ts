@@ -4,7 +4,7 @@
  * wire themselves.
  */
 import Long from "long";
-import { assert, I64_MAX, I64_MIN, U64_MAX } from "../base/index.js";
+import { assert, I64_MAX, I64_MIN, U64_MAX, u64FromParts, u64High, u64Low } from "../base/index.js";
 
 /** What a decoded 64-bit field holds. */
 export type Wire64 = Long | number;
@@ -12,32 +12,24 @@ export type Wire64 = Long | number;
 /** The largest number that a u64 field takes. */
 const U64_NUMBER_MAX = 2 ** 64 - 2 ** 11;
 const MAP_KEY_DIGITS = /^(?:0|[1-9][0-9]*)$/;
-/** Splits and joins 64 bits. Shifts and masks would make a bigint each. */
-const HALVES = new DataView(new ArrayBuffer(8));
 
 /** Returns the exact value of a decoded field; signed fields keep their sign. */
 export function toBigInt(value: Wire64): bigint {
   if (typeof value === "number") return BigInt(value);
-  HALVES.setInt32(0, value.high);
-  HALVES.setInt32(4, value.low);
-  return value.unsigned ? HALVES.getBigUint64(0) : HALVES.getBigInt64(0);
-}
-
-function longOf(value: bigint, isUnsigned: boolean): Long {
-  HALVES.setBigUint64(0, value);
-  return new Long(HALVES.getInt32(4), HALVES.getInt32(0), isUnsigned);
+  const bits = u64FromParts(value.low, value.high);
+  return value.unsigned ? bits : BigInt.asIntN(64, bits);
 }
 
 /** Returns a u64 field for encoding; asserts 0 ≤ value ≤ 2^64 - 1. */
 export function fromBigInt(value: bigint): Long {
   assert(value >= 0n && value <= U64_MAX, "a u64 field holds 0 to 2^64 - 1");
-  return longOf(value, true);
+  return new Long(u64Low(value), u64High(value), true);
 }
 
 /** Returns an i64 field for encoding; asserts -2^63 ≤ value ≤ 2^63 - 1. */
 export function fromSignedBigInt(value: bigint): Long {
   assert(value >= I64_MIN && value <= I64_MAX, "an i64 field holds -2^63 to 2^63 - 1");
-  return longOf(value, false);
+  return new Long(u64Low(value), u64High(value), false);
 }
 
 /** Returns a field as a number, or undefined if that would not be exact. For untrusted input. */

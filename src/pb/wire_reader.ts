@@ -2,7 +2,7 @@
  * A cursor over protobuf's wire format, for messages that are read without building objects for
  * their fields. Accepts what the decode kernels accept. Trusts nothing that it reads.
  */
-import { HIGH_UNSAFE, TWO_32 } from "../base/index.js";
+import { HIGH_UNSAFE, TWO_32, u64FromParts } from "../base/index.js";
 
 /** Groups within groups before a message counts as malformed. */
 const DEPTH_MAX = 100;
@@ -63,7 +63,7 @@ export class WireReader {
   /** Reads a varint as a u64. */
   u64(): bigint {
     this.varint();
-    return this.high === 0 ? BigInt(this.low) : (BigInt(this.high) << 32n) | BigInt(this.low);
+    return u64FromParts(this.low, this.high);
   }
 
   /** Returns the content of a length-delimited field as a view. */

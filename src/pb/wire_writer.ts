@@ -3,21 +3,10 @@
  * thousands of times. Numbers are below 2^53; zeros and empty strings are left out, as in proto3.
  * Hot path.
  */
-import { assert } from "../base/index.js";
+import { assert, putVarint, varintSize } from "../base/index.js";
 
-const TWO_31 = 0x8000_0000;
 /** Below this length a byte loop beats a view and `set`. */
 const BULK_COPY_BYTES = 64;
-
-/** Returns the bytes that a number takes as a varint. */
-export function varintSize(value: number): number {
-  if (value < 0x80) return 1;
-  if (value < 0x4000) return 2;
-  if (value < 0x20_0000) return 3;
-  let size = 3;
-  for (let rest = value / 0x20_0000; rest >= 1; rest /= 128) size++;
-  return size;
-}
 
 /** Returns the bytes of a number field whose tag takes one byte. Asserts 0 ≤ value < 2^53. */
 export function fieldSize(value: number): number {
@@ -37,26 +26,14 @@ export class WireWriter {
   constructor(readonly bytes: Uint8Array) {}
 
   varint(value: number): void {
-    const { bytes } = this;
-    let at = this.at;
-    let rest = value;
-    while (rest >= TWO_31) {
-      bytes[at++] = (rest % 128) | 0x80;
-      rest = Math.floor(rest / 128);
-    }
-    while (rest >= 0x80) {
-      bytes[at++] = rest | 0x80;
-      rest >>>= 7;
-    }
-    bytes[at++] = rest;
-    this.at = at;
+    this.at = putVarint(this.bytes, this.at, value);
   }
 
   /** A number field; `tag` is field number times 8. */
   field(tag: number, value: number): void {
     if (value === 0) return;
     this.bytes[this.at++] = tag;
-    this.varint(value);
+    this.at = putVarint(this.bytes, this.at, value);
   }
 
   /** As `field`, for any u64. It takes at most 11 bytes. */
@@ -70,13 +47,13 @@ export class WireWriter {
     this.bytes[this.at++] = tag;
     this.bytes[this.at++] = low | 0x80;
     this.bytes[this.at++] = (low >>> 7) | 0x80;
-    this.varint(high);
+    this.at = putVarint(this.bytes, this.at, high);
   }
 
   /** Tag and length of a field whose content follows; written for an empty one as well. */
   open(tag: number, length: number): void {
     this.bytes[this.at++] = tag;
-    this.varint(length);
+    this.at = putVarint(this.bytes, this.at, length);
   }
 
   bytesField(tag: number, value: Uint8Array): void {

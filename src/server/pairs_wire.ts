@@ -3,6 +3,8 @@
  * keys are decoded into their place in the response, without a message object for each pair. Hot
  * path. Source: kvrpcpb.KvPair.
  */
+
+import { varintSize } from "../base/index.js";
 import { keyToRaw } from "../codec/index.js";
 import {
   type Kernels,
@@ -15,7 +17,7 @@ import {
   pairsEncode,
 } from "../kernel/index.js";
 import type { RowsEncoder } from "../mvcc/index.js";
-import { bytesSize, fromBigInt, kvrpcpb, varintSize, WireWriter } from "../pb/index.js";
+import { bytesSize, fromBigInt, kvrpcpb, WireWriter } from "../pb/index.js";
 import type { TxnPair } from "../storage/index.js";
 import { keyErrorToProto } from "./txn/key_error.js";
 

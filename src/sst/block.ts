@@ -3,8 +3,9 @@
  * has three varints (key bytes shared with the previous key, other key bytes, value bytes), the rest of
  * the key, and the value. An entry at a restart point shares nothing. Hot path of backup and restore.
  */
+
+import { putVarint } from "../base/index.js";
 import { ByteEnd, ByteReader } from "./byte_reader.js";
-import { putVarint } from "./format.js";
 
 const U32_BYTES = 4;
 /** Set in the number of restart points if a hash table of one byte a bucket follows their offsets. */

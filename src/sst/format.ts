@@ -6,6 +6,7 @@
  *   block   ┌ contents ┬ u8 compression ┬ u32 checksum of both ┐
  *   footer  ┌ u8 kind of checksum ┬ two handles, padded to 40 ┬ u32 version ┬ u64 magic ┐
  */
+import { putVarint } from "../base/index.js";
 export const FOOTER = 53;
 export const FOOTER_VERSION_AT = 41;
 export const FOOTER_MAGIC_AT = 45;
@@ -40,13 +41,4 @@ export function varints(...numbers: readonly number[]): Uint8Array {
   const bytes = new Uint8Array(10 * numbers.length);
   const end = numbers.reduce((at, number) => putVarint(bytes, at, number), 0);
   return bytes.subarray(0, end);
-}
-
-/** Writes a number below 2^53, and returns the offset after it. */
-export function putVarint(target: Uint8Array, offset: number, number: number): number {
-  let at = offset;
-  let rest = number;
-  for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) target[at++] = (rest % 0x80) | 0x80;
-  target[at] = rest;
-  return at + 1;
 }

@@ -14,6 +14,7 @@ import {
   concatBytes,
   EMPTY_BYTES,
   errorMessage,
+  varintSize,
 } from "../../base/index.js";
 import { representationCount } from "../../engine/index.js";
 import { WRITE_BATCH_COUNT_OFFSET, WRITE_BATCH_HEADER } from "../../kernel/index.js";
@@ -25,7 +26,6 @@ import {
   raft_cmdpb,
   toBigInt,
   toNumber,
-  varintSize,
   type Wire64,
   WireReader,
   WireWriter,

@@ -21,7 +21,7 @@
  * of DATA_CFS.
  * Here: layout and writing. Reading and checking: stream_reader.ts.
  */
-import { assert, EMPTY_BYTES, MIB } from "../../base/index.js";
+import { assert, EMPTY_BYTES, MIB, putVarint, varintSize } from "../../base/index.js";
 import type { Region } from "../../region/index.js";
 import type { SnapKey } from "../types/snapshot.js";
 import { xxh64 } from "./hash.js";
@@ -111,7 +111,7 @@ export class StreamWriter {
       const [key, value] = [keys[to] as Uint8Array, values[to] as Uint8Array];
       if (isLongEntry(key, value)) break;
       assert(key.length <= KEY_MAX_BYTES, "a key fits into a chunk");
-      length += varintBytes(key.length) + varintBytes(value.length) + key.length + value.length;
+      length += varintSize(key.length) + varintSize(value.length) + key.length + value.length;
       this.dataBytes += key.length + value.length;
     }
     assert(to > from, "a chunk of entries is not empty");
@@ -137,7 +137,7 @@ export class StreamWriter {
   long(cf: number, key: Uint8Array, value: Uint8Array): Uint8Array {
     assert(key.length <= KEY_MAX_BYTES, "a key fits into a chunk");
     assert(value.length <= VALUE_MAX_BYTES, "a value of a snapshot has a bound");
-    const fixed = varintBytes(key.length) + varintBytes(value.length) + key.length;
+    const fixed = varintSize(key.length) + varintSize(value.length) + key.length;
     const taken = Math.min(value.length, CHUNK_TARGET_BYTES);
     this.entriesCount++;
     this.dataBytes += key.length + value.length;
@@ -193,21 +193,4 @@ export class StreamWriter {
     view.setBigUint64(end, this.hash, true);
     return out;
   }
-}
-
-function varintBytes(value: number): number {
-  let bytes = 1;
-  for (let rest = value; rest >= 0x80; rest >>>= 7) bytes++;
-  return bytes;
-}
-
-function putVarint(out: Uint8Array, at: number, value: number): number {
-  let rest = value;
-  let end = at;
-  while (rest >= 0x80) {
-    out[end++] = (rest & 0x7f) | 0x80;
-    rest >>>= 7;
-  }
-  out[end++] = rest;
-  return end;
 }

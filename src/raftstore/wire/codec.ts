@@ -7,9 +7,9 @@
  * Not here: connections and queues (server/raft/client.ts), what a store does with a message. The
  * specification is test/support/raft/wire.ts, which uses protobufjs.
  */
-import { assert, KIB, MIB, SpareBuffers } from "../../base/index.js";
+import { assert, KIB, MIB, SpareBuffers, varintSize } from "../../base/index.js";
 import { type Kernels, readyGroup } from "../../kernel/index.js";
-import { MalformedWire, varintSize, WireReader, WireWriter } from "../../pb/index.js";
+import { MalformedWire, WireReader, WireWriter } from "../../pb/index.js";
 import type { Entry } from "../../raft/index.js";
 import { ByteSlabs, MessageReader } from "./decode.js";
 import { type SizedMessage, sized, writeMessage } from "./encode.js";

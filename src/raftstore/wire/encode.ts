@@ -3,7 +3,7 @@
  * one pass. Hot path: thousands of small messages a second, which cost less to encode than to copy
  * to a kernel and back. Only their entries come from a kernel (entries.ts). Entry point: codec.ts.
  */
-import { EMPTY_BYTES } from "../../base/index.js";
+import { EMPTY_BYTES, varintSize } from "../../base/index.js";
 import {
   bytesSize,
   eraftpb,
@@ -11,7 +11,6 @@ import {
   fromBigInt,
   metapb,
   raft_serverpb,
-  varintSize,
   type WireWriter,
 } from "../../pb/index.js";
 import { type Entry, type Message, type Snapshot, snapshotToWire } from "../../raft/index.js";

@@ -2,7 +2,7 @@
  * The answers of a turn: rows for those that were computed since the last turn, then one set of
  * messages for each stream. Hot path.
  */
-import { assert, EMPTY_BYTES, LIMITS, MIB, SpareBuffers } from "../../base/index.js";
+import { assert, EMPTY_BYTES, LIMITS, MIB, SpareBuffers, varintSize } from "../../base/index.js";
 import {
   BATCH_KIND_BYTES,
   BATCH_KIND_NONE,
@@ -24,7 +24,7 @@ import {
   BATCH_RESPONSE_STREAM,
   batchCommandsEncode,
 } from "../../kernel/index.js";
-import { fromBigInt, tikvpb, varintSize, WireWriter } from "../../pb/index.js";
+import { fromBigInt, tikvpb, WireWriter } from "../../pb/index.js";
 import type { TurnDeps } from "./deps.js";
 import type { BatchStream, Completion, Origin } from "./stream.js";
 import type { TurnTables } from "./tables.js";

@@ -1,6 +1,8 @@
 /** The raw gets of a turn that memory cannot answer. They wait for the disk together, and the others do not. */
+
+import { varintSize } from "../../base/index.js";
 import { BATCH_COMMAND_BODY_PTR, CMD_RAW_GET } from "../../kernel/index.js";
-import { kvrpcpb, varintSize, WireWriter } from "../../pb/index.js";
+import { kvrpcpb, WireWriter } from "../../pb/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { ReadLater } from "../../storage/index.js";
 import type { TurnDeps } from "./deps.js";

@@ -1,5 +1,7 @@
 /** Turns gets that have waited for the budget into a frame again, so that a turn serves them as a group. */
-import { tikvpb, varintSize, WireWriter } from "../../pb/index.js";
+
+import { varintSize } from "../../base/index.js";
+import { tikvpb, WireWriter } from "../../pb/index.js";
 import type { WaitingGet } from "../admission/lane.js";
 import { requestIdOf } from "./answers.js";
 
