@@ -6,7 +6,6 @@ export { attempt, type ColdReads, type MayBeCold, Miss, readThrough } from "./co
 export { addDataChanges, type DataChanges, noDataChanges } from "./data_changes.js";
 export { DirectoryPlace } from "./directory/place.js";
 export { noSpaceError } from "./disk_full.js";
-export { EngineFaults, FaultEngine } from "./fault.js";
 export { markExpiryFormat } from "./format.js";
 export { speedHint } from "./install_hint.js";
 export { loadLibrary } from "./koffi.js";

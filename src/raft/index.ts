@@ -1,6 +1,5 @@
 /** The public face of the Raft core. */
 export { leavesJoint } from "./confchange.js";
-export { MemoryStorage } from "./memory_storage.js";
 export { RAFT_DEFAULTS, type RaftOptions, validateOptions } from "./options.js";
 export { ProgressState } from "./progress.js";
 export { jointCommitted, jointVote } from "./quorum.js";

@@ -1,5 +1,5 @@
 /** The engine suite on the memory engine behind the fault wrapper, with no fault set. */
-import { EngineFaults, FaultEngine } from "../../src/engine/index.js";
+import { EngineFaults, FaultEngine } from "../support/engine/fault.js";
 import { memoryHarness } from "../support/engine/harness.js";
 import { engineSuite } from "./engine_suite.js";
 

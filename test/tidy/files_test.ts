@@ -20,8 +20,6 @@ const ENTRY_POINTS = [
   "src/page/web/main.ts",
   "src/testing/index.ts",
 ];
-/** Reached by tests alone, on purpose: an engine wrapper that injects faults. */
-const TEST_ONLY = new Set(["src/engine/fault.ts"]);
 const KERNEL_HELPERS = new Set(["abi", "arena"]);
 const LEFTOVER = /\b(TODO(?!\(#\d)|FIXME|XXX)\b/;
 const COLUMNS_MAX = 120;
@@ -62,7 +60,7 @@ test("every source file is reachable from an entry point", () => {
     if (!path.endsWith(".ts")) continue;
     for (const edge of importsOf(path)) if (edge.target !== undefined) queue.push(edge.target);
   }
-  const dead = filesBelow("src", ".ts").filter((path) => !seen.has(path) && !TEST_ONLY.has(path));
+  const dead = filesBelow("src", ".ts").filter((path) => !seen.has(path));
   assert.is(dead.join("\n"), "");
 });
 

@@ -1,7 +1,7 @@
 /**
  * The in-memory engine: a versioned tree with O(1) snapshots, on a simulated disk that survives
  * `close` and loses unsynced writes in `crash`. For the simulator, unit tests and --memory.
- * Not here: injected errors and delays (fault.ts).
+ * Not here: injected errors and delays (test/support/engine/fault.ts).
  */
 import { assert, compareBytes, type KeyRange, TikvError } from "../../base/index.js";
 import { arenaGetByLookup } from "../arena_get.js";

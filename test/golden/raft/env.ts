@@ -7,7 +7,6 @@ import {
   type ConfState,
   EMPTY_CONF_STATE,
   type Entry,
-  MemoryStorage,
   type Message,
   MessageType,
   type RaftOptions,
@@ -16,6 +15,7 @@ import {
   type TraceEvent,
 } from "../../../src/raft/index.js";
 import type { DataCase } from "../../support/datadriven.js";
+import { MemoryStorage } from "../../support/raft/memory_storage.js";
 import { TestPeer } from "../../support/raft/peer.js";
 
 /** Bootstrapped peers start behind this index and term, as a store's do. */

@@ -9,7 +9,6 @@ import {
   confChangeOfEntry,
   type Entry,
   EntryType,
-  MemoryStorage,
   type Message,
   RAFT_DEFAULTS,
   type RaftOptions,
@@ -19,6 +18,7 @@ import {
   type Snapshot,
   type TraceEvent,
 } from "../../../src/raft/index.js";
+import { MemoryStorage } from "./memory_storage.js";
 
 /** State of the state machine after one index. */
 export interface Applied {

@@ -1,12 +1,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
-import {
-  type Engine,
-  EngineFaults,
-  FaultEngine,
-  openMemoryEngine,
-} from "../../../src/engine/index.js";
+import { type Engine, openMemoryEngine } from "../../../src/engine/index.js";
+import { EngineFaults, FaultEngine } from "../../support/engine/fault.js";
 
 function setup(): { engine: Engine; faults: EngineFaults; fatals: Error[] } {
   const fatals: Error[] = [];

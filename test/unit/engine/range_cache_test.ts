@@ -6,8 +6,6 @@ import { cfKey } from "../../../src/engine/cf.js";
 import {
   attempt,
   type CfName,
-  EngineFaults,
-  FaultEngine,
   Miss,
   openMemoryEngine,
   type RangeCacheStats,
@@ -21,6 +19,7 @@ import { apply, bounds, getText, NO_BOUNDS, scanText } from "../../conformance/e
 import { Arena } from "../../conformance/engine_cases_arena.js";
 import { runCacheModel } from "../../support/engine/cache_model.js";
 import { CachedEngine, coldEngine } from "../../support/engine/cached_engine.js";
+import { EngineFaults, FaultEngine } from "../../support/engine/fault.js";
 import { IS_REPLAY, seedsFrom } from "../../support/seeds.js";
 
 const SEEDS = 60;

@@ -10,7 +10,6 @@ import {
   encodeConfChange,
   hardStateFromWire,
   hardStateToWire,
-  MemoryStorage,
   type Message,
   MessageType,
   messageFromWire,
@@ -23,6 +22,7 @@ import {
 } from "../../../src/raft/index.js";
 import { LogUnstable } from "../../../src/raft/log_unstable.js";
 import { decodeRound, encodeRound } from "../../../src/raft/read_only.js";
+import { MemoryStorage } from "../../support/raft/memory_storage.js";
 import { testPrng } from "../../support/seeds.js";
 
 const BYTES = Uint8Array.of(1, 2, 3);

@@ -4,8 +4,8 @@ import { type Client, type ServiceError, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
-import { EngineFaults, FaultEngine } from "../../../../src/engine/fault.js";
 import { grpc } from "../../../../src/pb/index.js";
+import { EngineFaults, FaultEngine } from "../../../support/engine/fault.js";
 import { memoryEngine } from "../../../support/store/fixture.js";
 import { BatchClient, startServed, unary } from "../../../support/store/tikv_server.js";
 

@@ -4,9 +4,9 @@
  * Not here: losing unsynced writes, which MemoryDisk.crash does.
  */
 
-import type { KeyRange } from "../base/index.js";
-import type { ColdReads } from "./cold/attempt.js";
-import { QueuedEngine } from "./queued_engine.js";
+import type { KeyRange } from "../../../src/base/index.js";
+import type { ColdReads } from "../../../src/engine/cold/attempt.js";
+import { QueuedEngine } from "../../../src/engine/queued_engine.js";
 import type {
   ArenaGet,
   ArenaGetResult,
@@ -17,8 +17,8 @@ import type {
   Iter,
   IterOptions,
   Snapshot,
-} from "./types.js";
-import { WriteQueue } from "./write_queue.js";
+} from "../../../src/engine/types.js";
+import { WriteQueue } from "../../../src/engine/write_queue.js";
 
 /** The switches of one FaultEngine. */
 export class EngineFaults {

@@ -2,8 +2,13 @@
  * A Storage in memory: for tests, the simulator's small runs and examples. Its writes are
  * synchronous; a driver that wants to show asynchronous persistence delays the calls.
  */
-import { assert } from "../base/index.js";
-import type { EntriesResult, FetchContext, InitialState, Storage } from "./storage.js";
+import { assert } from "../../../src/base/index.js";
+import type {
+  EntriesResult,
+  FetchContext,
+  InitialState,
+  Storage,
+} from "../../../src/raft/storage.js";
 import {
   type ConfState,
   EMPTY_CONF_STATE,
@@ -11,7 +16,7 @@ import {
   type HardState,
   limitEntries,
   type Snapshot,
-} from "./types.js";
+} from "../../../src/raft/types.js";
 
 /** Invariant: entries are consecutive and start right after the snapshot or the compacted part. */
 export class MemoryStorage implements Storage {
