@@ -5,7 +5,6 @@ import {
   Meters,
   type MetricsRegistry,
 } from "../base/index.js";
-import type { JobScheduler } from "../pace/index.js";
 import { DEADLINE_EXCEEDED } from "./errors.js";
 import type { KeyLoad } from "./flow/key_load.js";
 import type { RefusalLog } from "./flow/refusal_log.js";
@@ -13,6 +12,9 @@ import type { StorageError, TxnStorageError } from "./request.js";
 
 /** TiKV's name of a command, raw or transactional: "raw_get", "prewrite". */
 export type CommandTag = string;
+
+/** Announces the commands of clients: they are counted, and background jobs make room for them. */
+export type OnCommand = (type: CommandTag, count?: number) => void;
 
 /** Commands that the batch path merges; the gRPC layer counts the single commands in them. */
 export type BatchCommand = "raw_batch_get_command" | "raw_batch_write";
@@ -72,8 +74,6 @@ export class StorageMetrics extends Meters {
     private readonly refusals: RefusalLog,
     /** Samples the keys that are read and written; undefined where nobody would look at them. */
     readonly keyLoad: KeyLoad | undefined,
-    /** Every command is counted here, so this is where the scheduler learns of requests. */
-    private readonly scheduler: Pick<JobScheduler, "onRequest">,
   ) {
     super(registry);
   }
@@ -97,18 +97,8 @@ export class StorageMetrics extends Meters {
       );
   }
 
-  onCommand(type: CommandTag): void {
-    this.onCommands(type, 1);
-  }
-
-  onCommands(type: CommandTag, count: number): void {
-    this.scheduler.onRequest();
-    this.commands.add(type, count);
-  }
-
-  /** Counts a batch of commands, keys of gets or records of writes, that took `ms` together. */
+  /** Times a batch of commands, keys of gets or records of writes, that took `ms` together. */
   onBatch(type: BatchCommand, count: number, ms: number): void {
-    this.onCommands(type, count);
     this.duration.observe(ms / 1000, { type }, count);
     if (type === "raw_batch_get_command") this.onKeysRead(type, count);
   }

@@ -31,7 +31,7 @@ import { SpaceReclaimer } from "./gc/space/reclaimer.js";
 import { GcWorker } from "./gc/worker.js";
 import { Importer } from "./import/importer.js";
 import type { OpenDeadlockTransport } from "./lock/deadlock.js";
-import { StorageMetrics } from "./metrics.js";
+import { type OnCommand, StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
 import { CausalTs } from "./raw/causal_ts.js";
 import { checksumWith } from "./raw/checksum.js";
@@ -258,6 +258,10 @@ export class RaftStorage implements Storage, BatchPath {
   private readonly threads = new ThreadPool();
   private readonly closing = new AbortController();
   private closed = false;
+  private readonly onCommand: OnCommand = (type, count = 1) => {
+    this.jobs.onRequest();
+    this.metrics.commands.add(type, count);
+  };
 
   constructor(
     private readonly options: StorageOptions,
@@ -270,7 +274,7 @@ export class RaftStorage implements Storage, BatchPath {
     this.keySizeMaxBytes = options.maxKeySizeBytes;
     this.entrySizeMaxBytes = options.raftEntryMaxSizeBytes;
     this.refusals = new RefusalLog(deps);
-    this.metrics = new StorageMetrics(deps.metrics, this.refusals, deps.keyLoad, scheduler);
+    this.metrics = new StorageMetrics(deps.metrics, this.refusals, deps.keyLoad);
     this.slow = new SlowCommands(options.txn.slowLogThresholdMs, clock);
     this.quota = new WriteQuota(options.schedulerPendingWriteThresholdBytes);
     this.views = new RegionViews(router);
@@ -283,8 +287,17 @@ export class RaftStorage implements Storage, BatchPath {
     this.kv = new RaftKv(options, { ...deps, deadSpans, quota, flow, metrics });
     this.pool = readPool(options, deps, this.threads);
     const latches = new LatchQueue();
-    const { slow } = this;
-    const raw: RawDeps = { format, options, kv: this.kv, clock, metrics, slow, scheduler };
+    const { onCommand, slow } = this;
+    const raw: RawDeps = {
+      format,
+      options,
+      kv: this.kv,
+      clock,
+      metrics,
+      onCommand,
+      slow,
+      scheduler,
+    };
     this.gets = new GroupedGets(engine, raw);
     const reads = new RawReads(raw, this.pool, checksumWith(deps.kernels));
     const causalTs = new CausalTs(deps);
@@ -303,6 +316,7 @@ export class RaftStorage implements Storage, BatchPath {
       quota,
       jobs: scheduler,
       metrics,
+      onCommand,
       slow,
       registry: deps.metrics,
       safeTs: this.progress,
@@ -443,6 +457,7 @@ export class RaftStorage implements Storage, BatchPath {
     const isVersioned = this.apiVersion === API_VERSION.V2;
     const result = this.gets.read(request);
     // TiKV's name for gets that were batched across requests.
+    this.onCommand("raw_batch_get_command", result.done);
     this.metrics.onBatch("raw_batch_get_command", result.done, clock.monotonicMs() - started);
     this.deps.keyLoad?.onRead(result.done, result.outUsedEnd - request.out, (index) =>
       isVersioned ? keyToRawVersioned(arenaKey(request, index)) : arenaKey(request, index),
@@ -483,6 +498,7 @@ export class RaftStorage implements Storage, BatchPath {
       bytes: () => representation.slice(),
     };
     const reply = await this.kv.write(region.peer, region.header, changes, { frees: false, place });
+    this.onCommand("raw_batch_write", count);
     this.metrics.onBatch("raw_batch_write", count, clock.monotonicMs() - started);
     if (!reply.ok) this.metrics.onRefused("batch", reply.error);
     return reply;

@@ -44,7 +44,7 @@ import { keyFailure } from "./errors.js";
 import type { WriteQuota } from "./flow/write_quota.js";
 import { DeadlockDriver, type OpenDeadlockTransport } from "./lock/deadlock.js";
 import { LockManagerMetrics } from "./lock/metrics.js";
-import type { StorageMetrics } from "./metrics.js";
+import type { OnCommand, StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
 import { TxnPoints } from "./read/many_points.js";
 import { TxnReads } from "./read/points.js";
@@ -100,6 +100,7 @@ export interface TxnStorageDeps {
   readonly nextTurn: (next: () => void) => void;
   readonly logger: Logger;
   readonly metrics: StorageMetrics;
+  readonly onCommand: OnCommand;
   readonly registry: MetricsRegistry;
   readonly slow: SlowCommands;
   readonly safeTs: SafeTsSource;
@@ -343,8 +344,8 @@ export class RaftTxnStorage implements TxnStorage {
     notifyOnly: boolean,
   ): Promise<Reply<void>> {
     const command = "delete_range";
-    const { kv, metrics } = this.deps;
-    metrics.onCommand(command);
+    const { kv, onCommand } = this.deps;
+    onCommand(command);
     const check = { storage: this.options.apiVersion, request: ctx.apiVersion, command };
     const refused = checkTxnRange(check, startKey, endKey);
     if (refused !== undefined) return keyFailure(textOfInvalid(refused));

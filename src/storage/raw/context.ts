@@ -10,7 +10,7 @@ import {
 } from "../../raw/index.js";
 import type { KeySpan } from "../../region/index.js";
 import { type Failure, keyFailure } from "../errors.js";
-import type { StorageMetrics } from "../metrics.js";
+import type { OnCommand, StorageMetrics } from "../metrics.js";
 import type { StorageOptions } from "../options.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import type { RequestContext } from "../request.js";
@@ -22,6 +22,7 @@ export interface RawDeps {
   readonly kv: KvEngine;
   readonly clock: Clock;
   readonly metrics: StorageMetrics;
+  readonly onCommand: OnCommand;
   readonly slow: SlowCommands;
   readonly scheduler: JobScheduler;
 }

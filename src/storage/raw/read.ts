@@ -81,7 +81,7 @@ export class RawReads {
   ): Promise<Reply<KvPair[]>> {
     const command = "raw_batch_get";
     const { deps } = this;
-    deps.metrics.onCommand(command);
+    deps.onCommand(command);
     const refused = versionFailure(deps, ctx, command, keys);
     if (refused !== undefined) return refused;
     const started = deps.clock.monotonicMs();
@@ -111,7 +111,7 @@ export class RawReads {
 
   scan(ctx: RequestContext, cf: string, options: RawScanOptions): Promise<Reply<KvPair[]>> {
     const command = "raw_scan";
-    this.deps.metrics.onCommand(command);
+    this.deps.onCommand(command);
     const range = { startKey: options.startKey, endKey: options.endKey };
     const refused = rangeVersionFailure(this.deps, ctx, command, [range]);
     if (refused !== undefined) return Promise.resolve(refused);
@@ -126,7 +126,7 @@ export class RawReads {
     options: { readonly keyOnly: boolean; readonly reverse: boolean },
   ): Promise<Reply<KvPair[]>> {
     const command = "raw_batch_scan";
-    this.deps.metrics.onCommand(command);
+    this.deps.onCommand(command);
     const refused = rangeVersionFailure(this.deps, ctx, command, ranges);
     if (refused !== undefined) return Promise.resolve(refused);
     return this.scanRanges(command, ctx, cf, ranges, { ...options, limit: eachLimit });
@@ -135,7 +135,7 @@ export class RawReads {
   async checksum(ctx: RequestContext, ranges: readonly KeySpan[]): Promise<Reply<ChecksumResult>> {
     const command = "raw_checksum";
     const { deps } = this;
-    deps.metrics.onCommand(command);
+    deps.onCommand(command);
     const refused = rangeVersionFailure(deps, ctx, command, ranges);
     if (refused !== undefined) return refused;
     const started = deps.clock.monotonicMs();
@@ -201,7 +201,7 @@ export class RawReads {
     use: (read: PointRead, stored: (Uint8Array | undefined)[], nowSeconds: number) => Reply<T>,
   ): ReadReply<T> {
     const { deps } = this;
-    deps.metrics.onCommand(command);
+    deps.onCommand(command);
     const refused = versionFailure(deps, ctx, command, userKeys);
     if (refused !== undefined) return refused;
     return deps.kv.read(ctx, (peer) => {

@@ -111,7 +111,7 @@ export class RawWrites {
   ): Promise<Reply<void>> {
     const command = "raw_delete_range";
     const { deps } = this;
-    deps.metrics.onCommand(command);
+    deps.onCommand(command);
     const tooLarge = checkKeySize([startKey, endKey], deps.options.maxKeySizeBytes);
     if (tooLarge !== undefined) return keyFailure(tooLarge);
     const refused = rangeVersionFailure(deps, ctx, command, [{ startKey, endKey }]);
@@ -230,7 +230,7 @@ export class RawWrites {
     userKeys: readonly Uint8Array[],
   ): Reply<CheckedWrite> {
     const { deps } = this;
-    deps.metrics.onCommand(command);
+    deps.onCommand(command);
     const refused = versionFailure(deps, ctx, command, userKeys);
     if (refused !== undefined) return refused;
     const cf = rawCf(cfText, deps.options.apiVersion);

@@ -80,8 +80,7 @@ export class TxnPoints {
   }
 
   private end(run: ReadRun, list: PointList): boolean {
-    const { metrics } = this.deps;
-    metrics.onCommands(TAG, list.length - 1);
+    this.deps.onCommand(TAG, list.length - 1);
     run.end(ok(undefined), { length: list.length, 0: list.key(0) }, (index) =>
       keyToRaw(list.key(index % list.length)),
     );

@@ -29,7 +29,7 @@ export class ReadRun {
   ) {
     this.startedMs = deps.clock.monotonicMs();
     this.deadlineMs = deadlineOf(ctx, this.startedMs);
-    deps.metrics.onCommand(tag);
+    deps.onCommand(tag);
   }
 
   /** Whether the deadline of the request has passed. */

@@ -72,9 +72,9 @@ export class TxnAdmission {
     command: GroupedCommand<K>,
   ): Task<K> | undefined {
     const { request } = command;
-    const { commandOf, metrics, options } = this.deps;
+    const { commandOf, options } = this.deps;
     const rules = commandOf(request.kind as K);
-    metrics.onCommand(rules.tag);
+    this.deps.onCommand(rules.tag);
     const keys = rules.latchKeys({ request });
     const limit = options.maxKeySizeBytes;
     const check = { storage: options.apiVersion, request: ctx.apiVersion, command: rules.tag };

@@ -3,7 +3,7 @@ import { type Clock, type Logger, ok, type Timers } from "../../base/index.js";
 import type { OpenVersionScan } from "../../mvcc/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import type { ConcurrencyManager } from "../../txn/index.js";
-import type { StorageMetrics } from "../metrics.js";
+import type { OnCommand, StorageMetrics } from "../metrics.js";
 import type { StorageOptions } from "../options.js";
 import type { KvEngine, RegionSnapshot } from "../region/kv_engine.js";
 import { readAsLeader } from "../region/leader_read.js";
@@ -22,6 +22,7 @@ export interface TxnDeps {
   readonly nextTurn: (next: () => void) => void;
   readonly logger: Logger;
   readonly metrics: StorageMetrics;
+  readonly onCommand: OnCommand;
   readonly txnMetrics: TxnMetrics;
   readonly slow: SlowCommands;
   readonly concurrencyManager: ConcurrencyManager;
