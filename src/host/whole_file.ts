@@ -12,7 +12,7 @@ import { syncDirectory, syncFileData, syncNames, syncPath, throwIfDiskFault } fr
 export const NEW_SUFFIX = ".new";
 
 interface FolderOptions {
-  /** Whether the file may lie in a folder that cannot be synced. Never for the files of a store or a backup's manifest. */
+  /** Whether the file may lie in a folder that cannot be synced. Never for a store or a backup's manifest. */
   readonly takesAnyFolder?: boolean;
 }
 

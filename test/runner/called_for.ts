@@ -21,7 +21,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^(proto|src\/pb)\//, ["integration/compatibility/", "interop/client_", "interop/pd_client"]],
   [/^(docs\/|README\.md)/, ["integration/docs/"]],
   [/^docs\/operations\.md/, ["integration/procedures/"]],
-  [/^src\/(access|tls)\//, ["integration/node/access", "tls_test"]],
+  [/^src\/(access|grpc|tls)\//, ["integration/node/access", "tls_test"]],
   [/^src\/(base|config|node|status)\//, ["integration/node/", "integration/procedures/"]],
   [
     /^src\/(batch|raft|raftstore|region)\//,
@@ -32,7 +32,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
     ["integration/cli/", "integration/docs/", "integration/procedures/", "sim/gates/catchers"],
   ],
   [
-    /^src\/(client|pd_client)\//,
+    /^src\/(client|grpc|pd_client)\//,
     ["integration/client/", "integration/docs/", "sim/gates/catchers"],
   ],
   [/^src\/(codec|mvcc|txn)\//, ["unit/mvcc/", "unit/txn/", ...TRANSACTIONS, ...PLANTED_BUGS]],

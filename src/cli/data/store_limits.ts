@@ -2,7 +2,14 @@
  * What the stores of a cluster refuse: long keys, large values, and what their key mode lacks. An
  * import checks each pair first, so that it can name the line, and a dry run refuses the same.
  */
-import { formatSize, isJsonObject, LIMITS, parseSize, TikvError } from "../../base/index.js";
+import {
+  formatSize,
+  isJsonObject,
+  LIMITS,
+  parseSize,
+  TikvError,
+  varintSize,
+} from "../../base/index.js";
 import type { ApiVersionName, RawClientConfig } from "../../client/index.js";
 import { memcomparableLength } from "../../kernel/index.js";
 import type { PdClient } from "../../pd_client/index.js";
@@ -89,11 +96,9 @@ const BATCH_HEAD_BYTES = 12;
 /** The kind of a write record, and its start_ts as a varint. */
 const WRITE_RECORD_BYTES = 10;
 
-const varintBytes = (value: number): number => Math.max(1, Math.ceil((32 - Math.clz32(value)) / 7));
-
 /** A put in a write batch: its kind, its column family, the key after "z", and the value. */
 function putBytes(key: number, value: number): number {
-  return 2 + varintBytes(key + 1) + key + 1 + varintBytes(value) + value;
+  return 2 + varintSize(key + 1) + key + 1 + varintSize(value) + value;
 }
 
 /** Returns the sizes that the limits count for a pair that is written alone. */

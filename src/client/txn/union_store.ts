@@ -77,7 +77,7 @@ export class UnionStore {
     this.#set(key, "delete", EMPTY_BYTES, this.#flags(key));
   }
 
-  /** Writes a key for the first time, and keeps the caller's bytes, which must not change. Without a value it deletes. */
+  /** Writes a key for the first time, and keeps the caller's bytes, which must not change. No value deletes it. */
   adopt(key: Uint8Array, value: Uint8Array | undefined, expiry: Expiry): void {
     const count = this.#writes.size;
     this.#writes.set(mapKey(key), {

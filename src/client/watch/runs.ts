@@ -1,4 +1,4 @@
-/** Joins the changes of a log into runs, so that ordering and keeping them costs nothing for each key. Pure. Hot path. */
+/** Joins the changes of a log into runs, so that ordering them costs nothing for each key. Pure. Hot path. */
 import type { FeedChange, PackRun } from "./types.js";
 
 /**

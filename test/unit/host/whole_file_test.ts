@@ -31,7 +31,7 @@ function stepsOf(statement: string, refusal?: string): string[] {
     "-e",
     program,
   ]);
-  assert.is(run.status, 0, `${run.stderr}`);
+  if (run.status !== 0) throw new Error(`${run.stderr}`);
   assert.equal(readdirSync(dir), ["f"]);
   assert.is(readFileSync(join(dir, "f"), "utf8"), "new");
   const calls = readFileSync(log, "utf8").matchAll(

@@ -47,7 +47,7 @@ test("a write is what the static code encodes", () => {
       const typed = header as CommandHeader;
       const batch = putBatch(...texts.map((text, i) => [`k${i}`, text] as const));
       const ids = Array.from({ length: idCount }, (_, i) => Buffer.alloc(9, i));
-      const bytes = encodeWrites(typed, [batch], ids).bytes;
+      const { bytes, write } = encodeWrites(typed, [batch], ids);
       // The mark of a version that keeps ids.
       batch[0] = 1;
       assert.equal(Buffer.from(bytes), Buffer.from(recoded(bytes)));
@@ -58,6 +58,7 @@ test("a write is what the static code encodes", () => {
       const command = decodeCommand(bytes);
       assert.is(command.kind, "write");
       if (command.kind !== "write") return;
+      assert.equal(write, command, "the proposer applies what the others decode");
       assert.equal(command.header, typed);
       assert.equal(Buffer.from(command.data), Buffer.from(batch));
       assert.equal(Buffer.from(command.writeIds ?? "none"), Buffer.concat(ids));
