@@ -1,6 +1,6 @@
 /** The two sides of a cluster that data are read from and written to: raw pairs, and transactions. */
 
-import { MIB, ToolError } from "../base/index.js";
+import { MIB, TikvError, ToolError } from "../base/index.js";
 import type {
   KeyRange,
   KvPair,
@@ -178,6 +178,21 @@ export function txnReader(snapshot: Snapshot, keepsExpiry = true): Reader {
 }
 
 /**
+ * Repeats in halves a transaction that fits into no entry of a Region's log, and so was rolled back. Locks name
+ * other keys of their transaction, so a pair may fit only by itself.
+ */
+function halving<P>(write: Writer<P>["write"]): Writer<P>["write"] {
+  const attempt = (pairs: readonly P[]): Promise<void> =>
+    write(pairs).catch(async (error: unknown) => {
+      const isTooLarge = error instanceof TikvError && error.code === "KV:Raftstore:EntryTooLarge";
+      if (!isTooLarge || pairs.length < 2) throw error;
+      await attempt(pairs.slice(0, pairs.length >> 1));
+      await attempt(pairs.slice(pairs.length >> 1));
+    });
+  return attempt;
+}
+
+/**
  * Returns a writer that uses one transaction for each call. It leaves out the pairs that have expired
  * by the cluster's time.
  */
@@ -202,7 +217,7 @@ export function txnWriter(client: TxnClient): Writer {
     get expired() {
       return expired;
     },
-    write,
+    write: halving(write),
   };
 }
 
@@ -235,7 +250,7 @@ export function txnChangeWriter(client: TxnClient): Writer<KeyChange> {
       }
     });
   };
-  return { most: TXN_WRITE, expired: 0, write };
+  return { most: TXN_WRITE, expired: 0, write: halving(write) };
 }
 
 /** Runs `work` with a client of raw pairs. */
