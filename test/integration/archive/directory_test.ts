@@ -303,7 +303,11 @@ test("while the target is away, writes go on, GC waits, and all who listen hear 
       await db.put("a", "3").then(() => sleep(200));
       return (await safePointOf(shop)) > ts;
     });
-    assert.not.match((await runCtl("--data-dir", shop.dir, "status")).out, /backup/);
+    // GC goes on with the first segment beyond `ts`, which may itself be old.
+    await eventually("the lag is over", async () => {
+      const { out } = await runCtl("--data-dir", shop.dir, "status");
+      return out !== "" && !/backup/.test(out);
+    });
     return ts;
   });
   assert.equal(await restored(shop.target, "--at", `${during}`), ["a=2"]);

@@ -138,18 +138,16 @@ once("a program that opens only URLs loads no server code", async () => {
     // The joined files name each module that they hold in a comment.
     const folders = urls
       .filter((url) => url.includes("/app/"))
-      .flatMap((url) => [
-        ...readFileSync(new URL(url), "utf8").matchAll(/^\/\/ \S*src\/(net\/\w+|\w+)/gm),
-      ])
+      .flatMap((url) => [...readFileSync(new URL(url), "utf8").matchAll(/^\/\/ \S*src\/(\w+)/gm)])
       .map(([, folder]) => folder);
     assert.equal([...new Set(folders)].sort(), [
       "base",
       "client",
       "codec",
+      "grpc",
       "host",
       "kernel",
       "link",
-      "grpc/frames",
       "open",
       "pb",
       "pd_client",

@@ -232,6 +232,7 @@ procedure(["Two hosts are lost"], async () => {
     tls: filesOf("app"),
     timeoutMs: LIMIT_MS,
     retryBudgetMs: LIMIT_MS,
+    connectTimeoutMs: LIMIT_MS,
   });
   assert.is(await db.text.get("app/old").finally(() => db.close()), "kept");
 });
