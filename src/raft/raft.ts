@@ -17,7 +17,7 @@ import { appendOwn, maybeAutoLeave, stepLeader } from "./step_leader.js";
 import type { FetchContext, Storage } from "./storage.js";
 import type { Trace } from "./trace.js";
 import { describeConfig, type ProgressFactory, progressFactory, Tracker } from "./tracker.js";
-import { abortTransfer } from "./transfer.js";
+import { abortTransfer, nameSuccessor } from "./transfer.js";
 import {
   type ConfChangeV2,
   type ConfState,
@@ -378,6 +378,7 @@ export class Raft {
       this.leaves = true;
       bcastAppend(this);
       this.leaves = false;
+      nameSuccessor(this);
       this.becomeFollower(this.term, NONE);
       return;
     }

@@ -26,6 +26,17 @@ export function abortTransfer(raft: Raft): void {
   raft.leadTransferee = NONE;
 }
 
+/**
+ * Leader that is no voter any more: tells the voter with the longest log to campaign, so that the
+ * others need not wait for an election timeout. Source: dissertation §4.2.2.
+ */
+export function nameSuccessor(raft: Raft): void {
+  const { config, progress } = raft.tracker;
+  const matchOf = (id: number): number => progress.get(id)?.match ?? 0;
+  const successor = config.voters.reduce((best, id) => (matchOf(id) > matchOf(best) ? id : best));
+  sendTimeoutNow(raft, successor);
+}
+
 /** Leader: the target has the whole log; it may campaign. */
 export function sendTimeoutNow(raft: Raft, to: number): void {
   raft.leaseSuspect = true;

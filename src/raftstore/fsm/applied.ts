@@ -13,7 +13,7 @@ import type { PeerContext } from "../peer/context.js";
 import { startDestroy } from "../peer/destroy.js";
 import type { Peer } from "../peer/peer.js";
 import { answerReads } from "../peer/reads.js";
-import { sendApplied } from "../peer/send.js";
+import { sendApplied, sendMessages } from "../peer/send.js";
 import { isEpochStale } from "../region/epoch.js";
 import type { ApplyRegistration, ApplyRes, ExecResult } from "../types/messages.js";
 import type { AppliedSnapshot } from "../types/snapshot.js";
@@ -143,6 +143,8 @@ function onPeersChanged(
   } else {
     ctx.logger.info("peer is removed", { region_id: peer.regionId, peer_id: peer.peerId });
     startDestroy(peer, ctx);
+    // A stopped peer handles no further Ready, but the others wait for the commit and for a successor.
+    if (leads && !peer.isActive) sendMessages(peer, ctx, peer.rawNode.ready().messages);
   }
 }
 

@@ -41,7 +41,9 @@ async function commitBy(
   cluster.admin(cluster.store(1), 2, command);
   await cluster.until("the leader steps down", () => !peerOn(cluster, 1).isLeader);
   cluster.filter = (from, _to, sent) =>
-    from === successor ? !commits(sent, index) : sent.message?.type !== MessageType.RequestPreVote;
+    from === successor
+      ? !commits(sent, index) && sent.message?.type !== MessageType.TimeoutNow
+      : sent.message?.type !== MessageType.RequestPreVote;
   await cluster.until(
     "it is applied",
     () => cluster.store(successor).peer(2)?.region.confVer !== confVer,

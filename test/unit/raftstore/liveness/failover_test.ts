@@ -3,7 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex } from "../../../../src/base/index.js";
 import { GRANTED_LEASE_KEY } from "../../../../src/codec/index.js";
-import { MessageType } from "../../../../src/raft/index.js";
+import { ConfChangeType, MessageType } from "../../../../src/raft/index.js";
 import { type Peer, REPLICATION_DEFAULTS } from "../../../../src/raftstore/index.js";
 import { outcomes, RaftCluster } from "../../../support/raft/cluster.js";
 
@@ -59,6 +59,26 @@ function gapOf(cluster: RaftCluster): Promise<number> {
 async function mustElectSoon(cluster: RaftCluster, withinMs = GAP_MS): Promise<void> {
   const gap = await gapOf(cluster);
   assert.ok(gap <= withinMs, `${gap} ms\n${cluster.show()}`);
+}
+
+for (const [fate, type, role] of [
+  ["removal", ConfChangeType.RemoveNode, 0],
+  ["demotion", ConfChangeType.AddLearnerNode, 1],
+] as const) {
+  test(`a successor that commits its own ${fate} hands over at once`, async () => {
+    const cluster = await led({ stores: 4 });
+    const { confVer } = peerOn(cluster, 3).region;
+    // Only store 2 gets the entry, so only it can win.
+    cluster.filter = (from, to) => from !== 1 || to === 2;
+    const changes = [{ type, peer: { ...peerOn(cluster, 2).self, role } }];
+    cluster.admin(cluster.store(1), 2, { kind: "changePeer", changes });
+    await cluster.settle();
+    cluster.store(1).crash();
+    const leads = (id: number) => peerOn(cluster, id).isLeader;
+    const gap = await pass(cluster, 30_000, () => leads(3) || leads(4));
+    assert.ok(gap <= GAP_MS, `${gap} ms\n${cluster.show()}`);
+    assert.is(peerOn(cluster, 3).region.confVer, confVer + 1);
+  });
 }
 
 const FAULTS: Record<string, (cluster: RaftCluster) => unknown> = {
