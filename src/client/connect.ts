@@ -113,16 +113,23 @@ export interface Linked {
   readonly stampsWrites?: boolean;
 }
 
+/** Follows the steps of connecting, to tell at which of them the time has run out. */
+interface Approach {
+  /** Asks PD for the cluster's id. */
+  ask(pd: PdClient): Promise<PdReply<bigint>>;
+  onWait(forStores: boolean): void;
+}
+
 /**
  * Connects to PD. Throws PdUnavailable, PdRefused, InvalidArgument; then no connection stays open.
- * `limits` are those of connecting; `reach` asks PD for the cluster's id.
+ * `limits` are those of connecting.
  */
 export async function openConnection(
   options: ClientOptions & Linked,
   limits: Pick<ClientOptions, "timeoutMs" | "retryBudgetMs"> & {
     readonly signal?: AbortSignal | undefined;
   },
-  reach = (pd: PdClient): Promise<PdReply<bigint>> => pd.clusterId(),
+  approach?: Approach,
 ): Promise<Connection> {
   const { keyspace, link, log, pdEndpoints } = options;
   checkEndpoints(pdEndpoints);
@@ -142,12 +149,18 @@ export async function openConnection(
     tls,
     ...pdLimits(options),
   });
+  const getAllStores: PdClient["getAllStores"] = async () => {
+    const reply = await pd.getAllStores();
+    approach?.onWait(reply.ok);
+    return reply;
+  };
   const open = async (): Promise<Connection> => {
-    const clusterId = await untilAnswered(op, () => reach(pd));
+    const clusterId = await untilAnswered(op, () => approach?.ask(pd) ?? pd.clusterId());
     const apiVersion =
       options.apiVersion === "auto"
-        ? await findApiVersion(pd, rpc, clusterId, op)
+        ? await findApiVersion({ getAllStores }, rpc, clusterId, op)
         : options.apiVersion;
+    approach?.onWait(false);
     if (apiVersion !== "V2" && keyspace !== "" && keyspace !== CLIENT_DEFAULTS.keyspace) {
       const fix = "leave it out, or use stores and a client of API V2";
       throw invalidArgument(`keyspace: API ${apiVersion} has no keyspace "${keyspace}"; ${fix}`);

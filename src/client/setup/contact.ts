@@ -9,11 +9,14 @@ import { type Diagnosis, diagnose } from "./diagnosis.js";
 const CHECK = "Check the address, and that PD runs (rutile start, rutile up).";
 const CHECK_STORES =
   "Check that a store runs; with the option apiVersion the client connects without asking one.";
+const WAIT_FOR_LEADER =
+  "PD may be electing a leader: try again, or raise connectTimeoutMs. rutile ctl status tells more.";
 
 export class Contact {
   readonly #addresses: readonly string[];
   #found: readonly Diagnosis[] = [];
   #hasPd = false;
+  #waitsForStores = false;
 
   constructor(endpoints: readonly string[]) {
     this.#addresses = endpoints.map((endpoint) => addressOf(endpoint) ?? endpoint);
@@ -29,12 +32,25 @@ export class Contact {
     return reply;
   }
 
+  /** Notes whether connecting waits for a store, or else for PD. */
+  onWait(forStores: boolean): void {
+    this.#waitsForStores = forStores;
+  }
+
   /** Returns the error for a time-out; `error` lists what was tried. */
   failure(timeoutMs: number, error: ClientError): ClientError {
     const within = ` within ${timeoutMs} ms`;
     if (!this.#hasPd) return this.#unreached(within);
-    const text = `PD answers at ${this.#addresses.join(", ")}, but no store does${within}`;
+    const answers = `PD answers at ${this.#addresses.join(", ")}`;
     const { attempts } = error;
+    if (!this.#waitsForStores) {
+      const text = `${answers}, but its leader does not serve${within}`;
+      return new ClientError("RUTILE:Client:PdUnavailable", text, {
+        attempts,
+        remedy: WAIT_FOR_LEADER,
+      });
+    }
+    const text = `${answers}, but no store does${within}`;
     return new ClientError("RUTILE:Client:StoreUnavailable", text, {
       attempts,
       remedy: CHECK_STORES,

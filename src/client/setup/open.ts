@@ -122,7 +122,7 @@ async function reach(located: Located): Promise<Reached> {
   const limits = { timeoutMs: connectTimeoutMs, retryBudgetMs: Number.POSITIVE_INFINITY, signal };
   const contact = new Contact(raw.pdEndpoints);
   try {
-    return { connection: await openConnection(raw, limits, (pd) => contact.ask(pd)), raw, txn };
+    return { connection: await openConnection(raw, limits, contact), raw, txn };
   } catch (error) {
     const isLate = error instanceof ClientError && error.code === "RUTILE:Client:Timeout";
     throw isLate ? contact.failure(connectTimeoutMs, error) : error;

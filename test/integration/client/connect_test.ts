@@ -8,6 +8,7 @@
 import dns from "node:dns";
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server } from "node:net";
+import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ClientError, connect, RawClient, TxnClient } from "../../../src/client/index.js";
@@ -121,6 +122,19 @@ test("an unknown host ends the attempt at once", async () => {
   } finally {
     dns.lookup = lookup;
     dns.promises.lookup = promised;
+  }
+});
+
+test("a PD whose leader does not serve is not taken for a lack of stores", async () => {
+  const pd = await ScriptedPd.start(new FakeCluster());
+  pd.scripts.set("GetAllStores", () => ({ code: status.UNAVAILABLE, details: "not leader" }));
+  try {
+    assert.match(
+      await rejection(connect(pd.address, SHORT)),
+      /PdUnavailable: PD answers at .*, but its leader does not serve within 1500 ms/,
+    );
+  } finally {
+    pd.stop();
   }
 });
 
