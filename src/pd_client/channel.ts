@@ -27,8 +27,8 @@ export interface CallFailure {
 /**
  * How often a connection is pinged, and how long a ping may stay unanswered before it is given up.
  */
-export const KEEPALIVE_TIME_MS = 10_000;
-export const KEEPALIVE_TIMEOUT_MS = 3000;
+const KEEPALIVE_TIME_MS = 10_000;
+const KEEPALIVE_TIMEOUT_MS = 3000;
 
 /**
  * Received messages are not limited, as in client-go; retries are the callers'; http_proxy is

@@ -17,14 +17,14 @@ import type { CallFailure } from "./channel.js";
 import { converted, regionHeartbeatMessage, storeStatsMessage } from "./convert.js";
 import { headerFailure, unavailable } from "./failure.js";
 import type { Leader } from "./members.js";
-import { MessageStream, type MessageStreamEvents } from "./message_stream.js";
 import { regionOrder } from "./order.js";
+import { type ReportEvents, ReportStream } from "./report_stream.js";
 
 const STORE_HEARTBEAT = methodInfo("pdpb.PD", "StoreHeartbeat");
 const REPORT_MIN_RESOLVED_TS = methodInfo("pdpb.PD", "ReportMinResolvedTS");
 const REGION_HEARTBEAT = methodInfo("pdpb.PD", "RegionHeartbeat");
 
-type ReportStream = Pick<MessageStream, "cancel" | "hasRoom" | "write">;
+type Reports = Pick<ReportStream, "cancel" | "hasRoom" | "write">;
 
 /** Receives PD's orders to region leaders. */
 export type OnRegionOrder = (order: RegionOrder) => void;
@@ -55,7 +55,7 @@ export async function reportMinResolvedTs(
 
 export class RegionHeartbeats {
   private readonly caller: PdCaller;
-  private stream: ReportStream | undefined;
+  private stream: Reports | undefined;
   private leader: Leader | undefined;
   /** Callers that wait for room, longest first. true: check again; false: it took too long. */
   private readonly waiting = new Set<(isRoom: boolean) => void>();
@@ -114,11 +114,11 @@ export class RegionHeartbeats {
     this.wake();
   }
 
-  private streamTo(leader: Leader): ReportStream {
+  private streamTo(leader: Leader): Reports {
     if (this.stream !== undefined && leader === this.leader) return this.stream;
     this.stream?.cancel();
     if (this.leader !== undefined && this.leader !== leader) queueMicrotask(this._onReportsLost);
-    const events: MessageStreamEvents = {
+    const events: ReportEvents = {
       onMessage: (message) => this.onResponse(pdpb.RegionHeartbeatResponse.decode(message)),
       onRoom: () => this.wake(),
       onEnd: (end) => {
@@ -128,9 +128,9 @@ export class RegionHeartbeats {
     const { address } = leader;
     const { link, tls } = this.caller.options;
     const { path } = REGION_HEARTBEAT;
-    const stream: ReportStream =
+    const stream: Reports =
       link === undefined
-        ? new MessageStream(address, path, events, tls)
+        ? new ReportStream(address, path, events, tls)
         : { hasRoom: true, ...link.open(path, events) };
     this.stream = stream;
     this.leader = leader;

@@ -70,6 +70,14 @@ test("a compressed answer keeps its place among the others", async () => {
   assert.is(got.join(""), "abcd");
 });
 
+test("answers come whole, however they are cut", async () => {
+  const bytes = Buffer.concat(["one", "two", ""].map(frame));
+  const { got } = await exchange([], (stream) => {
+    respond(stream.resume()).write(bytes.subarray(0, 11), () => stream.end(bytes.subarray(11)));
+  });
+  assert.equal(got, ["one", "two", ""]);
+});
+
 test("a refusal ends the call with its status", async () => {
   const { code } = await exchange(["a"], (stream) => {
     stream.respond({ "grpc-status": status.PERMISSION_DENIED }, { endStream: true });
