@@ -16,7 +16,7 @@ export { openEngine } from "./open.js";
 export { type EnginePressure, NO_PRESSURE } from "./pressure.js";
 export { ENGINE_SUPPORTS, type EngineSupports } from "./supports.js";
 export { isStillStored } from "./tables/sample.js";
-export { beginHelp } from "./thread_exit.js";
+export { LOADED, ThreadPool } from "./thread_pool.js";
 export type * from "./types.js";
 export { CF_NAMES, OPEN_TABLES_MAX } from "./types.js";
 export { mergeRepresentations, WriteBatchBuilder } from "./write_batch.js";

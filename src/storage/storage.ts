@@ -7,7 +7,7 @@ import { setMaxListeners } from "node:events";
 import { assert, type Clock, type MetricsRegistry, ok, type Timers } from "../base/index.js";
 import { API_VERSION, keyFromRaw, keyToRawVersioned } from "../codec/index.js";
 import type { ArenaGet, Engine } from "../engine/index.js";
-import { BatchIndex, CF_PREFIX, representationCount } from "../engine/index.js";
+import { BatchIndex, CF_PREFIX, representationCount, type ThreadPool } from "../engine/index.js";
 import { type Kernels, SLICE_BYTES } from "../kernel/index.js";
 import type { JobScheduler } from "../pace/index.js";
 import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
@@ -64,7 +64,7 @@ import { takeSleepers } from "./resolved_ts/sleepers.js";
 import { AdvanceTsWorker } from "./resolved_ts/stale_reads.js";
 import { SlowCommands } from "./slow_commands.js";
 import { FileMetrics } from "./threads/file_metrics.js";
-import { ThreadPool } from "./threads/pool.js";
+import { newThreadPool } from "./threads/pool.js";
 import { ReadThreads, spareThreads } from "./threads/reads.js";
 import { LatchQueue } from "./txn/latches.js";
 import { TxnSnapshot } from "./txn/snapshot.js";
@@ -255,7 +255,7 @@ export class RaftStorage implements Storage, BatchPath {
   private readonly progress = new ReadProgress();
   private readonly advance: AdvanceTsWorker;
   private readonly slow: SlowCommands;
-  private readonly threads = new ThreadPool();
+  private readonly threads = newThreadPool();
   private readonly closing = new AbortController();
   private closed = false;
   private readonly onCommand: OnCommand = (type, count = 1) => {

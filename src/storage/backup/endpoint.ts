@@ -26,6 +26,7 @@ import {
   type Timers,
 } from "../../base/index.js";
 import { API_VERSION } from "../../codec/index.js";
+import type { ThreadPool } from "../../engine/index.js";
 import { belowSafePoint } from "../../mvcc/index.js";
 import { type JobScheduler, RateLimiter } from "../../pace/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
@@ -35,7 +36,6 @@ import type { KvEngine, RegionSnapshot } from "../region/kv_engine.js";
 import type { Caller, TxnStorageError } from "../request.js";
 import type { FileMetrics } from "../threads/file_metrics.js";
 import { FileThreads, type RunJob } from "../threads/files.js";
-import type { ThreadPool } from "../threads/pool.js";
 import { failed, fromFailure, invalidRequest, txnRegionFailure } from "../txn/errors.js";
 import type { Readers } from "../txn/readers.js";
 import { TxnSnapshot } from "../txn/snapshot.js";

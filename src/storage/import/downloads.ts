@@ -18,6 +18,7 @@ import {
   toHex,
 } from "../../base/index.js";
 import { API_VERSION } from "../../codec/index.js";
+import type { ThreadPool } from "../../engine/index.js";
 import { RateLimiter } from "../../pace/index.js";
 import type { ReadDelegate, RegionRouter, RequestHeader } from "../../raftstore/index.js";
 import { apiVersionName } from "../../raw/index.js";
@@ -29,7 +30,6 @@ import type { Caller, Reply } from "../request.js";
 import type { JobHost } from "../threads/file_jobs.js";
 import type { FileMetrics } from "../threads/file_metrics.js";
 import { FileThreads } from "../threads/files.js";
-import type { ThreadPool } from "../threads/pool.js";
 import { acquireExpiry } from "./expiry.js";
 import { type LoadDeps, loadBatchBytes, passRawTs, writeLoad } from "./load_writer.js";
 

@@ -3,10 +3,10 @@
  * and requests to a storage never hold the event loop. Beyond their share of threads, they wait in order.
  */
 import { assert, err, errorMessage, type Result } from "../../base/index.js";
+import type { ThreadPool } from "../../engine/index.js";
 import type { AllowedStorage } from "../../external_storage/index.js";
 import type { Caller } from "../request.js";
 import type { FromThread, Job, JobHost, JobResult, ToThread } from "./file_jobs.js";
-import type { ThreadPool } from "./pool.js";
 
 /** How often a running job looks whether its caller is still there. */
 const WATCH_MS = 50;

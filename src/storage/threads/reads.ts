@@ -1,8 +1,8 @@
 /** Long reads in the pool's threads. None waits here: without a thread, a read stays on the event loop. */
 import { availableParallelism } from "node:os";
 import { assert } from "../../base/index.js";
+import type { ThreadPool } from "../../engine/index.js";
 import type { Caller } from "../request.js";
-import type { ThreadPool } from "./pool.js";
 import type { ReadAnswer, ReadTask } from "./task.js";
 
 const THREADS_MAX = 8;

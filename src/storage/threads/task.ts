@@ -20,9 +20,6 @@ import type { LentRegion } from "../region/kv_engine.js";
 import type { SavedJob } from "../txn/types.js";
 import type { PackedPairs } from "./packed_pairs.js";
 
-/** The first message of a thread. */
-export const LOADED = null;
-
 interface RawRanges {
   readonly apiVersion: ApiVersion;
   readonly cf: CfName;

@@ -1,0 +1,152 @@
+/**
+ * Worker threads that use a store's database. They start when they are needed, and end when they have been
+ * idle for a while. Each has one task at a time. The users of a pool bound how many they take.
+ */
+
+import type { Worker } from "node:worker_threads";
+import { assert, errorMessage } from "../base/index.js";
+import { beginHelp } from "./thread_exit.js";
+
+/** By this message a thread may say that it is ready before it has a task. */
+export const LOADED = null;
+
+const IDLE_MS = 30_000;
+/** Jobs with files come back to back or seldom, and an idle thread never collects their buffers. */
+const BACKGROUND_IDLE_MS = 3000;
+
+/** Whoever has taken a thread. */
+export interface ThreadUser<Message> {
+  /** Work in the background lowers the priority of its thread for good, so no read gets that afterwards. */
+  readonly isBackground: boolean;
+  /** Whether the task keeps the process alive. */
+  readonly holdsProcess?: boolean;
+  onMessage(message: Message): void;
+  /** The thread has died. */
+  onEnd(cause: string): void;
+}
+
+export interface TakenThread {
+  post(message: unknown, transfer?: readonly ArrayBuffer[]): void;
+  /** Tells a task that reads no messages to end. */
+  interrupt(): void;
+  /** Gives the thread back, after it has ended its task or has died. */
+  release(): void;
+}
+
+interface Thread {
+  readonly worker: Worker;
+  readonly stop: Int32Array;
+  isLoaded: boolean;
+  isBackground: boolean;
+  user: ThreadUser<unknown> | undefined;
+  idleTimer: NodeJS.Timeout | undefined;
+}
+
+export class ThreadPool {
+  private readonly threads = new Set<Thread>();
+  private isBroken_ = false;
+
+  /** `stop[0]` becomes 1 when the thread must end its task. */
+  constructor(private readonly startWorker: (stop: Int32Array) => Worker) {}
+
+  /** How many threads have sent a message. */
+  get loaded(): number {
+    let count = 0;
+    for (const { isLoaded } of this.threads) if (isLoaded) count++;
+    return count;
+  }
+
+  /** Whether the last thread has died before it had loaded its program. */
+  get isBroken(): boolean {
+    return this.isBroken_;
+  }
+
+  /** Makes sure that a thread is free for a read, and returns whether it has loaded its program. */
+  prepare(): boolean {
+    return this.free(false).isLoaded;
+  }
+
+  /** Returns a free thread, or a new one. */
+  take<Message>(user: ThreadUser<Message>): TakenThread {
+    const thread = this.free(user.isBackground);
+    clearTimeout(thread.idleTimer);
+    thread.user = user;
+    thread.isBackground = user.isBackground;
+    Atomics.store(thread.stop, 0, 0);
+    if (user.holdsProcess) thread.worker.ref();
+    const endHelp = beginHelp();
+    return {
+      post: (message, transfer) => thread.worker.postMessage(message, transfer),
+      interrupt: () => void Atomics.store(thread.stop, 0, 1),
+      release: () => {
+        endHelp();
+        this.release(thread);
+      },
+    };
+  }
+
+  /** Ends the threads, all of which must have been released. */
+  async close(): Promise<void> {
+    await Promise.all([...this.threads].map((thread) => this.end(thread)));
+  }
+
+  private free(isBackground: boolean): Thread {
+    const free = [...this.threads].filter(({ user }) => user === undefined);
+    const alike = free.filter((thread) => thread.isBackground === isBackground);
+    const fitting = isBackground ? [...alike, ...free] : alike;
+    return fitting.find(({ isLoaded }) => isLoaded) ?? fitting[0] ?? this.start();
+  }
+
+  private start(): Thread {
+    const stop = new Int32Array(new SharedArrayBuffer(4));
+    const worker = this.startWorker(stop);
+    const thread: Thread = {
+      worker,
+      stop,
+      isLoaded: false,
+      isBackground: false,
+      user: undefined,
+      idleTimer: undefined,
+    };
+    let cause = "it has ended";
+    worker.on("message", (message: unknown) => {
+      thread.isLoaded = true;
+      this.isBroken_ = false;
+      if (message !== LOADED) thread.user?.onMessage(message);
+    });
+    worker.on("error", (error) => {
+      cause = errorMessage(error);
+      this.isBroken_ = !thread.isLoaded;
+      this.forget(thread);
+    });
+    worker.on("exit", () => {
+      this.forget(thread);
+      thread.user?.onEnd(cause);
+    });
+    this.threads.add(thread);
+    this.release(thread);
+    return thread;
+  }
+
+  private release(thread: Thread): void {
+    thread.user = undefined;
+    if (!this.threads.has(thread)) return;
+    thread.worker.unref();
+    const end = (): void => void this.end(thread);
+    thread.idleTimer = thread.isBackground
+      ? setTimeout(end, BACKGROUND_IDLE_MS)
+      : setTimeout(end, IDLE_MS);
+    thread.idleTimer.unref();
+  }
+
+  private forget(thread: Thread): void {
+    clearTimeout(thread.idleTimer);
+    this.threads.delete(thread);
+  }
+
+  private end(thread: Thread): Promise<number> {
+    assert(thread.user === undefined, "a thread ends only while it reads no lent data");
+    this.forget(thread);
+    return thread.worker.terminate();
+  }
+}
