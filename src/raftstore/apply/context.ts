@@ -23,15 +23,9 @@ interface AppliedRegion {
 
 export class ApplyContext {
   readonly metrics: ApplyMetrics;
-  /**
-   * Records about the regions themselves: apply and region states. They follow the data in the
-   * batch; the order does not matter, because data keys and local keys are disjoint.
-   */
-  readonly states = new WriteBatchBuilder();
+  /** The applied writes, and the states of their regions. The writer copies them, so it serves every round. */
+  readonly batch = new WriteBatchBuilder();
   private readonly writer: ApplyWriter;
-  /** The records of the applied writes. The writer copies them, so it serves every round. */
-  private readonly data = new WriteBatchBuilder();
-  private dataBytes = 0;
   /** Delegates that have applied entries since the last flush. */
   private readonly touched = new Set<AppliedRegion>();
   private completion: Completion = newCompletion();
@@ -43,13 +37,12 @@ export class ApplyContext {
 
   /** Bytes that the next flush writes, not counting apply states. */
   get sizeBytes(): number {
-    return this.dataBytes + this.states.sizeBytes;
+    return this.batch.sizeBytes;
   }
 
   /** Appends the records of a write. */
   appendData({ bytes, index }: BatchRecords): void {
-    this.data.addAll(bytes, index);
-    this.dataBytes += bytes.length;
+    this.batch.addAll(bytes, index);
   }
 
   /** Notes that a delegate's applied index has moved. */
@@ -74,22 +67,16 @@ export class ApplyContext {
     const completion = this.completion;
     this.completion = newCompletion();
     if (this.touched.size === 0) {
-      assert(
-        this.dataBytes === 0 && this.states.count === 0,
-        "an entry's changes are written with its applied index",
-      );
+      assert(this.batch.count === 0, "an entry's changes are written with its applied index");
       this.writer.follow(completion);
       return;
     }
     for (const delegate of this.touched) {
-      delegate.writeApplyState(this.states);
+      delegate.writeApplyState(this.batch);
       completion.results.push(delegate.takeResult());
     }
     this.touched.clear();
-    this.dataBytes = 0;
-    this.data.addAll(this.states.bytes());
-    this.writer.submit(this.data.bytes(), completion, this.data.index());
-    this.data.clear();
-    this.states.clear();
+    this.writer.submit(this.batch.bytes(), completion, this.batch.index());
+    this.batch.clear();
   }
 }

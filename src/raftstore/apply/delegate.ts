@@ -334,7 +334,7 @@ export class ApplyDelegate {
       entry,
       header,
       command,
-      states: ctx.states,
+      states: ctx.batch,
       deps: this.deps,
       metrics: ctx.metrics,
     });

@@ -8,8 +8,13 @@ export const APPLY_BUGS: readonly Bug[] = [
     file: "src/raftstore/apply/context.ts",
     edits: [
       {
-        find: "this.data.addAll(this.states.bytes());",
-        replace: "this.writer.submit(this.states.bytes(), newCompletion());",
+        find: "for (const delegate of this.touched) {",
+        replace: "const states = new WriteBatchBuilder(); for (const delegate of this.touched) {",
+      },
+      { find: "writeApplyState(this.batch);", replace: "writeApplyState(states);" },
+      {
+        find: "this.touched.clear();",
+        replace: "this.touched.clear(); this.writer.submit(states.bytes(), newCompletion());",
       },
     ],
   },
