@@ -8,6 +8,7 @@
  */
 import { assert } from "../base/index.js";
 import { RecordWriter } from "./record_writer.js";
+import { composeTs, TS_MAX, tsPhysical } from "./timestamp.js";
 
 /** PERSISTED: the first byte of a lock or write record of a Put that expires. */
 export const EXPIRING_PUT = 0x45;
@@ -16,6 +17,12 @@ const PUT = 0x50;
 /** Whether a value is gone for a read at `ts`. */
 export function hasExpired({ expiresTs }: { readonly expiresTs: bigint }, ts: bigint): boolean {
   return expiresTs !== 0n && expiresTs <= ts;
+}
+
+/** Returns the expiry that lies `ms` after `nowTs`. A time beyond all timestamps becomes the last one. */
+export function expiresTsAfter(nowTs: bigint, ms: bigint): bigint {
+  const atMs = tsPhysical(nowTs) + ms;
+  return atMs > tsPhysical(TS_MAX) ? TS_MAX : composeTs(atMs, 0n);
 }
 
 /** Begins a lock or write record with its type, and with its expiry if it has one. */

@@ -19,8 +19,9 @@ export {
 export * from "./array_key.js";
 export * from "./array_key_text.js";
 export * from "./boundary.js";
+export * from "./counter.js";
 export { isExpiringRecord } from "./expiring_record.js";
-export { hasExpired } from "./expiry.js";
+export { expiresTsAfter, hasExpired } from "./expiry.js";
 export * from "./key.js";
 export * from "./key_text.js";
 export * from "./keys.js";

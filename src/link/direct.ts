@@ -15,11 +15,14 @@ export const UPDATE = {
   look: 0,
   /** Writes the value, or deletes the key, if the present value is the operand. */
   swap: 1,
-  /** Adds the operand to the present value, if that has at most 15 digits. Both are decimal text. */
+  /** Adds the operand to the present value, if both are counters below ADDEND_LIMIT. */
   add: 2,
   /** Writes the present value again, if there is one. */
   renew: 3,
 } as const;
+
+/** The sum of two numbers of a smaller magnitude is a safe integer, so a store never meets an overflow. */
+export const ADDEND_LIMIT = 1e15;
 
 export interface ReadRequest {
   /** An encoded kvrpcpb.Context. */

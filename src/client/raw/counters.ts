@@ -2,7 +2,8 @@
  * Increments of numbers that are stored as decimal text. The increments of one key that wait at the
  * same time share a compare-and-swap, so a hot key costs one request a round trip.
  */
-import { assert, EMPTY_BYTES, utf8 } from "../../base/index.js";
+import { assert, EMPTY_BYTES } from "../../base/index.js";
+import { encodeCounter } from "../../codec/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
 import { type Increment, Increments } from "../pairs/increments.js";
@@ -122,7 +123,7 @@ export class Counters {
     const op = this.#requests.op({ timeoutMs });
     counter.waiting.onWrite(op);
     const sums = addUp(counter.value, round);
-    const value = utf8(String(sums.total));
+    const value = encodeCounter(sums.total);
     const isKept = sums.ttl === undefined && counter.value !== undefined;
     const ttl = isKept ? await this.#expiry.secondsLeft(key, op) : (sums.ttl ?? 0);
     if (ttl === undefined) {

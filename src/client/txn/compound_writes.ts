@@ -4,7 +4,8 @@
  *
  * Invariant: a call that throws has written nothing, though it may keep locks.
  */
-import { compareBytes, utf8 } from "../../base/index.js";
+import { compareBytes } from "../../base/index.js";
+import { encodeCounter } from "../../codec/index.js";
 import type { WireRange } from "../key_mode.js";
 import type { LockOptions } from "../options/txn.js";
 import { sumOf } from "../pairs/sums.js";
@@ -69,7 +70,7 @@ export async function addTo(
     readEntry(view, key));
   own.lock(key);
   const sum = sumOf(entry?.value, by);
-  const value = utf8(String(sum));
+  const value = encodeCounter(sum);
   checkSize(key, value.length);
   own.put(key, value, ttlSeconds === undefined ? entry?.expiry : expiryAfter(ttlSeconds));
   return sum;

@@ -2,7 +2,7 @@
  * When the values of a transaction expire. The cluster's timestamps are the only clock: an expiry is a
  * timestamp, and a read at that timestamp or later does not see the value. Pure.
  */
-import { composeTs, TS_MAX, tsPhysical } from "../../codec/index.js";
+import { expiresTsAfter, tsPhysical } from "../../codec/index.js";
 
 /** When a value expires; undefined: never. */
 export type Expiry =
@@ -25,14 +25,10 @@ export function expiryAt(expiresTs: bigint): Expiry {
   return expiresTs === 0n ? undefined : { atTs: expiresTs };
 }
 
-/**
- * Returns the timestamp of an expiry that counts from `nowTs`. A time beyond all timestamps
- * becomes the last one.
- */
+/** Returns the timestamp of an expiry that counts from `nowTs`. */
 export function expiresTsOf(expiry: NonNullable<Expiry>, nowTs: bigint): bigint {
   if ("atTs" in expiry) return expiry.atTs;
-  const atMs = tsPhysical(nowTs) + BigInt(expiry.afterSeconds) * 1000n;
-  return atMs > tsPhysical(TS_MAX) ? TS_MAX : composeTs(atMs, 0n);
+  return expiresTsAfter(nowTs, BigInt(expiry.afterSeconds) * 1000n);
 }
 
 /** Returns the seconds that a value has left for a read at `ts`, rounded up; 0: it never expires. */

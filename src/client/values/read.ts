@@ -4,12 +4,10 @@
  */
 import { type Token, Tokenizer } from "cborg";
 import { toHex } from "../../base/index.js";
+import { COUNTER_BYTES_MAX, decodeCounter } from "../../codec/index.js";
 import { BIGINT_BYTES_MAX, DEPTH_MAX, ITEMS_MAX, isMarked, TAG } from "./layout.js";
 
 const PARSING = { allowBigInt: true, rejectInvalidUtf8: true };
-const DECIMAL = /^-?\d{1,16}$/;
-/** A sign and 16 digits. A number in CBOR is shorter. */
-const COUNTER_BYTES_MAX = 17;
 const INDEX = /^\d+$/;
 const LAST_INDEX = "4294967294";
 const DATE_TIME = /^(\d{4}-\d\d-(\d\d))T\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
@@ -26,9 +24,9 @@ export function readValue(bytes: Uint8Array, itemsMax = ITEMS_MAX): unknown {
 
 /** Returns the safe integer that bytes hold as decimal text or as marked CBOR; else undefined. */
 export function counterIn(bytes: Uint8Array): number | undefined {
+  // A number in CBOR is shorter than the longest text.
   if (bytes.length > COUNTER_BYTES_MAX) return undefined;
-  const text = Buffer.from(bytes).toString("latin1");
-  const value = DECIMAL.test(text) ? Number(text) : markedValue(bytes)?.value;
+  const value = decodeCounter(bytes) ?? markedValue(bytes)?.value;
   return Number.isSafeInteger(value) ? (value as number) : undefined;
 }
 

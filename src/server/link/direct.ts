@@ -2,9 +2,16 @@
  * Serves the direct calls of link/direct.ts, each at a timestamp that was taken after it arrived. A read that
  * meets anything unusual is declined, and the client asks again in the way that reports why. Hot path.
  */
-import { EMPTY_BYTES, equalBytes, utf8 } from "../../base/index.js";
-import { composeTs, keyFromRaw, TS_MAX, tsPhysical } from "../../codec/index.js";
+import { EMPTY_BYTES, equalBytes } from "../../base/index.js";
 import {
+  decodeCounter,
+  encodeCounter,
+  expiresTsAfter,
+  keyFromRaw,
+  tsPhysical,
+} from "../../codec/index.js";
+import {
+  ADDEND_LIMIT,
   type LinkAnswer,
   type Part,
   packReadAnswer,
@@ -27,7 +34,6 @@ const DECLINED = EMPTY_BYTES;
 const TAG_START_TS = 0x20;
 const TAG_MIN_COMMIT_TS = 0x50;
 const STAMPS_BYTES_MAX = 22;
-const SMALL_NUMBER = /^-?\d{1,15}$/;
 
 export class DirectCalls {
   constructor(
@@ -110,8 +116,7 @@ function stamped(body: Uint8Array, startTs: bigint | undefined, nowTs: bigint): 
 }
 
 function expiryOf(life: bigint, nowTs: bigint): bigint {
-  const ts = life && life + composeTs(tsPhysical(nowTs), 0n);
-  return ts > TS_MAX ? TS_MAX : ts;
+  return life && expiresTsAfter(nowTs, tsPhysical(life));
 }
 
 function expiringFrom(body: Uint8Array, nowTs: bigint): Uint8Array {
@@ -151,10 +156,10 @@ function updated(
     return (present && operand ? equalBytes(present, operand) : present === operand) && value;
   if (kind !== UPDATE.add) return false;
   const sum = smallNumber(present) + smallNumber(operand);
-  return !Number.isNaN(sum) && utf8(String(sum));
+  return !Number.isNaN(sum) && encodeCounter(sum);
 }
 
 function smallNumber(part: Part): number {
-  const text = part ? Buffer.from(part).toString("latin1") : "0";
-  return SMALL_NUMBER.test(text) ? Number(text) : Number.NaN;
+  const value = part ? decodeCounter(part) : 0;
+  return value !== undefined && Math.abs(value) < ADDEND_LIMIT ? value : Number.NaN;
 }

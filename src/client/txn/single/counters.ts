@@ -1,8 +1,4 @@
-/**
- * Increments of transactional keys. Those of one key that wait at the same time share a transaction, so a
- * hot key costs one commit for all of them.
- */
-import { utf8 } from "../../../base/index.js";
+import { encodeCounter } from "../../../codec/index.js";
 import { mapKey } from "../../arguments.js";
 import { Increments } from "../../pairs/increments.js";
 import { addUp } from "../../pairs/sums.js";
@@ -109,7 +105,7 @@ export class TxnCounters {
       const { answer, total, ttl } = addUp(entry?.value, addends);
       round.attempt = txn;
       const expiry = ttl === undefined ? entry?.expiry : expiryAfter(ttl);
-      await txn.put(key, utf8(String(total)), {}, expiry);
+      await txn.put(key, encodeCounter(total), {}, expiry);
       return { result: answer, isChanged: addends.length > 0 };
     };
     const shortcut: Shortcut<() => void> = async () => {

@@ -1,9 +1,6 @@
-/**
- * Single writes as direct calls. Each method returns undefined if it has had no effect, and the complete path
- * must do the work. Each throws CommitUndetermined if nobody can tell. Hot path.
- */
-import { utf8, utf8Decode } from "../../../base/index.js";
+import { COUNTER_BYTES_MAX, encodeCounter } from "../../../codec/index.js";
 import {
+  ADDEND_LIMIT,
   type Part,
   UPDATE,
   type UpdateRequest,
@@ -11,7 +8,7 @@ import {
   type WriteRequest,
 } from "../../../link/index.js";
 import type { Swap } from "../../pairs/access.js";
-import { type Addend, addUp } from "../../pairs/sums.js";
+import { type Addend, addUp, sumOf } from "../../pairs/sums.js";
 import type { CasResult } from "../../pairs/types.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
@@ -31,9 +28,6 @@ import type { DirectMutation } from "./prewrite_bytes.js";
 
 /** An older start_ts would often meet a conflict, or be behind GC. */
 const SPARE_AGE_MAX_MS = 10_000;
-/** With a value of 15 digits, no sum of such increments is too large. */
-const ADDED_MAX = 1e15;
-const NUMBER_BYTES_MAX = 17;
 
 type Done<T> = Promise<{ readonly result: T } | undefined>;
 
@@ -83,11 +77,11 @@ export class OneTrip {
 
   /** The result gives each increment its sum. */
   async add(key: Uint8Array, round: readonly Addend[], op: Backoffer): Done<() => void> {
-    if (round.reduce((sum, { by }) => sum + Math.abs(by), 0) >= ADDED_MAX) return undefined;
+    if (round.reduce((sum, { by }) => sum + Math.abs(by), 0) >= ADDEND_LIMIT) return undefined;
     const { total, ttl } = addUp(undefined, round);
     const outcome = await this.#update(
       key,
-      { kind: UPDATE.add, operand: utf8(`${total}`), ttl },
+      { kind: UPDATE.add, operand: encodeCounter(total), ttl },
       op,
     );
     if (!outcome?.commitTs) return undefined;
@@ -96,7 +90,7 @@ export class OneTrip {
     const reader = new SnapshotReader(outcome.commitTs, this.#context, this.#resolver);
     const sum = await reader.get(key, op).catch(() => undefined);
     if (sum === undefined) throw undetermined(op, "the sum of the increment cannot be read");
-    return { result: addUp(utf8(`${Number(utf8Decode(sum)) - total}`), round).answer };
+    return { result: addUp(encodeCounter(sumOf(sum, -total)), round).answer };
   }
 
   /** The result is whether there is such a key. */
@@ -118,7 +112,7 @@ export class OneTrip {
     key: Uint8Array,
     { kind, operand, ttl, value }: Update,
   ): UpdateRequest | undefined {
-    if (key.length + (value?.length ?? NUMBER_BYTES_MAX) > directBytesMax(this.#context))
+    if (key.length + (value?.length ?? COUNTER_BYTES_MAX) > directBytesMax(this.#context))
       return undefined;
     const region = directContext(this.#context, [key]);
     const life = ttl === undefined ? undefined : expiresTsOf({ afterSeconds: ttl }, 0n);
