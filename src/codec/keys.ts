@@ -37,7 +37,6 @@ const LOG_KEY_BYTES = REGION_KEY_BYTES + ID_BYTES;
 
 export const STORE_IDENT_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x01);
 export const PREPARE_BOOTSTRAP_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x02);
-export const RECOVER_STATE_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x03);
 export const GC_SAFE_POINT_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x04);
 export const STORE_MEMORY_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x05);
 /**
@@ -49,8 +48,6 @@ export const LOAD_END_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x06, 0x01);
 /** The safe point of the last complete pass of GC, as a u64. Without it a store only repeats that pass. */
 export const GC_DONE_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x07);
 export const GRANTED_LEASE_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x09);
-/** Every local key is below this one. */
-export const LOCAL_MAX_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX + 1);
 /** `[REGION_META_MIN_KEY, REGION_META_MAX_KEY)` holds the state of every region. */
 export const REGION_META_MIN_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, REGION_META);
 export const REGION_META_MAX_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, REGION_META + 1);
@@ -82,11 +79,6 @@ export function isDataKey(key: Uint8Array): boolean {
 export function originKey(key: Uint8Array): Uint8Array {
   if (!isDataKey(key)) throw codecError("KV:Codec:KeyLength", "not a data key");
   return key.subarray(1);
-}
-
-/** As `originKey` for an exclusive end: DATA_MAX_KEY becomes the empty key. */
-export function originEndKey(key: Uint8Array): Uint8Array {
-  return key.length === 1 && key[0] === DATA_PREFIX + 1 ? key.subarray(1) : originKey(key);
 }
 
 function regionKey(kind: number, regionId: number, suffix: number): Uint8Array {
@@ -133,14 +125,6 @@ export function beforeSnapshotKey(regionId: number): Uint8Array {
 /** Returns the key of RegionLocalState. */
 export function regionStateKey(regionId: number): Uint8Array {
   return regionKey(REGION_META, regionId, SUFFIX_REGION_STATE);
-}
-
-/** Returns the range of everything under 01 02 that belongs to a region. */
-export function regionRaftRange(regionId: number): KeyRange {
-  return {
-    start: regionKey(REGION_RAFT, regionId, 0x00),
-    end: regionKey(REGION_RAFT, regionId, 0xff),
-  };
 }
 
 /** Returns the region id in a key. Throws KV:Codec:Io for 2^53 and above, which no region has. */

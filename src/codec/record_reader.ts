@@ -1,5 +1,5 @@
 /** A bounds-checked reader over the fields of lock and write records (lock.ts, write.ts). Hot path. */
-import { u64FromParts, VARINT_BYTES_MAX } from "../base/index.js";
+import { u64FromParts, VARINT_BYTES_MAX, varintEnd, varintU64 } from "../base/index.js";
 import { codecError } from "./error.js";
 
 /** Most that the tenth byte of a varint of 64 bits holds. */
@@ -42,21 +42,16 @@ export class RecordReader {
   }
 
   varU64(): bigint {
-    const { bytes } = this;
-    let [low, high] = [0, 0];
-    for (let i = 0; i < VARINT_BYTES_MAX; i++) {
-      const byte = bytes[this.at++];
-      if (byte === undefined) throw cut();
-      const bits = byte & 0x7f;
-      // Seven bits per byte: the fifth lies across the halves.
-      if (i < 5) low = (low | (bits << (7 * i))) >>> 0;
-      if (i === 4) high = bits >>> 4;
-      else if (i > 4) high = (high | (bits << (7 * i - 32))) >>> 0;
-      if (byte >= 0x80) continue;
-      if (i === VARINT_BYTES_MAX - 1 && byte > VARINT_LAST_MAX) break;
-      return high === 0 ? BigInt(low) : u64FromParts(low, high);
-    }
-    throw codecError("KV:Codec:Io", "a number in a record exceeds 64 bits");
+    const { at, bytes } = this;
+    const end = varintEnd(bytes, at);
+    if (end === 0 && bytes.length - at < VARINT_BYTES_MAX) throw cut();
+    if (
+      end === 0 ||
+      (end - at === VARINT_BYTES_MAX && (bytes[end - 1] as number) > VARINT_LAST_MAX)
+    )
+      throw codecError("KV:Codec:Io", "a number in a record exceeds 64 bits");
+    this.at = end;
+    return varintU64(bytes, at, end);
   }
 
   /** The number of items of at least one byte each that follow. */

@@ -3,7 +3,7 @@
  * The index then travels beside the bytes, from the request to the binding. It refers to no memory, so it
  * also fits a copy, and the index of joined batches only lists those of its parts. Hot path.
  */
-import { assert, TikvError } from "../base/index.js";
+import { assert, TikvError, VARINT32_BYTES_MAX, varintEnd, varintNumber } from "../base/index.js";
 import {
   WRITE_BATCH_COUNT_OFFSET,
   WRITE_BATCH_DELETE,
@@ -20,7 +20,6 @@ export interface RecordVisitor {
   deleteRange(startAt: number, startEnd: number, endAt: number, endEnd: number): void;
 }
 
-export const VARINT32_MAX_BYTES = 5;
 /** A record has four numbers: where its key begins and ends, then the same of its value or its end. */
 const PLACES = 4;
 /** In place of where the value begins. A range has the complement of where its end begins. */
@@ -178,17 +177,12 @@ function visitAt(
 
 /** Adds where the byte string whose length is at `start` begins and ends. Returns its end. */
 function addString(places: number[], bytes: Uint8Array, start: number): number {
-  let length = 0;
-  for (let at = start, weight = 1; at < start + VARINT32_MAX_BYTES; weight *= 0x80) {
-    const byte = bytes[at++];
-    if (byte === undefined) throw damaged("a length is cut", start);
-    length += (byte & 0x7f) * weight;
-    if (byte >= 0x80) continue;
-    if (length > bytes.length - at) throw damaged("a length leaves the batch", at);
-    places.push(at, at + length);
-    return at + length;
-  }
-  throw damaged("a length has more than five bytes", start);
+  const at = varintEnd(bytes, start, VARINT32_BYTES_MAX);
+  if (at === 0) throw damaged("a length is cut, or has more than five bytes", start);
+  const end = at + varintNumber(bytes, start, at);
+  if (end > bytes.length) throw damaged("a length leaves the batch", at);
+  places.push(at, end);
+  return end;
 }
 
 /** Returns the count field; throws TikvError KV:Engine:Codec when the header is cut off. */

@@ -3,7 +3,7 @@
  * Not here: reading it (batch_index.ts), and the kernel that builds the same bytes (kernel/write_batch.ts).
  * Source: the format notes of RocksDB's db/write_batch.cc. Hot path: builder and merge.
  */
-import { assert, compareBytes, putVarint } from "../base/index.js";
+import { assert, compareBytes, putVarint, VARINT32_BYTES_MAX } from "../base/index.js";
 import {
   WRITE_BATCH_COUNT_OFFSET,
   WRITE_BATCH_DELETE,
@@ -11,7 +11,7 @@ import {
   WRITE_BATCH_HEADER,
   WRITE_BATCH_PUT,
 } from "../kernel/index.js";
-import { BatchIndex, representationCount, VARINT32_MAX_BYTES } from "./batch_index.js";
+import { BatchIndex, representationCount } from "./batch_index.js";
 import { CF_PREFIX, cfUpperBound } from "./cf.js";
 import type { CfName, WriteBatch } from "./types.js";
 
@@ -43,14 +43,14 @@ export class WriteBatchBuilder implements WriteBatch {
   }
 
   put(cf: CfName, key: Uint8Array, value: Uint8Array): void {
-    this.reserve(1 + 2 * VARINT32_MAX_BYTES + 1 + key.length + value.length);
+    this.reserve(1 + 2 * VARINT32_BYTES_MAX + 1 + key.length + value.length);
     this.start(WRITE_BATCH_PUT, cf, key);
     this.end = putVarint(this.buffer, this.end, value.length);
     this.append(value);
   }
 
   delete(cf: CfName, key: Uint8Array): void {
-    this.reserve(1 + VARINT32_MAX_BYTES + 1 + key.length);
+    this.reserve(1 + VARINT32_BYTES_MAX + 1 + key.length);
     this.start(WRITE_BATCH_DELETE, cf, key);
   }
 
@@ -58,7 +58,7 @@ export class WriteBatchBuilder implements WriteBatch {
     // A range that ends before it starts would make RocksDB fail this and all later writes.
     if (end.length > 0 && compareBytes(start, end) >= 0) return;
     const upper = cfUpperBound(cf, end);
-    this.reserve(1 + 2 * VARINT32_MAX_BYTES + 1 + start.length + upper.length);
+    this.reserve(1 + 2 * VARINT32_BYTES_MAX + 1 + start.length + upper.length);
     this.start(WRITE_BATCH_DELETE_RANGE, cf, start);
     this.end = putVarint(this.buffer, this.end, upper.length);
     this.append(upper);

@@ -1,6 +1,6 @@
 /**
  * The machine's data as eraftpb, and back. The plain, slow form: hot paths encode entries with a
- * kernel and messages by hand (raftstore/wire/codec.ts), for which this is the specification.
+ * kernel and messages by hand (raftstore/wire/codec.ts).
  *
  * From the wire, numbers above 2^53 - 1 and unknown enum values are refused: decoders return
  * undefined, the driver drops the message.
@@ -15,13 +15,9 @@ import {
   type ConfState,
   type Entry,
   EntryType,
-  type HardState,
-  type Message,
-  type MessageType,
   type Snapshot,
 } from "./types.js";
 
-const MESSAGE_TYPE_MAX = 18;
 const ENUM_MAX = 2;
 
 class NotRepresentable extends Error {}
@@ -102,20 +98,6 @@ function confStateOf(state: eraftpb.IConfState | null | undefined): ConfState {
   };
 }
 
-/** Returns the hard state as a wire object. */
-export function hardStateToWire(state: HardState): eraftpb.IHardState {
-  return { term: wire(state.term), vote: wire(state.vote), commit: wire(state.commit) };
-}
-
-/** Returns the hard state, or undefined if a number is too large. */
-export function hardStateFromWire(state: eraftpb.IHardState): HardState | undefined {
-  return decoded(() => ({
-    term: num(state.term ?? 0),
-    vote: num(state.vote ?? 0),
-    commit: num(state.commit ?? 0),
-  }));
-}
-
 /** Returns the snapshot as a wire object; bytes are shared. */
 export function snapshotToWire(snapshot: Snapshot): eraftpb.ISnapshot {
   const { confState, index, term } = snapshot.metadata;
@@ -144,42 +126,6 @@ function snapshotOf(snapshot: eraftpb.ISnapshot): Snapshot {
 /** Returns the snapshot, or undefined if a number is too large; bytes are shared. */
 export function snapshotFromWire(snapshot: eraftpb.Snapshot): Snapshot | undefined {
   return decoded(() => snapshotOf(snapshot));
-}
-
-/** Returns the message as a wire object; bytes are shared. */
-export function messageToWire(message: Message): eraftpb.IMessage {
-  return {
-    msgType: message.type,
-    to: wire(message.to),
-    from: wire(message.from),
-    term: wire(message.term),
-    logTerm: wire(message.logTerm),
-    index: wire(message.index),
-    entries: message.entries.map(entryToWire),
-    commit: wire(message.commit),
-    ...(message.snapshot === null ? {} : { snapshot: snapshotToWire(message.snapshot) }),
-    reject: message.reject,
-    rejectHint: wire(message.rejectHint),
-    context: message.context,
-  };
-}
-
-/** Returns a decoded message; undefined if a number is too large or an enum value unknown. */
-export function messageFromWire(message: eraftpb.Message): Message | undefined {
-  return decoded(() => ({
-    type: enumOf<MessageType>(message.msgType, MESSAGE_TYPE_MAX),
-    to: num(message.to),
-    from: num(message.from),
-    term: num(message.term),
-    logTerm: num(message.logTerm),
-    index: num(message.index),
-    entries: message.entries.map((entry) => entryOf(eraftpb.Entry.create(entry))),
-    commit: num(message.commit),
-    snapshot: message.snapshot ? snapshotOf(message.snapshot) : null,
-    reject: message.reject,
-    rejectHint: num(message.rejectHint),
-    context: message.context,
-  }));
 }
 
 /** Returns the bytes of a change, as the data of an EntryConfChangeV2. */

@@ -1,4 +1,5 @@
 /** Reads RocksDB's little-endian and varint encodings; reading past the end throws ByteEnd. */
+import { varintEnd, varintNumber } from "../base/index.js";
 
 /** Thrown by ByteReader; callers convert it to an error that names the file. */
 export class ByteEnd extends Error {
@@ -27,14 +28,12 @@ export class ByteReader {
 
   /** Returns a varint of at most 64 bits; exact up to 2^53, above all file numbers and sizes. */
   varint(): number {
-    let value = 0;
-    for (let scale = 1, i = 0; i < 10; i++, scale *= 128) {
-      if (!this.more) throw new ByteEnd("a length leaves its block");
-      const byte = this.bytes[this.at++] as number;
-      value += (byte & 0x7f) * scale;
-      if (byte < 0x80) return value;
-    }
-    throw new ByteEnd("a number has more than ten bytes");
+    const { at, bytes } = this;
+    const end = varintEnd(bytes, at);
+    if (end === 0 || end > this.end)
+      throw new ByteEnd("a number leaves its block, or has more than ten bytes");
+    this.at = end;
+    return varintNumber(bytes, at, end);
   }
 
   /** Returns a zigzag varint. */

@@ -8,22 +8,16 @@ import {
   applyStateKey,
   composeTs,
   decodeBytes,
-  decodeF64,
   decodeI64,
   decodeRawKey,
   decodeRawValue,
   decodeU64,
-  decodeVarI64,
-  decodeVarU64,
   encodeBytes,
-  encodeF64,
   encodeI64,
   encodeLock,
   encodeRawKey,
   encodeRawValue,
   encodeU64,
-  encodeVarI64,
-  encodeVarU64,
   encodeWrite,
   keyAppendTs,
   keyFromRaw,
@@ -43,6 +37,11 @@ import {
   tsPhysical,
   WRITE_TYPE,
 } from "../../src/codec/index.js";
+import { RecordWriter } from "../../src/codec/record_writer.js";
+import { readInt, writeVarint } from "../../src/copr/datum/datum.js";
+import { intOf } from "../../src/copr/datum/integer.js";
+import { encodeReal, readReal } from "../../src/copr/datum/real.js";
+import { ByteWriter } from "../../src/copr/datum/writer.js";
 import { crc64 } from "../../src/kernel/index.js";
 
 const FILE = new URL("../../../../test/compat/codec.tsv", import.meta.url);
@@ -94,16 +93,18 @@ const CHECKS: Readonly<Record<string, (input: string, expected: Uint8Array) => v
     assert.is(decodeU64(expected, 1), BigInt(input));
   },
   datum_varint(input, expected) {
-    same(encodeVarI64(BigInt(input)), expected.subarray(1));
-    assert.equal(decodeVarI64(expected, 1), { value: BigInt(input), end: expected.length });
+    const out = new ByteWriter();
+    writeVarint(out, intOf(BigInt(input)));
+    same(out.finish(), expected);
+    assert.is(BigInt(readInt(expected, 0)), BigInt(input));
   },
   datum_uvarint(input, expected) {
-    same(encodeVarU64(BigInt(input)), expected.subarray(1));
-    assert.equal(decodeVarU64(expected, 1), { value: BigInt(input), end: expected.length });
+    same(new RecordWriter().varU64(BigInt(input)).finish(), expected.subarray(1));
+    assert.is(BigInt(readInt(expected, 0)), BigInt(input));
   },
   float64_comparable(input, expected) {
-    same(encodeF64(Number(input)), expected);
-    assert.is(decodeF64(expected), Number(input));
+    same(encodeReal(Number(input)), expected);
+    assert.is(readReal(expected, 0), Number(input));
   },
   key_append_ts(input, expected) {
     const ts = numberAfter("ts", input);

@@ -2,6 +2,8 @@
  * Datums: a flag byte and a value. Keys, old rows, default values and results in rows are made of them.
  * Source: tikv tidb_query_datatype/src/codec/datum.rs, tidb pkg/util/codec.
  */
+
+import { EXACT_VARINT_BYTES, varintEnd, varintNumber, varintU64 } from "../../base/index.js";
 import { decodeBytesAt, encodeBytes } from "../../codec/index.js";
 import { corrupted } from "../errors.js";
 import {
@@ -42,21 +44,10 @@ interface At {
 }
 
 function varuintAt(bytes: Uint8Array, at: number): At {
-  let value = 0;
-  for (let i = 0; i < 7; i++) {
-    const byte = bytes[at + i];
-    if (byte === undefined) throw corrupted("a datum is cut");
-    value += (byte & 0x7f) * 2 ** (7 * i);
-    if (byte < 0x80) return { value, end: at + i + 1 };
-  }
-  let large = BigInt(value);
-  for (let i = 7; i < 10; i++) {
-    const byte = bytes[at + i];
-    if (byte === undefined) throw corrupted("a datum is cut");
-    large |= BigInt(byte & 0x7f) << BigInt(7 * i);
-    if (byte < 0x80) return { value: intOf(BigInt.asUintN(64, large)), end: at + i + 1 };
-  }
-  throw corrupted("a number in a datum is too long");
+  const end = varintEnd(bytes, at);
+  if (end === 0) throw corrupted("a datum is cut, or a number in it is too long");
+  const isExact = end - at <= EXACT_VARINT_BYTES;
+  return { value: isExact ? varintNumber(bytes, at, end) : intOf(varintU64(bytes, at, end)), end };
 }
 
 function varintAt(bytes: Uint8Array, at: number): At {

@@ -1,4 +1,4 @@
-/** Doubles whose bytes sort as the numbers do: codec's encodeF64 without its bigints. Hot path. */
+/** Doubles whose bytes sort as the numbers do. Hot path. */
 import { corrupted } from "../errors.js";
 
 const scratch = new DataView(new ArrayBuffer(8));

@@ -3,7 +3,7 @@
  * endian. Containers begin with tables of offsets, counted from the start of their value.
  * Source: tidb pkg/types/json_binary.go.
  */
-import { utf8, utf8Decode } from "../../base/index.js";
+import { utf8, utf8Decode, VARINT32_BYTES_MAX, varintEnd, varintNumber } from "../../base/index.js";
 import { readIntLe } from "../datum/integer.js";
 import { timeBits, timeOfBits } from "../datum/time.js";
 import { ByteWriter } from "../datum/writer.js";
@@ -141,13 +141,9 @@ function lengthAt(
   bytes: Uint8Array,
   at: number,
 ): { readonly length: number; readonly from: number } {
-  let length = 0;
-  for (let i = 0; i < 5; i++) {
-    const byte = bytes[at + i] ?? 0;
-    length += (byte & 0x7f) * 0x80 ** i;
-    if (byte < 0x80) return { length, from: at + i + 1 };
-  }
-  throw corrupted("a length in a JSON document is too large");
+  const from = varintEnd(bytes, at, VARINT32_BYTES_MAX);
+  if (from === 0) throw corrupted("a length in a JSON document is cut or too large");
+  return { length: varintNumber(bytes, at, from), from };
 }
 
 function textAt(bytes: Uint8Array, at: number): Uint8Array {

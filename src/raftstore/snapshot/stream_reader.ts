@@ -4,7 +4,15 @@
  * text that says what is wrong, never in an exception.
  */
 
-import { compareBytes, concatBytes, EMPTY_BYTES, equalBytes } from "../../base/index.js";
+import {
+  compareBytes,
+  concatBytes,
+  EMPTY_BYTES,
+  equalBytes,
+  VARINT32_BYTES_MAX,
+  varintEnd,
+  varintNumber,
+} from "../../base/index.js";
 import { DATA_CFS, type DataCf } from "../types/snapshot.js";
 import {
   CHUNK_HEADER_BYTES,
@@ -239,14 +247,11 @@ class Payload {
   }
 
   varint(): number {
-    let value = 0;
-    for (let shift = 0; shift < 35; shift += 7) {
-      this.need(1);
-      const byte = this.bytes[this.at++] as number;
-      value += (byte & 0x7f) * 2 ** shift;
-      if (byte < 0x80) return value;
-    }
-    throw new Damage("a length has more than five bytes");
+    const { at, bytes } = this;
+    const end = varintEnd(bytes, at, VARINT32_BYTES_MAX);
+    if (end === 0) throw new Damage("a length is cut, or has more than five bytes");
+    this.at = end;
+    return varintNumber(bytes, at, end);
   }
 
   slice(length: number): Uint8Array {

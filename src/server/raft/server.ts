@@ -7,7 +7,7 @@
  */
 import type { Metadata, ServerReadableStream, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { status } from "@grpc/grpc-js";
-import { type Logger, MIB } from "../../base/index.js";
+import { type Logger, MIB, putVarint, varintSize } from "../../base/index.js";
 import type { DecodedFrame, MessageCodec, RaftEvents } from "../../raftstore/index.js";
 import { type GrpcStatus, invalidArgument, SERVER_DRAINING } from "../grpc_status.js";
 import { type RaftSource, SOURCE_CLUSTER_ID, SOURCE_STORE_ID } from "./channel.js";
@@ -69,11 +69,10 @@ interface Pending {
 
 /** Returns a BatchRaftMessage that holds one encoded RaftMessage. */
 function frameOf(message: Buffer): Uint8Array {
-  const head = [0x0a];
-  let rest = message.length;
-  for (; rest >= 0x80; rest >>>= 7) head.push((rest & 0x7f) | 0x80);
-  head.push(rest);
-  return Buffer.concat([Uint8Array.from(head), message]);
+  const head = new Uint8Array(1 + varintSize(message.length));
+  head[0] = 0x0a;
+  putVarint(head, 1, message.length);
+  return Buffer.concat([head, message]);
 }
 
 export class RaftServer {

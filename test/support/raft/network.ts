@@ -16,13 +16,13 @@ import {
   EMPTY_CONF_STATE,
   type Message,
   MessageType,
-  messageToWire,
   type RaftOptions,
   type ReadState,
   Role,
   type TraceEvent,
 } from "../../../src/raft/index.js";
 import { FreshStorage, TestPeer } from "./peer.js";
+import { messageToWire } from "./wire.js";
 
 export interface NetworkOptions {
   readonly peers: number;

@@ -15,7 +15,14 @@ import {
   toSafeNumber,
   type Wire64,
 } from "../../../src/pb/index.js";
-import { messageFromWire, messageToWire } from "../../../src/raft/index.js";
+import {
+  entryFromWire,
+  entryToWire,
+  type Message,
+  MessageType,
+  snapshotFromWire,
+  snapshotToWire,
+} from "../../../src/raft/index.js";
 import type { DecodedFrame, RaftMessage } from "../../../src/raftstore/index.js";
 import {
   PEER_ROLE,
@@ -46,6 +53,48 @@ function wire(value: number): ReturnType<typeof fromBigInt> {
 function num(value: Wire64 | null | undefined): number {
   const number = toSafeNumber(value ?? 0);
   return number === undefined || number < 0 ? -1 : number;
+}
+
+/** Returns the message as a wire object; bytes are shared. */
+export function messageToWire(message: Message): eraftpb.IMessage {
+  return {
+    msgType: message.type,
+    to: wire(message.to),
+    from: wire(message.from),
+    term: wire(message.term),
+    logTerm: wire(message.logTerm),
+    index: wire(message.index),
+    entries: message.entries.map(entryToWire),
+    commit: wire(message.commit),
+    ...(message.snapshot === null ? {} : { snapshot: snapshotToWire(message.snapshot) }),
+    reject: message.reject,
+    rejectHint: wire(message.rejectHint),
+    context: message.context,
+  };
+}
+
+/** Returns a decoded message; undefined if a number is too large or an enum value unknown. */
+export function messageFromWire(message: eraftpb.Message): Message | undefined {
+  const type = Object.values(MessageType).find((known) => known === message.msgType);
+  const numbers = {
+    to: num(message.to),
+    from: num(message.from),
+    term: num(message.term),
+    logTerm: num(message.logTerm),
+    index: num(message.index),
+    commit: num(message.commit),
+    rejectHint: num(message.rejectHint),
+  };
+  const entries = message.entries.flatMap(
+    (entry) => entryFromWire(eraftpb.Entry.create(entry)) ?? [],
+  );
+  const snapshot = message.snapshot
+    ? snapshotFromWire(eraftpb.Snapshot.create(message.snapshot))
+    : null;
+  if (type === undefined || snapshot === undefined) return undefined;
+  if (entries.length < message.entries.length || Object.values(numbers).includes(-1))
+    return undefined;
+  return { type, ...numbers, entries, snapshot, reject: message.reject, context: message.context };
 }
 
 function peerToWire(peer: PeerInfo): metapb.IPeer {

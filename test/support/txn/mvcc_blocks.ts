@@ -2,8 +2,8 @@
  * Blocks and parameters of the MVCC kernels for tests and benches: entries into linear memory, rows
  * out of it. Layouts: assembly/mvcc_abi.ts.
  */
-import { concatBytes, toHex } from "../../../src/base/index.js";
-import { encodeU64Desc } from "../../../src/codec/index.js";
+import { concatBytes, toHex, U64_MAX } from "../../../src/base/index.js";
+import { encodeU64 } from "../../../src/codec/index.js";
 import {
   type Arena,
   ENTRY_ROW_BYTES,
@@ -40,7 +40,7 @@ export interface BlockEntry {
 /** Returns the engine's entry of a write record; `key` is an encoded user key. */
 export function writeEntry(key: Uint8Array, commitTs: bigint, record: Uint8Array): BlockEntry {
   const prefix = Uint8Array.of(0x77, 0x7a);
-  return { key: concatBytes(prefix, key, encodeU64Desc(commitTs)), value: record };
+  return { key: concatBytes(prefix, key, encodeU64(U64_MAX - commitTs)), value: record };
 }
 
 /** Returns the engine's entry of a lock record. */

@@ -4,10 +4,10 @@
  * src/mvcc.
  */
 import * as fc from "fast-check";
-import { compareBytes, toHex } from "../../../src/base/index.js";
+import { compareBytes, toHex, U64_MAX } from "../../../src/base/index.js";
 import {
   encodeLock,
-  encodeU64Desc,
+  encodeU64,
   encodeWrite,
   keyFromRaw,
   type LastChange,
@@ -236,7 +236,7 @@ export function lockBlock(history: readonly KeyHistory[]): BlockEntry[] {
 }
 
 function defaultKey(key: Uint8Array, startTs: bigint): string {
-  return `647a${toHex(key)}${toHex(encodeU64Desc(startTs))}`;
+  return `647a${toHex(key)}${toHex(encodeU64(U64_MAX - startTs))}`;
 }
 
 /** The row of a value, wherever it lies. */

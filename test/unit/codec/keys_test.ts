@@ -17,19 +17,15 @@ import {
   keyToRawVersioned,
   keyTruncateTs,
   keyTs,
-  LOCAL_MAX_KEY,
-  originEndKey,
   originKey,
   PREPARE_BOOTSTRAP_KEY,
   parseRaftLogKey,
   parseRegionStateKey,
-  RECOVER_STATE_KEY,
   REGION_META_MAX_KEY,
   REGION_META_MIN_KEY,
   raftLogKey,
   raftLogRange,
   raftStateKey,
-  regionRaftRange,
   regionStateKey,
   STORE_IDENT_KEY,
   snapshotRaftStateKey,
@@ -75,10 +71,7 @@ test("data keys: prefix, bounds, origin", () => {
   assert.is(compareBytes(start, DATA_MIN_KEY), 0);
   assert.is(compareBytes(end, DATA_MAX_KEY), 0);
   assert.is(toHex(originKey(dataKey(utf8("a")))), "61");
-  assert.is(originEndKey(DATA_MAX_KEY).length, 0);
-  assert.is(toHex(originEndKey(dataKey(utf8("b")))), "62");
   assert.throws(() => originKey(raftStateKey(1)), isKeyLength);
-  assert.throws(() => originEndKey(fromHex("7b00")), isKeyLength);
   assert.throws(() => originKey(fromHex("")), isKeyLength);
 });
 
@@ -95,11 +88,9 @@ test("local keys sort below all data, logs by region and index", () => {
     snapshotRaftStateKey(1),
     raftLogKey(2, 0n),
     raftStateKey(Number.MAX_SAFE_INTEGER),
-    RECOVER_STATE_KEY,
     regionStateKey(1),
     regionStateKey(256),
     GC_SAFE_POINT_KEY,
-    LOCAL_MAX_KEY,
     DATA_MIN_KEY,
     dataKey(fromHex("ff")),
     DATA_MAX_KEY,
@@ -110,13 +101,6 @@ test("local keys sort below all data, logs by region and index", () => {
 });
 
 test("ranges hold exactly what they name", () => {
-  const raft = regionRaftRange(7);
-  for (const key of [raftLogKey(7, 0n), raftLogKey(7, U64_MAX), snapshotRaftStateKey(7)]) {
-    assert.ok(!below(key, raft.start) && below(key, raft.end), toHex(key));
-  }
-  for (const key of [snapshotRaftStateKey(6), raftLogKey(8, 0n), regionStateKey(7)]) {
-    assert.ok(below(key, raft.start) || !below(key, raft.end), toHex(key));
-  }
   const meta = regionStateKey(Number.MAX_SAFE_INTEGER);
   assert.ok(below(REGION_META_MIN_KEY, meta) && below(meta, REGION_META_MAX_KEY));
   const log = raftLogRange(7, 5n, 8n);

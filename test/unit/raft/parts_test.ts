@@ -8,12 +8,8 @@ import {
   EMPTY_CONF_STATE,
   type Entry,
   encodeConfChange,
-  hardStateFromWire,
-  hardStateToWire,
   type Message,
   MessageType,
-  messageFromWire,
-  messageToWire,
   newMessage,
   newProposal,
   RAFT_DEFAULTS,
@@ -23,6 +19,7 @@ import {
 import { LogUnstable } from "../../../src/raft/log_unstable.js";
 import { decodeRound, encodeRound } from "../../../src/raft/read_only.js";
 import { MemoryStorage } from "../../support/raft/memory_storage.js";
+import { messageFromWire, messageToWire } from "../../support/raft/wire.js";
 import { testPrng } from "../../support/seeds.js";
 
 const BYTES = Uint8Array.of(1, 2, 3);
@@ -69,9 +66,6 @@ test("wire: numbers above 2^53 - 1 and unknown types are refused", () => {
   assert.is(messageFromWire(large), undefined);
   const unknown = eraftpb.Message.decode(Uint8Array.of(8, 99));
   assert.is(messageFromWire(unknown), undefined);
-  assert.is(hardStateFromWire({ term: fromBigInt(1n << 63n) }), undefined);
-  const state = { term: 3, vote: 2, commit: 1 };
-  assert.equal(hardStateFromWire(hardStateToWire(state)), state);
 });
 
 test("wire: changes of both entry kinds are read; damage is not", () => {
