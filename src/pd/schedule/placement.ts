@@ -8,6 +8,7 @@ import {
   differsAt,
   isDown,
   isLearner,
+  isLeaving,
   isPending,
   type RegionInfo,
   type StoreInfo,
@@ -88,7 +89,7 @@ function compareAll(a: readonly RuleFit[], b: readonly RuleFit[]): number {
 
 /**
  * Shares out the replicas of a region over its rules: an earlier rule gets the best that it can have,
- * then the next one. Replicas that are well come first.
+ * then the next one. Replicas that are well come first, and among them those whose stores stay.
  */
 export function fitRegion(
   { cluster }: { readonly cluster: { readonly basic: BasicCluster } },
@@ -98,8 +99,12 @@ export function fitRegion(
   const storeOf = (peer: PeerInfo): StoreInfo | undefined => cluster.basic.getStore(peer.storeId);
   const illness = ({ id }: PeerInfo): number =>
     isDown(region, id) ? 2 : isPending(region, id) ? 1 : 0;
+  const leaves = (peer: PeerInfo): number => {
+    const store = storeOf(peer);
+    return store !== undefined && isLeaving(store.meta) ? 1 : 0;
+  };
   const all = [...region.meta.peers].sort(
-    (a, b) => illness(a) - illness(b) || (a.id < b.id ? -1 : 1),
+    (a, b) => illness(a) - illness(b) || leaves(a) - leaves(b) || (a.id < b.id ? -1 : 1),
   );
   const fitOf = (rule: Rule, peers: readonly PeerInfo[]): RuleFit => {
     const misplaced = peers.filter((peer) => !hasRole(region, peer, rule.role));

@@ -4,7 +4,7 @@
  * that is being removed, too few peers, too many, a better place. PURE.
  * Source: pd pkg/schedule/checker/replica_checker.go.
  */
-import { isRemoved, isRemoving, type RegionInfo, silenceMs, voters } from "../../core/index.js";
+import { isLeaving, type RegionInfo, silenceMs, storeIds, voters } from "../../core/index.js";
 import { regionStores } from "../cluster.js";
 import { addPeerOperator, movePeerOperator, removePeerOperator } from "../create_operator.js";
 import type { Operator } from "../operator.js";
@@ -50,11 +50,14 @@ function downPeerStore({ cluster }: CheckContext, region: RegionInfo): number | 
   return undefined;
 }
 
-function leavingStore({ cluster }: CheckContext, { meta }: RegionInfo): number | undefined {
-  return meta.peers.find(({ storeId }) => {
+function leavingStore({ cluster }: CheckContext, { leader, meta }: RegionInfo): number | undefined {
+  const leaving = storeIds(meta).filter((storeId) => {
     const store = cluster.basic.getStore(storeId);
-    return store !== undefined && (isRemoving(store.meta) || isRemoved(store.meta));
-  })?.storeId;
+    return store !== undefined && isLeaving(store.meta);
+  });
+  if (voters(meta).length <= cluster.config.maxReplicas) return leaving[0];
+  // An extra replica is not replaced. The leader's goes last, because no store that leaves may take over.
+  return leaving.find((storeId) => storeId !== leader?.storeId) ?? leaving[0];
 }
 
 function fixPeer(

@@ -79,6 +79,41 @@ for (const [name, rules] of Object.entries(POLICIES)) {
   });
 }
 
+for (const hasRule of [false, true]) {
+  for (const shrinks of [false, true]) {
+    test(`stores leave with more replicas than wanted; a rule: ${hasRule}, no replacement: ${shrinks}`, async () => {
+      const ruleOf = (count: number) => zoneRule("v", "voter", count, "z1", "z2", "z3", "z4", "z5");
+      for (const [had, wanted] of [
+        [2, 1],
+        [3, 1],
+        [3, 2],
+      ] as const) {
+        for (let leaving = 1; leaving <= had; leaving++) {
+          const rules = [ruleOf(had)];
+          const config = { maxReplicas: had, avoidTwoVoters: had > 2, regionScheduleLimit: 0 };
+          const cluster = await clusterOf(
+            [1, 2, 3].slice(0, had).join(" "),
+            hasRule ? rules : undefined,
+            config,
+          );
+          while (cluster.stores.size < leaving + wanted) await cluster.grow();
+          rules[0] = ruleOf(wanted);
+          await cluster.pd.changeConfig({
+            "replication.max-replicas": wanted,
+            "schedule.replica-schedule-limit": 0,
+          });
+          for (let store = 1; store <= leaving; store++)
+            assert.is(await cluster.pd.removeStore(cluster.idOf(store), { shrinks }), undefined);
+          await cluster.pd.changeConfig({ "schedule.replica-schedule-limit": 64 });
+          const what = `${leaving} of ${had} stores are gone, and ${wanted} replicas stay`;
+          await cluster.until(LIMIT_MS, what, () => cluster.isReplicated(wanted));
+          for (let store = 1; store <= leaving; store++) await buried(cluster, store);
+        }
+      }
+    });
+  }
+}
+
 test("two of three leave at once, also without enable-joint-consensus; the last one stays", async () => {
   const cluster = await clusterOf("1 2 3", undefined, { enableJointConsensus: false });
   assert.equal([await cluster.shrink(1), await cluster.shrink(2)], ["", ""]);
