@@ -68,7 +68,8 @@ export async function untilAnswered<T>(op: Backoffer, ask: () => Promise<PdReply
   }
 }
 
-type PartsOptions = Pick<ClientOptions, "regionCacheMax" | "regionTtlMs" | "requestTimeoutMs">;
+type PartsOptions = Pick<ClientOptions, "regionCacheMax" | "regionTtlMs" | "requestTimeoutMs"> &
+  Partial<Pick<ClientOptions, "scansFillCache">>;
 
 /** Builds the parts of a client on a caller's ports. */
 export function partsOver(ports: ClientPorts<bigint | number>, options: PartsOptions): ClientParts {
@@ -82,7 +83,7 @@ export function assembleParts(
   spans?: Spans,
 ): ClientParts {
   const { clusterId, mode, pd, rpc, time } = ports;
-  const { requestTimeoutMs } = options;
+  const { requestTimeoutMs, scansFillCache = true } = options;
   const locator = new RegionLocator(pd, mode, options, () => time.nowMs());
   const stores = new StoreCache(pd, () => time.nowMs());
   const sender = new RegionSender({
@@ -92,6 +93,7 @@ export function assembleParts(
     mode,
     clusterId,
     requestTimeoutMs,
+    scansFillCache,
     time,
   });
   return { ...ports, locator, sender, sizes: new AnswerSizes(), spans };

@@ -95,6 +95,7 @@ const CONFIG_KINDS: Readonly<Record<keyof ConnectOptions, OptionKind>> = {
   pendingBytesMax: numberFrom(1),
   requestBytesMax: numberFrom(1),
   concurrencyMax: numberFrom(1),
+  scansFillCache: BOOLEAN,
   regionCacheMax: numberFrom(0),
   regionTtlMs: numberFrom(0),
   log: LOGGER,

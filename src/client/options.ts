@@ -81,6 +81,11 @@ export interface GivenOptions {
    */
   readonly concurrencyMax?: number;
   /**
+   * Whether stores cache what this client scans. Turn it off for a client that reads much data once.
+   * @default true
+   */
+  readonly scansFillCache?: boolean;
+  /**
    * Most regions in the cache; the oldest are evicted.
    * @default 65_536
    */
@@ -142,6 +147,7 @@ export const CLIENT_DEFAULTS: Omit<ClientOptions, "pdEndpoints"> = {
   pendingBytesMax: 1024 * MIB,
   requestBytesMax: 128 * MIB,
   concurrencyMax: 16,
+  scansFillCache: true,
   regionCacheMax: 65_536,
   regionTtlMs: 600_000,
   log: NULL_LOGGER,

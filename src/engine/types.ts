@@ -162,6 +162,8 @@ export interface Snapshot extends MayBeCold {
    * entries, or because the binding has no cheap cursor.
    */
   provenEmpty(cf: CfName, start: Uint8Array, end: Uint8Array): boolean;
+  /** From now on, its reads load nothing into the range cache, and keep nothing there. Absent without that cache. */
+  stopFillingCache?(): void;
   /** Lets another thread of this process read it. Absent where the binding cannot. */
   lend?(): LentSnapshot | undefined;
   /** Releases the snapshot, after its iterators were closed. Idempotent. */

@@ -40,6 +40,7 @@ export function requestContext(context: kvrpcpb.Context | null, caller?: Caller)
     replicaRead: context.replicaRead,
     staleRead: context.staleRead,
     maxExecutionMs: toNumberSaturating(context.maxExecutionDurationMs),
+    fillCache: !context.notFillCache,
     caller,
   };
 }

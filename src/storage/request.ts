@@ -30,6 +30,8 @@ export interface RequestContext {
   readonly writeIds?: Uint8Array | undefined;
   /** The time after which the client no longer waits; 0 or absent = it has not said. */
   readonly maxExecutionMs?: number;
+  /** False: a scan should not displace what the caches hold. */
+  readonly fillCache?: boolean;
   /** A long read ends when it has gone. */
   readonly caller?: Caller | undefined;
 }

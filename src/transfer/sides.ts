@@ -11,7 +11,7 @@ import type {
   TxnClientConfig,
 } from "../client/index.js";
 import type { PairWithTtl } from "../client/internal.js";
-import { composeTs, hasExpired, TS_MAX, tsPhysical } from "../codec/index.js";
+import { expiresTsAfter, hasExpired, tsPhysical } from "../codec/index.js";
 import { type DataPair, EXPIRES_MAX } from "./format/index.js";
 
 export interface Reader {
@@ -121,7 +121,7 @@ export function withTtlReader<T>(
 ): Promise<T> {
   return withRawClient(config, async (client) => {
     const { connectTtlScanner } = await import("../client/internal.js");
-    const scanner = await connectTtlScanner(config);
+    const scanner = await connectTtlScanner({ ...config, scansFillCache: false });
     const read = async function* (range: KeyRange<Uint8Array>) {
       for await (const batch of batches(scanner.scan(range, BATCH_PAIRS)))
         yield await withExpiry(client, batch);
@@ -158,8 +158,7 @@ export function secondsOfTs(expiresTs: bigint): number {
 
 /** The other way round; a time beyond all timestamps becomes the last one. */
 export function tsOfSeconds(expires: number): bigint {
-  const atMs = BigInt(expires) * 1000n;
-  return atMs > tsPhysical(TS_MAX) ? TS_MAX : composeTs(atMs, 0n);
+  return expiresTsAfter(0n, BigInt(expires) * 1000n);
 }
 
 /** Returns a reader of all pairs as of the snapshot's timestamp; without `keepsExpiry`, none expires. */
@@ -259,7 +258,7 @@ export async function withRawClient<T>(
   work: (client: RawClient) => Promise<T>,
 ): Promise<T> {
   const { RawClient } = await import("../client/index.js");
-  const client = await RawClient.connect({ ...config, ...ANY_SIZE });
+  const client = await RawClient.connect({ ...config, ...ANY_SIZE, scansFillCache: false });
   try {
     return await work(client);
   } finally {
@@ -273,7 +272,7 @@ export async function withTxnClient<T>(
   work: (client: TxnClient) => Promise<T>,
 ): Promise<T> {
   const { TxnClient } = await import("../client/index.js");
-  const client = await TxnClient.connect({ ...config, ...ANY_SIZE });
+  const client = await TxnClient.connect({ ...config, ...ANY_SIZE, scansFillCache: false });
   try {
     return await work(client);
   } finally {

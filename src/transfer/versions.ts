@@ -113,10 +113,10 @@ export async function* rawPairs(
   scanned: AsyncIterable<KvPair>,
 ): AsyncGenerator<KvPair> {
   const { RawClient } = await import("../client/index.js");
-  const lock = await RawClient.connect({ ...config, cf: "lock" });
+  const lock = await RawClient.connect({ ...config, cf: "lock", scansFillCache: false });
   let write: RawClient | undefined;
   try {
-    write = await RawClient.connect({ ...config, cf: "write" });
+    write = await RawClient.connect({ ...config, cf: "write", scansFillCache: false });
     for await (const batch of batches(scanned))
       yield* await withoutLongValues(batch, client, { lock, write });
   } finally {

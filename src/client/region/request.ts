@@ -35,6 +35,7 @@ export interface SenderDeps {
   readonly mode: KeyMode;
   readonly clusterId: bigint;
   readonly requestTimeoutMs: number;
+  readonly scansFillCache?: boolean;
 }
 
 /** The attempts at one request: an input, and state that the caller reads afterwards. */
@@ -128,7 +129,7 @@ export class RegionSender {
       const made = typeof given === "function" ? given() : given;
       if (made === RELOAD) return RELOAD;
       const body = made instanceof Promise ? await made : made;
-      const context = this.#attempt(region, peer, attempts);
+      const context = this.#attempt(command, region, peer, attempts);
       const isNamed = isRawWrite(command) && stores.takesWriteIds(peer.storeId);
       const writeId = isNamed ? this.#writeIds.next() : undefined;
       const request = writeId === undefined ? { context, ...body } : { context, writeId, ...body };
@@ -246,8 +247,15 @@ export class RegionSender {
     return peers.length > 1 && this.#deps.rpc.noticesSilence === true;
   }
 
-  #attempt(region: CachedRegion, peer: PeerInfo, attempts?: Attempts): kvrpcpb.IContext {
-    const routing = this.#context(region, peer).context;
+  #attempt(
+    command: CommandName,
+    region: CachedRegion,
+    peer: PeerInfo,
+    attempts?: Attempts,
+  ): kvrpcpb.IContext {
+    let routing = this.#context(region, peer).context;
+    if (this.#deps.scansFillCache === false && (command === "Scan" || command === "RawScan"))
+      routing = { ...routing, notFillCache: true };
     if (attempts === undefined) return routing;
     const isRetryRequest = attempts.sent++ > 0;
     if (attempts.context === undefined && !isRetryRequest) return routing;

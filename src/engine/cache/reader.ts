@@ -56,6 +56,8 @@ const HEAT_MAX = 3;
 const READER_NUMBERS = 1 << 30;
 
 export class CacheReader {
+  /** If not, each of its reads counts as Loading "never". */
+  fillsCache = true;
   private soughtLoads = 0;
   private loads = 0;
   private neededLoads = 0;
@@ -111,7 +113,8 @@ export class CacheReader {
   onMiss(loading: Loading, prefix: number, weight = 1): void {
     if (this.source?.cold?.isRerun === true) return;
     this.host.misses++;
-    if (loading !== "never" && this.source !== undefined) this.host.credit.earn(prefix, weight);
+    if (this.fillsCache && loading !== "never" && this.source !== undefined)
+      this.host.credit.earn(prefix, weight);
   }
 
   /**
@@ -136,7 +139,7 @@ export class CacheReader {
   private use(page: CachePage | undefined, loading: Loading): CachePage | undefined {
     if (page === undefined || page.since > this.state) return undefined;
     if (this.overtakings >= OVERTAKINGS_MAX) return undefined;
-    if (loading !== "never") {
+    if (this.fillsCache && loading !== "never") {
       if (page.heat < HEAT_MAX) page.heat++;
       page.unreadBytes = 0;
       this.host.credit.onUse(page, this.number);
@@ -158,7 +161,7 @@ export class CacheReader {
   }
 
   private mayLoad(loading: Loading, prefix: number): boolean {
-    if (loading === "never" || this.source === undefined) return false;
+    if (!this.fillsCache || loading === "never" || this.source === undefined) return false;
     if (this.overtakings >= OVERTAKINGS_MAX) return false;
     const sought = Math.max(this.soughtLoads, this.host.waitingLoads);
     if (loading === "sought" && sought >= this.host.credit.loadsAtOnce(prefix)) return false;

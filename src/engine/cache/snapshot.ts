@@ -66,6 +66,10 @@ export class CachedSnapshot implements Snapshot {
     return this.inner.provenEmpty(cf, start, end);
   }
 
+  stopFillingCache(): void {
+    this.reader.fillsCache = false;
+  }
+
   /** The borrower reads the engine: pages belong to the event loop. */
   lend(): LentSnapshot | undefined {
     return this.inner.lend?.();

@@ -286,7 +286,9 @@ export class RawReads {
         const outside = scanStartFailure(seek, peer);
         if (outside !== undefined) return outside;
       }
-      return start({ snapshot: kv.snapshot(peer), cf: cf.cf, ranges, wait });
+      const snapshot = kv.snapshot(peer);
+      if (ctx.fillCache === false) snapshot.stopFillingCache();
+      return start({ snapshot, cf: cf.cf, ranges, wait });
     });
   }
 

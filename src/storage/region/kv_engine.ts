@@ -63,6 +63,8 @@ export interface RegionSnapshot extends RawReader, MayBeCold {
    * may hold more by then, and an old snapshot less.
    */
   appliedIndex(): number;
+  /** As engine Snapshot.stopFillingCache. */
+  stopFillingCache(): void;
   /** Lets another thread read it; undefined: the engine cannot. */
   lend(): LentRegion | undefined;
   close(): void;
@@ -226,6 +228,10 @@ export class BoundedSnapshot implements RegionSnapshot {
     const index = appliedIndexOf(this.inner, this.region.id);
     assert(index !== undefined, "a region that is read has an apply state");
     return index;
+  }
+
+  stopFillingCache(): void {
+    this.inner.stopFillingCache?.();
   }
 
   lend(): LentRegion | undefined {

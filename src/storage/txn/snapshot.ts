@@ -26,6 +26,8 @@ export class TxnSnapshot implements MvccSnapshot {
     memoryLocks?: MemoryLocks,
   ) {
     if (memoryLocks !== undefined) this.memoryLocks = memoryLocks;
+    // Long values are read by gets, which have no options of their own.
+    if (!fillCache) inner.stopFillingCache();
   }
 
   get cold(): ColdReads | undefined {
