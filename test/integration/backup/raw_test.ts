@@ -1,5 +1,6 @@
 /**
  * Backups and loads of raw pairs, in each key mode.
+ * @full
  * @variants RUTILE_ENGINE=librocksdb,rocksdb,memory
  * @seconds 4
  */

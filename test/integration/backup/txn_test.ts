@@ -1,5 +1,6 @@
 /**
  * Backups of transactional keys on one store, and their restore into another.
+ * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb,memory
  * @seconds 10
  */

@@ -2,6 +2,7 @@
  * Scripted stores and PDs that fall silent. Calls have no time-outs, and most have no budget for retries,
  * so neither a deadline nor a broken connection can be what saves them.
  *
+ * @full
  * @seconds 15
  * @waits
  */

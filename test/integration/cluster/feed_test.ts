@@ -1,5 +1,6 @@
 /**
  * The change feed of three stores on disk: a leader that moves, hibernates, and is cut off.
+ * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @cluster
  * @seconds 15

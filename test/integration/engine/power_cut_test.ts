@@ -1,6 +1,7 @@
 /**
  * After a power cut at any moment a directory opens, with all that was acknowledged and without a gap.
  * `SEED=1..10` runs more of them.
+ * @full
  * @variants RUTILE_ENGINE=librocksdb,rocksdb
  * @seconds 20
  */

@@ -1,5 +1,6 @@
 /**
  * What a container does to a process: ports with other numbers outside, few open files, little memory.
+ * @full
  * @seconds 6
  */
 import { once } from "node:events";

@@ -2,6 +2,7 @@
  * Every method of open()'s client against a model, in the default mode and in V2: in memory, on a
  * directory that is closed and opened again, and on clusters of one store and of three.
  *
+ * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @seconds 8
  */

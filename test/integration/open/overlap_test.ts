@@ -2,6 +2,7 @@
  * Calls that overlap and are not awaited, against a model: few and many, on one key and on many, with values
  * of 0 bytes to 5 MB, and with a close in their midst.
  *
+ * @full
  * @variants PLACE=directory,memory,server,librocksdb,cluster
  * @seconds 12
  */

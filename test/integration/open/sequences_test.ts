@@ -1,6 +1,7 @@
 /**
  * All sequences of one or two calls on a key, in each place. sequences_long_test.ts has the longer ones.
  *
+ * @full
  * @variants PLACE=directory,server,librocksdb,cluster
  * @seconds 8
  */

@@ -1,6 +1,7 @@
 /**
  * A watch while regions, leaders and stores change, writers die, and stores have no feed.
  *
+ * @full
  * @cluster
  * @seconds 16
  */

@@ -4,7 +4,7 @@
  * some of those with the kernels' JavaScript twins, and must give the same hashes. SIM_SEEDS=n runs
  * fewer seeds, and then does not require every kind of fault.
  *
- * @quick SIM_SEEDS=1
+ * @full
  * @variants SIM_SHARD=0,1
  * @timeout 1800
  * @seconds 70

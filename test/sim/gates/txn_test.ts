@@ -3,7 +3,7 @@
  * seeds run again in other processes, some of those with the kernels' JavaScript twins, and must
  * give the same hashes. SIM_SEEDS=n runs fewer seeds.
  *
- * @quick SIM_SEEDS=1
+ * @full
  * @timeout 1800
  * @seconds 100
  */

@@ -1,6 +1,7 @@
 /**
  * Transactions and a watch whose store is lost with its connections open, over TLS.
  *
+ * @full
  * @seconds 8
  * @waits
  */
