@@ -2,7 +2,15 @@ export { BatchIndex, representationCount } from "./batch_index.js";
 export { BatchRecords } from "./batch_records.js";
 export { rangeCacheLimits } from "./cache/limits.js";
 export { CF_PREFIX, cfKey, cfUpperBound } from "./cf.js";
-export { attempt, type ColdReads, type MayBeCold, Miss, readThrough } from "./cold/attempt.js";
+export {
+  attempt,
+  type ColdReads,
+  type MayBeCold,
+  Miss,
+  readThrough,
+  repeatAndClose,
+} from "./cold/attempt.js";
+export { DiskReads, LATER } from "./cold/disk_reads.js";
 export { addDataChanges, type DataChanges, noDataChanges } from "./data_changes.js";
 export { DirectoryPlace } from "./directory/place.js";
 export { noSpaceError } from "./disk_full.js";

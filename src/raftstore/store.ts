@@ -17,6 +17,7 @@ import {
   type Timers,
 } from "../base/index.js";
 import { BatchMetrics, immediateRunner, type RouteResult, type Runner } from "../batch/index.js";
+import { DiskReads } from "../engine/index.js";
 import type { Kernels } from "../kernel/index.js";
 import { JobScheduler } from "../pace/index.js";
 import type { Region, RegionError, StoreInfo } from "../region/index.js";
@@ -27,7 +28,6 @@ import { HibernatedPeers } from "./hibernate/hibernated_peers.js";
 import { GrantedLease } from "./liveness/granted_lease.js";
 import { BEATS_PER_TIMEOUT } from "./liveness/neighbour.js";
 import { StoreLiveness } from "./liveness/store_liveness.js";
-import { DiskReads } from "./log/disk_reads.js";
 import { JoiningPort } from "./log/joining_port.js";
 import { truncateSoleLog } from "./log/sole_log.js";
 import { RoundWriter } from "./log/write_task.js";

@@ -49,3 +49,32 @@ export function readThrough<T>(snapshot: MayBeCold, read: () => T, ahead?: numbe
   if (!(result instanceof Miss)) return result;
   return result.fetch().then(() => readThrough(snapshot, read, ahead));
 }
+
+/**
+ * Repeats the attempt `run` until it misses nothing, and closes the snapshot however that ends. `wait` fetches
+ * what was missed, or resolves with a reason to give up. Returns a promise only if it has to wait.
+ */
+export function repeatAndClose<T, Reason>(
+  snapshot: { close(): void },
+  run: () => T | Miss,
+  wait: (miss: Miss) => Promise<Reason | undefined>,
+): T | Promise<T | Reason> {
+  let result: T | Miss | undefined;
+  try {
+    result = run();
+  } finally {
+    if (!(result instanceof Miss)) snapshot.close();
+  }
+  if (!(result instanceof Miss)) return result;
+  return wait(result).then<T | Reason>(
+    (reason) => {
+      if (reason === undefined) return repeatAndClose(snapshot, run, wait);
+      snapshot.close();
+      return reason;
+    },
+    (error: unknown) => {
+      snapshot.close();
+      throw error;
+    },
+  );
+}

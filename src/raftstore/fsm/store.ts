@@ -7,8 +7,8 @@
 import { unreachable } from "../../base/index.js";
 import type { Fsm, Priority, Slot } from "../../batch/index.js";
 import { applyStateKey, raftStateKey, regionStateKey } from "../../codec/index.js";
+import { LATER } from "../../engine/index.js";
 import type { Region } from "../../region/index.js";
-import { LATER } from "../log/disk_reads.js";
 import type { PeerContext } from "../peer/context.js";
 import { readRegionLocalState } from "../types/local_state.js";
 import type { StoreMsg } from "../types/messages.js";

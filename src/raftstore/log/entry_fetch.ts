@@ -2,8 +2,9 @@
  * Fetches log entries that have left the cache, while Raft goes on without them: one fetch for each follower
  * that lags, and one for applying. Source: tikv raftstore/store/entry_storage.rs async_fetch.
  */
+
+import { type DiskReads, LATER } from "../../engine/index.js";
 import type { EntriesResult, Entry, FetchContext } from "../../raft/index.js";
-import { type DiskReads, LATER } from "./disk_reads.js";
 import type { EntryStorage } from "./entry_storage.js";
 
 export interface FetchDeps {

@@ -4,12 +4,12 @@
  */
 
 import type { Clock, Logger, Prng } from "../../base/index.js";
+import type { DiskReads } from "../../engine/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import type { Region } from "../../region/index.js";
 import type { ApplySystem } from "../apply/fsm.js";
 import type { GrantedLease } from "../liveness/granted_lease.js";
 import type { StoreLiveness } from "../liveness/store_liveness.js";
-import type { DiskReads } from "../log/disk_reads.js";
 import type { JoiningPort } from "../log/joining_port.js";
 import type { RoundWriter } from "../log/write_task.js";
 import type { StoreMeta } from "../shared/meta.js";

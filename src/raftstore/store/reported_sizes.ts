@@ -7,9 +7,9 @@
 import { MIB, TikvError } from "../../base/index.js";
 import { dataRange } from "../../codec/index.js";
 import type { Snapshot } from "../../engine/index.js";
+import { type DiskReads, LATER } from "../../engine/index.js";
 import type { JobScheduler } from "../../pace/index.js";
 import type { Region } from "../../region/index.js";
-import { type DiskReads, LATER } from "../log/disk_reads.js";
 import { type Approximate, SAMPLE, type Sample, samplesOf } from "../split/approximate.js";
 import type { SplitController } from "../split/controller.js";
 import { estimateBy, type FileSizes, sizeInFiles } from "../workers/file_sizes.js";

@@ -4,7 +4,7 @@
  * were checked for that snapshot, need no second check.
  */
 import { type Clock, err, type Timers } from "../../base/index.js";
-import { attempt, type MayBeCold, Miss } from "../../engine/index.js";
+import { attempt, type MayBeCold, type Miss, repeatAndClose } from "../../engine/index.js";
 import { CLOSING, type RegionError, serverIsBusy } from "../../region/index.js";
 import { DEADLINE_EXCEEDED } from "../errors.js";
 import type { StorageMetrics } from "../metrics.js";
@@ -109,18 +109,7 @@ export class DiskWaits {
     deadlineMs: number,
     run: () => T | Miss,
   ): T | Promise<T | DiskFailure> {
-    let result: T | Miss | undefined;
-    try {
-      result = run();
-    } finally {
-      if (!(result instanceof Miss)) snapshot.close();
-    }
-    if (!(result instanceof Miss)) return result;
-    return this.wait(result, deadlineMs).then<T | DiskFailure>((failure) => {
-      if (failure === undefined) return this.repeat(snapshot, deadlineMs, run);
-      snapshot.close();
-      return failure;
-    });
+    return repeatAndClose(snapshot, run, (miss) => this.wait(miss, deadlineMs));
   }
 
   /** Ends all waits, and refuses later ones. */

@@ -2,7 +2,12 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { raftLogKey } from "../../../../src/codec/index.js";
-import { type Engine, openMemoryEngine, WriteBatchBuilder } from "../../../../src/engine/index.js";
+import {
+  DiskReads,
+  type Engine,
+  openMemoryEngine,
+  WriteBatchBuilder,
+} from "../../../../src/engine/index.js";
 import { loadKernels } from "../../../../src/kernel/index.js";
 import type {
   Proposal,
@@ -15,7 +20,6 @@ import {
   LOAN_MAX_BYTES,
   RESERVE_BYTES,
 } from "../../../../src/raftstore/log/cache_reserve.js";
-import { DiskReads } from "../../../../src/raftstore/log/disk_reads.js";
 import { EntryFetches } from "../../../../src/raftstore/log/entry_fetch.js";
 import {
   ENTRY_CACHE_MAX_BYTES,

@@ -3,7 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../../src/base/index.js";
 import { dataKey } from "../../../../src/codec/index.js";
-import { DiskReads } from "../../../../src/raftstore/log/disk_reads.js";
+import { DiskReads } from "../../../../src/engine/index.js";
 import { SplitController } from "../../../../src/raftstore/split/controller.js";
 import { ReportedSizes } from "../../../../src/raftstore/store/reported_sizes.js";
 import type { Region } from "../../../../src/region/index.js";

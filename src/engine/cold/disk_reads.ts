@@ -1,10 +1,11 @@
 /**
  * Runs the reads of the raftstore that may need the disk: old log entries, the records of regions without
- * a peer, and samples for sizes. The event loop does not wait for them (engine/cold).
+ * a peer, and samples for sizes. The event loop does not wait for them.
  *
  * Bounded: READS_MAX hold a snapshot and further ones queue. A region has one read of each kind at a time.
  */
-import { attempt, type Engine, Miss, readThrough, type Snapshot } from "../../engine/index.js";
+import type { Engine, Snapshot } from "../types.js";
+import { attempt, repeatAndClose } from "./attempt.js";
 
 const READS_MAX = 32;
 
@@ -36,26 +37,20 @@ export class DiskReads {
     }
     // Requests may hold all other snapshots, and Raft cannot take a refusal.
     const snapshot = this.engine.snapshotForGets?.() ?? this.engine.snapshot();
-    const read = (): T => task.read(snapshot);
-    let found: T | Miss | undefined;
-    try {
-      found = attempt(snapshot, read, task.ahead);
-    } finally {
-      if (!(found instanceof Miss)) snapshot.close();
-    }
-    if (!(found instanceof Miss)) return found;
     this.snapshots.add(snapshot);
-    const end = (result: () => T): void => {
-      if (!this.snapshots.delete(snapshot)) return;
-      snapshot.close();
-      this.runQueued();
-      task.later(result);
-    };
-    found
-      .fetch()
-      .then(() => readThrough(snapshot, read, task.ahead))
+    const found = repeatAndClose<T, never>(
+      { close: () => this.release(snapshot) },
+      () => attempt(snapshot, () => task.read(snapshot), task.ahead),
+      (miss) => miss.fetch().then(() => undefined),
+    );
+    if (!(found instanceof Promise)) return found;
+    void found
       .then((value) => () => value, throwing)
-      .then(end);
+      .then((result) => {
+        if (this.isStopped) return;
+        this.runQueued();
+        task.later(result);
+      });
     return LATER;
   }
 
@@ -63,8 +58,11 @@ export class DiskReads {
   stop(): void {
     this.isStopped = true;
     this.queue.length = 0;
-    for (const snapshot of this.snapshots) snapshot.close();
-    this.snapshots.clear();
+    for (const snapshot of this.snapshots) this.release(snapshot);
+  }
+
+  private release(snapshot: Snapshot): void {
+    if (this.snapshots.delete(snapshot)) snapshot.close();
   }
 
   private runQueued(): void {
