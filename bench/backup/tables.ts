@@ -7,7 +7,6 @@ import { join } from "node:path";
 import {
   composeTs,
   dataKey,
-  encodeI64,
   encodeWrite,
   keyAppendTs,
   keyFromRaw,
@@ -16,6 +15,7 @@ import {
 } from "../../src/codec/index.js";
 import { librocksdbPresent } from "../../src/engine/index.js";
 import { sleep } from "../../src/timers/index.js";
+import { encodeI64 } from "../../test/support/copr/i64.js";
 import { openDiskEngine } from "../../test/support/engine/harness.js";
 import { runAsync } from "../../test/support/process/run_async.js";
 import { ANY_PORTS, MAIN, Rutile } from "../../test/support/process/rutile.js";

@@ -1,5 +1,5 @@
 /** Parts of the plans that the benches of this folder send. */
-import { encodeI64 } from "../../src/codec/index.js";
+
 import { TYPE } from "../../src/copr/field_type.js";
 import { tipb } from "../../src/pb/tipb/index.js";
 import {
@@ -8,6 +8,7 @@ import {
   functionExpr,
   parseExpression,
 } from "../../test/support/copr/expressions.js";
+import { encodeI64 } from "../../test/support/copr/i64.js";
 
 const { ExecType, ExprType } = tipb;
 const INT = { tp: TYPE.longlong } as const;

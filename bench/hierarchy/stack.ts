@@ -12,7 +12,7 @@ import { loadKernels } from "../../src/kernel/index.js";
 import { Statistics } from "../../src/mvcc/index.js";
 import { fromBigInt, type kvrpcpb, tikvpb } from "../../src/pb/index.js";
 import { RAFTSTORE_DEFAULTS } from "../../src/raftstore/index.js";
-import { SERVER_DEFAULTS, startTikvServer } from "../../src/server/index.js";
+import { SERVER_DEFAULTS } from "../../src/server/index.js";
 import {
   type ExecDetails,
   STORAGE_DEFAULTS,
@@ -21,6 +21,7 @@ import {
   type TxnStorage,
 } from "../../src/storage/index.js";
 import { FakePd } from "../../test/support/pd/fake_pd.js";
+import { startTikvServer } from "../../test/support/server/start.js";
 import { loneParts } from "../../test/support/store/parts.js";
 import { REAL_CLOCK } from "../../test/support/time/clocks.js";
 

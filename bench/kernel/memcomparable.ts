@@ -4,10 +4,10 @@ import {
   memcomparableEncode,
   memcomparableEncodeInto,
   memcomparableLength,
-  readSlices,
   SLICE_BYTES,
   writeSlices,
 } from "../../src/kernel/index.js";
+import { readSlices } from "../../test/support/kernel_tables.js";
 import { type BenchContext, type Report, randomBytes, seededU32 } from "../harness.js";
 import { benchKernel, type KernelWork } from "./support.js";
 

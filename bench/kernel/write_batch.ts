@@ -2,11 +2,11 @@
 import { WriteBatchBuilder } from "../../src/engine/index.js";
 import {
   type Kernels,
-  setWriteRow,
   WRITE_BATCH_PUT,
   WRITE_ROW_BYTES,
   writeBatchBuild,
 } from "../../src/kernel/index.js";
+import { setWriteRow } from "../../test/support/kernel_tables.js";
 import { type BenchContext, type Report, randomBytes, seededU32 } from "../harness.js";
 import { benchKernel, type KernelWork } from "./support.js";
 

@@ -3,14 +3,9 @@
 export const FRAME_HEADER_BYTES = 5;
 const LENGTH_OFFSET = 1;
 
-/** Splits the bytes of a stream into whole messages, header included. */
+/** Splits the bytes of a stream into whole messages, header included. It does not bound a message. */
 export class FrameSplitter {
   private rest: Buffer = Buffer.alloc(0);
-
-  /** Bytes of an incomplete message. Callers that read from untrusted peers must bound them. */
-  get restBytes(): number {
-    return this.rest.length;
-  }
 
   /** Returns the messages that `chunk` completes. */
   push(chunk: Buffer): Buffer[] {

@@ -1,8 +1,3 @@
-/**
- * Copies JavaScript arrays to slice tables and back. Kernels pass bytes to each other without
- * copies, so a hot path calls this at most once, with whole frames.
- */
-import { assert } from "../base/index.js";
 import { SLICE_BYTES } from "./abi.js";
 import type { ArenaSegment, LinearMemory } from "./arena.js";
 
@@ -29,15 +24,4 @@ export function writeSlices(
     row += 2;
   }
   return table;
-}
-
-/** Returns copies of the `count` slices of a table. */
-export function readSlices(memory: LinearMemory, table: number, count: number): Uint8Array[] {
-  assert(table % 4 === 0, "a slice table is aligned");
-  const items: Uint8Array[] = [];
-  for (let row = table >> 2; items.length < count; row += 2) {
-    const at = memory.u32[row] as number;
-    items.push(memory.u8.slice(at, at + (memory.u32[row + 1] as number)));
-  }
-  return items;
 }

@@ -13,7 +13,7 @@ export {
   batchCommandsEncode,
   batchCommandsPlan,
 } from "./batch_commands.js";
-export { readSlices, writeSlices } from "./block.js";
+export { writeSlices } from "./block.js";
 export { columnsDecode } from "./columns.js";
 export { crc64Pairs, type PairsChecksum } from "./crc.js";
 export { crc64 } from "./crc_single.js";
@@ -49,4 +49,4 @@ export {
 } from "./raft_entry.js";
 export { readyBatch, readyGroup } from "./ready.js";
 export { txnCommit, txnKeys, txnMatch, txnPack, txnPrewrite } from "./txn.js";
-export { setWriteRow, writeBatchBuild } from "./write_batch.js";
+export { writeBatchBuild } from "./write_batch.js";

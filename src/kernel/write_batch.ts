@@ -3,40 +3,9 @@
  * without leaving linear memory. Row layout: assembly/abi.ts. Hot path.
  */
 import { assert } from "../base/index.js";
-import {
-  KEY_PREFIX_MAX,
-  WRITE_ROW_BYTES,
-  WRITE_ROW_KEY_LENGTH,
-  WRITE_ROW_KEY_PTR,
-  WRITE_ROW_SUFFIX_MAX,
-  WRITE_ROW_VALUE_LENGTH,
-  WRITE_ROW_VALUE_PTR,
-} from "./abi.js";
-import type { LinearMemory } from "./arena.js";
+import { KEY_PREFIX_MAX, WRITE_ROW_SUFFIX_MAX } from "./abi.js";
 import type { Kernels } from "./kernels.js";
 import type { KeyPrefix } from "./key.js";
-
-/**
- * Fills row `item` of a table of changes. `op` is a WRITE_BATCH_ tag; pointers are addresses in
- * linear memory. The suffix is empty; the caller of a put with a suffix adds it (WRITE_ROW_SUFFIX).
- */
-export function setWriteRow(
-  memory: LinearMemory,
-  rows: number,
-  item: number,
-  op: number,
-  key: number,
-  keyLength: number,
-  value: number,
-  valueLength: number,
-): void {
-  const row = rows + item * WRITE_ROW_BYTES;
-  memory.u32[row >> 2] = op;
-  memory.u32[(row + WRITE_ROW_KEY_PTR) >> 2] = key;
-  memory.u32[(row + WRITE_ROW_KEY_LENGTH) >> 2] = keyLength;
-  memory.u32[(row + WRITE_ROW_VALUE_PTR) >> 2] = value;
-  memory.u32[(row + WRITE_ROW_VALUE_LENGTH) >> 2] = valueLength;
-}
 
 /**
  * Builds one WriteBatch representation at `out` from `count` rows; every key gets `prefix`. Returns

@@ -51,11 +51,6 @@ export interface WireMethod<ReqIn, Req, ResIn, Res> {
   readonly originalName: string;
 }
 
-/** Returns the names of all services, in the order of the .proto files. */
-export function serviceNames(): ServiceName[] {
-  return Object.keys(SERVICES) as ServiceName[];
-}
-
 /** Returns all methods of a service by name. */
 export function methodsOf(
   service: ServiceName,

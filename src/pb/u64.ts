@@ -11,7 +11,6 @@ export type Wire64 = Long | number;
 
 /** The largest number that a u64 field takes. */
 const U64_NUMBER_MAX = 2 ** 64 - 2 ** 11;
-const MAP_KEY_DIGITS = /^(?:0|[1-9][0-9]*)$/;
 
 /** Returns the exact value of a decoded field; signed fields keep their sign. */
 export function toBigInt(value: Wire64): bigint {
@@ -75,18 +74,4 @@ export function omitZero(value: number): number | null {
 /** Returns whether a field is zero, which is also what a missing field decodes to. */
 export function isZero(value: Wire64): boolean {
   return typeof value === "number" ? value === 0 : value.low === 0 && value.high === 0;
-}
-
-/**
- * Returns the entries of a map field with u64 keys. Decoders name a property by the eight bytes of
- * its key, low byte first; messages to encode by its digits. (A key whose eight bytes are all digits, above
- * 3.4e18, cannot be told apart; no id comes near.)
- */
-export function u64MapEntries<T>(map: { readonly [key: string]: T }): [bigint, T][] {
-  return Object.entries(map).map(([name, value]) => {
-    if (MAP_KEY_DIGITS.test(name)) return [BigInt(name), value];
-    let key = 0n;
-    for (let i = 7; i >= 0; i--) key = (key << 8n) | BigInt(name.charCodeAt(i));
-    return [key, value];
-  });
 }

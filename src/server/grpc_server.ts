@@ -147,15 +147,6 @@ export async function listenTikvServer(
   };
 }
 
-/** Binds the port and serves at once. Rejects as `listenTikvServer` does. */
-export async function startTikvServer(
-  options: ServerOptions,
-  deps: ServerDeps,
-): Promise<TikvServer> {
-  const listener = await listenTikvServer(options, deps);
-  return listener.serve(deps.storage, deps.raft, deps.recallMarks, deps.disk);
-}
-
 interface Services {
   readonly health: HealthController;
   readonly batch: BatchCommands;

@@ -4,7 +4,6 @@ export {
   type ListenDeps,
   listenTikvServer,
   type ServerDeps,
-  startTikvServer,
   type TikvListener,
   type TikvServer,
 } from "./grpc_server.js";

@@ -8,12 +8,10 @@ import {
   applyStateKey,
   composeTs,
   decodeBytes,
-  decodeI64,
   decodeRawKey,
   decodeRawValue,
   decodeU64,
   encodeBytes,
-  encodeI64,
   encodeLock,
   encodeRawKey,
   encodeRawValue,
@@ -43,6 +41,7 @@ import { intOf } from "../../src/copr/datum/integer.js";
 import { encodeReal, readReal } from "../../src/copr/datum/real.js";
 import { ByteWriter } from "../../src/copr/datum/writer.js";
 import { crc64 } from "../../src/kernel/index.js";
+import { decodeI64, encodeI64 } from "../support/copr/i64.js";
 
 const FILE = new URL("../../../../test/compat/codec.tsv", import.meta.url);
 const ROWS = readFileSync(FILE, "utf8").trim().split("\n").slice(1);

@@ -7,7 +7,8 @@ import { join } from "node:path";
 import protobuf from "protobufjs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { methodsOf, serviceNames } from "../../src/pb/index.js";
+import { methodsOf } from "../../src/pb/index.js";
+import { serviceNames } from "../support/pb.js";
 
 const ROOT = process.cwd();
 /** Nobody else speaks it. */

@@ -3,7 +3,7 @@ import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, fromHex, toHex } from "../../src/base/index.js";
-import { encodeI64, keyFromRaw, keyToRaw } from "../../src/codec/index.js";
+import { keyFromRaw, keyToRaw } from "../../src/codec/index.js";
 import {
   COLUMN_BYTES,
   COLUMN_DATA,
@@ -25,6 +25,7 @@ import {
   MVCC_ROW_VALUE_PTR,
   OUT_FULL,
 } from "../../src/kernel/index.js";
+import { encodeI64 } from "../support/copr/i64.js";
 import { newRow, type RowCells } from "../support/copr/rows.js";
 import { agree, assertUntouched, forAll } from "./support.js";
 

@@ -13,7 +13,6 @@ import {
   CORRUPT,
   type KernelFunctions,
   OUT_FULL,
-  setWriteRow,
   WRITE_BATCH_DELETE,
   WRITE_BATCH_DELETE_RANGE,
   WRITE_BATCH_HEADER,
@@ -23,6 +22,7 @@ import {
   WRITE_ROW_SUFFIX_LENGTH,
 } from "../../src/kernel/index.js";
 import { checkRepresentation, writeRecords } from "../support/engine/records.js";
+import { setWriteRow } from "../support/kernel_tables.js";
 import {
   agree,
   assertUntouched,

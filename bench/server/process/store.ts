@@ -16,9 +16,10 @@ import {
   SLICE_BYTES,
 } from "../../../src/kernel/index.js";
 import { RAFTSTORE_DEFAULTS } from "../../../src/raftstore/index.js";
-import { SERVER_DEFAULTS, startTikvServer } from "../../../src/server/index.js";
+import { SERVER_DEFAULTS } from "../../../src/server/index.js";
 import { STORAGE_DEFAULTS, startStore } from "../../../src/storage/index.js";
 import { FakePd } from "../../../test/support/pd/fake_pd.js";
+import { startTikvServer } from "../../../test/support/server/start.js";
 import { loneParts } from "../../../test/support/store/parts.js";
 import { storedRows } from "../../../test/support/tidb/sysbench.js";
 import { REAL_CLOCK } from "../../../test/support/time/clocks.js";

@@ -16,4 +16,4 @@ export {
   type LockWaitToken,
   lockWaitAnswer,
 } from "./lock_wait.js";
-export { LOCK_MANAGER_DEFAULTS, LockManager, type LockManagerOptions } from "./waiter_manager.js";
+export { LockManager, type LockManagerOptions } from "./waiter_manager.js";

@@ -33,12 +33,6 @@ export interface LockManagerOptions {
   readonly waitersMax: number;
 }
 
-export const LOCK_MANAGER_DEFAULTS: LockManagerOptions = {
-  waitForLockTimeoutMs: 1000,
-  wakeUpDelayMs: 20,
-  waitersMax: 65_536,
-};
-
 interface Waiter extends QueueEntry {
   readonly token: LockWaitToken;
   readonly wait: LockWait;

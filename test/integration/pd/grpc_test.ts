@@ -11,8 +11,8 @@ import {
   methodsOf,
   pdpb,
   toBigInt,
-  u64MapEntries,
 } from "../../../src/pb/index.js";
+import { u64MapEntries } from "../../support/pb.js";
 import {
   collect,
   LARGE_ID,

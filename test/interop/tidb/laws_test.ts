@@ -6,11 +6,11 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { nextKey } from "../../../src/base/index.js";
-import { encodeI64 } from "../../../src/codec/index.js";
 import { handleOf } from "../../../src/copr/datum/table_key.js";
 import { coprocessor } from "../../../src/pb/index.js";
 import { tipb } from "../../../src/pb/tipb/index.js";
 import { REQUEST } from "../../../src/storage/index.js";
+import { encodeI64 } from "../../support/copr/i64.js";
 import { INT, rowKey, tableOf, tableScan } from "../../support/copr/plans.js";
 import { type Served, startServed } from "../../support/store/tikv_server.js";
 import { Laws } from "../../support/tidb/relay/laws.js";

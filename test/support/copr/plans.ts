@@ -1,6 +1,6 @@
 /** Plans over rows in memory, without a store. */
 import { concatBytes, fromHex, toHex, utf8 } from "../../../src/base/index.js";
-import { encodeBytes, encodeI64, keyFromRaw } from "../../../src/codec/index.js";
+import { encodeBytes, keyFromRaw } from "../../../src/codec/index.js";
 import { DagRun, type RunOptions } from "../../../src/copr/dag/run.js";
 import { DATUM, datumEnd, readBytes, readInt } from "../../../src/copr/datum/datum.js";
 import { readDecimal } from "../../../src/copr/datum/decimal.js";
@@ -10,6 +10,7 @@ import { TYPE } from "../../../src/copr/field_type.js";
 import type { OpenPairs, PairSource } from "../../../src/copr/index.js";
 import { PairBlock } from "../../../src/mvcc/index.js";
 import { tipb } from "../../../src/pb/tipb/index.js";
+import { encodeI64 } from "./i64.js";
 import { intCell } from "./rows.js";
 
 const TABLE = 45;

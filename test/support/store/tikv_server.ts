@@ -23,12 +23,12 @@ import {
   SERVER_DEFAULTS,
   type ServerDeps,
   type ServerOptions,
-  startTikvServer,
   type TikvServer,
 } from "../../../src/server/index.js";
 import type { Storage, TxnStorage } from "../../../src/storage/index.js";
 import type { ConcurrencyManager } from "../../../src/txn/index.js";
 import { ENABLE_REQUEST_BATCH } from "../server/request_batch.js";
+import { startTikvServer } from "../server/start.js";
 import { type Fixture, type FixtureOptions, startFixture } from "./fixture.js";
 
 export interface ServedOptions extends FixtureOptions {

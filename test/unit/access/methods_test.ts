@@ -11,9 +11,10 @@ import { httpNeed, needOf } from "../../../src/access/needs.js";
 import { onEverything } from "../../../src/access/rules.js";
 import { EMPTY_BYTES, utf8 } from "../../../src/base/index.js";
 import { keyFromRaw } from "../../../src/codec/index.js";
-import { methodsOf, pdpb, type ServiceName, serviceNames } from "../../../src/pb/index.js";
+import { methodsOf, pdpb, type ServiceName } from "../../../src/pb/index.js";
 import { GC_BARRIERS_MAX, type GcState, setBarrier } from "../../../src/pd/gc/index.js";
 import { clientBarrierId } from "../../../src/region/index.js";
+import { serviceNames } from "../../support/pb.js";
 
 const TIKV = "tikvpb.Tikv";
 const rule = (name: string, allow: "read" | "write", tokenHash = "") =>

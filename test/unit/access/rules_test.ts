@@ -9,13 +9,8 @@ import type { Subject } from "../../../src/access/rules.js";
 import { EMPTY_BYTES, fromHex, type KeyRange, nextKey, utf8 } from "../../../src/base/index.js";
 import { formatProblem, loadConfig, TIKV_FIELDS } from "../../../src/config/index.js";
 import type { CallListener } from "../../../src/grpc/index.js";
-import {
-  kvrpcpb,
-  methodsOf,
-  type ServiceName,
-  serviceNames,
-  tikvpb,
-} from "../../../src/pb/index.js";
+import { kvrpcpb, methodsOf, type ServiceName, tikvpb } from "../../../src/pb/index.js";
+import { serviceNames } from "../../support/pb.js";
 
 const TOKEN = "ab".repeat(32);
 const TEXT = `[

@@ -2,7 +2,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, fromHex, TikvError, U64_MAX } from "../../../src/base/index.js";
-import { decodeI64, decodeU64, encodeI64, encodeU64 } from "../../../src/codec/index.js";
+import { decodeU64, encodeU64 } from "../../../src/codec/index.js";
+import { decodeI64, encodeI64 } from "../../support/copr/i64.js";
 
 const UNSIGNED = [0n, 1n, 127n, 128n, 2n ** 32n - 1n, 2n ** 32n, 2n ** 53n, 2n ** 63n, U64_MAX];
 const SIGNED = [

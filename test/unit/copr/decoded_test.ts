@@ -8,7 +8,6 @@ import * as assert from "uvu/assert";
 import { concatBytes, EMPTY_BYTES, toHex, utf8 } from "../../../src/base/index.js";
 import {
   dataKey,
-  encodeI64,
   encodeWrite,
   keyAppendTs,
   keyFromRaw,
@@ -37,6 +36,7 @@ import { BoundedSnapshot } from "../../../src/storage/region/kv_engine.js";
 import { TxnSnapshot } from "../../../src/storage/txn/snapshot.js";
 import { TWINS } from "../../diff/twins/index.js";
 import { columnExpr, functionExpr, parseExpression } from "../../support/copr/expressions.js";
+import { encodeI64 } from "../../support/copr/i64.js";
 import { rowKey } from "../../support/copr/plans.js";
 import { newRow } from "../../support/copr/rows.js";
 import { seedOf } from "../../support/seeds.js";

@@ -2,10 +2,10 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, fromHex, utf8 } from "../../../src/base/index.js";
-import { encodeI64 } from "../../../src/codec/index.js";
 import { TYPE } from "../../../src/copr/field_type.js";
 import { PlanError } from "../../../src/copr/index.js";
 import { tipb } from "../../../src/pb/tipb/index.js";
+import { encodeI64 } from "../../support/copr/i64.js";
 import {
   arraySource,
   clusteredKey,

@@ -16,10 +16,10 @@ import {
   loadKernels,
   memcomparableEncode,
   PAGE_BYTES,
-  readSlices,
   writeSlices,
 } from "../../../src/kernel/index.js";
 import { ON_TWINS_ENV, TWINS } from "../../diff/twins/index.js";
+import { readSlices } from "../../support/kernel_tables.js";
 import { ANY_PORTS } from "../../support/process/rutile.js";
 
 const SMALL = 8 * PAGE_BYTES;

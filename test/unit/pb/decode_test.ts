@@ -9,9 +9,9 @@ import {
   pdpb,
   raft_cmdpb,
   StrictReader,
-  serviceNames,
   tikvpb,
 } from "../../../src/pb/index.js";
+import { serviceNames } from "../../support/pb.js";
 
 const bytes = (hex: string): Buffer => Buffer.from(hex.replaceAll(" ", ""), "hex");
 

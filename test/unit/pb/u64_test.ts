@@ -14,8 +14,8 @@ import {
   toNumber,
   toNumberSaturating,
   toSafeNumber,
-  u64MapEntries,
 } from "../../../src/pb/index.js";
+import { u64MapEntries } from "../../support/pb.js";
 
 const TWO_53 = 1n << 53n;
 const TSO = (1_764_000_000_000n << 18n) | 262_143n;

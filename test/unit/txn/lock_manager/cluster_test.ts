@@ -11,12 +11,12 @@ import {
   type DeadlockRequest,
   type DeadlockTransport,
   Detector,
-  LOCK_MANAGER_DEFAULTS,
   LockManager,
   type LockWaitEffect,
 } from "../../../../src/txn/index.js";
 import { IS_REPLAY, seedsFrom } from "../../../support/seeds.js";
 import { pessimisticLock, released, waitFor } from "../../../support/txn/lock_waits.js";
+import { LOCK_MANAGER_DEFAULTS } from "./defaults.js";
 
 interface Options {
   readonly seed: bigint;

@@ -7,13 +7,13 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import {
   type DeadlockDetector,
-  LOCK_MANAGER_DEFAULTS,
   LockManager,
   type LockWaitEffect,
   type WaitForEntry,
 } from "../../../../src/txn/index.js";
 import { seedOf } from "../../../support/seeds.js";
 import { released, told, waitFor } from "../../../support/txn/lock_waits.js";
+import { LOCK_MANAGER_DEFAULTS } from "./defaults.js";
 
 const DELAY = LOCK_MANAGER_DEFAULTS.wakeUpDelayMs;
 

@@ -8,7 +8,6 @@ import { fingerprint64, utf8 } from "../../../../src/base/index.js";
 import { newSharedLock } from "../../../../src/codec/index.js";
 import {
   type DeadlockFound,
-  LOCK_MANAGER_DEFAULTS,
   LockManager,
   type LockManagerOptions,
   type LockWait,
@@ -22,6 +21,7 @@ import {
   waitFor,
 } from "../../../support/txn/lock_waits.js";
 import { encode } from "../../../support/txn/requests.js";
+import { LOCK_MANAGER_DEFAULTS } from "./defaults.js";
 
 const FORCE = { allowLockWithConflict: true };
 
