@@ -1,3 +1,7 @@
+/**
+ * Copies JavaScript arrays to slice tables. Kernels pass bytes to each other without copies, so a
+ * hot path calls this at most once, with whole frames.
+ */
 import { SLICE_BYTES } from "./abi.js";
 import type { ArenaSegment, LinearMemory } from "./arena.js";
 

@@ -1,4 +1,4 @@
-/** Reads and fills tables in linear memory that, in the product, only kernels touch. */
+/** Reads and fills the kernels' tables in linear memory. */
 import { assert } from "../../src/base/index.js";
 import {
   type LinearMemory,

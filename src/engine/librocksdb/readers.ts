@@ -1,3 +1,7 @@
+/**
+ * The threads that wait for the disk in place of the event loop (../cold). They start when a job finds
+ * none free, and end after a while without one.
+ */
 import { TikvError } from "../../base/index.js";
 import { startWorker } from "../../host/index.js";
 import type { Asked, DiskPort } from "../cold/fetcher.js";

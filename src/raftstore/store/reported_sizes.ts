@@ -6,8 +6,7 @@
 
 import { MIB, TikvError } from "../../base/index.js";
 import { dataRange } from "../../codec/index.js";
-import type { Snapshot } from "../../engine/index.js";
-import { type DiskReads, LATER } from "../../engine/index.js";
+import { type DiskReads, LATER, type Snapshot } from "../../engine/index.js";
 import type { JobScheduler } from "../../pace/index.js";
 import type { Region } from "../../region/index.js";
 import { type Approximate, SAMPLE, type Sample, samplesOf } from "../split/approximate.js";

@@ -1,3 +1,7 @@
+/**
+ * Single writes as direct calls. Each method returns undefined if it has had no effect, and the complete path
+ * must do the work. Each throws CommitUndetermined if nobody can tell. Hot path.
+ */
 import { COUNTER_BYTES_MAX, encodeCounter } from "../../../codec/index.js";
 import {
   ADDEND_LIMIT,
