@@ -30,8 +30,6 @@ export interface Leave {
   readonly policy: "release" | "schedule";
   /** Messages left unread on purpose. */
   readonly progress: number;
-  /** Before `end`. */
-  readonly skipEnd: boolean;
 }
 
 /** The poller's end of a mailbox; one for the mailbox's life. */
@@ -42,6 +40,7 @@ export class Slot<F extends Fsm, M> {
   readyMs = 0;
   /** Clock reading when the FSM entered the batch, ms. */
   enteredMs = 0;
+  isInBatch = false;
   /** What the poller decided in this round; undefined: the FSM stays in the batch. */
   leave: Leave | undefined;
   /** Messages that the FSM may still take in this round; 0 outside of its poll. */

@@ -1,5 +1,5 @@
 /**
- * Poll rounds of one lane: begin, control, normal FSMs, light end, end. One call is one round, and
+ * Poll rounds of one lane: control, normal FSMs, light end, end. One call is one round, and
  * nothing but a round steps an FSM: fsync and network flush happen once a round, for all its FSMs.
  * Not here: when to run (system.ts). Hot path. Source: tikv components/batch-system/src/batch.rs.
  *
@@ -15,33 +15,28 @@ import type { FsmScheduler } from "./scheduler.js";
 /**
  * How an FSM's poll ended. keepProcessing: it has more to do and stays in the batch. stopAt: it
  * leaves with `progress` messages unread on purpose (0 unless it waits for an event), and comes
- * back when more arrive or it is resumed; with `skipEnd` it leaves before `end`, which it does not
- * need (nothing to write).
+ * back when more arrive or it is resumed.
  */
 export type HandleResult =
   | { readonly kind: "keepProcessing" }
-  | { readonly kind: "stopAt"; readonly progress: number; readonly skipEnd: boolean };
+  | { readonly kind: "stopAt"; readonly progress: number };
 
 export const KEEP_PROCESSING: HandleResult = { kind: "keepProcessing" };
-const DONE: HandleResult = { kind: "stopAt", progress: 0, skipEnd: false };
+const DONE: HandleResult = { kind: "stopAt", progress: 0 };
 
 /** Returns the result of an FSM that leaves; see HandleResult. */
-export function stopAt(progress: number, skipEnd: boolean = false): HandleResult {
-  return progress === 0 && !skipEnd ? DONE : { kind: "stopAt", progress, skipEnd };
+export function stopAt(progress: number): HandleResult {
+  return progress === 0 ? DONE : { kind: "stopAt", progress };
 }
 
 /** The code that a batch system runs. Called in rounds only; it must not call `poll`. */
 export interface PollHandler<N extends Fsm, M, C extends Fsm, K> {
-  /** A round starts; it will hold at most `batchSizeMax` FSMs. */
-  begin(batchSizeMax: number): void;
   handleControl(slot: Slot<C, K>): HandleResult;
   handleNormal(slot: Slot<N, M>): HandleResult;
   /** All FSMs were handled: flush the transport. `batch` is the round's, not to be kept. */
   lightEnd(batch: readonly Slot<N, M>[]): void;
-  /** Write what the round gathered, once. `batch` lacks the FSMs that skip the end. */
+  /** Write what the round gathered, once. */
   end(batch: readonly Slot<N, M>[]): void;
-  /** No FSM is ready: flush what was held back to be batched. */
-  pause(): void;
 }
 
 /** Dependencies of a poller. */
@@ -53,19 +48,18 @@ export interface PollerParts<N extends Fsm, M, C extends Fsm, K> {
 }
 
 /** A stopped FSM still answers what was accepted: releasing it fails until its mailbox is empty. */
-const REMOVE: Leave = { policy: "release", progress: 0, skipEnd: false };
-const SCHEDULE: Leave = { policy: "schedule", progress: 0, skipEnd: false };
+const REMOVE: Leave = { policy: "release", progress: 0 };
+const SCHEDULE: Leave = { policy: "schedule", progress: 0 };
 
-/** One lane's poller. A handler that throws is a bug: the poller then refuses to go on. */
+/** One lane's poller. */
 export class Poller<N extends Fsm, M, C extends Fsm, K> {
   private readonly priority: Priority;
   private readonly config: BatchConfig;
   private readonly parts: PollerParts<N, M, C, K>;
   private readonly batch: Slot<N, M>[] = [];
-  /** FSMs of the batch, for `steps`. */
-  private readonly owned = new Set<N>();
   private control: Slot<C, K> | undefined;
-  private inRound = false;
+  /** Whether a round would find something to do. Whoever makes an FSM of this lane ready sets it. */
+  hasWork = false;
   private hotSeen = 0;
 
   constructor(priority: Priority, config: BatchConfig, parts: PollerParts<N, M, C, K>) {
@@ -74,59 +68,39 @@ export class Poller<N extends Fsm, M, C extends Fsm, K> {
     this.parts = parts;
   }
 
-  /** Whether a round would find something to do. */
-  get hasWork(): boolean {
-    return this.holdsWork || this.parts.scheduler.waiting(this.priority) > 0;
-  }
-
-  private get holdsWork(): boolean {
-    return this.batch.length > 0 || this.control !== undefined;
-  }
-
-  /** Whether `fsm` may be stepped now: a round runs, and the FSM is in its batch. */
-  steps(fsm: N): boolean {
-    return this.inRound && this.owned.has(fsm);
-  }
-
-  /** Runs one round; returns whether there was anything to do. */
-  poll(): boolean {
-    assert(!this.inRound, "poll rounds do not nest, and none follows one that threw");
-    if (!this.hasWork) return false;
-    this.inRound = true;
-    const { handler, clock, metrics } = this.parts;
+  /** Runs one round. */
+  poll(): void {
+    assert(this.hasWork, "an idle poller is not asked");
+    const { handler, clock, metrics, scheduler } = this.parts;
     const batch = this.batch;
     const startMs = clock.monotonicMs();
-    if (this.priority === "normal") this.control ??= this.parts.scheduler.nextControl();
+    if (this.priority === "normal") this.control ??= scheduler.nextControl();
     const batchMax = Math.max(this.config.maxBatchSize, batch.length);
     if (batch.length < batchMax && this.fetch(startMs)) {
       metrics.onFirstFetch(startMs - (batch[batch.length - 1] as Slot<N, M>).readyMs);
     }
     this.hotSeen = 0;
-    handler.begin(batchMax);
     if (this.control !== undefined) this.handleControl(this.control);
     for (let i = 0; i < batch.length || (i < batchMax && this.fetch(startMs)); i++) {
       this.handleNormal(batch[i] as Slot<N, M>, startMs);
     }
     const handled = batch.length;
     handler.lightEnd(batch);
-    this.leaveAll(true);
     handler.end(batch);
-    this.leaveAll(false);
-    if (!this.hasWork) handler.pause();
+    this.leaveAll();
+    this.hasWork =
+      batch.length > 0 || this.control !== undefined || scheduler.waiting(this.priority) > 0;
     metrics.onRound(clock.monotonicMs() - startMs, handled);
-    this.inRound = false;
-    return true;
   }
 
   /** At shutdown: frees what rounds did not drain; every FSM here is closed by now. */
   abandon(): void {
-    assert(!this.inRound, "FSMs are abandoned between rounds");
     const { scheduler } = this.parts;
     for (let slot = scheduler.next(this.priority); slot; slot = scheduler.next(this.priority)) {
       slot.mailbox.abandon();
     }
     for (const slot of this.batch.splice(0)) slot.mailbox.abandon();
-    this.owned.clear();
+    this.hasWork = false;
     const control = this.priority === "normal" ? scheduler.nextControl() : undefined;
     (this.control ?? control)?.mailbox.abandon();
     this.control = undefined;
@@ -136,9 +110,9 @@ export class Poller<N extends Fsm, M, C extends Fsm, K> {
   private fetch(nowMs: number): boolean {
     const slot = this.parts.scheduler.next(this.priority);
     if (slot === undefined) return false;
-    assert(!this.owned.has(slot.fsm), "an FSM is in a batch once");
+    assert(!slot.isInBatch, "an FSM is in a batch once");
     slot.enteredMs = nowMs;
-    this.owned.add(slot.fsm);
+    slot.isInBatch = true;
     this.batch.push(slot);
     return true;
   }
@@ -162,7 +136,7 @@ export class Poller<N extends Fsm, M, C extends Fsm, K> {
     else if (slot.fsm.priority !== this.priority) slot.leave = SCHEDULE;
     else if (this.isRescheduled(slot, nowMs)) slot.leave = SCHEDULE;
     else if (result.kind === "stopAt") {
-      slot.leave = { policy: "release", progress: result.progress, skipEnd: result.skipEnd };
+      slot.leave = { policy: "release", progress: result.progress };
     }
   }
 
@@ -178,14 +152,15 @@ export class Poller<N extends Fsm, M, C extends Fsm, K> {
     return true;
   }
 
-  /** Applies the policies, of the FSMs that skip the end or of all, from the highest index down. */
-  private leaveAll(early: boolean): void {
+  /** Applies the policies, from the highest index down. */
+  private leaveAll(): void {
     for (let i = this.batch.length - 1; i >= 0; i--) {
       const slot = this.batch[i] as Slot<N, M>;
-      if (slot.leave === undefined || (early && !slot.leave.skipEnd)) continue;
+      if (slot.leave === undefined) continue;
       const left = this.leave(slot, slot.leave);
       slot.leave = undefined;
       if (!left) continue;
+      slot.isInBatch = false;
       // The last one, which was judged already, takes the place.
       const last = this.batch.pop() as Slot<N, M>;
       if (last !== slot) this.batch[i] = last;
@@ -195,12 +170,9 @@ export class Poller<N extends Fsm, M, C extends Fsm, K> {
   /** Gives an FSM away; false when it must stay in the batch. */
   private leave(slot: Slot<N, M>, { policy, progress }: Leave): boolean {
     if (policy === "schedule") {
-      this.owned.delete(slot.fsm);
       this.parts.scheduler.schedule(slot);
       return true;
     }
-    if (slot.mailbox.release(progress) === "retaken") return false;
-    this.owned.delete(slot.fsm);
-    return true;
+    return slot.mailbox.release(progress) !== "retaken";
   }
 }

@@ -3,7 +3,7 @@
  * its own: ownership lets an FSM be in at most one queue, once. Hot path.
  * Source: tikv components/batch-system/src/{scheduler,batch}.rs.
  */
-import { assert } from "../base/index.js";
+import { assert, type Clock } from "../base/index.js";
 import { Fifo } from "./fifo.js";
 import type { Fsm, Priority } from "./fsm.js";
 import type { Slot } from "./mailbox.js";
@@ -11,29 +11,27 @@ import type { Slot } from "./mailbox.js";
 /** N, M: normal FSMs and their messages; C, K: the control FSM and its. */
 export class FsmScheduler<N extends Fsm, M, C extends Fsm, K> {
   private readonly lanes = { normal: new Fifo<Slot<N, M>>(), low: new Fifo<Slot<N, M>>() };
-  private readonly nowMs: () => number;
-  private readonly wake: () => void;
   private control: Slot<C, K> | undefined;
 
-  /** `wake` is called whenever something became ready. */
-  constructor(nowMs: () => number, wake: () => void) {
-    this.nowMs = nowMs;
-    this.wake = wake;
-  }
+  /** `wake` is called whenever something became ready in a lane. */
+  constructor(
+    private readonly clock: Clock,
+    private readonly wake: (priority: Priority) => void,
+  ) {}
 
   /** Queues an FSM that was just taken, or that a poller moves to the end of a lane. */
   schedule(slot: Slot<N, M>): void {
-    slot.readyMs = this.nowMs();
+    slot.readyMs = this.clock.monotonicMs();
     this.lanes[slot.fsm.priority].push(slot);
-    this.wake();
+    this.wake(slot.fsm.priority);
   }
 
   /** Queues the control FSM. */
   scheduleControl(slot: Slot<C, K>): void {
     assert(this.control === undefined, "one control FSM, and it is ready once");
-    slot.readyMs = this.nowMs();
+    slot.readyMs = this.clock.monotonicMs();
     this.control = slot;
-    this.wake();
+    this.wake("normal");
   }
 
   /** Returns the FSM of a lane that has waited longest. */

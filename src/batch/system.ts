@@ -3,6 +3,7 @@
  * The runner is injected: `immediateRunner` in a process, the simulator's own in test/sim.
  */
 import { assert, type Clock } from "../base/index.js";
+import { atTurnEnd } from "../timers/index.js";
 import { type BatchConfig, checkBatchConfig } from "./config.js";
 import type { Fsm } from "./fsm.js";
 import type { BatchMetrics } from "./metrics.js";
@@ -15,12 +16,8 @@ export interface Runner {
   defer(callback: () => void): void;
 }
 
-/** Runs rounds between turns of Node's event loop, so that sockets get their share. */
-export const immediateRunner: Runner = {
-  defer(callback) {
-    setImmediate(callback);
-  },
-};
+/** Runs rounds at the end of a turn of Node's event loop. */
+export const immediateRunner: Runner = { defer: atTurnEnd };
 
 /** Dependencies of a batch system. */
 export interface BatchSystemParts<N extends Fsm, M, C extends Fsm, K> {
@@ -56,10 +53,10 @@ export class BatchSystem<A, N extends Fsm, M, C extends Fsm, K> {
     this.config = config;
     this.runner = parts.runner;
     const { clock, drops, control, metrics } = parts;
-    const scheduler = new FsmScheduler<N, M, C, K>(
-      () => clock.monotonicMs(),
-      () => this.arm(),
-    );
+    const scheduler = new FsmScheduler<N, M, C, K>(clock, (priority) => {
+      this[priority].hasWork = true;
+      this.arm();
+    });
     this.router = new Router(control, config.notifyCapacity, { scheduler, drops, metrics });
     const common = { scheduler, clock, metrics };
     this.normal = new Poller("normal", config, { ...common, handler: parts.normal });
@@ -71,19 +68,15 @@ export class BatchSystem<A, N extends Fsm, M, C extends Fsm, K> {
     return this.normal.hasWork || this.low.hasWork;
   }
 
-  /** Asserts that a round runs whose batch holds `fsm`; called wherever an FSM's state steps. */
-  assertOwned(fsm: N): void {
-    assert(this.normal.steps(fsm) || this.low.steps(fsm), "FSMs are stepped in their round only");
-  }
-
   /** Runs one round of the next lane; returns whether there was anything to do. */
   poll(): boolean {
     assert(!this.running, "rounds of a batch system do not nest, and none follows one that threw");
-    this.running = true;
     const lane = this.lane();
-    const worked = lane.poll();
+    if (!lane.hasWork) return false;
+    this.running = true;
+    lane.poll();
     this.running = false;
-    return worked;
+    return true;
   }
 
   /**
@@ -111,11 +104,11 @@ export class BatchSystem<A, N extends Fsm, M, C extends Fsm, K> {
   private arm(): void {
     if (this.armed || this.stopped) return;
     this.armed = true;
-    this.runner.defer(() => {
-      this.armed = false;
-      if (this.stopped) return;
-      this.poll();
-      if (this.hasWork) this.arm();
-    });
+    this.runner.defer(this.onTurn);
   }
+
+  private readonly onTurn = (): void => {
+    this.armed = false;
+    if (!this.stopped && this.poll() && this.hasWork) this.arm();
+  };
 }

@@ -131,22 +131,24 @@ export class WriteBatchBuilder implements WriteBatch {
   }
 }
 
-/**
- * Returns a new representation with the records of all `parts` in order. Checks only the headers. A
- * single part is copied too, so the result always belongs to the caller.
- */
-export function mergeRepresentations(parts: readonly Uint8Array[]): Uint8Array {
+/** Returns the size of the representation with the records of all `parts`. */
+export function mergedBytes(parts: readonly Uint8Array[]): number {
   let length = WRITE_BATCH_HEADER;
-  let count = 0;
-  for (const part of parts) {
-    count += representationCount(part);
-    length += part.length - WRITE_BATCH_HEADER;
-  }
+  for (const part of parts) length += part.length - WRITE_BATCH_HEADER;
   assert(length <= WRITE_BATCH_BYTES_MAX, "a merged batch stays below WRITE_BATCH_BYTES_MAX");
-  assert(count <= 0xffff_ffff, "the record count fits into u32");
-  const merged = new Uint8Array(length);
-  putCount(merged, count);
+  return length;
+}
+
+/** Fills `merged` with the records of all `parts` in order, and returns it. Checks only the headers. */
+export function mergeRepresentations(
+  parts: readonly Uint8Array[],
+  merged: Uint8Array = new Uint8Array(mergedBytes(parts)),
+): Uint8Array {
+  let count = 0;
   let end = WRITE_BATCH_HEADER;
+  for (const part of parts) count += representationCount(part);
+  assert(count <= 0xffff_ffff, "the record count fits into u32");
+  putCount(merged, count);
   for (const part of parts) {
     merged.set(part.subarray(WRITE_BATCH_HEADER), end);
     end += part.length - WRITE_BATCH_HEADER;

@@ -246,7 +246,7 @@ export class WriteQueue {
   }
 
   private groupFor(length: number): WriteGroup {
-    const last = this.waiting[this.waiting.length - 1];
+    const last = this.waiting.at(-1);
     if (last !== undefined && last.sizeBytes + length <= this.limits.groupBytesMax) return last;
     const group = new WriteGroup(this.spares, length);
     this.waiting.push(group);

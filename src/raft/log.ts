@@ -3,8 +3,8 @@
  *
  *   applied ≤ applying ≤ committed ≤ lastIndex     and     applying ≤ persisted or a snapshot
  *
- * An entry is handed out for applying when it is committed and durable here. Hot: used for each
- * append, acknowledgement and Ready.
+ * An entry is handed out for applying when it is committed and durable here. Only a sole member's
+ * `applying` may run ahead of that (RawNode.onHandedOutAhead). Hot: used for each append, acknowledgement and Ready.
  */
 import { assert } from "../base/index.js";
 import { LogUnstable } from "./log_unstable.js";
@@ -48,7 +48,7 @@ export class RaftLog {
   }
 
   lastIndex(): number {
-    return this.unstable.lastIndex() ?? this.storage.lastIndex();
+    return this.unstable.offset + this.unstable.entries.length - 1;
   }
 
   lastTerm(): number {
@@ -59,8 +59,10 @@ export class RaftLog {
 
   /** Returns the term of an entry, or undefined if it was compacted or is not there yet. */
   term(index: number): number | undefined {
-    if (index < this.firstIndex() - 1 || index > this.lastIndex()) return undefined;
-    return this.unstable.term(index) ?? this.storage.term(index);
+    const { storage, unstable } = this;
+    return index < unstable.offset && unstable.snapshot === null
+      ? storage.term(index)
+      : unstable.term(index);
   }
 
   matchTerm(index: number, term: number): boolean {
@@ -159,7 +161,8 @@ export class RaftLog {
   }
 
   hasToApply(): boolean {
-    if (this.fetchingCommitted || this.awaitsSnapshot()) return false;
+    if (this.committed <= this.applying || this.fetchingCommitted || this.awaitsSnapshot())
+      return false;
     return this.applyEnd() > this.applying + 1;
   }
 

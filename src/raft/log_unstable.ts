@@ -48,11 +48,6 @@ export class LogUnstable {
     this.handedTo = lastIndex;
   }
 
-  lastIndex(): number | undefined {
-    if (this.entries.length > 0) return this.offset + this.entries.length - 1;
-    return this.snapshot?.metadata.index;
-  }
-
   term(index: number): number | undefined {
     if (index >= this.offset) return this.entries[index - this.offset]?.term;
     const metadata = this.snapshot?.metadata;

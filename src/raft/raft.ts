@@ -21,6 +21,7 @@ import { abortTransfer, nameSuccessor } from "./transfer.js";
 import {
   type ConfChangeV2,
   type ConfState,
+  dataBytes,
   type Entry,
   EntryType,
   type HardState,
@@ -285,7 +286,7 @@ export class Raft {
   onHandedOut(entries: readonly Entry[]): void {
     if (this.uncommittedBytes === 0) return;
     let bytes = 0;
-    for (const entry of entries) bytes += entry.data.length + entry.context.length;
+    for (const entry of entries) bytes += dataBytes(entry) + entry.context.length;
     // Entries of earlier leaders were not counted.
     this.uncommittedBytes = Math.max(0, this.uncommittedBytes - bytes);
   }

@@ -24,6 +24,7 @@ import {
   type Entry,
   EntryType,
   type HardState,
+  type LazyData,
   type Message,
   MessageType,
   NONE,
@@ -91,6 +92,8 @@ export class RawNode {
   private readonly raft: Raft;
   private number = 0;
   private persistedNumber = 0;
+  /** The last index that was handed out ahead. */
+  private aheadTo = 0;
   private lastHard: HardState;
   private lastSoft: { leader: number; role: Role };
   private readonly handedStates: HandedState[] = [];
@@ -147,8 +150,8 @@ export class RawNode {
     this.raft.voteGuard = Math.max(this.raft.voteGuard, ticks);
   }
 
-  /** Proposes a command; keeps both byte arrays. */
-  propose(data: Uint8Array, context?: Uint8Array): Proposed {
+  /** Proposes a command; keeps its data and context. */
+  propose(data: Uint8Array | LazyData, context?: Uint8Array): Proposed {
     return this.proposeEntry(newProposal(EntryType.Normal, data, context));
   }
 
@@ -193,7 +196,7 @@ export class RawNode {
   }
 
   hasReady(): boolean {
-    const { raft } = this;
+    const { lastHard, raft } = this;
     return (
       raft.messages.length > 0 ||
       raft.messagesAfterPersist.length > 0 ||
@@ -202,7 +205,9 @@ export class RawNode {
       raft.log.unstable.hasToPersist() ||
       raft.log.hasToApply() ||
       this.changedSoft() !== null ||
-      this.changedHard() !== null
+      raft.term !== lastHard.term ||
+      raft.vote !== lastHard.vote ||
+      raft.log.committed > Math.max(lastHard.commit, this.aheadTo)
     );
   }
 
@@ -267,6 +272,18 @@ export class RawNode {
   /** Reports that the state machine has applied everything up to `index`, including snapshots. */
   onApplied(index: number): void {
     this.raft.onApplied(index);
+  }
+
+  /**
+   * Reports that the only member applies its next entries with the write that makes them durable, and so
+   * commits them. No Ready hands them out, and their commit alone causes none.
+   */
+  onHandedOutAhead(entries: readonly Entry[]): void {
+    const { log } = this.raft;
+    assert(entries[0]?.index === log.applying + 1, "entries are handed out in order");
+    log.applying += entries.length;
+    this.aheadTo = log.applying;
+    this.raft.onHandedOut(entries);
   }
 
   /** Carries out a committed change of members; returns the members to store. */

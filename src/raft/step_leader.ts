@@ -8,6 +8,7 @@ import { bcastAppend, onProgress, sendAppend } from "./replication.js";
 import { sendTimeoutNow, startTransfer } from "./transfer.js";
 import {
   ConfChangeTransition,
+  dataBytes,
   type Entry,
   EntryType,
   type Message,
@@ -56,10 +57,9 @@ export function stepLeader(raft: Raft, message: Message): StepError | null {
 export function appendOwn(raft: Raft, proposals: readonly Entry[]): number {
   const { log, term } = raft;
   let index = log.lastIndex();
-  const entries = proposals.map(({ type, data, context }) => {
-    index++;
-    return { type, term, index, data, context };
-  });
+  const entries = proposals.map((it) =>
+    newProposal(it.type, it.lazy ?? it.data, it.context, term, ++index),
+  );
   log.append(entries);
   return index;
 }
@@ -73,7 +73,7 @@ function onPropose(raft: Raft, proposals: readonly Entry[]): StepError | null {
   let bytes = 0;
   for (let i = 0; i < proposals.length; i++) {
     const entry = proposals[i] as Entry;
-    const size = entry.data.length + entry.context.length;
+    const size = dataBytes(entry) + entry.context.length;
     if (size > options.entrySizeMaxBytes) return "EntryTooLarge";
     bytes += size;
     if (entry.type === EntryType.Normal) continue;

@@ -46,6 +46,15 @@ export interface Entry {
   readonly data: Uint8Array;
   /** The proposer's. */
   readonly context: Uint8Array;
+  /** If it is set, reading `data` encodes it. `dataBytes` does not. */
+  readonly lazy?: LazyData;
+}
+
+/** The data of a proposal that is encoded only when its entry is sent or stored. */
+export interface LazyData {
+  readonly length: number;
+  /** Returns the same array each time. */
+  encoded(): Uint8Array;
 }
 
 /** What must be durable before a peer may answer. */
@@ -163,9 +172,35 @@ export function newMessage(type: MessageType, to: number): Message {
   };
 }
 
-/** Returns an entry as a proposer hands it in: the leader gives it term and index. */
-export function newProposal(type: EntryType, data: Uint8Array, context = EMPTY_BYTES): Entry {
-  return { type, term: 0, index: 0, data, context };
+class LazyEntry implements Entry {
+  constructor(
+    readonly type: EntryType,
+    readonly term: number,
+    readonly index: number,
+    readonly lazy: LazyData,
+    readonly context: Uint8Array,
+  ) {}
+
+  get data(): Uint8Array {
+    return this.lazy.encoded();
+  }
+}
+
+/** Returns the entry of a proposal. A proposer leaves term and index to the leader. */
+export function newProposal(
+  type: EntryType,
+  data: Uint8Array | LazyData,
+  context = EMPTY_BYTES,
+  term = 0,
+  index = 0,
+): Entry {
+  return "encoded" in data
+    ? new LazyEntry(type, term, index, data, context)
+    : { type, term, index, data, context };
+}
+
+export function dataBytes(entry: Entry): number {
+  return (entry.lazy ?? entry.data).length;
 }
 
 /** Bytes that an entry takes besides its payload: what limits count for it. */
@@ -173,7 +208,7 @@ const ENTRY_OVERHEAD_BYTES = 24;
 
 /** Returns the size of an entry for the limits of messages, Readies and inflights, in bytes. */
 export function entryBytes(entry: Entry): number {
-  return ENTRY_OVERHEAD_BYTES + entry.data.length + entry.context.length;
+  return ENTRY_OVERHEAD_BYTES + dataBytes(entry) + entry.context.length;
 }
 
 /** Returns the size of all entries, in bytes. */

@@ -28,7 +28,7 @@ import { HibernatedPeers } from "./hibernate/hibernated_peers.js";
 import { GrantedLease } from "./liveness/granted_lease.js";
 import { BEATS_PER_TIMEOUT } from "./liveness/neighbour.js";
 import { StoreLiveness } from "./liveness/store_liveness.js";
-import { JoiningPort } from "./log/joining_port.js";
+import { RoundBatch } from "./log/round_batch.js";
 import { truncateSoleLog } from "./log/sole_log.js";
 import { RoundWriter } from "./log/write_task.js";
 import type { PeerContext, StorageHooks } from "./peer/context.js";
@@ -133,7 +133,7 @@ export class Store implements RegionRouter {
   private readonly ticker: Ticker;
   private readonly beats: Ticker;
   private readonly notices: NeighbourNotices;
-  private readonly joiner: JoiningPort;
+  private readonly roundBatch: RoundBatch;
   private readonly apply: ApplySystem;
   private readonly reports: StoreReports;
   private readonly diskReads: DiskReads;
@@ -183,7 +183,7 @@ export class Store implements RegionRouter {
     });
     const { scheduler = new JobScheduler(deps) } = deps;
     this.snapshots = this.newSnapshots(scheduler);
-    this.joiner = new JoiningPort(this.watchdog.port);
+    this.roundBatch = new RoundBatch(this.watchdog.port);
     this.apply = this.newApplySystem(runner);
     this.diskReads = new DiskReads(port.engine);
     this.reports = this.newReports(scheduler);
@@ -391,7 +391,8 @@ export class Store implements RegionRouter {
       { batch, yieldWriteSizeBytes: applyYieldWriteSizeBytes },
       {
         storeId: this.storeId,
-        port: this.joiner,
+        port: this.watchdog.port,
+        round: this.roundBatch,
         creates: this.meta.creates,
         writeMemory: this.writeMemory,
         catchUps: this.meta.catchUps,
@@ -510,8 +511,8 @@ export class Store implements RegionRouter {
       ),
       router,
       transport,
-      writer: new RoundWriter({ port: this.joiner.log, clock, kernels, notify, resume }),
-      joiner: this.joiner,
+      writer: new RoundWriter({ round: this.roundBatch, clock, kernels, notify, resume }),
+      roundBatch: this.roundBatch,
       apply: this.apply,
       snapshots,
       logGc: this.logGc,

@@ -22,6 +22,7 @@ import {
 import { type MethodName, methodsOf, serviceDefinition } from "../pb/index.js";
 import type { DiskHealth } from "../raftstore/index.js";
 import type { Storage } from "../storage/index.js";
+import { afterPoll } from "../timers/index.js";
 import { ReadBudget } from "./admission/budget.js";
 import { backupHandlers } from "./backup/backup_service.js";
 import { importHandlers } from "./backup/import_service.js";
@@ -177,6 +178,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
     rpcs,
     counters,
     metrics,
+    defer: afterPoll,
   });
   const guard = new RequestGuard(options, logger);
   // PD's timestamps can be far ahead of every clock, as after admin/reset-ts, and locks age by them.

@@ -10,3 +10,4 @@ export {
   TIMER_MAX_MS,
   type Timer,
 } from "./timer.js";
+export { afterPoll, atTurnEnd } from "./turn.js";

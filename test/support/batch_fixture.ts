@@ -47,7 +47,6 @@ export function takeAll(slot: TestSlot): HandleResult {
 
 /** Hooks into the parts of a round. */
 export interface RoundHooks {
-  begin?(): void;
   lightEnd?(batch: readonly TestSlot[]): void;
   end?(batch: readonly TestSlot[]): void;
 }
@@ -59,6 +58,8 @@ export class BatchFixture {
   readonly control = new TestFsm("control");
   readonly system: BatchSystem<number, TestFsm, number, TestFsm, number>;
   readonly deferred: (() => void)[] = [];
+  /** The lane of each round. */
+  readonly lanes: string[] = [];
   hooks: RoundHooks = {};
   nowMs = 0;
 
@@ -115,10 +116,6 @@ export class BatchFixture {
     };
     const names = (batch: readonly TestSlot[]): string => batch.map(({ fsm }) => fsm.name).join();
     return {
-      begin: (max) => {
-        this.log.push(`begin ${lane} ${max}`);
-        this.hooks.begin?.();
-      },
       handleControl: poll,
       handleNormal: poll,
       lightEnd: (batch) => {
@@ -127,9 +124,9 @@ export class BatchFixture {
       },
       end: (batch) => {
         this.log.push(`end ${names(batch)}`);
+        this.lanes.push(lane);
         this.hooks.end?.(batch);
       },
-      pause: () => void this.log.push("pause"),
     };
   }
 }

@@ -7,7 +7,9 @@
  * nothing can fail any more.
  */
 import { assert, MIB } from "../../base/index.js";
-import { type BatchRecords, type WriteBatch, WriteBatchBuilder } from "../../engine/index.js";
+import type { BatchRecords, WriteBatch } from "../../engine/index.js";
+import { WRITE_BATCH_HEADER } from "../../kernel/index.js";
+import type { RoundBatch } from "../log/round_batch.js";
 import type { ApplyRes, ProposalDone } from "../types/messages.js";
 import type { ApplyMetrics } from "./metrics.js";
 import { type ApplyWriter, type Completion, newCompletion, type ProposalResult } from "./writer.js";
@@ -22,22 +24,23 @@ interface AppliedRegion {
 }
 
 export class ApplyContext {
-  readonly metrics: ApplyMetrics;
-  /** The applied writes, and the states of their regions. The writer copies them, so it serves every round. */
-  readonly batch = new WriteBatchBuilder();
-  private readonly writer: ApplyWriter;
+  /** Takes the applied writes, and the states of their regions. */
+  readonly batch: WriteBatch;
   /** Delegates that have applied entries since the last flush. */
   private readonly touched = new Set<AppliedRegion>();
   private completion: Completion = newCompletion();
 
-  constructor(writer: ApplyWriter, metrics: ApplyMetrics) {
-    this.writer = writer;
-    this.metrics = metrics;
+  constructor(
+    private readonly writer: ApplyWriter,
+    private readonly round: RoundBatch,
+    readonly metrics: ApplyMetrics,
+  ) {
+    this.batch = round.records;
   }
 
   /** Bytes that the next flush writes, not counting apply states. */
   get sizeBytes(): number {
-    return this.batch.sizeBytes;
+    return this.round.partBytes;
   }
 
   /** Appends the records of a write. */
@@ -62,12 +65,15 @@ export class ApplyContext {
     this.completion.after.push(callback);
   }
 
-  /** Submits what was collected as one batch, and starts an empty one. */
+  /** Submits what was collected as one part of the round's batch. */
   flush(): void {
     const completion = this.completion;
     this.completion = newCompletion();
     if (this.touched.size === 0) {
-      assert(this.batch.count === 0, "an entry's changes are written with its applied index");
+      assert(
+        this.sizeBytes === WRITE_BATCH_HEADER,
+        "an entry's changes are written with its applied index",
+      );
       this.writer.follow(completion);
       return;
     }
@@ -76,7 +82,6 @@ export class ApplyContext {
       completion.results.push(delegate.takeResult());
     }
     this.touched.clear();
-    this.writer.submit(this.batch.bytes(), completion, this.batch.index());
-    this.batch.clear();
+    this.writer.submit(completion);
   }
 }

@@ -13,7 +13,7 @@ import {
   noDataChanges,
   type WriteBatch,
 } from "../../engine/index.js";
-import { confChangeOfEntry, type Entry, EntryType } from "../../raft/index.js";
+import { confChangeOfEntry, dataBytes, type Entry, EntryType } from "../../raft/index.js";
 import {
   epochNotMatch,
   flashbackNotPrepared,
@@ -275,13 +275,15 @@ export class ApplyDelegate {
 
   private exec(entry: Entry, ctx: ApplyContext, proposal: Proposal | undefined): ProposalResult {
     if (entry.type !== EntryType.Normal) return this.execConfChange(entry, ctx);
-    if (entry.data.length === 0) {
+    if (dataBytes(entry) === 0) {
       // The first entry of a new leader: proposals of older terms that are not in the log by now
       // never will be.
       this.pending.takeOlderTerms(entry.term, (lost) => this.stale(lost, ctx));
       return NOTHING_CHANGED;
     }
-    const command = proposal?.write ?? this.decode(entry.data);
+    // A feed keeps the records, so it gets those of the entry: a request's may hold far more memory.
+    const command =
+      (this.tap === undefined ? proposal?.write : undefined) ?? this.decode(entry.data);
     if (command.kind === "admin") {
       assert(command.command.kind !== "changePeer", "a change of peers is a membership entry");
       return this.execAdmin(entry, command, ctx);
@@ -298,7 +300,7 @@ export class ApplyDelegate {
     const records = new BatchRecords(command.data, proposal?.batchIndex);
     ctx.appendData(records);
     addDataChanges(this.changes, records);
-    this.writtenBytes += command.data.length;
+    this.writtenBytes += records.bytes.length;
     if (this.tap !== undefined) ctx.afterWritten(this.tap.bind(undefined, entry.index, records));
     return NOTHING_CHANGED;
   }

@@ -26,6 +26,7 @@ import {
 import { regionStateKey } from "../../codec/index.js";
 import type { Entry } from "../../raft/index.js";
 import { type Region, undetermined } from "../../region/index.js";
+import type { RoundBatch } from "../log/round_batch.js";
 import { confStateOf } from "../region/conf_state.js";
 import type { PendingCreates } from "../shared/pending_create.js";
 import type { WriteMemory } from "../shared/write_memory.js";
@@ -42,7 +43,9 @@ import { ApplyWriter } from "./writer.js";
 
 export interface ApplySystemDeps {
   readonly storeId: number;
+  /** For reads; writes go to `round`. */
   readonly port: EnginePort;
+  readonly round: RoundBatch;
   readonly creates: PendingCreates;
   readonly writeMemory: WriteMemory;
   /** See DelegateDeps. */
@@ -99,11 +102,9 @@ class ApplyPoller implements PollHandler<ApplyFsm, ApplyMsg, Fsm, never> {
 
   constructor(system: ApplySystem, lane: Priority) {
     this.system = system;
-    this.ctx = new ApplyContext(system.writer, system.deps.metrics);
+    this.ctx = new ApplyContext(system.writer, system.deps.round, system.deps.metrics);
     this.lane = lane;
   }
-
-  begin(): void {}
 
   handleControl(): HandleResult {
     return stopAt(0);
@@ -146,8 +147,6 @@ class ApplyPoller implements PollHandler<ApplyFsm, ApplyMsg, Fsm, never> {
   end(): void {
     this.ctx.flush();
   }
-
-  pause(): void {}
 
   private handle(fsm: ApplyFsm, message: ApplyMsg): void {
     switch (message.kind) {
@@ -250,7 +249,7 @@ export class ApplySystem {
   constructor(options: ApplySystemOptions, deps: ApplySystemDeps) {
     this.options = options;
     this.deps = deps;
-    const { storeId, creates, port, notify, clock, metrics } = deps;
+    const { storeId, creates, port, round, notify, clock, metrics } = deps;
     this.delegateDeps = {
       storeId,
       creates,
@@ -260,7 +259,7 @@ export class ApplySystem {
         port.engine.multiGet("raft", ids.map(regionStateKey)).map((state) => state !== undefined),
     };
     const resume = (regionId: number): void => this.resume(regionId);
-    this.writer = new ApplyWriter({ port, notify, resume, clock, metrics });
+    this.writer = new ApplyWriter({ round, notify, resume, clock, metrics });
     this.system = new BatchSystem(options.batch, {
       control: CONTROL,
       normal: new ApplyPoller(this, "normal"),

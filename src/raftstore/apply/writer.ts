@@ -10,9 +10,8 @@
  */
 
 import { assert, type Clock, err } from "../../base/index.js";
-import type { BatchIndex } from "../../engine/index.js";
 import { undetermined } from "../../region/index.js";
-import type { EnginePort } from "../types/engine_port.js";
+import type { RoundBatch } from "../log/round_batch.js";
 import type { ApplyRes, Notify, ProposalDone } from "../types/messages.js";
 import type { ApplyMetrics } from "./metrics.js";
 
@@ -38,7 +37,7 @@ function changesPeers({ results }: ApplyRes): boolean {
 }
 
 export interface ApplyWriterDeps {
-  readonly port: EnginePort;
+  readonly round: RoundBatch;
   readonly notify: Notify;
   /** Wakes a delegate that left the batch to wait for room. */
   readonly resume: (regionId: number) => void;
@@ -48,14 +47,9 @@ export interface ApplyWriterDeps {
 
 export class ApplyWriter {
   private readonly deps: ApplyWriterDeps;
-  /**
-   * The completion of the newest write under way. Writes end in order, so after it all are done.
-   */
-  private last: Completion | undefined;
-  private readonly underWay = new Set<Completion>();
+  /** The completions of the writes under way, in the order in which they will end. */
+  private readonly underWay: Completion[] = [];
   private waiting = new Set<number>();
-  private submitted = 0;
-  private written = 0;
   /** While it is set, it gets the truncated index of each region whose apply state is submitted. */
   truncated: Map<number, number> | undefined;
 
@@ -73,12 +67,10 @@ export class ApplyWriter {
     this.waiting.add(regionId);
   }
 
-  /**
-   * Submits a write batch representation, which is copied; runs `completion` once it is written.
-   */
-  submit(representation: Uint8Array, completion: Completion, index?: BatchIndex): void {
-    const bytes = representation.length;
-    const { metrics, clock } = this.deps;
+  /** Ends the delegates' part of the round's batch; runs `completion` once it is written. */
+  submit(completion: Completion): void {
+    const { metrics, clock, round } = this.deps;
+    const bytes = round.partBytes;
     const startMs = clock.monotonicMs();
     metrics.pendingBytes.value += bytes;
     metrics.writtenBytes.value += bytes;
@@ -87,29 +79,26 @@ export class ApplyWriter {
     for (const { regionId, applyState } of completion.results) {
       this.truncated?.set(regionId, applyState.truncatedIndex);
     }
-    this.last = completion;
-    this.underWay.add(completion);
-    const number = ++this.submitted;
+    this.underWay.push(completion);
     const onWritten = (): void => {
-      assert(number === ++this.written, "writes end in the order of submission");
+      assert(this.underWay.shift() === completion, "writes end in the order of submission");
       metrics.pendingBytes.value -= bytes;
       metrics.logSeconds.observe((clock.monotonicMs() - startMs) / 1000);
-      this.underWay.delete(completion);
-      if (this.last === completion) this.last = undefined;
       this.carryOut(completion);
-      if (!this.isFull) this.wake();
+      if (this.waiting.size > 0 && !this.isFull) this.wake();
     };
-    this.deps.port.write(representation, completion.results.some(changesPeers), onWritten, index);
+    round.endPart("apply", completion.results.some(changesPeers), onWritten);
   }
 
   /** Runs a completion that needs no write of its own, after the writes under way. */
   follow(completion: Completion): void {
     assert(completion.results.length === 0, "what was applied is written");
-    if (this.last === undefined) {
+    const last = this.underWay.at(-1);
+    if (last === undefined) {
       this.carryOut(completion);
     } else {
-      this.last.answers.push(...completion.answers);
-      this.last.after.push(...completion.after);
+      last.answers.push(...completion.answers);
+      last.after.push(...completion.after);
     }
   }
 

@@ -53,10 +53,10 @@ export function onApplied(peer: Peer, ctx: PeerContext, result: ApplyRes): void 
 
 /**
  * Tells Raft how far the peer has applied, and drops the entries that nobody needs any more.
- * What was applied ahead counts only once Raft has handed it out, for which it reads the cache.
+ * What was applied ahead counts only once Raft has committed it.
  */
-export function advanceApplied(peer: Peer, ctx: PeerContext): void {
-  const index = Math.min(peer.applied, peer.ready.lastCommittedIndex);
+function advanceApplied(peer: Peer, ctx: PeerContext): void {
+  const index = Math.min(peer.applied, peer.rawNode.committed);
   peer.rawNode.onApplied(index);
   const { truncatedIndex } = peer.storage.applyState;
   const compacted = Math.min(index, truncatedIndex);

@@ -16,8 +16,8 @@
  * the delegate compacts the log up to it, and the round writes no record for an entry that its own batch
  * compacts. If the delegate is busy, the entry gets its record, which is deleted later.
  *
- * Raft commits the entry when it learns that the log write is durable, and the peer skips it then
- * (handle_ready.ts). Everything that is not an ordinary write takes the normal way, and so do the
+ * Raft commits the entry when it learns that the log write is durable, and does not hand it out
+ * again. Everything that is not an ordinary write takes the normal way, and so do the
  * entries behind it until it is committed.
  */
 import { type Entry, Role } from "../../raft/index.js";
@@ -64,12 +64,12 @@ function isOrdinaryWrite({ proposals }: Peer, { index, term }: Entry): boolean {
  * one that the delegate has got.
  */
 export function entriesAhead(peer: Peer, { options }: PeerContext): readonly Entry[] {
-  const { lastApplyingIndex, lastCommittedIndex, unpersisted } = peer.ready;
+  const { lastApplyingIndex, unpersisted } = peer.ready;
   const ahead: Entry[] = [];
   if (unpersisted.length === 0 || !decidesAlone(peer)) return ahead;
   // The target of a merge needs the log.
   if (peer.isMerging) return ahead;
-  const indexMax = lastCommittedIndex + options.maxApplyUnpersistedLogLimit;
+  const indexMax = peer.rawNode.committed + options.maxApplyUnpersistedLogLimit;
   for (const { write } of unpersisted) {
     for (const entry of write?.entries ?? []) {
       if (entry.index <= lastApplyingIndex) continue;

@@ -16,7 +16,6 @@ import type { Peer } from "../peer/peer.js";
 import { dropReads } from "../peer/reads.js";
 import { sendMessages } from "../peer/send.js";
 import type { ApplyTask, Proposal } from "../types/messages.js";
-import { advanceApplied } from "./applied.js";
 import { entriesAhead } from "./apply_ahead.js";
 
 /** Handles all Readies of a peer, or leaves them to Raft while too many writes are under way. */
@@ -95,12 +94,9 @@ function persist(peer: Peer, ctx: PeerContext, ready: Ready): void {
   ctx.writer.addReady(row, peer.incarnation, part.number);
 }
 
-/** Hands committed entries to the delegate, unless it has got them ahead. */
-function applyCommitted(peer: Peer, ctx: PeerContext, committed: readonly Entry[]): void {
+/** Hands committed entries to the delegate. */
+function applyCommitted(peer: Peer, ctx: PeerContext, entries: readonly Entry[]): void {
   ctx.metrics.ready.commit++;
-  const entries = peer.ready.onCommitted(committed);
-  if (entries.length < committed.length) advanceApplied(peer, ctx);
-  if (entries.length === 0) return;
   const task = taskOf(peer, entries, false);
   notifyCommitted(task.proposals, entries);
   ctx.apply.send(peer.regionId, { kind: "apply", task });
@@ -113,6 +109,7 @@ function applyCommitted(peer: Peer, ctx: PeerContext, committed: readonly Entry[
 function applyAhead(peer: Peer, ctx: PeerContext): void {
   const entries = entriesAhead(peer, ctx);
   if (entries.length === 0) return;
+  peer.rawNode.onHandedOutAhead(entries);
   ctx.metrics.appliedAhead.value += entries.length;
   ctx.apply.send(peer.regionId, { kind: "apply", task: taskOf(peer, entries, true) });
 }

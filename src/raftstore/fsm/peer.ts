@@ -41,7 +41,7 @@ export function handlePeer(slot: Slot<PeerFsm, PeerMsg>, ctx: PeerContext): void
     handleMessage(peer, ctx, message);
   }
   peer.pace?.observe(peer.rawNode, peer.time.pollMs);
-  if (!holdsWrites(peer)) proposeWrites(peer, ctx);
+  if (!peer.writes.isEmpty && !holdsWrites(peer)) proposeWrites(peer, ctx);
   askReads(peer, ctx);
   handleReady(peer, ctx);
   answerReads(peer);

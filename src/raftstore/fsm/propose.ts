@@ -5,7 +5,7 @@
  * Source: tikv raftstore/store/fsm/peer.rs pre_propose_raft_command, propose_raft_command.
  */
 
-import { type Capability, EMPTY_BYTES, err, ok } from "../../base/index.js";
+import { type Capability, concatBytes, EMPTY_BYTES, err, ok } from "../../base/index.js";
 import { BatchIndex } from "../../engine/index.js";
 import { ProgressState, type Proposed } from "../../raft/index.js";
 import {
@@ -25,16 +25,18 @@ import {
   commandHeader,
   confChange,
   contextOf,
+  type EncodedHeader,
   encodeAdmin,
-  encodeWrites,
+  encodeHeader,
   PROPOSAL_CONTEXT,
+  ProposedWrites,
 } from "../log/cmd_codec.js";
 import { checkMergeCommand, withMinIndex } from "../merge/propose.js";
 import { checkCommand, stepError } from "../peer/command_check.js";
 import type { PeerContext } from "../peer/context.js";
 import type { Peer } from "../peer/peer.js";
 import { WritePace } from "../peer/write_pace.js";
-import type { EpochCommand } from "../region/epoch.js";
+import { type EpochCommand, isEpochStale } from "../region/epoch.js";
 import { checkFlashback, type RequestHeader } from "../region/request_check.js";
 import type {
   AdminCommand,
@@ -80,6 +82,16 @@ export function proposeWrites(peer: Peer, ctx: PeerContext): void {
   proposeEntry(peer, ctx, accepted.filter(isFlashback), true);
 }
 
+function headerOf({ rawNode, region, self, writes }: Peer, inFlashback: boolean): EncodedHeader {
+  const header = commandHeader(region, self, rawNode.term);
+  if (inFlashback) return encodeHeader({ ...header, inFlashback });
+  const { head } = writes;
+  // The role of `self` changes only with the epoch.
+  if (head?.header.term === header.term && !isEpochStale(head.header, header)) return head;
+  writes.head = encodeHeader(header);
+  return writes.head;
+}
+
 /** Proposes writes as one entry. */
 function proposeEntry(
   peer: Peer,
@@ -88,8 +100,6 @@ function proposeEntry(
   inFlashback = false,
 ): void {
   if (accepted.length === 0) return;
-  const plain = commandHeader(peer.region, peer.self, peer.rawNode.term);
-  const header = inFlashback ? ({ ...plain, inFlashback } as const) : plain;
   const parts = accepted.map(({ data }) => data);
   const writeIds: Uint8Array[] = [];
   const closedIds: Uint8Array[] = [];
@@ -105,8 +115,9 @@ function proposeEntry(
   const done: ProposalDone = (result) => {
     for (const command of accepted) command.done(result);
   };
-  const { bytes, write } = encodeWrites(header, parts, writeIds);
-  const proposed = peer.rawNode.propose(bytes, closingContext(closedIds));
+  const ids = writeIds.length === 0 ? EMPTY_BYTES : concatBytes(...writeIds);
+  const write = new ProposedWrites(headerOf(peer, inFlashback), parts, ids);
+  const proposed = peer.rawNode.propose(write, closingContext(closedIds));
   const batchIndex = BatchIndex.join(
     accepted.map(({ batchIndex, data }) => batchIndex ?? BatchIndex.of(data)),
   );

@@ -24,12 +24,7 @@ export type RaftSystem = BatchSystem<number, PeerFsm, PeerMsg, StoreFsm, StoreMs
 
 /** One lane's rounds. */
 class RaftPoller implements PollHandler<PeerFsm, PeerMsg, StoreFsm, StoreMsg> {
-  constructor(
-    private readonly ctx: PeerContext,
-    private readonly assertOwned: (fsm: PeerFsm) => void,
-  ) {}
-
-  begin(): void {}
+  constructor(private readonly ctx: PeerContext) {}
 
   handleControl(slot: Slot<StoreFsm, StoreMsg>): HandleResult {
     handleStore(slot, this.ctx);
@@ -37,7 +32,6 @@ class RaftPoller implements PollHandler<PeerFsm, PeerMsg, StoreFsm, StoreMsg> {
   }
 
   handleNormal(slot: Slot<PeerFsm, PeerMsg>): HandleResult {
-    this.assertOwned(slot.fsm);
     handlePeer(slot, this.ctx);
     return slot.pending === 0 ? stopAt(0) : KEEP_PROCESSING;
   }
@@ -47,21 +41,19 @@ class RaftPoller implements PollHandler<PeerFsm, PeerMsg, StoreFsm, StoreMsg> {
   }
 
   end(): void {
-    const { apply, joiner, writer } = this.ctx;
+    const { apply, roundBatch, writer } = this.ctx;
     if (writer.isEmpty || !apply.hasWork) {
       writer.submit();
       return;
     }
     // The engine runs one write at a time, so the delegates' own would only wait for this one. The
     // effects of entries that are applied ahead take the place of these entries.
-    joiner.join(() => {
+    roundBatch.join(() => {
       // Delegates write the same kinds of states as a snapshot does, and the later decision must win.
       if (writer.hasSnapshot) writer.submit();
       writer.submit(apply.pollAhead());
     });
   }
-
-  pause(): void {}
 }
 
 /** Returns the batch system of the peers that share `ctx`. */
@@ -69,11 +61,10 @@ export function newRaftSystem(
   ctx: PeerContext,
   { runner, batchMetrics }: { readonly runner: Runner; readonly batchMetrics: BatchMetrics },
 ): RaftSystem {
-  const assertOwned = (fsm: PeerFsm): void => system.assertOwned(fsm);
-  const system: RaftSystem = new BatchSystem(ctx.options.storeBatch, {
+  return new BatchSystem(ctx.options.storeBatch, {
     control: new StoreFsm(),
-    normal: new RaftPoller(ctx, assertOwned),
-    low: new RaftPoller(ctx, assertOwned),
+    normal: new RaftPoller(ctx),
+    low: new RaftPoller(ctx),
     drops: {
       onDrop: ({ peer }, undelivered) => {
         const error = ctx.peers.isStopped ? CLOSING : regionNotFound(peer.regionId);
@@ -86,5 +77,4 @@ export function newRaftSystem(
     runner,
     metrics: batchMetrics,
   });
-  return system;
 }

@@ -16,9 +16,10 @@ import {
   errorMessage,
   varintSize,
 } from "../../base/index.js";
-import { representationCount } from "../../engine/index.js";
-import { WRITE_BATCH_COUNT_OFFSET, WRITE_BATCH_HEADER } from "../../kernel/index.js";
+import { mergedBytes, mergeRepresentations } from "../../engine/index.js";
+import { WRITE_BATCH_HEADER } from "../../kernel/index.js";
 import {
+  bytesSize,
   fieldSize,
   fromBigInt,
   MalformedWire,
@@ -35,6 +36,7 @@ import {
   ConfChangeTransition,
   type ConfChangeV2,
   type Entry,
+  type LazyData,
 } from "../../raft/index.js";
 import {
   idFromPb,
@@ -123,68 +125,79 @@ const TAG_FLAGS = 10 << 3;
 /** PERSISTED: TiKV's WriteBatchFlags::FLASHBACK, do not renumber. */
 const FLAG_FLASHBACK = 0x08;
 
-/**
- * The lengths of peer and epoch take one byte each: with at most three short fields, both are below
- * 128.
- */
-function headerSize(header: CommandHeader): number {
-  const nested = 2 + peerSize(header.peer) + 2 + epochSize(header);
-  const flags = header.inFlashback === true ? fieldSize(FLAG_FLASHBACK) : 0;
-  return fieldSize(header.regionId) + nested + fieldSize(header.term) + flags;
+/** A header with its field of a RaftCmdRequest. It serves all writes of a term and epoch. */
+export interface EncodedHeader {
+  readonly header: CommandHeader;
+  readonly field: Uint8Array;
 }
 
-function writeHeader(out: WireWriter, header: CommandHeader): void {
+export function encodeHeader(header: CommandHeader): EncodedHeader {
+  const flags = header.inFlashback === true ? FLAG_FLASHBACK : 0;
+  // The lengths of peer and epoch take one byte each: with at most three short fields, both are below 128.
+  const nested = 2 + peerSize(header.peer) + 2 + epochSize(header);
+  const size = fieldSize(header.regionId) + nested + fieldSize(header.term) + fieldSize(flags);
+  const out = new WireWriter(new Uint8Array(bytesSize(size)));
+  out.open(TAG_HEADER, size);
   out.field(TAG_REGION_ID, header.regionId);
   writePeer(out, TAG_PEER, header.peer);
   out.open(TAG_EPOCH, epochSize(header));
   out.field(1 << 3, header.confVer);
   out.field(2 << 3, header.version);
   out.field(TAG_TERM, header.term);
-  if (header.inFlashback === true) out.field(TAG_FLAGS, FLAG_FLASHBACK);
+  out.field(TAG_FLAGS, flags);
+  return { header, field: out.finish() };
 }
 
 /**
- * Returns the entry data for one or more writes of the same epoch, and what decodeCommand would read from it.
- * Keeps the order of their records. Asserts that each part has a complete write batch header.
+ * One or more write batches of the same epoch, as decodeCommand would read them from their entry. Their records
+ * keep their order. A sole replica applies a single batch without ever encoding it.
  */
-export function encodeWrites(
-  header: CommandHeader,
-  parts: readonly Uint8Array[],
-  writeIds: readonly Uint8Array[] = [],
-): { readonly bytes: Uint8Array; readonly write: LoggedWrite } {
-  let count = 0;
-  let length = WRITE_BATCH_HEADER;
-  for (const part of parts) {
-    count += representationCount(part);
-    length += part.length - WRITE_BATCH_HEADER;
+export class ProposedWrites implements LoggedWrite, LazyData {
+  readonly kind = "write";
+  readonly header: CommandHeader;
+  readonly length: number;
+  private readonly batchBytes: number;
+  private readonly customBytes: number;
+  private bytes: Uint8Array | undefined;
+
+  constructor(
+    private readonly head: EncodedHeader,
+    private parts: readonly Uint8Array[],
+    readonly writeIds = EMPTY_BYTES,
+  ) {
+    const idField = writeIds.length && varintSize(TAG_WRITE_IDS) - 1 + bytesSize(writeIds.length);
+    this.header = head.header;
+    this.batchBytes = mergedBytes(parts);
+    this.customBytes = bytesSize(this.batchBytes) + idField;
+    this.length = head.field.length + bytesSize(this.customBytes);
   }
-  assert(count <= 0xffff_ffff, "the record count fits into u32");
-  const head = headerSize(header);
-  const idBytes = writeIds.reduce((sum, ids) => sum + ids.length, 0);
-  const idField = idBytes === 0 ? 0 : varintSize(TAG_WRITE_IDS) + varintSize(idBytes) + idBytes;
-  const custom = 1 + varintSize(length) + length + idField;
-  const total = 1 + varintSize(head) + head + 1 + varintSize(custom) + custom;
-  const out = new WireWriter(new Uint8Array(total));
-  out.open(TAG_HEADER, head);
-  writeHeader(out, header);
-  out.open(TAG_CUSTOM, custom);
-  out.open(TAG_DATA, length);
-  const data = out.bytes.subarray(out.at, out.at + length);
-  const view = new DataView(out.bytes.buffer);
-  view.setUint32(out.at + WRITE_BATCH_COUNT_OFFSET, count, true);
-  out.bytes[out.at] = KEEPS_IDS;
-  out.at += WRITE_BATCH_HEADER;
-  for (const part of parts) {
-    out.copy(part, WRITE_BATCH_HEADER, part.length - WRITE_BATCH_HEADER);
+
+  get data(): Uint8Array {
+    if (this.parts.length > 1) this.encoded();
+    return this.parts[0] as Uint8Array;
   }
-  if (idBytes > 0) {
-    out.varint(TAG_WRITE_IDS);
-    out.varint(idBytes);
-    for (const ids of writeIds) out.copy(ids, 0, ids.length);
+
+  encoded(): Uint8Array {
+    if (this.bytes !== undefined) return this.bytes;
+    const { batchBytes, writeIds } = this;
+    const out = new WireWriter(new Uint8Array(this.length));
+    out.append(this.head.field);
+    out.open(TAG_CUSTOM, this.customBytes);
+    out.open(TAG_DATA, batchBytes);
+    // The entry may stay in the cache for long, and must not keep the memory of its requests.
+    this.parts = [
+      mergeRepresentations(this.parts, out.bytes.subarray(out.at, out.at + batchBytes)),
+    ];
+    out.bytes[out.at] = KEEPS_IDS;
+    out.at += batchBytes;
+    if (writeIds.length > 0) {
+      out.varint(TAG_WRITE_IDS);
+      out.varint(writeIds.length);
+      out.append(writeIds);
+    }
+    this.bytes = out.finish();
+    return this.bytes;
   }
-  const bytes = out.finish();
-  const ids = idBytes === 0 ? EMPTY_BYTES : bytes.subarray(total - idBytes);
-  return { bytes, write: { kind: "write", header, data, writeIds: ids } };
 }
 
 function headerToPb(header: CommandHeader): raft_cmdpb.IRaftRequestHeader {

@@ -236,7 +236,7 @@ export class PeerStorage implements Storage {
       cutTo = Math.max(cutFrom, this.writtenTo + 1);
       this.writtenTo = snapshot.metadata.index;
     }
-    const last = entries[entries.length - 1];
+    const last = entries.at(-1);
     const lastIndex = last?.index ?? snapshot?.metadata.index ?? this._raftState.lastIndex;
     const { term, vote, commit } = hardState;
     this._raftState = { term, vote, commit, lastIndex };

@@ -55,7 +55,7 @@ export function takePersisted(queue: UnpersistedReady[], written: number): Unper
   let count = 0;
   while (count < queue.length) {
     const ready = queue[count] as UnpersistedReady;
-    const before = queue[count - 1];
+    const before = count > 0 ? queue[count - 1] : undefined;
     assert(before === undefined || before.number < ready.number, "Readies keep their order");
     if (ready.number > written && ready.write !== undefined) break;
     count++;
@@ -69,14 +69,11 @@ export class ReadyProgress {
   readonly unpersisted: UnpersistedReady[] = [];
   private _splitIndex = 0;
   private _confChangeIndex = 0;
-  private _lastCommittedIndex: number;
 
   constructor(
     private _hardState: HardState,
     private _lastApplyingIndex: number,
-  ) {
-    this._lastCommittedIndex = _lastApplyingIndex;
-  }
+  ) {}
 
   /** The hard state of the newest Ready that had one. */
   get hardState(): HardState {
@@ -86,14 +83,6 @@ export class ReadyProgress {
   /** Index of the last entry handed to the delegate; TiKV's last_applying_idx. */
   get lastApplyingIndex(): number {
     return this._lastApplyingIndex;
-  }
-
-  /**
-   * Index of the last entry that Raft has handed out as committed. It is below `lastApplyingIndex`
-   * while entries are applied ahead (fsm/apply_ahead.ts).
-   */
-  get lastCommittedIndex(): number {
-    return this._lastCommittedIndex;
   }
 
   /** Index of the newest change of members that was handed to the delegate. */
@@ -110,14 +99,6 @@ export class ReadyProgress {
     if (hardState !== null) this._hardState = hardState;
   }
 
-  /** Notes entries that Raft has committed; returns those that the delegate has not got yet. */
-  onCommitted(entries: readonly Entry[]): readonly Entry[] {
-    const known = this._lastApplyingIndex - this._lastCommittedIndex;
-    assert(entries[0]?.index === this._lastCommittedIndex + 1, "entries are committed in order");
-    this._lastCommittedIndex += entries.length;
-    return known === 0 ? entries : entries.slice(known);
-  }
-
   /** Notes an entry that goes to the delegate. */
   onHandedOut(entry: Entry): void {
     assert(entry.index === this._lastApplyingIndex + 1, "entries are handed out in order");
@@ -129,6 +110,5 @@ export class ReadyProgress {
   /** The delegate starts again from a snapshot at `index`. */
   onSnapshotApplied(index: number): void {
     this._lastApplyingIndex = index;
-    this._lastCommittedIndex = index;
   }
 }

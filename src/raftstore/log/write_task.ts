@@ -36,10 +36,10 @@ import {
 } from "../../kernel/index.js";
 import { WireWriter } from "../../pb/index.js";
 import type { Entry } from "../../raft/index.js";
-import type { EnginePort } from "../types/engine_port.js";
 import type { RaftLocalState } from "../types/local_state.js";
 import type { Notify } from "../types/messages.js";
 import { entrySize, placeEntry, writeEntry } from "../wire/entries.js";
+import type { RoundBatch } from "./round_batch.js";
 
 /** The encoded states that a received snapshot requires. */
 export interface SnapshotStates {
@@ -268,7 +268,7 @@ function withoutTruncated(row: WriteRow, truncated: Truncated): WriteRow {
 }
 
 export interface RoundWriterDeps {
-  readonly port: EnginePort;
+  readonly round: RoundBatch;
   readonly kernels: Kernels;
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly notify: Notify;
@@ -335,13 +335,15 @@ export class RoundWriter {
 
   private write(bytes: Uint8Array, readies: readonly Notice[], truncated: Truncated): void {
     const { length } = bytes;
-    const { clock, notify, port } = this.deps;
+    const { clock, notify, round } = this.deps;
     const startMs = clock.monotonicMs();
     this.roundsInFlight++;
     this.bytesInFlight += length;
     this.counters.writes++;
     this.counters.bytes += length;
-    port.write(bytes, true, () => {
+    assert(round.partBytes === WRITE_BATCH_HEADER, "what a failed round has left is never written");
+    round.records.addAll(bytes);
+    round.endPart("log", true, () => {
       this.counters.seconds.observe((clock.monotonicMs() - startMs) / 1000);
       this.roundsInFlight--;
       this.bytesInFlight -= length;

@@ -10,7 +10,7 @@ import type { Region } from "../../region/index.js";
 import type { ApplySystem } from "../apply/fsm.js";
 import type { GrantedLease } from "../liveness/granted_lease.js";
 import type { StoreLiveness } from "../liveness/store_liveness.js";
-import type { JoiningPort } from "../log/joining_port.js";
+import type { RoundBatch } from "../log/round_batch.js";
 import type { RoundWriter } from "../log/write_task.js";
 import type { StoreMeta } from "../shared/meta.js";
 import type { WriteMemory } from "../shared/write_memory.js";
@@ -93,8 +93,8 @@ export interface PeerContext {
   readonly transport: Transport;
   /** Writes what the peers of a round persist. */
   readonly writer: RoundWriter;
-  /** The port of `writer` and of the delegates, whose writes it can join. */
-  readonly joiner: JoiningPort;
+  /** The batch to which `writer` and the delegates append. */
+  readonly roundBatch: RoundBatch;
   /** The delegates, which apply committed entries. */
   readonly apply: Pick<ApplySystem, "send" | "hasWork" | "pollAhead">;
   readonly snapshots: RegionSnapshots;

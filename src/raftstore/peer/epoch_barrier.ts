@@ -29,7 +29,7 @@ export class EpochBarrier {
   onProposed(kind: EpochCommand, term: number, index: number): void {
     if (!holdsOthers(kind)) return;
     this.enterTerm(term);
-    const last = this.changes[this.changes.length - 1];
+    const last = this.changes.at(-1);
     assert(last === undefined || last.index < index, "changes come in the order of the log");
     this.changes.push({ index, kind, held: [] });
   }

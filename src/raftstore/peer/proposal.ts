@@ -3,6 +3,7 @@
  * Pure.
  */
 import { assert, lowerBound } from "../../base/index.js";
+import type { EncodedHeader } from "../log/cmd_codec.js";
 import type { WriteCommand } from "../types/commands.js";
 import type { Proposal } from "../types/messages.js";
 
@@ -21,7 +22,7 @@ export class ProposalQueue {
   }
 
   push(proposal: Proposal): void {
-    const last = this.queue[this.queue.length - 1];
+    const last = this.queue.at(-1);
     assert(
       last === undefined || isAfter(proposal, last.term, last.index),
       "proposals come in the order of the log",
@@ -64,6 +65,8 @@ const ENTRY_WRITES_MAX = 1024;
 
 /** Writes that go into one log entry: those of one poll, or of several while the peer holds them. */
 export class WriteBuffer {
+  /** The header of the last entry. */
+  head: EncodedHeader | undefined;
   private writes: WriteCommand[] = [];
   private bytes = 0;
 

@@ -94,7 +94,7 @@ function checkRead(
 export function answerReads(peer: Peer): void {
   // A snapshot's index counts as applied once its states are durable, before its data is in the
   // engine.
-  if (!peer.dataReady) return;
+  if (peer.reads.length === 0 || !peer.dataReady) return;
   for (const { reads, index, verdict } of peer.reads.takeReady(peer.applied)) {
     for (const { header, done } of reads) {
       const problem = checkEpoch("normal", header, peer.region);

@@ -148,7 +148,7 @@ export interface CommandHeader {
   readonly inFlashback?: true;
 }
 
-/** The writes in an entry. `data` is a view into the entry. */
+/** The writes in an entry. `data` is a view, which must not be changed. */
 export interface LoggedWrite {
   readonly kind: "write";
   readonly header: CommandHeader;

@@ -37,6 +37,8 @@ export interface BatchDeps {
   readonly rpcs: readonly Rpc[];
   readonly counters: BatchCounters;
   readonly metrics: ServerMetrics;
+  /** Runs a function after the next poll phase. */
+  readonly defer: (turn: () => void) => void;
 }
 
 export class BatchCommands implements StreamEvents {
@@ -136,7 +138,8 @@ export class BatchCommands implements StreamEvents {
   wake(stream: BatchStream): void {
     // New answers do not wait for the check phase, where the next round of Raft would run first.
     // Clients then prepare their next requests during that round.
-    if (this.enlist(stream)) (stream.completions.length > 0 ? nextTick : setImmediate)(this.turn);
+    if (this.enlist(stream))
+      (stream.completions.length > 0 ? nextTick : this.deps.defer)(this.turn);
   }
 
   /** Adds a stream to the next turn. Returns whether the caller must schedule that turn. */
@@ -206,7 +209,7 @@ export class BatchCommands implements StreamEvents {
       stream.awake = false;
       const hasMore = stream.completions.length > 0 || stream.peek(0) !== undefined;
       // What a turn leaves waits for the next pass of the event loop, so that other work gets its share.
-      if (hasMore && this.enlist(stream)) setImmediate(this.turn);
+      if (hasMore && this.enlist(stream)) this.deps.defer(this.turn);
     }
     this.afterTurn(streams);
   };

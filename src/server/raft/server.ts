@@ -31,7 +31,7 @@ export interface RaftServerDeps {
   readonly events: Pick<RaftEvents, "onRaftMessage">;
   readonly logger: Logger;
   readonly counters: RaftCounters;
-  /** Runs a function after the current poll phase: setImmediate. */
+  /** Runs a function after the current poll phase. */
   readonly defer: (turn: () => void) => void;
 }
 

@@ -13,6 +13,7 @@ import {
   type SnapshotManager,
   type Transport,
 } from "../../raftstore/index.js";
+import { afterPoll } from "../../timers/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import { CheckLeaderClient } from "../check_leader.js";
 import { grpcChannels, type OpenRaftChannel, type RaftSource } from "./channel.js";
@@ -86,14 +87,13 @@ export function startRaftTransport(
   const observer = registerRaftMetrics(deps.metrics, counters);
   const codec = new MessageCodec(deps.kernels);
   const { events, snapshots, pd, timers, logger, tls } = deps;
-  const defer = (turn: () => void): void => void setImmediate(turn);
   const shared = { codec, events, snapshots, pd, timers, logger, counters, observer };
   const client = new RaftClient(options, {
     ...shared,
     connect: deps.connect ?? grpcChannels(own, options, tls),
     utilization: deps.utilization ?? eventLoopUtilization(),
   });
-  const server = new RaftServer(own, { ...shared, defer });
+  const server = new RaftServer(own, { ...shared, defer: afterPoll });
   const receiver = new SnapReceiver(own, options, shared);
   // With the addresses that Raft knows, a handover needs no PD.
   const checkLeader = new CheckLeaderClient({ resolver: client.resolver, logger, tls });

@@ -9,20 +9,24 @@ export const APPLY_BUGS: readonly Bug[] = [
     edits: [
       {
         find: "for (const delegate of this.touched) {",
-        replace: "const states = new WriteBatchBuilder(); for (const delegate of this.touched) {",
+        replace:
+          "const states = new this.batch.constructor(); for (const delegate of this.touched) {",
       },
       { find: "writeApplyState(this.batch);", replace: "writeApplyState(states);" },
       {
         find: "this.touched.clear();",
-        replace: "this.touched.clear(); this.writer.submit(states.bytes(), newCompletion());",
+        replace:
+          "this.touched.clear(); const data = this.batch.bytes().slice();" +
+          "if (this.round.isJoining) this.batch.addAll(states.bytes()); else { this.batch.clear();" +
+          "this.batch.addAll(states.bytes()); this.writer.submit(newCompletion()); this.batch.addAll(data); }",
       },
     ],
   },
   {
     name: "joined_write_not_synced",
     what: "the batch that holds the effects of new entries is not synced",
-    file: "src/raftstore/log/joining_port.ts",
-    edits: [{ find: "joined.sync ||= sync;", replace: "" }],
+    file: "src/raftstore/log/round_batch.ts",
+    edits: [{ find: "this.sync ||= sync;", replace: "this.sync = sync && !this.isJoining;" }],
   },
   {
     name: "unapplied_entry_omitted",
@@ -33,20 +37,20 @@ export const APPLY_BUGS: readonly Bug[] = [
   {
     name: "effects_apart_from_round",
     what: "the effects that take the place of a sole replica's entries follow the synced batch",
-    file: "src/raftstore/log/joining_port.ts",
+    file: "src/raftstore/log/round_batch.ts",
     edits: [
       {
-        find: "this.batch.addAll(representation, index);",
+        find: 'if (of === "log")',
         replace:
-          "if (!isLog) return void (joined.late ??= []).push([representation.slice(), sync, onDone]);" +
-          "this.batch.addAll(representation, index);",
+          'if (this.isJoining && of !== "log" && this.endedBytes === 0) {' +
+          "(this.late ??= []).push([this.records.bytes().slice(), sync, onWritten]); return this.records.clear(); }" +
+          'if (of === "log")',
       },
       {
-        find: "this.batch.clear();",
+        find: "records.index());",
         replace:
-          "this.batch.clear(); for (const late of joined.late ?? []) this.port.write(...late);",
+          "records.index()); for (const late of this.late?.splice(0) ?? []) this.port.write(...late);",
       },
-      { find: "joined.callbacks.length === 0", replace: "false" },
     ],
   },
   {
@@ -85,9 +89,9 @@ export const APPLY_BUGS: readonly Bug[] = [
     file: "src/raftstore/apply/writer.ts",
     edits: [
       {
-        find: "this.last = completion;",
+        find: "this.underWay.push(completion);",
         replace:
-          "for (const { done, result } of completion.answers.splice(0)) done(result); this.last = completion;",
+          "for (const { done, result } of completion.answers.splice(0)) done(result); this.underWay.push(completion);",
       },
     ],
   },

@@ -18,7 +18,7 @@ export const RAFTSTORE_BUGS: readonly Bug[] = [
     what: "the raft log is written without fsync, and acknowledged",
     file: "src/raftstore/log/write_task.ts",
     quiet: ["src/raft/log.ts", "src/raft/step_leader.ts"],
-    edits: [{ find: "port.write(bytes, true, ", replace: "port.write(bytes, false, " }],
+    edits: [{ find: '"log", true, ', replace: '"log", false, ' }],
   },
   {
     name: "vote_not_persisted",

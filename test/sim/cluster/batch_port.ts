@@ -75,7 +75,7 @@ export class BatchPort {
     const health = new HealthController(storage.storeId, clock);
     const budget = new ReadBudget(options, NULL_METRICS);
     const deps = { budget, context, kernels, clock, logger, health, rpcs, counters, metrics };
-    this.batch = new BatchCommands(options, deps);
+    this.batch = new BatchCommands(options, { ...deps, defer: (turn) => setImmediate(turn) });
   }
 
   /** Takes a frame of the stream that `sink` belongs to; its first frame opens the stream. */

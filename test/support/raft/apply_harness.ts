@@ -13,9 +13,11 @@ import {
   commandHeader,
   confChange,
   encodeAdmin,
-  encodeWrites,
+  encodeHeader,
   type LoggedAdmin,
+  ProposedWrites,
 } from "../../../src/raftstore/log/cmd_codec.js";
+import { RoundBatch } from "../../../src/raftstore/log/round_batch.js";
 import { PendingCreates } from "../../../src/raftstore/shared/pending_create.js";
 import { WriteMemory } from "../../../src/raftstore/shared/write_memory.js";
 import type { CommandHeader } from "../../../src/raftstore/types/commands.js";
@@ -65,7 +67,9 @@ export function writeEntry(
   data: Uint8Array,
 ): Entry {
   const term = at.term ?? 6;
-  const bytes = encodeWrites(commandHeader(region, SELF, term), [data]).bytes;
+  const bytes = new ProposedWrites(encodeHeader(commandHeader(region, SELF, term)), [
+    data,
+  ]).encoded();
   return normalEntry(at.index, bytes, term);
 }
 
@@ -115,6 +119,11 @@ export class ApplyHarness {
         storeId: STORE_ID,
         port: {
           engine,
+          write: () => {
+            throw new Error("delegates write to the round");
+          },
+        },
+        round: new RoundBatch({
           write: (bytes, sync, onDone) => {
             const checked = (): void => {
               const before = this.results().length;
@@ -128,7 +137,7 @@ export class ApplyHarness {
             this.submitted.push(bytes.slice());
             this.writes.push({ bytes: bytes.slice(), onDone: checked });
           },
-        },
+        }),
         creates: this.creates,
         writeMemory: new WriteMemory(new FakeClock(), 0),
         catchUps: this.catchUps,

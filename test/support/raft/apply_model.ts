@@ -8,8 +8,9 @@ import { type Entry, EntryType, encodeConfChange } from "../../../src/raft/index
 import {
   confChange,
   encodeAdmin,
-  encodeWrites,
+  encodeHeader,
   type LoggedAdmin,
+  ProposedWrites,
 } from "../../../src/raftstore/log/cmd_codec.js";
 import type { CommandHeader, SplitPart } from "../../../src/raftstore/types/commands.js";
 import type { PeerChange, Region } from "../../../src/region/index.js";
@@ -174,7 +175,7 @@ export class ApplyModel {
         if (applies) this.data.set(key, value);
       }
     }
-    const bytes = encodeWrites(header, [batch.bytes()]).bytes;
+    const bytes = new ProposedWrites(encodeHeader(header), [batch.bytes()]).encoded();
     this.append(region, bytes, applies ? "ok" : "epochNotMatch");
   }
 

@@ -60,9 +60,11 @@ class Explorer {
       rescheduleDurationMs: RESCHEDULE_ROUNDS,
     });
     this.fixture.hooks = {
-      begin: () => void this.round++,
       lightEnd: (batch) => this.onRoundEnd(batch),
-      end: (batch) => this.onRoundEnd(batch),
+      end: (batch) => {
+        this.onRoundEnd(batch);
+        this.round++;
+      },
     };
     for (let address = 0; address < ADDRESSES; address++) this.register(address);
   }
@@ -145,7 +147,7 @@ class Explorer {
   private handle(slot: TestSlot): HandleResult {
     const { fsm } = slot;
     const expected = this.of(fsm);
-    this.fixture.system.assertOwned(fsm);
+    assert.ok(slot.isInBatch);
     assert.is(fsm.undelivered, undefined, "no poll after the drop");
     assert.ok(expected.lastPoll < this.round, "one poll a round");
     expected.lastPoll = this.round;
@@ -169,13 +171,13 @@ class Explorer {
     }
     for (let take = this.prng.below(3); take > 0; take--) takeOne(slot);
     if (this.hot && Number(fsm.name) < HOT_FSMS) return KEEP_PROCESSING;
-    if (slot.pending === 0) return this.chance(10) ? KEEP_PROCESSING : stopAt(0, this.chance(3));
-    return this.chance(2) ? stopAt(slot.pending, this.chance(3)) : KEEP_PROCESSING;
+    if (slot.pending === 0) return this.chance(10) ? KEEP_PROCESSING : stopAt(0);
+    return this.chance(2) ? stopAt(slot.pending) : KEEP_PROCESSING;
   }
 
   private onRoundEnd(batch: readonly TestSlot[]): void {
     assert.is(new Set(batch.map(({ fsm }) => fsm)).size, batch.length, "an FSM is there once");
-    for (const { fsm } of batch) this.fixture.system.assertOwned(fsm);
+    for (const slot of batch) assert.ok(slot.isInBatch);
     if (this.draining) return;
     while (this.chance(3)) this.act();
   }

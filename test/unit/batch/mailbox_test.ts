@@ -176,17 +176,13 @@ test("progress that the queue contradicts is a bug", () => {
 test("no code path takes messages outside of the FSM's poll", () => {
   const fixture = new BatchFixture();
   const { system } = fixture;
-  const fsm = fixture.add(1, (slot) => {
-    system.assertOwned(fsm);
+  fixture.add(1, (slot) => {
     other.push(slot);
     return KEEP_PROCESSING;
   });
-  const idle = fixture.add(2);
   const other: Parameters<typeof takeOne>[0][] = [];
   fixture.hooks = {
     end: ([slot]) => {
-      system.assertOwned(fsm);
-      assert.throws(() => system.assertOwned(idle), /in their round only/);
       assert.throws(() => slot?.receive(), /only while it is polled/);
       assert.throws(() => system.poll(), /do not nest/);
       assert.throws(() => system.shutdown(), /inside a round/);
@@ -196,7 +192,6 @@ test("no code path takes messages outside of the FSM's poll", () => {
   system.poll();
   assert.is(other.length, 1);
   assert.throws(() => other[0]?.receive(), /only while it is polled/);
-  assert.throws(() => system.assertOwned(fsm), /in their round only/);
 });
 
 test.run();

@@ -16,7 +16,7 @@ test("the defaults are TiKV's", () => {
   assert.throws(() => new BatchFixture({ maxBatchSize: 0 }), /maxBatchSize is a whole number/);
 });
 
-test("a round: begin, control alone first, normal FSMs, light end, end; pause when idle", () => {
+test("a round: control alone first, normal FSMs, light end, end", () => {
   const fixture = new BatchFixture();
   const { router } = fixture.system;
   for (const address of [1, 2]) fixture.add(address);
@@ -24,7 +24,7 @@ test("a round: begin, control alone first, normal FSMs, light end, end; pause wh
   router.send(1, 1);
   router.sendControl(1);
   assert.ok(fixture.system.poll());
-  const parts = ["begin normal 256", "control", "2", "1", "light 2,1", "end 2,1", "pause"];
+  const parts = ["control", "2", "1", "light 2,1", "end 2,1"];
   assert.equal(fixture.log, parts);
   assert.not.ok(fixture.system.poll(), "nothing is left");
 });
@@ -52,7 +52,7 @@ test("the batch fills up to max-batch-size while FSMs are ready, those woken mea
   fixture.system.poll();
   assert.equal(fixture.log.at(-1), "end 1,2,3");
   fixture.system.poll();
-  assert.equal(fixture.log.at(-2), "end 4");
+  assert.equal(fixture.log.at(-1), "end 4");
 });
 
 test("an FSM takes at most messages-per-tick a round, then stays in the batch", () => {
@@ -65,35 +65,6 @@ test("an FSM takes at most messages-per-tick a round, then stays in the batch", 
     assert.is(fsm.seen.length, count);
   }
   assert.is(fixture.settle(), 0);
-});
-
-test("skipEnd leaves before end; the others stay for it", () => {
-  const fixture = new BatchFixture();
-  const { router } = fixture.system;
-  for (const address of [1, 2, 3, 4, 5]) {
-    const skips = address % 2 === 1;
-    fixture.add(address, (slot) => {
-      takeAll(slot);
-      return stopAt(0, skips);
-    });
-    router.send(address, 1);
-  }
-  fixture.hooks = {
-    // A message to one that left early schedules it anew; to one still here it is kept for it.
-    end: (batch) => {
-      if (batch.length === 2 && batch[0]?.fsm.polls === 1) {
-        router.send(1, 2);
-        router.send(2, 2);
-      }
-    },
-  };
-  fixture.system.poll();
-  const end = fixture.log.find((line) => line.startsWith("end"));
-  assert.equal(end?.slice(4).split(",").sort(), ["2", "4"]);
-  fixture.log.length = 0;
-  fixture.settle();
-  const polls = fixture.log.filter((line) => line.length === 1).sort();
-  assert.equal(polls, ["1", "2"]);
 });
 
 test("of the hot FSMs every second one queues again after reschedule-duration", () => {
@@ -134,10 +105,7 @@ test("an FSM that changes its priority is moved to the other lane's handler", ()
   for (const message of [1, 2, 3]) router.send(1, message);
   fixture.settle();
   assert.equal(fsm.seen, [1, 2, 3]);
-  const lanes = fixture.log
-    .filter((line) => line.startsWith("begin"))
-    .map((line) => line.slice(6, 9));
-  assert.equal(lanes.slice(0, 3), ["nor", "low", "nor"]);
+  assert.equal(fixture.lanes.slice(0, 3), ["normal", "low", "normal"]);
 });
 
 test("the low lane gets its share of rounds beside a busy normal lane", () => {

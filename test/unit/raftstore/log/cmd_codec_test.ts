@@ -9,8 +9,9 @@ import {
   confChange,
   decodeCommand,
   encodeAdmin,
-  encodeWrites,
+  encodeHeader,
   type LoggedAdmin,
+  ProposedWrites,
 } from "../../../../src/raftstore/log/cmd_codec.js";
 import type { CommandHeader } from "../../../../src/raftstore/types/commands.js";
 import { writeRecords } from "../../../support/engine/records.js";
@@ -47,7 +48,10 @@ test("a write is what the static code encodes", () => {
       const typed = header as CommandHeader;
       const batch = putBatch(...texts.map((text, i) => [`k${i}`, text] as const));
       const ids = Array.from({ length: idCount }, (_, i) => Buffer.alloc(9, i));
-      const { bytes, write } = encodeWrites(typed, [batch], ids);
+      const write = new ProposedWrites(encodeHeader(typed), [batch], Buffer.concat(ids));
+      assert.is(write.data, batch, "a single batch is applied as it came");
+      const bytes = write.encoded();
+      assert.is(write.data.buffer, bytes.buffer, "an encoded entry lets go of its requests");
       // The mark of a version that keeps ids.
       batch[0] = 1;
       assert.equal(Buffer.from(bytes), Buffer.from(recoded(bytes)));
@@ -58,7 +62,7 @@ test("a write is what the static code encodes", () => {
       const command = decodeCommand(bytes);
       assert.is(command.kind, "write");
       if (command.kind !== "write") return;
-      assert.equal(write, command, "the proposer applies what the others decode");
+      assert.equal(write.data, command.data, "the proposer applies what the others decode");
       assert.equal(command.header, typed);
       assert.equal(Buffer.from(command.data), Buffer.from(batch));
       assert.equal(Buffer.from(command.writeIds ?? "none"), Buffer.concat(ids));
@@ -71,7 +75,7 @@ test("a write is what the static code encodes", () => {
 
 test("several writes are one batch with their records in order", () => {
   const parts = [putBatch(["a", "1"], ["b", "2"]), putBatch(["a", "3"]), putBatch()];
-  const command = decodeCommand(encodeWrites(HEADER, parts).bytes);
+  const command = decodeCommand(new ProposedWrites(encodeHeader(HEADER), parts).encoded());
   assert.is(command.kind, "write");
   if (command.kind !== "write") return;
   const puts = [...writeRecords(command.data)].map((record) =>
@@ -136,7 +140,7 @@ test("a change of peers: one is simple, several are joint and explicit, none lea
 });
 
 test("fields of later versions are skipped", () => {
-  const bytes = encodeWrites(HEADER, [putBatch(["a", "1"])]).bytes;
+  const bytes = new ProposedWrites(encodeHeader(HEADER), [putBatch(["a", "1"])]).encoded();
   const later = concatBytes(bytes, Uint8Array.of(0xa2, 0x06, 1, 0xff, 0xa8, 0x06, 0x80, 0x01));
   assert.equal(decodeCommand(later), decodeCommand(bytes));
   const header = raft_cmdpb.RaftCmdRequest.decode(bytes);
@@ -146,7 +150,7 @@ test("fields of later versions are skipped", () => {
 });
 
 test("any bytes are a command or an assertion", () => {
-  const bytes = encodeWrites(HEADER, [putBatch(["a", "1"])]).bytes;
+  const bytes = new ProposedWrites(encodeHeader(HEADER), [putBatch(["a", "1"])]).encoded();
   const damaged = fc.array(fc.tuple(fc.nat(bytes.length - 1), fc.nat(255)), { minLength: 1 });
   const decodes = (input: Uint8Array): void => {
     try {
@@ -167,7 +171,7 @@ test("any bytes are a command or an assertion", () => {
 });
 
 test("damage is an assertion, whatever byte is cut off", () => {
-  const bytes = encodeWrites(HEADER, [putBatch(["a", "1"])]).bytes;
+  const bytes = new ProposedWrites(encodeHeader(HEADER), [putBatch(["a", "1"])]).encoded();
   for (let end = 1; end < bytes.length; end++) {
     assert.throws(() => decodeCommand(bytes.subarray(0, end)), undefined, `cut at ${end}`);
   }

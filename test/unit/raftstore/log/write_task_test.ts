@@ -10,6 +10,7 @@ import { type KernelOptions, loadKernels } from "../../../../src/kernel/index.js
 import { eraftpb } from "../../../../src/pb/index.js";
 import { entryFromWire } from "../../../../src/raft/index.js";
 import type { PeerMsg } from "../../../../src/raftstore/index.js";
+import { RoundBatch } from "../../../../src/raftstore/log/round_batch.js";
 import {
   encodeRound,
   RoundWriter,
@@ -114,13 +115,12 @@ test("a round is one synced write; its regions hear of it when it is done, and r
   const notices: { regionId: number; message: PeerMsg }[] = [];
   const resumed: number[] = [];
   const writer = new RoundWriter({
-    port: {
-      engine: undefined as never,
+    round: new RoundBatch({
       write: (_bytes, sync, onDone) => {
         assert.ok(sync);
         done.push(onDone);
       },
-    },
+    }),
     kernels: loadKernels({ memoryBytes: MIB }),
     clock: { monotonicMs: () => 0 },
     notify: (regionId, message) => notices.push({ regionId, message }),
