@@ -31,6 +31,17 @@ const CONTENTS = {
   },
 };
 
+/** A folder's index names all its modules, and a thread should load only those that it uses. */
+const ONLY_USED = {
+  name: "only-used",
+  setup({ onResolve }) {
+    onResolve({ filter: /^\..*\.js$/ }, ({ importer, path, resolveDir }) =>
+      // The functions of queries register themselves when they load.
+      /build.js.src.(?!copr)/.test(importer) ? { path: join(resolveDir, path), sideEffects: false } : undefined,
+    );
+  },
+};
+
 function licensesOf(root, inputs) {
   const folders = new Set(inputs.flatMap((path) => /^.*node_modules\/[^/]+/.exec(path) ?? []));
   return [...folders].sort().flatMap((folder) => {
@@ -63,7 +74,7 @@ export async function threadFiles({ modules, out, plugins, root }) {
       minifyWhitespace: true,
       lineLimit: 200,
       metafile: true,
-      plugins: [LAZY_IMPORTS, ...plugins, CONTENTS],
+      plugins: [LAZY_IMPORTS, ...plugins, CONTENTS, ONLY_USED],
     });
     const code = inAscii(outputFiles[0].text + licensesOf(root, Object.keys(metafile.inputs)).join(""));
     const stem = join(out, "src", name);
@@ -74,7 +85,7 @@ export async function threadFiles({ modules, out, plugins, root }) {
     };
     const contents = `import { runCached } from "./src/node/thread/cached_script.js";
       runCached(__dirname, ${JSON.stringify(script)});`;
-    const starter = await build({ ...common, stdin: { contents, resolveDir: modules } });
+    const starter = await build({ ...common, stdin: { contents, resolveDir: modules }, plugins: [ONLY_USED] });
     return [
       { path: `${stem}.script.cjs`, contents: Buffer.from(code) },
       { path: `${stem}.cjs`, contents: starter.outputFiles[0].contents },

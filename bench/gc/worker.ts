@@ -13,11 +13,11 @@ import {
   librocksdbPresent,
   openEngine,
 } from "../../src/engine/index.js";
-import { REAL_CLOCK } from "../../src/node/process/real_clock.js";
 import { GcMetrics } from "../../src/storage/gc/metrics.js";
 import { GcWorker } from "../../src/storage/gc/worker.js";
 import { BoundedSnapshot } from "../../src/storage/region/kv_engine.js";
 import { TxnSnapshot } from "../../src/storage/txn/snapshot.js";
+import { REAL_CLOCK } from "../../src/timers/real_clock.js";
 import { FakeRegions } from "../../test/support/raft/fake_regions.js";
 import { testScheduler } from "../../test/support/time/scheduler.js";
 import type { BenchContext, Report } from "../harness.js";

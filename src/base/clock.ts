@@ -1,12 +1,17 @@
 /**
  * Time as an injected dependency. Pure code takes ticks or a `now` argument; drivers take a Clock.
- * The real one is node/process/real_clock.ts; tests and the simulator bring their own.
+ * The real one is timers/real_clock.ts; tests and the simulator bring their own.
  */
 export interface Clock {
   /** Wall-clock milliseconds since the Unix epoch. May jump. */
   nowMs(): number;
   /** Monotonic milliseconds from an arbitrary origin, with a fraction. Never goes back. */
   monotonicMs(): number;
+  /**
+   * The last reading of `monotonicMs`, if the thread has not waited since. Metrics share it. It may lag by
+   * the work of one callback, so no lease may rest on it, and the end of such work needs a new reading.
+   */
+  turnMs(): number;
 }
 
 /** Waiting, injected as well. The real one is node/process/real_timers.ts. */

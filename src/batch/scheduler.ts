@@ -21,7 +21,7 @@ export class FsmScheduler<N extends Fsm, M, C extends Fsm, K> {
 
   /** Queues an FSM that was just taken, or that a poller moves to the end of a lane. */
   schedule(slot: Slot<N, M>): void {
-    slot.readyMs = this.clock.monotonicMs();
+    slot.readyMs = this.clock.turnMs();
     this.lanes[slot.fsm.priority].push(slot);
     this.wake(slot.fsm.priority);
   }
@@ -29,7 +29,7 @@ export class FsmScheduler<N extends Fsm, M, C extends Fsm, K> {
   /** Queues the control FSM. */
   scheduleControl(slot: Slot<C, K>): void {
     assert(this.control === undefined, "one control FSM, and it is ready once");
-    slot.readyMs = this.clock.monotonicMs();
+    slot.readyMs = this.clock.turnMs();
     this.control = slot;
     this.wake("normal");
   }

@@ -26,13 +26,18 @@ const WRITE_BATCH_BYTES_MAX = 1 << 30;
 /** A growable batch; see engine/types.ts for the contract. */
 export class WriteBatchBuilder implements WriteBatch {
   /** Invariant: #buffer[0 .. #end) is a complete representation except for the count field. */
-  private buffer = new Uint8Array(CAPACITY_INITIAL);
+  private buffer: Uint8Array;
   private end = WRITE_BATCH_HEADER;
   private _count = 0;
   /** The indexes of the first `indexedCount` records, which end at `indexedEnd`. */
   private parts: BatchIndex[] = [];
   private indexedEnd = WRITE_BATCH_HEADER;
   private indexedCount = 0;
+
+  /** It grows only if its records need more than `expectedBytes`. */
+  constructor(expectedBytes = CAPACITY_INITIAL) {
+    this.buffer = new Uint8Array(WRITE_BATCH_HEADER + expectedBytes);
+  }
 
   get count(): number {
     return this._count;

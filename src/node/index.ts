@@ -1,3 +1,4 @@
+export { REAL_CLOCK } from "../timers/index.js";
 export {
   type CertificatePaths,
   pathsIn,
@@ -14,7 +15,6 @@ export { startPdNode } from "./pd_node.js";
 export { runPlayground } from "./playground.js";
 export { type Environment, memberEnvironment, type RunOptions } from "./process/environment.js";
 export type { ReadyInfo } from "./process/ready_file.js";
-export { REAL_CLOCK } from "./process/real_clock.js";
 export { realTimers } from "./process/real_timers.js";
 export { runPd, runStore } from "./process/run.js";
 export { ENGINE_DIR, startTikvNode, type TikvNodeOptions } from "./tikv_node.js";

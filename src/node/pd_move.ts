@@ -4,9 +4,9 @@ import { NULL_LOGGER, TikvError } from "../base/index.js";
 import type { PdConfig } from "../config/index.js";
 import { openEngine } from "../engine/index.js";
 import { type EtcdOptions, moveToEtcd, withPdDirectory } from "../pd/index.js";
+import { REAL_CLOCK } from "../timers/index.js";
 import { checkPdDir, refuseHost } from "./layout.js";
 import { etcdOptions } from "./pd_options.js";
-import { REAL_CLOCK } from "./process/real_clock.js";
 
 /** Moves the data of a stopped PD into etcd; returns the number of records that were copied. */
 export async function movePdToEtcd(config: PdConfig): Promise<number> {

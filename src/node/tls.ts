@@ -1,5 +1,5 @@
 /** TLS of a process: its certificates by the configuration, and a warning where there are none. */
-import { isIP } from "node:net";
+import { isIPv4 } from "node:net";
 import { AccessRules, remedyForIdle } from "../access/index.js";
 import type { Logger } from "../base/index.js";
 import { type PdConfig, parseAddress, type TikvConfig, tlsPaths } from "../config/index.js";
@@ -51,8 +51,8 @@ export function shownTls(config: PdConfig | TikvConfig): Pick<ReadyInfo, "tls"> 
 
 export function isLoopback(address: string): boolean {
   const host = parseAddress(address)?.host ?? "";
-  if (isIP(host) === 0) return host === "localhost";
-  return host.startsWith("127.") || host === "::1";
+  // Node needs milliseconds to compile its pattern for IPv6.
+  return host === "localhost" || host === "::1" || (host.startsWith("127.") && isIPv4(host));
 }
 
 /** Warns once if somebody on the network can read and change everything. */

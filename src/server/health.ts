@@ -46,7 +46,7 @@ export class HealthController {
     this.storeId = storeId;
     this.clock = clock;
     this.feedbackSeq = BigInt(Math.trunc(clock.nowMs()));
-    this.feedbackDueMs = clock.monotonicMs() + FEEDBACK_INTERVAL_MS;
+    this.feedbackDueMs = clock.turnMs() + FEEDBACK_INTERVAL_MS;
     let told = this.status;
     disk?.watch(() => {
       if (told === this.status) return;
@@ -100,7 +100,7 @@ export class HealthController {
    * one is due, else undefined.
    */
   feedbackTail(wanted: boolean): Uint8Array | undefined {
-    const now = this.clock.monotonicMs();
+    const now = this.clock.turnMs();
     if (!wanted && now < this.feedbackDueMs) return undefined;
     this.feedbackDueMs = now + FEEDBACK_INTERVAL_MS;
     const healthFeedback = this.nextFeedback();

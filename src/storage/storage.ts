@@ -491,7 +491,7 @@ export class RaftStorage implements Storage, BatchPath {
   ): Promise<Reply<void>> {
     const { clock } = this.deps;
     const count = representationCount(representation);
-    const started = clock.monotonicMs();
+    const started = clock.turnMs();
     const changes = {
       index: () => BatchIndex.of(representation),
       sizeBytes: representation.length,
@@ -499,7 +499,7 @@ export class RaftStorage implements Storage, BatchPath {
     };
     const reply = await this.kv.write(region.peer, region.header, changes, { frees: false, place });
     this.onCommand("raw_batch_write", count);
-    this.metrics.onBatch("raw_batch_write", count, clock.monotonicMs() - started);
+    this.metrics.onBatch("raw_batch_write", count, clock.turnMs() - started);
     if (!reply.ok) this.metrics.onRefused("batch", reply.error);
     return reply;
   }

@@ -2,6 +2,7 @@ export { offAbort, onAbort } from "./abort.js";
 export { AWAKE_STEPS, AwakeTimeouts, startAwakeTimer } from "./awake.js";
 export { graceMs, startDeadline } from "./deadline.js";
 export { monotonicMs, setImmediate } from "./real.js";
+export { REAL_CLOCK } from "./real_clock.js";
 export {
   runningTimers,
   sleep,

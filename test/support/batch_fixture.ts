@@ -75,7 +75,7 @@ export class BatchFixture {
           onDrop: (fsm, undelivered) => this.dropped(fsm, undelivered),
           onDropControl: (fsm, undelivered) => this.dropped(fsm, undelivered),
         },
-        clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs },
+        clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs, turnMs: () => this.nowMs },
         runner,
         metrics: this.metrics,
       },

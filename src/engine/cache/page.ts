@@ -28,6 +28,8 @@ export class CachePage {
   private readonly slots: Uint32Array;
   private readonly stamps: Float64Array;
   private used = 0;
+  /** Where the last search has ended. A key is mostly written where it was just sought. */
+  private sought = 0;
   count = 0;
   /** Reads raise it, and the search for a page to evict lowers it. */
   heat = 0;
@@ -90,18 +92,28 @@ export class CachePage {
   /** Returns the first slot whose key is at or after `source[at, end)`; `count` if there is none. */
   search(source: Uint8Array, at: number, end: number): number {
     const found = this.find(source, at, end);
+    this.sought = found >= 0 ? found : ~found;
+    return this.sought;
+  }
+
+  /** As `search`, for an upper bound, which mostly lies behind all keys. */
+  searchBound(key: Uint8Array): number {
+    const found = this.find(key, 0, key.length, this.count);
     return found >= 0 ? found : ~found;
   }
 
-  /** Returns the slot of the key `source[at, end)`. If it has none, returns `~slot` of the next key. */
-  find(source: Uint8Array, at: number, end: number): number {
+  /**
+   * Returns the slot of the key `source[at, end)`. If it has none, returns `~slot` of the next key.
+   * It first tries the slot `guess` and the one below.
+   */
+  find(source: Uint8Array, at: number, end: number, guess = -1): number {
     let low = 0;
     let high = this.count;
     // All keys between two keys share the prefix that both of them share with the target.
     let sameBelow = 0;
     let sameAbove = 0;
     while (low < high) {
-      const middle = (low + high) >>> 1;
+      const middle = low <= guess && guess <= high ? Math.min(guess, high - 1) : (low + high) >>> 1;
       const order = this.compare(middle, source, at, end, Math.min(sameBelow, sameAbove));
       if (order === 0) return middle;
       if (order < 0) {
@@ -163,7 +175,7 @@ export class CachePage {
     stamp: number,
   ): boolean {
     const { slots, stamps } = this;
-    const found = this.find(source, keyAt, keyEnd);
+    const found = this.find(source, keyAt, keyEnd, this.sought);
     const exists = found >= 0;
     const slot = exists ? found : ~found;
     if (exists && valueLength === DELETED) {

@@ -18,6 +18,7 @@ import { CachedPoints } from "./points.js";
 import type { CacheReader } from "./reader.js";
 
 export class CachedSnapshot implements Snapshot {
+  readonly cold: ColdReads | undefined;
   private readonly points: CachedPoints;
   private iterators = 0;
   private closed = false;
@@ -27,11 +28,8 @@ export class CachedSnapshot implements Snapshot {
     private readonly inner: Snapshot,
     private readonly handles: OpenHandles,
   ) {
+    this.cold = inner.cold;
     this.points = new CachedPoints(reader, inner);
-  }
-
-  get cold(): ColdReads | undefined {
-    return this.inner.cold;
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {

@@ -168,7 +168,7 @@ export class Walk {
       this.limit = (isWhole ? 0 : page.search(start, 0, start.length)) - 1;
     } else {
       const isWhole = compareBytes(page.end, end) <= 0;
-      this.limit = isWhole ? page.count : page.search(end, 0, end.length);
+      this.limit = isWhole ? page.count : page.searchBound(end);
     }
   }
 

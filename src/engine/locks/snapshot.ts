@@ -26,6 +26,7 @@ import { bufferOn, type LockValues } from "./values.js";
 type Known = string | undefined | Uint8Array;
 
 export class LockSnapshot implements Snapshot {
+  readonly cold: ColdReads | undefined;
   private readonly inner: Snapshot;
   /** Keys with their CF prefix byte: at least those of all locks in `inner`. */
   private readonly keys: TreeNode;
@@ -40,14 +41,11 @@ export class LockSnapshot implements Snapshot {
     private readonly values: LockValues,
     handles: OpenHandles,
   ) {
+    this.cold = inner.cold;
     this.state = values.ended;
     this.inner = inner;
     this.keys = keys;
     this.handles = handles;
-  }
-
-  get cold(): ColdReads | undefined {
-    return this.inner.cold;
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {

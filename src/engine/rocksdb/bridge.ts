@@ -8,6 +8,7 @@
  * with the first error. Hot path.
  */
 
+import { randomBytes } from "node:crypto";
 import type { Worker } from "node:worker_threads";
 import { assert, errorMessage, TikvError, utf8, utf8Decode } from "../../base/index.js";
 import { startWorker } from "../../host/index.js";
@@ -106,7 +107,12 @@ export class RocksdbBridge {
       if (this.writeId !== undefined && this.isHealthy()) this.lateWrites.start(this.writeId);
       else this.fail(this.missed("a write", options.writeDeadlineMs));
     });
-    const start: WorkerStart = { shared, writes: this.writeArea.memory, binding };
+    const start: WorkerStart = {
+      shared,
+      writes: this.writeArea.memory,
+      binding,
+      firstMarker: randomBytes(8).readBigUInt64LE(),
+    };
     this.worker = startWorker(workerUrl, {
       workerData: start,
       resourceLimits: RESOURCE_LIMITS,

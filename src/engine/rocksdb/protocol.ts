@@ -127,6 +127,8 @@ export interface WorkerStart {
   readonly writes: SharedArrayBuffer;
   /** The native library. */
   readonly binding: string;
+  /** A random number for the Applier, so that the worker need not load node:crypto. */
+  readonly firstMarker: bigint;
 }
 
 /** Options of the binding's db_open that we set. */

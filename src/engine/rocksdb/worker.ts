@@ -4,7 +4,6 @@
  * asynchronous, so a read is served while a write waits for its fsync. Hot path.
  */
 
-import { randomBytes } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
 import {
   assert,
@@ -63,7 +62,7 @@ import {
 } from "./protocol.js";
 import { WriteArea } from "./write_area.js";
 
-const { binding, shared, writes } = workerData as WorkerStart;
+const { binding, firstMarker, shared, writes } = workerData as WorkerStart;
 const writeArea = new WriteArea(writes);
 const control = new Int32Array(shared, 0, CONTROL_WORDS);
 const data = new Uint8Array(shared, CONTROL_BYTES);
@@ -72,7 +71,7 @@ const answer = new FrameWriter();
 const db = new NativeDb();
 const pins = new Pins(db);
 const fetchJobs = new FetchJobs(db, pins, described);
-const applier = new Applier(db, randomBytes(8).readBigUInt64LE());
+const applier = new Applier(db, firstMarker);
 
 let directory = "";
 let damageWatch: DamageWatch | undefined;

@@ -4,13 +4,13 @@
  */
 import { type Clock, setKeyRedaction } from "../../base/index.js";
 import type { LogOptions } from "../../config/index.js";
+import { REAL_CLOCK } from "../../timers/index.js";
 import { addOwnAddress } from "../../tls/index.js";
 import type { OwnLog } from "../diagnostics/tasks.js";
 import { createLogger, type ProcessLogger, type RootLogger } from "../log/logger.js";
 import { PromMetrics } from "../metrics/registry.js";
 import { limitConnections } from "./open_files.js";
 import type { ReadyInfo } from "./ready_file.js";
-import { REAL_CLOCK } from "./real_clock.js";
 import { handleSignals, Shutdown } from "./shutdown.js";
 
 /** What the command line sets besides configuration keys. */

@@ -71,7 +71,7 @@ export class ApplyWriter {
   submit(completion: Completion): void {
     const { metrics, clock, round } = this.deps;
     const bytes = round.partBytes;
-    const startMs = clock.monotonicMs();
+    const startMs = clock.turnMs();
     metrics.pendingBytes.value += bytes;
     metrics.writtenBytes.value += bytes;
     metrics.writes.value++;
@@ -83,7 +83,7 @@ export class ApplyWriter {
     const onWritten = (): void => {
       assert(this.underWay.shift() === completion, "writes end in the order of submission");
       metrics.pendingBytes.value -= bytes;
-      metrics.logSeconds.observe((clock.monotonicMs() - startMs) / 1000);
+      metrics.logSeconds.observe((clock.turnMs() - startMs) / 1000);
       this.carryOut(completion);
       if (this.waiting.size > 0 && !this.isFull) this.wake();
     };

@@ -270,7 +270,7 @@ function withoutTruncated(row: WriteRow, truncated: Truncated): WriteRow {
 export interface RoundWriterDeps {
   readonly round: RoundBatch;
   readonly kernels: Kernels;
-  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly clock: Pick<Clock, "turnMs">;
   readonly notify: Notify;
   /** Wakes a peer that left the batch to wait for room. */
   readonly resume: (regionId: number) => void;
@@ -336,7 +336,7 @@ export class RoundWriter {
   private write(bytes: Uint8Array, readies: readonly Notice[], truncated: Truncated): void {
     const { length } = bytes;
     const { clock, notify, round } = this.deps;
-    const startMs = clock.monotonicMs();
+    const startMs = clock.turnMs();
     this.roundsInFlight++;
     this.bytesInFlight += length;
     this.counters.writes++;
@@ -344,7 +344,7 @@ export class RoundWriter {
     assert(round.partBytes === WRITE_BATCH_HEADER, "what a failed round has left is never written");
     round.records.addAll(bytes);
     round.endPart("log", true, () => {
-      this.counters.seconds.observe((clock.monotonicMs() - startMs) / 1000);
+      this.counters.seconds.observe((clock.turnMs() - startMs) / 1000);
       this.roundsInFlight--;
       this.bytesInFlight -= length;
       for (const { regionId, incarnation, ready } of readies) {

@@ -29,12 +29,12 @@ export interface WriteCommand {
   /** Accepted even while the disk is full, because deletes make room. */
   readonly frees: boolean;
   /** Called when the write is in this leader's log; it may still be lost with the leader. */
-  readonly onProposed?: () => void;
+  readonly onProposed?: (() => void) | undefined;
   /**
    * Called before `done`, when the write is committed and certain to take effect. Not called if
    * that is unknown before the write is applied: until the leader has applied an entry of its term.
    */
-  readonly onCommitted?: () => void;
+  readonly onCommitted?: (() => void) | undefined;
   /** The value that comes with success means nothing for a write. */
   readonly done: Done<unknown>;
 }

@@ -58,7 +58,7 @@ export class DiskMonitor {
   /** Returns the space of the disk, at most a second old; logs a change of its state. */
   current(): DiskSpace {
     if (this.options.dataDir === "") return MEMORY_SPACE;
-    const now = this.deps.clock.monotonicMs();
+    const now = this.deps.clock.turnMs();
     if (now - this.checkedAtMs >= CHECK_INTERVAL_MS) {
       this.space = this.deps.statFs(this.options.dataDir);
       this.checkedAtMs = now;

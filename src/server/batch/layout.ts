@@ -229,3 +229,34 @@ export function fillParams({ output, u32 }: Arena, layout: TurnLayout, sizes: Tu
   set(BATCH_PARAM_OUT, output.next);
   set(BATCH_PARAM_OUT_END, output.end);
 }
+
+/** Every turn has the same tables, so their places are computed once. */
+export class TurnPlan {
+  readonly sizes: TurnSizes;
+  readonly layout: TurnLayout;
+  private readonly params: Uint8Array;
+  private readonly scratchBytes: number;
+
+  constructor(readonly arena: Arena) {
+    this.sizes = turnSizes(arena);
+    arena.enter();
+    this.layout = layOut(arena, this.sizes);
+    fillParams(arena, this.layout, this.sizes);
+    const { params } = this.layout;
+    this.params = arena.u8.slice(params, params + BATCH_PARAM_BYTES);
+    this.scratchBytes = arena.scratch.next - params;
+    arena.leave();
+  }
+
+  /** Reserves the tables in the arena, which must just have been entered. */
+  reserve(): void {
+    const { arena, layout } = this;
+    const params = arena.scratch.reserve(this.scratchBytes);
+    const values = arena.output.reserve(this.sizes.valueBytes);
+    assert(
+      params === layout.params && values === layout.values,
+      "a turn begins with an empty arena",
+    );
+    arena.u8.set(this.params, params);
+  }
+}

@@ -58,7 +58,7 @@ export class SlowPath {
     if (cmd === CMD_GET_HEALTH_FEEDBACK) this.feedbackWanted = true;
     if (rpc === undefined) {
       const served = cmd === CMD_EMPTY ? emptyBody(body) : undefined;
-      this.answer(origin, this.context.clock.monotonicMs(), served);
+      this.answer(origin, this.context.clock.turnMs(), served);
     } else {
       const isGet = rpc.method === "RawGet" || rpc.method === "KvGet";
       const serve = () => rpc.serve(this.context, body, stream);
@@ -100,7 +100,7 @@ export class SlowPath {
     get?: SlowRequest,
   ): void {
     const { stream } = origin;
-    const startMs = this.context.clock.monotonicMs();
+    const startMs = this.context.clock.turnMs();
     const answer = (served: Served): void => this.answer(origin, startMs, served);
     stream.account.admit(rpc, requestBytes, stream, serve, answer, get);
   }

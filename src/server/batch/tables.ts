@@ -13,22 +13,25 @@ import {
   BATCH_SUB_BYTES,
   type KeyPrefix,
 } from "../../kernel/index.js";
-import { fillParams, layOut, type TurnLayout, type TurnSizes } from "./layout.js";
+import type { TurnLayout, TurnPlan, TurnSizes } from "./layout.js";
 import type { SlowRequest } from "./slow_path.js";
 import type { BatchStream, Origin } from "./stream.js";
 
 /** Valid until the turn leaves the arena. A command is the address of its row. */
 export class TurnTables {
+  readonly arena: Arena;
+  readonly sizes: TurnSizes;
   readonly layout: TurnLayout;
 
   /** Rows refer to a stream by its index in `streams`. */
   constructor(
-    readonly arena: Arena,
-    readonly sizes: TurnSizes,
+    plan: TurnPlan,
     readonly streams: readonly BatchStream[],
   ) {
-    this.layout = layOut(arena, sizes);
-    fillParams(arena, this.layout, sizes);
+    this.layout = plan.layout;
+    this.arena = plan.arena;
+    this.sizes = plan.sizes;
+    plan.reserve();
   }
 
   /** Returns the u32 at an address. */

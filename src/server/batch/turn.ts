@@ -43,10 +43,11 @@ import {
   type KeyPrefix,
 } from "../../kernel/index.js";
 import { API_VERSION } from "../../storage/index.js";
+import { ContextDecoder } from "../txn/context.js";
 import { addCompletions, sendResponses } from "./answers.js";
 import { ContextChecker } from "./contexts.js";
 import type { TurnDeps } from "./deps.js";
-import { type TurnSizes, turnSizes } from "./layout.js";
+import { TurnPlan } from "./layout.js";
 import { frameStatus, serveFrame, serveFrames } from "./oversize.js";
 import { GroupedRawReads } from "./raw_reads.js";
 import { GroupedRawWrites } from "./raw_writes.js";
@@ -66,7 +67,8 @@ interface TxnGroups {
 const hasFrame = (stream: BatchStream): boolean => stream.peek(0) !== undefined;
 
 export class TurnRunner {
-  private readonly sizes: TurnSizes;
+  private readonly plan: TurnPlan;
+  private readonly decoder: ContextDecoder;
   private readonly checker: ContextChecker;
   private readonly rawReads: GroupedRawReads;
   private readonly rawWrites: GroupedRawWrites;
@@ -74,8 +76,9 @@ export class TurnRunner {
   private readonly oversizeWrites: SlowRequest[] = [];
 
   constructor(private readonly deps: TurnDeps) {
-    this.sizes = turnSizes(deps.kernels.arena);
-    this.checker = new ContextChecker(deps.kernels.arena, deps.storage, this.sizes.contexts);
+    this.plan = new TurnPlan(deps.kernels.arena);
+    this.decoder = new ContextDecoder(deps.storage);
+    this.checker = new ContextChecker(deps.kernels.arena, deps.storage, this.plan.sizes.contexts);
     this.rawReads = new GroupedRawReads(deps, this.checker);
     this.rawWrites = new GroupedRawWrites(deps, this.checker);
   }
@@ -92,10 +95,11 @@ export class TurnRunner {
     deps.counters.turns++;
     arena.enter();
     try {
-      const tables = new TurnTables(arena, this.sizes, streams);
+      const tables = new TurnTables(this.plan, streams);
       // About every second turn has only answers.
       const prefix = streams.some(hasFrame) ? this.describeStore(tables) : undefined;
-      if (!deps.enableRequestBatch || deps.health.isLeftOut) serveFrames(deps, this.sizes, streams);
+      if (!deps.enableRequestBatch || deps.health.isLeftOut)
+        serveFrames(deps, this.plan.sizes, streams);
       else if (prefix !== undefined && this.decode(tables)) {
         this.checker.check(tables.layout, tables.get(BATCH_PARAM_CONTEXT_COUNT));
         batchCommandsPlan(deps.kernels, tables.layout.params);
@@ -137,7 +141,7 @@ export class TurnRunner {
   private gatherRest(tables: TurnTables, alone: SlowRequest[]): TxnGroups | undefined {
     const count = tables.get(BATCH_PARAM_REST_COUNT);
     if (count === 0) return undefined;
-    const contexts = new TxnContexts(tables, this.deps.storage.clusterId);
+    const contexts = new TxnContexts(tables, this.decoder);
     const reads = new GroupedTxnReads(this.deps);
     const writes = new GroupedTxnWrites(this.deps);
     for (let i = 0; i < count; i++) {
@@ -169,7 +173,7 @@ export class TurnRunner {
   /** Copies waiting frames into the arena; returns the stream of each. */
   private placeFrames({ arena, layout, streams }: TurnTables): BatchStream[] {
     const { u8, u32, input } = arena;
-    const { frames: framesMax, frameBytes } = this.sizes;
+    const { frames: framesMax, frameBytes } = this.plan.sizes;
     const placed: BatchStream[] = [];
     let bytes = 0;
     for (const [index, stream] of streams.entries()) {

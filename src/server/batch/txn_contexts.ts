@@ -9,20 +9,12 @@ import {
   BATCH_CONTEXT_BYTES,
   BATCH_CONTEXT_PTR,
 } from "../../kernel/index.js";
-import { kvrpcpb, StrictReader } from "../../pb/index.js";
 import type { TxnContext } from "../../storage/index.js";
-import { isOtherCluster } from "../context.js";
-import { txnContext } from "../txn/context.js";
+import type { ContextDecoder, DecodedContext } from "../txn/context.js";
 import type { TurnTables } from "./tables.js";
 
 /** Distinct contexts of a region that a new one is compared with. */
 const COMPARED_MAX = 8;
-
-export interface DecodedContext {
-  readonly message: kvrpcpb.Context;
-  /** The same object for all commands of a group. */
-  readonly ctx: TxnContext;
-}
 
 export class TxnContexts {
   private readonly byRow = new Map<number, DecodedContext | undefined>();
@@ -30,7 +22,7 @@ export class TxnContexts {
 
   constructor(
     private readonly tables: TurnTables,
-    private readonly clusterId: bigint,
+    private readonly decoder: ContextDecoder,
   ) {}
 
   /** Returns the context of a command; undefined if it is damaged or names another cluster. */
@@ -43,15 +35,16 @@ export class TxnContexts {
   private decode(index: number): DecodedContext | undefined {
     const { tables } = this;
     const row = tables.layout.contexts + index * BATCH_CONTEXT_BYTES;
-    let message: kvrpcpb.Context;
+    const at = tables.word(row + BATCH_CONTEXT_PTR);
     try {
-      message = kvrpcpb.Context.decode(new StrictReader(tables.copyOf(row + BATCH_CONTEXT_PTR)));
+      const decoded = this.decoder.decode(
+        tables.arena.u8.subarray(at, at + tables.word(row + BATCH_CONTEXT_PTR + 4)),
+      );
+      return decoded && { message: decoded.message, ctx: this.shared(decoded.ctx) };
     } catch {
       // The slow path meets the damage again and reports it.
       return undefined;
     }
-    if (isOtherCluster(message, this.clusterId)) return undefined;
-    return { message, ctx: this.shared(txnContext(message)) };
   }
 
   private shared(ctx: TxnContext): TxnContext {

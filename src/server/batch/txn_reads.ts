@@ -11,12 +11,12 @@ import { PointList, type ReadPair } from "../../mvcc/index.js";
 import { bytesSize, fromBigInt, kvrpcpb, WireWriter } from "../../pb/index.js";
 import { type GroupSink, newExecDetails, type TxnContext } from "../../storage/index.js";
 import type { ReadLane } from "../admission/lane.js";
+import type { DecodedContext } from "../txn/context.js";
 import { readDetailsToProto } from "../txn/exec_details.js";
 import type { TurnDeps } from "./deps.js";
 import { TurnKeys } from "./keys.js";
 import type { Origin } from "./stream.js";
 import type { TurnTables } from "./tables.js";
-import type { DecodedContext } from "./txn_contexts.js";
 
 /** Number of GetRequest.version. */
 const FIELD_VERSION = 3;

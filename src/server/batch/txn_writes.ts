@@ -13,6 +13,7 @@ import type { GroupedCommand, GroupedKind, TxnContext, TxnReply } from "../../st
 import type { CommitRequest, PrewriteRequest, RequestOf, ResultOf } from "../../txn/index.js";
 import { TxnBlock } from "../../txn/index.js";
 import { onThrown } from "../rpc.js";
+import type { DecodedContext } from "../txn/context.js";
 import { PackedPrewrite, packedCommit } from "../txn/packed.js";
 import { commitRequest, prewriteRequest } from "../txn/requests.js";
 import { TxnCall } from "../txn/rpc.js";
@@ -22,7 +23,6 @@ import type { TurnDeps } from "./deps.js";
 import type { SlowRequest } from "./slow_path.js";
 import type { Origin } from "./stream.js";
 import type { TurnTables } from "./tables.js";
-import type { DecodedContext } from "./txn_contexts.js";
 
 type Groups<K extends GroupedKind> = Map<TxnContext, GroupedCommand<K>[]>;
 type Encode<K extends GroupedKind> = (call: TxnCall, reply: TxnReply<ResultOf<K>>) => Uint8Array;

@@ -2,7 +2,6 @@
  * Commits the direct writes of links in one phase. Those that arrive in one batch with one context run as a group,
  * as the prewrites of a turn of BatchCommands do. Hot path.
  */
-import { equalBytes } from "../../base/index.js";
 import { type Kernels, TXN_CONTEXT } from "../../kernel/index.js";
 import { kvrpcpb } from "../../pb/index.js";
 import {
@@ -14,24 +13,17 @@ import {
 } from "../../storage/index.js";
 import { type PrewriteResult, TxnBlock } from "../../txn/index.js";
 import { isOtherCluster } from "../context.js";
-import { txnContext } from "../txn/context.js";
+import { ContextDecoder, type DecodedContext, txnContext } from "../txn/context.js";
 import { PackedPrewrite } from "../txn/packed.js";
 import { prewriteRequest } from "../txn/requests.js";
 
 /** Undefined: the request is invalid. */
 export type CommitReply = TxnReply<PrewriteResult> | undefined;
 
-interface KnownContext {
-  readonly bytes: Uint8Array;
-  readonly message: kvrpcpb.Context;
-  readonly ctx: TxnContext;
-}
-
 const RESOLVED = Promise.resolve();
 
 export class DirectCommits {
-  /** Most calls have the context of the one before. */
-  private known: KnownContext | undefined;
+  private readonly decoder: ContextDecoder;
   private group:
     | { readonly ctx: TxnContext; readonly commands: GroupedCommand<"prewrite">[] }
     | undefined;
@@ -39,14 +31,15 @@ export class DirectCommits {
   constructor(
     private readonly storage: Storage,
     private readonly kernels: Kernels,
-  ) {}
+  ) {
+    this.decoder = new ContextDecoder(storage);
+  }
 
-  contextOf(encoded: Uint8Array): KnownContext {
-    if (this.known !== undefined && equalBytes(this.known.bytes, encoded)) return this.known;
-    const bytes = Buffer.from(encoded);
-    const message = kvrpcpb.Context.decode(bytes);
-    this.known = { bytes, message, ctx: this.checked(message) };
-    return this.known;
+  /** The context of another cluster becomes one that names no Region. */
+  contextOf(encoded: Uint8Array): DecodedContext {
+    return (
+      this.decoder.decode(encoded) ?? { message: new kvrpcpb.Context(), ctx: txnContext(null) }
+    );
   }
 
   /** Runs an encoded PrewriteRequest. */
@@ -77,14 +70,9 @@ export class DirectCommits {
     const request = prewriteRequest(message);
     if (!request.ok) return undefined;
     return this.storage.txn.run<"prewrite">(
-      this.checked(message.context),
+      txnContext(isOtherCluster(message.context, this.storage.clusterId) ? null : message.context),
       request.value,
       newExecDetails(),
     );
-  }
-
-  /** The context of another cluster becomes one that names no Region. */
-  private checked(message: kvrpcpb.Context | null): TxnContext {
-    return txnContext(isOtherCluster(message, this.storage.clusterId) ? null : message);
   }
 }

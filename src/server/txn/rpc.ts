@@ -32,7 +32,7 @@ export class TxnCall {
     readonly caller?: Caller,
     private readonly omitsCosts = false,
   ) {
-    this.startMs = clock.monotonicMs();
+    this.startMs = clock.turnMs();
   }
 
   /** Runs a command under its latches. */
@@ -46,13 +46,13 @@ export class TxnCall {
   /** Returns the details of a read that is answered now. */
   readDetails(): kvrpcpb.IExecDetailsV2 {
     if (this.omitsCosts) return {};
-    return readDetailsToProto(this.details, this.clock.monotonicMs() - this.startMs);
+    return readDetailsToProto(this.details, this.clock.turnMs() - this.startMs);
   }
 
   /** Returns the details of a command that is answered now. */
   writeDetails(): kvrpcpb.IExecDetailsV2 {
     if (this.omitsCosts) return {};
-    return writeDetailsToProto(this.details, this.clock.monotonicMs() - this.startMs);
+    return writeDetailsToProto(this.details, this.clock.turnMs() - this.startMs);
   }
 }
 

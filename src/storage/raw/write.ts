@@ -21,7 +21,6 @@ import {
 import type { WriteFate } from "../../region/index.js";
 import { keyFailure } from "../errors.js";
 import { keysFailure, rangeFailure } from "../region/key_check.js";
-import { readAsLeader } from "../region/leader_read.js";
 import type { ReadReply, Reply, RequestContext } from "../request.js";
 import { nextSlice, SLICE_ITEMS } from "../slices.js";
 import type { LatchQueue } from "../txn/latches.js";
@@ -213,7 +212,7 @@ export class RawWrites {
     ctx: RequestContext,
     { cf, keys }: CheckedWrite,
   ): ReadReply<{ readonly stored: Uint8Array | undefined; readonly term: bigint }> {
-    return readAsLeader(this.deps.kv, ctx, (peer) => {
+    return this.deps.kv.readAsLeader(ctx, (peer) => {
       const outside = keysFailure(keys, peer);
       if (outside !== undefined) return outside;
       assert(peer.isLeader, "a swap writes in the term in which its store led and read");

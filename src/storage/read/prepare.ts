@@ -98,7 +98,7 @@ export class ReadPreparer {
   ): TxnFailure | undefined {
     if (ctx.staleRead || point.isolation === "rc") return undefined;
     const { clock, txnMetrics } = this.deps;
-    const startedMs = clock.monotonicMs();
+    const startedMs = clock.turnMs();
     const error = memoryConflict(this.deps, point, place);
     txnMetrics.onMemoryCheck(tag, clock.monotonicMs() - startedMs, error !== undefined);
     return error === undefined ? undefined : txnFailure(error, ctx.regionId);

@@ -27,7 +27,7 @@ export class ReadRun {
     readonly keys: readonly Uint8Array[],
     readonly details: ExecDetails,
   ) {
-    this.startedMs = deps.clock.monotonicMs();
+    this.startedMs = deps.clock.turnMs();
     this.deadlineMs = deadlineOf(ctx, this.startedMs);
     deps.onCommand(tag);
   }

@@ -122,6 +122,11 @@ export interface KvEngine {
     use: (peer: ReadDelegate) => ReadReply<T>,
     check?: LeaderCheck<T>,
   ): Reply<T> | Promise<Reply<T>>;
+  /**
+   * As `read`, for a read that a write depends on: at the call of `use` the peer still leads in the term in which
+   * the request came. A write that carries this term is refused if another peer has led since the read.
+   */
+  readAsLeader<T>(header: RequestHeader, use: (peer: ReadDelegate) => ReadReply<T>): ReadReply<T>;
   /** Point reads of the newest state, for `use` of `read`; the caller has checked the keys. */
   latest(): RawPointReader;
   /** Takes a snapshot, for `use` of `read`. */
@@ -148,6 +153,7 @@ export interface KvEngine {
 
 /** An engine snapshot, limited to one region with the bounds that it has now. */
 export class BoundedSnapshot implements RegionSnapshot {
+  readonly cold: ColdReads | undefined;
   /** As the region was when the snapshot was taken: it may be split while the snapshot lives. */
   private readonly region: Region;
 
@@ -159,11 +165,8 @@ export class BoundedSnapshot implements RegionSnapshot {
     /** Of that turn too. Absent: scans step over every entry. */
     private readonly dead?: DeadView,
   ) {
+    this.cold = inner.cold;
     this.region = peer.region;
-  }
-
-  get cold(): ColdReads | undefined {
-    return this.inner.cold;
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {

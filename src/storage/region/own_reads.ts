@@ -2,7 +2,6 @@
 import { ok } from "../../base/index.js";
 import type { ReadDelegate, RegionRouter, RequestHeader } from "../../raftstore/index.js";
 import type { KvEngine } from "./kv_engine.js";
-import { readAsLeader } from "./leader_read.js";
 
 /** Returns a header that a peer accepts as it is. */
 export function ownHeader({ region, self }: ReadDelegate): RequestHeader {
@@ -13,11 +12,10 @@ export function ownHeader({ region, self }: ReadDelegate): RequestHeader {
 
 /** Resolves with whether a peer may serve reads as the leader, in its present term and epoch. */
 export async function isStillLeader(
-  kv: Pick<KvEngine, "check" | "read">,
+  kv: Pick<KvEngine, "readAsLeader">,
   peer: ReadDelegate,
 ): Promise<boolean> {
-  const header = { ...ownHeader(peer), replicaRead: false, staleRead: false };
-  return (await readAsLeader(kv, header, () => ok(undefined))).ok;
+  return (await kv.readAsLeader(ownHeader(peer), () => ok(undefined))).ok;
 }
 
 /** Any read wakes a leader. Its answer is of no interest. */

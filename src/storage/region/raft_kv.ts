@@ -31,6 +31,7 @@ import {
   diskFull,
   type RegionError,
   raftEntryTooLarge,
+  STALE,
 } from "../../region/index.js";
 import type { DeadSpans } from "../dead/dead_spans.js";
 import {
@@ -54,7 +55,6 @@ import {
   type RegionSnapshot,
   type WriteKind,
 } from "./kv_engine.js";
-import { readAsLeader } from "./leader_read.js";
 import { RawHistory } from "./raw_history.js";
 import { type Confirmed, ReadConfirms } from "./read_confirms.js";
 import { SiblingRegions } from "./siblings.js";
@@ -132,15 +132,37 @@ export class RaftKv implements KvEngine {
     const found = this.find(header, waits ? "replica" : by);
     if (!found.ok) return found;
     const peer = found.value;
-    const { metrics } = this.deps;
     if (staleRead && !peer.canReadLocally()) {
       // Raw reads carry no timestamp, so any applied state is fresh enough, as in TiKV.
       if (!peer.dataReady) {
         return regionFailure(dataIsNotReady(peer.region.id, peer.peerId, 0n));
       }
-      metrics.localStaleReads.value++;
+      this.deps.metrics.localStaleReads.value++;
       return use(peer);
     }
+    return this.readOn(peer, header, use, !peer.isLeader && !waits, check);
+  }
+
+  readAsLeader<T>(header: RequestHeader, use: (peer: ReadDelegate) => ReadReply<T>): ReadReply<T> {
+    const found = this.find(header, "leader");
+    if (!found.ok) return found;
+    const { term } = found.value;
+    return this.readOn(found.value, header, (peer) => {
+      // Leadership moved while the read waited for the log: writes of another leader may not be applied yet.
+      if (peer.term !== term || !peer.isLeader) return regionFailure(STALE);
+      return use(peer);
+    });
+  }
+
+  /** `asks`: whether the peer must ask its leader. */
+  private readOn<T>(
+    peer: ReadDelegate,
+    header: RequestHeader,
+    use: (peer: ReadDelegate) => ReadReply<T>,
+    asks = false,
+    check?: LeaderCheck<T>,
+  ): ReadReply<T> {
+    const { metrics } = this.deps;
     if (peer.canReadLocally()) {
       metrics.localReads.value++;
       return use(peer);
@@ -150,7 +172,10 @@ export class RaftKv implements KvEngine {
       if (!result.ok) return this.refusal(result.error, header);
       const { blocked } = result.value;
       if (blocked !== undefined && check !== undefined) return check.onBlocked(blocked);
-      return this.useChecked(header, by, use);
+      // The region may have been split, or have left this store. A leader that was deposed meanwhile has applied
+      // all that the confirmation asks for.
+      const found = this.find(header, "replica");
+      return found.ok ? use(found.value) : found;
     };
     return new Promise((resolve, reject) => {
       const onConfirmed = (result: CommandResult<Confirmed>): void => {
@@ -160,7 +185,6 @@ export class RaftKv implements KvEngine {
           reject(error);
         }
       };
-      const asks = !peer.isLeader && !waits;
       this.confirms.ask(peer, asks, onConfirmed, asks ? check?.asked : undefined);
     });
   }
@@ -236,27 +260,20 @@ export class RaftKv implements KvEngine {
     await this.barriers.close(regionId);
     let written = Promise.resolve(DONE);
     try {
-      const reply = await readAsLeader(
-        this,
-        { ...header, replicaRead: false, staleRead: false },
-        (peer): ReadReply<void> => {
-          assert(
-            this.barriers.isDrained(regionId),
-            "no write is under way in an exclusive section",
-          );
-          assert(
-            peer.isLeader,
-            "an exclusive section writes in the term in which its store led and read",
-          );
-          const ofTerm = { ...header, term: peer.term };
-          const write = (batch: ExclusiveChanges): Reply<void> => {
-            if (batch !== undefined) written = this.writeExclusive(peer, ofTerm, batch);
-            return DONE;
-          };
-          const changes = section(peer);
-          return changes instanceof Promise ? changes.then(write) : write(changes);
-        },
-      );
+      const reply = await this.readAsLeader(header, (peer): ReadReply<void> => {
+        assert(this.barriers.isDrained(regionId), "no write is under way in an exclusive section");
+        assert(
+          peer.isLeader,
+          "an exclusive section writes in the term in which its store led and read",
+        );
+        const ofTerm = { ...header, term: peer.term };
+        const write = (batch: ExclusiveChanges): Reply<void> => {
+          if (batch !== undefined) written = this.writeExclusive(peer, ofTerm, batch);
+          return DONE;
+        };
+        const changes = section(peer);
+        return changes instanceof Promise ? changes.then(write) : write(changes);
+      });
       if (!reply.ok) return reply;
     } finally {
       this.barriers.open(regionId);
@@ -286,18 +303,6 @@ export class RaftKv implements KvEngine {
 
   private refusal(error: RegionError, { version }: RequestHeader): Failure {
     return regionFailure(this.siblings.addTo(error, version));
-  }
-
-  /** The region may have been split, or have left this store, since the request was checked. */
-  private useChecked<T>(
-    header: RequestHeader,
-    by: ServedBy,
-    use: (peer: ReadDelegate) => ReadReply<T>,
-  ): ReadReply<T> {
-    // A leader that was deposed meanwhile has applied all that the confirmation asks for.
-    const role: ServedBy = by === "leader" ? "replica" : by;
-    const found = this.find(header, role);
-    return found.ok ? use(found.value) : found;
   }
 
   private writeExclusive(
@@ -374,8 +379,8 @@ export class RaftKv implements KvEngine {
         data,
         batchIndex,
         frees,
-        ...(onProposed && { onProposed }),
-        ...(onCommitted && { onCommitted }),
+        onProposed,
+        onCommitted,
         done: (result) => finish(result.ok ? DONE : this.refusal(result.error, header)),
       },
     });

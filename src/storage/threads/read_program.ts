@@ -8,6 +8,7 @@ import { assert, MIB } from "../../base/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import { openKernelScan, openVersionScan, Scanner, Statistics } from "../../mvcc/index.js";
 import { RawChecksumScan, RawRangesScan, rawFormat } from "../../raw/index.js";
+import { REAL_CLOCK } from "../../timers/index.js";
 import { jobOf, RefusedRequest } from "../query/jobs.js";
 import { checksumWith } from "../raw/checksum.js";
 import { RangePairs, RangeReadError } from "../read/ranges.js";
@@ -17,7 +18,7 @@ import { packPairs, type ScannedPair } from "./packed_pairs.js";
 import type { Findings, LongRead, ReadAnswer, ReadTask } from "./task.js";
 
 const STEP_ITEMS = 1024;
-const clock = { nowMs: () => Date.now(), monotonicMs: () => performance.now() };
+const clock = REAL_CLOCK;
 
 interface Reading {
   readonly pairs: readonly ScannedPair[];

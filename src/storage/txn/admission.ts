@@ -108,7 +108,7 @@ export class TxnAdmission {
     this.memory.release(bytes);
     quota.release(bytes);
     txnMetrics.onScanned(command.tag, details.statistics);
-    const totalMs = clock.monotonicMs() - task.startedMs;
+    const totalMs = clock.turnMs() - task.startedMs;
     metrics.observeDuration(command.tag, totalMs);
     logIfSlow(this.deps, task, totalMs);
   }
@@ -127,7 +127,7 @@ export class TxnAdmission {
       return undefined;
     }
     this.deps.txnMetrics.onStage(command.tag, "new");
-    const startedMs = this.deps.clock.monotonicMs();
+    const startedMs = this.deps.clock.turnMs();
     // Fields are listed: spread copies show in profiles.
     const task: Task<K> = {
       ctx,

@@ -6,7 +6,6 @@ import type { ConcurrencyManager } from "../../txn/index.js";
 import type { OnCommand, StorageMetrics } from "../metrics.js";
 import type { StorageOptions } from "../options.js";
 import type { KvEngine, RegionSnapshot } from "../region/kv_engine.js";
-import { readAsLeader } from "../region/leader_read.js";
 import type { ReadReply } from "../request.js";
 import type { SlowCommands } from "../slow_commands.js";
 import type { TxnMetrics } from "./metrics.js";
@@ -41,9 +40,7 @@ export interface LeaderSnapshot {
  * this term is refused if another peer has led since the snapshot. The caller checks the keys.
  */
 export function openOnLeader(kv: KvEngine, ctx: TxnContext): ReadReply<LeaderSnapshot> {
-  return readAsLeader(kv, ctx, (peer) =>
-    ok({ peer, term: peer.term, snapshot: kv.snapshot(peer) }),
-  );
+  return kv.readAsLeader(ctx, (peer) => ok({ peer, term: peer.term, snapshot: kv.snapshot(peer) }));
 }
 
 /** Deadline of requests that name none, ms: TiKV's DEFAULT_EXECUTION_DURATION_LIMIT. */

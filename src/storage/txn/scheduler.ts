@@ -66,7 +66,7 @@ import type {
   TxnReply,
   TxnStatusReport,
 } from "./types.js";
-import { type WriteData, writeKindOf, writesOf } from "./write_data.js";
+import { changesOf, type WriteData, writeKindOf, writesOf } from "./write_data.js";
 
 /** Commands that share a snapshot; further commands form the next group. */
 const GROUP_COMMANDS_MAX = 256;
@@ -159,9 +159,9 @@ export class TxnScheduler {
     }
     const { clock, metrics } = this.deps;
     const keys = state.scannedKeys ?? task.keys;
-    const queuedMs = clock.monotonicMs();
+    const queuedMs = clock.turnMs();
     const onHeld = (release: () => void): void => {
-      const waitedMs = clock.monotonicMs() - queuedMs;
+      const waitedMs = clock.turnMs() - queuedMs;
       task.details.latchWaitMs += waitedMs;
       metrics.observeLatchWait(task.command.tag, waitedMs);
       this.takeSnapshot([{ task, state, release }]);
@@ -181,7 +181,7 @@ export class TxnScheduler {
    */
   private takeSnapshot<K extends TxnCommandKind>(group: readonly Member<K>[]): void {
     const { clock, kv, txnMetrics } = this.deps;
-    const askedMs = clock.monotonicMs();
+    const askedMs = clock.turnMs();
     const asking = this.refuseSome(group, ({ deadlineMs }) =>
       askedMs < deadlineMs ? undefined : deadlineFailure(),
     );
@@ -353,7 +353,7 @@ export class TxnScheduler {
     read: (snapshot: TxnSnapshot) => R,
   ): R {
     const { clock, memoryLocks, txnMetrics } = this.deps;
-    const startedMs = clock.monotonicMs();
+    const startedMs = clock.turnMs();
     let result: R | undefined;
     try {
       result = read(new TxnSnapshot(leader.snapshot, true, memoryLocks.viewOf(leader)));
@@ -405,14 +405,14 @@ export class TxnScheduler {
   /** Proposes changes; the commands go on when their outcome is known. */
   private write<K extends TxnCommandKind>(leader: LeaderSnapshot, data: WriteData<K>): void {
     const { clock, kv, options, txnMetrics } = this.deps;
-    const { batch, replaced, members } = data;
+    const { replaced, members } = data;
     const [first] = members;
     assert(first !== undefined, "a write has a command");
     const tag = tagOf(members);
-    const startedMs = clock.monotonicMs();
+    const startedMs = clock.turnMs();
     txnMetrics.onStage(tag, "write", members.length);
     const onWritten = (written: Reply<void>): void => {
-      const tookMs = clock.monotonicMs() - startedMs;
+      const tookMs = clock.turnMs() - startedMs;
       txnMetrics.onEngine("write", tookMs, written, members.length);
       txnMetrics.onStage(tag, "write_finish", members.length);
       for (const locks of replaced) locks.onDone(written.ok);
@@ -438,7 +438,7 @@ export class TxnScheduler {
     const plain = { regionId, confVer, version, peerId, storeId, term: leader.term };
     const header = inFlashback === undefined ? plain : { ...plain, inFlashback };
     const kind = writeKindOf(options.txn, data);
-    kv.write(leader.peer, header, batch, kind).then(onWritten, onThrown);
+    kv.write(leader.peer, header, changesOf(data), kind).then(onWritten, onThrown);
   }
 
   /**

@@ -16,6 +16,7 @@ import type { RegionSnapshot } from "../region/kv_engine.js";
 
 /** The region snapshot belongs to the caller, which closes it after the cursors. */
 export class TxnSnapshot implements MvccSnapshot {
+  readonly cold: ColdReads | undefined;
   prefetched?: PrefetchedKeys;
   readonly memoryLocks?: MemoryLocks;
 
@@ -25,13 +26,10 @@ export class TxnSnapshot implements MvccSnapshot {
     private readonly fillCache = true,
     memoryLocks?: MemoryLocks,
   ) {
+    this.cold = inner.cold;
     if (memoryLocks !== undefined) this.memoryLocks = memoryLocks;
     // Long values are read by gets, which have no options of their own.
     if (!fillCache) inner.stopFillingCache();
-  }
-
-  get cold(): ColdReads | undefined {
-    return this.inner.cold;
   }
 
   get gcSafePoint(): bigint {

@@ -3,11 +3,11 @@
  * log and share its outcome; or into a few batches, by size. Hot path.
  */
 import { MIB, ok } from "../../base/index.js";
-import type { WriteBatch } from "../../engine/index.js";
+import { WriteBatchBuilder } from "../../engine/index.js";
 import type { ResponsePolicy, TxnCommandKind } from "../../txn/index.js";
 import type { ReplacedLocks } from "../lock/memory_locks.js";
 import type { TxnOptions } from "../options/txn.js";
-import type { WriteKind } from "../region/kv_engine.js";
+import type { Changes, WriteKind } from "../region/kv_engine.js";
 import { addModifies, modifiesBytes } from "../region/modifies.js";
 import type { LeaderSnapshot } from "./deps.js";
 import { answerOnce, type Decided, type SchedulerDeps } from "./task.js";
@@ -23,7 +23,6 @@ const ENTRY_SHARE = 2;
 
 /** Changes of one or several commands that are proposed together. */
 export interface WriteData<K extends TxnCommandKind> {
-  readonly batch: WriteBatch;
   /** See WriteKind. */
   readonly frees: boolean;
   readonly members: Decided<K>[];
@@ -34,7 +33,7 @@ export interface WriteData<K extends TxnCommandKind> {
 
 /** Returns the writes that make the changes of commands, in their order. Each command has some. */
 export function writesOf<K extends TxnCommandKind>(
-  { kv, memoryLocks, options }: SchedulerDeps,
+  { memoryLocks, options }: SchedulerDeps,
   leader: LeaderSnapshot,
   decided: readonly Decided<K>[],
 ): readonly WriteData<K>[] {
@@ -47,11 +46,9 @@ export function writesOf<K extends TxnCommandKind>(
     const { records } = outcome;
     const bytes = records?.batch.length ?? modifiesBytes(modifies);
     if (last === undefined || last.frees !== frees || last.bytes + bytes > bytesMax) {
-      last = { batch: kv.newBatch(), frees, members: [], replaced: [], bytes: 0 };
+      last = { frees, members: [], replaced: [], bytes: 0 };
       writes.push(last);
     }
-    if (records === undefined) addModifies(last.batch, modifies);
-    else last.batch.addAll(records.batch, records.batchIndex);
     const keys =
       records?.replaced ?? modifies.filter(({ cf }) => cf === "lock").map(({ key }) => key);
     const replaced = memoryLocks.replacedBy(leader, keys);
@@ -60,6 +57,22 @@ export function writesOf<K extends TxnCommandKind>(
     last.bytes += bytes;
   }
   return writes;
+}
+
+/** Returns the batch of a write. A kernel has built that of a single command already. */
+export function changesOf<K extends TxnCommandKind>({ bytes, members }: WriteData<K>): Changes {
+  const only = members.length === 1 ? members[0]?.outcome.records : undefined;
+  if (only !== undefined)
+    return { sizeBytes: bytes, bytes: () => only.batch, index: () => only.batchIndex };
+  const batch = new WriteBatchBuilder(bytes);
+  for (const {
+    modifies,
+    outcome: { records },
+  } of members) {
+    if (records === undefined) addModifies(batch, modifies);
+    else batch.addAll(records.batch, records.batchIndex);
+  }
+  return batch;
 }
 
 /**

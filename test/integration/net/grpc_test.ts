@@ -9,7 +9,11 @@ import { grpcInjector, listenFront } from "../../../src/net/index.js";
 import { serviceDefinition } from "../../../src/pb/index.js";
 import { eventually } from "../../support/eventually.js";
 
-const CLOCK = { nowMs: () => Date.now(), monotonicMs: () => performance.now() };
+const CLOCK = {
+  nowMs: () => Date.now(),
+  monotonicMs: () => performance.now(),
+  turnMs: () => performance.now(),
+};
 /** Far above what the test may take: a stop that waits for it fails. */
 const GRACE_MS = 60_000;
 const PREFACE = Buffer.concat([

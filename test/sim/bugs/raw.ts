@@ -21,7 +21,7 @@ export const RAW_BUGS: readonly Bug[] = [
   {
     name: "swap_reads_across_terms",
     what: "a read that waited for the log through a change of leader decides a write",
-    file: "src/storage/region/leader_read.ts",
+    file: "src/storage/region/raft_kv.ts",
     edits: [{ find: "if (peer.term !== term || !peer.isLeader)", replace: "if (!peer.isLeader)" }],
   },
   {

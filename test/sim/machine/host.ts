@@ -69,6 +69,10 @@ export class SimHost implements Clock, Timers {
     return this.monotonicAt();
   }
 
+  turnMs(): number {
+    return this.monotonicMs();
+  }
+
   /**
    * Runs `look` without counting its reads of the clock, which could start a pause; for checkers.
    */

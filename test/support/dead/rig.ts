@@ -79,7 +79,7 @@ export class DeadRig {
     this.format = rawFormat(API_VERSION[mode === "txn" ? "V1" : mode]);
     this.cf = mode === "txn" ? "write" : "default";
     this.isVersioned = mode === "txn" || mode === "V2";
-    const clock = { nowMs: () => 0, monotonicMs: deps.monotonicMs };
+    const clock = { nowMs: () => 0, monotonicMs: deps.monotonicMs, turnMs: deps.monotonicMs };
     this.spans = new DeadSpans(options, {
       ...deps,
       clock,

@@ -14,7 +14,11 @@ try {
     { ...PD_DEFAULTS, dataDir, binding: "rocksdb", port: 0, tsoSaveIntervalMs: 60 },
     {
       openEngine,
-      clock: { nowMs: () => Date.now() + offsetMs, monotonicMs: () => performance.now() },
+      clock: {
+        nowMs: () => Date.now() + offsetMs,
+        monotonicMs: () => performance.now(),
+        turnMs: () => performance.now(),
+      },
       logger: NULL_LOGGER,
       metrics: NULL_METRICS,
       onFatal: (error) => {

@@ -48,7 +48,11 @@ export class EtcdParts {
     });
     this.store = new EtcdStore(disk, undefined, limits);
     this.changes = new EtcdChanges(this.store, this.kvWriter);
-    const clock = { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs };
+    const clock = {
+      nowMs: () => this.nowMs,
+      monotonicMs: () => this.nowMs,
+      turnMs: () => this.nowMs,
+    };
     const { changes, kvWriter, store } = this;
     const own = { randomU32: () => 7, leasesMax: TEST_LEASES_MAX };
     this.lessor = new Lessor({ kv: disk, store, kvWriter, clock, ...own });

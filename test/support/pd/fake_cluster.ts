@@ -76,7 +76,11 @@ export class PdFakeCluster {
     this.prng = new Prng(options.seed);
     this.lossPercent = options.lossPercent ?? 5;
     const { kv = memoryKv() } = options;
-    const clock = { nowMs: () => START_MS + this.nowMs, monotonicMs: () => this.nowMs };
+    const clock = {
+      nowMs: () => START_MS + this.nowMs,
+      monotonicMs: () => this.nowMs,
+      turnMs: () => this.nowMs,
+    };
     this.ids = new IdService(kv, 7n);
     // Small regions stay, unless a test is about merges.
     const schedule = { ...SCHEDULE_DEFAULTS, mergeScheduleLimit: 0, ...options.config };

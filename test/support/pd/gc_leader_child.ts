@@ -13,7 +13,11 @@ const pd = await startPd(
   { ...PD_DEFAULTS, dataDir, binding: "rocksdb", port: 0 },
   {
     openEngine,
-    clock: { nowMs: () => Date.now(), monotonicMs: () => performance.now() },
+    clock: {
+      nowMs: () => Date.now(),
+      monotonicMs: () => performance.now(),
+      turnMs: () => performance.now(),
+    },
     logger: NULL_LOGGER,
     metrics: NULL_METRICS,
     onFatal: (error) => {

@@ -15,6 +15,7 @@ import { mustAsk } from "./http.js";
 export const FIXTURE_CLOCK = {
   nowMs: () => 1_800_000_000_000,
   monotonicMs: () => performance.now(),
+  turnMs: () => performance.now(),
 };
 
 /** Makes keyspace 1 with safe points and barriers of its own; timestamps are above 2^53, as PD's are. */

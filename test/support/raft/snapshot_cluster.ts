@@ -181,6 +181,7 @@ export class SnapshotCluster {
     const clock = {
       nowMs: () => 1_700_000_000_000 + Math.floor(loop.nowUs / 1000),
       monotonicMs: () => loop.nowUs / 1000,
+      turnMs: () => loop.nowUs / 1000,
     };
     const port = enginePort(node.engine, (error) => loop.fail(error));
     const store = new Store(

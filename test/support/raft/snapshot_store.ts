@@ -118,7 +118,11 @@ export class SnapshotStore {
         return () => event.cancel();
       },
     };
-    const clock = { nowMs: () => loop.nowUs / 1000, monotonicMs: () => loop.nowUs / 1000 };
+    const clock = {
+      nowMs: () => loop.nowUs / 1000,
+      monotonicMs: () => loop.nowUs / 1000,
+      turnMs: () => loop.nowUs / 1000,
+    };
     const port = enginePort(engine, onFatal);
     const gcSafePoint = new GcSafePoint(port);
     const snapshots = new RegionSnapshots(this.options, {

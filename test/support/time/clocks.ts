@@ -4,6 +4,7 @@ import type { Clock } from "../../../src/base/index.js";
 export const REAL_CLOCK: Clock = {
   nowMs: () => Date.now(),
   monotonicMs: () => performance.now(),
+  turnMs: () => performance.now(),
 };
 
 /** Real time, with a wall clock that the test sets forward or back. */
@@ -16,5 +17,9 @@ export class JumpingClock implements Clock {
 
   monotonicMs(): number {
     return performance.now();
+  }
+
+  turnMs(): number {
+    return this.monotonicMs();
   }
 }

@@ -20,4 +20,8 @@ export class FakeClock implements Clock {
   monotonicMs(): number {
     return this.ms;
   }
+
+  turnMs(): number {
+    return this.monotonicMs();
+  }
 }

@@ -40,7 +40,11 @@ async function twoVoters() {
   };
   const resign = async (name: string): Promise<void> => void state.successors.push(name);
   const pd = { clusterId: 7n, leads: () => true, memberNames: () => [], resign };
-  const clock = { nowMs: () => state.nowMs, monotonicMs: () => state.nowMs };
+  const clock = {
+    nowMs: () => state.nowMs,
+    monotonicMs: () => state.nowMs,
+    turnMs: () => state.nowMs,
+  };
   const deps = { clock, logger: NULL_LOGGER, tls: undefined };
   const keeper = await RosterKeeper.open(
     report("a", ""),

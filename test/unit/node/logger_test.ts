@@ -15,7 +15,7 @@ function fixture(options: Partial<LogOptions> = {}) {
   const dir = tmpDir("log");
   const file = join(dir, "rutile.log");
   const time = { ms: NOW_MS };
-  const clock: Clock = { nowMs: () => time.ms, monotonicMs: () => time.ms };
+  const clock: Clock = { nowMs: () => time.ms, monotonicMs: () => time.ms, turnMs: () => time.ms };
   const all: LogOptions = {
     level: "info",
     format: "text",

@@ -12,7 +12,11 @@ interface Throttle {
 
 function throttle(bytesPerSecond: number): { readonly loop: SimLoop; readonly limit: Throttle } {
   const loop = new SimLoop();
-  const clock = { nowMs: () => 0, monotonicMs: () => loop.nowUs / 1000 };
+  const clock = {
+    nowMs: () => 0,
+    monotonicMs: () => loop.nowUs / 1000,
+    turnMs: () => loop.nowUs / 1000,
+  };
   const timers = {
     after: (delayMs: number, callback: () => void) => {
       const event = loop.after(delayMs * 1000, callback);

@@ -65,7 +65,11 @@ class World {
       { schedule: SCHEDULE_DEFAULTS, probeTimeoutMs: 1 },
       {
         kv: this.kv,
-        clock: { nowMs: () => this.nowMs, monotonicMs: () => this.monotonicMs },
+        clock: {
+          nowMs: () => this.nowMs,
+          monotonicMs: () => this.monotonicMs,
+          turnMs: () => this.monotonicMs,
+        },
         logger: new LogLines(),
         ids: this.ids,
         prng: new Prng(1n),

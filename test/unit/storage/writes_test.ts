@@ -120,7 +120,7 @@ test("puts marked for CAS wait for a CAS on their key", async () => {
 
 test("a full disk refuses puts, lets deletes pass, and heals without a restart", async () => {
   let available = 100;
-  const clock = { ms: 0, nowMs: () => 1e12, monotonicMs: () => clock.ms };
+  const clock = { ms: 0, nowMs: () => 1e12, monotonicMs: () => clock.ms, turnMs: () => clock.ms };
   const deps = { statFs: () => ({ capacity: 1000, available }) };
   const storage = { reserveSpaceBytes: 100 };
   await withStore({ storage, clock, deps, dataDir: "/data" }, async ({ store, ctx }) => {

@@ -10,7 +10,6 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { U64_MAX, utf8 } from "../../../../src/base/index.js";
 import { composeTs } from "../../../../src/codec/index.js";
-import { REAL_CLOCK } from "../../../../src/node/process/real_clock.js";
 import {
   fromBigInt,
   fromSignedBigInt,
@@ -19,6 +18,7 @@ import {
   toBigInt,
 } from "../../../../src/pb/index.js";
 import type { RaftStorage } from "../../../../src/storage/storage.js";
+import { REAL_CLOCK } from "../../../../src/timers/real_clock.js";
 import { eventually } from "../../../support/eventually.js";
 import { LogLines } from "../../../support/log_lines.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";

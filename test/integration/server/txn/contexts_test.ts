@@ -7,8 +7,8 @@ import type { Client } from "@grpc/grpc-js";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
-import { REAL_CLOCK } from "../../../../src/node/process/real_clock.js";
 import { fromBigInt, kvrpcpb, toBigInt, type Wire64 } from "../../../../src/pb/index.js";
+import { REAL_CLOCK } from "../../../../src/timers/real_clock.js";
 import {
   BatchClient,
   type Served,

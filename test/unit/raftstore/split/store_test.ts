@@ -2,9 +2,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { keyInRange, toHex, utf8 } from "../../../../src/base/index.js";
-import { REAL_CLOCK } from "../../../../src/node/process/real_clock.js";
 import { REPLICATION_DEFAULTS } from "../../../../src/raftstore/index.js";
 import type { Region } from "../../../../src/region/index.js";
+import { REAL_CLOCK } from "../../../../src/timers/real_clock.js";
 import { eventually } from "../../../support/eventually.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";
 import {
