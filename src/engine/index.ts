@@ -5,10 +5,13 @@ export { CF_PREFIX, cfKey, cfUpperBound } from "./cf.js";
 export {
   attempt,
   type ColdReads,
+  isFirstToMiss,
+  MADE_UP,
   type MayBeCold,
   Miss,
   readThrough,
   repeatAndClose,
+  unlessMadeUp,
 } from "./cold/attempt.js";
 export { DiskReads, LATER } from "./cold/disk_reads.js";
 export { addDataChanges, type DataChanges, noDataChanges } from "./data_changes.js";

@@ -124,7 +124,7 @@ export class EntryCursor {
   private walk(target: Uint8Array): boolean {
     // On cold data the end may be made up, and a walk would need entries that no seek has fetched.
     const { cold } = this.cursor;
-    const isCold = cold !== undefined && (cold.hasMissed || cold.isRerun);
+    const isCold = cold !== undefined && (cold.isInVain || cold.isRerun);
     const mayFetch =
       !isCold && (this.farTargets < FAR_TARGETS_MAX || this.farTargets % WALK_RETRY === 0);
     let passed = 0;
@@ -140,7 +140,7 @@ export class EntryCursor {
       if (passed > SEEK_BOUND || !mayFetch) return false;
       this.fetch();
     }
-    return cold?.hasMissed !== true;
+    return cold?.isInVain !== true;
   }
 
   /** Whether the first entry at or after `target` is the current entry or a later one. */

@@ -7,7 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, MIB, type Prng, toHex, utf8 } from "../../src/base/index.js";
 import { encodeLock, LAST_CHANGE_UNKNOWN, type Lock } from "../../src/codec/index.js";
-import { type Engine, openMemoryEngine, readThrough } from "../../src/engine/index.js";
+import { type Engine, Miss, openMemoryEngine } from "../../src/engine/index.js";
 import { type Kernels, loadKernels } from "../../src/kernel/index.js";
 import { kvrpcpb } from "../../src/pb/index.js";
 import { capabilityFor } from "../../src/storage/txn/capabilities.js";
@@ -21,6 +21,7 @@ import {
 import { CachedEngine } from "../support/engine/cached_engine.js";
 import { testPrng } from "../support/seeds.js";
 import {
+  attemptKernels,
   batchOf,
   byKernels,
   byRules,
@@ -115,7 +116,11 @@ async function compare(
   const snapshot = engine.snapshot();
   const plain = engine instanceof CachedEngine ? engine.inner.snapshot() : snapshot;
   const [ofKernels, ofRules] = [contextOn(snapshot, drawn.state), contextOn(plain, drawn.state)];
-  const outcome = await readThrough(snapshot, () => byKernels(kernels, message, ofKernels));
+  let outcome = attemptKernels(kernels, message, ofKernels);
+  for (; outcome instanceof Miss; outcome = attemptKernels(kernels, message, ofKernels)) {
+    assert.equal(tracesIn(ofKernels), tracesIn(ofRules), "a run that misses leaves nothing");
+    await outcome.fetch();
+  }
   if (outcome === undefined) assert.equal(tracesIn(ofKernels), tracesIn(ofRules));
   else
     assert.equal(

@@ -6,7 +6,7 @@
 import { compareParts, type KeyRange, overlap } from "../../base/index.js";
 import type { BatchRecords } from "../batch_records.js";
 import { cfOfPrefix, wholeCf } from "../cf.js";
-import type { ColdReads } from "../cold/attempt.js";
+import { type ColdReads, MADE_UP, unlessMadeUp } from "../cold/attempt.js";
 import type { Snapshot } from "../types.js";
 import type { LoadCredit } from "./credit.js";
 import type { RangeCacheLimits } from "./limits.js";
@@ -181,16 +181,16 @@ export class CacheReader {
     const { host, source, state } = this;
     const cf = cfOfPrefix((reverse ? bounds?.start : key)?.[0]);
     if (cf === undefined || source === undefined) return;
-    const { cold } = source;
-    const writes = host.writesAfter(state, cold);
+    const writes = host.writesAfter(state, source.cold);
     if (writes === undefined) return;
-    const missesBefore = cold?.missCount;
-    // The neighbours of a Region's state are log entries, which nobody reads twice.
-    let page = cf === "raft" ? undefined : this.around({ source, state, cf, key, reverse }, bounds);
-    if (page === undefined && bounds === undefined) {
-      page = pageOfKey(key, source.get(cf, key.subarray(1)), state, host.limits.pageBytes);
-    }
-    if (cold?.missCount !== missesBefore) {
+    const page = unlessMadeUp(source, () => {
+      // The neighbours of a Region's state are log entries, which nobody reads twice.
+      const around =
+        cf === "raft" ? undefined : this.around({ source, state, cf, key, reverse }, bounds);
+      if (around !== undefined || bounds !== undefined) return around;
+      return pageOfKey(key, source.get(cf, key.subarray(1)), state, host.limits.pageBytes);
+    });
+    if (page === MADE_UP) {
       this.waiting = [key, ...(this.waiting ?? [])];
       host.waitingLoads++;
     } else if (page !== undefined) host.add(page, writes);

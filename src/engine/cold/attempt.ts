@@ -12,9 +12,9 @@ export class Miss {
 
 /** The part of a snapshot that keeps its reads off the disk. */
 export interface ColdReads {
-  /** Whether the running attempt has got an answer that was made up. */
-  readonly hasMissed: boolean;
-  /** How many such answers it has got. */
+  /** Whether the result of the running attempt will be thrown away. Readers ask only to save work. */
+  readonly isInVain: boolean;
+  /** How many answers of the running attempt were made up. Only this file decides by it what is true. */
   readonly missCount: number;
   /** Whether the attempt before this one has missed. */
   readonly isRerun: boolean;
@@ -41,6 +41,22 @@ export interface MayBeCold {
  */
 export function attempt<T>({ cold }: MayBeCold, read: () => T, ahead?: number): T | Miss {
   return cold === undefined ? read() : cold.attempt(read, ahead);
+}
+
+/** In place of a result that may rest on answers that were made up. */
+export const MADE_UP = Symbol("made up");
+
+/** Runs a part of a read whose result is kept beyond the attempt, and does not depend on the earlier parts. */
+export function unlessMadeUp<T>({ cold }: MayBeCold, read: () => T): T | typeof MADE_UP {
+  const before = cold?.missCount;
+  const result = read();
+  return cold?.missCount === before ? result : MADE_UP;
+}
+
+/** Runs a part of a read. Returns whether it is the first that misses: then what came before it may be kept. */
+export function isFirstToMiss(snapshot: MayBeCold, read: () => void): boolean {
+  const wasTrue = snapshot.cold?.missCount === 0;
+  return unlessMadeUp(snapshot, read) === MADE_UP && wasTrue;
 }
 
 /** Repeats `attempt` until it misses nothing. Returns a promise only if it has to wait. */

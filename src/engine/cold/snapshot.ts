@@ -80,7 +80,7 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     return this;
   }
 
-  get hasMissed(): boolean {
+  get isInVain(): boolean {
     return this.missCount > 0;
   }
 
@@ -91,16 +91,16 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     this.ahead = ahead;
     try {
       const result = read();
-      if (!this.hasMissed) {
+      if (!this.isInVain) {
         this._misses?.onComplete(this.attempts);
         return result;
       }
     } catch (error) {
       // Answers that were made up can look like damage. A real error comes again in the last run.
-      if (!this.hasMissed) throw error;
+      if (!this.isInVain) throw error;
     } finally {
       this.isAttempting = false;
-      this.isRerun = this.hasMissed;
+      this.isRerun = this.isInVain;
       this.missCount = 0;
     }
     return new Miss(() => this.fetch());

@@ -4,6 +4,7 @@
  */
 import { assert, EMPTY_BYTES } from "../../base/index.js";
 import { keyToRaw, parseLock, parseWrite } from "../../codec/index.js";
+import { isFirstToMiss } from "../../engine/index.js";
 import {
   type Arena,
   type Kernels,
@@ -169,9 +170,7 @@ export class KernelCall {
     const values = arena.scratch.reserve(count * SLICE_BYTES);
     const scratch = arena.scratch.reserve(count * GET_SCRATCH_BYTES);
     if (values === 0 || scratch === 0) return true;
-    const { cold } = snapshot;
-    const hadMissed = cold?.hasMissed;
-    const { done } = snapshot.multiGetBlock({
+    const request = {
       memory: arena.u8,
       count,
       keyTable: this.defaults,
@@ -181,10 +180,12 @@ export class KernelCall {
       scratch,
       scratchEnd: scratch + count * GET_SCRATCH_BYTES,
       areNeighbours,
-    });
+    };
+    const read = (): void => {
+      this.valuesDone = snapshot.multiGetBlock?.(request).done ?? 0;
+    };
     this.values = values;
-    this.valuesDone = done;
-    if (cold?.hasMissed !== hadMissed) return false;
+    if (isFirstToMiss(snapshot, read)) return false;
     statistics.default.get += count;
     statistics.default.processedKeys += count;
     return true;

@@ -110,7 +110,7 @@ export class SkippingIter implements Iter {
 
   private leave(reverse: boolean): boolean {
     // After a miss the end of the stretch may be made up, and the read runs again.
-    if (this.snapshot.cold?.hasMissed === true) return false;
+    if (this.snapshot.cold?.isInVain === true) return false;
     return this.enter(beyond(this.bounds, this.stretch, reverse), reverse);
   }
 
@@ -121,7 +121,7 @@ export class SkippingIter implements Iter {
       const dead = this.firstDead(rest, reverse);
       const stretch = dead === undefined ? rest : before(rest, dead, reverse);
       if (!isEmpty(stretch) && this.open(stretch, reverse)) return true;
-      if (dead === undefined || this.snapshot.cold?.hasMissed === true) break;
+      if (dead === undefined || this.snapshot.cold?.isInVain === true) break;
       rest = beyond(rest, dead, reverse);
     }
     return false;

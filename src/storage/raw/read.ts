@@ -332,7 +332,7 @@ class RawScanRead implements SlicedRead<KvPair[]> {
   private scan: RawRangesScan;
   /** The entries that the next step probably needs. Once the scan has missed, it reads no more than these. */
   private likely: number;
-  private hasMissed = false;
+  private isCold = false;
 
   constructor(
     private readonly deps: RawDeps,
@@ -347,7 +347,7 @@ class RawScanRead implements SlicedRead<KvPair[]> {
   step(maxItems: number, maxBytes: number): boolean | DiskWait {
     const { likely, open, scan } = this;
     const { bytes, position } = scan;
-    const items = this.hasMissed ? Math.min(maxItems, likely) : maxItems;
+    const items = this.isCold ? Math.min(maxItems, likely) : maxItems;
     const finished = attempt(
       open.snapshot,
       () => scan.step(items, maxBytes),
@@ -356,7 +356,7 @@ class RawScanRead implements SlicedRead<KvPair[]> {
     if (finished instanceof Miss) {
       scan.close();
       this.scan = this.scanFrom(position);
-      this.hasMissed = true;
+      this.isCold = true;
       return open.wait(finished);
     }
     this.bytes += scan.bytes - bytes;

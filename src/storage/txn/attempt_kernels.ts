@@ -1,18 +1,13 @@
 /** Lets the kernels run the prewrites or commits of a group once, without the disk (engine/cold). Hot path. */
-import { TikvError } from "../../base/index.js";
-import { attempt, Miss } from "../../engine/index.js";
+import { Miss } from "../../engine/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import {
   KernelWriter,
   type ProcessContext,
   type RequestOf,
-  type TxnBlock,
   type TxnCommandKind,
 } from "../../txn/index.js";
 import type { Decided, Member } from "./task.js";
-
-/** The entries that a first fetch brings of the range of a command's keys. */
-const ENTRIES_PER_KEY = 2;
 
 /** The members of a group, sorted by what has become of them. */
 export interface Round<K extends TxnCommandKind> {
@@ -35,7 +30,14 @@ export function attemptKernels<K extends TxnCommandKind>(
     return members.filter((member) => {
       const { release, state, task } = member;
       try {
-        const outcome = task.block && attemptOne(writer, member, task.block, contextOf(member));
+        // Only these two kinds of requests have a block, and each gets an outcome of its kind.
+        const request = task.request as RequestOf<"prewrite" | "commit">;
+        const outcome =
+          task.block &&
+          (writer.run(request, task.block, contextOf(member)) as
+            | Decided<K>["outcome"]
+            | Miss
+            | undefined);
         if (outcome === undefined) task.block = undefined;
         else if (outcome instanceof Miss) {
           round.miss = outcome;
@@ -48,27 +50,5 @@ export function attemptKernels<K extends TxnCommandKind>(
     });
   } finally {
     writer.close();
-  }
-}
-
-function attemptOne<K extends TxnCommandKind>(
-  writer: KernelWriter,
-  { task: { keys, request } }: Member<K>,
-  block: TxnBlock,
-  context: ProcessContext,
-): Decided<K>["outcome"] | Miss | undefined {
-  // Only these two kinds of requests have a block, and each gets an outcome of its kind.
-  const run = () =>
-    writer.run(
-      request as RequestOf<"prewrite" | "commit">,
-      block,
-      context,
-    ) as Decided<K>["outcome"];
-  try {
-    return attempt(context.snapshot, run, ENTRIES_PER_KEY * keys.length);
-  } catch (error) {
-    // The data is damaged. If the rules need it, they meet it themselves, and their command fails alone.
-    if (error instanceof TikvError) return undefined;
-    throw error;
   }
 }

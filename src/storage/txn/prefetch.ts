@@ -1,5 +1,5 @@
 /** Reads in one go what the rules of commands will read first of their keys. Hot path. */
-import { attempt, Miss } from "../../engine/index.js";
+import { attempt, MADE_UP, Miss, unlessMadeUp } from "../../engine/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import { LockProbe, type PrefetchedKeys, prefetchKeys } from "../../mvcc/index.js";
 import type { TxnCommandKind } from "../../txn/index.js";
@@ -39,8 +39,8 @@ export class Prefetch {
     snapshot.prefetched = {
       of: (key) => asked?.of(key) ?? newest?.of(key) ?? locks?.of(key),
       readNewest: (keys) => {
-        asked = this.readKeys(snapshot, keys, true);
-        if (snapshot.cold?.hasMissed === true) asked = undefined;
+        const read = unlessMadeUp(snapshot, () => this.readKeys(snapshot, keys, true));
+        asked = read === MADE_UP ? undefined : read;
       },
     };
     return undefined;

@@ -2,8 +2,9 @@
  * Runs prewrites and commits in the kernels. The outcome is that of commands/prewrite.ts and commit.ts, or
  * there is none and nothing has happened: then those rules decide. Hot path.
  */
-import { EMPTY_BYTES, equalBytes } from "../../base/index.js";
+import { EMPTY_BYTES, equalBytes, TikvError } from "../../base/index.js";
 import { keyFromRaw, type Lock } from "../../codec/index.js";
+import { attempt, Miss } from "../../engine/index.js";
 import type { Kernels } from "../../kernel/index.js";
 import {
   TXN_DECLINED,
@@ -33,18 +34,21 @@ import { shortLivedCopy } from "./short_lived.js";
 
 const NOTHING: readonly never[] = [];
 
+/** The entries that a first fetch brings of the range of a command's keys. */
+const ENTRIES_PER_KEY = 2;
+
 /** Serves the commands of one snapshot. Close it before that. */
 export class KernelWriter {
   private cursor: MvccCursor | undefined;
 
   constructor(private readonly kernels: Kernels) {}
 
-  /** `block` is that of the request. Also returns undefined if a read has missed (engine/cold). */
+  /** `block` is that of the request. Its reads come first, so after a Miss nothing has happened. */
   run(
     request: PrewriteRequest | CommitRequest,
     block: TxnBlock,
     context: ProcessContext,
-  ): WriteOutcome<PrewriteResult | CommitResult> | undefined {
+  ): WriteOutcome<PrewriteResult | CommitResult> | Miss | undefined {
     const { arena } = this.kernels;
     if (arena.isBusy) return undefined;
     arena.enter();
@@ -68,9 +72,9 @@ export class KernelWriter {
     block: TxnBlock,
     reader: BlockReader,
     context: ProcessContext,
-  ): WriteOutcome<CommitResult> | undefined {
-    const locks = reader.locks();
-    if (locks === undefined || context.snapshot.cold?.hasMissed === true) return undefined;
+  ): WriteOutcome<CommitResult> | Miss | undefined {
+    const locks = tryRead(context, block, () => reader.locks());
+    if (typeof locks !== "number") return locks;
     const count = txnCommit(this.kernels, reader.at, locks);
     if (count === TXN_DECLINED) return undefined;
     const records = this.take(count, block, reader, context, {
@@ -86,20 +90,23 @@ export class KernelWriter {
     block: TxnBlock,
     reader: BlockReader,
     context: ProcessContext,
-  ): WriteOutcome<PrewriteResult> | undefined {
+  ): WriteOutcome<PrewriteResult> | Miss | undefined {
     const { concurrencyManager, snapshot } = context;
     const { startTs, tryOnePc, useAsyncCommit } = request;
     const minCommitTs = minCommitTsOf(request, context);
     if (minCommitTs === undefined || !isFirstAttempt(request, context)) return undefined;
-    const locks = reader.isUnlocked() ? NO_TABLE : reader.locks();
     const seeker = (): MvccCursor => {
       this.cursor ??= snapshot.cursor("write", { lower: EMPTY_BYTES, upper: EMPTY_BYTES });
       return this.cursor;
     };
-    const newest =
-      isPessimistic(request) || request.skipConstraintCheck ? NO_TABLE : reader.newest(seeker);
-    if (locks === undefined || newest === undefined || snapshot.cold?.hasMissed === true)
-      return undefined;
+    const tables = tryRead(context, block, () => ({
+      locks: reader.isUnlocked() ? NO_TABLE : reader.locks(),
+      newest:
+        isPessimistic(request) || request.skipConstraintCheck ? NO_TABLE : reader.newest(seeker),
+    }));
+    if (tables === undefined || tables instanceof Miss) return tables;
+    const { locks, newest } = tables;
+    if (locks === undefined || newest === undefined) return undefined;
     const { view } = this.kernels.arena;
     view.setBigUint64(reader.at + TXN_MIN_COMMIT_TS, minCommitTs, true);
     view.setBigUint64(reader.at + TXN_SOURCE, request.txnSource, true);
@@ -142,6 +149,20 @@ export class KernelWriter {
     statistics.lock.processedKeys += storedLocks;
     const copy = shortLivedCopy(u8.subarray(output.next, outEnd));
     return new KernelRecords(copy, count, keys, heldInMemory, release);
+  }
+}
+
+function tryRead<T>(
+  { snapshot }: ProcessContext,
+  { keys }: TxnBlock,
+  read: () => T,
+): T | Miss | undefined {
+  try {
+    return attempt(snapshot, read, ENTRIES_PER_KEY * keys.length);
+  } catch (error) {
+    // The data is damaged. If the rules need it, they meet it themselves, and their command fails alone.
+    if (error instanceof TikvError) return undefined;
+    throw error;
   }
 }
 

@@ -5,8 +5,8 @@ export const COLD_BUGS: readonly Bug[] = [
   {
     name: "made_up_page",
     what: "the range cache keeps a page whose load has missed",
-    file: "src/engine/cache/reader.ts",
-    edits: [{ find: "cold?.missCount !== missesBefore", replace: "false" }],
+    file: "src/engine/cold/attempt.ts",
+    edits: [{ find: "cold?.missCount === before", replace: "true" }],
   },
   {
     name: "page_lacks_later_writes",

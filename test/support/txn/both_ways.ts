@@ -1,6 +1,6 @@
 /** Runs the message of a prewrite or commit by the rules or by the kernels, on a snapshot of an engine. */
 import { EMPTY_BYTES } from "../../../src/base/index.js";
-import { type Snapshot, WriteBatchBuilder } from "../../../src/engine/index.js";
+import { Miss, type Snapshot, WriteBatchBuilder } from "../../../src/engine/index.js";
 import { type Kernels, loadKernels, TXN_CONTEXT } from "../../../src/kernel/index.js";
 import { type MemoryLocks, type Modify, Statistics } from "../../../src/mvcc/index.js";
 import { kvrpcpb, StrictReader } from "../../../src/pb/index.js";
@@ -86,7 +86,7 @@ export function byRules(message: Message, context: ProcessContext) {
   return result.value;
 }
 
-export function byKernels(kernels: Kernels, message: Message, context: ProcessContext) {
+export function attemptKernels(kernels: Kernels, message: Message, context: ProcessContext) {
   const request = packed(kernels, message);
   const writer = new KernelWriter(kernels);
   try {
@@ -94,4 +94,11 @@ export function byKernels(kernels: Kernels, message: Message, context: ProcessCo
   } finally {
     writer.close();
   }
+}
+
+/** As `attemptKernels`, on a snapshot that has everything in memory. */
+export function byKernels(...given: Parameters<typeof attemptKernels>) {
+  const outcome = attemptKernels(...given);
+  if (outcome instanceof Miss) throw new Error("the snapshot is cold");
+  return outcome;
 }
