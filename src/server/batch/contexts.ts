@@ -125,7 +125,7 @@ export class ContextChecker {
     const { regions } = this;
     const last = regions.length - 1;
     // Contexts come in runs of one region, and a turn has few regions.
-    const known = regions[last] === view ? last : regions.indexOf(view);
+    const known = last >= 0 && regions[last] === view ? last : regions.indexOf(view);
     if (known >= 0) return known;
     const { startKey, endKey } = this.spanOf(view);
     const startPtr = this.boundsNext;

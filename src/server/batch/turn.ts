@@ -14,6 +14,7 @@
  */
 import { TWO_32 } from "../../base/index.js";
 import {
+  BATCH_COMMAND_BYTES,
   BATCH_COMMAND_GROUP,
   BATCH_FRAME_BYTES,
   BATCH_FRAME_COUNT,
@@ -21,6 +22,8 @@ import {
   BATCH_FRAME_PTR,
   BATCH_FRAME_STATUS,
   BATCH_FRAME_STREAM,
+  BATCH_GROUP_RAW_READS,
+  BATCH_GROUP_RAW_WRITES,
   BATCH_GROUP_TXN_READS,
   BATCH_GROUP_TXN_WRITES,
   BATCH_PARAM_COMMAND_COUNT,
@@ -64,7 +67,15 @@ interface TxnGroups {
   readonly writes: GroupedTxnWrites;
 }
 
-const hasFrame = (stream: BatchStream): boolean => stream.peek(0) !== undefined;
+function hasRawCommands(tables: TurnTables): boolean {
+  for (let i = tables.get(BATCH_PARAM_COMMAND_COUNT) - 1; i >= 0; i--) {
+    const group = tables.word(
+      tables.layout.commands + i * BATCH_COMMAND_BYTES + BATCH_COMMAND_GROUP,
+    );
+    if (group === BATCH_GROUP_RAW_READS || group === BATCH_GROUP_RAW_WRITES) return true;
+  }
+  return false;
+}
 
 export class TurnRunner {
   private readonly plan: TurnPlan;
@@ -96,14 +107,13 @@ export class TurnRunner {
     arena.enter();
     try {
       const tables = new TurnTables(this.plan, streams);
-      // About every second turn has only answers.
-      const prefix = streams.some(hasFrame) ? this.describeStore(tables) : undefined;
+      let prefix: KeyPrefix | undefined;
       if (!deps.enableRequestBatch || deps.health.isLeftOut)
         serveFrames(deps, this.plan.sizes, streams);
-      else if (prefix !== undefined && this.decode(tables)) {
-        this.checker.check(tables.layout, tables.get(BATCH_PARAM_CONTEXT_COUNT));
+      else if (this.decode(tables)) {
+        if (hasRawCommands(tables)) prefix = this.prepareRaw(tables);
         batchCommandsPlan(deps.kernels, tables.layout.params);
-        this.rawWrites.submit(tables, prefix, alone);
+        if (prefix !== undefined) this.rawWrites.submit(tables, prefix, alone);
         txn = this.gatherRest(tables, alone);
       }
       addCompletions(deps, tables);
@@ -119,13 +129,12 @@ export class TurnRunner {
     txn?.reads.serve();
   }
 
-  /** Tells the kernels the store's key mode, limits and time. Returns the prefix of raw keys. */
-  private describeStore(tables: TurnTables): KeyPrefix {
+  /** Tells the kernels which contexts are valid, and the store's limits and time. Returns the prefix of raw keys. */
+  private prepareRaw(tables: TurnTables): KeyPrefix {
     const { batch } = this.deps.storage;
     const prefix = tables.place(batch.rawKeyPrefix);
     const now = batch.nowSeconds();
-    tables.set(BATCH_PARAM_REQUESTS_MAX, this.deps.requestsMax);
-    tables.set(BATCH_PARAM_MODE, batch.apiVersion);
+    this.checker.check(tables.layout, tables.get(BATCH_PARAM_CONTEXT_COUNT));
     tables.set(BATCH_PARAM_PREFIX, prefix.ptr);
     // In API V2 a key gets its prefix when it is encoded.
     tables.set(BATCH_PARAM_PREFIX_LENGTH, batch.apiVersion === API_VERSION.V2 ? 0 : prefix.length);
@@ -162,6 +171,8 @@ export class TurnRunner {
     const { kernels, counters } = this.deps;
     const placed = this.placeFrames(tables);
     if (placed.length === 0) return false;
+    tables.set(BATCH_PARAM_REQUESTS_MAX, this.deps.requestsMax);
+    tables.set(BATCH_PARAM_MODE, this.deps.storage.batch.apiVersion);
     tables.set(BATCH_PARAM_FRAME_COUNT, placed.length);
     const done = batchCommandsDecode(kernels, tables.layout.params);
     for (let i = 0; i < done; i++) this.onDecoded(tables, i, placed[i] as BatchStream);

@@ -3,6 +3,9 @@
  * queued messages by connection and encodes them in one call, usually as one frame for each
  * connection. When the event loop is busy, a round stays open for a while, so that frames become
  * fewer and larger. Source: tikv src/server/raft_client.rs.
+ *
+ * A round that only tells followers of commits stays open too, because the next entry would tell them the same.
+ * That saves each of them a message, its answer and an engine write. Raft allows for late and lost messages.
  */
 import { assert, type Logger, NULL_LOGGER, type Timers, TWO_32 } from "../../base/index.js";
 import { MessageType } from "../../raft/index.js";
@@ -51,6 +54,18 @@ const BEAT_RECONNECT_MS = 100;
 /** The loss of a beat concerns no peer. */
 const NO_EVENTS: ConnDeps["events"] = { onUnreachable() {}, onStoreUnreachable() {} };
 
+/** How long a notice of a commit waits for a further entry: a near client's next write comes within that time. */
+const NOTICE_WAIT_MS = 3;
+
+/** Whether a message only says that all entries before it are committed. */
+function isCommitNotice({ message }: RaftMessage): boolean {
+  return (
+    message?.type === MessageType.Append &&
+    message.entries.length === 0 &&
+    message.commit === message.index
+  );
+}
+
 export class RaftClient implements RaftClientHandle {
   readonly resolver: StoreResolver;
   private readonly limits: FrameLimits;
@@ -66,6 +81,8 @@ export class RaftClient implements RaftClientHandle {
   /** Whether a connection has enough messages in the round for a full frame. */
   private isFrameFull = false;
   private cancelDelay: (() => void) | undefined;
+  private notices = 0;
+  private cancelNoticeWait: (() => void) | undefined;
   private isClosed = false;
 
   constructor(
@@ -96,6 +113,7 @@ export class RaftClient implements RaftClientHandle {
     if (taken === "round") {
       this.messages.push(message);
       this.targets.push(place);
+      if (isCommitNotice(message)) this.notices++;
       if (conn.inRound >= this.limits.messagesMax) this.isFrameFull = true;
     }
     return "queued";
@@ -105,12 +123,13 @@ export class RaftClient implements RaftClientHandle {
     if (this.messages.length === 0) return;
     const { heavyLoadWaitMs, heavyLoadThreshold } = this.options;
     const { counters, timers, utilization } = this.deps;
+    if (this.notices === this.messages.length && !this.isFrameFull) {
+      this.cancelNoticeWait ??= timers.after(NOTICE_WAIT_MS, this.flushLate);
+      return;
+    }
     const mayWait = heavyLoadWaitMs > 0 && !this.isFrameFull;
     if (mayWait && (this.cancelDelay !== undefined || utilization() * 100 >= heavyLoadThreshold)) {
-      this.cancelDelay ??= timers.after(heavyLoadWaitMs, () => {
-        counters.delayedFlushes++;
-        this.flushNow();
-      });
+      this.cancelDelay ??= timers.after(heavyLoadWaitMs, this.flushLate);
       return;
     }
     counters.flushes++;
@@ -124,14 +143,46 @@ export class RaftClient implements RaftClientHandle {
   close(): void {
     this.isClosed = true;
     this.cancelDelay?.();
+    this.cancelNoticeWait?.();
     for (const conn of this.conns) conn.close();
     this.snapshots.close();
   }
 
+  private readonly flushLate = (): void => {
+    this.deps.counters.delayedFlushes++;
+    this.flushNow();
+  };
+
+  /** Drops each notice after which the next message to its peer is an append from the same place. */
+  private dropOutdatedNotices(): void {
+    const { conns, messages, targets } = this;
+    const nextTo = new Map<number, RaftMessage["message"]>();
+    const dropped = new Set<number>();
+    for (let i = messages.length - 1; i >= 0; i--) {
+      const sent = messages[i] as RaftMessage;
+      const next = nextTo.get(sent.toPeer.id);
+      nextTo.set(sent.toPeer.id, sent.message);
+      if (
+        next?.type !== MessageType.Append ||
+        next.index !== sent.message?.index ||
+        !isCommitNotice(sent)
+      )
+        continue;
+      dropped.add(i);
+      conns[targets[i] as number]?.withdraw(sent);
+    }
+    this.messages = messages.filter((_, i) => !dropped.has(i));
+    this.targets = targets.filter((_, i) => !dropped.has(i));
+  }
+
   private flushNow(): void {
     this.cancelDelay?.();
+    this.cancelNoticeWait?.();
     this.cancelDelay = undefined;
+    this.cancelNoticeWait = undefined;
     this.isFrameFull = false;
+    if (this.notices > 0) this.dropOutdatedNotices();
+    this.notices = 0;
     const messages = this.messages;
     const targets = this.targets;
     this.messages = [];

@@ -113,6 +113,12 @@ export class RaftConn {
     return "kept";
   }
 
+  /** Forgets a message of the round that need not be sent any more. */
+  withdraw(message: RaftMessage): void {
+    this._inRound--;
+    this.forget([message]);
+  }
+
   /** Takes a frame with messages of the round. */
   deliver(frame: Frame): void {
     this._inRound -= frame.messages.length;

@@ -49,20 +49,15 @@ export class TxnPoints {
     const { isolation } = ctx;
     if (ctx.staleRead || ctx.replicaRead || isolation === "rcCheckTs") return false;
     if (refuseRead(this.deps, TAG, ctx, list) !== undefined) return false;
-    const found = kv.check(ctx);
-    if (!found.ok || !found.value.canReadLocally()) return false;
+    const peer = kv.leased(ctx);
+    if (peer === undefined) return false;
     const ends = [list.smallestKey, list.greatestKey];
-    if (checkKeysInRegion(ends, found.value.region) !== undefined) return false;
+    if (checkKeysInRegion(ends, peer.region) !== undefined) return false;
     if (!this.deps.maxTs.tryRaise(list.newestTs)) return false;
     if (!ctx.setsBarriers) this.deps.readers.noteAll(list);
     const blocked = this.blocked(ctx, list);
     const run = new ReadRun(this.deps, TAG, ctx, [], details);
-    let isLate = false;
-    const opened = kv.read(ctx, (peer) => ok(isLate ? undefined : kv.snapshot(peer)));
-    // The lease may have ended since it was checked.
-    isLate = true;
-    if (opened instanceof Promise || !opened.ok || opened.value === undefined) return false;
-    const snapshot = opened.value;
+    const snapshot = kv.snapshot(peer);
     run.onSnapshot(snapshot.peer);
     const points = this.pointsOf(ctx, details, snapshot);
     const read = (): void => {

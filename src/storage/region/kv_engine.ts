@@ -127,6 +127,8 @@ export interface KvEngine {
    * the request came. A write that carries this term is refused if another peer has led since the read.
    */
   readAsLeader<T>(header: RequestHeader, use: (peer: ReadDelegate) => ReadReply<T>): ReadReply<T>;
+  /** Returns the peer if `read` would call `use` at once. The caller must read before it yields. */
+  leased(header: RequestHeader): ReadDelegate | undefined;
   /** Point reads of the newest state, for `use` of `read`; the caller has checked the keys. */
   latest(): RawPointReader;
   /** Takes a snapshot, for `use` of `read`. */

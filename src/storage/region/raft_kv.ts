@@ -154,6 +154,13 @@ export class RaftKv implements KvEngine {
     });
   }
 
+  leased(header: RequestHeader): ReadDelegate | undefined {
+    const found = this.find(header, "leader");
+    if (!found.ok || !found.value.canReadLocally()) return undefined;
+    this.deps.metrics.localReads.value++;
+    return found.value;
+  }
+
   /** `asks`: whether the peer must ask its leader. */
   private readOn<T>(
     peer: ReadDelegate,

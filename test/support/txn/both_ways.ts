@@ -73,14 +73,15 @@ export function packed(kernels: Kernels, { bytes, isCommit }: Message) {
   }
 }
 
-const PREFETCH = new Prefetch(loadKernels());
+const KERNELS = loadKernels();
 
 /** Reads ahead as the scheduler does. Throws if the rules refuse the request. */
 export function byRules(message: Message, context: ProcessContext) {
   const request = decoded(message);
   const command = commandOf(request.kind);
   const task = { command, request, keys: command.latchKeys({ request }) };
-  PREFETCH.read(context.snapshot as TxnSnapshot, [{ task } as never]);
+  // A shared one would remember whether its probes have paid in other tests.
+  new Prefetch(KERNELS).read(context.snapshot as TxnSnapshot, [{ task } as never]);
   const result = command.processWrite({ request }, context);
   if (!result.ok) throw new Error(`the rules answer ${result.error.kind}`);
   return result.value;

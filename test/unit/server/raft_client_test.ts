@@ -394,6 +394,34 @@ test("a busy event loop: fewer frames, more messages in each", async () => {
   assert.equal(received(busy.net.last.written).flat(), received(calm.net.last.written).flat());
 });
 
+test("the notice of a commit leaves late, or with another message, unless the next entry tells the same", async () => {
+  const { client, net, timers } = await connected({ raftClientQueueSize: 3 });
+  const round = (...messages: RaftMessage[]): number[][] => {
+    for (const message of messages) assert.is(client.send(message), "queued");
+    client.flush();
+    return received(net.last.written.splice(0));
+  };
+  const notice = (regionId: number, index: number) => appendTo(regionId, index + 1, 0, 0);
+  // More than the queue holds: a notice that is dropped must give its place back.
+  for (let index = 6; index < 16; index++) {
+    assert.equal(round(notice(1, index)), []);
+    assert.equal(round(appendTo(1, index + 1, 1, 10)), [[index + 1]]);
+  }
+  assert.equal(round(notice(1, 16)), []);
+  timers.advance(2);
+  assert.equal(round(notice(2, 16)), [], "a further notice does not prolong the wait");
+  timers.advance(1);
+  assert.equal(round(), [[-1, -1]]);
+  assert.equal(round(notice(1, 16), appendTo(2, 17, 1, 10)), [[-1, 17]], "another Region's entry");
+  assert.equal(round(notice(1, 16), appendTo(1, 9, 1, 10)), [[-1, 9]], "an earlier entry");
+  const between = { ...notice(1, 16), message: undefined, isTombstone: true };
+  assert.equal(round(notice(1, 16), between, appendTo(1, 17, 1, 10)), [[-1, -1, 17]]);
+  round(notice(1, 17));
+  client.close();
+  timers.advance(3);
+  assert.equal(net.last.written, []);
+});
+
 test("a full frame does not wait, however busy the loop is", async () => {
   const { client, frames } = await connected(
     { heavyLoadWaitMs: 10, raftMsgMaxBatchSize: 8 },

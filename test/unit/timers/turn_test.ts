@@ -1,8 +1,8 @@
 /** The order of a store's work within a turn of the event loop. */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { afterPoll, atTurnEnd } from "../../../src/timers/index.js";
+import { afterPoll, atTurnEnd, REAL_CLOCK } from "../../../src/timers/index.js";
 import { NODE_TIMERS } from "../../../src/timers/real.js";
 
 test("arrivals come first, and the rounds that they cause run in the same turn", async () => {
@@ -50,6 +50,19 @@ test("an error ends the turn, and the other tasks run in the next one", () => {
     assert.equal([log, turns], [["decode", "round"], []]);
   } finally {
     NODE_TIMERS.setImmediate = setImmediate;
+  }
+});
+
+test("the clock of a turn shows the newest reading, and never one from before a wait", async () => {
+  for (const wait of [() => nextTurn(), () => sleep(2)]) {
+    const sharedMs = REAL_CLOCK.turnMs();
+    while (performance.now() === sharedMs);
+    assert.is(REAL_CLOCK.turnMs(), sharedMs);
+    const ownMs = REAL_CLOCK.monotonicMs();
+    assert.ok(ownMs > sharedMs);
+    assert.is(REAL_CLOCK.turnMs(), ownMs);
+    await wait();
+    assert.ok(performance.now() <= REAL_CLOCK.turnMs());
   }
 });
 

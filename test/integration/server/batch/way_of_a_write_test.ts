@@ -7,6 +7,7 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import { fromBigInt, kvrpcpb, type tikvpb } from "../../../../src/pb/index.js";
 import { Store } from "../../../../src/raftstore/store.js";
+import { BatchCommands } from "../../../../src/server/batch/commands.js";
 import { sectionOf } from "../../../support/docs/pages.js";
 import { BatchClient, startServed } from "../../../support/store/tikv_server.js";
 
@@ -53,7 +54,7 @@ async function wayOf(
   requestOf: (key: Uint8Array, context: kvrpcpb.IContext) => tikvpb.BatchCommandsRequest.IRequest,
 ): Promise<string[]> {
   const served = await startServed({ enableRequestBatch: true });
-  const { setImmediate: schedule } = globalThis;
+  const { wake } = BatchCommands.prototype;
   const { send } = Store.prototype;
   let arrived: string[] | undefined;
   let proposed: string[] | undefined;
@@ -61,19 +62,17 @@ async function wayOf(
     const batch = new BatchClient(served.connect());
     // The first request also waits for the stream to open.
     await batch.call(requestOf(utf8("first"), served.context));
-    const onScheduled = (...args: Parameters<typeof schedule>): NodeJS.Immediate => {
-      const way = passed();
-      if (way.at(-1) === "server/batch/commands.ts wake") arrived ??= way;
-      return schedule(...args);
+    BatchCommands.prototype.wake = function (stream) {
+      arrived ??= [...passed(), "server/batch/commands.ts wake"];
+      wake.call(this, stream);
     };
-    globalThis.setImmediate = Object.assign(onScheduled, schedule);
     Store.prototype.send = function (regionId, message) {
       if (message.kind === "write") proposed ??= passed();
       return send.call(this, regionId, message);
     };
     await batch.call(requestOf(utf8("second"), served.context));
   } finally {
-    globalThis.setImmediate = schedule;
+    BatchCommands.prototype.wake = wake;
     Store.prototype.send = send;
     await served.stop();
   }
