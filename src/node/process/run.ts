@@ -3,7 +3,7 @@
  * shares with them.
  */
 import { resolve } from "node:path";
-import { type Loaded, type LogOptions, logOptions, usableMemoryBytes } from "../../config/index.js";
+import { type Loaded, type LogOptions, logOptions } from "../../config/index.js";
 import { speedHint } from "../../engine/index.js";
 import { checkDemands } from "../demands.js";
 import { PD_GRACE_MS, startHostNode } from "../host_node.js";
@@ -18,7 +18,6 @@ import {
   type RunOptions,
 } from "./environment.js";
 import { giveBackFreeMemory } from "./free_memory.js";
-import { keepHeapRoom } from "./heap_room.js";
 import { clearReadyFile, type ReadyInfo, writeReadyFile } from "./ready_file.js";
 import { isRemoval, leave } from "./removal.js";
 
@@ -49,10 +48,7 @@ export async function startAndAnnounce(
     if (env.shutdown.isRunning) return;
     throw error;
   }
-  if (info.store !== null) {
-    keepHeapRoom(usableMemoryBytes());
-    giveBackFreeMemory();
-  }
+  if (info.store !== null) giveBackFreeMemory();
   if (!env.shutdown.isRunning) announce(info, env);
 }
 
