@@ -11,6 +11,7 @@ import {
 import type { Pipe } from "../link/index.js";
 import { acceptPortless, type PortlessAddresses, routePortless } from "../tls/index.js";
 import type { Environment } from "./process/environment.js";
+import { giveBackAfterVisit } from "./process/free_memory.js";
 
 export interface NodeBehindDoor {
   /** "" is in memory. */
@@ -88,7 +89,7 @@ function servicesOf(node: NodeBehindDoor): DoorOptions["services"] {
     (address: string): Serve =>
     async () => {
       await node.listen();
-      return (socket) => acceptPortless(address, socket);
+      return (socket) => acceptPortless(address, socket.once("close", giveBackAfterVisit));
     };
   return {
     link: async () => makeWay ?? ((socket) => node.serve(new SocketPipe(socket))),

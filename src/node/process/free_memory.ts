@@ -2,13 +2,13 @@
  * Gives memory back that the process has freed. glibc's allocator keeps it in an arena for each thread, and
  * returns only the end of an arena. So without this, a store would hold the sum of all its threads' peaks for good.
  *
- * The allocator serves the whole process, so a store inside an application leaves it alone.
+ * The allocator serves the whole process, so a store inside an application does it only after the visit of a tool.
  */
 import { promisify } from "node:util";
 import { MIB } from "../../base/index.js";
 import { loadLibrary } from "../../engine/index.js";
 import { IS_NODE } from "../../host/index.js";
-import { startTimer } from "../../timers/index.js";
+import { startTimer, type Timer } from "../../timers/index.js";
 
 /** A busy store soon needs again what it has given back, and pays a page fault for each 4 KiB. */
 const CHECK_MS = 10_000;
@@ -33,11 +33,16 @@ export function isTrimDue(before: Resident, after: Resident, now: Resident): boo
   return Math.max(before.bytes, now.bytes) - after.bytes >= WORTH_BYTES;
 }
 
-/** Returns a function that runs malloc_trim off the event loop; undefined without glibc or koffi. */
-function loadTrim(): (() => Promise<unknown>) | undefined {
+interface Trim {
+  (keptBytes: number): unknown;
+  async(keptBytes: number, done: (error: unknown) => void): void;
+}
+
+/** Returns malloc_trim; undefined without glibc or koffi. */
+function loadTrim(): Trim | undefined {
+  if (process.platform !== "linux" || !IS_NODE) return undefined;
   try {
-    const trim = promisify(loadLibrary(null).func("malloc_trim", "int", ["size_t"]).async);
-    return () => trim(0);
+    return loadLibrary(null).func("malloc_trim", "int", ["size_t"]);
   } catch {
     return undefined;
   }
@@ -45,7 +50,6 @@ function loadTrim(): (() => Promise<unknown>) | undefined {
 
 /** Goes on for the life of the process, and does not keep it alive. */
 export function giveBackFreeMemory(checkMs = CHECK_MS): void {
-  if (process.platform !== "linux" || !IS_NODE) return;
   const resident = (): Resident => ({ bytes: process.memoryUsage.rss(), atMs: performance.now() });
   let before = resident();
   let after = before;
@@ -55,7 +59,7 @@ export function giveBackFreeMemory(checkMs = CHECK_MS): void {
     if (isTrimDue(before, after, now)) {
       trim ??= loadTrim();
       if (trim === undefined) return;
-      await trim();
+      await promisify(trim.async)(0);
       [before, after] = [now, resident()];
     }
     checkLater();
@@ -63,4 +67,15 @@ export function giveBackFreeMemory(checkMs = CHECK_MS): void {
   // Reading the size needs a file descriptor, and a process that has none left must go on.
   const checkLater = (): void => void startTimer(() => check().catch(checkLater), checkMs).unref();
   checkLater();
+}
+
+/** By then the threads of a backup have ended. */
+const AFTER_VISIT_MS = 5000;
+let afterVisit: Timer | undefined;
+
+/** Trims once, when the calls have ceased. It uses no other thread, because this one may be terminated meanwhile. */
+export function giveBackAfterVisit(): void {
+  afterVisit?.stop();
+  afterVisit = startTimer(() => loadTrim()?.(0), AFTER_VISIT_MS);
+  afterVisit.unref();
 }
