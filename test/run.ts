@@ -2,13 +2,14 @@
  * Runs test files and ends with "N passed, N failed[, N skipped]". runner/jobs.ts says what a
  * file's head comment can ask for.
  *
- *   node build/js/test/run.js [filter…] [-t TITLE] [--quick | --rest] [--stalls MS] [--seconds N]
+ *   node build/js/test/run.js [filter…] [-t TITLE] [--quick | --slow | --rest] [--stalls MS] [--seconds N]
  *
  *   filter    a part of a run's name: "unit", "sql_test [1]"; "!part" leaves out
  *   -t TITLE  runs the cases with TITLE in their title; fails when there is none
  *   --quick   what finds most faults in a few minutes, as the files' heads say; a file that a
  *             filter names runs whole
- *   --rest    what --quick leaves out
+ *   --slow    the same for the folders that --quick leaves out, most of whose tests start stores
+ *   --rest    what both leave out
  *   --stalls MS  stops each run again and again for up to MS, to find tests that depend on time
  *   --seconds N  begins the shortest runs first, and none that would end after N seconds; names
  *             those that are left
@@ -201,14 +202,16 @@ function choiceOf(args: readonly string[]): Choice & { readonly endMs: number } 
     options: {
       title: { type: "string", short: "t" },
       quick: { type: "boolean" },
+      slow: { type: "boolean" },
       rest: { type: "boolean" },
       seconds: { type: "string", default: "Infinity" },
       stalls: { type: "string", default: "0" },
     },
     allowPositionals: true,
   });
-  // Both parts together are the whole.
-  const part = values.quick === values.rest ? "all" : values.quick === true ? "quick" : "rest";
+  // `npm test -- --rest` asks for the whole.
+  const parts = (["quick", "slow", "rest"] as const).filter((name) => values[name]);
+  const part = (parts.length === 1 && parts[0]) || "all";
   return {
     filters: positionals,
     title: values.title,

@@ -7,7 +7,7 @@
  *   @variants NAME=a,b,c   run the file once for each value of an environment variable; --quick
  *                          takes the first
  *   @quick NAME=value      what --quick runs it with, in place of the variants
- *   @full                  --quick leaves it out
+ *   @full                  --quick and --slow leave it out
  *   @timeout SECONDS       limit of one run (default 300)
  *   @seconds SECONDS       about what it takes: the longest begin first, so that no lane ends alone
  *   @waits                 waits more than it computes: two of these share a core
@@ -26,6 +26,23 @@ const SOURCES = join(ROOT, "../../../test");
 const TOGETHER = join(ROOT, "runner/together.js");
 const SHARING =
   /^(unit|compat|golden|diff|tidy|integration\/(cli|client|net|pd|pd_client|server))\//;
+/** A newcomer should not wait for these, so --quick leaves them to --slow, which every gate runs. */
+const SLOW = [
+  "integration/",
+  "interop/",
+  ...[
+    "cli/data_",
+    "door/",
+    "engine/lock_values",
+    "engine/range_cache",
+    "external_storage/",
+    "pd/schedule/shrink",
+    "sim/",
+  ].map((name) => `unit/${name}`),
+];
+/** Those of them that show that a server and open() work on this machine. */
+const FIRST_STEPS =
+  /^integration\/(client\/rawkv|node\/npm_start|open\/calls|server\/batch\/commands)/;
 /** Files that share a process. */
 const TOGETHER_MAX = 16;
 /** About what one of them takes, at most. */
@@ -38,7 +55,7 @@ const TIMEOUT_DEFAULT_SECONDS = 300;
 export interface Choice {
   readonly filters: readonly string[];
   readonly title: string | undefined;
-  readonly part: "all" | "quick" | "rest";
+  readonly part: "all" | "quick" | "slow" | "rest";
   /** The longest stall that is injected; 0 = none. */
   readonly stallMaxMs: number;
 }
@@ -81,7 +98,10 @@ function findTests(folder = SOURCES): string[] {
 type Variant = readonly [variable: string, value: string];
 
 /** Returns the runs of a file in `part`, as its head says; undefined is a run without a variable. */
-function variantsOf(head: string, part: Choice["part"]): readonly (Variant | undefined)[] {
+function variantsOf(
+  head: string,
+  part: Exclude<Choice["part"], "slow">,
+): readonly (Variant | undefined)[] {
   const [, name, values] = /@variants (\w+)=(\S+)/.exec(head) ?? [];
   const all =
     name === undefined || values === undefined
@@ -97,6 +117,8 @@ function variantsOf(head: string, part: Choice["part"]): readonly (Variant | und
 /** Returns the runs of a file that are asked for: none, one, or one for each variant. */
 function jobsOf(name: string, { filters, title, part, stallMaxMs }: Choice): Job[] {
   const isNamed = filters.some((filter) => name.includes(filter.replace(VARIANT, "")));
+  const isSlow = SLOW.some((start) => name.startsWith(start)) && !FIRST_STEPS.test(name);
+  if (isSlow ? part === "quick" && !isNamed : part === "slow") return [];
   const head = readFileSync(join(SOURCES, `${name}.ts`), "utf8").slice(0, 2000);
   const timeout = Number(/@timeout (\d+)/.exec(head)?.[1] ?? TIMEOUT_DEFAULT_SECONDS);
   const weight = Number(/@seconds (\d+)/.exec(head)?.[1] ?? 0);
@@ -121,7 +143,11 @@ function jobsOf(name: string, { filters, title, part, stallMaxMs }: Choice): Job
     isLight,
     members: [],
   };
-  return variantsOf(head, part === "quick" && isNamed ? "all" : part).map((variant) => {
+  const variants = variantsOf(
+    head,
+    part === "slow" ? "quick" : part === "quick" && isNamed ? "all" : part,
+  );
+  return variants.map((variant) => {
     if (variant === undefined) return { ...base, name, env: {} };
     const [variable, value] = variant;
     return { ...base, name: `${name} [${value}]`, env: { [variable]: value } };

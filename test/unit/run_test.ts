@@ -35,15 +35,17 @@ test("a title that no case has is a failure that says so", () => {
   assert.equal(run(["--title", "no such title"]), expected);
 });
 
-test("--quick and --rest together leave out no run", () => {
+test("--quick, --slow and --rest together leave out no run", () => {
   const runsOf = (part: Choice["part"]) =>
     jobsFor({ filters: [], title: undefined, part, stallMaxMs: 0 }).map(({ line, env }) => {
       return JSON.stringify([line, env]);
     });
   const [all, quick, rest] = [runsOf("all"), runsOf("quick"), runsOf("rest")];
+  const slow = runsOf("slow");
+  assert.ok(slow.length > 0 && !slow.some((each) => quick.includes(each)));
   assert.ok(quick.length < all.length && rest.length < all.length);
   assert.equal(
-    all.filter((each) => !quick.includes(each) && !rest.includes(each)),
+    all.filter((each) => !quick.includes(each) && !slow.includes(each) && !rest.includes(each)),
     [],
   );
 });
