@@ -26,7 +26,7 @@ interface Row {
   readonly connect?: "connect" | "open";
 }
 
-const ROWS: Readonly<Record<string, Row>> = {
+export const ROWS: Readonly<Record<string, Row>> = {
   open_get: { call: 'db.get("a")' },
   open_put: { call: PUT },
   open_transaction: {

@@ -11,11 +11,11 @@ import { run } from "../../../bench/open/way.js";
 /** Without Node's own calls, which differ between its versions. */
 const COUNTS = {
   "open_get: calls outside Node": 575,
-  "open_put: calls outside Node": 2335,
+  "open_put: calls outside Node": 1855,
   // Its calls vary by a third from run to run, so its different functions stand for them.
-  "open_transaction: functions": 1315,
-  "server_raw_put: calls outside Node": 2150,
-  "server_put: calls outside Node": 3150,
+  "open_transaction: functions": 1275,
+  "server_raw_put: calls outside Node": 1505,
+  "server_put: calls outside Node": 2295,
 };
 
 test("no count of `npm run bench -- open/way` has grown by a tenth", async () => {
