@@ -115,11 +115,19 @@ export function majorityFindings({ lost }: ReplicaCount): Finding[] {
   return [{ kind: "majority", text, advice }];
 }
 
-function crowdedFinding({ replicasMax, stores }: Facts, crowded: number): Finding {
+function crowdedFinding(
+  { replicasMax, stores }: Facts,
+  { crowded, uncopied }: ReplicaCount,
+): Finding {
   const staying = stores.filter(({ isLeaving }) => !isLeaving);
   const hosts = hostsOf(staying).size;
   if (hosts < HOSTS_MIN) {
-    const where = ["No host has a store", "All data is on one host", "The data is on two hosts"];
+    // A second host has its store long before it has the data.
+    const onTwo =
+      uncopied === 0
+        ? "The data is on two hosts"
+        : `No second host is known to have a current copy of ${regionsText(uncopied)}. There are two hosts`;
+    const where = ["No host has a store", "All data is on one host", onTwo];
     const text = `${where[hosts]}, and it takes three to do without one.`;
     const more = ["three hosts", "two hosts", "a host"][hosts];
     return { kind: "layout", text, advice: `Add ${more} ${ADD_HOSTS}.` };
@@ -132,13 +140,14 @@ function crowdedFinding({ replicasMax, stores }: Facts, crowded: number): Findin
   return { kind: "layout", text, advice };
 }
 
-export function replicaFindings(facts: Facts, { behind, crowded }: ReplicaCount): Finding[] {
+export function replicaFindings(facts: Facts, count: ReplicaCount): Finding[] {
+  const { behind, crowded } = count;
   const found: Finding[] = [];
   if (facts.regions.length === 0) {
     const advice = "Start a store with `rutile store`.";
     found.push({ kind: "layout", text: "No store has joined yet.", advice });
   }
-  if (crowded > 0) found.push(crowdedFinding(facts, crowded));
+  if (crowded > 0) found.push(crowdedFinding(facts, count));
   if (behind > 0) {
     const text = `Replicas of ${regionsText(behind)} are not known to have caught up.`;
     const advice = "Wait. If that lasts, check that the stores reach each other.";

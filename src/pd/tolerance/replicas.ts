@@ -18,6 +18,8 @@ export interface ReplicaCount {
   crowded: number;
   /** A voter on a sound store is behind, or the leader has not said whether one is. */
   behind: number;
+  /** Fewer than two hosts have a sound replica, with or without a vote. */
+  uncopied: number;
 }
 
 /** In a joint change each of these roles forms a majority of its own with the plain voters. */
@@ -91,7 +93,14 @@ export function countReplicas({ regions, stores }: Facts): ReplicaCount {
   const outlastsEach = (region: RegionFacts, counts: Counts): boolean =>
     region.meta.peers.every(({ storeId }) => outlasts(region, counts, byId.get(storeId)?.host));
 
-  const count: ReplicaCount = { needing: new Map(), atRisk: 0, lost: 0, crowded: 0, behind: 0 };
+  const count: ReplicaCount = {
+    needing: new Map(),
+    atRisk: 0,
+    lost: 0,
+    crowded: 0,
+    behind: 0,
+    uncopied: 0,
+  };
   for (const { region, size } of groupsOf(regions, isSound)) {
     if (outlastsEach(region, isSound)) continue;
     count.atRisk += size;
@@ -100,6 +109,9 @@ export function countReplicas({ regions, stores }: Facts): ReplicaCount {
     else if (voters.some((peer) => sound.has(peer.storeId) && !isSound(peer, region)))
       count.behind += size;
     if (!outlastsEach(region, isKnown)) count.crowded += size;
+    const copies = region.meta.peers.filter((peer) => isSound(peer, region));
+    if (new Set(copies.map(({ storeId }) => byId.get(storeId)?.host)).size < 2)
+      count.uncopied += size;
     const present = voters.filter(({ storeId }) => running.has(storeId));
     for (const host of new Set(present.map(({ storeId }) => byId.get(storeId)?.host))) {
       if (host !== undefined && !outlasts(region, isSound, host))

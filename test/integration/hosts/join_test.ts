@@ -2,9 +2,10 @@
  * What hosts refuse at a join, and what they wait for.
  * @full
  * @timeout 900
- * @seconds 100
+ * @seconds 130
  * @cluster
  */
+import { randomBytes } from "node:crypto";
 import { cpSync, existsSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
@@ -79,6 +80,37 @@ scenario(
   },
 );
 
+const hasLearner = async (machines: Machines): Promise<boolean> =>
+  /\(learner\)/.test(await machines.must("rutile ctl --pd 10.0.0.2 regions"));
+
+/** Whether both hosts have applied the same. A replica that waits for its snapshot has no applied index. */
+async function isCopied(machines: Machines): Promise<boolean> {
+  const rowsOf = async (command: string): Promise<{ id?: number; applied?: number }[]> =>
+    JSON.parse(await machines.must(`rutile ctl --pd 10.0.0.1 --json ${command}`));
+  const logs = await Promise.all((await rowsOf("regions")).map(({ id }) => rowsOf(`raft ${id}`)));
+  return logs.every(([one, other]) => one?.applied !== undefined && one.applied === other?.applied);
+}
+
+scenario("status tells whether the second host has its copy", async (machines) => {
+  const first = machines.at(1);
+  first.env = { RUTILE_SERVER_SNAP_IO_MAX_BYTES_PER_SEC: "20KiB" };
+  await first.start(startLine(1));
+  const db = await open(machines.local("rutile://10.0.0.1"));
+  for (let i = 0; i < 60; i++) await db.put(`k${i}`, randomBytes(100_000));
+  await db.close();
+  await machines.at(2).start(startLine(2));
+  await eventually("a learner", () => hasLearner(machines));
+  const status = async () => (await machines.run("rutile ctl --pd 10.0.0.1 status")).out;
+  assert.match(await status(), "No second host is known to have a current copy");
+  assert.not.ok(await isCopied(machines));
+
+  await first.kill();
+  first.env = {};
+  await first.start();
+  await eventually("the copy", async () => /The data is on two hosts/.test(await status()));
+  await eventually("the same on both", () => isCopied(machines));
+});
+
 scenario("the second host may fail, and can go on without the first", async (machines) => {
   // The second waits for the first.
   const second = machines.at(2).launch(startLine(2));
@@ -87,9 +119,7 @@ scenario("the second host may fail, and can go on without the first", async (mac
   const application = await Application.start(machines.local("rutile://10.0.0.1"));
   try {
     await second.process.ready();
-    const hasCopy = async () =>
-      /\(learner\)/.test(await machines.must("rutile ctl --pd 10.0.0.2 regions"));
-    await eventually("a copy of the Region", hasCopy);
+    await eventually("a learner", () => hasLearner(machines));
     await application.goesOn();
     for (const signal of ["SIGSTOP", "SIGKILL"] as const) {
       second.signal(signal);
@@ -103,16 +133,8 @@ scenario("the second host may fail, and can go on without the first", async (mac
   }
   await machines.must("rutile ctl --pd 10.0.0.1 config set schedule.leader-schedule-limit=7");
   await machines.must("rutile ctl --pd 10.0.0.1 put --txn last word");
-  // A learner is not waited for. Its Region is whole once it has applied as much as the leader.
-  await eventually("the copy has the write", async () => {
-    const rows = JSON.parse(await machines.must("rutile ctl --pd 10.0.0.1 --json regions")) as {
-      id: number;
-    }[];
-    const logs = await Promise.all(
-      rows.map(({ id }) => machines.must(`rutile ctl --pd 10.0.0.1 --json raft ${id}`)),
-    );
-    return logs.every((log) => new Set(log.match(/"applied\w*": ?"?\d+/g)).size === 1);
-  });
+  // A write does not wait for a learner.
+  await eventually("the copy has the write", () => isCopied(machines));
   await first.kill();
   assert.match(await machines.must("rutile ctl --pd 10.0.0.2 host recover --yes"), "serves again");
   assert.match(await machines.must("rutile ctl --pd 10.0.0.2 get --txn last"), "word");

@@ -153,6 +153,21 @@ test("one host and two are told to add more, and nothing else", () => {
   assert.is(said(clusterOf(3)), "yes");
 });
 
+test("the data is on two hosts only if both have a current copy of every Region", () => {
+  const copied = regionOn(1, [1, 2], [voter, learner]);
+  assert.match(said({ ...clusterOf(2), regions: [copied] }), "The data is on two hosts");
+  const lacking = [
+    { ...clusterOf(2), regions: [copied, regionOn(2, [1])] },
+    { ...clusterOf(2), regions: [copied, { ...copied, pendingPeers: copied.meta.peers.slice(1) }] },
+    { ...clusterOf(2), regions: [copied, { ...copied, leader: undefined }] },
+    { ...clusterOf(2, [2]), regions: [copied] },
+  ];
+  for (const facts of lacking) {
+    assert.match(said(facts), "No second host is known to have a current copy of 1 Region.");
+    assert.not.match(said(facts), "The data is on two hosts");
+  }
+});
+
 test("a dead host is named once, and does not matter when nothing depends on it", () => {
   const retire = (id: number) => `Start it, or retire it with \`rutile ctl host remove h${id}\`.`;
   const three = `no\nHost h3 does not answer (store 3, PD n3, etcd). ${retire(3)}`;
