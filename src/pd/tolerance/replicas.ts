@@ -1,7 +1,7 @@
 /** Which hosts the Regions cannot do without. Regions that are alike are judged once. */
 import { hasMajority, PEER_ROLE, type PeerInfo, type PeerRole } from "../../region/index.js";
 import { inJointState, isDown, isPending } from "../core/index.js";
-import { type Facts, isWell, type StoreFacts } from "./facts.js";
+import { type Facts, hostsOf, isWell, type StoreFacts } from "./facts.js";
 
 type RegionFacts = Facts["regions"][number];
 type Counts = (peer: PeerInfo, region: RegionFacts) => boolean;
@@ -110,7 +110,7 @@ export function countReplicas({ regions, stores }: Facts): ReplicaCount {
       count.behind += size;
     if (!outlastsEach(region, isKnown)) count.crowded += size;
     const copies = region.meta.peers.filter((peer) => isSound(peer, region));
-    if (new Set(copies.map(({ storeId }) => byId.get(storeId)?.host)).size < 2)
+    if (hostsOf(copies.flatMap(({ storeId }) => byId.get(storeId) ?? [])).size < 2)
       count.uncopied += size;
     const present = voters.filter(({ storeId }) => running.has(storeId));
     for (const host of new Set(present.map(({ storeId }) => byId.get(storeId)?.host))) {
