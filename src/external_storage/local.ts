@@ -9,13 +9,17 @@ import { type AllowedStorage, allowedPath } from "./allowed.js";
 import { partsOfName, storageFailure } from "./errors.js";
 import type { ExternalStorage, FileReader, FileWriter } from "./types.js";
 
+export function fileFailure(verb: string, path: string, error: unknown): TikvError {
+  if (error instanceof TikvError) return error;
+  return storageFailure(`cannot ${verb} ${path}: ${errorMessage(error)}`, error);
+}
+
 /** Runs file operations, and gives their error a code and the path. */
 export async function onFile<T>(verb: string, path: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
-    if (error instanceof TikvError) throw error;
-    throw storageFailure(`cannot ${verb} ${path}: ${errorMessage(error)}`, error);
+    throw fileFailure(verb, path, error);
   }
 }
 

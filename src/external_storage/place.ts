@@ -3,13 +3,15 @@ import { randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { link, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { concatBytes, MIB, utf8Decode } from "../base/index.js";
+import { concatBytes, EMPTY_BYTES, MIB, utf8Decode } from "../base/index.js";
 import { replaceFile, syncDirectory, syncFileData } from "../host/index.js";
-import { onFile } from "./local.js";
+import { fileFailure, onFile } from "./local.js";
+import { namesIn } from "./names.js";
 import { lock, type Output, openOutput, unlock } from "./part_file.js";
 import { S3Storage } from "./s3.js";
+import type { BegunObject } from "./s3_reads.js";
 import { sealed } from "./sealed.js";
-import type { BackupPlace, S3Location } from "./types.js";
+import type { BackupPlace, InputFile } from "./types.js";
 import { parseLocation } from "./url.js";
 
 /** Bytes of one request for a part of an object, and of the pieces in which they are passed on. */
@@ -57,33 +59,46 @@ async function createNewFile(path: string, bytes: Uint8Array): Promise<boolean> 
   }
 }
 
+async function* chunksOfFile(path: string): AsyncGenerator<Uint8Array> {
+  try {
+    yield* createReadStream(path, { highWaterMark: CHUNK_BYTES });
+  } catch (error) {
+    throw fileFailure("read", path, error);
+  }
+}
+
 function inFolder(folder: string): BackupPlace {
   const pathOf = (name?: string): string => (name === undefined ? folder : join(folder, name));
   const make = async (): Promise<void> => {
     const made = await mkdir(folder, { recursive: true });
     if (made !== undefined) await syncDirectory(folder, dirname(made));
   };
-  const names = async (): Promise<string[]> => (await unlessMissing(readdir(folder))) ?? [];
+  const input = async (name: string): Promise<InputFile | undefined> => {
+    const found = await onFile("read", pathOf(name), () => unlessMissing(stat(pathOf(name))));
+    const chunks = () => chunksOfFile(pathOf(name));
+    return found?.isFile() === true ? { size: found.size, chunks } : undefined;
+  };
+  const remove = (name: string): Promise<void> =>
+    onFile("remove", pathOf(name), () => rm(pathOf(name), { force: true }));
+  const list: BackupPlace["list"] = async (range = {}) =>
+    namesIn((await onFile("list", folder, () => unlessMissing(readdir(folder)))) ?? [], range);
   return {
     pathOf,
     below: (name) => inFolder(pathOf(name)),
-    exists: async () => (await unlessMissing(stat(folder))) !== undefined,
+    exists: async () =>
+      (await onFile("read", folder, () => unlessMissing(stat(folder)))) !== undefined,
     make: () => onFile("make", folder, make),
-    list: () => onFile("list", folder, names),
-    input: async (name) => {
-      const found = await onFile("read", pathOf(name), () => unlessMissing(stat(pathOf(name))));
-      const chunks = () => createReadStream(pathOf(name), { highWaterMark: CHUNK_BYTES });
-      return found?.isFile() === true ? { size: found.size, chunks } : undefined;
-    },
+    list,
+    input,
+    stream: async (name) => (await input(name))?.chunks(),
     output: (name, identity, saveMs) => openOutput(pathOf(name), identity, saveMs),
-    replace: (name, bytes) => replaceFile(pathOf(name), bytes),
+    replace: (name, bytes) => onFile("write", pathOf(name), () => replaceFile(pathOf(name), bytes)),
     createNew: (name, bytes) =>
       onFile("write", pathOf(name), () => createNewFile(pathOf(name), bytes)),
-    remove: (name) => rm(pathOf(name), { force: true }),
-    removeAll: () => rm(folder, { recursive: true, force: true }),
+    remove,
+    removeAll: () => onFile("remove", folder, () => rm(folder, { recursive: true, force: true })),
     removeUnfinished: async () => {
-      for (const name of await names())
-        if (UNFINISHED.test(name)) await rm(pathOf(name), { force: true });
+      for (const name of await list()) if (UNFINISHED.test(name)) await remove(name);
     },
     locked: async (name, work) => {
       await make();
@@ -106,10 +121,18 @@ function beforeSignal(cleanUp: () => Promise<void>): () => void {
   return undo;
 }
 
-function inS3(location: S3Location, options: PlaceOptions): BackupPlace {
-  const { fileBytesMax = async () => 0, triesMax } = options;
-  const cancel = new AbortController();
-  const storage = new S3Storage(location, { signal: cancel.signal, triesMax });
+async function* chunksOfObject({ file, first }: BegunObject): AsyncGenerator<Uint8Array> {
+  for (let [at, bytes] = [0, first]; ; ) {
+    for (let i = 0; i < bytes.length; i += CHUNK_BYTES) yield bytes.subarray(i, i + CHUNK_BYTES);
+    at += bytes.length;
+    if (at === file.size) return;
+    bytes = await file.read(at, Math.min(S3_READ_BYTES, file.size - at));
+  }
+}
+
+/** `cancel` ends the requests of `storage`. */
+function inS3(storage: S3Storage, cancel: AbortController, options: PlaceOptions): BackupPlace {
+  const { fileBytesMax = async () => 0 } = options;
   let expectedBytes: number | undefined;
   const output = async <S>(name: string): Promise<Output<S>> => {
     expectedBytes ??= await fileBytesMax();
@@ -130,22 +153,19 @@ function inS3(location: S3Location, options: PlaceOptions): BackupPlace {
   };
   return {
     pathOf: (name = "") => storage.placeOf(name),
-    below: (name) => inS3({ ...location, prefix: `${location.prefix}/${name}` }, options),
+    below: (name) => inS3(storage.below(name), cancel, options),
     exists: async () => true,
     make: async () => {},
-    list: () => storage.list(),
+    list: (range) => storage.list(range),
     input: async (name) => {
       const file = await storage.open(name);
-      if (file === undefined) return undefined;
-      const { size } = file;
-      const chunks = async function* (): AsyncGenerator<Uint8Array> {
-        for (let at = 0; at < size; at += S3_READ_BYTES) {
-          const bytes = await file.read(at, Math.min(S3_READ_BYTES, size - at));
-          for (let i = 0; i < bytes.length; i += CHUNK_BYTES)
-            yield bytes.subarray(i, i + CHUNK_BYTES);
-        }
-      };
-      return { size, chunks };
+      return (
+        file && { size: file.size, chunks: () => chunksOfObject({ file, first: EMPTY_BYTES }) }
+      );
+    },
+    stream: async (name) => {
+      const begun = await storage.begin(name, S3_READ_BYTES);
+      return begun && chunksOfObject(begun);
     },
     output,
     replace: async (name, bytes) => (await output(name)).finish(bytes),
@@ -162,17 +182,18 @@ function inS3(location: S3Location, options: PlaceOptions): BackupPlace {
 /** Takes a path, local://… or s3://…. It touches nothing yet. */
 export function backupPlace(given: string, options: PlaceOptions = {}): BackupPlace {
   const location = parseLocation(given);
-  return sealed(
-    location.kind === "s3" ? inS3(location, options) : inFolder(location.path),
-    options.key,
-  );
+  const { key, triesMax } = options;
+  if (location.kind === "local") return sealed(inFolder(location.path), key);
+  const cancel = new AbortController();
+  const storage = new S3Storage(location, { signal: cancel.signal, triesMax });
+  return sealed(inS3(storage, cancel, options), key);
 }
 
 /** Returns the text of a small file, or undefined if there is none. */
 export async function textIn(place: BackupPlace, name: string): Promise<string | undefined> {
-  const file = await place.input(name);
+  const file = await place.stream(name);
   if (file === undefined) return undefined;
   const chunks: Uint8Array[] = [];
-  for await (const chunk of file.chunks()) chunks.push(chunk);
+  for await (const chunk of file) chunks.push(chunk);
   return utf8Decode(concatBytes(...chunks));
 }

@@ -3,10 +3,10 @@
 import { ok } from "../base/index.js";
 import { partsOfName } from "./errors.js";
 import { etagOf, notOfS3 } from "./s3_answers.js";
-import { listKeys, openObject } from "./s3_reads.js";
+import { type BegunObject, beginObject, listNames, openObject } from "./s3_reads.js";
 import { type S3Deps, S3Requests } from "./s3_requests.js";
 import { Upload } from "./s3_upload.js";
-import type { ExternalStorage, FileReader, FileWriter, S3Location } from "./types.js";
+import type { ExternalStorage, FileReader, FileWriter, NameRange, S3Location } from "./types.js";
 
 const NAME_TAKEN = 412;
 const NOT_IMPLEMENTED = 501;
@@ -19,11 +19,16 @@ export class S3Storage implements ExternalStorage {
   /** Throws if the location is malformed. */
   constructor(
     private readonly location: S3Location,
-    deps: S3Deps = {},
+    deps: S3Deps | S3Requests = {},
   ) {
-    this.requests = new S3Requests(location, deps);
+    this.requests = deps instanceof S3Requests ? deps : new S3Requests(location, deps);
     const parts = location.prefix.split("/").filter((part) => part !== "");
     this.prefix = parts.map((part) => `${partsOfName(part)[0]}/`).join("");
+  }
+
+  /** Returns the objects below a longer prefix. Both send their requests as one client. */
+  below(name: string): S3Storage {
+    return new S3Storage({ ...this.location, prefix: this.prefix + name }, this.requests);
   }
 
   placeOf(name: string): string {
@@ -49,14 +54,20 @@ export class S3Storage implements ExternalStorage {
       headers: this.headers(),
     } as const;
     const headers = { ...request.headers, "if-none-match": "*" };
-    const status = await this.requests.send(
-      { ...request, headers, answers: [NAME_TAKEN, NOT_IMPLEMENTED] },
-      (answer) =>
-        answer.status >= 400 || etagOf(answer).ok
-          ? ok(answer.status)
-          : notOfS3("the object got no ETag"),
-    );
-    if (status === NOT_IMPLEMENTED) await this.requests.send(request, etagOf);
+    const status = this.requests.refusesConditions
+      ? NOT_IMPLEMENTED
+      : await this.requests.send(
+          { ...request, headers, answers: [NAME_TAKEN, NOT_IMPLEMENTED] },
+          (answer) =>
+            answer.status >= 400 || etagOf(answer).ok
+              ? ok(answer.status)
+              : notOfS3("the object got no ETag"),
+        );
+    if (status === NOT_IMPLEMENTED) {
+      await this.requests.send(request, etagOf);
+      // Only now is it certain that the condition was refused, and no other header.
+      this.requests.refusesConditions = true;
+    }
     return status !== NAME_TAKEN;
   }
 
@@ -64,12 +75,14 @@ export class S3Storage implements ExternalStorage {
     return openObject(this.requests, this.keyOf(name));
   }
 
-  /** Returns the names of all files. */
-  async list(): Promise<readonly string[]> {
-    const { prefix } = this;
-    const keys = await listKeys(this.requests, prefix);
-    // Some programs show a folder by an empty object with its name.
-    return keys.map((key) => key.slice(prefix.length)).filter((name) => name !== "");
+  /** As `open`, and reads up to `length` bytes by the same request. */
+  async begin(name: string, length: number): Promise<BegunObject | undefined> {
+    return beginObject(this.requests, this.keyOf(name), length);
+  }
+
+  /** Returns the names of the files, in byte order. */
+  list(range: NameRange = {}): Promise<readonly string[]> {
+    return listNames(this.requests, this.prefix, range);
   }
 
   async remove(name: string): Promise<void> {

@@ -1,5 +1,6 @@
 /** Reads of S3: ranges of an object, and the keys below a prefix. */
-import { EMPTY_BYTES, err, MIB, ok, type Result } from "../base/index.js";
+import { EMPTY_BYTES, err, MIB, ok, type Result, utf8, utf8Decode } from "../base/index.js";
+import { compareNames, namesIn } from "./names.js";
 import {
   childrenOf,
   documentOf,
@@ -10,13 +11,16 @@ import {
   textOf,
 } from "./s3_answers.js";
 import type { S3Requests } from "./s3_requests.js";
-import type { FileReader } from "./types.js";
+import type { FileReader, NameRange } from "./types.js";
 
 /** A page has up to 1,000 keys of up to 1 KiB, which XML may make several times as long. */
 const PAGE_BYTES_MAX = 8 * MIB;
-/** A longer listing fails. */
-const KEYS_MAX = 1_000_000;
-const PAGES_MAX = 10_000;
+const PAGE_KEYS_MAX = 1000;
+/** So many names take about a GiB. A caller with more of them lists by `after` and `limit`. */
+const NAMES_MAX = 20_000_000;
+/** A listing fails after so many pages in a row without a key. */
+const EMPTY_PAGES_MAX = 10_000;
+const NO_SUCH_RANGE = 416;
 
 interface Head {
   readonly size: number;
@@ -36,8 +40,10 @@ export async function openObject(
   key: string,
 ): Promise<FileReader | undefined> {
   const head = await requests.send({ method: "HEAD", key, mayBeMissing: true }, headOf);
-  if (head === undefined) return undefined;
-  const { etag, size } = head;
+  return head && readerOf(requests, key, head);
+}
+
+function readerOf(requests: S3Requests, key: string, { etag, size }: Head): FileReader {
   const read = async (offset: number, length: number): Promise<Uint8Array> => {
     // HTTP has no empty range.
     if (length === 0) return EMPTY_BYTES;
@@ -58,40 +64,99 @@ export async function openObject(
   return { size, read, close: async () => {} };
 }
 
+/** An object whose first bytes have come. */
+export interface BegunObject {
+  readonly file: FileReader;
+  readonly first: Uint8Array;
+}
+
+/** Returns the size of the object of which an answer is the start, if the answer tells it. */
+function sizeOf({ headers, status }: S3Answer): number | undefined {
+  const whole = status === 200 ? headers.get("content-length") : undefined;
+  const text = /^bytes 0-\d+\/(\d+)$/.exec(headers.get("content-range") ?? "")?.[1] ?? whole;
+  return status === NO_SUCH_RANGE || !text ? undefined : Number(text);
+}
+
+/** As `openObject`, but the one request also brings up to `length` bytes. */
+export async function beginObject(
+  requests: S3Requests,
+  key: string,
+  length: number,
+): Promise<BegunObject | undefined> {
+  const range = `bytes=0-${length - 1}`;
+  const manner = { answerBytesMax: length, mayBeMissing: true, answers: [NO_SUCH_RANGE] };
+  const begun = await requests.send<BegunObject | "missing" | "unsized">(
+    { method: "GET", key, headers: { range }, ...manner },
+    (answer) => {
+      const { body: first, headers, status } = answer;
+      if (status === 404) return ok("missing");
+      const size = sizeOf(answer);
+      if (size === undefined) return ok("unsized");
+      if (first.length !== Math.min(length, size))
+        return passing(`got ${first.length} bytes for ${range}`);
+      return ok({ first, file: readerOf(requests, key, { size, etag: headers.get("etag") }) });
+    },
+  );
+  if (begun !== "unsized") return begun === "missing" ? undefined : begun;
+  // An empty object has no range, and an answer without a size may have been cut off.
+  const file = await openObject(requests, key);
+  return file && { file, first: EMPTY_BYTES };
+}
+
 interface Page {
   readonly keys: readonly string[];
   /** The token of the next page; undefined on the last. */
   readonly next: string | undefined;
 }
 
+/** A part of a string keeps all of it in memory: here, a whole page. */
+const detached = (text: string): string => utf8Decode(utf8(text));
+
 /** Only IsTruncated tells the last page: any page may have few keys, or none. */
-function pageOf(answer: S3Answer, token: string): Result<Page, Problem> {
+function pageOf(answer: S3Answer, tokens: ReadonlySet<string>): Result<Page, Problem> {
   const page = documentOf(answer, "ListBucketResult");
   if (!page.ok) return page;
   const keys = childrenOf(page.value, "Contents").map((entry) => textOf(entry, "Key"));
   if (textOf(page.value, "IsTruncated") === "false") return ok({ keys, next: undefined });
-  const next = textOf(page.value, "NextContinuationToken");
-  if (next !== "" && next !== token) return ok({ keys, next });
+  const next = detached(textOf(page.value, "NextContinuationToken"));
+  if (next !== "" && !tokens.has(next)) return ok({ keys, next });
   return notOfS3("a page is not the last, and names no next one");
 }
 
-/** Returns all keys that begin with `prefix`, or throws. */
-export async function listKeys(requests: S3Requests, prefix: string): Promise<string[]> {
+/** Returns the names of a range below `prefix`, without it. They are complete, or it throws. */
+export async function listNames(
+  requests: S3Requests,
+  prefix: string,
+  range: NameRange,
+): Promise<string[]> {
+  const { after = "", limit = Number.POSITIVE_INFINITY } = range;
   const request = { method: "GET", key: "", answerBytesMax: PAGE_BYTES_MAX } as const;
-  const keys: string[] = [];
-  let token = "";
-  for (let pages = 0; pages < PAGES_MAX && keys.length <= KEYS_MAX; pages++) {
-    const query = {
-      "list-type": "2",
-      prefix,
-      ...(token !== "" && { "continuation-token": token }),
-    };
-    const page: Page = await requests.send({ query, ...request }, (answer) =>
-      pageOf(answer, token),
+  const [names, tokens] = [[] as string[], new Set<string>()];
+  let [last, isInOrder, emptyPages] = ["", true, 0];
+  // Later pages are full ones: a service that ignores start-after may have far to go.
+  let from: Record<string, string> = {
+    ...(after !== "" && { "start-after": prefix + after }),
+    ...(limit < PAGE_KEYS_MAX && { "max-keys": `${limit}` }),
+  };
+  // A service that has shown another order may have lower names on any later page.
+  while (names.length < limit || !isInOrder) {
+    const query = { "list-type": "2", prefix, ...from };
+    const { keys, next } = await requests.send({ query, ...request }, (answer) =>
+      pageOf(answer, tokens),
     );
-    for (const key of page.keys) keys.push(key);
-    if (page.next === undefined) return keys;
-    token = page.next;
+    for (const name of keys.map((key) => key.slice(prefix.length))) {
+      isInOrder &&= compareNames(last, name) <= 0;
+      last = name;
+      // This also drops the empty object by which some programs show a folder.
+      if (compareNames(name, after) > 0) names.push(detached(name));
+    }
+    if (next === undefined) break;
+    emptyPages = keys.length === 0 ? emptyPages + 1 : 0;
+    if (emptyPages > EMPTY_PAGES_MAX) throw requests.failure(request, "the listing has no end");
+    if (names.length > NAMES_MAX)
+      throw requests.failure(request, `${prefix} has more than ${NAMES_MAX} objects`);
+    tokens.add(next);
+    from = { "continuation-token": next };
   }
-  throw requests.failure(request, "the listing is too long; name a new prefix for each backup");
+  return namesIn(names, range);
 }

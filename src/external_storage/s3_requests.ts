@@ -126,6 +126,8 @@ export function md5Of(bytes: Uint8Array): string {
 }
 
 export class S3Requests {
+  /** Whether the service has answered If-None-Match with 501. */
+  refusesConditions = false;
   private readonly bucketUrl: string;
   private readonly origin: string;
   private readonly signal: AbortSignal | undefined;

@@ -21,6 +21,8 @@ const TAG_BYTES = 16;
 /** The last chunk of a file is shorter, and may be empty. */
 const CHUNK_BYTES = 256 * KIB;
 
+type Chunks = AsyncIterable<Uint8Array>;
+
 /** The key does not suit the backup, so no other file of it would do better. */
 export class BackupKeyError extends ToolError {}
 
@@ -66,12 +68,12 @@ class Sealer {
 }
 
 async function* opened(
-  file: InputFile,
+  chunks: Chunks,
   key: Uint8Array,
   name: string,
   path: string,
 ): AsyncGenerator<Uint8Array> {
-  const source = file.chunks()[Symbol.asyncIterator]();
+  const source = chunks[Symbol.asyncIterator]();
   try {
     const reader = new ExactReader(source);
     const head = await reader.take(HEAD_BYTES);
@@ -110,9 +112,9 @@ function isSealed(start: Uint8Array): boolean {
   return equalBytes(start.subarray(0, MAGIC.length), MAGIC);
 }
 
-async function* unlessSealed(file: InputFile, path: string): AsyncGenerator<Uint8Array> {
+async function* unlessSealed(chunks: Chunks, path: string): AsyncGenerator<Uint8Array> {
   let isFirst = true;
-  for await (const chunk of file.chunks()) {
+  for await (const chunk of chunks) {
     if (isFirst && isSealed(chunk))
       throw new BackupKeyError(
         `${path} is encrypted; give its key by --key-file or backup.key-path`,
@@ -130,17 +132,24 @@ function plainSize(stored: number): number {
 /** Returns the place with all its files encrypted. Without a key it only recognizes such files. */
 export function sealed(place: BackupPlace, key: Uint8Array | undefined): BackupPlace {
   const below = (name: string): BackupPlace => sealed(place.below(name), key);
+  const plain = (chunks: Chunks, name: string): Chunks =>
+    key === undefined
+      ? unlessSealed(chunks, place.pathOf(name))
+      : opened(chunks, key, name, place.pathOf(name));
   const input = async (name: string): Promise<InputFile | undefined> => {
-    const [file, path] = [await place.input(name), place.pathOf(name)];
+    const file = await place.input(name);
     if (file === undefined) return undefined;
-    if (key === undefined) return { size: file.size, chunks: () => unlessSealed(file, path) };
-    return { size: plainSize(file.size), chunks: () => opened(file, key, name, path) };
+    const size = key === undefined ? file.size : plainSize(file.size);
+    return { size, chunks: () => plain(file.chunks(), name) };
   };
-  if (key === undefined) return { ...place, below, input };
+  const stream = async (name: string): Promise<Chunks | undefined> => {
+    const chunks = await place.stream(name);
+    return chunks && plain(chunks, name);
+  };
+  const reading = { ...place, below, input, stream };
+  if (key === undefined) return reading;
   return {
-    ...place,
-    below,
-    input,
+    ...reading,
     async output<S>(name: string): Promise<Output<S>> {
       // To go on in the middle of a file would use its nonces twice.
       const file = await place.output<S>(name, randomBytes(SALT_BYTES).toString("hex"), Infinity);

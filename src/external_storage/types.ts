@@ -57,19 +57,31 @@ export interface InputFile {
   chunks(): AsyncIterable<Uint8Array>;
 }
 
+export interface NameRange {
+  /** Only the names above this one, which need not exist. */
+  readonly after?: string | undefined;
+  /** Only the first so many. */
+  readonly limit?: number | undefined;
+}
+
 /** The folder of one of our own backups, or its prefix in S3. */
 export interface BackupPlace {
   /** Returns the place of a file, or without a name that of the backup, for messages. It has no secret. */
   pathOf(name?: string): string;
-  /** Returns a folder inside this one. */
+  /** Returns a folder inside this one. It shares the keys, and what is known of the service. */
   below(name: string): BackupPlace;
   /** In S3, every prefix exists. */
   exists(): Promise<boolean>;
   make(): Promise<void>;
-  /** Returns the names in it. In S3, those of the folders inside have slashes. */
-  list(): Promise<readonly string[]>;
+  /** Returns the names in it, in byte order. In S3, those of the folders inside have slashes. */
+  list(range?: NameRange): Promise<readonly string[]>;
   /** Returns undefined if there is no such file. */
   input(name: string): Promise<InputFile | undefined>;
+  /**
+   * As `input`, for a caller that reads the file once and needs no size. In S3 it costs one request for each
+   * 8 MiB, and the first of them are in memory when it resolves. Nothing is open until the first chunk is taken.
+   */
+  stream(name: string): Promise<AsyncIterable<Uint8Array> | undefined>;
   /** As `openOutput`. In S3, and with a key, a file that was not finished begins anew. */
   output<S>(name: string, identity: string, saveMs: number): Promise<Output<S>>;
   /** When it resolves, the names of all files here are durable too. */

@@ -26,6 +26,7 @@ export interface Reply {
 
 export interface Exchange {
   readonly operation: Operation;
+  readonly request: IncomingMessage;
   readonly response: ServerResponse;
   /** Carries the request out, and returns the right answer. */
   apply(): Reply;
@@ -33,6 +34,7 @@ export interface Exchange {
 
 const DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n';
 const md5 = (bytes: Buffer): Buffer => createHash("md5").update(bytes).digest();
+const byBytes = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
 const escaped = (text: string): string =>
   text.replace(/\W/gu, (char) => `&#${char.codePointAt(0)};`);
 
@@ -60,6 +62,7 @@ export class Bucket {
   serve = ({ apply }: Exchange): Reply | undefined => apply();
   /** Keys on each page that has any. */
   pageKeys = 2;
+  ignoresStartAfter = false;
   private readonly etags = new WeakMap<Buffer, string>();
   private ids = 0;
 
@@ -78,7 +81,7 @@ export class Bucket {
         return refusal(412, "PreconditionFailed");
       return this.change(operation, key, body);
     };
-    const reply = this.serve({ operation, response, apply });
+    const reply = this.serve({ operation, request, response, apply });
     if (reply !== undefined) response.writeHead(reply.status, reply.headers).end(reply.body);
   }
 
@@ -131,22 +134,27 @@ export class Bucket {
     const [from, to] = headers.range?.match(/\d+/g)?.map(Number) ?? [];
     if (to === undefined)
       return { status: 200, headers: { etag, "content-length": object.length } };
-    const range = { "content-range": `bytes ${from}-${to}/${object.length}` };
-    return { status: 206, headers: range, body: object.subarray(from, to + 1) };
+    if ((from ?? 0) >= object.length) return refusal(416, "InvalidRange");
+    const range = `bytes ${from}-${Math.min(to, object.length - 1)}/${object.length}`;
+    const body = object.subarray(from, to + 1);
+    return { status: 206, headers: { etag, "content-range": range }, body };
   }
 
   /** Every other page is empty, also the first; the others have `pageKeys`. */
   private page(query: URLSearchParams): Reply {
-    const number = Number(query.get("continuation-token")?.replace("+&/", "") ?? 0);
+    const token = query.get("continuation-token") ?? `+&/0/${query.get("start-after") ?? ""}`;
+    const [, count, after = ""] = /^\+&\/(\d+)\/(.*)$/s.exec(token) ?? [];
+    const number = Number(count);
     const keys = [...this.objects.keys()]
       .filter((key) => key.startsWith(query.get("prefix") ?? ""))
-      .sort();
+      .filter((key) => this.ignoresStartAfter || byBytes(key, after) > 0)
+      .sort(byBytes);
     const from = Math.floor(number / 2) * this.pageKeys;
     const listed = number % 2 === 0 ? [] : keys.slice(from, from + this.pageKeys);
     const contents = listed.map((key) => `<Contents><Key>${escaped(key)}</Key></Contents>`);
     const hasMore = from + listed.length < keys.length;
     const next = hasMore
-      ? `<NextContinuationToken>+&amp;/${number + 1}</NextContinuationToken>`
+      ? `<NextContinuationToken>+&amp;/${number + 1}/${escaped(after)}</NextContinuationToken>`
       : "";
     return xml(
       "ListBucketResult",

@@ -6,6 +6,8 @@ import type { S3Location } from "../../../src/external_storage/index.js";
 
 export interface S3Mock {
   readonly location: S3Location;
+  /** The same place, as people write it. */
+  readonly url: string;
   /** "METHOD path" of each request so far. */
   readonly requests: string[];
 }
@@ -30,8 +32,9 @@ export async function withS3Mock(
     ...{ accessKey: "ACCESS", secretAccessKey: "SECRET", sessionToken: "TOKEN" },
     ...{ storageClass: "", acl: "", sse: "", sseKmsKeyId: "" },
   };
+  const url = `s3://bucket/some/prefix?endpoint=${location.endpoint}&access-key=ACCESS&secret-access-key=SECRET`;
   try {
-    await work({ location, requests });
+    await work({ location, url, requests });
   } finally {
     server.close().closeAllConnections();
   }

@@ -149,6 +149,8 @@ test("files, ranges and listings are right while most requests fail in passing",
       assert.ok(file?.size === size);
       const range = bytes.subarray(from, from + prng.below(100_000));
       assert.ok(range.equals(await file.read(from, range.length)));
+      const begun = await storage.begin(name, 80_000);
+      assert.ok(begun?.file.size === size && bytes.subarray(0, 80_000).equals(begun.first));
       const removed = prng.pick(names);
       await storage.remove(removed);
       model.delete(removed);
