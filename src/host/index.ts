@@ -1,3 +1,4 @@
+export { isClutter } from "./clutter.js";
 export { guardExit, throughExitGate } from "./exit_gate.js";
 export { syncDirectory, syncFileData, syncParents, syncPath, syncPathLater } from "./file_sync.js";
 export { nodeOptionsText, ownNodeOptions } from "./node_options.js";

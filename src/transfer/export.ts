@@ -45,7 +45,9 @@ export interface ExportPlan {
   /** Returns the share of the range that lies before a key, if that is known. */
   readonly shareBefore: (key: Uint8Array) => number | undefined;
   readonly saveMs: number;
-  readonly progress: ProgressLine;
+  readonly progress: Pick<ProgressLine, "show">;
+  /** Ends the export between two batches. */
+  readonly signal?: AbortSignal | undefined;
   readonly onResume: (pairs: number) => void;
   /** Called for a pair with the empty key, which is left out: no import could write it. */
   readonly onEmptyKey?: () => void;
@@ -118,6 +120,7 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
   if (saved === undefined) await output.write(encoder.head, state);
   const rest = next === undefined ? range : { ...range, start: next };
   for await (const found of ahead(reader.read(rest))) {
+    plan.signal?.throwIfAborted();
     const hasEmptyKey = found[0]?.key.length === 0;
     if (hasEmptyKey) plan.onEmptyKey?.();
     const pairs = hasEmptyKey ? found.slice(1) : found;

@@ -16,8 +16,10 @@ import { BackupJournal, type FinishedPart } from "./journal.js";
 import {
   type BackupFile,
   fileOf,
+  MANIFEST_NAME,
   type Manifest,
   type ManifestContent,
+  readManifest,
   writeManifest,
 } from "./manifest.js";
 import { type Access, accessTo, type NamedPart, partsOf, readingPart } from "./parts.js";
@@ -37,6 +39,10 @@ export interface BackupOptions {
   readonly key?: Uint8Array | undefined;
   /** The way from `where` to the folder that takes the backup. */
   readonly folders?: readonly string[];
+  /** Whether a complete backup of this cluster in the folder is the result, and no reason to refuse. */
+  readonly takesFinished?: boolean;
+  /** Ends the backup between two batches; it then rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** One run of a backup. */
@@ -46,6 +52,7 @@ interface Run {
   readonly journal: BackupJournal;
   readonly progress: ProgressLine;
   readonly saveMs: number;
+  readonly signal: AbortSignal | undefined;
   readonly parts: readonly NamedPart[];
   /** What the manifest says besides the parts. */
   readonly head: Pick<ManifestContent, "clusterId" | "pd">;
@@ -56,8 +63,9 @@ interface Run {
 export async function backUp(
   where: string,
   { config, pd, progress }: Session,
-  { folders = [], key, note = () => {}, saveMs = SAVE_MS }: BackupOptions = {},
+  options: BackupOptions = {},
 ): Promise<Manifest> {
+  const { folders = [], key, note = () => {}, saveMs = SAVE_MS, signal } = options;
   const fileBytesMax = async (): Promise<number> => {
     const { regions } = await RegionShare.of(pd, EMPTY_BYTES, EMPTY_BYTES);
     return regions * REGION_BYTES_MAX;
@@ -68,13 +76,17 @@ export async function backUp(
   const began = await patiently(() => pd.getTimestamps(1));
   const access = await accessTo(pd, config);
   const clusterId = `${await patiently(() => pd.clusterId())}`;
+  if (options.takesFinished === true && (await place.input(MANIFEST_NAME)) !== undefined) {
+    const manifest = await readManifest(place);
+    if (manifest.clusterId === clusterId) return manifest;
+  }
   const leftOutOfPd: string[] = [];
   const state = await readPdState(pd, (what) => void leftOutOfPd.push(what));
   const parts = partsOf(access, state.keyspaces);
   const layout = JSON.stringify([access.mode, parts]);
   return BackupJournal.in(place, { clusterId, layout }, async (journal) => {
     const head = { clusterId, pd: state };
-    const run: Run = { place, access, journal, progress, saveMs, parts, head, leftOutOfPd };
+    const run: Run = { place, access, journal, progress, saveMs, signal, parts, head, leftOutOfPd };
     const { resumesAt } = journal;
     if (resumesAt !== undefined) {
       note(`goes on with the backup that began at ${timeOf(resumesAt)}`);
@@ -132,7 +144,7 @@ async function copyParts(run: Run, timestamp: bigint): Promise<ManifestContent> 
 }
 
 async function copyPart(
-  { access, place, journal, progress, saveMs }: Run,
+  { access, place, journal, progress, saveMs, signal }: Run,
   { name, ...part }: NamedPart,
   at: bigint,
 ): Promise<FinishedPart> {
@@ -152,6 +164,7 @@ async function copyPart(
         // The keys of etcd are read at one revision, which another run may not find: it reads all again.
         saveMs: part.kind === "etcd" ? Infinity : saveMs,
         progress,
+        signal,
         onResume: () => {},
       },
       (_path, ...resumption) => place.output(name, ...resumption),

@@ -5,13 +5,13 @@
 
 import { assert, ToolError, utf8 } from "../../base/index.js";
 import { type BackupPlace, jsonObjectOf, textIn } from "../../external_storage/index.js";
-import { NEW_SUFFIX } from "../../host/index.js";
+import { isClutter, NEW_SUFFIX } from "../../host/index.js";
 import { type BackupFile, MANIFEST_NAME, problemWith } from "./manifest.js";
 
 const STEM = "backup";
 const NAME = `${STEM}.part.json`;
-/** What a file system keeps in its root, and what a backup writes before it has a journal. */
-const NO_CONTENT = new Set(["lost+found", `${STEM}.part.lock`, NAME + NEW_SUFFIX]);
+/** What a backup writes before it has a journal. */
+const NO_CONTENT = new Set([`${STEM}.part.lock`, NAME + NEW_SUFFIX]);
 /** The files of parts, finished or not. */
 const OF_A_PART = /^(?:(?:raw|txn)-\w+|txn|tidb|etcd)\.bin(?:\.part.*)?$/;
 
@@ -101,7 +101,7 @@ export class BackupJournal {
 }
 
 async function savedIn(place: BackupPlace, { clusterId }: BackupPlan): Promise<Saved | undefined> {
-  const names = (await place.list()).filter((name) => !NO_CONTENT.has(name));
+  const names = (await place.list()).filter((name) => !NO_CONTENT.has(name) && !isClutter(name));
   // In some services, a listing lags behind the objects.
   if ((await place.input(MANIFEST_NAME)) !== undefined) names.push(MANIFEST_NAME);
   if (names.length === 0) return undefined;
