@@ -26,6 +26,7 @@ import { parseArgs, stripVTControlCharacters } from "node:util";
 import { type Choice, type Job, jobsFor, joined } from "./runner/jobs.js";
 import { withSourcePositions } from "./runner/source_positions.js";
 import { injectStalls } from "./runner/stalls.js";
+import "./support/backup/s3_environment.js";
 
 const ROOT = dirname(fileURLToPath(import.meta.url));
 const PRELOAD = new URL("./runner/preload.js", import.meta.url).href;

@@ -8,6 +8,7 @@ import { eventually } from "../eventually.js";
 import { freePorts } from "../free_ports.js";
 import { hasProgram, requires } from "../requires.js";
 import { tmpDir } from "../tmp.js";
+import "./s3_environment.js";
 
 export const BUCKET = "backups";
 /** The secret has the characters that URLs and signatures treat specially. */
