@@ -35,11 +35,11 @@ export function passing(text: string): Result<never, Problem> {
   return err({ kind: "passing", text });
 }
 
-/** Returns the root element if the body is one whole document with that root. */
-function rootOf({ body }: S3Answer, name: string): XmlElement | undefined {
+/** Returns the root element if the body is one whole document with one of these roots. */
+function rootOf({ body }: S3Answer, ...names: string[]): XmlElement | undefined {
   try {
     const { root } = parseXml(utf8Decode(body).replace(PREAMBLE, ""));
-    return root?.name === name ? root : undefined;
+    return root !== null && names.includes(root.name) ? root : undefined;
   } catch {
     return undefined;
   }
@@ -60,11 +60,11 @@ export function errorCodeOf(answer: S3Answer): string {
 }
 
 /** A status of 200 says nothing by itself: an error may follow it, or the answer may be cut off. */
-export function documentOf(answer: S3Answer, name: string): Result<XmlElement, Problem> {
-  const root = rootOf(answer, name);
+export function documentOf(answer: S3Answer, ...names: string[]): Result<XmlElement, Problem> {
+  const root = rootOf(answer, ...names);
   if (root !== undefined) return ok(root);
   if (errorCodeOf(answer) !== "") return err(problemOf(answer));
-  return notOfS3(`the answer is no whole ${name}`);
+  return notOfS3(`the answer is no whole ${names[0]}`);
 }
 
 export function etagOf({ headers }: S3Answer): Result<string, Problem> {

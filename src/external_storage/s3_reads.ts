@@ -15,7 +15,6 @@ import type { FileReader, NameRange } from "./types.js";
 
 /** A page has up to 1,000 keys of up to 1 KiB, which XML may make several times as long. */
 const PAGE_BYTES_MAX = 8 * MIB;
-const PAGE_KEYS_MAX = 1000;
 /** So many names take about a GiB. A caller with more of them lists by `after` and `limit`. */
 const NAMES_MAX = 20_000_000;
 /** A listing fails after so many pages in a row without a key. */
@@ -54,8 +53,8 @@ function readerOf(requests: S3Requests, key: string, { etag, size }: Head): File
     return requests.send({ method: "GET", key, headers, answerBytesMax: length }, (answer) => {
       const { body, status } = answer;
       const sent = answer.headers.get("content-range");
-      const isRange =
-        status === 206 ? (sent?.startsWith(`bytes ${span}/`) ?? true) : length === size;
+      // rclone sends a range with the status 200.
+      const isRange = sent?.startsWith(`bytes ${span}/`) ?? (status === 206 || length === size);
       if (!isRange)
         return err({ kind: "final", text: `got ${sent ?? "the whole object"} for ${range}` });
       return body.length === length ? ok(body) : passing(`got ${body.length} bytes for ${range}`);
@@ -132,13 +131,12 @@ export async function listNames(
   const { after = "", limit = Number.POSITIVE_INFINITY } = range;
   const request = { method: "GET", key: "", answerBytesMax: PAGE_BYTES_MAX } as const;
   const [names, tokens] = [[] as string[], new Set<string>()];
-  let [last, isInOrder, emptyPages] = ["", true, 0];
-  // Later pages are full ones: a service that ignores start-after may have far to go.
-  let from: Record<string, string> = {
-    ...(after !== "" && { "start-after": prefix + after }),
-    ...(limit < PAGE_KEYS_MAX && { "max-keys": `${limit}` }),
-  };
-  // A service that has shown another order may have lower names on any later page.
+  // rclone sorts by time, and skips all that is older than the object which start-after names. So it names none.
+  const start = [...after].slice(0, -1).join("");
+  let from: Record<string, string> = start === "" ? {} : { "start-after": prefix + start };
+  let [last, isInOrder, emptyPages] = [start, true, 0];
+  // A service that has ignored the start, or shown another order, may have lower names on any later page.
+  // Only whole pages show that, so no request has max-keys.
   while (names.length < limit || !isInOrder) {
     const query = { "list-type": "2", prefix, ...from };
     const { keys, next } = await requests.send({ query, ...request }, (answer) =>

@@ -41,7 +41,8 @@ interface Part {
 }
 
 function uploadIdOf(answer: S3Answer): Result<string, Problem> {
-  const result = documentOf(answer, "InitiateMultipartUploadResult");
+  // The second name is rclone's.
+  const result = documentOf(answer, "InitiateMultipartUploadResult", "InitiateMultipartUpload");
   if (!result.ok) return result;
   const uploadId = textOf(result.value, "UploadId");
   return uploadId === "" ? notOfS3("the upload got no id") : ok(uploadId);

@@ -1,6 +1,6 @@
 /**
  * The place of a backup, in a folder and in S3, with a key and without: listings by range, reads and their cost.
- * @seconds 3
+ * @seconds 5
  */
 import { rejects } from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -9,7 +9,15 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../src/base/index.js";
-import { type BackupPlace, backupPlace, textIn } from "../../../src/external_storage/index.js";
+import {
+  type BackupPlace,
+  backupPlace,
+  parseLocation,
+  type S3Location,
+  S3Storage,
+  textIn,
+} from "../../../src/external_storage/index.js";
+import { S3Requests } from "../../../src/external_storage/s3_requests.js";
 import { refusal, withBucket, xml } from "../../support/backup/s3_bucket.js";
 import { tmpDirInMemory } from "../../support/tmp.js";
 
@@ -51,6 +59,7 @@ test("a listing has the names of its range in byte order, also if S3 ignores sta
 test("a listing asks only for the pages of its range, unless they come out of order", () =>
   withBucket(async (bucket, { requests, url }) => {
     for (let i = 100; i < 200; i++) bucket.objects.set(`${PREFIX}${i}`, Buffer.of());
+    bucket.pageKeys = 10;
     assert.equal(await backupPlace(url).list({ after: "150", limit: 2 }), ["151", "152"]);
     assert.is(requests.length, 2);
     bucket.serve = ({ request }) => (tokenOf(request.url) ? page(["a"]) : page(["c", "b"], 1));
@@ -59,16 +68,19 @@ test("a listing asks only for the pages of its range, unless they come out of or
     await rejects(backupPlace(url, { triesMax: 1 }).list(), /names no next one/);
   }));
 
-test("a log of more than a million segments is listed", () =>
-  withBucket(async (bucket, { url }) => {
-    const [pages, keys] = [12, 100_000];
-    bucket.serve = ({ request }) => {
-      const at = tokenOf(request.url);
-      const names = Array.from({ length: keys }, (_, i) => `${1e7 + at * keys + i}`);
-      return page(names, at + 1 < pages ? at + 1 : undefined);
-    };
-    assert.is((await backupPlace(url).list()).length, pages * keys);
-  }));
+test("a log of more than a million segments is listed, also in short pages", async () => {
+  const [pages, keys] = [10_100, 100];
+  let sent = 0;
+  /** It hands out pages as they are after parsing, which would take half a minute. */
+  class Paging extends S3Requests {
+    override async send<T>(): Promise<T> {
+      const names = Array.from({ length: keys }, (_, i) => `${1e7 + sent * keys + i}`);
+      return { keys: names, next: ++sent < pages ? `${sent}` : undefined } as T;
+    }
+  }
+  const location = parseLocation("s3://bucket?endpoint=http://127.0.0.1:1") as S3Location;
+  assert.is((await new S3Storage(location, new Paging(location, {})).list()).length, pages * keys);
+});
 
 test("a stream has the bytes of its file, for one request in 8 MiB", () =>
   withBucket(async (_bucket, { requests, url }) => {
@@ -127,6 +139,25 @@ test("a 501 for If-None-Match is remembered by all folders of a place", () =>
       assert.ok(await place.below(name).createNew("a", utf8("first")));
     assert.not.ok(await place.below("log").createNew("a", utf8("second")));
     assert.equal([refused, await textIn(place, "log/a")], [1, "first"]);
+  }));
+
+test("keys that may not delete are refused at once, and still store files", () =>
+  withBucket(async (bucket, { requests, url }) => {
+    const place = backupPlace(url);
+    const deletions = (): number => requests.splice(0).filter((it) => /^DELETE/.test(it)).length;
+    for (const reply of [refusal(403, "AccessDenied"), { status: 403 }, refusal(405, "No")]) {
+      let refused = ["delete", "abort"];
+      bucket.serve = ({ apply, operation }) => (refused.includes(operation) ? reply : apply());
+      await place.replace("a", new Uint8Array(5 * MIB + 1));
+      await place.replace("b", utf8("b"));
+      const message = /^failed to delete object s3:\/\/bucket\/some\/prefix\/a .* HTTP 40/;
+      await rejects(place.remove("a"), { ...FAILED, message });
+      await rejects(place.removeAll(), { ...FAILED, message });
+      assert.is(deletions(), 2);
+      refused = ["part", "abort"];
+      await rejects(place.replace("c", new Uint8Array(5 * MIB)), /failed to put object/);
+      assert.is(deletions(), 1);
+    }
   }));
 
 test("a folder fails with typed errors", async () => {
