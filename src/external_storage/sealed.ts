@@ -5,7 +5,7 @@
  * of a chunk is its number and whether it is the last. So a file that was cut, reordered or renamed fails.
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
-import { concatBytes, equalBytes, KIB, ToolError, utf8 } from "../base/index.js";
+import { concatBytes, equalBytes, KIB, ToolError, utf8, utf8Decode } from "../base/index.js";
 import { ExactReader } from "./exact_reader.js";
 import type { Output } from "./part_file.js";
 import type { BackupPlace, InputFile } from "./types.js";
@@ -18,6 +18,10 @@ const SALT_BYTES = 32;
 const HEAD_BYTES = MAGIC.length + KEY_ID_BYTES + SALT_BYTES;
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
+/** Two keys hardly ever agree in so many bytes of their ids, and a random byte is hardly ever repeated so often. */
+const TELLING_BYTES = 4;
+/** How the files of a backup without a key begin: with the name of their format, or as JSON. */
+const PLAIN_START = /^(RUTILE(-LOG)?\n|\{\s*")/;
 /** The last chunk of a file is shorter, and may be empty. */
 const CHUNK_BYTES = 256 * KIB;
 
@@ -77,25 +81,46 @@ async function* opened(
   try {
     const reader = new ExactReader(source);
     const head = await reader.take(HEAD_BYTES);
-    if (!isSealed(head)) {
-      throw new BackupKeyError(`${path} is not encrypted; if it never was, leave the key out`);
-    }
-    const damaged = new ToolError(`${path} is damaged`);
-    if (head.length < HEAD_BYTES) throw damaged;
-    if (!equalBytes(head.subarray(MAGIC.length, -SALT_BYTES), idOf(key))) {
-      throw new BackupKeyError(`${path} was encrypted with another key`);
-    }
     const own = derived(key, head.subarray(-SALT_BYTES), `file ${name}`, KEY_BYTES);
+    const isWhole = isSealed(head) && head.length === HEAD_BYTES;
+    const isOwn = isWhole && equalBytes(idIn(head), idOf(key));
     for (let number = 0, isLast = false; !isLast; number++) {
       const stored = await reader.take(CHUNK_BYTES + TAG_BYTES);
       isLast = stored.length < CHUNK_BYTES + TAG_BYTES;
       const chunk = decrypted(stored, own, nonceOf(number, isLast));
-      if (chunk === undefined) throw damaged;
-      yield chunk;
+      if (isOwn && chunk !== undefined) yield chunk;
+      else {
+        // A chunk that opens proves the key, whatever the head says.
+        const problem = chunk === undefined ? keyProblemOf(head, key) : undefined;
+        throw problem === undefined
+          ? new ToolError(`${path} is damaged`)
+          : new BackupKeyError(`${path} ${problem}`);
+      }
     }
   } finally {
     await source.return?.();
   }
+}
+
+const idIn = (head: Uint8Array): Uint8Array =>
+  head.subarray(MAGIC.length, MAGIC.length + KEY_ID_BYTES);
+
+/**
+ * Takes the head of a file that does not open, and says why if the key is to blame. No checksum covers a head,
+ * so that is only when it looks as a writer leaves it: plain, or with the random id and salt of another key.
+ */
+function keyProblemOf(head: Uint8Array, key: Uint8Array): string | undefined {
+  const id = idOf(key);
+  if (idIn(head).filter((byte, i) => byte === id[i]).length >= TELLING_BYTES) return undefined;
+  if (PLAIN_START.test(utf8Decode(head)))
+    return "is not encrypted; if it never was, leave the key out";
+  if (!isSealed(head) || head.length < HEAD_BYTES) return undefined;
+  const random = head.subarray(MAGIC.length);
+  const isFilled = random.some(
+    (byte, at) =>
+      at >= TELLING_BYTES && random.subarray(at - TELLING_BYTES, at).every((it) => it === byte),
+  );
+  return isFilled ? undefined : "was encrypted with another key";
 }
 
 function decrypted(stored: Uint8Array, key: Uint8Array, nonce: Uint8Array): Uint8Array | undefined {

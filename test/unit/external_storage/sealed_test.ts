@@ -4,7 +4,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { backupPlace, readBackupKey } from "../../../src/external_storage/index.js";
+import { ToolError } from "../../../src/base/index.js";
+import { BackupKeyError, backupPlace, readBackupKey } from "../../../src/external_storage/index.js";
 import { tmpDirInMemory } from "../../support/tmp.js";
 
 const CHUNK = 256 * 1024;
@@ -65,6 +66,32 @@ test("a file that was cut, extended, reordered or renamed is refused", async () 
     ),
     /b is damaged/,
   );
+});
+
+test("damage at the start of a file is not blamed on the key, and a wrong key is", async () => {
+  const verdictOn = async (stored: Uint8Array | string): Promise<string> => {
+    writeFileSync(join(folder, "a"), stored);
+    const error = await read("a").catch((thrown: Error) => thrown);
+    assert.ok(error instanceof ToolError);
+    return `${error instanceof BackupKeyError ? "key" : "file"}:${error.message.split("/a")[1]}`;
+  };
+  for (const length of [0, 1000, CHUNK + 1]) {
+    await place.replace("a", randomBytes(length));
+    const stored = readFileSync(join(folder, "a"));
+    const flipped = (from: number, to: number): Uint8Array =>
+      stored.map((byte, at) => (at >= from && at < to ? ~byte : byte));
+    const damaged = [flipped(0, 512), flipped(15, 23), flipped(19, 512)];
+    for (let at = 0; at < HEAD && length <= 1000; at++) {
+      const fills = [0, 0xff, "x"].map((fill) => Buffer.from(stored).fill(fill, at, HEAD + 5));
+      damaged.push(flipped(at, at + 1), stored.subarray(0, at), ...fills);
+    }
+    for (const bytes of damaged) assert.is(await verdictOn(bytes), "file: is damaged");
+    await backupPlace(folder, { key: randomBytes(32) }).replace("a", randomBytes(length));
+    const foreign = readFileSync(join(folder, "a"));
+    assert.is(await verdictOn(foreign), "key: was encrypted with another key");
+  }
+  for (const plain of ["RUTILE\n", "RUTILE-LOG\n\x01", '{"name":1}', '{\n  "format": 1}'])
+    assert.match(await verdictOn(plain.padEnd(100, "x")), "key: is not encrypted");
 });
 
 test("a key file reads the same as people save it; a password is no key", () => {
