@@ -3,6 +3,7 @@
  * its problems.
  */
 import type { Command } from "commander";
+import { errorMessage } from "../base/index.js";
 import {
   DATA_DIR_VARIABLE,
   defaultsOf,
@@ -10,10 +11,12 @@ import {
   formatProblem,
   type Loaded,
   loadConfig,
+  type PdConfig,
   printConfig,
   ROLE_FIELDS,
   type Role,
 } from "../config/index.js";
+import { backupPlace, readBackupKey } from "../external_storage/index.js";
 import type { RunOptions } from "../node/index.js";
 import { EXIT, exitFailed, exitRemoved } from "./exit.js";
 import { type FlagSet, type GeneralFlags, keyFlagValues } from "./flags.js";
@@ -48,6 +51,12 @@ export function prepare<R extends Role>(
     return undefined;
   }
   if (flags.configCheck) {
+    const problems = backupProblems(loaded.config.values);
+    for (const problem of problems) console.error(`rutile: ${problem}`);
+    if (problems.length > 0) {
+      process.exitCode = EXIT.failed;
+      return undefined;
+    }
     // The check may run on another machine than the member, so it does not look at directories.
     const { unmet } = loaded.config;
     for (const demand of unmet) console.error(`rutile: warning: ${formatProblem(demand)}`);
@@ -57,6 +66,25 @@ export function prepare<R extends Role>(
     return undefined;
   }
   return loaded.config;
+}
+
+/** Returns what a start would refuse about a continuous backup. It sends no request. */
+function backupProblems(values: object): string[] {
+  const { "backup.continuous": target = "", "backup.key-path": keyPath }: Partial<PdConfig> =
+    values;
+  if (target.trim() === "") return [];
+  const problemOf = (prefix: string, check: () => unknown): string[] => {
+    try {
+      check();
+      return [];
+    } catch (error) {
+      return [prefix + errorMessage(error)];
+    }
+  };
+  return [
+    ...problemOf("backup.continuous: ", () => backupPlace(target.trim())),
+    ...(keyPath ? problemOf("", () => readBackupKey(keyPath, "backup.key-path")) : []),
+  ];
 }
 
 /** Returns the options that the flags of `command` set beside configuration keys. */

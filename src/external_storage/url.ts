@@ -1,4 +1,5 @@
 /** The places of backups as people write them, in BR's syntax. */
+import { existsSync } from "node:fs";
 import { namesSecret, nearestName } from "../base/index.js";
 import { notAllowed } from "./errors.js";
 import type { S3Location, StorageLocation } from "./types.js";
@@ -25,12 +26,32 @@ const STRAY_PARAMETER = new RegExp(`[?&;#\\s](?:${NAMES.join("|")})=`, "i");
 const BROKEN_SCHEME = /^[\s"']*(?:s3(?:[:;]|\/\/)|[a-z0-9]{2,}:[/\\])/i;
 const FORM = "s3://BUCKET/PREFIX with parameters such as ?NAME=VALUE&NAME=VALUE";
 
-/** Throws if a path is a mistyped URL. A folder of that name would be no backup in S3, and could show a secret. */
+/** Such as "~/b", "~me/b", "$HOME/b" and "%APPDATA%\b", which only a shell reads as another place. */
+const UNEXPANDED = /^(?:~|\$[{(a-z_]|%\w+%)/i;
+/** Such as "me@host:b", "nas.local:/b" and rclone's "remote:b". A colon before a digit may be in a time of day. */
+const OTHER_HOST = /^(?:[\w.-]+@(?:[a-z][\w.-]*|[\d.]+|\[[\w:]+\]):|[\w.-]{2,}:(?!\d))/i;
+
+/**
+ * Throws if a path was meant as another place: its folder would not be where people look for their backup, and
+ * a mistyped URL could show a secret. A folder that has such a name is taken.
+ */
 export function checkIsPath(path: string): void {
-  if (!BROKEN_SCHEME.test(path) && !STRAY_PARAMETER.test(path) && !namesSecret(path)) return;
-  throw notAllowed(
-    `the name of the folder looks like a mistyped URL; name another, or write ${FORM}`,
-  );
+  const mistyped = `the name of the folder looks like a mistyped URL; name another, or write ${FORM}`;
+  if (STRAY_PARAMETER.test(path) || namesSecret(path)) throw notAllowed(mistyped);
+  const literal = 'for a folder of that name, put "./" before it';
+  const refusals = [
+    [BROKEN_SCHEME, mistyped],
+    [
+      UNEXPANDED,
+      `the folder begins with "~" or a variable, which only a shell expands; write the whole path, or ${literal}`,
+    ],
+    [
+      OTHER_HOST,
+      `the folder looks like HOST:PATH, but other hosts are reached only by s3://… or a mounted folder; ${literal}`,
+    ],
+  ] as const;
+  const refusal = refusals.find(([pattern]) => pattern.test(path));
+  if (refusal !== undefined && !existsSync(path)) throw notAllowed(refusal[1]);
 }
 
 /** A text that is no valid escape stands for itself. A plus stays a plus: secret keys have them. */

@@ -53,7 +53,9 @@ export class BackupThreads implements Backups {
     const timer = startTimer(onTime, timeoutMs ?? Number.POSITIVE_INFINITY);
     if (signal?.aborted) onAbort();
     signal?.addEventListener("abort", onAbort);
-    const work = this.source().then((source) => inThread({ source, target, keyFile }, end.signal));
+    const work = checkName(given)
+      .then(() => this.source())
+      .then((source) => inThread({ source, target, keyFile }, end.signal));
     targets.add(target);
     this.running.set(end, work);
     try {
@@ -85,6 +87,18 @@ function targetOf(given: unknown): string {
   }
   if (/^file:\/\//i.test(text)) return resolve(pathOf(text));
   return /^\w\w+:\/\//.test(text) ? text : resolve(text);
+}
+
+/** The thread gets an absolute path, which no longer shows that "~/b" or "host:b" was meant as another place. */
+async function checkName(given: string | URL): Promise<void> {
+  // Most programs take no backup, and should not wait for this module at their start.
+  const { parseLocation } = await import("../external_storage/index.js");
+  try {
+    parseLocation(`${given}`);
+  } catch (error) {
+    const text = `backup: ${errorMessage(error)}`;
+    throw new ClientError("RUTILE:ExternalStorage:NotAllowed", text, { remedy: "" });
+  }
 }
 
 async function inThread(task: BackupTask, end: AbortSignal): Promise<BackupResult> {

@@ -1,4 +1,7 @@
-/** What a store may touch, and how URLs are read. */
+/**
+ * What a store may touch, and how URLs are read.
+ * @alone
+ */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -194,6 +197,28 @@ test("what is nearly a URL is refused, and what is a path is not", async () => {
   const root = tmpDir("mistyped");
   const byStore = () => write(`${root}/s3/b?access-key=hidden`, "a", only({ folders: [root] }));
   assert.match(await outcomeOf(byStore), /^the name of the folder looks like a mistyped URL/);
+});
+
+test("a name for a shell or for another host is refused, unless that folder exists", () => {
+  const names = [
+    ...["~", "~/backups", "~me/backups", "$HOME/backups", "%APPDATA%\\backups"],
+    ...["me@host:backups", "me@10.0.0.1:2026", "me@[::1]:b", "nas.local:/b", "remote:b"],
+  ];
+  const before = process.cwd();
+  process.chdir(tmpDir("names"));
+  try {
+    for (const name of names) {
+      assert.match(shownOf(name), /^refused: .*(shell|other hosts).*put "\.\/" before it/, name);
+      assert.is(shownOf(`./${name}`), `the folder ./${name}`);
+      mkdirSync(name, { recursive: true });
+      assert.is(shownOf(name), `the folder ${name}`);
+    }
+    assert.match(shownOf("local://~/other"), /^refused/);
+    for (const path of ["shop-2026-03-01T14:05:00Z", "shop@2026-03-01T14:05", "a/~", "a/me@h:b"])
+      assert.is(shownOf(path), `the folder ${path}`);
+  } finally {
+    process.chdir(before);
+  }
 });
 
 test.run();
