@@ -263,7 +263,8 @@ export const ERROR_CODES = {
     remedy: "Run the transaction again; transaction(fn) does so by itself.",
   },
   "RUTILE:Client:GcTooEarly": {
-    cause: "GC has deleted old versions that the transaction or snapshot must see.",
+    cause:
+      "GC has deleted old versions that the transaction or snapshot must see, or they are older than the store.",
     remedy: "Begin a new one; to read further back, raise PD's gc.life-time.",
   },
   "RUTILE:Client:TxnFinished": {
@@ -324,7 +325,8 @@ export const ERROR_CODES = {
     remedy: "Read it as bytes: without .text, .json or .values.",
   },
   "RUTILE:Client:WatchTooOld": {
-    cause: "GC has deleted changes that a watch would have to report.",
+    cause:
+      "GC has deleted changes that a watch would have to report, or they are older than the store.",
     remedy: "Begin anew with initial: true; to resume from further back, raise PD's gc.life-time.",
   },
   "RUTILE:Client:JobLost": {

@@ -115,8 +115,8 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
 
   /**
    * Returns what transactions have committed up to a timestamp or Date, by default until now.
-   * Throws GcTooEarly if
-   * GC has passed `ts`. It waits for a `ts` of the next minute, and refuses a later one.
+   * Throws GcTooEarly if GC has passed `ts`, or if it is before a restore into the store.
+   * It waits for a `ts` of the next minute, and refuses a later one.
    */
   async snapshot(ts?: bigint | Date, options: OperationOptions = {}): Promise<Snapshot<F>> {
     return this.#transactions().snapshot(this.#coding, ts, options);

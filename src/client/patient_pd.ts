@@ -37,6 +37,7 @@ const REPEATED = {
   getTimestamps: undefined,
   getGcSafePoint: undefined,
   getGcState: undefined,
+  getHistory: undefined,
   setGcBarrier: undefined,
   deleteGcBarrier: undefined,
   updateServiceGcSafePoint: undefined,

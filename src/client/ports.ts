@@ -22,8 +22,8 @@ export type PdPort = Pick<
   PdClient,
   "getRegion" | "getPrevRegion" | "getStore" | "getTimestamps" | "close"
 > &
-  /** Without them, the client does not hold back GC, nor the removal of old raw versions. */
-  Partial<Pick<PdClient, "updateServiceGcSafePoint" | "agreeOnCapabilities">>;
+  /** Without them, the client holds back neither GC nor the removal of raw versions, and knows of no restore. */
+  Partial<Pick<PdClient, "updateServiceGcSafePoint" | "agreeOnCapabilities" | "getHistory">>;
 
 /** A caller's own PD: it is asked with bigints as ids, and answers with `Id`. */
 export interface ClientPd<Id extends bigint | number = bigint>

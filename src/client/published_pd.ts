@@ -85,6 +85,7 @@ async function numbered<T>(
 export function numberedPd(pd: ClientPd<bigint | number>): PdPort {
   const hold = pd.updateServiceGcSafePoint?.bind(pd);
   const agree = pd.agreeOnCapabilities?.bind(pd);
+  const history = pd.getHistory?.bind(pd);
   return {
     getRegion: (key, options) => numbered<LocatedRegion | undefined>(pd.getRegion(key, options)),
     getPrevRegion: (key, options) =>
@@ -94,5 +95,6 @@ export function numberedPd(pd: ClientPd<bigint | number>): PdPort {
     close: () => pd.close(),
     ...(hold === undefined ? {} : { updateServiceGcSafePoint: hold }),
     ...(agree === undefined ? {} : { agreeOnCapabilities: agree }),
+    ...(history === undefined ? {} : { getHistory: history }),
   };
 }

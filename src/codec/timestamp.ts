@@ -8,6 +8,9 @@ const LOGICAL_MASK = (1n << LOGICAL_BITS) - 1n;
 
 /** "Newest": reads at it see everything, and it never raises max_ts. */
 export const TS_MAX = U64_MAX;
+
+/** Since 1982, PD's timestamps have 18 digits. A smaller number is one that somebody has made up. */
+export const FIRST_REAL_TS = 10n ** 17n;
 export const TS_ZERO = 0n;
 
 /** Returns the timestamp of a physical time in milliseconds and a counter below 2^18. */

@@ -296,6 +296,11 @@ export class PdClient {
     return gc.getGcState(this.caller);
   }
 
+  /** Returns where the past of the cluster begins. */
+  getHistory(): Promise<PdReply<gc.History>> {
+    return gc.getHistory(this.caller);
+  }
+
   /** Sets a GC barrier, or moves one; `ttlSeconds` undefined = for ever. */
   setGcBarrier(
     id: string,

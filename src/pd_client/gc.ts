@@ -1,5 +1,6 @@
 /** Safe points and barriers of PD, for PdClient. Source: pd client gc_client.go. */
 
+import { status } from "@grpc/grpc-js";
 import { err, ok, utf8 } from "../base/index.js";
 import { fromBigInt, fromSignedBigInt, methodInfo, type pdpb, toBigInt } from "../pb/index.js";
 import type { PdReply } from "../region/index.js";
@@ -33,6 +34,14 @@ export interface GcState {
   /** Stores may delete the versions that a read at it cannot see. */
   readonly gcSafePoint: bigint;
   readonly barriers: readonly GcBarrier[];
+}
+
+/** Where the past of a cluster begins. PD of TiKV and of older versions answers 0n for both. */
+export interface History {
+  /** When the cluster was bootstrapped; 0n if PD was rebuilt. */
+  readonly createdTs: bigint;
+  /** When the last restore into it ended; 0n if none is recorded. */
+  readonly restoredTs: bigint;
 }
 
 export interface TxnSafePointAdvance {
@@ -70,6 +79,18 @@ export async function getGcState(caller: PdCaller): Promise<PdReply<GcState>> {
     txnSafePoint: toBigInt(state.txnSafePoint),
     gcSafePoint: toBigInt(state.gcSafePoint),
     barriers: state.gcBarriers.map(barrierOf),
+  });
+}
+
+export async function getHistory(caller: PdCaller): Promise<PdReply<History>> {
+  const body = { keyspaceScope: NULL_KEYSPACE, excludeGcBarriers: true };
+  const reply = await caller.call(GET_GC_STATE, (header) => ({ header, ...body }));
+  // An older PD of TiKV lacks the method.
+  if (!reply.ok && reply.error.grpcStatus !== status.UNIMPLEMENTED) return reply;
+  const state = reply.ok ? reply.value.gcState : null;
+  return ok({
+    createdTs: toBigInt(state?.createdTs ?? 0),
+    restoredTs: toBigInt(state?.restoredTs ?? 0),
   });
 }
 

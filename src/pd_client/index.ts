@@ -8,7 +8,7 @@ export {
 } from "./channel.js";
 export { PdClient, type PdClientConfig } from "./client.js";
 export { converted, regionInfo } from "./convert.js";
-export type { GcBarrier, GcState, TxnSafePointAdvance } from "./gc.js";
+export type { GcBarrier, GcState, History, TxnSafePointAdvance } from "./gc.js";
 export { Line } from "./line.js";
 export { addressOf, PD_CLIENT_DEFAULTS, type PdClientOptions } from "./options.js";
 export { type Expected, Silence } from "./silence.js";

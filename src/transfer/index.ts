@@ -10,6 +10,7 @@ export {
   quoted,
   type Totals,
 } from "./format/index.js";
+export { checkInHistory, historyOf, noteRestore } from "./history.js";
 export { type ImportPlan, importPairs } from "./import.js";
 export { ImportQueue } from "./import_queue.js";
 export { ClusterKinds, checkTransactional, storeMode } from "./modes.js";

@@ -15,7 +15,7 @@ const ROOT = process.cwd();
 const OWN_PACKAGE = "rutilepb";
 /** Whether a field or an enum value of this package and number is one that Rutile has added. */
 const isOwn = (scope: string, number: number): boolean =>
-  /^(kvrpcpb|cdcpb|raft_cmdpb)\./.test(scope) && number >= 1001 && number <= 1099;
+  /^(kvrpcpb|cdcpb|pdpb|raft_cmdpb)\./.test(scope) && number >= 1001 && number <= 1099;
 const SETS = ["kvproto", "tipb", "etcd"] as const;
 
 function table(name: string): string[][] {

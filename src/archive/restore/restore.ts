@@ -4,7 +4,14 @@ import { ToolError } from "../../base/index.js";
 import { printKey } from "../../codec/index.js";
 import { SAVE_MS } from "../../external_storage/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import { importPairs, momentText, patiently, savedTotals } from "../../transfer/index.js";
+import {
+  historyOf,
+  importPairs,
+  momentText,
+  noteRestore,
+  patiently,
+  savedTotals,
+} from "../../transfer/index.js";
 import type { Session } from "../snapshot/backup.js";
 import { isPdsOwn } from "../snapshot/etcd.js";
 import type { BackupFile, Manifest } from "../snapshot/manifest.js";
@@ -15,6 +22,8 @@ import { replay } from "./replay.js";
 import { isSelected, type KeySelection, selectsPart } from "./selection.js";
 
 const IDS_AT_ONCE = 1_000_000;
+const NO_HISTORY =
+  "this PD cannot record the restore, so earlier moments seem to have no keys; undo to them only with --from";
 
 export interface RestoreOptions {
   /** Whether the cluster, or the selected range, may hold keys already. */
@@ -55,6 +64,9 @@ export async function restore(
     throw new ToolError(`PD's timestamps are behind those of the backup; ${fix}`);
   }
   if (!force) await checkEmpty(access, point, selection);
+  const beginsHistory = selection === undefined || (await isFirstContent(access, point));
+  // Also before the first write, so that it holds for a restore that does not end.
+  if (beginsHistory && !(await noteRestore(pd))) note(NO_HISTORY);
   if (selection === undefined) {
     await passIds(pd, Number(manifest.nextId));
     await restoreKeyspaces(pd, manifest.pd);
@@ -65,6 +77,7 @@ export async function restore(
       files.push(await restoreFile(access, point, file, session, options));
   }
   const changes = await replay(access, point, selection, progress);
+  if (beginsHistory) await noteRestore(pd);
   if (selection !== undefined) return { files, changes };
   for (const problem of await restorePdState(pd, manifest.pd)) note(`not restored: ${problem}`);
   const clusterId = `${await patiently(() => pd.clusterId())}`;
@@ -116,12 +129,41 @@ async function passIds(pd: PdClient, nextId: number): Promise<void> {
   }
 }
 
-/** Throws ToolError if there is a raw or transactional key. PD's etcd API has some from the start. */
+/**
+ * Returns whether a range of a backup founds this cluster. In one that has a life of its own, the range comes by
+ * ordinary writes, and the past of all keys stays true.
+ */
+async function isFirstContent(access: Access, point: RestorePoint): Promise<boolean> {
+  const { pd } = access;
+  const { clusterId, timestamp } = point.manifest;
+  const isOwnMoment =
+    clusterId === `${await patiently(() => pd.clusterId())}` &&
+    BigInt(timestamp) >= (await historyOf(pd)).createdTs;
+  return !isOwnMoment && (await anyKey(access, point, undefined)) === undefined;
+}
+
+/** Throws ToolError if the cluster, or the selected range, has a key. */
 async function checkEmpty(
   access: Access,
   point: RestorePoint,
   selection: KeySelection | undefined,
 ): Promise<void> {
+  const what = await anyKey(access, point, selection);
+  if (what === undefined) return;
+  if (selection !== undefined) {
+    const fix = "rutile ctl undo --from makes it what it was, and --force writes over its keys";
+    throw new ToolError(`the range is not empty, it has the ${what}; ${fix}`);
+  }
+  const fix = "restore into a new cluster, or over these keys with --force";
+  throw new ToolError(`the cluster is not empty, it has the ${what}; ${fix}`);
+}
+
+/** Names a raw or transactional key, if there is one. PD's etcd API has some from the start. */
+async function anyKey(
+  access: Access,
+  point: RestorePoint,
+  selection: KeySelection | undefined,
+): Promise<string | undefined> {
   const keyspaces = access.mode === "V2" ? await keyspacesOf(access.pd) : [];
   const parts = partsOf(access, keyspaces);
   // Raw reads of API V1 find transactional keys too, but in a stored form that nobody would recognize.
@@ -131,18 +173,11 @@ async function checkEmpty(
     if (part.kind === "etcd" || (selection && !selectsPart(point, selection, part))) continue;
     // A range whose keys were deleted is empty, although transactions have left their records there.
     const present = selection && { at: undefined, leaveOut: (): void => {} };
-    await readingPart(access, part, present, async (reader) => {
-      for await (const [pair] of reader.read(selection?.range ?? {})) {
-        if (pair === undefined) continue;
-        const what = `${part.kind} key ${printKey(pair.key)}`;
-        if (selection !== undefined) {
-          const fix =
-            "rutile ctl undo --from makes it what it was, and --force writes over its keys";
-          throw new ToolError(`the range is not empty, it has the ${what}; ${fix}`);
-        }
-        const fix = "restore into a new cluster, or over these keys with --force";
-        throw new ToolError(`the cluster is not empty, it has the ${what}; ${fix}`);
-      }
+    const key = await readingPart(access, part, present, async (reader) => {
+      for await (const [pair] of reader.read(selection?.range ?? {})) if (pair) return pair.key;
+      return undefined;
     });
+    if (key !== undefined) return `${part.kind} key ${printKey(key)}`;
   }
+  return undefined;
 }

@@ -7,6 +7,7 @@ import { equalBytes, type KeyRange, latin1, ToolError, toHex } from "../../base/
 import { GcTooEarlyError } from "../../client/index.js";
 import { scanWithExpiry } from "../../client/internal.js";
 import {
+  checkInHistory,
   checkTransactional,
   ImportQueue,
   type KeyChange,
@@ -139,6 +140,7 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
   if (point !== undefined) checkMode(access, point.manifest);
   for (const text of point?.notes ?? []) order.note(text);
   const at = point === undefined ? (begunAt ?? order.at ?? 0n) : BigInt(point.manifest.timestamp);
+  if (point === undefined) await checkInHistory(pd, at, "name a backup by --from");
   const nowTs = await patiently(() => pd.getTimestamps(1));
   const before = begunBefore ?? nowTs;
   const apply = async (

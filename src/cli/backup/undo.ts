@@ -3,8 +3,9 @@ import { type Command, InvalidArgumentError } from "commander";
 import { restorePoint, type Undone, undo } from "../../archive/index.js";
 import { EMPTY_BYTES } from "../../base/index.js";
 import { momentText, timeOf } from "../../transfer/index.js";
-import { MOMENT_HELP, momentOf } from "../ctl/arguments.js";
+import { MOMENT_HELP, type Moment, parseMoment } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
+import { timestampIn } from "../ctl/moment.js";
 import { table } from "../ctl/output.js";
 import { HIGHEST_LIMITS } from "./restore.js";
 import {
@@ -28,7 +29,7 @@ Examples:
   rutile ctl undo --prefix '["user"]' --at 3h --from s3://backups/shop --yes`;
 
 interface UndoFlags extends KeyFlags, RangeFlags {
-  readonly at?: { readonly text: string; readonly ts: bigint };
+  readonly at?: Moment;
   readonly from?: string;
   readonly txn: boolean;
   readonly yes?: boolean;
@@ -38,7 +39,7 @@ export function addUndoCommand(ctl: Command, context: CtlContext): void {
   const command = ctl
     .command("undo")
     .description("makes a range of keys what it was at a moment")
-    .option("--at <moment>", MOMENT_HELP, (text) => ({ text, ts: momentOf(text) }));
+    .option("--at <moment>", MOMENT_HELP, parseMoment);
   addRangeFlags(command)
     .option(
       "--from <backup>",
@@ -68,7 +69,7 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
           range,
           keyspace: context.options.keyspace,
           isTxn: txn,
-          at: at?.ts,
+          at: at && (await timestampIn(context, session.pd, at)),
           isConfirmed: yes,
           note,
         },

@@ -4,7 +4,7 @@
  */
 import { InvalidArgumentError } from "commander";
 import { errorMessage, nextKey, PD_PORT, parseBytes, parseDuration } from "../../base/index.js";
-import { composeTs, parseKey } from "../../codec/index.js";
+import { composeTs, FIRST_REAL_TS, parseKey } from "../../codec/index.js";
 import { parseAddress } from "../../config/index.js";
 
 /** Returns a reader of whole numbers from `least` on. */
@@ -74,30 +74,53 @@ export function timestampOf(text: string): bigint {
 
 export const MOMENT_HELP = "a timestamp, a date such as 2026-03-01T14:05:00Z, or an age such as 5m";
 
-const DATE = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d:?\d\d)?)?$/i;
+/** A moment as the user gave it. An age is a moment only beside a present; see timestampAt. */
+export type Moment = { readonly text: string } & (
+  | { readonly kind: "timestamp" | "time"; readonly ts: bigint }
+  | { readonly kind: "age"; readonly ms: number }
+);
+
+/** ISO 8601, and the times of our log and of PostgreSQL. */
+const DATE =
+  /^(\d{4}([-/])\d\d\2\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))? ?(Z|UTC|[+-]\d\d(?::?\d\d)?)?$/i;
 /** Milliseconds in one unit of Unix time, by its number of digits in this century. */
 const UNIX_UNITS: Readonly<Record<number, number>> = { 10: 1000, 13: 1 };
-/** Since 1982, PD's timestamps have at least so many digits. */
-const TIMESTAMP_DIGITS = 18;
 
 /** A date without a zone is in this machine's. Returns NaN for anything else. */
 function timeOfDate(text: string): number {
-  const [, day, time = "00:00", zone = ""] = DATE.exec(text) ?? [];
+  const [, given = "", , time, zone = ""] = DATE.exec(text.replace(/^\[(.*)\]$/, "$1")) ?? [];
+  const day = given.replaceAll("/", "-");
   // Date would take February 30 for a day in March.
-  const isDay = new Date(`${day}T00:00Z`).toJSON()?.startsWith(`${day}`) === true;
-  return isDay ? Date.parse(`${day}T${time}${zone.toUpperCase()}`) : Number.NaN;
+  const isDay = new Date(`${day}T00:00Z`).toJSON()?.startsWith(day) === true;
+  // In 2026-03-01-14, the end is more likely an hour than a zone.
+  if (!isDay || (time === undefined && /^[+-]/.test(zone))) return Number.NaN;
+  const offset = zone.replace(/^(z|utc)$/i, "Z").replace(/^[+-]\d\d$/, "$&:00");
+  return Date.parse(`${day}T${time ?? "00:00"}${offset}`);
 }
 
-/** Returns the timestamp of a moment. Unix time must not pass for a timestamp: as one, it lies in 1970. */
-export function momentOf(given: string): bigint {
+/** Unix time must not pass for a timestamp: as one, it lies in 1970. */
+export function parseMoment(given: string): Moment {
   const text = given.trim();
   const isNumber = /^\d+$/.test(text);
-  if (isNumber && (text.length < 10 || text.length >= TIMESTAMP_DIGITS)) return timestampOf(text);
-  const ageMs = isNumber ? undefined : parseDuration(text);
-  const unixMs = Number(text) * (UNIX_UNITS[text.length] ?? Number.NaN);
-  const atMs = ageMs === undefined ? (isNumber ? unixMs : timeOfDate(text)) : Date.now() - ageMs;
-  if (atMs >= 0) return composeTs(BigInt(Math.floor(atMs)), 0n);
+  if (isNumber && (text.length < 10 || BigInt(text) >= FIRST_REAL_TS))
+    return { text, kind: "timestamp", ts: timestampOf(text) };
+  const ms = isNumber ? undefined : parseDuration(text);
+  if (ms !== undefined && ms <= Date.now()) return { text, kind: "age", ms };
+  const atMs = isNumber ? Number(text) * (UNIX_UNITS[text.length] ?? Number.NaN) : timeOfDate(text);
+  if (atMs >= 0) return { text, kind: "time", ts: composeTs(BigInt(atMs), 0n) };
   throw new InvalidArgumentError(`Expected ${MOMENT_HELP}, or Unix seconds or milliseconds.`);
+}
+
+/** Returns the timestamp of a moment; an age counts back from `nowTs`. */
+export function timestampAt(moment: Moment, nowTs: bigint): bigint {
+  if (moment.kind !== "age") return moment.ts;
+  const ageTs = composeTs(BigInt(Math.ceil(moment.ms)), 0n);
+  return ageTs < nowTs ? nowTs - ageTs : 0n;
+}
+
+/** Returns the timestamp of a moment where no cluster is at hand: an age goes by this machine's clock. */
+export function momentOf(given: string): bigint {
+  return timestampAt(parseMoment(given), composeTs(BigInt(Date.now()), 0n));
 }
 
 /** Returns the id of a region or store. */

@@ -18,7 +18,15 @@ import {
   withRawClient,
   withTxnClient,
 } from "../../transfer/index.js";
-import { bytesOf, countFrom, keyOf, MOMENT_HELP, momentOf, rangeOfKey } from "./arguments.js";
+import {
+  bytesOf,
+  countFrom,
+  keyOf,
+  MOMENT_HELP,
+  type Moment,
+  parseMoment,
+  rangeOfKey,
+} from "./arguments.js";
 import {
   ARRAY_HELP,
   type ArrayFlags,
@@ -28,6 +36,7 @@ import {
   rangeNamed,
 } from "./array_keys.js";
 import type { CtlContext } from "./context.js";
+import { readableIn } from "./moment.js";
 import { bytesText, decodedText, linesText, type Row, shownKey, wholeText } from "./output.js";
 
 interface SideFlags extends ArrayFlags {
@@ -36,7 +45,7 @@ interface SideFlags extends ArrayFlags {
 }
 
 interface ReadFlags extends SideFlags {
-  readonly at?: bigint;
+  readonly at?: Moment;
 }
 
 interface GetFlags extends ReadFlags {
@@ -71,14 +80,17 @@ const PASSED_MAX = 100_000;
 /** The cluster as one command sees it. */
 interface Site {
   readonly config: RawClientConfig;
+  /** The timestamp of --at. */
+  readonly at: bigint | undefined;
   /** Asks the cluster at the first call. */
   readonly kinds: () => Promise<ClusterKinds>;
 }
 
-async function siteOf(context: CtlContext, { at, txn }: ReadFlags): Promise<Site> {
+async function siteOf(context: CtlContext, { at: moment, txn }: ReadFlags): Promise<Site> {
+  const at = moment && (await context.usePd((pd) => readableIn(context, pd, moment)));
   const config = await (txn === true ? context.clientOptions() : context.rawOptions());
   let asked: Promise<ClusterKinds> | undefined;
-  return { config, kinds: () => (asked ??= ClusterKinds.of(config, at)) };
+  return { config, at, kinds: () => (asked ??= ClusterKinds.of(config, at)) };
 }
 
 /** Runs `work`, which uses transactions; if it fails on stores that have none, says that. */
@@ -141,12 +153,12 @@ function reading(
 /** Runs `work` with a reader of raw or of transactional keys. */
 function read<T>(
   site: Site,
-  { at, txn }: ReadFlags,
+  { txn }: SideFlags,
   work: (from: RawClient | Snapshot) => Promise<T>,
 ): Promise<T> {
   if (txn !== true) return withRawClient(site.config, work);
   return transactional(site, () =>
-    withTxnClient(site.config, async (client) => work(await snapshotAt(client, at))),
+    withTxnClient(site.config, async (client) => work(await snapshotAt(client, site.at))),
   );
 }
 
@@ -306,7 +318,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
-    .option("--at <moment>", AT_HELP, momentOf)
+    .option("--at <moment>", AT_HELP, parseMoment)
     .action((key: Uint8Array, flags: GetFlags) => get(context, key, flags));
   ctl
     .command("put")
@@ -354,7 +366,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--txn", "transactional keys")
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
-    .option("--at <moment>", AT_HELP, momentOf)
+    .option("--at <moment>", AT_HELP, parseMoment)
     .action((start = EMPTY_BYTES, end = EMPTY_BYTES, flags: ScanFlags) =>
       scan(context, { start, end, prefix: flags.prefix ?? EMPTY_BYTES }, flags),
     );

@@ -2,9 +2,12 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { EMPTY_BYTES } from "../../base/index.js";
 import type { Change, Client } from "../../client/index.js";
-import { bytesOf, countFrom, keyOf, MOMENT_HELP, momentOf } from "./arguments.js";
+import type { PdClient } from "../../pd_client/index.js";
+import { mustPd } from "../../transfer/index.js";
+import { bytesOf, countFrom, keyOf, MOMENT_HELP, type Moment, parseMoment } from "./arguments.js";
 import { type Bounds, isSpelledAsArray, keyNamed, rangeNamed } from "./array_keys.js";
 import type { CtlContext } from "./context.js";
+import { timestampIn } from "./moment.js";
 import { decodedText, shownKey, wholeText } from "./output.js";
 
 const WATCH_HELP = `
@@ -18,7 +21,7 @@ Examples:
 
 interface WatchFlags extends Partial<Bounds> {
   readonly initial?: boolean;
-  readonly since?: bigint;
+  readonly since?: Moment;
   readonly limit?: number;
   readonly txn?: boolean;
   readonly array?: boolean;
@@ -36,7 +39,7 @@ export function addWatchCommand(ctl: Command, context: CtlContext): void {
     .option("--start <key>", "first key", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
     .option("--initial", "begin with the pairs that are there")
-    .option("--since <moment>", `the changes after ${MOMENT_HELP} (default: now)`, momentOf)
+    .option("--since <moment>", `the changes after ${MOMENT_HELP} (default: now)`, parseMoment)
     .option("--limit <count>", "end after so many lines", countFrom(1))
     .option("--txn", "transactional keys, as those of open() are (the default)")
     .option("--no-txn", "raw keys, which needs API V2")
@@ -72,13 +75,22 @@ async function reach(context: CtlContext, { txn = true }: WatchFlags): Promise<C
   return connectTransactional(pdEndpoints, { connectTimeoutMs: options.timeoutMs, ...options });
 }
 
+/** A time before the creation of a store means all its changes; only a timestamp can stem from another store. */
+async function sinceIn(context: CtlContext, pd: PdClient, since: Moment): Promise<bigint> {
+  const ts = await timestampIn(context, pd, since);
+  if (since.kind === "timestamp") return ts;
+  const { createdTs, restoredTs } = mustPd(await pd.getHistory());
+  return ts < createdTs && restoredTs === 0n ? createdTs : ts;
+}
+
 async function follow(
   context: CtlContext,
   client: Client,
   target: Target,
   { initial = false, limit = Number.POSITIVE_INFINITY, since }: WatchFlags,
 ): Promise<void> {
-  const watch = client.watch({ ...target, initial, since });
+  const sinceTs = since && (await context.usePd((pd) => sinceIn(context, pd, since)));
+  const watch = client.watch({ ...target, initial, since: sinceTs });
   context.note(`watching the changes after ${await watch.ready}`);
   const end = (): void => void watch.return();
   for (const signal of SIGNALS) process.once(signal, end);

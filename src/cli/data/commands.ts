@@ -14,16 +14,17 @@ import {
   savedTotals,
   totalsText,
 } from "../../transfer/index.js";
-import { bytesOf, MOMENT_HELP, momentOf } from "../ctl/arguments.js";
+import { bytesOf, MOMENT_HELP, type Moment, parseMoment } from "../ctl/arguments.js";
 import { ARRAY_HELP, type ArrayFlags, rangeNamed } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
+import { readableIn } from "../ctl/moment.js";
 import { exportFromCluster } from "./export_command.js";
 import { addImportCommand } from "./import_command.js";
 
 interface DataFlags extends KeyRange<Uint8Array>, ArrayFlags {
   readonly format?: FormatName;
   readonly txn?: boolean;
-  readonly at?: bigint;
+  readonly at?: Moment;
   /** False with --no-ttl. */
   readonly ttl?: boolean;
 }
@@ -50,7 +51,7 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
       "transactional keys, as of one timestamp (default: if raw ones are absent or stray)",
     )
     .option("--no-txn", "raw keys, also if there are only transactional ones")
-    .option("--at <moment>", `with --txn: as of ${MOMENT_HELP} (default: now)`, momentOf)
+    .option("--at <moment>", `with --txn: as of ${MOMENT_HELP} (default: now)`, parseMoment)
     .option("--no-ttl", "leaves expiry times out")
     .option("--start <key>", "first key; 0x… for hex", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
@@ -80,8 +81,9 @@ async function identityOf(
   { options }: CtlContext,
   pd: PdClient,
   format: FormatName,
-  { at, ttl = true, txn }: DataFlags,
+  { ttl = true, txn }: DataFlags,
   { end, prefix, start }: KeyRange<Uint8Array>,
+  at: bigint | undefined,
 ): Promise<string> {
   const cluster = await patiently(() => pd.clusterId());
   const { apiVersion, cf, keyspace } = options;
@@ -101,16 +103,17 @@ async function identityOf(
 }
 
 async function runExport(context: CtlContext, path: string, flags: DataFlags): Promise<void> {
-  const { at, ttl = true, txn } = flags;
-  if (at !== undefined && txn !== true) {
+  const { ttl = true, txn } = flags;
+  if (flags.at !== undefined && txn !== true) {
     throw new InvalidArgumentError("--at needs --txn: raw pairs have no versions");
   }
   const format = formatFor(path, flags);
   const progress = new ProgressLine();
   await context.usePd(async (pd) => {
-    const range = await rangeOf(context, flags);
+    const at = flags.at && (await readableIn(context, pd, flags.at));
+    const range = await rangeOf(context, flags, at);
     const identity = (isTxn: boolean): Promise<string> =>
-      identityOf(context, pd, format, { ...flags, txn: isTxn }, range);
+      identityOf(context, pd, format, { ...flags, txn: isTxn }, range, at);
     const order = { path, format, range, txn, at, ttl, identity, progress };
     try {
       const done = await exportFromCluster(context, pd, order);
@@ -125,7 +128,11 @@ async function runExport(context: CtlContext, path: string, flags: DataFlags): P
   });
 }
 
-async function rangeOf(context: CtlContext, flags: DataFlags): Promise<KeyRange<Uint8Array>> {
+async function rangeOf(
+  context: CtlContext,
+  flags: DataFlags,
+  at: bigint | undefined,
+): Promise<KeyRange<Uint8Array>> {
   const { end, prefix, start, txn } = flags;
   const given = {
     start: start ?? EMPTY_BYTES,
@@ -134,7 +141,7 @@ async function rangeOf(context: CtlContext, flags: DataFlags): Promise<KeyRange<
   };
   let kinds: ClusterKinds | undefined;
   const named = await rangeNamed(given, flags, async (range) => {
-    kinds ??= await ClusterKinds.of(await context.patientOptions(), flags.at);
+    kinds ??= await ClusterKinds.of(await context.patientOptions(), at);
     // Only texts speak against the arrays: a question that fails must not lead to an empty export.
     return range.prefix.length === 0 || kinds.hasTexts(range, txn);
   });

@@ -15,6 +15,7 @@ import { Background } from "./commit/background.js";
 import { ExpirySupport } from "./commit/expiry_support.js";
 import { RunningCommits } from "./commit/running.js";
 import { GcHold } from "./gc_hold.js";
+import { HistoryCheck } from "./history.js";
 import { OwnCalls } from "./order/own_calls.js";
 import { CallWindow } from "./order/window.js";
 
@@ -42,6 +43,7 @@ export class TxnClientContext {
   readonly ownCalls = new OwnCalls();
   readonly window: CallWindow;
   readonly gcHold: GcHold;
+  readonly history: HistoryCheck;
   readonly expirySupport: ExpirySupport;
   /** Fires when the client is closed. */
   readonly closing: AbortSignal;
@@ -55,6 +57,7 @@ export class TxnClientContext {
     this.background = new Background(options.backgroundMax, parts.time, options.log);
     this.window = new CallWindow(options.pendingMax, parts.time);
     this.gcHold = new GcHold(options.gcHoldMaxMs, { ...parts, log: options.log });
+    this.history = new HistoryCheck(parts.pd, this.gcHold);
     this.expirySupport = new ExpirySupport(parts.sender);
     this.closing = closing;
   }

@@ -3,7 +3,7 @@
  * keys, timestamps come from the TSO.
  */
 import { type ErrorCode, errorMessage } from "../../base/index.js";
-import { quoteKey } from "../../codec/index.js";
+import { quoteKey, tsPhysical } from "../../codec/index.js";
 import { ClientError, type UserKey, userKeyOf } from "../errors.js";
 
 /** An error about a key of a transaction. */
@@ -126,15 +126,33 @@ export class TxnAbortedError extends ClientError {
   }
 }
 
-/** GC has passed the timestamp of a snapshot or transaction: the data that it needs may be gone. */
+/** What a store's history begins with. */
+export type HistoryStart = "gc" | "restore" | "creation";
+
+/** Returns why a store lacks what lies before `ts`. */
+export function historyText(start: HistoryStart, ts: bigint): string {
+  if (start === "gc") return `GC has reached ${ts}`;
+  const time = new Date(Number(tsPhysical(ts))).toISOString();
+  return `the history of this store begins with its ${start} at ${ts} (${time})`;
+}
+
+const BEFORE_HISTORY = {
+  remedy:
+    "Read a later moment, or take this one from a backup: rutile ctl restore --at, or rutile ctl undo --from.",
+};
+
+/** The store lacks the state that a snapshot or transaction reads: GC has passed it, or the store is newer. */
 export class GcTooEarlyError extends ClientError {
   override readonly name = "GcTooEarlyError";
   readonly startTs: bigint;
+  /** The earliest moment that can be read. */
   readonly gcSafePoint: bigint;
+  readonly historyStart: HistoryStart;
 
-  constructor(startTs: bigint, gcSafePoint: bigint) {
-    const text = `the state at ${startTs} is gone, GC has reached ${gcSafePoint}`;
-    super("RUTILE:Client:GcTooEarly", text);
+  constructor(startTs: bigint, gcSafePoint: bigint, historyStart: HistoryStart = "gc") {
+    const text = `the state at ${startTs} is gone, ${historyText(historyStart, gcSafePoint)}`;
+    super("RUTILE:Client:GcTooEarly", text, historyStart === "gc" ? {} : BEFORE_HISTORY);
+    this.historyStart = historyStart;
     this.startTs = startTs;
     this.gcSafePoint = gcSafePoint;
   }

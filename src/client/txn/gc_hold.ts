@@ -54,6 +54,7 @@ export class GcHold {
   #passed = 0n;
   /** The newest timestamp from PD, physical ms, and the local time at which it arrived. */
   #newest: { readonly physicalMs: bigint; readonly atMs: number } | undefined;
+  #firstTs: bigint | undefined;
   #cancel: (() => void) | undefined;
   /** The end of the pending calls to PD, which run one at a time. */
   #lastHold: Promise<void> = Promise.resolve();
@@ -67,9 +68,15 @@ export class GcHold {
 
   /** Records a timestamp from PD, which serves to compute the ages of readers. */
   onTimestamp(ts: bigint): void {
+    this.#firstTs ??= ts;
     const physicalMs = tsPhysical(ts);
     if (this.#newest !== undefined && physicalMs < this.#newest.physicalMs) return;
     this.#newest = { physicalMs, atMs: this.#deps.time.nowMs() };
+  }
+
+  /** Returns whether `ts` is only moments old, and this client knew the cluster by then. */
+  isRecent(ts: bigint): boolean {
+    return ts >= (this.#firstTs ?? TS_MAX) && this.#ageMs(ts) < HOLD_AFTER_MS;
   }
 
   /**

@@ -71,8 +71,19 @@ export class Transactions {
     checkOptions(options, OF_SNAPSHOT, NO_RANGE, WITH_VALUES);
     const at = ts ?? (await this.timestamp(options));
     // The largest timestamp stands for the present, and leaves no trace in a store.
-    if (at === ts && at !== TS_MAX) await this.#context.reach(at, this.#context.newOp(options));
-    return Snapshot.at(at, this.#context, this.#resolver, coding);
+    if (at !== ts || at === TS_MAX) return Snapshot.at(at, this.#context, this.#resolver, coding);
+    const op = this.#context.newOp(options);
+    await this.#context.reach(at, op);
+    // GC goes first: where it has passed the start of history, its error names the earliest moment.
+    const snapshot = await Snapshot.at(at, this.#context, this.#resolver, coding);
+    try {
+      // At 0 every store is empty.
+      if (at !== 0n) await this.#context.history.check(at, op, isDate(moment));
+      return snapshot;
+    } catch (error) {
+      snapshot.close();
+      throw error;
+    }
   }
 
   /** Begins a transaction. */

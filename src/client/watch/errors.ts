@@ -1,16 +1,20 @@
 /** The errors of watches. */
 import { ClientError } from "../errors.js";
+import { type HistoryStart, historyText } from "../txn/errors.js";
 
-/** GC has deleted changes that a watch would have to report. */
+const BEFORE_HISTORY = { remedy: "Begin anew with initial: true." };
+
+/** The store lacks changes that a watch would have to report: GC has deleted them, or the store is newer. */
 export class WatchTooOldError extends ClientError {
   override readonly name = "WatchTooOldError";
   /** The timestamp from which the watch wanted to go on. */
   readonly since: bigint;
+  /** The earliest timestamp from which a watch can begin. */
   readonly gcSafePoint: bigint;
 
-  constructor(since: bigint, gcSafePoint: bigint) {
-    const text = `the changes since ${since} are no longer complete, GC has reached ${gcSafePoint}`;
-    super("RUTILE:Client:WatchTooOld", text);
+  constructor(since: bigint, gcSafePoint: bigint, historyStart: HistoryStart = "gc") {
+    const text = `the changes since ${since} are no longer complete, ${historyText(historyStart, gcSafePoint)}`;
+    super("RUTILE:Client:WatchTooOld", text, historyStart === "gc" ? {} : BEFORE_HISTORY);
     this.since = since;
     this.gcSafePoint = gcSafePoint;
   }

@@ -103,6 +103,7 @@ function rawPage({ bytesMax, range, signal, ts }: InitialRead, deps: FeedDeps): 
     const feed = new RangeFeed(range, ts, deps, {
       standing: "all",
       window: () => ({ checkpointTs: ts, untilTs: ts }),
+      admit: (op) => deps.context.history.check(ts, op),
       newOp: (stopping) => deps.context.newOp({ signal: stopping }),
       isPatient: () => true,
       onChanges: (changes) => {

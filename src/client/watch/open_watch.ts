@@ -156,7 +156,7 @@ export class OpenWatch {
 
   #ownError(error: unknown): unknown {
     if (!(error instanceof GcTooEarlyError)) return error;
-    return new WatchTooOldError(error.startTs, error.gcSafePoint);
+    return new WatchTooOldError(error.startTs, error.gcSafePoint, error.historyStart);
   }
 
   #end(why: unknown): void {
@@ -216,9 +216,12 @@ export class OpenWatch {
   #subscribe(timeline: Timeline): void {
     assert(this.#feed === undefined, "a watch has one feed at a time");
     const { packForLog } = this.#plan;
+    const { history } = this.#deps.context;
     const feed: RangeFeed = new RangeFeed(this.#plan.range, this.#began.nowTs, this.#deps, {
       standing: packForLog ? "none" : "expiring",
       window: () => ({ checkpointTs: timeline.position, untilTs: timeline.horizon }),
+      // A log goes by its own rules, as with GC.
+      admit: async (op) => (packForLog ? undefined : history.check(timeline.position, op)),
       newOp: (signal) => this.#newOp(signal),
       isPatient: () => this.#isReady,
       onChanges: (changes) => {

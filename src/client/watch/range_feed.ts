@@ -44,6 +44,8 @@ export interface FeedOwner {
   readonly standing: SubscribeRequest["standing"];
   /** Returns the stretch of time for a new subscription. */
   window(): Pick<SubscribeRequest, "checkpointTs" | "untilTs">;
+  /** Throws if the cluster that has just answered lacks that stretch. After an outage it may be a restored one. */
+  admit(op: Backoffer): Promise<void>;
   /** Returns the limits of one attempt to find a leader. */
   newOp(signal: AbortSignal): Backoffer;
   /** Returns whether the feed goes on trying when such an attempt finds the cluster unavailable. */
@@ -205,6 +207,7 @@ export class RangeFeed {
         this.#add(spanOf({ start: cut, end }));
       }
       const address = await this.#findLeader(region, span.range, op);
+      if (address !== undefined) await this.#owner.admit(op);
       op.check();
       if (address === undefined) continue;
       const { range } = span;

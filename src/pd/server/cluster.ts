@@ -8,6 +8,7 @@ import {
   EMPTY_BYTES,
   equalBytes,
   err,
+  LOGICAL_BITS,
   type Logger,
   NANOS_PER_MS,
   ok,
@@ -243,11 +244,13 @@ export class RaftCluster {
 
   /**
    * Creates the first store and region. Exactly one of several concurrent calls wins: the check and
-   * the change in memory are one synchronous step.
+   * the change in memory are one synchronous step. History begins at the recorded time. That is the
+   * time of `nowTs`, because timestamps may be behind the clock or ahead of it.
    */
   async bootstrap(
     store: StoreDescriptor | undefined,
     region: Region | undefined,
+    nowTs?: bigint,
   ): Promise<BootstrapOutcome> {
     if (this.meta !== undefined) {
       await this.bootstrapSaved;
@@ -261,7 +264,8 @@ export class RaftCluster {
     }
     const first = registeredStore(store, undefined, this.deps.clock.monotonicMs());
     const meta: ClusterMeta = { id: this.id, maxPeerCount: this.config.maxReplicas };
-    const nanos = BigInt(this.deps.clock.nowMs()) * NANOS_PER_MS;
+    const nowMs = nowTs === undefined ? BigInt(this.deps.clock.nowMs()) : nowTs >> LOGICAL_BITS;
+    const nanos = nowMs * NANOS_PER_MS;
     this.meta = meta;
     this.bootstrapTimeNanos = nanos;
     this.basic.putStore(first);

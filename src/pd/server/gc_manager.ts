@@ -46,6 +46,8 @@ import {
   type KvChange,
   loadExternalGcLeader,
   loadGcState,
+  loadRestoredTs,
+  restoredTsChange,
 } from "../storage/index.js";
 import type { KeyspaceManager } from "./keyspace_manager.js";
 import type { KvWriter } from "./kv_writer.js";
@@ -94,6 +96,7 @@ export class GcManager {
   /** Of the keyspaces that have their own. Global barriers count as `current` has them. */
   private readonly own = new Map<number, GcState>();
   private external: boolean;
+  private restored: bigint;
 
   /** Loads what the directory holds. Err KV:Engine:Codec thrown for damaged records. */
   constructor(
@@ -102,6 +105,7 @@ export class GcManager {
   ) {
     this.current = loadGcState(deps.kv, clusterId);
     this.external = loadExternalGcLeader(deps.kv, clusterId);
+    this.restored = loadRestoredTs(deps.kv, clusterId);
     for (const { id } of deps.keyspaces.withOwnGc()) {
       this.own.set(id, loadGcState(deps.kv, clusterId, id));
     }
@@ -140,6 +144,23 @@ export class GcManager {
     const least = this.leastGcSafePoint();
     await this.deps.kvWriter.settled();
     return least;
+  }
+
+  /** Returns when the last restore into the cluster ended, once that is on disk; 0n if none is recorded. */
+  async restoredTs(): Promise<bigint> {
+    const { restored } = this;
+    await this.deps.kvWriter.settled();
+    return restored;
+  }
+
+  /**
+   * Records that the versions below `ts` are the work of a restore, and not the past of its keys. Clients refuse
+   * them. It is no safe point: no barrier holds it back, and transactions that run go on.
+   */
+  async noteRestore(ts: bigint): Promise<void> {
+    if (ts > this.restored) this.restored = ts;
+    this.deps.logger.info("history begins with a restore", { ts: this.restored });
+    await this.deps.kvWriter.save([restoredTsChange(this.clusterId, this.restored)]);
   }
 
   /** Moves the txn safe point towards `target`; see ../gc. */

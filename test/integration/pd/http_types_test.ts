@@ -180,6 +180,7 @@ const CASES: readonly Case[] = [
   ["GET backup/ledger", 404],
   ["POST backup/claim", 404, { id: "a", number: 1, target: "t", toTs: "1" }],
   ["POST gc/leader", OWN, { leader: "builtin" }],
+  ["POST gc/restored", OWN, {}],
 
   change("POST store/{1}/label", { host: "h" }),
   change("DELETE store/{1}/label", "host"),

@@ -2,7 +2,8 @@
 import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { momentOf } from "../../../src/cli/ctl/arguments.js";
+import { momentOf, parseMoment, timestampAt } from "../../../src/cli/ctl/arguments.js";
+import { formatTime } from "../../../src/node/log/format.js";
 
 const AT_MS = Date.UTC(2026, 2, 1, 14, 5);
 const msOf = (text: string): number => Number(momentOf(text) >> 18n);
@@ -17,6 +18,12 @@ test("Unix time, dates and ages name the same moment", () => {
     "2026-03-01T14:05:00Z",
     "2026-03-01 16:05+02:00",
     " 2026-03-01t13:05:00.000-0100 ",
+    "2026-03-01 14:05:00 UTC",
+    "2026-03-01T14:05utc",
+    "2026-03-01 14:05:00.000000+00",
+    "2026-03-01 11:05:00-03",
+    formatTime(AT_MS),
+    `[${formatTime(AT_MS)}]`,
   ];
   try {
     for (const text of [`${AT_MS}`, `${AT_MS / 1000}`, ...dates, "90s", "1m30s"])
@@ -28,8 +35,23 @@ test("Unix time, dates and ages name the same moment", () => {
   assert.is(msOf("2026-03-01T14:05"), new Date(2026, 2, 1, 14, 5).getTime());
 });
 
+test("an age counts back from the present that is given, and other moments ignore it", () => {
+  const nowTs = (BigInt(AT_MS) << 18n) + 7n;
+  assert.is(timestampAt(parseMoment("0s"), nowTs), nowTs);
+  assert.is(timestampAt(parseMoment("5m"), nowTs), nowTs - (300_000n << 18n));
+  assert.is(timestampAt(parseMoment(`${AT_MS}`), 9n), nowTs - 7n);
+});
+
 test("what would silently be another moment is refused", () => {
-  const dates = ["2026-02-30T00:00Z", "2026-03-01T25:00Z", "03/01/2026", "1969-12-31T00:00Z"];
+  const dates = [
+    "2026-02-30T00:00Z",
+    "2026-03-01T25:00Z",
+    "03/01/2026",
+    "2026/03-01",
+    "2026-03-01-14",
+    "2026-03-01 14:05 CET",
+    "1969-12-31T00:00Z",
+  ];
   for (const text of ["", "now", "-5m", "99999d", `${AT_MS}000`, "1e12", ...dates])
     assert.throws(() => momentOf(text), /Expected a timestamp, a date/, text);
 });

@@ -4,7 +4,7 @@
  */
 import { status } from "@grpc/grpc-js";
 import type { Result } from "../../../base/index.js";
-import { utf8, utf8Decode } from "../../../base/index.js";
+import { LOGICAL_BITS, utf8, utf8Decode } from "../../../base/index.js";
 import { fromBigInt, fromSignedBigInt, pdpb, toBigInt, type Wire64 } from "../../../pb/index.js";
 import {
   type BarrierKind,
@@ -91,7 +91,7 @@ function aliveToPb(barriers: readonly GcBarrier[], gc: GcManager): pdpb.IGCBarri
 
 /** `keyspaceId` is a keyspace with safe points of its own, or the null keyspace. */
 async function stateToPb(
-  gc: GcManager,
+  { cluster, gc }: GcDeps,
   keyspaceId: number,
   withBarriers: boolean,
 ): Promise<pdpb.IGCState> {
@@ -102,10 +102,13 @@ async function stateToPb(
     txnSafePoint: fromBigInt(state.txnSafePoint),
     gcSafePoint: fromBigInt(state.gcSafePoint),
     gcBarriers: withBarriers ? aliveToPb(state.barriers, gc) : [],
+    createdTs: fromBigInt(BigInt(cluster.raftBootstrapTimeMs) << LOGICAL_BITS),
+    restoredTs: fromBigInt(await gc.restoredTs()),
   };
 }
 
-function stateHandlers({ cluster, gc, keyspaces }: GcDeps): Handlers<"pdpb.PD"> {
+function stateHandlers(deps: GcDeps): Handlers<"pdpb.PD"> {
+  const { cluster, gc, keyspaces } = deps;
   const header = okHeader(cluster.id);
   return {
     GetGCState: bootstrapped(
@@ -114,7 +117,7 @@ function stateHandlers({ cluster, gc, keyspaces }: GcDeps): Handlers<"pdpb.PD"> 
         const wrong = unknownKeyspace(keyspaces, request.keyspaceScope);
         if (wrong !== undefined) return refusal(cluster, wrong);
         const scope = gc.scopeOf(idOf(request.keyspaceScope));
-        const gcState = await stateToPb(gc, scope, !request.excludeGcBarriers);
+        const gcState = await stateToPb(deps, scope, !request.excludeGcBarriers);
         if (!request.includeGlobalGcBarriers) return { header, gcState };
         const barriers = aliveToPb((await gc.state()).globalBarriers, gc);
         return { header, gcState, globalGcBarriers: { barriers } };
@@ -129,7 +132,7 @@ function stateHandlers({ cluster, gc, keyspaces }: GcDeps): Handlers<"pdpb.PD"> 
         const gcStates = await Promise.all(
           [NULL_KEYSPACE_ID, ...enabled.map(({ id }) => id)].map((id) =>
             gc.scopeOf(id) === id
-              ? stateToPb(gc, id, !request.excludeGcBarriers)
+              ? stateToPb(deps, id, !request.excludeGcBarriers)
               : { keyspaceScope: { keyspaceId: id } },
           ),
         );

@@ -127,7 +127,7 @@ function allocHandlers({ cluster, tso, ids }: PdServiceDeps): Handlers<"pdpb.PD"
   };
 }
 
-function bootstrapHandlers({ cluster }: PdServiceDeps): Handlers<"pdpb.PD"> {
+function bootstrapHandlers({ cluster, tso }: PdServiceDeps): Handlers<"pdpb.PD"> {
   const header = okHeader(cluster.id);
   return {
     IsBootstrapped: checked(cluster, () => ({ header, bootstrapped: cluster.bootstrapped })),
@@ -135,6 +135,7 @@ function bootstrapHandlers({ cluster }: PdServiceDeps): Handlers<"pdpb.PD"> {
       const outcome = await cluster.bootstrap(
         store === null ? undefined : storeFromPb(store),
         region === null ? undefined : regionFromPb(region),
+        await tso.next(),
       );
       if (outcome.kind === "ok") return { header };
       if (outcome.kind === "invalid") {

@@ -1,6 +1,6 @@
 /**
- * PD's HTTP API: safe points and barriers. `gc/state` and `gc/leader` are Rutile's own: its PD
- * leads GC until a client does. Source: pd server/api/service_gc_safepoint.go.
+ * PD's HTTP API: safe points and barriers. `gc/state`, `gc/leader` and `gc/restored` are Rutile's own: its PD
+ * leads GC until a client does, and knows where history begins. Source: pd server/api/service_gc_safepoint.go.
  */
 
 import { GC_WORKER_SERVICE_ID } from "../../../region/index.js";
@@ -38,6 +38,12 @@ export const GC_ROUTES: Routes = bootstrapped({
       global_gc_barriers: state.globalBarriers.map(barrierJson),
       leader: gc.isLedOutside ? "external" : "builtin",
     });
+  },
+  "POST gc/restored": async ({ gc, tso }) => {
+    const ts = await tso.next();
+    if (ts === undefined) return fail(503, "PD has no timestamp now; try again");
+    await gc.noteRestore(ts);
+    return ok({ restored_ts: ts.toString() });
   },
   "POST gc/leader": async ({ gc }, { body }) => {
     const { leader } = body;

@@ -112,6 +112,15 @@ function barrierChanges(
   ];
 }
 
+/** Returns when the last restore into the cluster ended; 0 if none is recorded. */
+export function loadRestoredTs(kv: Kv, clusterId: bigint): bigint {
+  return loadNumber(kv, keyPath.gcRestoredTs(clusterId), "the timestamp of the restore", false);
+}
+
+export function restoredTsChange(clusterId: bigint, ts: bigint): KvChange {
+  return { key: keyPath.gcRestoredTs(clusterId), value: utf8(ts.toString()) };
+}
+
 /** Returns the external timestamp, which clients set for reads of a copied cluster; 0 if none. */
 export function loadExternalTimestamp(kv: Kv, clusterId: bigint): bigint {
   return loadNumber(kv, keyPath.externalTimestamp(clusterId), "the external timestamp", true);

@@ -1,7 +1,7 @@
 /**
  * Keys of PD's metadata. PERSISTED: PD's own paths, except for what PD keeps elsewhere in etcd or
- * does not have (txn safe point, global barriers, the GC leader, capabilities, how long timestamps
- * are ahead on purpose), and for safe points of keyspaces.
+ * does not have (txn safe point, global barriers, the GC leader, the last restore, capabilities, how long
+ * timestamps are ahead on purpose), and for safe points of keyspaces.
  * Source: pd pkg/utils/keypath.
  */
 import { NULL_KEYSPACE_ID } from "../../gc/index.js";
@@ -33,6 +33,7 @@ export const keyPath = {
     `${gcRoot(cluster, keyspace)}/txn_safe_point`,
   gcGlobalBarrierPrefix: (cluster: bigint) => `/pd/${cluster}/gc/global_gc_barrier/`,
   gcExternalLeader: (cluster: bigint) => `/pd/${cluster}/gc/external_leader`,
+  gcRestoredTs: (cluster: bigint) => `/pd/${cluster}/gc/restored_ts`,
   capabilityPrefix: (cluster: bigint) => `/pd/${cluster}/capabilities/`,
   rawLostTs: (cluster: bigint) => `/pd/${cluster}/raw_lost_ts`,
   backupPrefix: (cluster: bigint) => `/pd/${cluster}/backup/`,

@@ -1,0 +1,36 @@
+/** Turns the moment of a flag into a timestamp of the cluster, whose time may differ from this machine's. */
+import { tsPhysical } from "../../codec/index.js";
+import type { PdClient } from "../../pd_client/index.js";
+import { checkInHistory, mustPd, timeOf } from "../../transfer/index.js";
+import { type Moment, timestampAt } from "./arguments.js";
+import type { CtlContext } from "./context.js";
+
+/** A smaller difference between the clocks is not worth a note. */
+const SKEW_NOTED_MS = 60_000;
+
+/** An age counts back from PD's present. */
+export async function timestampIn(
+  context: CtlContext,
+  pd: PdClient,
+  moment: Moment,
+): Promise<bigint> {
+  if (moment.kind === "timestamp") return moment.ts;
+  const nowTs = mustPd(await pd.getTimestamps(1));
+  if (Math.abs(Number(tsPhysical(nowTs)) - Date.now()) > SKEW_NOTED_MS) {
+    const clocks = `PD's time is ${timeOf(nowTs)}, and this machine's ${new Date().toISOString()}`;
+    context.note(`${clocks}; ages and dates go by PD's`);
+  }
+  return timestampAt(moment, nowTs);
+}
+
+/** As timestampIn, for a moment whose keys are read. Throws ToolError if it is older than the store. */
+export async function readableIn(
+  context: CtlContext,
+  pd: PdClient,
+  moment: Moment,
+): Promise<bigint> {
+  const at = await timestampIn(context, pd, moment);
+  const fix = "a backup has earlier moments: rutile ctl restore --at, or rutile ctl undo --from";
+  await checkInHistory(pd, at, fix);
+  return at;
+}

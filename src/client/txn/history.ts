@@ -1,0 +1,42 @@
+/**
+ * Refuses the moments of another life of the data. A restore writes each key anew, so at an earlier timestamp a
+ * store would show no keys, and from there a watch would miss deletions and report puts that nobody made.
+ */
+import { FIRST_REAL_TS } from "../../codec/index.js";
+import type { History } from "../../pd_client/index.js";
+import type { PdReply } from "../../region/index.js";
+import { untilAnswered } from "../connect.js";
+import type { PdPort } from "../ports.js";
+import type { Backoffer } from "../region/backoff.js";
+import { GcTooEarlyError } from "./errors.js";
+import type { GcHold } from "./gc_hold.js";
+
+export class HistoryCheck {
+  readonly #pd: PdPort;
+  readonly #gcHold: GcHold;
+  /** No answer is kept, because a restore may come at any time. Calls share the request that is under way. */
+  #asking: Promise<PdReply<History>> | undefined;
+
+  constructor(pd: PdPort, gcHold: GcHold) {
+    this.#pd = pd;
+    this.#gcHold = gcHold;
+  }
+
+  /**
+   * Throws GcTooEarly if `ts` is before a restore, or if another store must have given it. A date or a small number
+   * before the creation of a store passes: it means the empty store.
+   */
+  async check(ts: bigint, op: Backoffer, isDate = false): Promise<void> {
+    const ask = this.#pd.getHistory?.bind(this.#pd);
+    if (ask === undefined || this.#gcHold.isRecent(ts)) return;
+    const { createdTs, restoredTs } = await untilAnswered(op, () => {
+      this.#asking ??= ask().finally(() => {
+        this.#asking = undefined;
+      });
+      return op.join(this.#asking);
+    });
+    if (ts < restoredTs) throw new GcTooEarlyError(ts, restoredTs, "restore");
+    if (ts < createdTs && ts >= FIRST_REAL_TS && !isDate)
+      throw new GcTooEarlyError(ts, createdTs, "creation");
+  }
+}
