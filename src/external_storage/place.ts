@@ -185,7 +185,7 @@ export function backupPlace(given: string, options: PlaceOptions = {}): BackupPl
   const { key, triesMax } = options;
   if (location.kind === "local") return sealed(inFolder(location.path), key);
   const cancel = new AbortController();
-  const storage = new S3Storage(location, { signal: cancel.signal, triesMax });
+  const storage = new S3Storage(location, { signal: cancel.signal, triesMax, usesProvider: true });
   return sealed(inS3(storage, cancel, options), key);
 }
 

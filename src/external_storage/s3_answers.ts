@@ -13,6 +13,8 @@ export interface Problem {
   /** "doubtful": a wrong endpoint looks the same, so it counts as passing only if S3 has answered before. */
   readonly kind: "passing" | "doubtful" | "final";
   readonly advice?: string | undefined;
+  /** "rights": the service knows the caller, if the request was signed. "keys": they may be wrong or too old. */
+  readonly blames?: "rights" | "keys" | undefined;
   /** The wait that the service asks for. */
   readonly retryAfterMs?: number;
 }
@@ -93,6 +95,12 @@ function adviceOf(status: number, code: string): string | undefined {
   return isElsewhere ? "check the region and the endpoint" : undefined;
 }
 
+function blameOf(status: number, code: string): Problem["blames"] {
+  if (code === "AccessDenied") return "rights";
+  // An expired token gets 400, as an unsigned request does from some services.
+  return [400, 401, 403].includes(status) && !PASSING_CODES.has(code) ? "keys" : undefined;
+}
+
 /** Takes an answer that is an error. */
 export function problemOf(answer: S3Answer): Problem {
   const { headers, status } = answer;
@@ -103,6 +111,7 @@ export function problemOf(answer: S3Answer): Problem {
     text: `HTTP ${status} ${said}`.trim(),
     kind: kindOf(status, code),
     advice: adviceOf(status, code),
+    blames: blameOf(status, code),
     retryAfterMs: 1000 * Number(headers.get("retry-after")) || 0,
   };
 }

@@ -150,9 +150,9 @@ export async function listNames(
     }
     if (next === undefined) break;
     emptyPages = keys.length === 0 ? emptyPages + 1 : 0;
-    if (emptyPages > EMPTY_PAGES_MAX) throw requests.failure(request, "the listing has no end");
-    if (names.length > NAMES_MAX)
-      throw requests.failure(request, `${prefix} has more than ${NAMES_MAX} objects`);
+    const failure = (problem: string): Error => requests.failure({ query, ...request }, problem);
+    if (emptyPages > EMPTY_PAGES_MAX) throw failure("the listing has no end");
+    if (names.length > NAMES_MAX) throw failure(`it has more than ${NAMES_MAX} objects`);
     tokens.add(next);
     from = { "continuation-token": next };
   }

@@ -14,7 +14,8 @@ import {
 } from "../base/index.js";
 import { offAbort, onAbort, startTimer } from "../timers/index.js";
 import { notAllowed, storageFailure } from "./errors.js";
-import { networkProblem, type Problem, problemOf, type S3Answer } from "./s3_answers.js";
+import { networkProblem, type Problem, passing, problemOf, type S3Answer } from "./s3_answers.js";
+import { type Keys, S3Keys } from "./s3_keys.js";
 import type { S3Location } from "./types.js";
 
 const DEFAULT_REGION = "us-east-1";
@@ -53,6 +54,8 @@ export interface S3Deps {
   readonly timers?: Timers;
   /** For a caller that repeats failed requests by itself. */
   readonly triesMax?: number | undefined;
+  /** Whether the profiles and roles of this machine may sign. Never for a location that a request has named. */
+  readonly usesProvider?: boolean;
 }
 
 export interface S3Request {
@@ -98,15 +101,6 @@ export function endpointOf(location: S3Location): URL {
   throw notAllowed("the endpoint of S3 must look like http://host:9000 or https://host");
 }
 
-function keysOf({ accessKey, secretAccessKey: secret, sessionToken: token }: S3Location) {
-  const { env } = process;
-  const [accessKeyId = "", secretAccessKey = "", sessionToken = ""] =
-    accessKey === ""
-      ? [env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY, env.AWS_SESSION_TOKEN]
-      : [accessKey, secret, token];
-  return { accessKeyId, secretAccessKey, sessionToken };
-}
-
 /** Calls back when the signal is aborted, or at once if it is. Returns what ends the listening. */
 function whenAborted(signal: AbortSignal | undefined, callback: () => void): () => void {
   if (signal === undefined) return () => {};
@@ -121,6 +115,19 @@ function waitMsAfter(tries: number, { retryAfterMs = 0 }: Problem): number {
   return Math.max((fullMs * (1 + Math.random())) / 2, Math.min(retryAfterMs, WAIT_MS_MAX));
 }
 
+/** A service may quote the request in its error, and with it a key. */
+function shown({ advice, text }: Problem, keys: Keys | undefined, tries: number): string {
+  const hidden = Object.values({ ...keys })
+    .map((key) => key.trim())
+    .flatMap((key) => (key.length < KEY_LENGTH_MIN ? [] : [key, encodeURIComponent(key)]))
+    .sort((a, b) => b.length - a.length)
+    .reduce((rest, key) => rest.replaceAll(key, "…"), text);
+  const said = hidden.slice(0, PROBLEM_LENGTH_MAX);
+  return escapeControls(
+    `${said}${tries > 1 ? ` (${tries} tries)` : ""}${advice ? `; ${advice}` : ""}`,
+  );
+}
+
 export function md5Of(bytes: Uint8Array): string {
   return createHash("md5").update(bytes).digest("base64");
 }
@@ -129,6 +136,7 @@ export class S3Requests {
   /** Whether the service has answered If-None-Match with 501. */
   refusesConditions = false;
   private readonly bucketUrl: string;
+  private readonly keys: S3Keys;
   private readonly origin: string;
   private readonly signal: AbortSignal | undefined;
   private readonly timers: Timers;
@@ -138,13 +146,14 @@ export class S3Requests {
 
   constructor(
     private readonly location: S3Location,
-    { signal, timers = REAL_TIMERS, triesMax = TRIES_MAX }: S3Deps,
+    { signal, timers = REAL_TIMERS, triesMax = TRIES_MAX, usesProvider = false }: S3Deps,
   ) {
     const { bucket, forcePathStyle } = location;
     const { host, hostname, origin, pathname, protocol } = endpointOf(location);
     const hasSubdomains = hostname.includes(".") && isIP(hostname) === 0;
     const path = pathname.replace(/\/$/, "");
     const isInHost = !forcePathStyle && hasSubdomains && HOST_LABEL.test(bucket);
+    this.keys = new S3Keys(location, usesProvider, timers);
     this.signal = signal;
     this.timers = timers;
     this.triesMax = triesMax;
@@ -170,10 +179,10 @@ export class S3Requests {
     }
   }
 
-  failure({ key, method }: Pick<S3Request, "key" | "method">, problem: string): Error {
+  failure({ key, method, query }: S3Request, problem: string): Error {
     const verb = { GET: "get", HEAD: "get", PUT: "put", POST: "put", DELETE: "delete" }[method];
     const what = key === "" ? "list" : `${verb} object`;
-    const place = `s3://${this.location.bucket}/${key}`;
+    const place = `s3://${this.location.bucket}/${query?.prefix ?? key}`;
     return storageFailure(`failed to ${what} ${place} at ${this.origin}: ${problem}`);
   }
 
@@ -183,29 +192,31 @@ export class S3Requests {
     cancel: AbortSignal,
   ): Promise<T> {
     const { triesMax = this.triesMax } = request;
+    let mayRenew = this.keys.areRenewable;
+    /** What is known of the keys, once the service has refused them. */
+    let keysAdvice: string | undefined;
     for (let tries = 1; !cancel.aborted; tries++) {
-      const answer = await this.sendOnce(request, cancel);
+      const found = await this.keys.current();
+      const keys = found.ok ? found.value : undefined;
+      const answer = found.ok ? await this.sendOnce(request, keys, cancel) : passing(found.error);
       const outcome = answer.ok ? read(answer.value) : answer;
       this.hasAnswered ||= outcome.ok || outcome.error.kind === "passing";
       if (outcome.ok) return outcome.value;
       const problem = outcome.error;
+      if (mayRenew && (keys === undefined ? problem.blames : problem.blames === "keys")) {
+        const renewed = await this.keys.renew(keys);
+        // Keys that follow an unsigned try may be too old themselves.
+        mayRenew = keys === undefined && renewed.ok;
+        if (renewed.ok && renewed.value) continue;
+        if (!renewed.ok) keysAdvice = `${keys ? "" : "the request had no keys; "}${renewed.error}`;
+      }
       if (problem.kind === "final" || tries >= (this.hasAnswered ? triesMax : DOUBTFUL_TRIES_MAX)) {
-        throw this.failure(request, this.shown(problem, tries));
+        const advice = (problem.blames && keysAdvice) ?? problem.advice;
+        throw this.failure(request, shown({ ...problem, advice }, keys, tries));
       }
       await this.pause(waitMsAfter(tries, problem), cancel);
     }
     throw this.failure(request, "cancelled");
-  }
-
-  /** A service may quote the request in its error, and with it a key. */
-  private shown({ advice, text }: Problem, tries: number): string {
-    const keys = Object.values(keysOf(this.location)).map((key) => key.trim());
-    const hidden = keys
-      .flatMap((key) => (key.length < KEY_LENGTH_MIN ? [] : [key, encodeURIComponent(key)]))
-      .sort((a, b) => b.length - a.length)
-      .reduce((rest, key) => rest.replaceAll(key, "…"), text);
-    const said = escapeControls(hidden.slice(0, PROBLEM_LENGTH_MAX));
-    return `${said}${tries > 1 ? ` (${tries} tries)` : ""}${advice ? `; ${advice}` : ""}`;
   }
 
   private async pause(waitMs: number, cancel: AbortSignal): Promise<void> {
@@ -219,10 +230,11 @@ export class S3Requests {
   /** Returns an answer with a good status. */
   private async sendOnce(
     request: S3Request,
+    keys: Keys | undefined,
     cancel: AbortSignal,
   ): Promise<Result<S3Answer, Problem>> {
     const { answerBytesMax = 0, body = null, mayBeMissing = false, method } = request;
-    const { headers, url } = await this.signed(request).catch(() => {
+    const { headers, url } = await this.signed(request, keys).catch(() => {
       // The error quotes the header.
       const problem =
         "a key or a parameter has a character that HTTP forbids, such as a line break";
@@ -265,7 +277,10 @@ export class S3Requests {
     }
   }
 
-  private async signed(request: S3Request): Promise<{ url: string; headers: Headers }> {
+  private async signed(
+    request: S3Request,
+    keys: Keys | undefined,
+  ): Promise<{ url: string; headers: Headers }> {
     const { body, key, method, query = {} } = request;
     const search = Object.entries(query).map(
       ([name, text]) => `${name}=${encodeURIComponent(text)}`,
@@ -274,8 +289,7 @@ export class S3Requests {
     const url = `${this.bucketUrl}/${path}${search.length > 0 ? "?" : ""}${search.join("&")}`;
     let headers = new Headers(request.headers);
     if (body !== undefined && !headers.has("content-md5")) headers.set("content-md5", md5Of(body));
-    const keys = keysOf(this.location);
-    if (keys.accessKeyId !== "") {
+    if (keys !== undefined) {
       const { AwsV4Signer } = await import("aws4fetch");
       const scope = { service: "s3", region: this.location.region || DEFAULT_REGION };
       ({ headers } = await new AwsV4Signer({ method, url, headers, ...keys, ...scope }).sign());

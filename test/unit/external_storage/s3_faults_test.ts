@@ -180,7 +180,7 @@ test("a listing that does not reach its end fails", () =>
     const pages = ["", more, `${more}<NextContinuationToken>1</NextContinuationToken>`];
     for (const reply of [{ status: 200 }, ...pages.map((page) => xml("ListBucketResult", page))]) {
       bucket.serve = () => reply;
-      await rejects(storage.list(), /failed to list/);
+      await rejects(storage.list(), /failed to list s3:\/\/bucket\/some\/prefix\/ /);
     }
   }));
 
