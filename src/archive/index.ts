@@ -4,4 +4,4 @@ export { logTargetAt, type RestorePoint, restorePoint } from "./restore/point.js
 export { restore } from "./restore/restore.js";
 export { type Undone, undo } from "./restore/undo.js";
 export { backUp, type Session } from "./snapshot/backup.js";
-export { type Manifest, readManifest, verifiedBackup } from "./snapshot/manifest.js";
+export { filesByPart, type Manifest, readManifest, verifiedBackup } from "./snapshot/manifest.js";

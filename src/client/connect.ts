@@ -7,7 +7,12 @@ import type { PdReply } from "../region/index.js";
 import { ClientError, invalidArgument } from "./errors.js";
 import { type KeyMode, keyModeOf } from "./key_mode.js";
 import { checkEndpoints } from "./option_kinds.js";
-import { type ApiVersionName, CLIENT_DEFAULTS, type ClientOptions } from "./options.js";
+import {
+  ANY_KEYSPACE_STATE,
+  type ApiVersionName,
+  CLIENT_DEFAULTS,
+  type ClientOptions,
+} from "./options.js";
 import type { ClientPd, ClientTime, PdPort, StoreRpc } from "./ports.js";
 import { numberedPd } from "./published_pd.js";
 import { awakeTime, REAL_TIME } from "./real_time.js";
@@ -167,7 +172,7 @@ export async function openConnection(
       const fix = "leave it out, or use stores and a client of API V2";
       throw invalidArgument(`keyspace: API ${apiVersion} has no keyspace "${keyspace}"; ${fix}`);
     }
-    const keyspaceId = apiVersion === "V2" ? await keyspaceIdOf(keyspace, pd, op) : 0;
+    const keyspaceId = apiVersion === "V2" ? await keyspaceIdOf(options, pd, op) : 0;
     const spans = await Spans.ofApplication();
     return { link, pd, rpc, time: REAL_TIME, clusterId, spans, apiVersion, keyspaceId };
   };
@@ -185,9 +190,10 @@ function pdLimits({ pdTimeoutMs }: ClientOptions): Partial<PdClientConfig> {
   return { requestTimeoutMs: pdTimeoutMs, memberTimeoutMs: pdTimeoutMs / 3 };
 }
 
-async function keyspaceIdOf(name: string, pd: PdClient, op: Backoffer): Promise<number> {
+async function keyspaceIdOf(options: ClientOptions, pd: PdClient, op: Backoffer): Promise<number> {
+  const name = options.keyspace;
   const meta = await untilAnswered(op, () => pd.loadKeyspace(name));
-  if (meta.enabled) return meta.id;
+  if (meta.enabled || ANY_KEYSPACE_STATE in options) return meta.id;
   throw new ClientError("RUTILE:Client:PdRefused", `keyspace "${name}" is not enabled`);
 }
 

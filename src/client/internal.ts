@@ -6,7 +6,7 @@ export { keyModeOf } from "./key_mode.js";
 export { CALL_KINDS } from "./option_kinds.js";
 export type { BackupOutcome, BackupSource, Backups, BackupTask } from "./options/backup.js";
 export { connectOptions } from "./options/connect.js";
-export { CLIENT_DEFAULTS } from "./options.js";
+export { ANY_KEYSPACE_STATE, CLIENT_DEFAULTS } from "./options.js";
 export { connectTtlScanner, type PairWithTtl } from "./raw/ttl_scanner.js";
 export {
   checkedOptions,

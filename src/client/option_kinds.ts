@@ -20,7 +20,12 @@ import { invalidArgument } from "./errors.js";
 import { LOGGER, loggerOver } from "./logger.js";
 import type { ConnectOptions } from "./options/connect.js";
 import type { LockKeysOptions, TransactionOptions } from "./options/txn.js";
-import { type ClientOptions, type GivenOptions, SCAN_PAGE_MAX } from "./options.js";
+import {
+  ANY_KEYSPACE_STATE,
+  type ClientOptions,
+  type GivenOptions,
+  SCAN_PAGE_MAX,
+} from "./options.js";
 import type { KeyLike, PutOptions, ScanOptions } from "./types.js";
 
 /** The options of all calls. */
@@ -137,7 +142,9 @@ export function clientOptions<D extends ClientDefaults, C extends GivenOptions>(
   const problem = optionsProblem("the client's options", config, CONFIG_KINDS);
   if (problem !== undefined) throw invalidArgument(problem);
   const { log, ...others } = config;
-  return withDefaults(defaults, { ...others, log: log ? loggerOver(log) : undefined });
+  const base =
+    ANY_KEYSPACE_STATE in config ? { [ANY_KEYSPACE_STATE]: true, ...defaults } : defaults;
+  return withDefaults(base, { ...others, log: log ? loggerOver(log) : undefined });
 }
 
 function isAddress(endpoint: string): boolean {

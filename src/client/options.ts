@@ -122,6 +122,12 @@ export interface GivenRawOptions extends GivenOptions {
   readonly atomic?: boolean;
 }
 
+/**
+ * As a key of a client's options, it admits a keyspace that is not enabled. Stores do not know the state of a
+ * keyspace. For backups; not a part of the published client.
+ */
+export const ANY_KEYSPACE_STATE = Symbol("any state of the keyspace");
+
 /** Options with defaults for those that were not given. */
 export type Complete<G extends GivenOptions> = Required<
   Omit<G, "log" | "signal" | "pdTimeoutMs">

@@ -16,6 +16,7 @@ import {
   type Encoder,
   FORMATS,
   type FormatName,
+  isLargePair,
   type Totals,
 } from "./format/index.js";
 import type { ProgressLine } from "./progress.js";
@@ -28,8 +29,9 @@ export interface ExportState extends SavedTotals {
   readonly next: string;
   /** Of the snapshot; raw exports have none. */
   readonly timestamp: string | undefined;
-  /** As in Exported; older versions do not save it. */
+  /** As in Exported; older versions do not save these. */
   readonly hasExpiry?: boolean;
+  readonly hasLargePair?: boolean;
 }
 
 export interface ExportPlan {
@@ -58,6 +60,8 @@ export interface Exported {
   readonly timestamp: bigint | undefined;
   /** Whether a pair of the file expires. */
   readonly hasExpiry: boolean;
+  /** Whether it has a pair that older versions cannot read from a binary file. */
+  readonly hasLargePair: boolean;
 }
 
 /** Requests the next batch while the last one is being written. */
@@ -111,11 +115,13 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
   });
   let next = saved === undefined ? range.start : fromHex(saved.next);
   let hasExpiry = saved?.hasExpiry === true;
+  let hasLargePair = saved?.hasLargePair === true;
   const state = (): ExportState => ({
     ...savedTotals(totals),
     next: toHex(next ?? EMPTY_BYTES),
     timestamp: reader.timestamp?.toString(),
     hasExpiry,
+    hasLargePair,
   });
   if (saved === undefined) await output.write(encoder.head, state);
   const rest = next === undefined ? range : { ...range, start: next };
@@ -129,6 +135,7 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
     const bytes = await encoder.encode(pairs);
     totals = withPairs(totals, pairs);
     hasExpiry ||= pairs.some(({ expires }) => expires > 0);
+    hasLargePair ||= pairs.some(isLargePair);
     next = nextKey((last as DataPair).key);
     await output.write(
       output.isTerminal ? utf8(escapeControls(utf8Decode(bytes), "\n")) : bytes,
@@ -136,5 +143,5 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
     );
     progress.show(totals, () => plan.shareBefore(last.key));
   }
-  return { totals, timestamp: reader.timestamp, hasExpiry };
+  return { totals, timestamp: reader.timestamp, hasExpiry, hasLargePair };
 }

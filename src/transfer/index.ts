@@ -36,5 +36,5 @@ export {
   withTxnClient,
 } from "./sides.js";
 export { momentText, timeOf } from "./time.js";
-export { type SavedTotals, savedTotals, totalsText } from "./totals.js";
+export { type SavedTotals, savedTotals, summedTotals, totalsText } from "./totals.js";
 export { hasRecords, rawPairs, withRawOnly } from "./versions.js";

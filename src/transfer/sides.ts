@@ -19,6 +19,8 @@ export interface Reader {
   readonly timestamp: bigint | undefined;
   /** Yields the pairs of a range in key order, in batches. */
   read(range: KeyRange<Uint8Array>): AsyncIterable<readonly DataPair[]>;
+  /** Of a reader that leaves pairs out, and so yields empty batches: the last key that it has looked at. */
+  readonly passedKey?: () => Uint8Array | undefined;
 }
 
 /** A value for a key, or its deletion. */
@@ -107,11 +109,14 @@ export function rawReader(
   client: RawClient,
   select = async (pairs: readonly KvPair[]): Promise<readonly KvPair[]> => pairs,
 ): Reader {
+  let passed: Uint8Array | undefined;
   const read = async function* (range: KeyRange<Uint8Array>) {
-    for await (const batch of batches(client.scan({ ...range, pageSize: BATCH_PAIRS })))
+    for await (const batch of batches(client.scan({ ...range, pageSize: BATCH_PAIRS }))) {
+      passed = batch.at(-1)?.key;
       yield (await select(batch)).map(({ key, value }) => ({ key, value, expires: 0 }));
+    }
   };
-  return { timestamp: undefined, read };
+  return { timestamp: undefined, read, passedKey: () => passed };
 }
 
 /** Runs `work` with a reader of raw pairs and their expiry. The stores must keep TTLs. */

@@ -29,6 +29,17 @@ export function loadedTotals({ bytes, checksum, pairs }: SavedTotals): Totals {
   return { pairs, bytes, checksum: BigInt(`0x${checksum}`) };
 }
 
+/** Returns the totals of one file with the pairs of all. */
+export function summedTotals(all: readonly SavedTotals[]): SavedTotals {
+  let { bytes, checksum, pairs } = NO_TOTALS;
+  for (const one of all.map(loadedTotals)) {
+    pairs += one.pairs;
+    bytes += one.bytes;
+    checksum ^= one.checksum;
+  }
+  return savedTotals({ pairs, bytes, checksum });
+}
+
 /** Returns the last line of a command: the same for an export and for its import, but for the time. */
 export function totalsText(totals: Totals, seconds: number): string {
   const { bytes, checksum, pairs } = savedTotals(totals);

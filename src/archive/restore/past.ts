@@ -45,12 +45,12 @@ async function* basePairs(
   part: Part,
   { end, start }: KeyRange,
 ): AsyncGenerator<NamedChange> {
-  const file = manifest.files.find((it) => partName(it) === partName(part));
-  if (file === undefined) return;
-  const input = await base.input(file.name);
-  if (input === undefined) throw new ToolError(`${base.pathOf(file.name)} is missing`);
-  for await (const pairs of FORMATS.binary.decoder()(input.chunks())) {
-    for (const pair of pairs) if (keyInRange(pair.key, start, end)) yield namedPair(pair);
+  for (const { name } of manifest.files.filter((it) => partName(it) === partName(part))) {
+    const input = await base.input(name);
+    if (input === undefined) throw new ToolError(`${base.pathOf(name)} is missing`);
+    for await (const pairs of FORMATS.binary.decoder()(input.chunks())) {
+      for (const pair of pairs) if (keyInRange(pair.key, start, end)) yield namedPair(pair);
+    }
   }
 }
 

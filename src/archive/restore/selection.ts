@@ -1,6 +1,7 @@
 /** The keys to which a restore or an undo is confined. */
 import { type KeyRange, keyInRange } from "../../base/index.js";
 import type { Part } from "../snapshot/manifest.js";
+import { keepsKeys } from "../snapshot/pd_state.js";
 import type { RestorePoint } from "./point.js";
 
 export interface KeySelection {
@@ -22,9 +23,8 @@ export function selectsPart(
   part: Part,
 ): boolean {
   const { keyspace, kind } = part;
-  const isEnabled =
-    keyspace === "" ||
-    manifest.pd.keyspaces.some((it) => it.name === keyspace && it.state === "ENABLED");
-  if (selection === undefined || !isEnabled) return isEnabled;
+  const takesKeys =
+    keyspace === "" || manifest.pd.keyspaces.some((it) => it.name === keyspace && keepsKeys(it));
+  if (selection === undefined || !takesKeys) return takesKeys;
   return (kind === "raw" || kind === "txn") && (keyspace === "" || keyspace === selection.keyspace);
 }

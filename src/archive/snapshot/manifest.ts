@@ -16,9 +16,12 @@ export const MANIFEST_NAME = "manifest.json";
 const BR_META_NAME = "backupmeta";
 /**
  * Format 2 adds files of the kind "tidb", and format 3 transactional pairs that expire, which an older
- * program would restore for ever. A backup gets the lowest number that covers what it holds.
+ * program would restore for ever. Format 4 adds parts in several files, of which an older undo would read only the
+ * first, the keys of disabled keyspaces, which an older restore would skip, and large pairs. A backup
+ * gets the lowest number that covers what it holds.
  */
-const FORMAT_NUMBERS = [1, 2, 3];
+const FORMAT_NUMBERS = [1, 2, 3, 4];
+const FILES_ASKED_MAX = 32;
 
 /** Where the pairs of a file belong. */
 export interface Part {
@@ -36,6 +39,8 @@ export interface BackupFile extends Part, SavedTotals {
   readonly sha256: string;
   /** Present if the file has a transactional pair that expires. */
   readonly hasTxnExpiry?: boolean;
+  /** Present if it has a pair above 126 MiB. */
+  readonly hasLargePair?: boolean;
 }
 
 export interface Manifest {
@@ -46,6 +51,7 @@ export interface Manifest {
   readonly timestamp: string;
   /** Above every id that PD had given out. */
   readonly nextId: string;
+  /** Those of one part follow each other, in the order of their keys. */
   readonly files: readonly BackupFile[];
   readonly pd: PdState;
   /** What the cluster had and the backup does not; missing in the backups of older versions. */
@@ -54,29 +60,43 @@ export interface Manifest {
 
 export type ManifestContent = Omit<Manifest, "format">;
 
-async function sha256Of(file: InputFile): Promise<string> {
+export async function sha256Of(file: InputFile): Promise<string> {
   const hash = createHash("sha256");
   for await (const chunk of file.chunks()) hash.update(chunk);
   return hash.digest("hex");
 }
 
-/** Returns what the manifest says of a file that has just been written. */
-export async function fileOf(
+/** Returns the files that are missing or have another size. It reads none. */
+export async function lostFiles(
   place: BackupPlace,
-  name: string,
-  part: Part,
-  totals: SavedTotals,
-): Promise<BackupFile> {
-  const file = await place.input(name);
-  if (file === undefined)
-    throw new ToolError(`${place.pathOf(name)} was removed during the backup`);
-  return { name, ...part, ...totals, size: file.size, sha256: await sha256Of(file) };
+  files: readonly BackupFile[],
+): Promise<readonly BackupFile[]> {
+  const lost: BackupFile[] = [];
+  for (let from = 0; from < files.length; from += FILES_ASKED_MAX) {
+    const some = files.slice(from, from + FILES_ASKED_MAX);
+    const found = await Promise.all(some.map(({ name }) => place.input(name)));
+    lost.push(...some.filter(({ size }, i) => found[i]?.size !== size));
+  }
+  return lost;
 }
 
 const checksumOf = (manifest: object): string =>
   createHash("sha256").update(JSON.stringify(manifest)).digest("hex");
 
-function formatOf({ files }: ManifestContent): number {
+/** Returns the files of each part. */
+export function filesByPart(files: readonly BackupFile[]): readonly (readonly BackupFile[])[] {
+  const parts = new Map<string, BackupFile[]>();
+  for (const file of files) {
+    const name = JSON.stringify([file.kind, file.cf, file.keyspace]);
+    if (parts.get(name)?.push(file) === undefined) parts.set(name, [file]);
+  }
+  return [...parts.values()];
+}
+
+function formatOf({ files, pd }: ManifestContent): number {
+  const hasDisabled = pd.keyspaces.some(({ state }) => state === "DISABLED");
+  const isCut = filesByPart(files).length < files.length;
+  if (isCut || hasDisabled || files.some(({ hasLargePair }) => hasLargePair === true)) return 4;
   if (files.some(({ hasTxnExpiry }) => hasTxnExpiry === true)) return 3;
   return files.some(({ kind }) => kind === "tidb") ? 2 : 1;
 }
@@ -92,7 +112,7 @@ export async function writeManifest(
 }
 
 /** Returns what is wrong with a file; undefined if it is as it was written. */
-export async function problemWith(
+async function problemWith(
   place: BackupPlace,
   { name, sha256, size }: BackupFile,
 ): Promise<string | undefined> {

@@ -2,6 +2,7 @@
 
 import { EMPTY_BYTES, nextKey, ToolError, utf8 } from "../../base/index.js";
 import type { ApiVersionName, KeyRange, RawClient, RawClientConfig } from "../../client/index.js";
+import { ANY_KEYSPACE_STATE } from "../../client/internal.js";
 import type { PdClient } from "../../pd_client/index.js";
 import {
   hasRecords,
@@ -24,7 +25,7 @@ import {
 import { openEtcd } from "./etcd.js";
 import type { Part } from "./manifest.js";
 import type { LeaveOut } from "./notes.js";
-import type { Keyspace } from "./pd_state.js";
+import { type Keyspace, keepsKeys, keyspacesOf } from "./pd_state.js";
 
 const CFS = ["", "lock", "write"] as const;
 /** In API V2, stores serve TiDB's keys, which begin with these letters, to clients of API V1. */
@@ -52,7 +53,7 @@ export async function accessTo(pd: PdClient, config: RawClientConfig): Promise<A
   return { pd, config, mode, hasTransactions };
 }
 
-/** Returns the parts of a cluster. Throws ToolError for a keyspace that cannot be read. */
+/** Returns the parts of a cluster. They stay the same when a keyspace is disabled or enabled. */
 export function partsOf(
   { hasTransactions, mode }: Access,
   keyspaces: readonly Keyspace[],
@@ -66,13 +67,7 @@ export function partsOf(
     return hasTransactions ? [...raw, txn, etcd] : [...raw, etcd];
   }
   const parts: NamedPart[] = [];
-  for (const { id, name, state } of keyspaces) {
-    if (state === "DISABLED") {
-      throw new ToolError(
-        `the keyspace ${name} is disabled, so nobody can read it; enable it first`,
-      );
-    }
-    if (state !== "ENABLED") continue;
+  for (const { id, name } of keyspaces.filter(keepsKeys)) {
     for (const kind of ["raw", "txn"] as const)
       parts.push({ name: `${kind}-${id}.bin`, kind, cf: "", keyspace: name });
   }
@@ -80,7 +75,18 @@ export function partsOf(
 }
 
 export function configOf({ config, mode }: Access, { cf, keyspace, kind }: Part): RawClientConfig {
-  return { ...config, cf, keyspace, apiVersion: kind === "tidb" ? "V1" : mode };
+  const anyState = { [ANY_KEYSPACE_STATE]: true };
+  return { ...config, ...anyState, cf, keyspace, apiVersion: kind === "tidb" ? "V1" : mode };
+}
+
+/** As configOf. Throws ToolError if nobody could ever read what is written. */
+async function configForWrites(access: Access, part: Part): Promise<RawClientConfig> {
+  const keyspaces = part.keyspace === "" ? [] : await keyspacesOf(access.pd);
+  const own = keyspaces.find(({ name }) => name === part.keyspace);
+  if (own === undefined || keepsKeys(own)) return configOf(access, part);
+  throw new ToolError(
+    `the keyspace ${own.name} is archived and takes no keys; restore into a new cluster`,
+  );
 }
 
 /** What a backup reads of a part. */
@@ -149,7 +155,7 @@ export async function writingPart<T>(
   part: Part,
   work: (writer: Writer) => Promise<T>,
 ): Promise<T> {
-  const config = configOf(access, part);
+  const config = await configForWrites(access, part);
   if (part.kind === "raw") return withRawClient(config, (client) => work(rawWriter(client)));
   if (part.kind !== "etcd") return withTxnClient(config, (client) => work(txnWriter(client)));
   const etcd = await openEtcd(access.pd);
@@ -157,12 +163,12 @@ export async function writingPart<T>(
 }
 
 /** Runs `work` with a writer of changes to a part that is not etcd's. */
-export function changingPart<T>(
+export async function changingPart<T>(
   access: Access,
   part: Part,
   work: (writer: Writer<KeyChange>) => Promise<T>,
 ): Promise<T> {
-  const config = configOf(access, part);
+  const config = await configForWrites(access, part);
   if (part.kind === "raw") return withRawClient(config, (client) => work(rawChangeWriter(client)));
   return withTxnClient(config, (client) => work(txnChangeWriter(client)));
 }

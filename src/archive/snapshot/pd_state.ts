@@ -12,6 +12,11 @@ export interface Keyspace {
   readonly config?: Readonly<Record<string, string>>;
 }
 
+/** A disabled keyspace can be enabled again; an archived one cannot. */
+export function keepsKeys({ state }: Pick<Keyspace, "state">): boolean {
+  return state === "ENABLED" || state === "DISABLED";
+}
+
 interface KeyspacePage {
   readonly keyspaces: readonly Keyspace[];
   readonly next_page_token?: string;
@@ -99,7 +104,7 @@ async function noteOthers(
 ): Promise<void> {
   for (const { config, name, state } of keyspaces) {
     if (state === "ARCHIVED") leaveOut(`the keys of the archived keyspace ${name}`);
-    if (state === "ENABLED" && config?.gc_management_type === "keyspace_level") {
+    if (keepsKeys({ state }) && config?.gc_management_type === "keyspace_level") {
       leaveOut(`the GC barriers of the keyspace ${name}`);
     }
   }
@@ -135,17 +140,22 @@ export async function readPdState(pd: PdClient, leaveOut: LeaveOut): Promise<PdS
 /** The states that a keyspace goes through, one after the other; see partsOf for their data. */
 const STATES = ["ENABLED", "DISABLED", "ARCHIVED", "TOMBSTONE"];
 
-/** Makes the keyspaces that are missing, with their ids: no id may come to mean another one. */
+/**
+ * Makes the keyspaces that are missing, with their ids: no id may come to mean another one. One that is there
+ * is enabled or disabled as it was, and never archived: that could not be undone.
+ */
 export async function restoreKeyspaces(pd: PdClient, { keyspaces }: PdState): Promise<void> {
-  const known = new Set((await keyspacesOf(pd)).map(({ name }) => name));
+  const known = new Map((await keyspacesOf(pd)).map((keyspace) => [keyspace.name, keyspace]));
   for (const { config = {}, id, name, state } of keyspaces) {
     const path = `${KEYSPACES}/${encodeURIComponent(name)}`;
-    if (!known.has(name)) {
+    const setState = (next: string) => askPd(pd, "PUT", `${path}/state`, { state: next });
+    const present = known.get(name);
+    if (present === undefined) {
       await askPd(pd, "POST", `${KEYSPACES}/id`, { id, name, config });
-      for (const next of STATES.slice(1, STATES.indexOf(state) + 1))
-        await askPd(pd, "PUT", `${path}/state`, { state: next });
-    } else if (Object.keys(config).length > 0) {
-      await askPd(pd, "PATCH", `${path}/config`, { config });
+      for (const next of STATES.slice(1, STATES.indexOf(state) + 1)) await setState(next);
+    } else if (keepsKeys(present)) {
+      if (Object.keys(config).length > 0) await askPd(pd, "PATCH", `${path}/config`, { config });
+      if (keepsKeys({ state }) && present.state !== state) await setState(state);
     }
   }
 }

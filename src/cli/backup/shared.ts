@@ -1,10 +1,10 @@
 /** What the commands of backups share: flags, the session with the cluster, and the list of files. */
 import { type Command, InvalidArgumentError } from "commander";
-import type { Manifest, Session } from "../../archive/index.js";
+import { filesByPart, type Manifest, type Session } from "../../archive/index.js";
 import { compareBytes, EMPTY_BYTES, type KeyRange, prefixNext } from "../../base/index.js";
 import { arrayPrefixRange, parseArrayKey } from "../../codec/index.js";
 import { type BackupPlace, backupPlace, readBackupKey } from "../../external_storage/index.js";
-import { ProgressLine } from "../../transfer/index.js";
+import { ProgressLine, summedTotals } from "../../transfer/index.js";
 import { bytesOf, spelledKeyOf } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 
@@ -92,19 +92,17 @@ export function inSession(
   });
 }
 
-/** Prints a line for each file, and a note for each thing that the backup leaves out. */
+/** Prints a line for the files of each part, and a note for each thing that the backup leaves out. */
 export function reportFiles(
   context: CtlContext,
   { files, leftOut = [], timestamp }: Manifest,
 ): void {
   for (const what of leftOut) context.note(`left out: ${what}`);
   context.print(
-    files.map(({ bytes, checksum, keyspace, name, pairs }) => ({
-      file: name,
-      keyspace: keyspace === "" ? undefined : keyspace,
-      pairs,
-      bytes,
-      checksum,
+    filesByPart(files).map((own) => ({
+      file: own.length === 1 ? own[0]?.name : `${own[0]?.name} and ${own.length - 1} more`,
+      keyspace: own[0]?.keyspace || undefined,
+      ...summedTotals(own),
       timestamp,
     })),
   );

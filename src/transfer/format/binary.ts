@@ -4,8 +4,8 @@
  */
 
 import { promisify } from "node:util";
-import { crc32, deflateRaw, inflateRaw } from "node:zlib";
-import { concatBytes, MIB, utf8 } from "../../base/index.js";
+import { crc32, deflateRaw, inflateRaw, type ZlibOptions } from "node:zlib";
+import { concatBytes, GIB, MIB, utf8 } from "../../base/index.js";
 import { ExactReader } from "../../external_storage/index.js";
 import {
   DataError,
@@ -13,7 +13,6 @@ import {
   type Decoder,
   type Encoder,
   EXPIRES_MAX,
-  quoted,
   RECORD_BYTES_MAX,
   type Totals,
 } from "./pair.js";
@@ -29,18 +28,27 @@ const TOTALS_BYTES = 24;
 const PAIR_HEAD_BYTES = 16;
 /** Follows the pairs of a block if they are transactional. Version 0.1.0 does not look there. */
 const TXN_MARK = 1;
-/** The largest block that is read, packed or unpacked. */
-const BLOCK_BYTES_MAX = 2 * RECORD_BYTES_MAX;
+/** A larger block is stored without compression: so a small file cannot claim much memory. */
+const PACKED_BYTES_MAX = 2 * RECORD_BYTES_MAX;
 /** Leaves room for the small pairs before a large one, and for bytes that grow when packed. */
-const PAIR_BYTES_MAX = BLOCK_BYTES_MAX - 2 * MIB;
+const PACKED_PAIR_BYTES_MAX = PACKED_BYTES_MAX - 2 * MIB;
+/** The same room above the largest write that a store can be set to take. */
+const BLOCK_BYTES_MAX = GIB + 2 * MIB;
+/** Each chunk of zlib's output waits for a turn of the event loop. */
+const LARGE_BLOCK = { chunkSize: 4 * MIB };
 /** Pairs of a block that are handed on together: a block can claim millions. */
 const BATCH_PAIRS = 4096;
 
-const pack = promisify<Uint8Array, { level: number }, Buffer>(deflateRaw);
-const unpack = promisify<Uint8Array, { maxOutputLength: number }, Buffer>(inflateRaw);
+const pack = promisify<Uint8Array, ZlibOptions, Buffer>(deflateRaw);
+const unpack = promisify<Uint8Array, ZlibOptions, Buffer>(inflateRaw);
 
-async function blockOf(content: Uint8Array, pairs: number): Promise<Uint8Array> {
-  const stored = await pack(content, { level: 1 });
+/** Older versions read no block with such a pair. */
+export function isLargePair({ key, value }: DataPair): boolean {
+  return key.length + value.length > PACKED_PAIR_BYTES_MAX;
+}
+
+async function blockOf(content: Uint8Array, pairs: number, isLarge = false): Promise<Uint8Array> {
+  const stored = await pack(content, isLarge ? { level: 0, ...LARGE_BLOCK } : { level: 1 });
   const head = Buffer.alloc(BLOCK_HEAD_BYTES);
   head.writeUInt32LE(stored.length, 0);
   head.writeUInt32LE(content.length, 4);
@@ -51,13 +59,7 @@ async function blockOf(content: Uint8Array, pairs: number): Promise<Uint8Array> 
 
 function contentOf(pairs: readonly DataPair[], isTxn: boolean): Uint8Array {
   let length = isTxn ? 1 : 0;
-  for (const { key, value } of pairs) {
-    if (key.length + value.length > PAIR_BYTES_MAX) {
-      const limit = `a file carries pairs of at most ${PAIR_BYTES_MAX / MIB} MiB`;
-      throw new DataError(`${quoted(key)} has ${value.length} bytes; ${limit}`);
-    }
-    length += PAIR_HEAD_BYTES + key.length + value.length;
-  }
+  for (const { key, value } of pairs) length += PAIR_HEAD_BYTES + key.length + value.length;
   const content = Buffer.allocUnsafe(length);
   let at = 0;
   for (const { expires, key, value } of pairs) {
@@ -84,7 +86,7 @@ function totalsContent({ bytes, checksum, pairs }: Totals): Uint8Array {
 export function binaryEncoder(isTxn: boolean): Encoder {
   return {
     head: HEAD,
-    encode: (pairs) => blockOf(contentOf(pairs, isTxn), pairs.length),
+    encode: (pairs) => blockOf(contentOf(pairs, isTxn), pairs.length, pairs.some(isLargePair)),
     end: (totals) => blockOf(totalsContent(totals), 0),
   };
 }
@@ -139,13 +141,19 @@ async function readBlock(reader: ExactReader): Promise<Block> {
   if (head.length < BLOCK_HEAD_BYTES) throw new DataError(cut);
   const [storedLength, length] = [head.readUInt32LE(0), head.readUInt32LE(4)];
   const damaged = `the block at byte ${at} is damaged; ${DAMAGED}`;
-  if (Math.max(storedLength, length) > BLOCK_BYTES_MAX) throw new DataError(damaged);
+  const isLarge = Math.max(storedLength, length) > PACKED_BYTES_MAX;
+  // Deflate adds a few bytes to each stretch that it stores as it is.
+  const isStored = length <= storedLength && storedLength <= length + MIB;
+  if (isLarge && (!isStored || storedLength > BLOCK_BYTES_MAX)) throw new DataError(damaged);
   const stored = await reader.take(storedLength);
   if (stored.length < storedLength) throw new DataError(cut);
   const checksum = crc32(stored, crc32(head.subarray(0, CHECKED_HEAD_BYTES)));
   if (checksum !== head.readUInt32LE(12)) throw new DataError(damaged);
   try {
-    const content = await unpack(stored, { maxOutputLength: Math.max(length, 1) });
+    const content = await unpack(stored, {
+      maxOutputLength: Math.max(length, 1),
+      ...(isLarge && LARGE_BLOCK),
+    });
     const count = head.readUInt32LE(8);
     return { content, count, isTxn: content[endOfPairs(content, count)] === TXN_MARK };
   } catch {

@@ -20,7 +20,7 @@ test("pairs above the client's own limits come back from a base and from the log
     txnBytesMax: most,
     timeoutMs: 120_000,
   };
-  const values = { base: Buffer.alloc(101 << 20, "base"), log: Buffer.alloc(129 << 20, "log") };
+  const values = { base: Buffer.alloc(129 << 20, "base"), log: Buffer.alloc(129 << 20, "log") };
   const plain = await open(dir, { config, ...limits });
   await plain.put("base", values.base).finally(() => plain.close());
   const db = await open(dir, { config: backedUp(target, config), ...limits });

@@ -1,4 +1,5 @@
 /** The formats of `ctl export`: any bytes come back, and files as people save them. */
+import { crc32 } from "node:zlib";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
@@ -207,6 +208,21 @@ test("binary: every damaged byte and every cut is noticed", async () => {
     assert.not.equal(await refusal("binary", bytes.subarray(0, at)), "accepted", `cut at ${at}`);
   }
   assert.match(await refusal("binary", Buffer.concat([bytes, bytes])), /^something follows/);
+});
+
+test("binary: a pair above 126 MiB comes back, but a small block cannot claim so much", async () => {
+  const value = Buffer.alloc(129 << 20, "large");
+  const [small, large] = await read(
+    "binary",
+    await write("binary", [pair("a", "1"), pair("b", value)]),
+    1 << 24,
+  );
+  assert.ok(small?.value.length === 1 && value.equals(large?.value ?? Buffer.of()));
+  const bytes = await write("binary", [pair("a", "1")]);
+  const block = bytes.subarray(8, 24 + bytes.readUInt32LE(8));
+  block.writeUInt32LE(value.length, 4);
+  block.writeUInt32LE(crc32(block.subarray(16), crc32(block.subarray(0, 12))), 12);
+  assert.match(await refusal("binary", bytes), /^the block at byte 8 is damaged/);
 });
 
 test("a line without end is refused after 64 MiB, not read to the end of the file", async () => {
