@@ -13,6 +13,7 @@ export {
 export { checkInHistory, historyOf, noteRestore } from "./history.js";
 export { type ImportPlan, importPairs } from "./import.js";
 export { ImportQueue } from "./import_queue.js";
+export { liveTxnWriter } from "./live_writer.js";
 export { ClusterKinds, checkTransactional, storeMode } from "./modes.js";
 export { mustPd, PATIENCE_MS, patiently } from "./patience.js";
 export { askPd, leaderUrl, type Method, PdRefusal, plain, unlessMissing } from "./pd_http.js";

@@ -1,5 +1,6 @@
 /** The keys to which a restore or an undo is confined. */
 import { type KeyRange, keyInRange } from "../../base/index.js";
+import { isLockKey } from "../../client/internal.js";
 import type { Part } from "../snapshot/manifest.js";
 import { keepsKeys } from "../snapshot/pd_state.js";
 import type { RestorePoint } from "./point.js";
@@ -12,8 +13,10 @@ export interface KeySelection {
 
 export const partName = ({ cf, keyspace, kind }: Part): string => `${kind}/${cf}/${keyspace}`;
 
+/** A range goes into a cluster that serves, where an old lease would give a lock a second holder. */
 export function isSelected(selection: KeySelection | undefined, key: Uint8Array): boolean {
-  return selection === undefined || keyInRange(key, selection.range.start, selection.range.end);
+  if (selection === undefined) return true;
+  return keyInRange(key, selection.range.start, selection.range.end) && !isLockKey(key);
 }
 
 /** A keyspace that was archived by the moment of the point takes no keys. */

@@ -23,10 +23,13 @@ const HELP = `
 Without --yes it only says what it would change. It writes ordinary transactions while the cluster serves, so
 watches see them. The cluster keeps old versions for gc.life-time; --from reaches further back.
 An undo that was interrupted goes on when the same command runs again within an hour.
+Locks stay as they are. Jobs that waited or ran at the moment wait again.
 
 Examples:
   rutile ctl undo --prefix '["user"]' --at 5m
   rutile ctl undo --prefix '["user"]' --at 3h --from s3://backups/shop --yes`;
+
+const NO_WAY_BACK = "only a backup that holds the keys as they are now can undo this undo";
 
 interface UndoFlags extends KeyFlags, RangeFlags {
   readonly at?: Moment;
@@ -75,8 +78,10 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
         },
         from: place && ((moment) => restorePoint(place, moment)),
         spelling: `${at?.text} ${place?.pathOf()}`,
-        onBegin: (moment, before) =>
-          note(`goes back to ${momentText(moment)}; --at ${before} undoes this undo`),
+        onBegin: (moment, before) => {
+          const wayBack = before === undefined ? NO_WAY_BACK : `--at ${before} undoes this undo`;
+          note(`goes back to ${momentText(moment)}; ${wayBack}`);
+        },
       },
       session,
     );
@@ -87,7 +92,7 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
 
 function report(
   context: CtlContext,
-  { at, before, counts, examples }: Undone,
+  { at, before, counts, examples, isReversible, jobs }: Undone,
   isDone: boolean,
 ): void {
   const rows = examples.map(({ action, key }) => ({ action, key: context.showKey(key) }));
@@ -98,10 +103,27 @@ function report(
       ? []
       : [table(rows), total > rows.length ? `and ${total - rows.length} more\n` : ""]),
     `Keys that differ${isDone ? "ed" : ""} from ${momentText(at)}: ${numbers}.`,
-    isDone
-      ? `Done. The same command with --at ${before} undoes it.`
-      : `Nothing was written. To do it, give --at ${at} --yes.`,
   ];
-  const moments = { at: `${at}`, time: timeOf(at), undone_by_at: isDone ? `${before}` : undefined };
-  context.printOne(lines.join("\n"), { written: isDone, ...moments, ...counts, examples: rows });
+  if (jobs.past + jobs.present > 0)
+    lines.push(`Jobs: the ${jobs.past} of that moment wait again, in place of ${jobs.present}.`);
+  if (!isDone && !isReversible)
+    lines.push(
+      "Raw keys have no old versions. To be able to undo this undo, run rutile ctl backup first.",
+    );
+  const wayBack = isReversible
+    ? `The same command with --at ${before} undoes it.`
+    : `To undo it, name by --from a backup that holds the keys as of ${momentText(before)}.`;
+  lines.push(isDone ? `Done. ${wayBack}` : `Nothing was written. To do it, give --at ${at} --yes.`);
+  const moments = {
+    at: `${at}`,
+    time: timeOf(at),
+    undone_by_at: isDone && isReversible ? `${before}` : undefined,
+  };
+  context.printOne(lines.join("\n"), {
+    written: isDone,
+    ...moments,
+    ...counts,
+    jobs,
+    examples: rows,
+  });
 }

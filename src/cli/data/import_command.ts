@@ -154,6 +154,7 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
     const totals = await side.writing(config, (writer) =>
       importPairs({ ...plan, prepare, identity, writer }),
     );
+    if (side.lockKeys > 0) note(`${side.lockKeys} of the pairs belong to locks and are left out`);
     const doubt = await kinds.note();
     if (doubt !== undefined) note(doubt);
     return totals;

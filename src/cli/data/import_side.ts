@@ -4,8 +4,8 @@ import type { RawClientConfig } from "../../client/index.js";
 import {
   DataError,
   type DataPair,
+  liveTxnWriter,
   rawWriter,
-  txnWriter,
   type Writer,
   withRawClient,
   withTxnClient,
@@ -16,6 +16,8 @@ const MIXED =
   "or give --txn or --no-txn to write all of them as one kind";
 
 export class ImportSide {
+  /** The keys of locks that the writer has left out. */
+  lockKeys = 0;
   private _isTxn: boolean | undefined;
 
   /** `given`: true with --txn, false with --no-txn, undefined without either. */
@@ -43,7 +45,14 @@ export class ImportSide {
     // With --txn, the client of transactions refuses a column family.
     const txnConfig = this.given === true ? config : { ...config, cf: "" };
     return withRawClient(config, (raw) =>
-      withTxnClient(txnConfig, (txn) => work(this.either(rawWriter(raw), txnWriter(txn)))),
+      withTxnClient(txnConfig, (txn) =>
+        work(
+          this.either(
+            rawWriter(raw),
+            liveTxnWriter(txn, () => this.lockKeys++),
+          ),
+        ),
+      ),
     );
   }
 

@@ -1,5 +1,12 @@
 /** PERSISTED: the keys and values of a lock, which docs/locks.md lists. Timestamps in JSON are decimal texts. */
-import { encodeArrayKey, type KeyPart, quoteKey } from "../../codec/index.js";
+import { keyInRange } from "../../base/index.js";
+import {
+  arrayPrefixRange,
+  decodeArrayKey,
+  encodeArrayKey,
+  type KeyPart,
+  quoteKey,
+} from "../../codec/index.js";
 import { type JsonForm, UndecodableError } from "../coding.js";
 import type { Transaction } from "../txn/transaction.js";
 
@@ -9,6 +16,15 @@ export interface Lease {
   readonly ttlSeconds: number;
   /** start_ts of the transaction that wrote it, so no two leases are equal. */
   readonly renewed: string;
+}
+
+const PREFIX = ["rutile", "lock"];
+const ALL_LOCKS = arrayPrefixRange(PREFIX);
+
+/** Returns whether a key belongs to a lock. Only its holder and its waiters may write such a key. */
+export function isLockKey(key: Uint8Array): boolean {
+  if (!keyInRange(key, ALL_LOCKS.start, ALL_LOCKS.end)) return false;
+  return decodeArrayKey(key)?.[PREFIX.length] instanceof Uint8Array;
 }
 
 export class LockLayout {
@@ -21,7 +37,7 @@ export class LockLayout {
 
   /** The name is one part, so that the keys of no lock lie among those of another. */
   constructor(name: Uint8Array) {
-    const prefix = ["rutile", "lock", name];
+    const prefix = [...PREFIX, name];
     this.shown = quoteKey(name);
     this.token = encodeArrayKey([...prefix, "token"]);
     this.lease = encodeArrayKey([...prefix, "lease"]);

@@ -103,7 +103,7 @@ test("after a kill, the same command goes on with its moment although the age me
     const said = await done(...args);
     assert.ok(said.includes("which was interrupted") && said.includes(`${first}`.trim()), said);
     assert.is(await db.count(), pairs.length);
-    assert.not.match(await done("--data-dir", dir, "gc"), /rutile-undo/);
+    assert.not.match(await done("--data-dir", dir, "gc"), /rutile-undo-(?!done)/);
   }));
 
 test("gc.life-time changes while PD runs; what GC has taken comes from the backup", () =>

@@ -1,12 +1,12 @@
-/** The records under `gc/keyspace/`: a directory that has them opens, and PD still writes the same. */
+/** The records under `gc/keyspace/`, and `gc/restored_ts`: a directory that has them opens, and PD writes the same. */
 import { cpSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8Decode } from "../../../src/base/index.js";
+import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { toBigInt } from "../../../src/pb/index.js";
 import { TTL_NEVER } from "../../../src/pd/gc/index.js";
-import { engineKv } from "../../../src/pd/storage/index.js";
+import { engineKv, loadClusterId, restoredTsChange } from "../../../src/pd/storage/index.js";
 import { openDiskEngine } from "../../support/engine/harness.js";
 import { startTestPd } from "../../support/pd/embedded.js";
 import { FIXTURE_CLOCK, writeKeyspaceGc } from "../../support/pd/make_gc_fixture.js";
@@ -75,6 +75,24 @@ test("PD writes the records of a keyspace as that directory has them", async () 
   const dataDir = tmpDir("pd-gc-written");
   await writeKeyspaceGc(dataDir);
   assert.equal(await recordsIn(dataDir), RECORDS);
+});
+
+test("the end of a restore is a decimal text, and older directories have none", async () => {
+  const dataDir = copyOfFixture();
+  const restoredTs = async (): Promise<bigint> => {
+    const pd = await startTestPd({ options: { dataDir }, deps: { clock: FIXTURE_CLOCK } });
+    const { gcState } = await pd.client.call("GetGCState", {}).finally(() => pd.stop());
+    return toBigInt(gcState?.restoredTs ?? 1);
+  };
+  assert.is(await restoredTs(), 0n);
+  const engine = await openDiskEngine("auto", dataDir);
+  const kv = engineKv(engine);
+  const id = loadClusterId(kv) ?? 0n;
+  const record = { key: `/pd/${id}/gc/restored_ts`, value: utf8("450000000000000501") };
+  assert.equal(restoredTsChange(id, 450_000_000_000_000_501n), record);
+  await kv.save([record]);
+  await engine.close();
+  assert.is(await restoredTs(), 450_000_000_000_000_501n);
 });
 
 test.run();
