@@ -12,11 +12,11 @@ import { type Client, open } from "../../../src/open/index.js";
 import { backedUp, done, pairsOf, reaches, refused } from "../../support/backup/moments.js";
 import { SMALL } from "../../support/open/owner.js";
 import { startRutile } from "../../support/process/rutile_process.js";
+import { passHour } from "../../support/time/cluster_time.js";
 import { tmpDir } from "../../support/tmp.js";
 import { ROOT } from "../../tidy/sources.js";
 
 const newDir = (): string => join(tmpDir("history"), "it");
-const MINUTE_TS = 60_000n << 18n;
 
 async function using<T>(dir: string, work: (db: Client) => Promise<T>): Promise<T> {
   const db = await open(dir, { config: SMALL });
@@ -142,14 +142,10 @@ test("a running cluster: ages go by PD's time, and history begins anew with a re
   const { pd } = node.ready;
   const ctl = ["--pd", pd];
   const db = await open(`rutile://${pd}`);
-  const passHour = async (): Promise<void> => {
-    const body = JSON.stringify({ tso: `${(await db.timestamp()) + 60n * MINUTE_TS}` });
-    assert.ok((await fetch(`http://${pd}/pd/api/v1/admin/reset-ts`, { method: "POST", body })).ok);
-  };
   try {
-    await passHour();
+    await passHour(pd, db);
     await db.put("key", "good");
-    await passHour();
+    await passHour(pd, db);
     await db.put("key", "bad");
     assert.match(await done(...ctl, "get", "key", "--txn", "--at", "30m"), /^good\n.*go by PD's/);
     const file = `${newDir()}.jsonl`;

@@ -26,6 +26,8 @@ import { eventually } from "../../support/eventually.js";
 import { KEY_MODES } from "../../support/key_modes.js";
 import { SMALL } from "../../support/open/owner.js";
 import { MAIN } from "../../support/process/rutile.js";
+import { startRutile } from "../../support/process/rutile_process.js";
+import { passHour } from "../../support/time/cluster_time.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const USERS = ["--prefix", '["user"]'];
@@ -75,36 +77,40 @@ for (const mode of ["V1", "V2"] as const) {
     }));
 }
 
-test("after a kill, the same command goes on with its moment although the age means another", () =>
-  withShop({}, async (db, dir) => {
+test("after a kill, the same command goes on with its moment although the age means another", async () => {
+  const node = await startRutile();
+  const { pd } = node.ready;
+  const db = await open(`rutile://${pd}`);
+  try {
     const pairs = Array.from({ length: 30_000 }, (_, id) => ({
       key: ["user", id],
       value: "x".repeat(100),
     }));
     await db.batchPut(pairs);
-    const filledMs = Date.now();
-    await sleep(4000);
+    await passHour(pd, db);
     await db.deleteRange({ prefix: ["user"] });
-    const args = [
-      "--data-dir",
-      dir,
-      "undo",
-      ...USERS,
-      "--at",
-      `${Date.now() - filledMs}ms`,
-      "--yes",
-    ];
+    const args = ["--pd", pd, "undo", ...USERS, "--at", "30m", "--yes"];
     const child = spawn(process.execPath, [MAIN, "ctl", ...args]);
-    const [first] = await once(child.stderr, "data");
+    const exited = once(child, "exit");
+    let printed = "";
+    child.stderr.on("data", (text) => (printed += text));
+    const [first] = await eventually(
+      "it says where it goes",
+      () => /goes back to .*\n/.exec(printed) ?? false,
+    );
     await eventually("it has begun", async () => (await db.count({ limit: 1 })) > 0);
     child.kill("SIGKILL");
-    await once(child, "exit");
-    await sleep(4000);
+    await exited;
+    await passHour(pd, db);
     const said = await done(...args);
-    assert.ok(said.includes("which was interrupted") && said.includes(`${first}`.trim()), said);
+    assert.ok(said.includes("which was interrupted") && said.includes(first.trim()), said);
     assert.is(await db.count(), pairs.length);
-    assert.not.match(await done("--data-dir", dir, "gc"), /rutile-undo-(?!done)/);
-  }));
+    assert.not.match(await done("--pd", pd, "gc"), /rutile-undo-(?!done)/);
+  } finally {
+    await db.close();
+    await node.stop();
+  }
+});
 
 test("gc.life-time changes while PD runs; what GC has taken comes from the backup", () =>
   withShop({ "gc.run-interval": "100ms", "gc.poll-interval": "50ms" }, async (db, dir, target) => {

@@ -17,3 +17,13 @@ export async function passSeconds(
     async () => tsPhysical(await client.timestamp()) >= wantedMs,
   );
 }
+
+/** Lets the time of the PD at this address leap an hour ahead of the clock. */
+export async function passHour(
+  pd: string,
+  client: { timestamp(): Promise<bigint> },
+): Promise<void> {
+  const body = JSON.stringify({ tso: `${(await client.timestamp()) + (3_600_000n << 18n)}` });
+  const answer = await fetch(`http://${pd}/pd/api/v1/admin/reset-ts`, { method: "POST", body });
+  if (!answer.ok) throw new Error(await answer.text());
+}
