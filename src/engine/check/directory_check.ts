@@ -10,7 +10,7 @@ import { syncPath } from "../../host/index.js";
 import { damaged } from "../../sst/index.js";
 import { tablePath } from "../tables/files.js";
 import { currentManifest, type Manifest, readManifest } from "./manifest_check.js";
-import { checkSeen, SEEN_FILE } from "./manifest_seen.js";
+import { checkSeen, recordSeen, SEEN_FILE } from "./manifest_seen.js";
 import { checkTable } from "./table_check.js";
 import { checkWals, type WalState } from "./wal_check.js";
 
@@ -25,13 +25,15 @@ export interface DirectoryState {
 }
 
 /**
- * Checks a directory, and cuts off what a power cut has left of writes that were not synced: librocksdb
- * would refuse that, and the npm binding would replay the batches after a gap. A refused directory
- * stays as it is. Throws as `checkDirectory` does, or what the file system throws.
+ * Checks a directory, and cuts off what a power cut or a full disk has left of writes that were not synced:
+ * librocksdb would refuse that, and the npm binding would replay the batches after a gap. A refused
+ * directory stays as it is. Throws as `checkDirectory` does, or what the file system throws.
  */
 export function recoverDirectory(directory: string, options: DirectoryCheckOptions): void {
   const state = checkDirectory(directory, options);
   if (state === undefined) return;
+  const { failedBytes, name, sizeBytes } = state.manifest;
+  if (failedBytes > 0) recordSeen(directory, { name, sizeBytes });
   // The last log first, so that after another power cut the logs end at the same record.
   for (const { file, offset } of [...state.manifest.tornEnds, ...state.wal.tornEnds].reverse()) {
     truncateSync(file, offset);
@@ -55,7 +57,8 @@ export function checkDirectory(
   }
   const name = currentManifest(directory);
   const manifest = readManifest(directory, name);
-  checkSeen(directory, name, manifest.sizeBytes);
+  // Older versions record the length of the file, with what has failed.
+  checkSeen(directory, name, manifest.sizeBytes + manifest.failedBytes);
   checkTables(directory, manifest, options);
   const logs = names
     .map((file) => /^(\d+)\.log$/.exec(file)?.[1])

@@ -6,12 +6,14 @@
  *            └ the crc covers type, log number and payload; < 7 bytes at a block's end are skipped
  *
  * A log that was being written when the process or machine stopped is cut off, or has zeros in the
- * sectors that did not reach the disk. The callers decide what is damage. Source: RocksDB wiki, "Write
- * Ahead Log File Format".
+ * sectors that did not reach the disk. When a write fails half-way, RocksDB 6 keeps its buffer, and appends
+ * all of that again when it closes the file: the log then ends in several attempts at one record.
+ * The callers decide what is damage. Source: RocksDB wiki, "Write Ahead Log File Format".
  */
+import { equalBytes } from "../../base/index.js";
 import { crc32c, maskedCrc } from "../../sst/index.js";
 
-const BLOCK = 32 * 1024;
+export const LOG_BLOCK = 32 * 1024;
 /** The least that a disk writes or loses at once. */
 const SECTOR = 512;
 const HEADER = 7;
@@ -47,7 +49,12 @@ interface Run {
 }
 
 export interface LogContents extends Run {
-  /** Whether a good record starts after `badAt`. */
+  /**
+   * How many bytes of the bad record's header occur again, as the start of another attempt at it. It is 0 if
+   * a different record follows. One byte may be chance.
+   */
+  readonly repeatedBytes: number;
+  /** Whether a good record starts after `badAt`. Another attempt at the bad one does not count. */
   readonly goodAfter: boolean;
   /** The whole records after `badAt`. */
   readonly recordsAfter: readonly LogRecord[];
@@ -63,6 +70,8 @@ interface Physical {
 /** Returns all whole records before the first bad byte, with the reason why it is bad. */
 export function readLog(bytes: Uint8Array): LogContents {
   const first = readRun(bytes, 0);
+  const repeatedBytes = first.badAt === undefined ? 0 : repeatedBytesOf(bytes, first.badAt);
+  if (repeatedBytes > 0) return { ...first, repeatedBytes, goodAfter: false, recordsAfter: [] };
   const later: Run[] = [];
   for (let { badAt } = first; badAt !== undefined; ) {
     const start = startAfter(bytes, badAt);
@@ -72,7 +81,45 @@ export function readLog(bytes: Uint8Array): LogContents {
     badAt = run.badAt;
   }
   const recordsAfter = later.flatMap(({ records }) => records);
-  return { ...first, goodAfter: later.length > 0, recordsAfter };
+  return { ...first, repeatedBytes, goodAfter: later.length > 0, recordsAfter };
+}
+
+/** Returns where the whole records end that begin at `from`. `bytes` begin with a block. */
+export function endOfRecords(bytes: Uint8Array, from: number): number {
+  return readRun(bytes, from).badAt ?? bytes.length;
+}
+
+/** See `LogContents.repeatedBytes`. The checksum in a header tells the record from all others. */
+function repeatedBytesOf(bytes: Uint8Array, badAt: number): number {
+  const piece = (at: number, length: number): Uint8Array => bytes.subarray(at, at + length);
+  const next = startAfter(bytes, badAt);
+  if (next !== undefined) {
+    // No record fits into less than a header, so that was an attempt too. Each begins with the same padding.
+    const paddingMax = badAt % LOG_BLOCK === 0 ? HEADER - 1 : 0;
+    const header = piece(next - badAt < HEADER + paddingMax ? next : badAt, HEADER);
+    for (let at: number | undefined = next; at !== undefined; at = startAfter(bytes, at)) {
+      if (!equalBytes(piece(at, HEADER), header)) return 0;
+    }
+    return HEADER;
+  }
+  // The later attempt is cut off or lies across a block. One of the two may be shorter than a header.
+  let most = 0;
+  for (let at = badAt + 1; at < bytes.length && most < HEADER; at++) {
+    if (bytes[at] !== bytes[badAt]) continue;
+    const length = Math.min(HEADER, at - badAt, bytes.length - at);
+    // Zeros, or another byte that has overwritten the file, repeat too.
+    const headerAt = at - badAt < HEADER ? at : badAt;
+    const isFill = piece(headerAt, HEADER).every((byte) => byte === bytes[headerAt]);
+    if (isFill || !opensAt(bytes, headerAt)) continue;
+    if (equalBytes(piece(at, length), piece(badAt, length))) most = Math.max(most, length);
+  }
+  return most;
+}
+
+/** Returns whether the header at `at` has the type of a logical record's start. */
+function opensAt(bytes: Uint8Array, at: number): boolean {
+  const type = bytes[at + 6];
+  return type === FULL || type === FIRST || type === 5 || type === 6;
 }
 
 function readRun(bytes: Uint8Array, from: number): Run {
@@ -84,7 +131,7 @@ function readRun(bytes: Uint8Array, from: number): Run {
     return { records, badAt, badWhy, badKind: badKindAt(bytes, at) };
   };
   for (;;) {
-    if (BLOCK - (at % BLOCK) < HEADER) at += BLOCK - (at % BLOCK);
+    if (LOG_BLOCK - (at % LOG_BLOCK) < HEADER) at += LOG_BLOCK - (at % LOG_BLOCK);
     if (at >= bytes.length) break;
     const physical = physicalAt(bytes, at);
     if (typeof physical === "string") return bad(parts.length > 0 ? started : at, physical);
@@ -126,7 +173,7 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
 
 /** Returns the physical record at `at`, or why there is none. */
 function physicalAt(bytes: Uint8Array, at: number): Physical | string {
-  const blockLeft = BLOCK - (at % BLOCK);
+  const blockLeft = LOG_BLOCK - (at % LOG_BLOCK);
   if (at + HEADER > bytes.length) return "a header is cut off";
   const type = bytes[at + 6] as number;
   const length = lengthAt(bytes, at);
@@ -150,9 +197,7 @@ function physicalAt(bytes: Uint8Array, at: number): Physical | string {
  */
 function startAfter(bytes: Uint8Array, offset: number): number | undefined {
   for (let at = offset + 1; at + HEADER <= bytes.length; at++) {
-    const type = bytes[at + 6] as number;
-    const opens = type === FULL || type === FIRST || type === 5 || type === 6;
-    if (opens && typeof physicalAt(bytes, at) !== "string") return at;
+    if (opensAt(bytes, at) && typeof physicalAt(bytes, at) !== "string") return at;
   }
   return undefined;
 }

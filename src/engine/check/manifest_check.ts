@@ -14,6 +14,8 @@ export interface Manifest {
   /** Bytes of whole records. */
   readonly sizeBytes: number;
   readonly tornEnds: readonly TornEnd[];
+  /** Bytes after the whole records that are certainly attempts at a record that RocksDB could not write. */
+  readonly failedBytes: number;
   /** Logs below this number are not replayed. */
   readonly logNumber: number;
   readonly lastSequence: number;
@@ -47,6 +49,9 @@ const TAG_SKIPPABLE = 1 << 13;
 /** Ends the fields of a newFile4. */
 const FIELD_END = 1;
 
+/** A header's checksum. Damage does not repeat that by chance. */
+const PROOF_BYTES = 4;
+
 /** Returns the file that CURRENT names. Throws RUTILE:Engine:Corruption. */
 export function currentManifest(directory: string): string {
   const file = join(directory, "CURRENT");
@@ -62,8 +67,8 @@ export function currentManifest(directory: string): string {
 export function readManifest(directory: string, name: string): Manifest {
   const file = join(directory, name);
   const bytes = read(file);
-  const { records, badAt, badWhy, badKind, goodAfter } = readLog(bytes);
-  if (badKind === "other" || (badKind === "cut" && goodAfter)) {
+  const { records, badAt, badWhy, badKind, goodAfter, repeatedBytes } = readLog(bytes);
+  if ((badKind === "other" && repeatedBytes === 0) || (badKind === "cut" && goodAfter)) {
     throw damaged(file, badAt, badWhy);
   }
   if (records.length === 0) throw damaged(file, 0, "it has no records");
@@ -78,8 +83,18 @@ export function readManifest(directory: string, name: string): Manifest {
   }
   const { logNumber, lastSequence, nextFileNumber, tables } = state;
   const sizeBytes = badAt ?? bytes.length;
-  const tornEnds = badKind === "zeros" ? [{ file, offset: sizeBytes }] : [];
-  return { name, sizeBytes, tornEnds, logNumber, lastSequence, nextFileNumber, tables };
+  const tornEnds = badKind === "zeros" || repeatedBytes > 0 ? [{ file, offset: sizeBytes }] : [];
+  const failedBytes = repeatedBytes >= PROOF_BYTES ? bytes.length - sizeBytes : 0;
+  return {
+    name,
+    sizeBytes,
+    tornEnds,
+    failedBytes,
+    logNumber,
+    lastSequence,
+    nextFileNumber,
+    tables,
+  };
 }
 
 function read(file: string): Uint8Array {

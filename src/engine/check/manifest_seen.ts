@@ -3,15 +3,17 @@
  * reads as an older state of the database: RocksDB would delete the newer table files as garbage
  * and serve the old ones. The length is recorded after opening, while writing, and at close; a
  * shorter MANIFEST, or an older one in CURRENT, is refused. The recorded length is a lower bound,
- * so it stays valid after a crash.
+ * so it stays valid after a crash, and it counts only whole records, so also after a write that failed.
  *
  *   RUTILE_MANIFEST: `MANIFEST-000005 1234 <crc32c of the text before it, hex>\n`
  */
 import { existsSync, readFileSync, statSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { MIB, utf8, utf8Decode } from "../../base/index.js";
-import { replaceFile, syncPathLater } from "../../host/index.js";
+import { replaceFile, replaceFileSync, syncPathLater } from "../../host/index.js";
 import { crc32c, damaged } from "../../sst/index.js";
+import { endOfRecords, LOG_BLOCK } from "./log_reader.js";
 
 /** PERSISTED. */
 export const SEEN_FILE = "RUTILE_MANIFEST";
@@ -44,13 +46,18 @@ export function checkSeen(directory: string, name: string, sizeBytes: number): v
   }
 }
 
+/** Records a length that the disk has already. Throws what the file system throws. */
+export function recordSeen(directory: string, seen: Seen): void {
+  replaceFileSync(join(directory, SEEN_FILE), textOf(seen));
+}
+
 /**
  * Records the length of the MANIFEST when it has changed. Syncs, because an empty file is refused.
  * It writes on the thread pool, so that a disk that hangs does not stop the thread that serves reads.
  */
 export class ManifestNote {
   private readonly directory: string;
-  private noted = "";
+  private noted: Seen | undefined;
   private bytesSinceCheck = 0;
   private updated = Promise.resolve();
 
@@ -75,13 +82,34 @@ export class ManifestNote {
 
   private async writeNote(): Promise<void> {
     const name = utf8Decode(readFileSync(join(this.directory, "CURRENT"))).trimEnd();
-    const text = `${name} ${statSync(join(this.directory, name)).size} `;
-    if (text === this.noted) return;
+    const file = join(this.directory, name);
+    const from = this.noted?.name === name ? this.noted.sizeBytes : 0;
+    const { size } = statSync(file);
+    if (size <= from) return;
+    const seen = { name, sizeBytes: await wholeBytes(file, from, size) };
     // RocksDB may be between an append and its sync, and the record must not promise more than the disk has.
-    await syncPathLater(join(this.directory, name));
-    await replaceFile(join(this.directory, SEEN_FILE), `${text}${checksum(text)}\n`);
-    this.noted = text;
+    await syncPathLater(file);
+    await replaceFile(join(this.directory, SEEN_FILE), textOf(seen));
+    this.noted = seen;
   }
+}
+
+/** Returns where the whole records end in the first `size` bytes of a MANIFEST. One begins at `from`. */
+async function wholeBytes(path: string, from: number, size: number): Promise<number> {
+  const block = from - (from % LOG_BLOCK);
+  const file = await open(path);
+  try {
+    const bytes = new Uint8Array(size - block);
+    const { bytesRead } = await file.read(bytes, 0, bytes.length, block);
+    return block + endOfRecords(bytes.subarray(0, bytesRead), from - block);
+  } finally {
+    await file.close();
+  }
+}
+
+function textOf({ name, sizeBytes }: Seen): string {
+  const text = `${name} ${sizeBytes} `;
+  return `${text}${checksum(text)}\n`;
 }
 
 function parse(text: string): Seen | undefined {

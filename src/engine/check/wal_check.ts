@@ -62,7 +62,7 @@ class Replay {
   constructor(private readonly lastInManifest: number) {}
 
   read(file: string): void {
-    const { records, badAt, badWhy, badKind, goodAfter, recordsAfter } = readLog(
+    const { records, badAt, badWhy, badKind, goodAfter, recordsAfter, repeatedBytes } = readLog(
       readFileSync(file),
     );
     for (const record of records) this.take(file, record);
@@ -70,7 +70,7 @@ class Replay {
     if (badAt === undefined) return;
     const inMiddle = (): Error => damaged(file, badAt, `${badWhy}, and whole records follow`);
     if (goodAfter && badKind !== "zeros") throw inMiddle();
-    if (badKind !== "cut") this.torn.add(file);
+    if (badKind !== "cut" || repeatedBytes > 0) this.torn.add(file);
     const refusal = (later: string): Error =>
       later === file ? inMiddle() : damaged(file, undefined, `it is torn, and ${later} follows`);
     this.end ??= { file, offset: badAt, refusal };

@@ -23,9 +23,10 @@ int fdatasync(int fd) { hold(); return syscall(SYS_fdatasync, fd); }`;
 
 let library: string | undefined;
 
-function compile(): string {
-  const path = join(tmpDir("shim"), "sync_shim.so");
-  execFileSync("cc", ["-shared", "-fPIC", "-o", path, "-x", "c", "-"], { input: SOURCE });
+/** Returns the path of a library, for LD_PRELOAD. */
+export function compileShim(source: string): string {
+  const path = join(tmpDir("shim"), "shim.so");
+  execFileSync("cc", ["-shared", "-fPIC", "-o", path, "-x", "c", "-"], { input: source });
   return path;
 }
 
@@ -40,7 +41,7 @@ export class SyncShim {
   private readonly file = join(tmpDir("shim"), "switch");
 
   constructor() {
-    library ??= compile();
+    library ??= compileShim(SOURCE);
     this.env = { LD_PRELOAD: library, SYNC_SHIM_SWITCH: this.file };
   }
 

@@ -5,7 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TikvError } from "../../../../src/base/index.js";
 import { checkDirectory, recoverDirectory } from "../../../../src/engine/check/directory_check.js";
-import { ManifestNote, SEEN_FILE } from "../../../../src/engine/check/manifest_seen.js";
+import { ManifestNote, recordSeen, SEEN_FILE } from "../../../../src/engine/check/manifest_seen.js";
 import { batchOf, logOf } from "../../../support/engine/log_writer.js";
 import { tmpDir } from "../../../support/tmp.js";
 
@@ -141,6 +141,66 @@ test("zeros in a MANIFEST are cut off after its noted length, and refused before
   assert.equal(readFileSync(file), good);
   writeFileSync(file, good.fill(0, 12));
   assert.match(String(checked(path)), `it had ${good.length} bytes before`);
+});
+
+/**
+ * Returns what RocksDB 6 leaves of `whole` if its last record, which begins at `from`, fails after `kept` bytes:
+ * the record follows again, and unless the process is killed the file is cut to the length that it should have.
+ */
+function failedWrites(whole: Buffer, from: number, kept: number): Buffer[] {
+  const again = Buffer.concat([whole.subarray(0, from + kept), whole.subarray(from)]);
+  return [again, again.subarray(0, whole.length)];
+}
+
+test("a batch that failed at any byte and was written again is cut off, unless another one follows", () => {
+  const path = make({});
+  const file = join(path, "000004.log");
+  // The batch lies within a block, across one, and after the padding of one.
+  for (const filler of [30, 32_700, 32_745]) {
+    const [before, failed] = [batchOf(11, 2, filler), batchOf(13, 1, 90)];
+    const from = logOf([before]).length;
+    const whole = logOf([before, failed]);
+    for (let kept = 1; from + kept < whole.length; kept++) {
+      for (const bytes of failedWrites(whole, from, kept)) {
+        writeFileSync(file, bytes);
+        assert.is(checked(path), 12, `${filler}, ${kept}`);
+        if (filler !== 30) continue;
+        writeFileSync(file, Buffer.concat([bytes, logOf([third])]));
+        assert.match(String(checked(path)), "whole records follow", `${kept}`);
+      }
+    }
+  }
+  const [again] = failedWrites(logOf([first, second]), 49, 20) as [Buffer];
+  assert.equal(recovered({ logs: { "000004.log": again } }), [49]);
+});
+
+test("an edit of the MANIFEST that failed at any byte is cut off, also if its length is noted", async () => {
+  const path = make({});
+  const file = join(path, "MANIFEST-000003");
+  const good = readFileSync(file);
+  const whole = Buffer.concat([
+    good,
+    logOf([Buffer.from([1, 20, ...Buffer.alloc(20, "ab"), 4, 99])]),
+  ]);
+  const edit = whole.length - good.length;
+  for (let kept = 1; kept < edit; kept++) {
+    for (const bytes of [...failedWrites(whole, good.length, kept), whole.subarray(0, -kept)]) {
+      writeFileSync(file, bytes);
+      await new ManifestNote(path).update();
+      assert.is(checked(path), 10, `${kept}`);
+    }
+    if (kept < 4 || kept > edit - 4) continue;
+    writeFileSync(file, failedWrites(whole, good.length, kept)[1] as Buffer);
+    recordSeen(path, { name: "MANIFEST-000003", sizeBytes: whole.length });
+    recoverDirectory(path, { tables: false });
+    assert.equal(readFileSync(file), good);
+    assert.is(checked(path), 10, "the note fits what is left");
+  }
+  recordSeen(path, { name: "MANIFEST-000003", sizeBytes: whole.length });
+  for (const byte of [0, 1, 2, 0xff]) {
+    writeFileSync(file, Buffer.from(whole).fill(byte, good.length));
+    assert.type(checked(path), "string", `overwritten with ${byte}`);
+  }
 });
 
 test("a table that is missing or has another size is refused", () => {
