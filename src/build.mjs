@@ -30,6 +30,8 @@ const ENTRIES = [
   "storage/threads/thread.js",
   "testing/index.js",
 ];
+/** Each thread requires it before its program. */
+const PRELOAD = "src/host/thread_preload.cjs";
 
 /**
  * Returns the URL of build/app. A program's bundler moves this code away from the threads, kernels
@@ -100,6 +102,7 @@ const joined = await build({
 const outputFiles = [
   ...joined.outputFiles,
   ...(await threadFiles({ root: ROOT, modules: MODULES, out: OUT, plugins: [OWN_URL] })),
+  { path: join(OUT, PRELOAD), contents: await readFile(join(MODULES, PRELOAD)) },
   ...Object.entries(LAZY_FILES).map(([name, text]) => ({ path: join(OUT, name), contents: Buffer.from(text) })),
   ...(await pageFiles(join(MODULES, "src/page/web"), /\.js$/)),
   ...(await pageFiles(join(ROOT, "src/page/web"), /\.(css|html|svg)$/)),

@@ -85,7 +85,13 @@ export async function threadFiles({ modules, out, plugins, root }) {
     };
     const contents = `import { runCached } from "./src/node/thread/cached_script.js";
       runCached(__dirname, ${JSON.stringify(script)});`;
-    const starter = await build({ ...common, stdin: { contents, resolveDir: modules }, plugins: [ONLY_USED] });
+    const starter = await build({
+      ...common,
+      stdin: { contents, resolveDir: modules },
+      plugins: [ONLY_USED],
+      // The modules that ask for their URL are parsed, and then left out.
+      logOverride: { "empty-import-meta": "silent" },
+    });
     return [
       { path: `${stem}.script.cjs`, contents: Buffer.from(code) },
       { path: `${stem}.cjs`, contents: starter.outputFiles[0].contents },

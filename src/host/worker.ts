@@ -2,10 +2,13 @@
 import { Worker, type WorkerOptions } from "node:worker_threads";
 import { errorMessage } from "../base/index.js";
 import { flagOf, nodeOptionsText, ownNodeOptions } from "./node_options.js";
+import { IS_NODE } from "./runtime.js";
+import { FileClosingWorker } from "./thread_files.js";
 
 /**
- * Starts a thread without the preloads and the command line of the program. Do not rely on
- * `resourceLimits` for a bound: V8's flags, such as --max-old-space-size, override them in all threads.
+ * Starts a thread without the preloads and the command line of the program. Its `terminate` leaves no file
+ * open. Do not rely on `resourceLimits` for a bound: V8's flags, such as --max-old-space-size, override them
+ * in all threads.
  */
 export function startWorker(
   program: URL,
@@ -16,7 +19,8 @@ export function startWorker(
     const isInherited = NODE_OPTIONS === (process.env.NODE_OPTIONS ?? "");
     const variables = isInherited ? {} : { env: { ...process.env, NODE_OPTIONS } };
     try {
-      return new Worker(program, { execArgv: [], ...variables, ...given });
+      const all = { execArgv: [], ...variables, ...given };
+      return IS_NODE ? new FileClosingWorker(program, all) : new Worker(program, all);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "ERR_WORKER_INVALID_EXEC_ARGV") throw error;
       // Node refuses options of the whole process, such as --title, which hold for the thread anyway.

@@ -27,7 +27,7 @@ const RE_EXPORT = /^export (?:type )?\{[^}]*\} from .*/gm;
 
 const TEXTS: Texts = new Map(
   ["src", "test", "bench"]
-    .flatMap((folder) => [...filesBelow(folder, ".ts"), ...filesBelow(folder, ".mjs")])
+    .flatMap((folder) => [".ts", ".cts", ".mjs"].flatMap((ending) => filesBelow(folder, ending)))
     .map((path) => [path, textOf(path).replace(COMMENT, "")]),
 );
 
