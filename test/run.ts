@@ -2,17 +2,17 @@
  * Runs test files and ends with "N passed, N failed[, N skipped]". runner/jobs.ts says what a
  * file's head comment can ask for.
  *
- *   node build/js/test/run.js [filter…] [-t TITLE] [--quick | --slow | --rest] [--stalls MS] [--seconds N]
+ *   node build/js/test/run.js [filter…] [-t TITLE] [--quick | --slow | --rest] [--stalls MS] [--list]
  *
- *   filter    a part of a run's name: "unit", "sql_test [1]"; "!part" leaves out
+ *   filter    a part of a run's name: "unit", "sql_test [1]"; "!part" leaves out; one that
+ *             matches no run is a mistake
  *   -t TITLE  runs the cases with TITLE in their title; fails when there is none
  *   --quick   what finds most faults in a few minutes, as the files' heads say; a file that a
  *             filter names runs whole
  *   --slow    the same for the folders that --quick leaves out, most of whose tests start stores
  *   --rest    what both leave out
  *   --stalls MS  stops each run again and again for up to MS, to find tests that depend on time
- *   --seconds N  begins the shortest runs first, and none that would end after N seconds; names
- *             those that are left
+ *   --list    runs nothing: prints each run with the seconds that its head says, and their sum
  *
  * A run that is over time ends with all processes that it has started.
  * Every *_test.ts ends in `.run()`; a file that executes no test fails.
@@ -23,7 +23,8 @@ import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs, stripVTControlCharacters } from "node:util";
-import { type Choice, type Job, jobsFor, joined } from "./runner/jobs.js";
+import { type Choice, type Job, jobsFor, joined, unmatched } from "./runner/jobs.js";
+import { listOf } from "./runner/list.js";
 import { withSourcePositions } from "./runner/source_positions.js";
 import { injectStalls } from "./runner/stalls.js";
 import "./support/backup/s3_environment.js";
@@ -35,8 +36,7 @@ const MODULES_BUILT = join(ROOT, "../.tsbuildinfo");
 const APP = join(ROOT, "../../app");
 /** `eventually` gives up this long before a run is ended, and says what it waited for. */
 const LAST_WORDS_MS = 5000;
-/** With --seconds, a run is expected to take this many times what its head says. */
-const SLOW_MACHINE = 1.5;
+const CORES = Math.max(1, Math.min(4, availableParallelism()));
 
 interface Outcome {
   readonly job: Job;
@@ -152,18 +152,16 @@ function report(outcome: Outcome): void {
 
 /**
  * Runs jobs on `cores` cores; one at least runs at any time. The longest begin first, so that no
- * core ends alone. With an `endMs` the shortest do, so that as many as possible fit.
+ * core ends alone.
  */
-function runAll(jobs: readonly Job[], cores: number, endMs: number): Promise<Outcome[]> {
+function runAll(jobs: readonly Job[], cores: number): Promise<Outcome[]> {
   const outcomes: Outcome[] = [];
-  const order = Number.isFinite(endMs) ? 1 : -1;
-  const queue = [...jobs].sort((a, b) => order * (a.weight - b.weight));
+  const queue = [...jobs].sort((a, b) => b.weight - a.weight);
   let free = cores;
   let running = 0;
   let clusters = 0;
   const mayBegin = (job: Job): boolean =>
-    performance.now() + job.weight * 1000 * SLOW_MACHINE < endMs &&
-    (running === 0 || (job.cores <= free && !(job.isCluster && clusters === cores)));
+    running === 0 || (job.cores <= free && !(job.isCluster && clusters === cores));
   return new Promise((resolve) => {
     const begin = (job: Job): void => {
       free -= job.cores;
@@ -185,19 +183,13 @@ function runAll(jobs: readonly Job[], cores: number, endMs: number): Promise<Out
         if (job === undefined) break;
         begin(job);
       }
-      if (running > 0) return;
-      for (const { name } of queue.flatMap((job) =>
-        job.members.length > 0 ? job.members : [job],
-      )) {
-        console.log(`no time for ${name}`);
-      }
-      resolve(outcomes);
+      if (running === 0) resolve(outcomes);
     };
     next();
   });
 }
 
-function choiceOf(args: readonly string[]): Choice & { readonly endMs: number } {
+function choiceOf(args: readonly string[]): Choice & { readonly isList: boolean } {
   const { values, positionals } = parseArgs({
     args: [...args],
     options: {
@@ -205,7 +197,7 @@ function choiceOf(args: readonly string[]): Choice & { readonly endMs: number } 
       quick: { type: "boolean" },
       slow: { type: "boolean" },
       rest: { type: "boolean" },
-      seconds: { type: "string", default: "Infinity" },
+      list: { type: "boolean", default: false },
       stalls: { type: "string", default: "0" },
     },
     allowPositionals: true,
@@ -218,7 +210,7 @@ function choiceOf(args: readonly string[]): Choice & { readonly endMs: number } 
     title: values.title,
     part,
     stallMaxMs: Number(values.stalls),
-    endMs: Number(values.seconds) * 1000,
+    isList: values.list,
   };
 }
 
@@ -233,6 +225,13 @@ function renewApp(): void {
 
 async function main(): Promise<void> {
   const choice = choiceOf(process.argv.slice(2));
+  const mistakes = unmatched(choice.filters);
+  if (mistakes.length > 0) {
+    console.log(`no test file has ${mistakes.join(" or ")} in its path`);
+    process.exitCode = 1;
+    return;
+  }
+  if (choice.isList) return console.log(listOf(jobsFor(choice), CORES));
   renewApp();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.once(signal, () => {
@@ -244,13 +243,11 @@ async function main(): Promise<void> {
   const outcomes = [
     ...(await runAll(
       jobs.filter((job) => !job.exclusive),
-      Math.max(1, Math.min(4, availableParallelism())),
-      choice.endMs,
+      CORES,
     )),
     ...(await runAll(
       jobs.filter((job) => job.exclusive),
       1,
-      choice.endMs,
     )),
   ];
   const sum = (key: "passed" | "failed" | "skipped"): number =>
@@ -259,7 +256,7 @@ async function main(): Promise<void> {
     if (outcome.failed > 0) console.log(`failed: ${outcome.job.name}`);
   }
   const ran = sum("passed") + sum("failed") + sum("skipped");
-  if (jobs.length === 0) console.log(`no test file has ${choice.filters.join(" or ")} in its path`);
+  if (jobs.length === 0) console.log("the filters and options leave no run");
   else if (ran === 0 && choice.title !== undefined)
     console.log(`no case has "${choice.title}" in its title`);
   const skips = sum("skipped") > 0 ? `, ${sum("skipped")} skipped` : "";

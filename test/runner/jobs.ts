@@ -40,13 +40,20 @@ const SLOW = [
     "sim/",
   ].map((name) => `unit/${name}`),
 ];
-/** Those of them that show that a server and open() work on this machine. */
-const FIRST_STEPS =
-  /^integration\/(client\/rawkv|node\/npm_start|open\/calls|server\/batch\/commands)/;
+/** Those of them that show that a server, open(), locks, queues and backups work on this machine. */
+const FIRST_STEPS = [
+  "archive/round_trip",
+  "client/rawkv",
+  "locks/calls",
+  "node/npm_start",
+  "open/calls",
+  "queue/calls",
+  "server/batch/commands",
+].map((name) => `integration/${name}_test`);
 /** Files that share a process. */
 const TOGETHER_MAX = 16;
 /** About what one of them takes, at most. */
-const LIGHT_SECONDS = 3;
+export const LIGHT_SECONDS = 3;
 /** The end of a run's name, or of a filter, that names a variant. */
 const VARIANT = / \[.*$/;
 const TIMEOUT_DEFAULT_SECONDS = 300;
@@ -117,7 +124,7 @@ function variantsOf(
 /** Returns the runs of a file that are asked for: none, one, or one for each variant. */
 function jobsOf(name: string, { filters, title, part, stallMaxMs }: Choice): Job[] {
   const isNamed = filters.some((filter) => name.includes(filter.replace(VARIANT, "")));
-  const isSlow = SLOW.some((start) => name.startsWith(start)) && !FIRST_STEPS.test(name);
+  const isSlow = SLOW.some((start) => name.startsWith(start)) && !FIRST_STEPS.includes(name);
   if (isSlow ? part === "quick" && !isNamed : part === "slow") return [];
   const head = readFileSync(join(SOURCES, `${name}.ts`), "utf8").slice(0, 2000);
   const timeout = Number(/@timeout (\d+)/.exec(head)?.[1] ?? TIMEOUT_DEFAULT_SECONDS);
@@ -163,6 +170,18 @@ export function jobsFor(choice: Choice): Job[] {
   return findTests()
     .flatMap((name) => jobsOf(name, choice))
     .filter((job) => (wanted.length === 0 || matches(job, wanted)) && !matches(job, unwanted));
+}
+
+/** Returns the filters that choose no run of any part. */
+export function unmatched(filters: readonly string[]): string[] {
+  const wanted = filters.filter((filter) => filter[0] !== "!");
+  const all = { filters: wanted, title: undefined, stallMaxMs: 0 };
+  // A run of @quick may have a name that no other has.
+  const runs = [
+    ...jobsFor({ ...all, part: "all" }),
+    ...jobsFor({ ...all, filters: [], part: "quick" }),
+  ];
+  return wanted.filter((filter) => !runs.some(({ name }) => name.includes(filter)));
 }
 
 /** Returns one job that runs all `members`, which have the same environment. */

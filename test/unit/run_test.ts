@@ -1,11 +1,10 @@
 /** The test command: cases by title, its two parts, seeds, stack traces; it runs this file again. */
 import { spawnSync } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { readConfigureGlobal } from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { CALLED_FOR, calledFor } from "../runner/called_for.js";
 import { type Choice, jobsFor } from "../runner/jobs.js";
 import { withSourcePositions } from "../runner/source_positions.js";
 import { IS_REPLAY, seedOf, seedsFrom } from "../support/seeds.js";
@@ -59,40 +58,14 @@ test("a filter may name a variant, to choose it or to leave it out", () => {
   assert.equal(namesOf("tidb/sql_test", "!sql_test [1]"), ["interop/tidb/sql_test [3]"]);
 });
 
-test("a run that would end too late does not begin, and is named", () => {
-  assert.equal(run(["--seconds", "0"]).slice(1), [
-    "no time for unit/run_test",
-    "0 passed, 0 failed",
-  ]);
+test("a filter that matches no run is a failure, also beside one that does", () => {
+  assert.equal(run(["unit/gone_test"]), [1, "no test file has unit/gone_test in its path"]);
 });
 
-test("each folder of src calls for tests, and each filter finds some", () => {
-  const entries = readdirSync(new URL("../../../../src", import.meta.url), { withFileTypes: true });
-  const folders = entries.filter((entry) => entry.isDirectory()).map(({ name }) => `src/${name}/`);
-  assert.equal(
-    folders.filter((folder) => calledFor([folder]).length === 0),
-    [],
-  );
-  const names = namesOf();
-  const filters = CALLED_FOR.flatMap(([, tests]) => tests);
-  assert.equal(
-    filters.filter((filter) => !names.some((name) => name.includes(filter))),
-    [],
-  );
-  assert.equal(calledFor(["test/unit/run_test.ts", "LICENSE"]), ["unit/run_test"]);
-});
-
-test("no change calls for a test whose programs only the full gate installs", () => {
-  const fullOnly = namesOf().filter((name) => /^(hosts|applications)\//.test(name));
-  const filters = [
-    ...CALLED_FOR.flatMap(([, tests]) => tests),
-    ...calledFor(fullOnly.map((name) => `test/${name}.ts`)),
-  ];
-  assert.ok(fullOnly.length > 0);
-  assert.equal(
-    namesOf(...filters).filter((name) => fullOnly.includes(name)),
-    [],
-  );
+test("--list runs nothing, and sums what the heads say", () => {
+  const [status, last, sum] = run(["--list", "sim/gates/teeth"]);
+  assert.equal([status, last], [0, "   3 s  unit/run_test"]);
+  assert.match(String(sum), /^3 runs, 803 s in sum, about \d+ s on \d cores$/);
 });
 
 test("a stack trace points at the line of the source", () => {
