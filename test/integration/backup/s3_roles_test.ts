@@ -8,6 +8,7 @@ import { cpSync, mkdirSync, readdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { build } from "esbuild";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { withAccount } from "../../support/backup/s3_account.js";
@@ -60,9 +61,12 @@ test("a role signs for db.backup(), for a continuous backup and for ctl", () =>
     assert.not.ok(signers.includes(""));
   }));
 
-test("without the provider, a refusal names the package, and an open bucket serves", () =>
+test("without the provider, a program bundles, a refusal names the package, and an open bucket serves", () =>
   withAccount(async ({ asked, issuer, url, valid }) => {
     const root = packageWithoutPeer();
+    const stdin = { contents: 'require("rutile").open(":memory:")', resolveDir: root };
+    const { warnings } = await build({ stdin, bundle: true, platform: "node", write: false });
+    assert.not.match(JSON.stringify(warnings), "aws");
     const backUp = () => printedBy(root, "build/app/src/open/index.js", {}, backupTo(url));
     const install = "npm install @aws-sdk/credential-provider-node";
     assert.match(await backUp(), `or for roles and profiles run: ${install}`);
