@@ -235,7 +235,7 @@ export class WriteQueue {
   private refusal(length: number): Error | undefined {
     if (this.fatal !== undefined) return this.fatal;
     if (this.closing) return new TikvError("RUTILE:Engine:Closed", "the engine is closed");
-    if (this.pendingBytes > 0 && this.pendingBytes + length > this.limits.pendingBytesMax) {
+    if (!this.hasRoom(length)) {
       const waiting = `${this.pendingBytes} bytes of writes wait for the disk`;
       return new TikvError(
         "RUTILE:Engine:Busy",
@@ -243,6 +243,16 @@ export class WriteQueue {
       );
     }
     return undefined;
+  }
+
+  /** One large write does not count: it may exceed the bound by itself, and the store must go on beside it. */
+  private hasRoom(length: number): boolean {
+    const { pendingBytesMax } = this.limits;
+    const excess = this.pendingBytes + length - pendingBytesMax;
+    if (excess <= 0) return true;
+    let largest = Math.max(length, this.inFlight?.sizeBytes ?? 0);
+    for (const { sizeBytes } of this.waiting) largest = Math.max(largest, sizeBytes);
+    return largest > pendingBytesMax / 2 && excess <= largest;
   }
 
   private groupFor(length: number): WriteGroup {

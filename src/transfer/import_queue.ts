@@ -2,9 +2,12 @@
  * Writes batches side by side, with a bound, and knows up to which pair everything is written. Two
  * pairs with the same key are never under way together: the later one wins, as in the file.
  */
-import { assert, latin1 } from "../base/index.js";
+import { assert, latin1, MIB } from "../base/index.js";
 import type { DataPair } from "./format/index.js";
 import type { KeyChange, Writer } from "./sides.js";
+
+/** A larger batch, which is one pair, is written alone: several would exceed what a client and a store let wait. */
+const SHARED_BYTES_MAX = 16 * MIB;
 
 interface Write {
   readonly pairs: number;
@@ -59,7 +62,8 @@ export class ImportQueue<P extends Pick<KeyChange, "key" | "value"> = DataPair> 
     if (taken === 0) return;
     const names = [...batch.keys()];
     const overlaps = names.some((name) => this.keys.has(name));
-    await this.room(overlaps ? 0 : this.writer.most.writes - 1);
+    const isAlone = this.bytes > SHARED_BYTES_MAX;
+    await this.room(overlaps || isAlone ? 0 : this.writer.most.writes - 1);
     assert(!overlaps || this.keys.size === 0, "two writes of a key are never under way together");
     this.batch = new Map();
     this.taken = 0;
@@ -77,6 +81,7 @@ export class ImportQueue<P extends Pick<KeyChange, "key" | "value"> = DataPair> 
     );
     const write: Write = { pairs: taken, done, isDone: false };
     this.writes.push(write);
+    if (isAlone) await this.room(0);
   }
 
   /** Waits until at most `most` batches are under way. */

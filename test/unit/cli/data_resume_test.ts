@@ -225,6 +225,23 @@ test("a batch keeps to the writer's bytes; a larger pair goes alone", async () =
   assert.equal(batches, [[49, 49], [1], [500], [1]]);
 });
 
+test("no other write is under way beside that of a very large pair", async () => {
+  const events: string[] = [];
+  const queue = new ImportQueue({
+    most: { pairs: 1, bytes: 100, writes: 8 },
+    expired: 0,
+    write: async ([pair]) => {
+      events.push(`+${pair?.key[0]}`);
+      await new Promise((resolve) => setImmediate(resolve));
+      events.push(`-${pair?.key[0]}`);
+    },
+  });
+  for (const [i, length] of [1, 17 << 20, 1, 1].entries())
+    await queue.put({ key: Uint8Array.of(i), value: new Uint8Array(length), expires: 0 });
+  await queue.end();
+  assert.is(events.join(" "), "+0 -0 +1 -1 +2 +3 -2 -3");
+});
+
 test("bytes are synced before progress counts them, and before the file gets its name", async () => {
   const path = join(tmpDir("export"), "a.bin");
   const output = await openOutput<number>(path, "same", 0);

@@ -95,6 +95,16 @@ test("above the bound of waiting bytes a write is refused, and nothing of it is 
   assert.is(port.calls.length, 3);
 });
 
+test("one write above the bound neither waits for an empty queue nor keeps small ones out", async () => {
+  const port = new Port();
+  const queue = new WriteQueue(port, unexpected, LIMITS);
+  const submit = (key: string, size: number) => queue.submit(batch(key, size), { sync: false });
+  const taken = Promise.all([submit("a", 1), submit("large", 5000), submit("b", 1)]);
+  assert.is(await codeOf(submit("second", 5000)), "RUTILE:Engine:Busy");
+  for (let i = 0; i < 3; i++) await port.finish();
+  await taken;
+});
+
 test("sync() joins what waits, syncs the log when nothing does, and does nothing when all is synced", async () => {
   const port = new Port();
   const queue = new WriteQueue(port, unexpected);
