@@ -1,9 +1,8 @@
 /** Reads a range as it was at a restore point, in key order, without a cluster. */
 import { type KeyRange, KIB, keyInRange, latin1, MIB, ToolError } from "../../base/index.js";
 import { type DataPair, FORMATS, type KeyChange, tsOfSeconds } from "../../transfer/index.js";
-import type { Part } from "../snapshot/manifest.js";
+import { type Part, partName } from "../snapshot/manifest.js";
 import { eachLogged, type RestorePoint } from "./point.js";
-import { partName } from "./selection.js";
 
 /** The keys that the log changes are held in memory. If they need more, the log is read again for the rest. */
 const HELD_BYTES_MAX = 256 * MIB;

@@ -1,10 +1,10 @@
 /** Writes the changes of a log into a cluster, in memory that does not grow with the log. */
 import { latin1, MIB } from "../../base/index.js";
 import { ImportQueue, type KeyChange, type ProgressLine } from "../../transfer/index.js";
-import type { Part } from "../snapshot/manifest.js";
+import { type Part, partName } from "../snapshot/manifest.js";
 import { type Access, changingPart } from "../snapshot/parts.js";
 import { eachLogged, type RestorePoint } from "./point.js";
-import { isSelected, type KeySelection, partName, selectsPart } from "./selection.js";
+import { isSelected, type KeySelection, selectsPart } from "./selection.js";
 
 /** Of so many bytes of changes, only the last one of each key is written. Two such rounds are in memory. */
 const ROUND_BYTES = 8 * MIB;

@@ -11,8 +11,6 @@ export interface KeySelection {
   readonly keyspace: string;
 }
 
-export const partName = ({ cf, keyspace, kind }: Part): string => `${kind}/${cf}/${keyspace}`;
-
 /** A range goes into a cluster that serves, where an old lease would give a lock a second holder. */
 export function isSelected(selection: KeySelection | undefined, key: Uint8Array): boolean {
   if (selection === undefined) return true;

@@ -33,6 +33,8 @@ export interface Part {
   readonly keyspace: string;
 }
 
+export const partName = ({ cf, keyspace, kind }: Part): string => `${kind}/${cf}/${keyspace}`;
+
 export interface BackupFile extends Part, SavedTotals {
   readonly name: string;
   readonly size: number;
@@ -87,7 +89,7 @@ const checksumOf = (manifest: object): string =>
 export function filesByPart(files: readonly BackupFile[]): readonly (readonly BackupFile[])[] {
   const parts = new Map<string, BackupFile[]>();
   for (const file of files) {
-    const name = JSON.stringify([file.kind, file.cf, file.keyspace]);
+    const name = partName(file);
     if (parts.get(name)?.push(file) === undefined) parts.set(name, [file]);
   }
   return [...parts.values()];
