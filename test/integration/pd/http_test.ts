@@ -212,8 +212,9 @@ test("metrics: stores, regions, timestamps and calls under PD's names", async ()
     'pd_cluster_status{type="store_up_count"} 1',
     'pd_cluster_status{type="region_count"} 2',
     'pd_cluster_status{type="leader_count"} 2',
-    'pd_tso_events{type="timestamps"} 250',
-    'pd_tso_events{type="requests"} 1',
+    // The bootstrap takes one timestamp.
+    'pd_tso_events{type="timestamps"} 251',
+    'pd_tso_events{type="requests"} 2',
     'pd_scheduler_region_heartbeat{type="report",status="ok"} 2',
     `grpc_server_handled_total{${service},grpc_method="GetStore",grpc_code="OK"} 1`,
     `grpc_server_handled_total{${service},grpc_method="Tso",grpc_code="OK"} 1`,
