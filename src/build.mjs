@@ -24,6 +24,7 @@ const ENTRIES = [
   "client/index.js",
   "engine/librocksdb/reader_thread.js",
   "node/diagnostics/thread.js",
+  "node/restore/thread/main.js",
   "open/index.js",
   "open/keyv.js",
   "open/level.js",

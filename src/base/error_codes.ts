@@ -121,6 +121,10 @@ export const ERROR_CODES = {
     cause: "The data directory was made by another command, and this one cannot serve its data.",
     remedy: "Run the command that the message names, or choose another --data-dir.",
   },
+  "RUTILE:Start:Restore": {
+    cause: "A restore of the data directory has not finished, or cannot begin.",
+    remedy: "Follow the advice in the message.",
+  },
   "RUTILE:Start:Unsupported": {
     cause:
       "A new member's configuration asks for secrecy, durability or membership by a key that Rutile does not use.",

@@ -1,6 +1,7 @@
 /** `[backup]` and `[import]`: PD's continuous backup; backups and restores by BR, and where a store may put them. */
 import { err, ok, type Result } from "../base/index.js";
 import {
+  bool,
   duration,
   type Field,
   filePath,
@@ -88,5 +89,9 @@ export const CONTINUOUS_FIELDS = {
   ),
   "backup.key-path": filePath(
     "File with the key that encrypts the continuous backup and those of db.backup().",
+  ),
+  "backup.restore-if-empty": bool(
+    false,
+    "Whether a lone store on an empty directory restores the newest moment of backup.continuous before it serves.",
   ),
 } as const;

@@ -202,5 +202,9 @@ export function checkPd(checked: Validated<typeof PD_FIELDS>): Problem[] {
     const text = `${key}: given alone; set both etcd.username and etcd.password-path, or neither`;
     problems.push({ where: where(key), text });
   }
+  if (values["backup.restore-if-empty"] && values["backup.continuous"].trim() === "") {
+    const text = "backup.restore-if-empty: given alone; name the backup by backup.continuous";
+    problems.push({ where: where("backup.restore-if-empty"), text });
+  }
   return problems;
 }

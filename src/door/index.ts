@@ -4,5 +4,5 @@ export type { Owner, Pass, Service } from "./handshake.js";
 export { KnownStore } from "./known_store.js";
 export { OwnerRoutes } from "./routes.js";
 export { SocketPipe } from "./socket_pipe.js";
-export { holderIn, isLocked, unlessLocked, visitOrOwn } from "./turns.js";
+export { holderIn, isLocked, SINCE_THE_WAIT, unlessLocked, visitOrOwn } from "./turns.js";
 export { type Entry, Visitor, type Way } from "./visitor.js";

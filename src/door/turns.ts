@@ -6,6 +6,9 @@ import type { KnownStore } from "./known_store.js";
 const PAUSE_MIN_MS = 10;
 const PAUSE_MAX_MS = 250;
 
+/** In the refusal of an opening that may have waited long for a restore. The owner that it has met is a new one. */
+export const SINCE_THE_WAIT = ", which has come first";
+
 export interface Ways<T> {
   /** Asks the owner; fails with the reason of Visitor.enter(). */
   visit(): Promise<Result<T, string>>;
@@ -41,9 +44,13 @@ export async function visitOrOwn<T>(
   { advice, patienceMs, signal }: Waiting,
 ): Promise<T> {
   let isLate = false;
-  const timer = startAwakeTimer(() => {
-    isLate = true;
-  }, patienceMs);
+  const startPatience = (): { stop(): void } => {
+    isLate = false;
+    return startAwakeTimer(() => {
+      isLate = true;
+    }, patienceMs);
+  };
+  let timer = startPatience();
   try {
     for (let pauseMs = PAUSE_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
       ways.known?.check();
@@ -54,6 +61,10 @@ export async function visitOrOwn<T>(
       ways.known?.check();
       const owned = await unlessLocked(ways.own);
       if (owned.ok) return owned.value;
+      if (errorMessage(owned.error).includes(SINCE_THE_WAIT)) {
+        timer.stop();
+        timer = startPatience();
+      }
       const text = `${dir} is open in ${holderIn(owned.error)}, which ${visit.error}; ${advice}`;
       if (isLate) throw new TikvError("RUTILE:Engine:Locked", text);
       // At random: two that claim the directory at the same moment may both be refused.

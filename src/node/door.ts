@@ -12,6 +12,7 @@ import type { Pipe } from "../link/index.js";
 import { acceptPortless, type PortlessAddresses, routePortless } from "../tls/index.js";
 import type { Environment } from "./process/environment.js";
 import { giveBackAfterVisit } from "./process/free_memory.js";
+import { refuseUnfinished } from "./restore/mark.js";
 
 export interface NodeBehindDoor {
   /** "" is in memory. */
@@ -84,7 +85,7 @@ export async function openNodeDoor(node: NodeBehindDoor, env: Environment): Prom
 }
 
 function servicesOf(node: NodeBehindDoor): DoorOptions["services"] {
-  const { addresses, makeWay } = node;
+  const { addresses, dir, makeWay } = node;
   const port =
     (address: string): Serve =>
     async () => {
@@ -92,7 +93,11 @@ function servicesOf(node: NodeBehindDoor): DoorOptions["services"] {
       return (socket) => acceptPortless(address, socket.once("close", giveBackAfterVisit));
     };
   return {
-    link: async () => makeWay ?? ((socket) => node.serve(new SocketPipe(socket))),
+    link: async () => {
+      // The guest then tries the directory itself, where it waits for the restore or is refused.
+      refuseUnfinished(dir);
+      return makeWay ?? ((socket) => node.serve(new SocketPipe(socket)));
+    },
     pd: port(addresses.pd),
     store: port(addresses.store),
     status: port(addresses.status),

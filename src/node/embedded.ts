@@ -9,7 +9,7 @@ import { existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { assert, errorMessage, type Logger, TikvError } from "../base/index.js";
 import { type Loaded, loadProgramKeys, startDirs } from "../config/index.js";
-import { holderIn } from "../door/index.js";
+import { holderIn, SINCE_THE_WAIT } from "../door/index.js";
 import { DirectoryPlace } from "../engine/index.js";
 import { LINK_ENDPOINTS, LinkServer, type Pipe } from "../link/index.js";
 import { type LinkedPd, onlyStoreAt, startLinkedPd } from "../pd/index.js";
@@ -18,16 +18,19 @@ import { storeRoutes } from "../server/index.js";
 import { startAwakeTimer } from "../timers/index.js";
 import { newPortlessAddresses } from "../tls/index.js";
 import { type NodeDoor, openNodeDoor } from "./door.js";
-import { nodeDirs, refuseHost } from "./layout.js";
+import { IN_MEMORY, type NodeDirs, nodeDirs, refuseHost } from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
 import { OldLocks } from "./old_locks.js";
 import { startPdNode } from "./pd_node.js";
 import { type ContinuousBackup, continuousBackupOf } from "./process/continuous_backup.js";
 import { type Environment, memberEnvironment } from "./process/environment.js";
 import { checkDataDir } from "./process/startup_checks.js";
+import { refuseUnfinished } from "./restore/mark.js";
 import { ENGINE_DIR, startTikvNode, type TikvNode } from "./tikv_node.js";
 
 export interface EmbeddedNode extends NodeDoor {
+  /** It has no port, and works in this thread and behind the door. */
+  readonly pdAddress: string;
   readonly keyMode: TikvNode["keyMode"];
   readonly engineWarning: TikvNode["engineWarning"];
   /** Fires with the cause when the node has failed, as after an error of the disk. It stops then. */
@@ -43,8 +46,15 @@ export interface EmbeddedNode extends NodeDoor {
 export interface EmbeddedHooks {
   /** Whoever aborts it fails the node. */
   readonly failure?: AbortController;
-  /** Called when a program wants the directory. With it, the node takes no guests. */
+  /**
+   * Called when a program wants the directory. With it, the node is a tool's: it takes no guests, and its starter
+   * decides whether it may open an unfinished restore.
+   */
   readonly makeWay?: (() => void) | undefined;
+  /** Where PD and the store lie, if not as the directory says. */
+  readonly dirs?: NodeDirs;
+  /** Runs before anything is opened, and outside the time limit of the start. Resolves with whether it has waited. */
+  readonly beforeStart?: ((dirs: NodeDirs, env: Environment) => Promise<boolean>) | undefined;
 }
 
 /** Keys of the configuration file, as a program gives them. */
@@ -93,7 +103,7 @@ export async function startEmbedded(
   dir: string,
   config: Loaded<"start">,
   logger: Logger,
-  { failure = new AbortController(), makeWay }: EmbeddedHooks = {},
+  { beforeStart, dirs: given, failure = new AbortController(), makeWay }: EmbeddedHooks = {},
 ): Promise<EmbeddedNode> {
   // Each client listens.
   setMaxListeners(0, failure.signal);
@@ -109,24 +119,27 @@ export async function startEmbedded(
     await backup?.stop(failure.signal.aborted ? 0 : graceMs);
     await env.shutdown.run();
   };
+  let hasWaited = false;
   try {
     backup = continuousBackupOf(config.values, env);
     const isInMemory = dir === "" || config.values["engine.binding"] === "memory";
     // The part that has failed may never end its start.
     const failed = once(failure.signal, "abort").then(() => Promise.reject(failure.signal.reason));
-    const started = await Promise.race([
-      startRoles(isInMemory ? "" : dir, config, env, { backup, makeWay }),
-      failed,
-    ]);
+    const start = async (): ReturnType<typeof startRoles> => {
+      const dirs = isInMemory ? IN_MEMORY : (given ?? nodeDirs(startDirs(config, dir)));
+      hasWaited = (await beforeStart?.(dirs, env)) === true;
+      return startRoles(dirs, config, env, { backup, makeWay });
+    };
+    const started = await Promise.race([start(), failed]);
     return { ...started, failed: failure.signal, stop };
   } catch (error) {
     await stop();
-    throw forProgram(failure.signal.reason ?? error, dir);
+    throw forProgram(failure.signal.reason ?? error, dir, hasWaited);
   }
 }
 
 async function startRoles(
-  dir: string,
+  dirs: NodeDirs,
   config: Loaded<"start">,
   env: Environment,
   {
@@ -134,7 +147,7 @@ async function startRoles(
     makeWay,
   }: { readonly backup?: ContinuousBackup | undefined; readonly makeWay: EmbeddedHooks["makeWay"] },
 ): Promise<Omit<EmbeddedNode, "failed" | "stop">> {
-  const dirs = dir === "" ? { pd: "", store: "" } : nodeDirs(startDirs(config, dir));
+  const dir = dirs.base;
   refuseHost(dirs.pd);
   const addresses = newPortlessAddresses();
   const values = {
@@ -154,6 +167,7 @@ async function startRoles(
   const links = new LinkServer();
   env.shutdown.add("links", async () => links.close());
   const pd = await startOwnPd(values, dirs.pd, links, env, backup);
+  if (makeWay === undefined) refuseUnfinished(dir);
   if (dir !== "") await checkAlone(dir, dirs.store, links);
   let limit: ReturnType<typeof limitStart> | undefined;
   const store = await startTikvNode(
@@ -194,7 +208,7 @@ async function startRoles(
     leads: () => !env.signal.aborted,
     source: async () => ({ way: await door.pass() }),
   });
-  return { ...node, ...door };
+  return { ...node, ...door, pdAddress: addresses.pd };
 }
 
 /** Counts from when the engines are open, which takes as long as their logs are. */
@@ -247,7 +261,7 @@ async function checkAlone(dir: string, storeDir: string, links: LinkServer): Pro
 }
 
 /** Replaces advice about the flags of a server by what a program can do. */
-function forProgram(error: unknown, dir: string): unknown {
+function forProgram(error: unknown, dir: string, hasWaited = false): unknown {
   if (!(error instanceof TikvError)) return error;
   const message = errorMessage(error);
   if (error.code === "RUTILE:Start:Directory") {
@@ -256,7 +270,8 @@ function forProgram(error: unknown, dir: string): unknown {
     );
   }
   if (error.code === "RUTILE:Engine:Locked") {
-    const text = `${dir} is open in ${holderIn(error)}. To share it, give each program the option { shared: true }`;
+    const what = `${dir} is open in ${holderIn(error)}${hasWaited ? SINCE_THE_WAIT : ""}`;
+    const text = `${what}. To share it, give each program the option { shared: true }`;
     return new TikvError(error.code, text, { cause: error });
   }
   if (!message.includes("another --data-dir")) return error;

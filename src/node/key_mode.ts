@@ -39,9 +39,19 @@ export function inKeyModeOf(
 }
 
 /** Returns the keys that give a new store the mode of this name; none for a name that is unknown. */
-function keysOfMode(mode: string): ModeKeys {
+export function keysOfMode(mode: string): ModeKeys {
   if (mode === "V2") return { [VERSION]: 2, [TTL]: true };
   return mode === "V1" || mode === "V1TTL" ? { [VERSION]: 1, [TTL]: mode === "V1TTL" } : {};
+}
+
+/** Returns a `given` key of `config` that asks for another mode than this one. */
+export function contradictedModeKey(
+  mode: string,
+  config: TikvConfig,
+  given: ReadonlySet<string>,
+): keyof ModeKeys | undefined {
+  const keys = keysOfMode(mode);
+  return ([VERSION, TTL] as const).find((key) => given.has(key) && keys[key] !== config[key]);
 }
 
 /** Returns why the `given` keys of `config` keep a store out of a cluster with this mode. */
@@ -50,10 +60,7 @@ export function whyNotKeyMode(
   config: TikvConfig,
   given: ReadonlySet<string>,
 ): string | undefined {
-  const keys = keysOfMode(mode);
-  const wrong = ([VERSION, TTL] as const).find(
-    (key) => given.has(key) && keys[key] !== config[key],
-  );
+  const wrong = contradictedModeKey(mode, config, given);
   if (wrong === undefined) return undefined;
   const advice = "leave that out, and this host takes the cluster's mode";
   return `the cluster has the key mode ${mode}, but ${wrong} is ${config[wrong]}; ${advice}`;

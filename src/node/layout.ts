@@ -5,7 +5,7 @@
  * PERSISTED:
  *   rutile pd      RocksDB's files; among several hosts also HOST and etcd-N (src/membership)
  *   rutile store   db, snap
- *   open, start    pd, store; while it is open, OWNER (src/door)
+ *   open, start    pd, store; while it is open, OWNER (src/door); until a restore has finished, RESTORING
  *   rutile up      pd (or etcd, pd-1, …), store-1, store-2, …
  *
  * `up` grows a directory of `open` without moving anything, so a crash leaves no step half done: `store`
@@ -15,6 +15,7 @@
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { TikvError } from "../base/index.js";
+import { refuseUnfinished } from "./restore/mark.js";
 import { ENGINE_DIR, SNAP_DIR } from "./tikv_node.js";
 
 /** The name of the member that stands in for etcd: a PD without stores, for its etcd API. */
@@ -32,6 +33,8 @@ export interface NodeDirs {
   readonly pd: string;
   readonly store: string;
 }
+
+export const IN_MEMORY: NodeDirs = { base: "", pd: "", store: "" };
 
 /** Returns the name of the store of `up` with this index, which counts from 0. */
 export function storeName(index: number): string {
@@ -125,6 +128,18 @@ export function dataState(kind: "pd" | "store" | "up", dir: string): DataState {
   return hasData[kind]() ? "existing" : "new";
 }
 
+/** Whether neither PD nor the store has run there. Other files do not count. */
+export function isNew({ pd, store }: NodeDirs): boolean {
+  return dataState("pd", pd) === "new" && dataState("store", store) === "new";
+}
+
+/** Throws RUTILE:Start:Restore if a member that runs by itself would serve a part of an unfinished restore. */
+export function refuseUnfinishedMember(dir: string): void {
+  if (dir === "") return;
+  refuseUnfinished(dir);
+  if (/^(pd|store(-\d+)?)$/.test(basename(resolve(dir)))) refuseUnfinished(dirname(resolve(dir)));
+}
+
 /** Throws RUTILE:Start:Directory if `dir` has the data of something else than a PD. */
 export function checkPdDir(dir: string): void {
   // A PD that shares its directory with a store already goes on doing so.
@@ -140,8 +155,9 @@ export function checkStoreDir(dir: string): void {
   refuseCluster(dir);
 }
 
-/** Throws RUTILE:Start:Directory if `up` would not find the data of `dir`. */
+/** Throws RUTILE:Start:Directory if `up` would not find the data of `dir`, and RUTILE:Start:Restore. */
 export function checkUpDir(dir: string): void {
+  refuseUnfinished(dir);
   refuseHost(join(dir, "pd"));
   if (has(dir, "pd") || hasSeveralPds(dir)) return;
   refuseMember(dir);

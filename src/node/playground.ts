@@ -9,8 +9,9 @@ import { sleep } from "../timers/index.js";
 import { checkDemands } from "./demands.js";
 import { openServerDoor } from "./door.js";
 import { startHostNode } from "./host_node.js";
+import { wantsOthers } from "./host_options.js";
 import { joinedKeyMode, whyNotKeyMode } from "./key_mode.js";
-import { dataState, type NodeDirs, nodeDirs } from "./layout.js";
+import { dataState, hasHostFile, IN_MEMORY, type NodeDirs, nodeDirs } from "./layout.js";
 import { missingMajority } from "./local/majority.js";
 import type { Environment, RunOptions } from "./process/environment.js";
 import type { ReadyInfo } from "./process/ready_file.js";
@@ -23,10 +24,11 @@ import {
   startAndAnnounce,
   storeInfo,
 } from "./process/run.js";
+import { awaitRestore, restoreBeforeStart, warnOfNoRestore } from "./restore/before_start.js";
+import { refuseUnfinished } from "./restore/mark.js";
 import { startTikvNode } from "./tikv_node.js";
 import { shownTls, warnOfOpenPorts } from "./tls.js";
 
-const IN_MEMORY: NodeDirs = { base: "", pd: "", store: "" };
 const MAJORITY_POLL_MS = 1000;
 
 /**
@@ -60,6 +62,7 @@ export async function runPlayground(
   await startAndAnnounce(env, async () => {
     // While PD opens its directory, Node 22 would fail by itself, with a message that names no remedy.
     requireWebAssembly();
+    await restoreIfLone(dirs, config, env);
     const { given } = config;
     const role = {
       ...{ dir: dirs.pd, flag: "--pd-addr", joinsByFlag: run.joinsByFlag === true },
@@ -70,9 +73,12 @@ export async function runPlayground(
       role,
       roleEnv("pd"),
     );
+    refuseUnfinished(dirs.base);
     const pdEndpoints = [pd.advertisedAddress, ...(agent?.voterAddresses ?? [])];
     const inherited =
-      states.store === "new" ? await joinedKeyMode(values, given, agent?.keyMode, pd) : {};
+      dataState("store", dirs.store) === "new"
+        ? await joinedKeyMode(values, given, agent?.keyMode, pd)
+        : {};
     const options = {
       config: { ...values, ...inherited },
       given,
@@ -103,6 +109,19 @@ export async function runPlayground(
     void announceLater(info, findLack, env);
     return { ...info, not_ready: lack };
   });
+}
+
+/** A host of a cluster gets its data from the others, and never from a backup. */
+async function restoreIfLone(
+  dirs: NodeDirs,
+  config: Loaded<"start">,
+  env: Environment,
+): Promise<void> {
+  const { values } = config;
+  if (wantsOthers(values) || values["etcd.endpoints"].length > 0 || hasHostFile(dirs.pd)) {
+    warnOfNoRestore(values, "this host is one of a cluster", env.logger);
+    await awaitRestore(dirs.base, env);
+  } else await restoreBeforeStart(dirs, config, env);
 }
 
 function removalText({ pd }: NodeDirs): string {

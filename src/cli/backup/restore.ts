@@ -1,16 +1,31 @@
-/** `rutile ctl restore`: its flags, and the directories that it prepares. */
+/** `rutile ctl restore`: its flags, its report, and what it says when it ends half-way. */
 import { existsSync, readdirSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
-import { type Manifest, type RestorePoint, restore, restorePoint } from "../../archive/index.js";
-import { ToolError } from "../../base/index.js";
-import { tsPhysical } from "../../codec/index.js";
+import {
+  FirstRead,
+  holdsEtcdKeys,
+  type RestorePoint,
+  restore,
+  restorePoint,
+  type Session,
+} from "../../archive/index.js";
+import { errorMessage, TikvError, ToolError } from "../../base/index.js";
+import { isClutter, NEW_SUFFIX } from "../../host/index.js";
+import {
+  hasMark,
+  MARK_FILE,
+  type RestoreRequest,
+  readMark,
+  restoreCommand,
+  sourceOf,
+  unfinishedText,
+} from "../../node/restore/internal.js";
 import { momentText } from "../../transfer/index.js";
 import { MOMENT_HELP, momentOf } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import {
   addRangeFlags,
-  inSession,
   KEY_FLAG,
   type KeyFlags,
   noteBeside,
@@ -18,7 +33,10 @@ import {
   type RangeFlags,
   rangeOfFlags,
   reportFiles,
+  withSession,
 } from "./shared.js";
+
+export { HIGHEST_LIMITS } from "../../node/restore/internal.js";
 
 const RESTORE_HELP = `
 With --data-dir it makes a new directory: rutile ctl --data-dir ./data restore /backups/monday
@@ -32,23 +50,10 @@ Example:
   rutile start &
   rutile ctl restore /backups/monday`;
 
-const MODE_KEYS = {
-  V1: {},
-  V1TTL: { "storage.enable-ttl": true },
-  V2: { "storage.api-version": 2 },
-};
+const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
-/** A program's raised limits are not known here, and its pairs were within them. */
-export const HIGHEST_LIMITS = {
-  "storage.max-key-size": "64KiB",
-  "raftstore.raft-entry-max-size": "1GiB",
-};
-
-/** A restore reads nothing again, so larger caches would only grow with the backup. */
-const SMALL_CACHES = {
-  "in-memory-engine.capacity": "16MiB",
-  "storage.block-cache.capacity": "32MiB",
-};
+/** What --pd-data-dir, or a restore that was killed before its mark, leaves. The last is the lock on Windows. */
+const OWN_NAMES = ["pd", MARK_FILE + NEW_SUFFIX, "RUTILE_LOCK"];
 
 interface RestoreFlags extends KeyFlags, RangeFlags {
   readonly at?: bigint;
@@ -76,67 +81,166 @@ export function addRestoreCommand(ctl: Command, context: CtlContext): void {
     );
 }
 
-async function run(context: CtlContext, given: string, flags: RestoreFlags): Promise<void> {
-  const { at, force = false, pdDataDir } = flags;
+/** One run of the command. */
+interface Run {
+  readonly context: CtlContext;
+  readonly request: RestoreRequest;
+  readonly force: boolean;
+  readonly firstRead: FirstRead;
+  /** Takes --at, or else the given moment, or else the newest. */
+  find(otherwise?: bigint): Promise<RestorePoint>;
+}
+
+async function run(context: CtlContext, from: string, flags: RestoreFlags): Promise<void> {
+  const { at, force = false, keyFile, pdDataDir } = flags;
   const range = rangeOfFlags(flags);
-  const find = (): Promise<RestorePoint> => restorePoint(placeOfFlags(given, flags), at);
-  if (pdDataDir !== undefined) {
-    if (context.dataPath() !== undefined) {
-      throw new InvalidArgumentError(
-        "--data-dir prepares its PD by itself; leave --pd-data-dir out",
-      );
-    }
-    const { manifest } = await find();
-    await preparePd(context, pdDataDir, manifest);
-    context.printOne(`cluster ${manifest.clusterId}`, { cluster_id: manifest.clusterId });
-    return;
-  }
-  const point = await withDataDir(context, find);
-  await inSession(context, async (session) => {
-    const note = noteBeside(context, session);
-    const selection = range && { range, keyspace: context.options.keyspace };
-    const { changes, files } = await restore(point, session, { force, note, selection });
-    session.progress.end();
-    reportFiles(context, { ...point.manifest, files });
-    for (const text of point.notes) note(text);
-    if (point.log === undefined) return;
-    const moment = momentText(BigInt(point.manifest.timestamp));
-    context.printBelow(`Restored the moment ${moment}. Changes after this base: ${changes}.`);
-  });
-}
-
-async function preparePd(context: CtlContext, dataDir: string, manifest: Manifest): Promise<void> {
-  const { prepareNewPd } = await import("../recover/new_pd.js");
-  await prepareNewPd(
-    { dataDir, library: context.options.engineLibrary ?? "" },
-    {
-      clusterId: BigInt(manifest.clusterId),
-      lastId: Number(manifest.nextId),
-      untilMs: Number(tsPhysical(BigInt(manifest.timestamp))) + 1,
-    },
-  );
-}
-
-/** Returns the restore point. If --data-dir is missing or empty, it makes a store of the backup's key mode there. */
-async function withDataDir(
-  context: CtlContext,
-  find: () => Promise<RestorePoint>,
-): Promise<RestorePoint> {
+  const selection = range && { range, keyspace: context.options.keyspace };
+  const firstRead = new FirstRead();
+  const find: Run["find"] = (otherwise) =>
+    restorePoint(firstRead.watching(placeOfFlags(from, flags)), at ?? otherwise);
   const path = context.dataPath();
-  if (path === undefined) return find();
-  const { holdsData } = await import("../directory/data_dir.js");
-  // An interrupted restore may have left a PD alone, and a file system of its own is not empty.
-  const isUsed =
-    existsSync(path) && readdirSync(path).some((name) => name !== "pd" && name !== "lost+found");
-  if (isUsed && !holdsData(path)) {
-    throw new ToolError(`--data-dir: ${path} holds other files; name a new or empty directory`);
+  if (pdDataDir === undefined) {
+    const request = { from, keyFile, selection, flags: fileFlags(context) };
+    const job = { context, request, force, firstRead, find };
+    return path === undefined ? intoCluster(job) : intoDirectory(job, path);
   }
-  const point = await find();
-  if (!holdsData(path)) await preparePd(context, join(path, "pd"), point.manifest);
-  await context.endpoints({
-    ...(isUsed ? {} : MODE_KEYS[point.manifest.mode]),
-    ...HIGHEST_LIMITS,
-    ...SMALL_CACHES,
+  if (path !== undefined)
+    throw new InvalidArgumentError("--data-dir prepares its PD by itself; leave --pd-data-dir out");
+  const { manifest } = await find();
+  const { preparePdFor } = await import("../../node/restore/index.js");
+  await preparePdFor(
+    { dataDir: pdDataDir, library: context.options.engineLibrary ?? "" },
+    manifest,
+  );
+  context.printOne(`cluster ${manifest.clusterId}`, { cluster_id: manifest.clusterId });
+}
+
+/** Returns the flags of ctl that name files, for the command that goes on. */
+function fileFlags({ options }: CtlContext): string[] {
+  const { cacert, cert, certs, engineLibrary = "", key: [key] = [] } = options;
+  const files = Object.entries({ certs, cacert, cert, key }).flatMap(([flag, path]) =>
+    path === undefined ? [] : [`--${flag}`, resolve(path)],
+  );
+  // The library may be a name that the system finds.
+  const library = existsSync(engineLibrary) ? resolve(engineLibrary) : engineLibrary;
+  return library === "" ? files : ["--engine-library", library, ...files];
+}
+
+/** Nothing marks a cluster, so only this command can say that it is half restored. */
+async function intoCluster(job: Run): Promise<void> {
+  const { context, force, request } = job;
+  const point = await job.find();
+  const flags = ["--pd", context.options.pdEndpoints.join(), ...request.flags];
+  const { needs, variables, words } = restoreCommand({ ...request, flags }, point);
+  const half = `the ${request.selection === undefined ? "cluster" : "range"} is half restored`;
+  let state: string | undefined;
+  const begin = async (): Promise<void> => {
+    state = `${half}; keep its clients away, and go on${needs} by \`${variables}rutile ctl ${words} --force\``;
+  };
+  const report = await tellingState(
+    context,
+    () => state,
+    () => write(job, point, force, begin),
+  );
+  report();
+}
+
+async function intoDirectory(job: Run, path: string): Promise<void> {
+  const { context, force, request } = job;
+  const { holdsData } = await import("../directory/data_dir.js");
+  const isOther = (name: string): boolean => !OWN_NAMES.includes(name) && !isClutter(name);
+  if (existsSync(path) && !holdsData(path) && !hasMark(path) && readdirSync(path).some(isOther))
+    throw new ToolError(`--data-dir: ${path} holds other files; name a new or empty directory`);
+  const former = readMark(path);
+  // Among other keys, only the same moment leaves nothing of the first attempt.
+  const isPinned =
+    former?.isDisposable === false && former.source === sourceOf(request.from).source;
+  const point = await job.find(isPinned ? BigInt(former.at) : undefined);
+  const { checkDataDir, nodeDirs, restoreDirectory, withRestoreLock } = await import(
+    "../../node/restore/index.js"
+  );
+  const { engineLibrary: library = "", timeout } = context.options;
+  const command = restoreCommand(request, point);
+  let report = (): void => {};
+  let state = (): string | undefined => undefined;
+  const restoreLocked = (): Promise<void> => {
+    const dirs = nodeDirs({ base: path, pd: join(path, "pd"), store: join(path, "store") });
+    const note = (text: string): void => context.note(text);
+    const { manifest } = point;
+    const plan = { dirs, engine: { library }, manifest, command, isAutomatic: false, force, note };
+    state = () => {
+      const mark = readMark(path);
+      return mark && unfinishedText(path, mark);
+    };
+    return restoreDirectory(plan, async (filling) => {
+      await context.endpoints(filling.keys, { isRestore: true });
+      report = await write(job, point, filling.force, async ({ pd }) => {
+        const isEmpty = !filling.force && !request.selection && !(await holdsEtcdKeys(pd));
+        filling.begin(isEmpty && context.isAlone);
+      }).finally(() => context.close());
+    });
+  };
+  const untilMs = performance.now() + timeout * 1000;
+  const onBusy = (): void => {
+    if (performance.now() > untilMs)
+      throw new ToolError(`another restore runs in ${path}; wait for it, or stop it`);
+  };
+  checkDataDir(path);
+  await tellingState(
+    context,
+    () => state(),
+    () => withRestoreLock(path, onBusy, restoreLocked),
+  );
+  report();
+}
+
+/** Adds to the failure of `work`, and to a signal that ends it, what it leaves behind. */
+async function tellingState<T>(
+  context: CtlContext,
+  state: () => string | undefined,
+  work: () => Promise<T>,
+): Promise<T> {
+  const forget = (): void => {
+    for (const signal of SIGNALS) process.off(signal, onSignal);
+  };
+  const onSignal = (signal: NodeJS.Signals): void => {
+    forget();
+    const left = state();
+    if (left !== undefined) context.note(`interrupted: ${left}`);
+    process.kill(process.pid, signal);
+  };
+  for (const signal of SIGNALS) process.on(signal, onSignal);
+  try {
+    return await work();
+  } catch (cause) {
+    const left = state();
+    if (left === undefined) throw cause;
+    const text = `${errorMessage(cause).replace(/\.$/, "")}; ${left}`;
+    throw cause instanceof TikvError
+      ? new TikvError(cause.code, text, { cause })
+      : new ToolError(text);
+  } finally {
+    forget();
+  }
+}
+
+/** Awaits `begin` between the checks and the first key. Returns what prints the report. */
+function write(
+  { context, firstRead, request: { selection } }: Run,
+  point: RestorePoint,
+  force: boolean,
+  begin: (session: Session) => Promise<void>,
+): Promise<() => void> {
+  return withSession(context, async (session) => {
+    const note = noteBeside(context, session);
+    firstRead.awaits(() => begin(session));
+    const { changes, files } = await restore(point, session, { force, note, selection });
+    return () => {
+      reportFiles(context, { ...point.manifest, files });
+      for (const text of point.notes) note(text);
+      if (point.log === undefined) return;
+      const moment = momentText(BigInt(point.manifest.timestamp));
+      context.printBelow(`Restored the moment ${moment}. Changes after this base: ${changes}.`);
+    };
   });
-  return point;
 }

@@ -85,11 +85,17 @@ export function inSession(
   context: CtlContext,
   work: (session: Session) => Promise<void>,
 ): Promise<void> {
-  return context.guard(async () => {
-    const progress = new ProgressLine();
-    const config = await context.patientOptions();
-    await context.usePd((pd) => work({ config, pd, progress })).finally(() => progress.end());
-  });
+  return context.guard(() => withSession(context, work));
+}
+
+/** As inSession, for a caller that must know of a failure. */
+export async function withSession<T>(
+  context: CtlContext,
+  work: (session: Session) => Promise<T>,
+): Promise<T> {
+  const progress = new ProgressLine();
+  const config = await context.patientOptions();
+  return context.usePd((pd) => work({ config, pd, progress })).finally(() => progress.end());
 }
 
 /** Prints a line for the files of each part, and a note for each thing that the backup leaves out. */

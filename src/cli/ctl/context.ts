@@ -97,18 +97,24 @@ export class CtlContext {
   }
 
   /** Returns where PD is. The first call reaches --data-dir; a store that it starts there gets `keys`. */
-  endpoints(keys: ConfigKeys = {}): Promise<readonly string[]> {
-    this.reached ??= this.reach(keys);
+  endpoints(keys: ConfigKeys = {}, { isRestore = false } = {}): Promise<readonly string[]> {
+    this.reached ??= this.reach(keys, isRestore);
     return this.reached;
   }
 
-  private async reach(keys: ConfigKeys): Promise<readonly string[]> {
+  private async reach(keys: ConfigKeys, isRestore: boolean): Promise<readonly string[]> {
     const path = this.dataPath();
     if (path === undefined) return this.options.pdEndpoints;
     const { DataDir } = await import("../directory/data_dir.js");
     const { engineLibrary = "", timeout } = this.options;
-    this.dataDir = new DataDir(path, timeout * 1000, { ...keys, "engine.library": engineLibrary });
+    const allKeys = { ...keys, "engine.library": engineLibrary };
+    this.dataDir = new DataDir(path, timeout * 1000, allKeys, isRestore);
     return [await this.dataDir.pdAddress()];
+  }
+
+  /** Whether this command has had the directory of --data-dir to itself all the time. */
+  get isAlone(): boolean {
+    return this.dataDir?.isAlone === true;
   }
 
   /** Frees the directory of --data-dir. */

@@ -13,6 +13,7 @@ import {
   Visitor,
   visitOrOwn,
 } from "../../door/index.js";
+import { refuseUnfinished } from "../../node/restore/internal.js";
 import { type Lease, leaseNode } from "../../open/internal.js";
 
 /** Keys of the configuration file. */
@@ -38,14 +39,19 @@ export class DataDir {
   private node: Promise<Lease> | undefined;
   private known: KnownStore | undefined;
   private makesWayUntilMs = 0;
+  private wasFirst = false;
 
-  /** Throws TikvError if `path` has no data: a mistyped path must not become a new directory. */
+  /**
+   * Throws TikvError if `path` has no data: a mistyped path must not become a new directory. Only a command that
+   * `isRestore` gets one whose restore has not finished.
+   */
   constructor(
     path: string,
     private readonly timeoutMs: number,
     private readonly keys: ConfigKeys,
+    private readonly isRestore = false,
   ) {
-    checkHoldsData(path);
+    this.check(path);
     this.dir = realpathSync(path);
     this.visitor = new Visitor(this.dir);
   }
@@ -53,9 +59,15 @@ export class DataDir {
   /** Returns host:port of the directory's PD, which works in this thread until close(). */
   async pdAddress(): Promise<string> {
     const { kind, pdAddress } = await this.routes.owner();
+    this.wasFirst = this.node !== undefined;
     // The client of a server comes by the port, and needs no right to the files.
     if (kind !== "server") this.known ??= new KnownStore(this.dir);
     return pdAddress;
+  }
+
+  /** Whether no program has had the directory since `pdAddress` was called. */
+  get isAlone(): boolean {
+    return this.wasFirst && this.makesWayUntilMs === 0;
   }
 
   async close(): Promise<void> {
@@ -63,6 +75,11 @@ export class DataDir {
     this.routes.close();
     this.known?.close();
     await this.stopNode();
+  }
+
+  private check(path: string): void {
+    if (!this.isRestore) refuseUnfinished(path);
+    checkHoldsData(path);
   }
 
   private enter(service: Service): Promise<Entry> {
@@ -88,7 +105,7 @@ export class DataDir {
   }
 
   private async startNode(): Promise<Lease> {
-    checkHoldsData(this.dir);
+    this.check(this.dir);
     const makeWay = (): void => void this.makeWay();
     return leaseNode(this.dir, { ...OWN_KEYS, ...this.keys }, NULL_LOGGER, { makeWay });
   }

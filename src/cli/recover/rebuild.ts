@@ -2,6 +2,12 @@
 
 import { NANOS_PER_MS, ToolError } from "../../base/index.js";
 import { printWireKey, tsPhysical, wireKeyOf } from "../../codec/index.js";
+import {
+  type MoreRecords,
+  type PdPlace,
+  type Predecessor,
+  prepareNewPd,
+} from "../../node/restore/index.js";
 import { metapb } from "../../pb/index.js";
 import {
   BasicCluster,
@@ -28,7 +34,6 @@ import { gapsBetween } from "../../raftstore/index.js";
 import { highestIdOf, mergeMarks, NO_MARKS, NO_MEMORY, type Region } from "../../region/index.js";
 import type { Row } from "../ctl/output.js";
 import type { StoreFacts } from "./facts.js";
-import { type MoreRecords, type PdPlace, type Predecessor, prepareNewPd } from "./new_pd.js";
 
 /** The lost PD has given out ids that no store has heard of, least of all one of an older version. */
 const IDS_AHEAD = 100_000_000;

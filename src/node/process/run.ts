@@ -7,8 +7,9 @@ import { type Loaded, type LogOptions, logOptions } from "../../config/index.js"
 import { speedHint } from "../../engine/index.js";
 import { checkDemands } from "../demands.js";
 import { PD_GRACE_MS, startHostNode } from "../host_node.js";
-import { checkPdDir, checkStoreDir, dataState } from "../layout.js";
+import { checkPdDir, checkStoreDir, dataState, refuseUnfinishedMember } from "../layout.js";
 import type { PdNode } from "../pd_node.js";
+import { warnOfNoRestore } from "../restore/before_start.js";
 import { startTikvNode, type TikvNode } from "../tikv_node.js";
 import { shownTls, warnOfOpenPorts } from "../tls.js";
 import {
@@ -103,6 +104,7 @@ export async function runStore(config: Loaded<"store">, run: RunOptions): Promis
   const env = openRun(config, logOptions(values), graceMs, run);
   const inMemory = run.memory || values["engine.binding"] === "memory";
   const dataDir = inMemory ? "" : values["storage.data-dir"];
+  refuseUnfinishedMember(dataDir);
   if (dataDir !== "") checkStoreDir(dataDir);
   checkDemands(config.unmet, { store: dataState("store", dataDir) }, env.logger);
   const pdEndpoints = values["pd.endpoints"];
@@ -134,6 +136,8 @@ export async function runPd(config: Loaded<"pd">, run: RunOptions): Promise<void
   // folder would share the default.
   const hasNone = values["etcd.endpoints"].length > 0 && !config.given.has("data-dir");
   const dataDir = inMemory || hasNone ? "" : values["data-dir"];
+  refuseUnfinishedMember(dataDir);
+  warnOfNoRestore(values, "PD runs apart from its stores", env.logger);
   if (dataDir !== "" && values["etcd.endpoints"].length === 0) checkPdDir(dataDir);
   // Without a directory, nothing tells a first start from a restart, which must not fail.
   checkDemands(config.unmet, { pd: hasNone ? "existing" : dataState("pd", dataDir) }, env.logger);

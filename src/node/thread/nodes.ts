@@ -4,7 +4,7 @@
  */
 import { sep } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { TikvError } from "../../base/index.js";
+import { NULL_LOGGER, TikvError } from "../../base/index.js";
 import {
   type EmbeddedHooks,
   type EmbeddedNode,
@@ -13,6 +13,7 @@ import {
   type ProgramKeys,
   startEmbedded,
 } from "../embedded.js";
+import { awaitRestore, restoreBeforeStart } from "../restore/before_start.js";
 import type { LeaseRequest } from "./protocol.js";
 import { type LineSink, sendingLogger } from "./sent_log.js";
 
@@ -39,7 +40,7 @@ class SharedNode {
   readonly failure = new AbortController();
   /** Set when the last client has left, or the node has failed: it takes no new clients then. */
   stopping: Promise<void> | undefined;
-  private started: EmbeddedNode | undefined;
+  started: EmbeddedNode | undefined;
 
   constructor(
     readonly dir: string,
@@ -49,7 +50,10 @@ class SharedNode {
   ) {
     const logger = sendingLogger(() => [...this.clients].find(({ log }) => log)?.log);
     nodes.add(this);
-    this.starting = startEmbedded(dir, config, logger, { failure: this.failure, makeWay });
+    const beforeStart: EmbeddedHooks["beforeStart"] =
+      makeWay === undefined ? (dirs, env) => restoreBeforeStart(dirs, config, env) : undefined;
+    const hooks = { beforeStart, failure: this.failure, makeWay };
+    this.starting = startEmbedded(dir, config, logger, hooks);
     this.starting.then(
       (node) => {
         this.started = node;
@@ -89,6 +93,9 @@ export async function joinNode(client: NodeClient): Promise<NodeLease> {
   const config = embeddedConfig(keys);
   const dir = path === "" ? "" : embeddedDir(path);
   if (dir !== "") await Promise.all([...nodes].map((node) => node.stopIfDisplaced()));
+  // A node that starts looks for a restore by itself.
+  if (client.makeWay === undefined && nodeOn(dir)?.started !== undefined)
+    await awaitRestore(dir, { logger: NULL_LOGGER });
   while (nodeOn(dir)?.stopping !== undefined) await nodeOn(dir)?.stopping;
   const node = nodeOn(dir) ?? new SharedNode(dir, keys, config, client.makeWay);
   if (Object.keys(keys).length > 0 && !isDeepStrictEqual(keys, node.keys)) {

@@ -8,8 +8,8 @@
 import type { Prng } from "../../../src/base/index.js";
 import { ToolError } from "../../../src/base/index.js";
 import { factsIn } from "../../../src/cli/recover/facts.js";
-import { writeNewPd } from "../../../src/cli/recover/new_pd.js";
 import { rebuildWith } from "../../../src/cli/recover/rebuild.js";
+import { writeNewPd } from "../../../src/node/restore/new_pd.js";
 import { isRemoved, isRemoving } from "../../../src/pd/core/index.js";
 import type { LeaderStop } from "../../../src/pd/schedule/leader_stops.js";
 import type { TermParts } from "../../../src/pd/server/term.js";

@@ -1,8 +1,8 @@
 /** What `pd recover` takes over from the memories of the stores. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { writeNewPd } from "../../../src/cli/recover/new_pd.js";
 import { rebuildWith } from "../../../src/cli/recover/rebuild.js";
+import { writeNewPd } from "../../../src/node/restore/new_pd.js";
 import { rutilepb } from "../../../src/pb/index.js";
 import { loadRawLostTs } from "../../../src/pd/storage/index.js";
 import { NO_MEMORY, storeMemoryFromPb, storeMemoryToPb } from "../../../src/region/index.js";

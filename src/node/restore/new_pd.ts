@@ -4,7 +4,7 @@
  */
 import { mkdir } from "node:fs/promises";
 import { ToolError } from "../../base/index.js";
-import { openEngine } from "../../engine/index.js";
+import { type EngineOptions, openEngine } from "../../engine/index.js";
 import { withPdDirectory } from "../../pd/index.js";
 import {
   type Kv,
@@ -29,17 +29,19 @@ export interface PdPlace {
   readonly dataDir: string;
   /** As engine.library. */
   readonly library: string;
+  /** As engine.binding. */
+  readonly binding?: EngineOptions["binding"];
 }
 
 /** Throws ToolError if PD has already run in this directory. */
 export async function prepareNewPd(
-  { dataDir, library }: PdPlace,
+  { binding = "auto", dataDir, library }: PdPlace,
   predecessor: Predecessor,
   moreRecords?: MoreRecords,
 ): Promise<void> {
   await mkdir(dataDir, { recursive: true });
   const open: typeof openEngine = (options) => openEngine({ ...options, library });
-  await withPdDirectory({ dataDir, binding: "auto" }, open, async (kv) => {
+  await withPdDirectory({ dataDir, binding }, open, async (kv) => {
     const known = loadClusterId(kv);
     if (known !== undefined) {
       throw new ToolError(`${dataDir} belongs to the cluster ${known}; name an empty directory`);

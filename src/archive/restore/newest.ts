@@ -1,0 +1,30 @@
+/** The restore that a store gives itself before it serves (src/node/restore). */
+import { ToolError } from "../../base/index.js";
+import type { BackupPlace } from "../../external_storage/index.js";
+import { PdClient } from "../../pd_client/index.js";
+import { PATIENCE_MS, ProgressLine } from "../../transfer/index.js";
+import { LogTarget } from "../log/target.js";
+import { MANIFEST_NAME } from "../snapshot/manifest.js";
+import { logTargetAt, type RestorePoint, restorePoint } from "./point.js";
+import { restore } from "./restore.js";
+
+/** Returns undefined only if the place has no trace of a backup. Throws if it has one that gives no moment. */
+export async function newestPoint(place: BackupPlace): Promise<RestorePoint | undefined> {
+  if ((await logTargetAt(place)) !== undefined || (await place.input(MANIFEST_NAME)) !== undefined)
+    return restorePoint(place, undefined);
+  if ((await new LogTarget(place).numbers()).length === 0) return undefined;
+  throw new ToolError(`${place.pathOf()} has a log, but has lost its bases`);
+}
+
+/** Writes all of `point` into the empty store whose PD is at `address`. */
+export async function restoreAt(
+  address: string,
+  point: RestorePoint,
+  note: (text: string) => void,
+): Promise<void> {
+  const patience = { timeoutMs: PATIENCE_MS, retryBudgetMs: PATIENCE_MS };
+  const config = { pdEndpoints: [address], apiVersion: "auto", cf: "", ...patience } as const;
+  const pd = new PdClient({ endpoints: [address] });
+  const session = { config, pd, progress: new ProgressLine() };
+  await restore(point, session, { force: false, note }).finally(() => pd.close());
+}

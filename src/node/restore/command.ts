@@ -1,0 +1,59 @@
+/** The command that repeats a restore, from any working directory and at any later time. It holds no secret. */
+import { resolve } from "node:path";
+import type { RestorePoint } from "../../archive/index.js";
+import { type KeyRange, withoutSecrets } from "../../base/index.js";
+import { parseLocation } from "../../external_storage/index.js";
+import { type RestoreMark, shellWord } from "./mark.js";
+
+export interface RestoreRequest {
+  /** The backup as it was given. */
+  readonly from: string;
+  readonly keyFile: string | undefined;
+  readonly selection?: { readonly range: KeyRange; readonly keyspace: string } | undefined;
+  /** Flags of ctl itself. */
+  readonly flags: readonly string[];
+}
+
+export type RestoreCommand = Omit<RestoreMark, "isAutomatic" | "isDisposable">;
+
+const NEEDS_KEYS = ", with the keys of S3 in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY,";
+
+/** No message shows the query of a URL, so variables stand for the parameters that find the bucket. */
+export function sourceOf(from: string): Pick<RestoreCommand, "needs" | "source" | "variables"> {
+  const location = parseLocation(from);
+  if (location.kind === "local")
+    return { source: resolve(location.path), variables: "", needs: "" };
+  const variables = Object.entries({ ENDPOINT_URL: location.endpoint, REGION: location.region })
+    .filter(([, value]) => value !== "")
+    .map(([name, value]) => `AWS_${name}=${shellWord(withoutSecrets(value))} `);
+  return {
+    source: from.replace(/\?.*/s, ""),
+    variables: variables.join(""),
+    needs: location.accessKey === "" ? "" : NEEDS_KEYS,
+  };
+}
+
+function rangeFlags(selection: RestoreRequest["selection"]): string[] {
+  if (selection === undefined) return [];
+  const { keyspace, range } = selection;
+  const bound = (flag: string, key: Uint8Array): string[] =>
+    key.length === 0 ? [] : [flag, `0x${Buffer.from(key).toString("hex")}`];
+  return [
+    ...(keyspace === "DEFAULT" ? [] : ["--keyspace", keyspace]),
+    ...bound("--start", range.start),
+    ...bound("--end", range.end),
+  ];
+}
+
+/** It names the moment by its timestamp: the newest one moves on, and so does an age. */
+export function restoreCommand(
+  { flags, from, keyFile, selection }: RestoreRequest,
+  { manifest }: RestorePoint,
+): RestoreCommand {
+  const place = sourceOf(from);
+  const [at, range] = [manifest.timestamp, rangeFlags(selection)];
+  const key = keyFile === undefined ? [] : ["--key-file", resolve(keyFile)];
+  const words = [...flags, "restore", place.source, "--at", at, ...range, ...key];
+  const content = [manifest.clusterId, at, ...range].join(" ");
+  return { ...place, at, content, words: words.map(shellWord).join(" ") };
+}
