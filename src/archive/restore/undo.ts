@@ -162,9 +162,11 @@ async function writeDifferences(
   writer: Writer<KeyChange>,
   progress: Session["progress"],
 ): Promise<Differences> {
-  const { count, present } = order.isTxn
+  const { count, isQuiet, present } = order.isTxn
     ? await takeJobsAway(order.range, nowTs, sides.present, sides.readAnew, writer)
-    : { count: 0, present: sides.present };
+    : { count: 0, isQuiet: true, present: sides.present };
+  if (!isQuiet)
+    order.note("new jobs keep arriving, and the undo may overwrite what they write meanwhile");
   const queue = new ImportQueue(writer);
   const written = { pairs: 0, bytes: 0, checksum: 0n };
   const { jobSpan, ...found } = await compare(order, { ...sides, present }, nowTs, (change) => {

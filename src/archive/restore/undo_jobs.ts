@@ -13,6 +13,8 @@ export type PairSource = (range: KeyRange) => AsyncIterable<NamedChange>;
 
 /** A worker can claim a job before a pass deletes it. That leaves only a few for the next pass. */
 const PASSES_MAX = 100;
+/** A new job may be the successor of an old one. After so many passes, a program is taken to keep adding. */
+const PASSES_FOR_NEW = 20;
 
 export const deletionOf = (key: Uint8Array): KeyChange => ({
   key,
@@ -46,8 +48,8 @@ export class JobTally {
 }
 
 /**
- * Deletes the jobs that wait or run, until none from before `beganTs` is left. Returns their number at first, and a
- * present in which no such job can finish any more: `present` itself if it has no jobs.
+ * Deletes the jobs that wait or run, until none is left, or else none from before `beganTs`. Returns their number at
+ * first, and the present of the last pass, after which no such job can finish.
  */
 export async function takeJobsAway(
   range: KeyRange,
@@ -55,7 +57,7 @@ export async function takeJobsAway(
   present: PairSource,
   readAnew: () => Promise<PairSource>,
   writer: Writer<KeyChange>,
-): Promise<{ readonly count: number; readonly present: PairSource }> {
+): Promise<{ readonly count: number; readonly present: PairSource; readonly isQuiet: boolean }> {
   // The next pass finds what a conflict with a worker has left.
   const write = (changes: readonly KeyChange[]): Promise<void> =>
     writer.write(changes).catch((error: unknown) => {
@@ -64,16 +66,17 @@ export async function takeJobsAway(
   const first = new JobTally(range);
   for (let [pass, source] = [0, present]; pass < PASSES_MAX; pass++) {
     const queue = new ImportQueue({ ...writer, write });
-    let isLeft = false;
+    let [isLeft, isQuiet] = [false, true];
     for await (const pair of source(first.span ?? range)) {
       const job = roleOf(pair);
       if (typeof job !== "object") continue;
       if (pass === 0) first.add(job);
-      isLeft ||= pass === 0 || job.id < stampOf(beganTs);
+      isQuiet = false;
+      isLeft ||= pass < PASSES_FOR_NEW || job.id < stampOf(beganTs);
       await queue.put(deletionOf(pair.key));
     }
     await queue.end();
-    if (!isLeft) return { count: first.count, present: source };
+    if (!isLeft) return { count: first.count, present: source, isQuiet };
     source = await readAnew();
   }
   throw new ToolError(

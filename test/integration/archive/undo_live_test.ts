@@ -6,7 +6,11 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import type { NamedChange } from "../../../src/archive/restore/past.js";
+import { takeJobsAway } from "../../../src/archive/restore/undo_jobs.js";
+import { EMPTY_BYTES } from "../../../src/base/index.js";
 import { connect } from "../../../src/client/index.js";
+import { encodeJob, idOf, QueueLayout } from "../../../src/client/queue/layout.js";
 import { type Client, open } from "../../../src/open/index.js";
 import { backedUp, type Config, done, pairsOf, reaches } from "../../support/backup/moments.js";
 import { eventually } from "../../support/eventually.js";
@@ -118,8 +122,8 @@ test("each payment counts once, although workers are busy during the undo", () =
   withStore({}, async ({ json }, ctl) => {
     const JOBS = 150;
     const queue = json.queue<number>(["payments"]);
-    // These lie between the jobs and the balances, and keep the undo busy meanwhile.
-    const filler = Array.from({ length: 3000 }, (_, id) => ({ key: ["rows", id], value: id }));
+    // These lie before the jobs, so an undo that went by the order of the keys would leave the workers time.
+    const filler = Array.from({ length: 6000 }, (_, id) => ({ key: ["orders", id], value: id }));
     await json.batchPut(filler);
     await Promise.all(Array.from({ length: JOBS }, (_, id) => queue.add(id)));
     let pause = gate();
@@ -140,8 +144,8 @@ test("each payment counts once, although workers are busy during the undo", () =
     work();
     await eventually("both workers are busy", () => started === 4);
     const at = await json.timestamp();
-    await json.deleteRange({ prefix: ["rows"] });
-    const watch = json.watch({ prefix: ["payments", "active"] });
+    await json.deleteRange({ prefix: ["orders"] });
+    const watch = json.watch({ end: ["payments", "bell"] });
     await watch.ready;
     const undoing = ctl("undo", "--at", `${at}`, "--yes");
     await Promise.race([watch.next(), undoing]);
@@ -164,6 +168,32 @@ test("each payment counts once, although workers are busy during the undo", () =
     await eventually("it is paid", async () => (await json.count({ prefix: ["payments"] })) === 0);
     assert.is(await json.get(`paid ${JOBS}`), 1);
   }));
+
+test("an undo takes away a successor that a job adds meanwhile", async () => {
+  const layout = new QueueLayout(["cron"]);
+  const jobAt = (ts: bigint): NamedChange => {
+    const id = idOf(ts, 0);
+    const value = encodeJob({ id, attempts: 0, bytes: EMPTY_BYTES });
+    return { name: id, key: layout.key("waiting", 0, id), value, expiresTs: 0n };
+  };
+  const take = async (jobOfPass: (pass: number) => NamedChange | undefined): Promise<unknown[]> => {
+    let [pass, deleted] = [0, 0];
+    const present = async function* (): AsyncGenerator<NamedChange> {
+      const job = jobOfPass(pass++);
+      if (job !== undefined) yield job;
+    };
+    const write = async (changes: readonly unknown[]): Promise<void> => {
+      deleted += changes.length;
+    };
+    const writer = { most: { pairs: 9, bytes: 999, writes: 1 }, expired: 0, write };
+    const all = { start: EMPTY_BYTES, end: EMPTY_BYTES };
+    const { count, isQuiet } = await takeJobsAway(all, 5n, present, async () => present, writer);
+    return [count, deleted, isQuiet];
+  };
+  assert.equal(await take((pass) => [jobAt(1n), jobAt(6n), jobAt(7n)][pass]), [1, 3, true]);
+  assert.equal(await take(() => jobAt(6n)), [1, 21, false]);
+  assert.match((await take(() => jobAt(1n)).catch(String)) as string, "stop them");
+});
 
 test("the printed moment undoes an undo --from, in a keyspace, with a key, and of raw keys", async () => {
   const [target, backup, keyFile] = [newPath(), newPath(), newPath("key")];
