@@ -86,8 +86,9 @@ onLinux("while the disk holds an open back", async () => {
   execFileSync("mkfifo", [pipe]);
   const worker = await started(folder, 'globalThis.held = open(file("pipe")); ready();');
   const ended = worker.terminate();
-  closeSync(openSync(pipe, "w"));
+  const otherEnd = openSync(pipe, "r+");
   await ended;
+  closeSync(otherEnd);
   assert.equal(openBelow(folder), []);
 });
 
