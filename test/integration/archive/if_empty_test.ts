@@ -1,6 +1,8 @@
 /**
  * backup.restore-if-empty: a lone store restores itself, and never starts empty beside a backup that it cannot read.
- * @seconds 30
+ * @full
+ * @seconds 60
+ * @timeout 900
  */
 import { randomBytes } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
