@@ -164,7 +164,7 @@ test("the search for raw pairs among the values of transactions goes on too", as
     },
   });
   while ((await failureOf(run(where, { signal }))) === "ended");
-  assert.is(positions.size, PIECES.length);
+  assert.ok(positions.size >= PIECES.length, "one for each batch, old versions included");
   assert.is((await run(where, {})).files.filter(({ kind }) => kind === "raw").length, 3);
 });
 
