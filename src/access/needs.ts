@@ -180,6 +180,7 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, NeedOf>>>> = {
   },
   "cdcpb.ChangeData": { EventFeed: eventFeed, EventFeedV2: eventFeed },
   "rutilepb.ChangeFeed": { Watch: watch },
+  "rutilepb.Backups": forMembers("Status"),
   "rutilepb.Capabilities": { Agree: capabilities },
   "pdpb.PD": {
     ...forMembers(`GetClusterInfo GetMembers Tso IsBootstrapped GetStore GetAllStores GetRegion

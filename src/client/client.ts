@@ -5,6 +5,7 @@
  */
 import type { KeyPart } from "../codec/index.js";
 import type { PdClient } from "../pd_client/index.js";
+import { backupStatusOf } from "./backup_status.js";
 import {
   type BytesForm,
   type Coding,
@@ -18,7 +19,7 @@ import {
 } from "./coding.js";
 import { invalidArgument } from "./errors.js";
 import type { Locks } from "./locks/locks.js";
-import type { BackupOptions, BackupResult, Backups } from "./options/backup.js";
+import type { BackupOptions, BackupResult, BackupStatus, Backups } from "./options/backup.js";
 import type { AcquireOptions, Lock } from "./options/lock.js";
 import type { BeginOptions, TransactionOptions } from "./options/txn.js";
 import type { ApiVersionName } from "./options.js";
@@ -164,6 +165,11 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
     const { backups } = this.#shared;
     if (backups !== undefined) return backups.run(target, options);
     throw invalidArgument("backup: connect() makes none; use open(), or rutile ctl backup");
+  }
+
+  /** Returns the newest moment of the continuous backup, and its fault if it has one. For health checks. */
+  backupStatus(): Promise<BackupStatus> {
+    return backupStatusOf(this.#shared.pd);
   }
 
   /** Returns a timestamp above all earlier ones. */

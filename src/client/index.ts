@@ -12,7 +12,7 @@ export type { ClientPorts } from "./connect.js";
 export { ClientError, type UserKey } from "./errors.js";
 export { LockLostError } from "./locks/errors.js";
 export type { AnyLogger } from "./logger.js";
-export type { BackupOptions, BackupResult } from "./options/backup.js";
+export type { BackupOptions, BackupResult, BackupStatus } from "./options/backup.js";
 export type { ConnectOptions, ConnectTarget } from "./options/connect.js";
 export type { AcquireOptions, Lock } from "./options/lock.js";
 export type { ApiVersionName, ApiVersionOption, RawClientOptions } from "./options.js";

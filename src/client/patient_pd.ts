@@ -35,6 +35,7 @@ const REPEATED = {
   askBatchSplit: undefined,
   loadKeyspace: undefined,
   getTimestamps: undefined,
+  getBackupStatus: undefined,
   getGcSafePoint: undefined,
   getGcState: undefined,
   getHistory: undefined,

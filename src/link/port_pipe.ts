@@ -7,6 +7,7 @@ import type { Pipe, PipeListener } from "./pipe.js";
 const TEXT_BYTES_MAX = 8192;
 
 export class PortPipe<Message extends object> implements Pipe {
+  batchesSent = 0;
   private listener: PipeListener | undefined;
 
   /** Its owner closes the port. */
@@ -23,6 +24,7 @@ export class PortPipe<Message extends object> implements Pipe {
   }
 
   send(batch: Buffer): void {
+    this.batchesSent++;
     if (batch.length <= TEXT_BYTES_MAX) {
       this.port.postMessage(batch.toString("latin1"));
       return;

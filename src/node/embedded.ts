@@ -17,12 +17,13 @@ import { PdClient } from "../pd_client/index.js";
 import { storeRoutes } from "../server/index.js";
 import { startAwakeTimer } from "../timers/index.js";
 import { newPortlessAddresses } from "../tls/index.js";
+import { continuousBackupOf } from "./continuous_backup/start.js";
+import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
 import { type NodeDoor, openNodeDoor } from "./door.js";
 import { IN_MEMORY, type NodeDirs, nodeDirs, refuseHost } from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
 import { OldLocks } from "./old_locks.js";
 import { startPdNode } from "./pd_node.js";
-import { type ContinuousBackup, continuousBackupOf } from "./process/continuous_backup.js";
 import { type Environment, memberEnvironment } from "./process/environment.js";
 import { checkDataDir } from "./process/startup_checks.js";
 import { refuseUnfinished } from "./restore/mark.js";
@@ -39,6 +40,8 @@ export interface EmbeddedNode extends NodeDoor {
   checkPlace(): void;
   /** Serves the client at the other end of a pipe, until one of them closes. */
   serve(pipe: Pipe): void;
+  /** Present with a continuous backup. Gives it the time of a stop, and returns whether it has all commits. */
+  readonly catchUp: (() => Promise<boolean>) | undefined;
   /** Resolves when the directory is free again. Idempotent. */
   stop(): Promise<void>;
 }
@@ -131,7 +134,8 @@ export async function startEmbedded(
       return startRoles(dirs, config, env, { backup, makeWay });
     };
     const started = await Promise.race([start(), failed]);
-    return { ...started, failed: failure.signal, stop };
+    const catchUp = backup?.catchUp.bind(backup, graceMs);
+    return { ...started, failed: failure.signal, catchUp, stop };
   } catch (error) {
     await stop();
     throw forProgram(failure.signal.reason ?? error, dir, hasWaited);
@@ -146,7 +150,7 @@ async function startRoles(
     backup,
     makeWay,
   }: { readonly backup?: ContinuousBackup | undefined; readonly makeWay: EmbeddedHooks["makeWay"] },
-): Promise<Omit<EmbeddedNode, "failed" | "stop">> {
+): Promise<Omit<EmbeddedNode, "catchUp" | "failed" | "stop">> {
   const dir = dirs.base;
   refuseHost(dirs.pd);
   const addresses = newPortlessAddresses();
@@ -239,7 +243,7 @@ async function startOwnPd(
     start: (options, deps) =>
       (pd = startLinkedPd(options, { ...deps, ...toStore, tickAtRestMs: PD_REST_MS }, links)),
     connect: () => links.connect(),
-    backupLag: backup?.lag,
+    backup,
   });
   assert(pd !== undefined, "an embedded PD keeps its own data");
   return pd;

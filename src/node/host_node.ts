@@ -14,10 +14,11 @@ import {
   startStandbyPd,
 } from "../pd/index.js";
 import { addressOf } from "../pd_client/index.js";
+import { continuousBackupOf } from "./continuous_backup/start.js";
+import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
 import { type HostRole, hostSettings } from "./host_options.js";
 import { moveDirectory } from "./pd_move.js";
 import { type PdNode, startPdNode } from "./pd_node.js";
-import { type ContinuousBackup, continuousBackupOf } from "./process/continuous_backup.js";
 import type { Environment } from "./process/environment.js";
 import { isHostRemoval, leave, partOf } from "./process/removal.js";
 import { checkDataDir } from "./process/startup_checks.js";
@@ -45,7 +46,7 @@ class NodeFronts implements PdFronts {
     private readonly role: HostRole,
     private readonly env: Environment,
     private readonly hooks: () => HostHooks,
-    private readonly backupLag: PdDeps["backupLag"],
+    private readonly backup: PdDeps["backup"],
   ) {}
 
   sole: PdFronts["sole"] = () => this.open(this.config, startPd);
@@ -72,7 +73,7 @@ class NodeFronts implements PdFronts {
     const starting = new AbortController();
     let pd: P;
     const started = startPdNode(config, this.role.dir, this.role.flag, env, {
-      backupLag: this.backupLag,
+      backup: this.backup,
       start: async (options, deps) =>
         (pd = await start(options, { ...deps, hosts: this.hooks() }, starting.signal)),
     }).then((node) => {
@@ -123,7 +124,7 @@ export async function startHostNode(
   const { values } = config;
   const backup = continuousBackupOf(values, env);
   if (values["etcd.endpoints"].length > 0) {
-    const pd = await startPdNode(values, role.dir, role.flag, env, { backupLag: backup?.lag });
+    const pd = await startPdNode(values, role.dir, role.flag, env, { backup });
     return { pd, startBackup: backupStarter(backup, () => pd, env) };
   }
   const logger = env.logger.child({ component: "host" });
@@ -136,7 +137,7 @@ export async function startHostNode(
   const deps = { clock: env.clock, logger, signal: env.signal, onFatal };
   const named = { ...values, name: settings.name ?? values.name };
   const hooks = (): HostHooks => hostHooks(agent, settings.tls?.peers.name, deps);
-  const fronts = new NodeFronts(named, role, env, hooks, backup?.lag);
+  const fronts = new NodeFronts(named, role, env, hooks, backup);
   const agent: HostAgent = new HostAgent(settings, fronts, deps);
   env.shutdown.add("host", () => agent.stop());
   await agent.start().catch(async (error: unknown) => {

@@ -35,7 +35,7 @@ export interface PdNode {
 interface PdWays {
   readonly start?: typeof startPd;
   readonly connect?: () => Link;
-  readonly backupLag?: PdDeps["backupLag"];
+  readonly backup?: PdDeps["backup"];
 }
 
 /**
@@ -47,7 +47,7 @@ export async function startPdNode(
   dataDir: string,
   flag: string,
   env: Environment,
-  { backupLag, connect, start = startPd }: PdWays = {},
+  { backup, connect, start = startPd }: PdWays = {},
 ): Promise<PdNode> {
   const { clock, metrics, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "pd" });
@@ -83,7 +83,7 @@ export async function startPdNode(
     },
     diagnostics: diagnosticsHandlers(dataDir, env),
     page: (view) => clusterPage(config, view, () => endpoint, tls?.client, env),
-    backupLag,
+    backup,
     onFatal: fatal,
     randomU32: () => randomBytes(4).readUInt32LE(),
   };

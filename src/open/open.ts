@@ -3,6 +3,7 @@ import { invalidValueText } from "../base/index.js";
 import type { Client } from "../client/index.js";
 import { connectOptions, connectTransactional, invalidArgument } from "../client/internal.js";
 import { BackupThreads } from "./backup.js";
+import { warnProgram } from "./last_words.js";
 import { type OpenOptions, type OpenTarget, placeOf } from "./target.js";
 
 /**
@@ -25,6 +26,10 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
     throw invalidArgument(invalidValueText("shared", shared, "true or false"));
   }
   if ("cluster" in place) {
+    if (config["backup.continuous"]) {
+      const reason = "open() of a cluster runs no store; set it in the configuration of each host";
+      warnProgram("backup.continuous has no effect", { reason });
+    }
     const { pdEndpoints, tls } = connectOptions(place.cluster, ofClient);
     const backups = new BackupThreads(async () => ({ pdEndpoints, tls }), config);
     return connectTransactional(place.cluster, ofClient, backups);

@@ -12,6 +12,7 @@ import { guardExit, startWorker } from "../host/index.js";
 import { type Pipe, PortPipe } from "../link/index.js";
 import type { FromNode, LeaseRequest, SentError, ToNode } from "../node/internal.js";
 import { offAbort, onAbort } from "../timers/index.js";
+import { catchUpAtExit, warnProgram } from "./last_words.js";
 import { IN_MEMORY } from "./target.js";
 
 /** One client's share of a node. */
@@ -64,11 +65,10 @@ function errorOf({ code, message, stack }: SentError): TikvError {
 
 let hasWarned = false;
 
-/** A program without a log must hear too that its data is less safe than promised. */
 function warnOnce(warning: string | undefined): void {
   if (warning === undefined || hasWarned) return;
   hasWarned = true;
-  process.emitWarning(warning, "RutileWarning");
+  warnProgram(warning);
 }
 
 /** The conversation of one client with the thread. */
@@ -82,6 +82,8 @@ class NodePort {
   private onOpened = (_lease: Lease): void => {};
   private onEnded = (): void => {};
   private onPass = (_answer: Pass | SentError): void => {};
+  private onCaughtUp = (_isDone: boolean): void => {};
+  private forgetAtExit = (): void => {};
   private passing: Promise<Pass> | undefined;
   private isOver = false;
 
@@ -122,6 +124,8 @@ class NodePort {
   end(failure?: Error): void {
     if (failure !== undefined) this.failure.abort(failure);
     this.isOver = true;
+    this.forgetAtExit();
+    this.onCaughtUp(false);
     this.worker.off("error", this.onGone).off("exit", this.onExit);
     this.channel.port1.close();
     this.onEnded();
@@ -148,11 +152,19 @@ class NodePort {
     return this.passing;
   };
 
+  private readonly catchUp = (): Promise<boolean> =>
+    new Promise((resolve) => {
+      this.onCaughtUp = resolve;
+      this.channel.port1.postMessage({ kind: "catchUp" } satisfies ToNode);
+    });
+
   private onMessage(message: FromNode): void {
-    const { failure, pass, pipe, release } = this;
+    const { catchUp, failure, log, pass, pipe, release } = this;
     switch (message.kind) {
       case "opened":
         if (this.log === NULL_LOGGER && this.makeWay === undefined) warnOnce(message.engineWarning);
+        if (message.hasBackup && !this.isOver)
+          this.forgetAtExit = catchUpAtExit({ log, catchUp, requests: () => pipe.batchesSent });
         this.onOpened({ pipe, keyMode: message.keyMode, failed: failure.signal, pass, release });
         return;
       case "failed":
@@ -162,6 +174,9 @@ class NodePort {
       case "pass":
         this.onPass(message.answer);
         return;
+      case "caughtUp":
+        this.onCaughtUp(message.isDone);
+        return;
       case "wanted":
         this.makeWay?.();
         return;
@@ -169,7 +184,8 @@ class NodePort {
         this.end();
         return;
       case "log":
-        this.log[message.level](
+        if (log === NULL_LOGGER) warnProgram(message.message, message.fields);
+        log[message.level](
           message.message,
           message.fields,
           message.error && errorOf(message.error),

@@ -1,6 +1,6 @@
 export { FLOW_KINDS, type FlowKind, type HeatMap, type RegionInfo } from "./core/index.js";
 export type { ScheduleConfig } from "./schedule/index.js";
-export type { LedgerView } from "./server/backup/ledger.js";
+export type { BackupHealth, BackupRunner, BackupTerm, LedgerView } from "./server/backup/ledger.js";
 export { advertisedAddressOf, type HostHooks, type Pd, type PdDeps } from "./server/deps.js";
 export { writeClusterNote } from "./server/election/cluster_note.js";
 export { isElectionKey } from "./server/election/election_state.js";
@@ -17,4 +17,4 @@ export { type Json, jsonText } from "./server/http/json.js";
 export { PD_DEFAULTS, PD_LIMITS, type PdLimits, type PdOptions } from "./server/options.js";
 export { type LinkedPd, startLinkedPd, startPd, withPdDirectory } from "./server/pd.js";
 export type { PdView, StoreView } from "./server/view.js";
-export type { BackupLag, Finding, Verdict } from "./tolerance/index.js";
+export type { Finding, Verdict } from "./tolerance/index.js";

@@ -46,6 +46,7 @@ const BOOTSTRAP = methodInfo("pdpb.PD", "Bootstrap");
 const IS_BOOTSTRAPPED = methodInfo("pdpb.PD", "IsBootstrapped");
 const ALLOC_ID = methodInfo("pdpb.PD", "AllocID");
 const PUT_STORE = methodInfo("pdpb.PD", "PutStore");
+const BACKUP_STATUS = methodInfo("rutilepb.Backups", "Status");
 const AGREE = methodInfo("rutilepb.Capabilities", "Agree");
 const GET_CLUSTER_CONFIG = methodInfo("pdpb.PD", "GetClusterConfig");
 const LOAD_KEYSPACE = methodInfo("keyspacepb.Keyspace", "LoadKeyspace");
@@ -157,6 +158,20 @@ export class PdClient {
         }),
       ),
     );
+  }
+
+  /** Returns how the continuous backup fares. Only Rutile's PD answers. */
+  async getBackupStatus(): Promise<
+    PdReply<{ restorableTs: bigint | undefined; lagMs: number; fault: string | undefined }>
+  > {
+    const reply = await this.caller.call(BACKUP_STATUS, (header) => ({ header }));
+    if (!reply.ok) return reply;
+    const { fault, lagMs, restorableTs } = reply.value;
+    return converted(() => ({
+      restorableTs: toBigInt(restorableTs) || undefined,
+      lagMs,
+      fault: fault || undefined,
+    }));
   }
 
   /** Reports what a store remembers, and returns PD's marks. */

@@ -111,7 +111,9 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
   const reader = await plan.open(savedTs).catch((error: unknown) => {
     if (savedTs === undefined || !(error instanceof GcTooEarlyError)) throw error;
     const fix = `delete ${plan.path}.part.json and begin anew`;
-    throw new ToolError(`GC has passed ${savedTs}, the timestamp of this export; ${fix}`);
+    throw new ToolError(
+      `GC has passed ${savedTs}, the timestamp of this export, or a restore lies after it; ${fix}`,
+    );
   });
   let next = saved === undefined ? range.start : fromHex(saved.next);
   let hasExpiry = saved?.hasExpiry === true;

@@ -13,6 +13,8 @@ const PURE = [
   "src/txn/",
   "src/raw/",
   "src/cdc/",
+  "src/archive/continuous/rules/",
+  "src/node/continuous_backup/alarm.ts",
   "src/client/watch/timeline.ts",
   "src/membership/rules/",
   "src/pd/core/",

@@ -34,7 +34,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["ports.ts", "published_pd.ts", "real_time.ts", "values"],
     ["region"],
     ["option_kinds.ts", "option_rules.ts", "arguments.ts", "coding.ts", "scans.ts"],
-    ["connect.ts", "patient_pd.ts"],
+    ["backup_status.ts", "connect.ts", "patient_pd.ts"],
     ["pairs"],
     ["raw", "txn"],
     ["watch"],

@@ -1,21 +1,48 @@
-/** What a node tells the thread of its continuous backup, and what it hears. */
+/** What a node tells the writer of its continuous backup, and what it hears. */
 
 export interface ContinuousPlan {
   /** An absolute path, or s3://…. */
   readonly target: string;
+  /** Stands for the target in PD's ledger. */
+  readonly targetId: string;
   readonly key: Uint8Array | undefined;
   readonly intervalMs: number;
   readonly retentionMs: number;
   readonly gcHoldMs: number;
 }
 
+export type WriterOrder =
+  /** Write at the usual pace. */
+  | "run"
+  /** Touch neither the target nor the ledger: this PD does not lead. */
+  | "pause"
+  /** Take all commits so far at once, and then say "caughtUp" and "idle". */
+  | "catchUp"
+  /** Save the progress of a base, and say "ended". */
+  | "stop";
+
+export interface Obstacle {
+  readonly reason: string;
+  /** Only a fault needs a warning at once. */
+  readonly isFault: boolean;
+}
+
 export type ContinuousNews =
-  /** All commits up to this time are in the backup. */
-  | { readonly kind: "safe"; readonly atMs: number }
-  /** Why newer ones are not. Only a fault needs a warning. */
-  | { readonly kind: "waits"; readonly reason: string; readonly isFault: boolean }
-  | { readonly kind: "note"; readonly text: string; readonly detail: string }
-  /** The last message. Unless the backup has caught up after a request to end, it needs a new thread. */
-  | { readonly kind: "ended"; readonly isCaughtUp: boolean; readonly failure?: string };
+  | {
+      readonly kind: "progress";
+      /** The newest moment that can be restored. */
+      readonly restorableTs: bigint | undefined;
+      /** The same, or a later moment if nothing has changed since. */
+      readonly currentTs: bigint | undefined;
+      readonly obstacle: Obstacle | undefined;
+    }
+  | ({ readonly kind: "waits" } & Obstacle)
+  | { readonly kind: "note" | "warning"; readonly text: string; readonly detail: string }
+  /** All commits before the order "catchUp" can be restored. */
+  | { readonly kind: "caughtUp" }
+  /** After that: no base is being written, and nothing is being pruned. */
+  | { readonly kind: "idle" }
+  /** The last message. A new writer must go on. */
+  | { readonly kind: "ended"; readonly failure?: string | undefined };
 
 export type TellNews = (news: ContinuousNews) => void;

@@ -3,12 +3,20 @@
  * an older program would misread needs a new number.
  */
 import { promisify } from "node:util";
-import { crc32, deflateRaw, inflateRaw, type ZlibOptions } from "node:zlib";
-import { assert, MIB, ToolError, utf8 } from "../../base/index.js";
+import {
+  crc32,
+  deflateRaw,
+  deflateRawSync,
+  inflateRaw,
+  inflateRawSync,
+  type ZlibOptions,
+} from "node:zlib";
+import { assert, KIB, MIB, ToolError, utf8 } from "../../base/index.js";
 import type { LoggedChange } from "../../client/internal.js";
-import { ExactReader, type InputFile } from "../../external_storage/index.js";
+import { ExactReader } from "../../external_storage/index.js";
 import type { Part } from "../snapshot/manifest.js";
 import type { PdState } from "../snapshot/pd_state.js";
+import { jsonWithTimestamps, parseWithTimestamps } from "./record.js";
 
 const MAGIC = Buffer.from("RUTILE-LOG\n");
 const FORMAT_NUMBER = 1;
@@ -23,13 +31,16 @@ const USUAL_PACKING_MAX = 8;
 /** Above the largest value that a store takes. */
 const FRAME_BYTES_MAX = 1100 * MIB;
 
-const pack = promisify<Uint8Array, ZlibOptions, Buffer>(deflateRaw);
-const unpack = promisify<Uint8Array, ZlibOptions, Buffer>(inflateRaw);
+/** Up to this size, the trip to zlib's threads takes longer than the work. */
+const SMALL_BYTES = 4 * KIB;
+
+const packAside = promisify<Uint8Array, ZlibOptions, Buffer>(deflateRaw);
+const unpackAside = promisify<Uint8Array, ZlibOptions, Buffer>(inflateRaw);
 /** Each chunk of zlib's output waits for a turn of the event loop, so a block gets only one. */
 const chunkSizeFor = (bytes: number): number => Math.min(bytes, BLOCK_BYTES) + 1024;
 
 export interface SegmentHead {
-  /** From 1 on, without gaps. */
+  /** From 1 on. Only the numbers of lost segments are left out. */
   readonly number: number;
   readonly id: string;
   readonly previousId: string;
@@ -47,6 +58,8 @@ export interface SegmentHead {
   /** PD's state, if that may have changed at some moment after `pdAfterTs`. */
   readonly pd?: PdState | undefined;
   readonly pdAfterTs?: bigint | undefined;
+  /** The interval of a writer that means to go on. Absent if it is about to end. */
+  readonly intervalMs?: number | undefined;
 }
 
 /** The blocks of a part, and the changes in each, are in the order of their timestamps. */
@@ -55,19 +68,8 @@ export interface ChangeBlock {
   readonly changes: readonly LoggedChange[];
 }
 
-/** Timestamps are texts in JSON, under names that end with "Ts". */
-export function jsonWithTimestamps(value: object): Uint8Array {
-  return utf8(JSON.stringify(value, (_, it: unknown) => (typeof it === "bigint" ? `${it}` : it)));
-}
-
-export function parseWithTimestamps(text: string): object {
-  const entries = Object.entries(JSON.parse(text) as Record<string, unknown>);
-  return Object.fromEntries(
-    entries.map(([name, it]) => [name, name.endsWith("Ts") ? BigInt(it as string) : it]),
-  );
-}
-
 async function frameOf(content: Uint8Array): Promise<Buffer> {
+  const pack = content.length <= SMALL_BYTES ? deflateRawSync : packAside;
   const stored = await pack(content, { level: 1, chunkSize: chunkSizeFor(content.length) });
   const head = Buffer.allocUnsafe(FRAME_HEAD_BYTES);
   head.writeUInt32LE(stored.length, 0);
@@ -186,10 +188,10 @@ export class SegmentReader {
   private blocksLeft = 0;
 
   constructor(
-    file: InputFile,
+    chunks: AsyncIterable<Uint8Array>,
     private readonly path: string,
   ) {
-    this.source = file.chunks()[Symbol.asyncIterator]();
+    this.source = chunks[Symbol.asyncIterator]();
     this.reader = new ExactReader(this.source);
   }
 
@@ -225,6 +227,7 @@ export class SegmentReader {
 
   private async parsed<T>(read: (content: Buffer) => T): Promise<T> {
     const stored = await this.frame();
+    const unpack = stored.length <= SMALL_BYTES ? inflateRawSync : unpackAside;
     try {
       const chunkSize = chunkSizeFor(stored.length * USUAL_PACKING_MAX);
       return read(await unpack(stored, { maxOutputLength: FRAME_BYTES_MAX, chunkSize }));

@@ -1,19 +1,15 @@
 /** The restore that a store gives itself before it serves (src/node/restore). */
-import { ToolError } from "../../base/index.js";
 import type { BackupPlace } from "../../external_storage/index.js";
 import { PdClient } from "../../pd_client/index.js";
 import { PATIENCE_MS, ProgressLine } from "../../transfer/index.js";
-import { LogTarget } from "../log/target.js";
 import { MANIFEST_NAME } from "../snapshot/manifest.js";
-import { logTargetAt, type RestorePoint, restorePoint } from "./point.js";
+import { continuousAt, type RestorePoint, restorePoint } from "./point.js";
 import { restore } from "./restore.js";
 
 /** Returns undefined only if the place has no trace of a backup. Throws if it has one that gives no moment. */
 export async function newestPoint(place: BackupPlace): Promise<RestorePoint | undefined> {
-  if ((await logTargetAt(place)) !== undefined || (await place.input(MANIFEST_NAME)) !== undefined)
-    return restorePoint(place, undefined);
-  if ((await new LogTarget(place).numbers()).length === 0) return undefined;
-  throw new ToolError(`${place.pathOf()} has a log, but has lost its bases`);
+  const hasBackup = (await continuousAt(place)).length > 0 || (await place.input(MANIFEST_NAME));
+  return hasBackup ? restorePoint(place, undefined) : undefined;
 }
 
 /** Writes all of `point` into the empty store whose PD is at `address`. */

@@ -2,13 +2,18 @@
  * Finds the files that give the state of a moment, in a backup of either kind, and checks all of them. It never
  * returns another moment than the one that was asked for.
  */
-import { ToolError } from "../../base/index.js";
+import { MIB, ToolError } from "../../base/index.js";
 import type { BackupPlace } from "../../external_storage/index.js";
 import { momentText } from "../../transfer/index.js";
+import { AHEAD_MAX, fetchedAhead, numbersFrom } from "../log/ahead.js";
+import { type FoundGeneration, generationsIn, type Origin } from "../log/generations.js";
 import type { ChangeBlock, SegmentHead } from "../log/segment.js";
-import { type BaseMark, isDamage, LogTarget } from "../log/target.js";
+import { type BaseList, type BaseMark, isDamage, type LogTarget, orDamage } from "../log/target.js";
 import { MANIFEST_NAME, type Manifest, verifiedBackup } from "../snapshot/manifest.js";
-import { checkFollows, GAP_TEXT, reachOf } from "./moments.js";
+import { GAP_TEXT, notFollowing, reachOf } from "./moments.js";
+
+/** About so many bytes of keys and values are fetched ahead of a replay. */
+const AHEAD_BYTES = 32 * MIB;
 
 export interface RestorePoint {
   /** That of the base, with the timestamp, PD's state and the ids of the moment. */
@@ -23,36 +28,80 @@ export interface RestorePoint {
     /** About so many bytes of keys and values. */
     readonly bytes: number;
   };
+  /** Of a continuous backup. A store that is restored from it may go on there. */
+  readonly source?: Pick<Origin, "family" | "generation">;
   /** What the user must know of this moment. */
   readonly notes: readonly string[];
 }
 
-/** Returns the continuous backup at a place, or undefined if it has none. */
-export async function logTargetAt(place: BackupPlace): Promise<LogTarget | undefined> {
-  if ((await place.input(MANIFEST_NAME)) !== undefined) return undefined;
-  const target = new LogTarget(place);
-  return (await target.bases.list()).length > 0 || (await target.has(1)) ? target : undefined;
+/** Returns the generations of the continuous backup at a place; none if it has no such backup. */
+export async function continuousAt(place: BackupPlace): Promise<readonly FoundGeneration[]> {
+  return (await place.input(MANIFEST_NAME)) === undefined ? generationsIn(place) : [];
 }
 
-/** Without `at`, it takes the newest moment. Throws ToolError. */
+/** Without `at`, it takes the newest moment. Without `generation`, it passes branches over. Throws ToolError. */
 export async function restorePoint(
   place: BackupPlace,
   at: bigint | undefined,
+  generation?: number,
 ): Promise<RestorePoint> {
-  const target = await logTargetAt(place);
-  if (target !== undefined) return pointInLog(target, at);
+  const generations = await continuousAt(place);
+  if (generations.length > 0) return pointAmong(place, generations, at, generation);
   const manifest = await verifiedBackup(place);
   const own = BigInt(manifest.timestamp);
+  if (generation !== undefined)
+    throw new ToolError(`${place.pathOf()} is an ordinary backup; leave --generation out`);
   if (at === undefined || at === own) return { manifest, base: place, notes: [] };
   throw new ToolError(`${place.pathOf()} holds only the moment ${momentText(own)}; leave --at out`);
 }
 
-async function pointInLog(target: LogTarget, at: bigint | undefined): Promise<RestorePoint> {
-  const { marks, problems } = await target.listBases();
-  const passed = [...problems];
-  const isEarlier = ({ firstTs, snapshotTs }: BaseMark): boolean =>
+const givesUpTo =
+  (at: bigint | undefined) =>
+  ({ firstTs, snapshotTs }: BaseMark): boolean =>
     at === undefined || firstTs <= at || snapshotTs === at;
-  for (const mark of marks.filter(isEarlier).reverse()) {
+
+/** Takes the newest generation that had a base at the moment. */
+async function pointAmong(
+  place: BackupPlace,
+  generations: readonly FoundGeneration[],
+  at: bigint | undefined,
+  wanted: number | undefined,
+): Promise<RestorePoint> {
+  const line = generations.filter((it) =>
+    wanted === undefined ? !it.isBranch : it.number === wanted,
+  );
+  const notes = generations
+    .filter(({ isBranch }) => isBranch && wanted === undefined)
+    .map(
+      ({ number }) =>
+        `generation ${number} is a branch, which only --generation ${number} restores`,
+    );
+  let chosen: { readonly generation: FoundGeneration; readonly bases: BaseList } | undefined;
+  for (const generation of line.toReversed()) {
+    const bases = await generation.files.listBases();
+    const hasBases = bases.marks.length + bases.problems.length > 0;
+    if (hasBases || chosen === undefined) chosen = { generation, bases };
+    if (bases.problems.length > 0 || bases.marks.some(givesUpTo(at))) break;
+    if (!hasBases && at === undefined)
+      notes.push(`generation ${generation.number} has no complete base, so its writes are missing`);
+  }
+  if (chosen === undefined) {
+    const what = wanted === undefined ? "only branches" : `no generation ${wanted}`;
+    throw new ToolError(`${place.pathOf()} has ${what}; rutile ctl backup status shows them all`);
+  }
+  const { family, files, number } = chosen.generation;
+  const point = await pointInLog(files, chosen.bases, at);
+  if (generations.length > 1) notes.unshift(`this is generation ${number} of the backup`);
+  return { ...point, source: { family, generation: number }, notes: [...notes, ...point.notes] };
+}
+
+async function pointInLog(
+  target: LogTarget,
+  { marks, problems }: BaseList,
+  at: bigint | undefined,
+): Promise<RestorePoint> {
+  const passed = [...problems];
+  for (const mark of marks.filter(givesUpTo(at)).reverse()) {
     const base = target.bases.below(mark.name);
     const manifest = await verifiedBackup(base).catch((error: unknown) => {
       if (!isDamage(error)) throw error;
@@ -71,7 +120,7 @@ async function pointInLog(target: LogTarget, at: bigint | undefined): Promise<Re
     throw new ToolError(`${passed.join("; ")}; no other base gives that moment`);
   if (oldest === undefined || at === undefined)
     throw new ToolError(
-      `${target.place.pathOf()} has no complete base yet, so no moment can be restored`,
+      `${target.place.pathOf()} has no complete base yet, or has lost its bases, so no moment can be restored`,
     );
   throw new ToolError(
     `${momentText(at)} is before the oldest moment of the backup, ${momentText(oldest.firstTs)}`,
@@ -84,6 +133,26 @@ function baseAlone(manifest: Manifest, base: BackupPlace): RestorePoint {
   return { manifest, base, notes: [note] };
 }
 
+/** Yields the head of each segment from `first` to the end of the log, or what is wrong with it. */
+async function* checkedHeads(
+  target: LogTarget,
+  first: number,
+): AsyncGenerator<SegmentHead | ToolError> {
+  const check = async (number: number) => {
+    const segment = await target.fetch(number);
+    return segment && orDamage(segment((head, reader) => reader.checkRest().then(() => head)));
+  };
+  let number = first;
+  for await (const head of fetchedAhead(numbersFrom(first), check)) {
+    const isEnd =
+      head === undefined && number > first && (await target.numberAfter(number - 1)) === undefined;
+    if (isEnd) return;
+    // The writer may have appended it since it was fetched.
+    yield head ?? (await check(number)) ?? target.missing(number);
+    number++;
+  }
+}
+
 /** Reads the log from a base to the moment. */
 async function walk(
   target: LogTarget,
@@ -92,29 +161,23 @@ async function walk(
   at: bigint | undefined,
 ): Promise<RestorePoint> {
   const base = target.bases.below(mark.name);
-  const end = Math.max(mark.number, (await target.numbers()).at(-1) ?? 0);
   let last: Pick<SegmentHead, "id" | "lastId" | "logBytes" | "number"> = {
     ...{ id: mark.previousId, number: mark.number - 1, logBytes: mark.logBytes, lastId: 0 },
   };
   let [reachedTs, pd, isBroken] = [mark.fromTs, manifest.pd, false];
   const goodTs = (): bigint => (reachedTs < mark.firstTs ? mark.snapshotTs : reachedTs);
-  while (last.number < end && !isBroken && (at === undefined || reachedTs < at)) {
-    const head = await target
-      .reading(last.number + 1, async (found, reader) => {
-        checkFollows(target, found, last.id);
-        return reader.checkRest().then(() => found);
-      })
-      .catch((error: unknown) => {
-        if (!isDamage(error)) throw error;
-        throw new ToolError(
-          `${error.message}. The last good moment is ${momentText(goodTs())}; give it as --at`,
-        );
-      });
+  const failure = ({ message }: ToolError): ToolError =>
+    new ToolError(`${message}. The last good moment is ${momentText(goodTs())}; give it as --at`);
+  for await (const head of checkedHeads(target, mark.number)) {
+    if (head instanceof ToolError) throw failure(head);
+    const stray = notFollowing(target, head, last.id);
+    if (stray !== undefined) throw failure(stray);
     const reach = reachOf(mark, head);
     isBroken = reach !== head.toTs;
     if (reach === undefined) break;
     if (head.pd !== undefined && (at === undefined || at > (head.pdAfterTs ?? 0n))) pd = head.pd;
     [reachedTs, last] = [reach, head];
+    if (isBroken || (at !== undefined && reachedTs >= at)) break;
   }
   if (at !== undefined && reachedTs < at) {
     const why = isBroken
@@ -154,10 +217,18 @@ export async function eachLogged(
 ): Promise<void> {
   if (log === undefined) return;
   const at = BigInt(manifest.timestamp);
-  for (let number = log.first; number <= log.last; number++) {
-    await log.target.reading(number, async (_head, reader) => {
-      for await (const { changes, part } of reader.blocks())
+  const { first, last, target } = log;
+  const fetch = async (number: number) =>
+    (await target.fetch(number)) ?? Promise.reject(target.missing(number));
+  let segmentBytes = 0;
+  const limit = (): number => Math.max(1, Math.min(AHEAD_MAX, AHEAD_BYTES / segmentBytes));
+  for await (const segment of fetchedAhead(numbersFrom(first, last), fetch, limit)) {
+    segmentBytes = 0;
+    await segment(async (_head, reader) => {
+      for await (const { changes, part } of reader.blocks()) {
+        for (const { key, value } of changes) segmentBytes += key.length + (value?.length ?? 0);
         await take({ part, changes: changes.filter(({ ts }) => ts <= at) });
+      }
     });
   }
 }

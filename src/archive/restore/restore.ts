@@ -1,5 +1,6 @@
 /** `rutile ctl restore`: a moment of a backup into an empty cluster, or a range of it into an empty range. */
 
+import { randomUUID } from "node:crypto";
 import { ToolError } from "../../base/index.js";
 import { printKey } from "../../codec/index.js";
 import { SAVE_MS } from "../../external_storage/index.js";
@@ -17,6 +18,7 @@ import { isPdsOwn } from "../snapshot/etcd.js";
 import type { BackupFile, Manifest } from "../snapshot/manifest.js";
 import { type Access, accessTo, partsOf, readingPart, writingPart } from "../snapshot/parts.js";
 import { keyspacesOf, restoreKeyspaces, restorePdState } from "../snapshot/pd_state.js";
+import { saveOrigin } from "./origin.js";
 import type { RestorePoint } from "./point.js";
 import { replay } from "./replay.js";
 import { isSelected, type KeySelection, selectsPart } from "./selection.js";
@@ -31,6 +33,8 @@ export interface RestoreOptions {
   readonly note: (text: string) => void;
   /** With it, PD stays as it is. */
   readonly selection?: KeySelection | undefined;
+  /** Awaited when all checks have passed, and nothing is written yet. */
+  readonly beforeWrite?: () => Promise<void>;
 }
 
 export interface Restored {
@@ -65,6 +69,7 @@ export async function restore(
   }
   if (!force) await checkEmpty(access, point, selection);
   const beginsHistory = selection === undefined || (await isFirstContent(access, point));
+  await options.beforeWrite?.();
   // Also before the first write, so that it holds for a restore that does not end.
   if (beginsHistory && !(await noteRestore(pd))) note(NO_HISTORY);
   if (selection === undefined) {
@@ -80,6 +85,12 @@ export async function restore(
   if (beginsHistory) await noteRestore(pd);
   if (selection !== undefined) return { files, changes };
   for (const problem of await restorePdState(pd, manifest.pd)) note(`not restored: ${problem}`);
+  if (point.source !== undefined)
+    await saveOrigin(pd, {
+      id: randomUUID(),
+      momentTs: BigInt(manifest.timestamp),
+      ...point.source,
+    });
   const clusterId = `${await patiently(() => pd.clusterId())}`;
   if (clusterId !== manifest.clusterId) {
     note(`the cluster has the id ${clusterId}, not ${manifest.clusterId}: restart its clients`);

@@ -130,7 +130,9 @@ async function resumeOrBegin(run: Run, began: bigint): Promise<Manifest> {
       return await copyAt(run, resumesAt);
     } catch (error) {
       if (!(error instanceof GcTooEarlyError)) throw error;
-      note("begins anew: GC has passed the timestamp of the unfinished backup");
+      note(
+        "begins anew: GC has passed the timestamp of the unfinished backup, or a restore lies after it",
+      );
     }
   } else if (journal.isBegun) {
     note(

@@ -1,8 +1,9 @@
 /**
  * The thread of a backup, away from the event loop, timers and signals of a program or a server. For
  * `db.backup()` it posts one BackupOutcome, and a message cancels it. For a continuous backup it posts
- * ContinuousNews, and a message asks it to catch up and end. It closes nothing: its starter ends it.
+ * ContinuousNews, and obeys each WriterOrder. It closes nothing: its starter ends it.
  */
+import { randomUUID } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
 import { errorMessage, TikvError, ToolError, withoutSecrets } from "../../base/index.js";
 import type { BackupResult } from "../../client/index.js";
@@ -13,17 +14,20 @@ import {
   openTls,
 } from "../../client/internal.js";
 import { OwnerRoutes, Visitor, type Way } from "../../door/index.js";
-import { readBackupKey } from "../../external_storage/index.js";
+import { backupPlace, readBackupKey } from "../../external_storage/index.js";
 import { PdClient } from "../../pd_client/index.js";
-import { sleep } from "../../timers/index.js";
+import { sleep, startTimer } from "../../timers/index.js";
 import { PATIENCE_MS, ProgressLine } from "../../transfer/index.js";
-import type { ContinuousPlan, TellNews } from "../continuous/plan.js";
+import { ClusterSource } from "../continuous/cluster_source.js";
+import type { ContinuousPlan, TellNews, WriterOrder } from "../continuous/plan.js";
 import { LogWriter } from "../continuous/writer.js";
 import { backUp, type Session } from "../snapshot/backup.js";
 
 /** A shared directory may be between two owners. */
 const VISIT_PAUSE_MS = 100;
 const VISITS_MAX = 300;
+/** The writer repeats a request by itself, and meanwhile tells why it waits. */
+const S3_TRIES = 2;
 
 const asked = new AbortController();
 parentPort?.once("message", () => asked.abort());
@@ -85,15 +89,28 @@ function failureOf(error: unknown): BackupOutcome {
   return { code, message: withoutSecrets(errorMessage(error)) };
 }
 
-async function keepLog(source: BackupSource, plan: ContinuousPlan): Promise<void> {
+async function keepLog(from: BackupSource, plan: ContinuousPlan): Promise<void> {
   const tell: TellNews = (news) => parentPort?.postMessage(news);
+  let [order, writer]: [WriterOrder, LogWriter | undefined] = ["run", undefined];
+  parentPort?.on("message", (given: WriterOrder) => {
+    order = given;
+    writer?.obey(order);
+  });
   try {
-    const writer = new LogWriter(plan, await sessionWith(source, new Cancellation()), tell);
-    if (asked.signal.aborted) writer.end();
-    asked.signal.addEventListener("abort", () => writer.end());
-    tell({ kind: "ended", isCaughtUp: await writer.run() });
+    const session = await sessionWith(from, new Cancellation());
+    const after = (delayMs: number, callback: () => void) => {
+      const timer = startTimer(callback, delayMs);
+      return () => timer.stop();
+    };
+    writer = new LogWriter({
+      ...{ plan, tell, timers: { after }, monotonicMs: () => performance.now(), newId: randomUUID },
+      place: backupPlace(plan.target, { key: plan.key, triesMax: S3_TRIES }),
+      source: new ClusterSource(plan, session, "way" in from ? "" : from.pdEndpoints.join()),
+    });
+    writer.obey(order);
+    await writer.run();
   } catch (error) {
-    tell({ kind: "ended", isCaughtUp: false, failure: errorMessage(error) });
+    tell({ kind: "ended", failure: errorMessage(error) });
   }
 }
 

@@ -1,8 +1,6 @@
 /** `rutile ctl backup`: makes a backup, and tells what one holds. */
 import type { Command } from "commander";
-import { backUp, logTargetAt, readManifest, survey, verifiedBackup } from "../../archive/index.js";
-import { ToolError } from "../../base/index.js";
-import { timeOf } from "../../transfer/index.js";
+import { backUp } from "../../archive/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { addRestoreCommand } from "./restore.js";
 import {
@@ -11,9 +9,9 @@ import {
   type KeyFlags,
   keyOfFlags,
   noteBeside,
-  placeOfFlags,
   reportFiles,
 } from "./shared.js";
+import { addStatusCommands } from "./status.js";
 import { addUndoCommand } from "./undo.js";
 
 const BACKUP_HELP = `
@@ -22,6 +20,7 @@ schedulers, placement rules, region labels, GC barriers, and the keys of its etc
 An interrupted backup goes on when the same command runs again.
 In place of a directory, name s3://BUCKET/PREFIX, with BR's parameters such as ?endpoint=http://minio:9000.
 The keys come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from access-key and secret-access-key there.
+Roles and profiles need the package @aws-sdk/credential-provider-node.
 For a backup that restores any moment, set backup.continuous in the configuration.
 
 Examples:
@@ -52,52 +51,7 @@ export function addBackupCommands(ctl: Command, context: CtlContext): void {
         reportFiles(context, manifest);
       }),
     );
-  const looks = {
-    status: "shows the moments that a backup can restore",
-    verify: "checks the files of a backup",
-  };
-  for (const [name, description] of Object.entries(looks)) {
-    backup
-      .command(name)
-      .description(description)
-      .argument("<dir>", "directory of the backup, or s3://…")
-      .option(...KEY_FLAG)
-      .action((given: string, flags: KeyFlags) =>
-        context.guard(() => look(context, given, flags, name === "verify")),
-      );
-  }
+  addStatusCommands(backup, context);
   addRestoreCommand(ctl, context);
   addUndoCommand(ctl, context);
-}
-
-function momentsRow(firstTs: bigint, lastTs: bigint) {
-  return {
-    from: timeOf(firstTs),
-    to: timeOf(lastTs),
-    from_timestamp: `${firstTs}`,
-    to_timestamp: `${lastTs}`,
-  };
-}
-
-async function look(
-  context: CtlContext,
-  given: string,
-  flags: KeyFlags,
-  readsAll: boolean,
-): Promise<void> {
-  const place = placeOfFlags(given, flags);
-  const target = await logTargetAt(place);
-  if (target === undefined && readsAll) return reportFiles(context, await verifiedBackup(place));
-  if (target === undefined) {
-    const ts = BigInt((await readManifest(place)).timestamp);
-    return context.print([{ ...momentsRow(ts, ts), bases: 1 }]);
-  }
-  const { problems, spans } = await survey(target, readsAll);
-  context.print(
-    spans.map(({ bases, firstTs, lastTs }) => ({ ...momentsRow(firstTs, lastTs), bases })),
-  );
-  for (const { end, lastTs } of spans)
-    if (end !== undefined) context.note(`moments end at ${timeOf(lastTs)}: ${end}`);
-  if (problems.length > 0) throw new ToolError(problems.join("; "));
-  if (spans.length === 0) throw new ToolError(`${place.pathOf()} has no complete base yet`);
 }

@@ -3,14 +3,17 @@ import { existsSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import {
-  FirstRead,
+  continuousAt,
   holdsEtcdKeys,
+  overviewOf,
   type RestorePoint,
   restore,
   restorePoint,
   type Session,
 } from "../../archive/index.js";
 import { errorMessage, TikvError, ToolError } from "../../base/index.js";
+import { composeTs } from "../../codec/index.js";
+import type { BackupPlace } from "../../external_storage/index.js";
 import { isClutter, NEW_SUFFIX } from "../../host/index.js";
 import {
   hasMark,
@@ -21,11 +24,12 @@ import {
   sourceOf,
   unfinishedText,
 } from "../../node/restore/internal.js";
-import { momentText } from "../../transfer/index.js";
-import { MOMENT_HELP, momentOf } from "../ctl/arguments.js";
+import { momentText, timeOf } from "../../transfer/index.js";
+import { MOMENT_HELP, type Moment, parseMoment, timestampAt } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import {
   addRangeFlags,
+  GENERATION_FLAG,
   KEY_FLAG,
   type KeyFlags,
   noteBeside,
@@ -35,8 +39,6 @@ import {
   reportFiles,
   withSession,
 } from "./shared.js";
-
-export { HIGHEST_LIMITS } from "../../node/restore/internal.js";
 
 const RESTORE_HELP = `
 With --data-dir it makes a new directory: rutile ctl --data-dir ./data restore /backups/monday
@@ -56,7 +58,8 @@ const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 const OWN_NAMES = ["pd", MARK_FILE + NEW_SUFFIX, "RUTILE_LOCK"];
 
 interface RestoreFlags extends KeyFlags, RangeFlags {
-  readonly at?: bigint;
+  readonly at?: Moment;
+  readonly generation?: number;
   readonly force?: boolean;
   readonly pdDataDir?: string;
 }
@@ -69,8 +72,9 @@ export function addRestoreCommand(ctl: Command, context: CtlContext): void {
     .option(
       "--at <moment>",
       `of a continuous backup: ${MOMENT_HELP} (default: the newest)`,
-      momentOf,
+      parseMoment,
     )
+    .option(...GENERATION_FLAG)
     .option("--pd-data-dir <dir>", "only prepares the directory of a PD that has never run")
     .option("--force", "also into a cluster with keys: those of the backup replace them")
     .option(...KEY_FLAG);
@@ -86,22 +90,23 @@ interface Run {
   readonly context: CtlContext;
   readonly request: RestoreRequest;
   readonly force: boolean;
-  readonly firstRead: FirstRead;
   /** Takes --at, or else the given moment, or else the newest. */
   find(otherwise?: bigint): Promise<RestorePoint>;
 }
 
 async function run(context: CtlContext, from: string, flags: RestoreFlags): Promise<void> {
-  const { at, force = false, keyFile, pdDataDir } = flags;
+  const { force = false, generation, keyFile, pdDataDir } = flags;
   const range = rangeOfFlags(flags);
   const selection = range && { range, keyspace: context.options.keyspace };
-  const firstRead = new FirstRead();
-  const find: Run["find"] = (otherwise) =>
-    restorePoint(firstRead.watching(placeOfFlags(from, flags)), at ?? otherwise);
+  const find: Run["find"] = async (otherwise) => {
+    const place = placeOfFlags(from, flags);
+    const at = flags.at && (await timestampFor(context, place, flags.at));
+    return restorePoint(place, at ?? otherwise, generation);
+  };
   const path = context.dataPath();
   if (pdDataDir === undefined) {
     const request = { from, keyFile, selection, flags: fileFlags(context) };
-    const job = { context, request, force, firstRead, find };
+    const job = { context, request, force, find };
     return path === undefined ? intoCluster(job) : intoDirectory(job, path);
   }
   if (path !== undefined)
@@ -113,6 +118,21 @@ async function run(context: CtlContext, from: string, flags: RestoreFlags): Prom
     manifest,
   );
   context.printOne(`cluster ${manifest.clusterId}`, { cluster_id: manifest.clusterId });
+}
+
+/** No PD of the backup is at hand. But if its clock was ahead, the present is at least the newest moment. */
+async function timestampFor(
+  context: CtlContext,
+  place: BackupPlace,
+  moment: Moment,
+): Promise<bigint> {
+  if (moment.kind !== "age") return moment.ts;
+  const ownTs = composeTs(BigInt(Date.now()), 0n);
+  const { newest } = await overviewOf(await continuousAt(place), false);
+  if (newest === undefined || newest.lastTs <= ownTs) return timestampAt(moment, ownTs);
+  const newestText = `the newest moment, ${timeOf(newest.lastTs)},`;
+  context.note(`${newestText} is ahead of this machine's clock; the age counts back from it`);
+  return timestampAt(moment, newest.lastTs);
 }
 
 /** Returns the flags of ctl that name files, for the command that goes on. */
@@ -226,15 +246,20 @@ async function tellingState<T>(
 
 /** Awaits `begin` between the checks and the first key. Returns what prints the report. */
 function write(
-  { context, firstRead, request: { selection } }: Run,
+  { context, request: { selection } }: Run,
   point: RestorePoint,
   force: boolean,
   begin: (session: Session) => Promise<void>,
 ): Promise<() => void> {
   return withSession(context, async (session) => {
     const note = noteBeside(context, session);
-    firstRead.awaits(() => begin(session));
-    const { changes, files } = await restore(point, session, { force, note, selection });
+    const beforeWrite = () => begin(session);
+    const { changes, files } = await restore(point, session, {
+      force,
+      note,
+      selection,
+      beforeWrite,
+    });
     return () => {
       reportFiles(context, { ...point.manifest, files });
       for (const text of point.notes) note(text);

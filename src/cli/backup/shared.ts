@@ -5,8 +5,14 @@ import { compareBytes, EMPTY_BYTES, type KeyRange, prefixNext } from "../../base
 import { arrayPrefixRange, parseArrayKey } from "../../codec/index.js";
 import { type BackupPlace, backupPlace, readBackupKey } from "../../external_storage/index.js";
 import { ProgressLine, summedTotals } from "../../transfer/index.js";
-import { bytesOf, spelledKeyOf } from "../ctl/arguments.js";
+import { bytesOf, countFrom, spelledKeyOf } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
+
+export const GENERATION_FLAG = [
+  "--generation <number>",
+  "of a continuous backup, as backup status shows it (default: the newest that is no branch)",
+  countFrom(1),
+] as const;
 
 export const KEY_FLAG = [
   "--key-file <file>",

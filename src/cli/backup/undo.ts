@@ -2,14 +2,15 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { restorePoint, type Undone, undo } from "../../archive/index.js";
 import { EMPTY_BYTES } from "../../base/index.js";
+import { HIGHEST_LIMITS } from "../../node/restore/internal.js";
 import { momentText, timeOf } from "../../transfer/index.js";
 import { MOMENT_HELP, type Moment, parseMoment } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import { timestampIn } from "../ctl/moment.js";
 import { table } from "../ctl/output.js";
-import { HIGHEST_LIMITS } from "./restore.js";
 import {
   addRangeFlags,
+  GENERATION_FLAG,
   inSession,
   KEY_FLAG,
   type KeyFlags,
@@ -34,6 +35,7 @@ const NO_WAY_BACK = "only a backup that holds the keys as they are now can undo 
 interface UndoFlags extends KeyFlags, RangeFlags {
   readonly at?: Moment;
   readonly from?: string;
+  readonly generation?: number;
   readonly txn: boolean;
   readonly yes?: boolean;
 }
@@ -48,6 +50,7 @@ export function addUndoCommand(ctl: Command, context: CtlContext): void {
       "--from <backup>",
       "takes the moment from this directory or s3://…; without --at, its newest",
     )
+    .option(...GENERATION_FLAG)
     .option(...KEY_FLAG)
     .option("--no-txn", "raw keys in place of transactional ones; needs --from")
     .option("--yes", "writes the changes")
@@ -56,11 +59,13 @@ export function addUndoCommand(ctl: Command, context: CtlContext): void {
 }
 
 async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
-  const { at, from, txn, yes = false } = flags;
+  const { at, from, generation, txn, yes = false } = flags;
   if (from === undefined && at === undefined)
     throw new InvalidArgumentError("give the moment by --at, such as --at 5m");
   if (from === undefined && !txn)
     throw new InvalidArgumentError("raw keys have no old versions; name a backup by --from");
+  if (from === undefined && generation !== undefined)
+    throw new InvalidArgumentError("--generation is one of a backup; name that by --from");
   const range = rangeOfFlags(flags) ?? { start: EMPTY_BYTES, end: EMPTY_BYTES };
   const place = from === undefined ? undefined : placeOfFlags(from, flags);
   await context.endpoints(HIGHEST_LIMITS);
@@ -76,8 +81,8 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
           isConfirmed: yes,
           note,
         },
-        from: place && ((moment) => restorePoint(place, moment)),
-        spelling: `${at?.text} ${place?.pathOf()}`,
+        from: place && ((moment) => restorePoint(place, moment, generation)),
+        spelling: `${at?.text} ${place?.pathOf()} ${generation ?? ""}`.trimEnd(),
         onBegin: (moment, before) => {
           const wayBack = before === undefined ? NO_WAY_BACK : `--at ${before} undoes this undo`;
           note(`goes back to ${momentText(moment)}; ${wayBack}`);

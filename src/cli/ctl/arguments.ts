@@ -118,11 +118,6 @@ export function timestampAt(moment: Moment, nowTs: bigint): bigint {
   return ageTs < nowTs ? nowTs - ageTs : 0n;
 }
 
-/** Returns the timestamp of a moment where no cluster is at hand: an age goes by this machine's clock. */
-export function momentOf(given: string): bigint {
-  return timestampAt(parseMoment(given), composeTs(BigInt(Date.now()), 0n));
-}
-
 /** Returns the id of a region or store. */
 export function idOf(text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text);

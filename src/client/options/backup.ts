@@ -26,6 +26,18 @@ export interface BackupResult {
   readonly leftOut: readonly string[];
 }
 
+/** How the continuous backup fares. */
+export interface BackupStatus {
+  /** The newest moment that can be restored; undefined if there is none yet. */
+  readonly timestamp: bigint | undefined;
+  /** The same, to the millisecond. */
+  readonly time: Date | undefined;
+  /** The backup has all commits that are older. Without a moment, it counts from when the backup was turned on. */
+  readonly lagMs: number;
+  /** What is wrong, and what to do; undefined while the backup is sound and in time. */
+  readonly fault: string | undefined;
+}
+
 /** The backups of one client. */
 export interface Backups {
   run(target: string | URL, options: BackupOptions): Promise<BackupResult>;

@@ -48,12 +48,14 @@ function rangeFlags(selection: RestoreRequest["selection"]): string[] {
 /** It names the moment by its timestamp: the newest one moves on, and so does an age. */
 export function restoreCommand(
   { flags, from, keyFile, selection }: RestoreRequest,
-  { manifest }: RestorePoint,
+  { manifest, source }: RestorePoint,
 ): RestoreCommand {
   const place = sourceOf(from);
   const [at, range] = [manifest.timestamp, rangeFlags(selection)];
   const key = keyFile === undefined ? [] : ["--key-file", resolve(keyFile)];
-  const words = [...flags, "restore", place.source, "--at", at, ...range, ...key];
+  const generation =
+    (source?.generation ?? 1) === 1 ? [] : ["--generation", `${source?.generation}`];
+  const words = [...flags, "restore", place.source, "--at", at, ...generation, ...range, ...key];
   const content = [manifest.clusterId, at, ...range].join(" ");
   return { ...place, at, content, words: words.map(shellWord).join(" ") };
 }

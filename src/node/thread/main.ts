@@ -21,14 +21,21 @@ async function serveClient({ makesWay, port, wantsLog, ...wanted }: LeaseRequest
   const sendPass = async (): Promise<void> => {
     if (node) post({ kind: "pass", answer: await node.pass().catch(sentError) });
   };
-  const pipe = new PortPipe<ToNode>(port, ({ kind }) => (kind === "pass" ? sendPass() : leave()));
+  const catchUp = async (): Promise<void> =>
+    post({ kind: "caughtUp", isDone: (await node?.catchUp?.()) ?? true });
+  const orders = { pass: sendPass, catchUp, release: () => leave() };
+  const pipe = new PortPipe<ToNode>(port, ({ kind }) => orders[kind]());
   port.on("close", leave);
   let lingers = makesWay ? LINGER_POLLS : 0;
   const makeWay = (): void => {
     lingers = 0;
     post({ kind: "wanted" });
   };
-  const hooks = { log: wantsLog ? post : undefined, makeWay: makesWay ? makeWay : undefined };
+  const hooks = {
+    log: wantsLog ? post : undefined,
+    warn: makesWay ? undefined : post,
+    makeWay: makesWay ? makeWay : undefined,
+  };
   const lease = await joinNode({ ...wanted, ...hooks }).catch(fail);
   const node = await lease?.starting.catch(fail);
   if (node) {
@@ -36,7 +43,8 @@ async function serveClient({ makesWay, port, wantsLog, ...wanted }: LeaseRequest
     node.failed.addEventListener("abort", onFailure);
     if (node.failed.aborted) onFailure();
     node.serve(pipe);
-    post({ kind: "opened", keyMode: node.keyMode, engineWarning: node.engineWarning });
+    const { engineWarning, keyMode } = node;
+    post({ kind: "opened", keyMode, engineWarning, hasBackup: node.catchUp !== undefined });
     // For cached_script.ts.
     (process as NodeJS.EventEmitter).emit("rutile:started");
     await left;

@@ -14,12 +14,14 @@ import {
   startEmbedded,
 } from "../embedded.js";
 import { awaitRestore, restoreBeforeStart } from "../restore/before_start.js";
-import type { LeaseRequest } from "./protocol.js";
+import type { LeaseRequest, SentLine } from "./protocol.js";
 import { type LineSink, sendingLogger } from "./sent_log.js";
 
 export interface NodeClient extends Pick<LeaseRequest, "keys" | "path"> {
   /** The oldest client that has one gets the node's log. */
   readonly log: LineSink | undefined;
+  /** If none has a log, the oldest client that has this gets the warnings of the continuous backup. */
+  readonly warn: LineSink | undefined;
   /** Counts for the client that starts the node. */
   readonly makeWay: EmbeddedHooks["makeWay"];
 }
@@ -48,7 +50,7 @@ class SharedNode {
     config: ReturnType<typeof embeddedConfig>,
     makeWay: NodeClient["makeWay"],
   ) {
-    const logger = sendingLogger(() => [...this.clients].find(({ log }) => log)?.log);
+    const logger = sendingLogger((level, component) => this.sinkFor(level, component));
     nodes.add(this);
     const beforeStart: EmbeddedHooks["beforeStart"] =
       makeWay === undefined ? (dirs, env) => restoreBeforeStart(dirs, config, env) : undefined;
@@ -72,6 +74,13 @@ class SharedNode {
   async stopIfDisplaced(): Promise<void> {
     if (this.stopping === undefined) this.started?.checkPlace();
     if (this.failure.signal.aborted) await this.stopping;
+  }
+
+  private sinkFor(level: SentLine["level"], component: unknown): LineSink | undefined {
+    const clients = [...this.clients];
+    const isDanger = level === "warn" && component === "backup";
+    const { log } = clients.find((it) => it.log) ?? {};
+    return log ?? (isDanger ? clients.find((it) => it.warn)?.warn : undefined);
   }
 
   private stop(): Promise<void> {

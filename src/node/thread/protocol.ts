@@ -12,6 +12,7 @@ export interface LeaseRequest {
   /** Absolute; "" is in memory. */
   readonly path: string;
   readonly keys: ProgramKeys;
+  /** Without it, a program still gets the lines that tell of a danger to its data. */
   readonly wantsLog: boolean;
   /** For `rutile ctl`: the node takes no guests, and says "wanted" when a program asks for its directory. */
   readonly makesWay: boolean;
@@ -32,13 +33,17 @@ export interface SentLine {
   readonly error: SentError | undefined;
 }
 
-export type ToNode = { readonly kind: "release" | "pass" };
+export type ToNode = { readonly kind: "release" | "pass" | "catchUp" };
 
 export type FromNode =
-  | ({ readonly kind: "opened" } & Pick<EmbeddedNode, "engineWarning" | "keyMode">)
+  | ({ readonly kind: "opened"; readonly hasBackup: boolean } & Pick<
+      EmbeddedNode,
+      "engineWarning" | "keyMode"
+    >)
   /** The node has not started, or has stopped. */
   | { readonly kind: "failed"; readonly error: SentError }
   | { readonly kind: "pass"; readonly answer: Pass | SentError }
+  | { readonly kind: "caughtUp"; readonly isDone: boolean }
   | { readonly kind: "wanted" }
   /** The last message. If this client was the last one, the directory is free. */
   | { readonly kind: "released" }

@@ -13,11 +13,17 @@ export function sentError(error: unknown): SentError {
 }
 
 /** Returns a logger that passes each line to the sink of the moment, if there is one. */
-export function sendingLogger(sink: () => LineSink | undefined, own: LogFields = {}): Logger {
+export function sendingLogger(
+  sink: (level: SentLine["level"], component: unknown) => LineSink | undefined,
+  own: LogFields = {},
+): Logger {
   const at =
     (level: SentLine["level"]): Logger["info"] =>
     (message, fields, error) =>
-      sink()?.({
+      sink(
+        level,
+        fields?.component ?? own.component,
+      )?.({
         kind: "log",
         level,
         message,

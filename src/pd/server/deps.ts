@@ -9,7 +9,8 @@ import type { ServerTls } from "../../net/index.js";
 import { addressOf } from "../../pd_client/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import type { OrderSink } from "../schedule/index.js";
-import type { BackupLag, EtcdFacts } from "../tolerance/index.js";
+import type { EtcdFacts } from "../tolerance/index.js";
+import type { BackupRunner } from "./backup/ledger.js";
 import type { PdGc } from "./gc_control.js";
 import type { callStore } from "./grpc/store_call.js";
 import type { StoreProbe } from "./grpc/store_probe.js";
@@ -45,8 +46,8 @@ export interface PdDeps {
   /** Asks the etcd that holds the data how it is. `startElectedPd` provides it. */
   readonly etcdFacts?: () => Promise<EtcdFacts>;
   readonly hosts?: HostHooks;
-  /** Present if this PD runs the continuous backup while it leads. It returns nothing while that is in time. */
-  readonly backupLag?: (() => BackupLag | undefined) | undefined;
+  /** Present if this PD runs the continuous backup while it leads. */
+  readonly backup?: BackupRunner | undefined;
   /** Called once, with the error of a failed write: PD must stop. */
   readonly onFatal: (error: Error) => void;
   /** Returns 32 random bits, for the id of a new cluster and for the seed of scheduling. */

@@ -9,6 +9,7 @@ import type { ServiceName } from "../../pb/index.js";
 import { startTimer } from "../../timers/index.js";
 import { EtcdStore, type Kv, loadClusterId, saveClusterId } from "../storage/index.js";
 import { BackupLedger } from "./backup/ledger.js";
+import { backupHandlers } from "./backup/status.js";
 import { RaftCluster } from "./cluster.js";
 import type { PdDeps } from "./deps.js";
 import { Lessor } from "./etcd/lessor.js";
@@ -124,6 +125,7 @@ function grpcServices(parts: TermParts): ClientPortServices["grpc"] {
   const [group, groupMethods] = unary("resource_manager.ResourceManager", groupHandlers);
   return [
     [pdName, { ...pdUnary, ...streams }],
+    unary("rutilepb.Backups", backupHandlers(cluster, parts.backupLedger)),
     unary("rutilepb.Capabilities", capabilityHandlers(cluster, parts.backupLedger)),
     unary("rutilepb.PdMarks", marksHandlers(cluster, parts.messenger)),
     unary("rutilepb.Recovery", recoveryHandlers(cluster)),
@@ -208,7 +210,7 @@ export async function startTerm(
   const gc = new GcManager(clusterId, { kv, etcd: store, keyspaces, kvWriter, clock, logger });
   const own = { cluster, tso, ids, gc, store, lessor, kvWriter, heartbeats, metrics, ...shared };
   const messenger = new MarkMessenger(cluster, deps.tls?.client, deps.callStore);
-  const backupLedger = new BackupLedger(deps.backupLag !== undefined, { ...own, kv, clock });
+  const backupLedger = new BackupLedger(deps.backup, { ...own, kv, clock, logger });
   const parts: TermParts = { ...own, backupLedger, messenger, membership, options, deps };
   bindStateMetrics(deps.metrics, {
     cluster,

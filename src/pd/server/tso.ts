@@ -95,6 +95,11 @@ export class TsoService {
     return this.allocator.windowEndMs;
   }
 
+  /** The time that timestamps follow. It may be ahead of the wall clock. */
+  get nowMs(): number {
+    return Math.floor(this.now());
+  }
+
   /** Sets what runs when a window gives its first timestamp. */
   watch(listener: () => void): void {
     this.onWindowUsed = listener;

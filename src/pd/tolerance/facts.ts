@@ -42,7 +42,7 @@ export interface EtcdFacts {
   readonly isNearQuota: boolean;
 }
 
-export interface BackupLag {
+interface BackupLag {
   /** The age of the newest moment that is safe in the continuous backup. */
   readonly lagMs: number;
   readonly reason: string;

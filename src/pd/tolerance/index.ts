@@ -1,5 +1,4 @@
 export type {
-  BackupLag,
   DiskTrouble,
   EtcdFacts,
   EtcdMemberFacts,

@@ -21,10 +21,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { tsPhysical } from "../../../src/codec/index.js";
-import { type Client, open } from "../../../src/open/index.js";
 import {
-  backedUp,
-  type Config,
   done,
   pairsOf,
   reaches,
@@ -33,50 +30,12 @@ import {
   spansOf,
   withRestored,
 } from "../../support/backup/moments.js";
+import { Shop } from "../../support/backup/shop.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";
-import { LogLines } from "../../support/log_lines.js";
 import { SMALL } from "../../support/open/owner.js";
 import { UserProgram } from "../../support/open/program.js";
 import { tmpDir } from "../../support/tmp.js";
-
-class Shop {
-  readonly folder = tmpDir("continuous");
-  readonly dir = join(this.folder, "data");
-  readonly target = join(this.folder, "backup");
-  readonly log = new LogLines();
-
-  constructor(private readonly config: Config = {}) {}
-
-  async with<T>(work: (db: Client) => Promise<T>, dir = this.dir): Promise<T> {
-    const db = await open(dir, { config: backedUp(this.target, this.config), log: this.log });
-    return work(db).finally(() => db.close());
-  }
-
-  /** Puts a pair, and returns a moment after it once the backup has that. */
-  async mark(db: Client, key: string, value: string): Promise<bigint> {
-    await reaches(this.target);
-    await db.put(key, value);
-    const ts = await db.timestamp();
-    await reaches(this.target, ts);
-    return ts;
-  }
-
-  warned(text: RegExp): Promise<unknown> {
-    const said = ({ fields, message }: LogLines["lines"][number]): string =>
-      `${message}: ${fields.reason}`;
-    return eventually(`${text}`, () =>
-      this.log.lines.some((line) => line.level === "warn" && text.test(said(line))),
-    );
-  }
-
-  files(): string[] {
-    const names = readdirSync(this.target, { recursive: true }).map((name) =>
-      join(this.target, `${name}`),
-    );
-    return names.filter((path) => statSync(path).isFile()).sort();
-  }
-}
 
 test("a close loses nothing, also the first one, and a moment comes back with its expiries and settings", async () => {
   const shop = new Shop({ "backup.interval": "5s" });
@@ -164,24 +123,19 @@ test("with default settings a kill loses at most 10 s, and an idle program uploa
   );
 });
 
-test("neither a restored copy, nor a copy of the files, nor another store can write to the target", async () => {
+test("neither a copy of the files nor another store can write to the target", async () => {
   const shop = new Shop();
-  const [twin, copy, other] = ["twin", "copy", "other"].map((name) => join(shop.folder, name)) as [
-    string,
-    string,
-    string,
-  ];
+  const [copy, other] = [join(shop.folder, "copy"), join(shop.folder, "other")];
   await shop.with((db) => db.put("a", "1"));
   cpSync(shop.dir, copy, { recursive: true });
-  await done("--data-dir", twin, "restore", shop.target);
   await shop.with((db) => db.put("a", "2"));
   const files = shop.files();
-  for (const dir of [twin, copy, other]) {
+  for (const dir of [copy, other]) {
     shop.log.lines.length = 0;
     await shop.with(async (db) => {
       await db.put("a", "wrong");
       await shop.warned(
-        /holds the backup of another cluster, or of one from which this was copied/,
+        /holds the backup of another store, or of one from which this directory was copied/,
       );
     }, dir);
   }
@@ -197,7 +151,7 @@ test("of two copies that start at once, one goes on with the log, and the other 
   const write = (dir: string, side: number): Promise<string[]> =>
     shop.with(async (db) => {
       for (let i = 0; i < 20; i++) await db.put(`${side}/${i}`, "x").then(() => sleep(50));
-      await shop.warned(/holds the backup of another cluster/);
+      await shop.warned(/holds the backup of another store/);
       return pairsOf(db);
     }, dir);
   const states = await Promise.all(dirs.map(write));
@@ -292,10 +246,10 @@ test("while the target is away, writes go on, GC waits, and all who listen hear 
     await db.put("a", "2");
     const ts = await db.timestamp();
     await db.put("a", "3");
-    await shop.warned(/backup lags: .*ENOENT/);
+    await shop.warned(/backup lags: .*is gone/);
     assert.match(
       (await runCtl("--data-dir", shop.dir, "status")).out,
-      /The continuous backup is \d+ s behind: .*ENOENT/,
+      /The continuous backup is \d+ s behind: .*is gone/,
     );
     assert.ok((await safePointOf(shop)) < ts);
     renameSync(away, shop.target);

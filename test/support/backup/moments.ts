@@ -14,6 +14,8 @@ export interface Span {
   readonly first: bigint;
   readonly last: bigint;
   readonly bases: number;
+  readonly generation: number;
+  readonly isBranch: boolean;
 }
 
 /** Returns the configuration of a program with a continuous backup at a short interval. */
@@ -37,13 +39,19 @@ export async function refused(...args: string[]): Promise<string> {
 /** Returns the moments that `backup status` shows; none if it fails. */
 export async function spansOf(target: string, ...flags: string[]): Promise<Span[]> {
   const { out } = await runCtl("--json", "backup", "status", target, ...flags);
-  const rows: { bases: number; from_timestamp: string; to_timestamp: string }[] = JSON.parse(
-    out || "[]",
-  );
+  const rows: {
+    bases: number;
+    branch: boolean;
+    from_timestamp: string;
+    generation: number;
+    to_timestamp: string;
+  }[] = JSON.parse(out || "[]");
   return rows.map((row) => ({
     first: BigInt(row.from_timestamp),
     last: BigInt(row.to_timestamp),
     bases: row.bases,
+    generation: row.generation,
+    isBranch: row.branch,
   }));
 }
 

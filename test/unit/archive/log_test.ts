@@ -1,7 +1,8 @@
 /** The log of a continuous backup against a map: segments, the state of a moment, and the rules of bases. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { oldestNeeded, pauseMs, wantsBase } from "../../../src/archive/continuous/base_rules.js";
+import { pauseMs, wantsBase } from "../../../src/archive/continuous/rules/base_times.js";
+import { oldestNeeded } from "../../../src/archive/continuous/rules/retention.js";
 import { packChanges, SegmentBuilder, type SegmentHead } from "../../../src/archive/log/segment.js";
 import { type BaseMark, LogTarget } from "../../../src/archive/log/target.js";
 import { pastPairs } from "../../../src/archive/restore/past.js";

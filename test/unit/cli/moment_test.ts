@@ -2,10 +2,12 @@
 import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { momentOf, parseMoment, timestampAt } from "../../../src/cli/ctl/arguments.js";
+import { parseMoment, timestampAt } from "../../../src/cli/ctl/arguments.js";
 import { formatTime } from "../../../src/node/log/format.js";
 
 const AT_MS = Date.UTC(2026, 2, 1, 14, 5);
+const momentOf = (text: string): bigint =>
+  timestampAt(parseMoment(text), BigInt(Date.now()) << 18n);
 const msOf = (text: string): number => Number(momentOf(text) >> 18n);
 
 test("timestamps stay as they are", () => {

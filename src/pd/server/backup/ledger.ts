@@ -8,8 +8,10 @@
  * - Stores are asked for notices for as long as the log could go on, also under a PD that does not run the
  *   backup. That ends when GC has passed the log.
  */
-import { type Clock, LOGICAL_BITS } from "../../../base/index.js";
+import { type Clock, LOGICAL_BITS, type Logger } from "../../../base/index.js";
+import { BACKUP_SERVICE_ID } from "../../../region/index.js";
 import { storesLacking } from "../../core/index.js";
+import { isExpired } from "../../gc/index.js";
 import { type Kv, keyPath, loadRecords, recordChange } from "../../storage/index.js";
 import type { RaftCluster } from "../cluster.js";
 import type { GcManager } from "../gc_manager.js";
@@ -33,10 +35,45 @@ type Saved = {
   readonly claims: readonly SegmentClaim[];
   /** In the order of time, without overlaps. */
   readonly windows: readonly UnloggedWindow[];
+  /** When a backup was first asked for, if that was before `sinceMs`. */
+  readonly firstMs?: number;
+} & WriterMemory;
+
+/** What the writer leaves for the next one. PD reads only the timestamp. An older PD keeps all of it unread. */
+export type WriterMemory = {
+  /** The newest moment that could be restored. */
+  readonly restorableTs?: string | undefined;
+  readonly generation?: string | undefined;
+  readonly base?: string | undefined;
 };
 
+export interface BackupHealth {
+  readonly restorableTs: bigint | undefined;
+  /** The age of the oldest commit that the backup may lack. */
+  readonly lagMs: number;
+  /** Undefined while the backup is in time and sound. */
+  readonly fault: string | undefined;
+}
+
+/** What a PD knows of the backup when it begins to lead. */
+export interface BackupTerm {
+  /** The time of PD's timestamps. */
+  nowMs(): number;
+  readonly sinceMs: number;
+  readonly target: string;
+  readonly restorableTs: bigint | undefined;
+}
+
+/** Who runs the backup beside a PD. */
+export interface BackupRunner {
+  onTerm(term: BackupTerm): void;
+  health(): BackupHealth;
+}
+
 /** The JSON of GET /pd/api/v1/backup/ledger. */
-export type LedgerView = Pick<Saved, "claims" | "target" | "windows"> & {
+export type LedgerView = Pick<Saved, "claims" | "target" | "windows" | keyof WriterMemory> & {
+  /** From which continuous backup the cluster was restored. */
+  readonly origin?: string | undefined;
   /** The stores whose version gives no notices. */
   readonly silentStoreIds: readonly number[];
   readonly lastId: number;
@@ -46,6 +83,7 @@ export interface LedgerDeps {
   readonly kv: Kv;
   readonly kvWriter: KvWriter;
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly cluster: RaftCluster;
   readonly gc: GcManager;
   readonly ids: IdService;
@@ -53,6 +91,8 @@ export interface LedgerDeps {
 }
 
 const NAME = "ledger";
+const ORIGIN_NAME = "origin";
+const NOT_SET = "backup.continuous is not set";
 const CLAIMS_MAX = 64;
 const WINDOWS_MAX = 8;
 /** A store that runs already hears of a new backup within two of its heartbeats. */
@@ -79,30 +119,58 @@ function withWindow(
 export class BackupLedger {
   private readonly prefix: string;
   private saved: Saved | undefined;
+  private origin: string | undefined;
 
-  /** `runsBackup`: whether this PD has backup.continuous. */
+  /** Only a PD with backup.continuous has a `runner`. */
   constructor(
-    private readonly runsBackup: boolean,
+    private readonly runner: BackupRunner | undefined,
     private readonly deps: LedgerDeps,
   ) {
-    this.prefix = keyPath.backupPrefix(deps.cluster.id);
-    [this.saved] = loadRecords(deps.kv, this.prefix, (_name, record) => record as Saved);
-    if (!runsBackup || this.canGoOn) return;
-    const sinceMs = deps.clock.nowMs();
-    const positionTs = `${tsOfMs(sinceMs)}`;
-    const { claims = [], target = "" } = this.saved ?? {};
-    // `kvWriter` reports a failed write as fatal, and every answer waits for it.
-    void this.save({
-      sinceMs,
-      positionTs,
-      target,
-      claims,
-      windows: [{ fromTs: "0", untilTs: positionTs }],
-    });
+    const { cluster, kv, tso } = deps;
+    this.prefix = keyPath.backupPrefix(cluster.id);
+    [this.saved] = loadRecords(kv, this.prefix, (_name, record) => record as Saved);
+    const originOf = (_name: string, record: unknown): string => (record as { text: string }).text;
+    [this.origin] = loadRecords(kv, keyPath.backupOriginPrefix(cluster.id), originOf);
+    if (runner === undefined) {
+      this.warnIfOrphaned();
+      return;
+    }
+    const { firstMs, sinceMs, target } = this.saved && this.canGoOn ? this.saved : this.beginAnew();
+    const { restorableTs } = this;
+    runner.onTerm({ nowMs: () => tso.nowMs, sinceMs: firstMs ?? sinceMs, target, restorableTs });
   }
 
   get demandsNotices(): boolean {
-    return this.runsBackup || this.canGoOn;
+    return this.runner !== undefined || this.canGoOn;
+  }
+
+  /** Whether a backup has run within its gc-hold-time, and this PD does not run it. */
+  get isOrphaned(): boolean {
+    const { gc } = this.deps;
+    const barrier = gc.unsettled.barriers.find(({ id }) => id === BACKUP_SERVICE_ID);
+    return this.runner === undefined && barrier !== undefined && !isExpired(barrier, gc.nowSeconds);
+  }
+
+  health(): BackupHealth {
+    if (this.runner !== undefined) return this.runner.health();
+    const { restorableTs } = this;
+    const sinceMs = restorableTs === undefined ? 0 : Number(restorableTs >> LOGICAL_BITS);
+    const lagMs = sinceMs === 0 ? 0 : Math.max(0, this.deps.tso.nowMs - sinceMs);
+    return { restorableTs, lagMs, fault: NOT_SET };
+  }
+
+  /** Resolves when that is on disk. */
+  setOrigin(text: string): Promise<void> {
+    const { cluster, kvWriter } = this.deps;
+    this.origin = text;
+    return kvWriter.save([
+      recordChange(keyPath.backupOriginPrefix(cluster.id), ORIGIN_NAME, { text }),
+    ]);
+  }
+
+  /** With `isNew`, the claims of another generation count no more. Resolves when that is on disk. */
+  remember(memory: WriterMemory, target: string, isNew: boolean): Promise<void> {
+    return this.change(() => ({ target, ...memory, ...(isNew && { claims: [] }) }));
   }
 
   /** Notes that a store may make unlogged writes for `ms`. Resolves when that is on disk. */
@@ -116,7 +184,12 @@ export class BackupLedger {
   }
 
   /** Notes a segment that ends at `toTs`. The first one begins a new log. Resolves when that is on disk. */
-  claim(claim: SegmentClaim, toTs: bigint, target: string): Promise<void> {
+  claim(
+    claim: SegmentClaim,
+    toTs: bigint,
+    target: string,
+    restorableTs: string | undefined,
+  ): Promise<void> {
     const { number } = claim;
     return this.change((saved) => {
       const isKept = (it: SegmentClaim): boolean =>
@@ -129,7 +202,7 @@ export class BackupLedger {
           1,
         );
       const positionTs = toTs > BigInt(saved.positionTs) ? `${toTs}` : saved.positionTs;
-      return { claims, positionTs, target };
+      return { claims, positionTs, target, restorableTs };
     });
   }
 
@@ -137,18 +210,42 @@ export class BackupLedger {
   async view(): Promise<LedgerView | undefined> {
     const { cluster, ids, kvWriter } = this.deps;
     if (this.saved === undefined || !this.demandsNotices) return undefined;
-    const { claims, sinceMs, target, windows } = this.saved;
+    const { base, claims, generation, restorableTs, sinceMs, target, windows } = this.saved;
     await kvWriter.settled();
     const stores = cluster.basic.getStores();
     const isOlder = stores.some(({ meta }) => meta.startTimestamp < Math.floor(sinceMs / 1000));
     const unheard = { fromTs: "0", untilTs: `${tsOfMs(sinceMs + NEWS_MS)}` };
     return {
-      claims,
-      target,
+      ...{ claims, target, base, generation, restorableTs, origin: this.origin },
       windows: isOlder ? [unheard, ...windows] : windows,
       silentStoreIds: storesLacking(stores, "backup-notices").lackingStoreIds,
       lastId: ids.lastGiven,
     };
+  }
+
+  private get restorableTs(): bigint | undefined {
+    const text = this.saved?.restorableTs;
+    return text === undefined ? undefined : BigInt(text);
+  }
+
+  /** The stores have given no notices so far, so the log cannot vouch for anything before. */
+  private beginAnew(): Saved {
+    const sinceMs = this.deps.clock.nowMs();
+    const positionTs = `${tsOfMs(sinceMs)}`;
+    const saved = {
+      ...{ claims: [], target: "", ...this.saved, sinceMs, positionTs },
+      firstMs: this.saved?.firstMs ?? this.saved?.sinceMs ?? sinceMs,
+      windows: [{ fromTs: "0", untilTs: positionTs }],
+    };
+    // `kvWriter` reports a failed write as fatal, and every answer waits for it.
+    void this.save(saved);
+    return saved;
+  }
+
+  private warnIfOrphaned(): void {
+    if (!this.isOrphaned) return;
+    const reason = `${NOT_SET}; set it, or end the backup by rutile ctl gc barrier-delete ${BACKUP_SERVICE_ID}`;
+    this.deps.logger.warn("the continuous backup has stopped", { component: "backup", reason });
   }
 
   private get canGoOn(): boolean {

@@ -21,6 +21,7 @@ const REFUSED: readonly ServiceName[] = [
   "pdpb.PD",
   "keyspacepb.Keyspace",
   "resource_manager.ResourceManager",
+  "rutilepb.Backups",
   "rutilepb.Capabilities",
   "rutilepb.PdMarks",
   "rutilepb.Recovery",

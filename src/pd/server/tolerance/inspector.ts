@@ -3,9 +3,7 @@
  * works only when somebody asks, and asks all members at once.
  */
 
-import { BACKUP_SERVICE_ID } from "../../../region/index.js";
 import { isDisconnected, isLowSpace, isRemoving } from "../../core/index.js";
-import { isExpired } from "../../gc/index.js";
 import {
   type EtcdFacts,
   type Facts,
@@ -15,10 +13,10 @@ import {
   type Verdict,
   verdictOf,
 } from "../../tolerance/index.js";
+import type { BackupLedger } from "../backup/ledger.js";
 import type { RaftCluster } from "../cluster.js";
 import type { PdDeps } from "../deps.js";
 import { addressOfMember } from "../election/forward.js";
-import type { GcManager } from "../gc_manager.js";
 import { allRegions } from "../http/regions.js";
 import type { Member, Membership } from "../member.js";
 import { askTwice, hostOf } from "./ask.js";
@@ -52,13 +50,13 @@ export class Inspector {
   constructor(
     private readonly parts: {
       readonly cluster: RaftCluster;
-      readonly gc: GcManager;
+      readonly backupLedger: BackupLedger;
       readonly membership: Membership;
     },
     private readonly survey: () => Promise<readonly Surveyed<StoreRecord>[]>,
     private readonly deps: Pick<
       PdDeps,
-      "backupLag" | "clock" | "etcdFacts" | "logger" | "metrics" | "tls"
+      "backup" | "clock" | "etcdFacts" | "logger" | "metrics" | "tls"
     >,
   ) {
     const mayFail = deps.metrics.gauge({
@@ -122,11 +120,9 @@ export class Inspector {
 
   /** A lone PD without the setting may be that of a tool, which has opened a program's directory. */
   private backupFacts(pds: readonly PdFacts[]): Facts["backup"] {
-    const { gc } = this.parts;
-    if (this.deps.backupLag !== undefined) return this.deps.backupLag();
-    const barrier = gc.unsettled.barriers.find(({ id }) => id === BACKUP_SERVICE_ID);
-    const hasRun = barrier !== undefined && !isExpired(barrier, gc.nowSeconds);
-    return hasRun && pds.length > 1 ? "orphaned" : undefined;
+    if (this.parts.backupLedger.isOrphaned) return pds.length > 1 ? "orphaned" : undefined;
+    const { fault, lagMs = 0 } = this.deps.backup?.health() ?? {};
+    return fault === undefined ? undefined : { lagMs, reason: fault };
   }
 
   private storeFacts(surveyed: Surveyed<StoreRecord>): StoreFacts | undefined {

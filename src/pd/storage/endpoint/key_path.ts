@@ -37,6 +37,7 @@ export const keyPath = {
   capabilityPrefix: (cluster: bigint) => `/pd/${cluster}/capabilities/`,
   rawLostTs: (cluster: bigint) => `/pd/${cluster}/raw_lost_ts`,
   backupPrefix: (cluster: bigint) => `/pd/${cluster}/backup/`,
+  backupOriginPrefix: (cluster: bigint) => `/pd/${cluster}/backup_origin/`,
   config: (cluster: bigint) => `/pd/${cluster}/config`,
   ownConfig: (cluster: bigint) => `/pd/${cluster}/config/rutile`,
   temporaryConfig: (cluster: bigint) => `/pd/${cluster}/config/ttl`,

@@ -1,9 +1,9 @@
-/** When a continuous backup takes a base, and which files it no longer needs. Pure. */
-import { GIB, HOUR_MS } from "../../base/index.js";
-import { tsPhysical } from "../../codec/index.js";
-import type { SegmentHead } from "../log/segment.js";
-import type { BaseMark } from "../log/target.js";
-import type { ContinuousPlan } from "./plan.js";
+/** When a continuous backup needs a base, and how soon it may take one. Pure. */
+import { GIB, HOUR_MS } from "../../../base/index.js";
+import { tsPhysical } from "../../../codec/index.js";
+import type { SegmentHead } from "../../log/segment.js";
+import type { BaseMark } from "../../log/target.js";
+import type { ContinuousPlan } from "../plan.js";
 
 /** A restore replays at most so many segments, and about so many bytes or twice those of its base. */
 const SEGMENTS_MAX = 20_000;
@@ -12,9 +12,10 @@ const LOG_BYTES_MIN = GIB;
 const FREE_BASES = 3;
 const PACE_INTERVALS = 4320;
 
-type Timing = Pick<ContinuousPlan, "intervalMs" | "retentionMs">;
+export type Timing = Pick<ContinuousPlan, "intervalMs" | "retentionMs">;
 
-const msBetween = (from: bigint, to: bigint): number => Number(tsPhysical(to) - tsPhysical(from));
+export const msBetween = (from: bigint, to: bigint): number =>
+  Number(tsPhysical(to) - tsPhysical(from));
 
 /** Returns whether the log leads from the newest base to its own end. */
 export function reachesEnd(marks: readonly BaseMark[], head: SegmentHead): boolean {
@@ -49,13 +50,4 @@ export function pauseMs(
   if (newest === undefined || recent.length < FREE_BASES) return 0;
   const wholeMs = Math.min(HOUR_MS, intervalMs * 4 ** (recent.length - FREE_BASES));
   return Math.max(0, wholeMs - ageOf(newest));
-}
-
-/** Returns the oldest base that the moments within the retention need. Undefined: all are needed. */
-export function oldestNeeded(
-  marks: readonly BaseMark[],
-  nowTs: bigint,
-  { retentionMs }: Timing,
-): BaseMark | undefined {
-  return marks.findLast(({ firstTs }) => msBetween(firstTs, nowTs) >= retentionMs);
 }

@@ -1,0 +1,95 @@
+/** `rutile ctl backup status` and `verify`: what a backup can restore, and whether its files are sound. */
+import { type Command, InvalidArgumentError } from "commander";
+import { continuousAt, overviewOf, readManifest, verifiedBackup } from "../../archive/index.js";
+import { parseDuration, ToolError } from "../../base/index.js";
+import { tsPhysical } from "../../codec/index.js";
+import { timeOf } from "../../transfer/index.js";
+import type { CtlContext } from "../ctl/context.js";
+import { KEY_FLAG, type KeyFlags, placeOfFlags, reportFiles } from "./shared.js";
+
+/** The clocks of two hosts may differ by so much, beside the age that is allowed. */
+const SKEW_MS = 60_000;
+
+interface LookFlags extends KeyFlags {
+  readonly maxAge?: number;
+}
+
+function ageOf(text: string): number {
+  const ms = /^\d+$/.test(text.trim()) ? undefined : parseDuration(text.trim());
+  if (ms !== undefined && ms > 0) return ms;
+  throw new InvalidArgumentError("Expected an age with its unit, such as 5m.");
+}
+
+export function addStatusCommands(backup: Command, context: CtlContext): void {
+  const add = (name: string, description: string): Command =>
+    backup
+      .command(name)
+      .description(description)
+      .argument("<dir>", "directory of the backup, or s3://…")
+      .option(...KEY_FLAG)
+      .action((given: string, flags: LookFlags) =>
+        context.guard(() => look(context, given, flags, name === "verify")),
+      );
+  add("status", "shows the moments that a backup can restore").option(
+    "--max-age <age>",
+    "exit 1 unless a restore gives a moment of at most this age, such as 5m",
+    ageOf,
+  );
+  add("verify", "checks the files of a backup");
+}
+
+function momentsRow(firstTs: bigint, lastTs: bigint) {
+  return {
+    from: timeOf(firstTs),
+    to: timeOf(lastTs),
+    from_timestamp: `${firstTs}`,
+    to_timestamp: `${lastTs}`,
+  };
+}
+
+/** A moment in the future shows a wrong clock, behind which a dead backup would look fresh. */
+function checkAge(newestTs: bigint, maxAgeMs: number): void {
+  const ageMs = Date.now() - Number(tsPhysical(newestTs));
+  const what = `the newest moment, ${timeOf(newestTs)},`;
+  if (ageMs > maxAgeMs)
+    throw new ToolError(
+      `${what} is ${Math.ceil(ageMs / 1000)} s old; the store's warnings say why`,
+    );
+  if (-ageMs > maxAgeMs + SKEW_MS)
+    throw new ToolError(
+      `${what} lies in the future, so its age is unknown; check the clocks of this host and of PD`,
+    );
+}
+
+async function look(
+  context: CtlContext,
+  given: string,
+  { maxAge, ...flags }: LookFlags,
+  readsAll: boolean,
+): Promise<void> {
+  const place = placeOfFlags(given, flags);
+  const generations = await continuousAt(place);
+  if (generations.length === 0) {
+    if (readsAll) return reportFiles(context, await verifiedBackup(place));
+    const ts = BigInt((await readManifest(place)).timestamp);
+    context.print([{ ...momentsRow(ts, ts), bases: 1 }]);
+    return maxAge === undefined ? undefined : checkAge(ts, maxAge);
+  }
+  const { forks, newest, problems, spans } = await overviewOf(generations, readsAll);
+  context.print(
+    spans.map(({ bases, firstTs, generation, isBranch, lastTs }) => ({
+      ...momentsRow(firstTs, lastTs),
+      ...{ bases, generation, branch: isBranch },
+    })),
+  );
+  for (const text of forks) context.note(text);
+  for (const { end, lastTs } of spans)
+    if (end !== undefined) context.note(`moments end at ${timeOf(lastTs)}: ${end}`);
+  // A health check is about the newest moment. A loss that a new base has mended lasts for the whole retention.
+  const isMended =
+    maxAge !== undefined && newest !== undefined && !problems.includes(newest.end ?? "");
+  if (isMended) for (const text of problems) context.note(text);
+  else if (problems.length > 0) throw new ToolError(problems.join("; "));
+  if (newest === undefined) throw new ToolError(`${place.pathOf()} has no complete base yet`);
+  if (maxAge !== undefined) checkAge(newest.lastTs, maxAge);
+}
