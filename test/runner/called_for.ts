@@ -72,8 +72,16 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^proto\/(pdpb|rutilepb)\./, ["integration/compatibility/", ...PD_CALLS]],
   [/^(proto|src\/pb)\//, ["integration/compatibility/", "interop/client_", "interop/pd_client"]],
 
-  [/^src\/(archive|cli\/backup|pd\/server\/backup)\/|^src\/(config|open)\/backup/, ARCHIVE],
-  [/^src\/node\/(restore\/|(process\/)?continuous_backup)/, ARCHIVE],
+  [
+    /^src\/(archive\/(continuous|log|restore)|node\/continuous_backup|pd\/server\/backup)\//,
+    [...ARCHIVE, ...sim("backup_lives")],
+  ],
+  [
+    /^src\/(archive|cli\/backup)\/|^src\/(config\/backup|open\/backup|client\/backup_status)/,
+    ARCHIVE,
+  ],
+  [/^src\/node\/restore\//, ARCHIVE],
+  [/^src\/open\/last_words/, [...within("archive", "silence"), ...EMBEDDING]],
   [/^src\/(transfer|cli\/data)\//, [...TRANSFER, ...ARCHIVE]],
   [/^src\/external_storage\//, ["integration/backup/", ...ARCHIVE]],
   [/^src\/(backup|server\/backup|storage\/(backup|import))\//, BR],
@@ -218,6 +226,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   ],
 
   [/^test\/interop\/(go|rust)\//, ["interop/"]],
+  [/^test\/sim\/backup\//, sim("backup_lives")],
   [/^test\/sim\/(bugs|checkers|draw|machine|txn)\//, PLANTED_BUGS],
   [/^test\/sim\/(?!.*_test\.ts$)/, sim("feed", "locks", "queue", "watch")],
   [/^test\/support\/backup\//, ["integration/backup/", ...ARCHIVE]],

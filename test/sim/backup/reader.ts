@@ -1,0 +1,46 @@
+/** Reads a target as `backup status` and `restore` do. */
+import {
+  continuousAt,
+  type Overview,
+  overviewOf,
+  type RestorePoint,
+  restorePoint,
+} from "../../../src/archive/index.js";
+import { eachLogged } from "../../../src/archive/restore/point.js";
+import { ToolError, utf8Decode } from "../../../src/base/index.js";
+import { type BackupPlace, textIn } from "../../../src/external_storage/index.js";
+import { apply, type Pairs } from "./store.js";
+
+export interface Restored {
+  readonly point: RestorePoint;
+  readonly ts: bigint;
+  readonly pairs: Pairs;
+}
+
+const refusal = (error: unknown): Promise<ToolError> =>
+  error instanceof ToolError ? Promise.resolve(error) : Promise.reject(error);
+
+export function statusOf(place: BackupPlace): Promise<Overview | ToolError> {
+  return continuousAt(place)
+    .then((generations) => overviewOf(generations, false))
+    .catch(refusal);
+}
+
+async function read(point: RestorePoint): Promise<Restored> {
+  const pairs = new Map<string, string>();
+  for (const { name } of point.manifest.files)
+    for (const [key, value] of JSON.parse((await textIn(point.base, name)) ?? ""))
+      pairs.set(key, value);
+  await eachLogged(point, ({ changes }) => {
+    for (const { key, value } of changes) apply(pairs, utf8Decode(key), value && utf8Decode(value));
+  });
+  return { point, pairs, ts: BigInt(point.manifest.timestamp) };
+}
+
+export function restoredFrom(
+  place: BackupPlace,
+  at?: bigint,
+  generation?: number,
+): Promise<Restored | ToolError> {
+  return restorePoint(place, at, generation).then(read).catch(refusal);
+}
