@@ -13,7 +13,9 @@ import { LogTarget } from "../../src/archive/log/target.js";
 import { MIB, utf8 } from "../../src/base/index.js";
 import { backupPlace } from "../../src/external_storage/index.js";
 import { type Client, open } from "../../src/open/index.js";
+import { fillWithLog, slowDown } from "../../test/support/backup/long_log.js";
 import { reaches } from "../../test/support/backup/moments.js";
+import { withBucket } from "../../test/support/backup/s3_bucket.js";
 import { SMALL } from "../../test/support/open/owner.js";
 import { MAIN } from "../../test/support/process/rutile.js";
 import { tmpDir } from "../../test/support/tmp.js";
@@ -22,8 +24,8 @@ import type { BenchContext, Report } from "../harness.js";
 import { figure } from "../server/support/loads.js";
 
 const USUAL = {
-  real: { rounds: 3, seconds: 6, megabytes: 200 },
-  smoke: { rounds: 1, seconds: 0.05, megabytes: 1 },
+  real: { rounds: 3, seconds: 6, megabytes: 200, segments: 20_000 },
+  smoke: { rounds: 1, seconds: 0.05, megabytes: 1, segments: 20 },
 };
 const BATCH = 1000;
 const REPLAYED_VALUE_BYTES = 1000;
@@ -152,10 +154,22 @@ async function replay(megabytes: number): Promise<Report[]> {
   ];
 }
 
+/** The log of a store that writes a little all the time, in a bucket that is 25 ms away. */
+async function smallSegments(count: number): Promise<Report[]> {
+  let seconds = 0;
+  await withBucket(async (bucket, { url }) => {
+    bucket.pageKeys = 1000;
+    await fillWithLog(bucket, count);
+    slowDown(bucket, 25);
+    ({ seconds } = await restore(url));
+  });
+  return [figure(`${count} small segments at 25 ms`, "restore", [seconds], "-", "s", "lower")];
+}
+
 /** Bench entry. */
 export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]> {
   const usual = USUAL[mode];
-  const rows = flags.rows ?? "writes,replay";
+  const rows = flags.rows ?? "writes,replay,segments";
   const ms = positive("seconds", flags.seconds ?? usual.seconds) * 1000;
   return [
     ...(rows.includes("writes")
@@ -164,5 +178,6 @@ export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]>
     ...(rows.includes("replay")
       ? await replay(positive("records", flags.records ?? usual.megabytes))
       : []),
+    ...(rows.includes("segments") ? await smallSegments(usual.segments) : []),
   ];
 }
