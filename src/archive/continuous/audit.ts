@@ -70,6 +70,8 @@ export async function audit(
 ): Promise<Audit> {
   const { files, generation } = seated;
   const generations = await checkedGenerations(deps, seated, head);
+  // After a loss of the log, a copy of the directory may have gone on at other numbers.
+  if ((await files.numberAfter(head.number)) !== undefined) throw new Outdated();
   const passedOver = whyPassedOver(generations, generation, head.number);
   const { marks, problems } = await files.listBases(
     typeof known === "object" ? known.name : undefined,

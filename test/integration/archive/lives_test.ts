@@ -1,6 +1,7 @@
 /**
  * Lives of a continuous backup on real directories, in a folder and in SeaweedFS, with undos beside an open
- * worker, lock and watch. test/sim/backup has the same laws on a model. SEED=a..b lives others, and STEPS=50 longer ones.
+ * worker, lock and watch. test/sim/backup has the same laws on a model.
+ * SEED=a..b lives others, and STEPS=50 longer ones.
  * @variants TARGET=folder,seaweed
  * @full
  * @timeout 900

@@ -209,7 +209,8 @@ export class Life {
     must(isSafe || (this.hasCause && !hasEnded), `law 3: ${run.store.name} is not backed up`);
     const warning = run.warnings[0];
     must(this.hasCause || warning === undefined, `law 3: without a cause, ${warning?.text}`);
-    if (hasEnded && rights === "all") this.hasCause = false;
+    if (hasEnded && rights === "all" && run.ledger.health().fault === undefined)
+      this.hasCause = false;
     this.note("  the heir is judged");
   }
 
@@ -339,8 +340,9 @@ export class Life {
     for (const path of lost) bucket.set(path, undefined);
     [this.hasCause, this.hasLostFiles] = [true, true];
     this.newcomers.clear();
-    // Which generation is the real one may be lost with the files.
-    if (this.main.writers.size > 1) this.heir = undefined;
+    // Which generation is the real one may be lost with the files, and a stranger may take an emptied target.
+    const hasRival = [...this.running.keys()].some((store) => store !== this.heir);
+    if (this.main.writers.size > 1 || hasRival) this.heir = undefined;
   }
 
   private changeRights(): void {

@@ -37,7 +37,7 @@ const OPEN = {
     PD/BatchScanRegions PD/GetAllStores PD/GetClusterConfig PD/GetClusterInfo PD/GetExternalTimestamp
     PD/GetGCSafePoint PD/GetGCSafePointV2 PD/GetGCState PD/GetMembers PD/GetMinTS PD/GetPrevRegion
     PD/GetRegion PD/GetRegionByID PD/GetStore PD/IsBootstrapped PD/QueryRegion PD/ScanRegions PD/Tso
-    PD/UpdateServiceGCSafePoint ChangeFeed/Watch`),
+    PD/UpdateServiceGCSafePoint ChangeFeed/Watch Backups/Status`),
   read: words(`
     Tikv/Coprocessor Tikv/CoprocessorStream Tikv/KvBatchGet Tikv/KvBufferBatchGet
     Tikv/KvCheckTxnStatus Tikv/KvGet Tikv/KvScan Tikv/KvScanLock Tikv/MvccGetByKey Tikv/RawBatchGet

@@ -91,10 +91,10 @@ test("with a raised limit of the stores, an export writes only what an import re
   });
   await assertComesBack("jsonl", [pairOf(11 * MIB)]);
   await assertComesBack("csv", [pairOf(47 * MIB - 1)]);
+  await assertComesBack("binary", [pairOf(126 * MIB)]);
   for (const [format, mib] of [
     ["jsonl", 47],
     ["csv", 47],
-    ["binary", 126],
   ] as const) {
     const encode = async () => FORMATS[format].encoder.encode([pairOf(mib * MIB)]);
     const outcome = await encode().then(() => "written", String);
