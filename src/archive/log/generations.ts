@@ -53,6 +53,8 @@ export interface FoundGeneration extends Generation {
   readonly files: LogTarget;
   /** False if generation.json is missing or damaged. The id is "" if no base tells it either. */
   readonly isDescribed: boolean;
+  /** Names a generation.json that is there, but cannot be read. */
+  readonly damage?: string | undefined;
   readonly isBranch: boolean;
 }
 
@@ -86,7 +88,8 @@ async function described(
   const own = text instanceof ToolError ? undefined : recordOf<Generation>(text);
   if (own !== undefined) return { ...own, number, files, isDescribed: true };
   const { marks, problems, unfinished } = await files.listBases();
-  const guess = { number, files, isDescribed: false };
+  const damage = text === undefined ? undefined : `${files.place.pathOf(NAME)} is damaged`;
+  const guess = { number, files, damage, isDescribed: false };
   const copy = recordOf<Generation>(marks.at(-1)?.generation);
   if (copy !== undefined) return { ...copy, ...guess };
   const hasFiles = text !== undefined || marks.length + problems.length + unfinished.length > 0;

@@ -34,7 +34,8 @@ export async function overviewOf(
   readsAll: boolean,
 ): Promise<Overview> {
   const [spans, problems]: [GenerationSpan[], string[]] = [[], []];
-  for (const { files, isBranch, number } of generations) {
+  for (const { damage, files, isBranch, number } of generations) {
+    if (damage !== undefined) problems.push(damage);
     const found = await survey(files, readsAll);
     for (const span of found.spans) spans.push({ generation: number, isBranch, ...span });
     for (const problem of found.problems) problems.push(problem);
