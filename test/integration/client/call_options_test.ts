@@ -143,6 +143,7 @@ const TABLE = {
 /** Methods that take no options or are protected, and watch and backup, whose own tests check their options. */
 const WITHOUT_OPTIONS = [
   "constructor",
+  "backupStatus",
   "close",
   "rollback",
   "readView",

@@ -25,6 +25,8 @@ const CASES = 10;
 /** What a disk loses at once. */
 const SECTOR = 512;
 const PAGE = 4096;
+/** The writer has eight batches under way. So many may lie in its last sync and behind it. */
+const END_BATCHES = 24;
 
 const binding = bindingOfEnvironment();
 const root = tmpDir("crashed");
@@ -112,6 +114,7 @@ function damageTests(): void {
   test("a zeroed page of the log is refused, or is its end", async () => {
     const name = filesLike(/\.log$/).at(-1) ?? "none";
     const { size } = statSync(join(good, name));
+    const whole = Number(await withChange(() => {}));
     let refused = 0;
     for (let i = 0; i < CASES; i++) {
       const at = Math.floor(((i / CASES) * size) / PAGE) * PAGE;
@@ -120,7 +123,7 @@ function damageTests(): void {
         assert.match(outcome, name);
         refused++;
       } else {
-        assert.ok(at + 3 * 32 * 1024 > size, `${at} of ${size}: ${outcome} of ${acked} are there`);
+        assert.ok(whole - outcome <= END_BATCHES, `${at} of ${size}: ${outcome} of ${whole} stay`);
       }
     }
     assert.ok(refused >= CASES / 2, `${refused} of ${CASES} refused`);
