@@ -13,6 +13,7 @@ import {
   utf8,
   utf8Decode,
 } from "../../base/index.js";
+import { sleep } from "../../timers/index.js";
 import { BatchIndex } from "../batch_index.js";
 import { DamageWatch } from "../check/damage_watch.js";
 import { recoverDirectory } from "../check/directory_check.js";
@@ -61,6 +62,10 @@ import {
   WRITE,
 } from "./protocol.js";
 import { WriteArea } from "./write_area.js";
+
+const RECOVERY_POLL_MS = 100;
+/** On a disk that stays full, the binding repeats its work without end. */
+const RECOVERY_POLLS_MAX = 50;
 
 const { binding, firstMarker, shared, writes } = workerData as WorkerStart;
 const writeArea = new WriteArea(writes);
@@ -319,10 +324,24 @@ async function act(message: Action): Promise<void> {
 
 async function close(work: ClosingWork): Promise<void> {
   if (work === "compact") await db.compact(ALL_KEYS.first, ALL_KEYS.last);
+  await awaitRecovery();
   await db.close();
   // The log still has everything if this fails, and the next start replays it or reports why it cannot.
   if (work === "flush") await flushByOpening().catch(() => {});
   await note?.update();
+}
+
+/**
+ * After a flush or a compaction has found the disk full, RocksDB recovers in a thread of its own. A close that
+ * meets this thread at work may wait for it for ever, so it waits here until no such work has run for a moment.
+ */
+async function awaitRecovery(): Promise<void> {
+  const count = (name: string): number => Number(db.property(`rocksdb.${name}`));
+  if (count("background-errors") === 0) return;
+  for (let polls = 0, idle = 0; idle < 2 && polls < RECOVERY_POLLS_MAX; polls++) {
+    await sleep(RECOVERY_POLL_MS);
+    idle = count("num-running-flushes") + count("num-running-compactions") > 0 ? 0 : idle + 1;
+  }
 }
 
 /**
