@@ -296,7 +296,7 @@ export const ERROR_CODES = {
     remedy: "Read PD's text in the message.",
   },
   "RUTILE:Client:ClusterMismatch": {
-    cause: "PD belongs to another cluster than before.",
+    cause: "PD belongs to another cluster than before, or the addresses to several clusters.",
     remedy: "Make a new client if the cluster was replaced; otherwise check the PD endpoints.",
   },
   "RUTILE:Client:StoreUnavailable": {

@@ -1,3 +1,5 @@
+export * from "./address/list.js";
+export * from "./address/ports.js";
 export * from "./assert.js";
 export * from "./bytes.js";
 export * from "./capabilities.js";

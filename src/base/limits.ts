@@ -12,6 +12,9 @@ export const LOGICAL_BITS = 18n;
 export const PORT_MAX = 65_535;
 /** The port of PD, which an address may leave out. */
 export const PD_PORT = 2379;
+/** The default ports of a store: for gRPC, and for its status. */
+export const STORE_PORT = 20_160;
+export const STATUS_PORT = 20_180;
 
 export const LIMITS = {
   /** Longest user key, bytes (storage.max-key-size). */
