@@ -19,6 +19,7 @@ import { awakeTime, REAL_TIME } from "./real_time.js";
 import { AnswerSizes } from "./region/answer_sizes.js";
 import { Backoffer, beforeEnd } from "./region/backoff.js";
 import { onPdFailure, RegionLocator } from "./region/locator.js";
+import { checkOneCluster } from "./region/one_cluster.js";
 import { RegionSender } from "./region/request.js";
 import { StoreCache } from "./region/store_cache.js";
 import { findApiVersion } from "./region/store_version.js";
@@ -128,8 +129,8 @@ interface Approach {
 }
 
 /**
- * Connects to PD. Throws PdUnavailable, PdRefused, InvalidArgument; then no connection stays open.
- * `limits` are those of connecting.
+ * Connects to PD. Throws PdUnavailable, PdRefused, ClusterMismatch, InvalidArgument; then no connection
+ * stays open. `limits` are those of connecting.
  */
 export async function openConnection(
   options: ClientOptions & Linked,
@@ -163,6 +164,7 @@ export async function openConnection(
   };
   const open = async (): Promise<Connection> => {
     const clusterId = await untilAnswered(op, () => approach?.ask(pd) ?? pd.clusterId());
+    await checkOneCluster(pd);
     const apiVersion =
       options.apiVersion === "auto"
         ? await findApiVersion({ getAllStores }, rpc, clusterId, op)

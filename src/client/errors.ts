@@ -6,6 +6,9 @@ import { isUtf8 } from "node:buffer";
 import { ERROR_CODES, type ErrorCode, TikvError } from "../base/index.js";
 import { decodeArrayKey, type KeyPart } from "../codec/index.js";
 
+/** The name of the process warnings of this package. */
+export const WARNING_NAME = "RutileWarning";
+
 /** A failed operation of a client. */
 export class ClientError extends TikvError {
   override readonly name: string = "ClientError";

@@ -1,16 +1,18 @@
 /** The face for sister folders, wider than what is published. */
 export { toKeyBytes } from "./arguments.js";
 export { connectLogFeed, type LogFeed, type LoggedChange, type LogWatch } from "./change_feed.js";
-export { invalidArgument } from "./errors.js";
+export { invalidArgument, WARNING_NAME } from "./errors.js";
 export { keyModeOf } from "./key_mode.js";
 export { isLockKey } from "./locks/layout.js";
 export { CALL_KINDS } from "./option_kinds.js";
 export type { BackupOutcome, BackupSource, Backups, BackupTask } from "./options/backup.js";
 export { connectOptions } from "./options/connect.js";
+export { parseTarget } from "./options/target.js";
 export { ANY_KEYSPACE_STATE, CLIENT_DEFAULTS } from "./options.js";
 export { type CarriedJob, carried } from "./queue/carried.js";
 export { stampOf } from "./queue/layout.js";
 export { connectTtlScanner, type PairWithTtl } from "./raw/ttl_scanner.js";
+export { checkOneCluster } from "./region/one_cluster.js";
 export {
   checkedOptions,
   connectInside,

@@ -3,9 +3,9 @@
  * close().
  */
 import { type LogFields, type Logger, NULL_LOGGER } from "../base/index.js";
+import { WARNING_NAME } from "../client/internal.js";
 import { startInterval } from "../timers/index.js";
 
-const WARNING_NAME = "RutileWarning";
 const HOLD_MS = 60_000;
 
 /** A program without a log must hear too that its data is less safe than it has asked for. */

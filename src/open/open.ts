@@ -1,5 +1,5 @@
 /** open(): the client of connect() with transactional keys only, on a cluster or on a directory. */
-import { invalidValueText } from "../base/index.js";
+import { invalidValueText, withoutSecrets } from "../base/index.js";
 import type { Client } from "../client/index.js";
 import { connectOptions, connectTransactional, invalidArgument } from "../client/internal.js";
 import { BackupThreads } from "./backup.js";
@@ -33,6 +33,14 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
     const { pdEndpoints, tls } = connectOptions(place.cluster, ofClient);
     const backups = new BackupThreads(async () => ({ pdEndpoints, tls }), config);
     return connectTransactional(place.cluster, ofClient, backups);
+  }
+  if (place.isDoubtful) {
+    const reason =
+      "a directory of that name exists. Write ./ before it, or move it away if it was made by mistake";
+    warnProgram("open() takes its target for a directory", {
+      reason,
+      target: withoutSecrets(place.path),
+    });
   }
   // Loaded here, so that a program that opens only clusters loads no server.
   const { openEmbedded } = await import("./embedded.js");

@@ -1,8 +1,9 @@
 /** Reads what open() is given: whether it names a cluster or a directory, and with which options. */
+import { statSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { invalidValueText } from "../base/index.js";
+import { insideQuotes, invalidValueText, looksLikeAddresses } from "../base/index.js";
 import type { ConnectOptions, ConnectTarget } from "../client/index.js";
-import { invalidArgument } from "../client/internal.js";
+import { invalidArgument, parseTarget } from "../client/internal.js";
 
 /** A directory, ":memory:", or a cluster: "rutile://host:2379", "host:2379", or a list of those. */
 export type OpenTarget = string | URL | readonly string[];
@@ -22,14 +23,18 @@ export interface OpenOptions extends Omit<ConnectOptions, "pdEndpoints" | "cf" |
   readonly shared?: boolean;
 }
 
-export type Place = { readonly cluster: ConnectTarget } | { readonly path: string };
+export type Place =
+  | { readonly cluster: ConnectTarget }
+  /** `isDoubtful`: it is taken for a directory only because that exists. */
+  | { readonly path: string; readonly isDoubtful?: true };
 
 export const IN_MEMORY = ":memory:";
 
 const SCHEME = /^\s*[a-z][a-z0-9+.-]+:\/\//i;
-/** Addresses with their ports. A directory of such a name needs "./" before it. */
+/** Addresses with their ports. A directory of such a name needs "./" before it, even if it exists. */
 const ADDRESSES = /^[^/\\]+:\d+\/?[\s,]*$/;
 const EXPECTED = `a directory, "${IN_MEMORY}" or "rutile://host:2379"`;
+const FOR_DIRECTORY = ". For a directory of that name, write ./ before it";
 
 /** Returns what a target names. Throws InvalidArgument. */
 export function placeOf(target: OpenTarget): Place {
@@ -42,7 +47,28 @@ export function placeOf(target: OpenTarget): Place {
     throw invalidArgument(invalidValueText("the target", text, EXPECTED));
   }
   if (/^file:\/\//i.test(text)) return { path: pathOf(text) };
-  return SCHEME.test(text) || ADDRESSES.test(text) ? { cluster: text } : { path: text };
+  if (SCHEME.test(text) || ADDRESSES.test(text)) return clusterAt(text);
+  const isAddresses = looksLikeAddresses(text);
+  const isMisspelt = insideQuotes(text) !== undefined || text.trim().toLowerCase() === IN_MEMORY;
+  if (text === IN_MEMORY || !(isAddresses || isMisspelt)) return { path: text };
+  if (isDirectory(text)) return { path: text, isDoubtful: true };
+  if (isAddresses) return clusterAt(text);
+  const expected = `${EXPECTED}, spelled so and without quotes in the text${FOR_DIRECTORY}`;
+  throw invalidArgument(invalidValueText("the target", text, expected));
+}
+
+function clusterAt(text: string): Place {
+  parseTarget(text, FOR_DIRECTORY);
+  return { cluster: text };
+}
+
+function isDirectory(path: string): boolean {
+  try {
+    return statSync(path).isDirectory();
+  } catch {
+    // Also a name that is too long for a file, or that the system does not allow.
+    return false;
+  }
 }
 
 /** Returns the path of a file URL. Throws InvalidArgument. */

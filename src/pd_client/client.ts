@@ -81,6 +81,14 @@ export class PdClient {
     return leader.ok ? ok(leader.value.clusterId) : leader;
   }
 
+  /**
+   * Returns which endpoints answer for which cluster, if they belong to several. It waits little for silent
+   * ones; `onLater` hears what they say afterwards, and the id that this client keeps.
+   */
+  compareClusters(onLater: (conflict: string, ownId: bigint) => void): Promise<string | undefined> {
+    return this.members.compareClusters(onLater);
+  }
+
   /** Returns PD's members, from a new request. */
   getMembers(): Promise<PdReply<readonly MemberInfo[]>> {
     return this.members.refresh();

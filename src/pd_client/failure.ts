@@ -16,9 +16,14 @@ export function unavailable(message: string, grpcStatus?: number): PdFailure {
     : { kind: "unavailable", message, grpcStatus };
 }
 
+/** Returns whether a PD has answered that it cannot serve for want of a leader. */
+export function isLeaderless({ message }: Pick<CallFailure, "message">): boolean {
+  return LEADER_CHANGED.test(message);
+}
+
 /** Returns whether it can help to read the members mayRetry and retry at the leader. */
 export function isLeaderChange(failure: CallFailure): boolean {
-  return failure.status === status.UNAVAILABLE || LEADER_CHANGED.test(failure.message);
+  return failure.status === status.UNAVAILABLE || isLeaderless(failure);
 }
 
 /** Returns the failure of a call. */

@@ -8,6 +8,7 @@ export {
 } from "./channel.js";
 export { PdClient, type PdClientConfig } from "./client.js";
 export { converted, regionInfo } from "./convert.js";
+export { isLeaderless } from "./failure.js";
 export type { GcBarrier, GcState, History, TxnSafePointAdvance } from "./gc.js";
 export { Line } from "./line.js";
 export { addressOf, PD_CLIENT_DEFAULTS, type PdClientOptions } from "./options.js";

@@ -4,13 +4,14 @@
  * its answer. While the leader is silent, discovery goes on; its calls are ended once another leads.
  */
 
-import { err, ok } from "../base/index.js";
-import { methodInfo, type pdpb, toBigInt } from "../pb/index.js";
+import { err, ok, withPortHint } from "../base/index.js";
+import { type pdpb, toBigInt } from "../pb/index.js";
 import type { PdFailure, PdReply } from "../region/index.js";
 import { monotonicMs, sleep, startTimer, type Timer } from "../timers/index.js";
 import { callUnary } from "./channel.js";
+import { ClusterIds, GET_MEMBERS } from "./cluster_ids.js";
 import { memberInfo } from "./convert.js";
-import { callFailure, headerFailure, unavailable } from "./failure.js";
+import { callFailure, headerFailure, isLeaderless, unavailable } from "./failure.js";
 import { MemberConn } from "./member_conn.js";
 import { addressOf, type PdClientOptions } from "./options.js";
 import type { MemberInfo } from "./types.js";
@@ -27,7 +28,6 @@ interface Discovered {
   readonly leader: Leader;
 }
 
-const GET_MEMBERS = methodInfo("pdpb.PD", "GetMembers");
 /** The pause before members are asked again, however many callers look for the leader. */
 const ASK_PAUSE_MS = 50;
 
@@ -37,6 +37,7 @@ export class PdMembers {
   private readonly options: PdClientOptions;
   private readonly connections = new Map<string, MemberConn>();
   private readonly seeds: readonly string[];
+  private readonly ids: ClusterIds;
   private addresses: readonly string[];
   private known: Discovered | undefined;
   private clusterId = 0n;
@@ -50,8 +51,24 @@ export class PdMembers {
 
   constructor(options: PdClientOptions) {
     this.options = options;
-    this.seeds = options.endpoints.map((url) => addressOf(url) ?? url);
+    this.seeds = [...new Set(options.endpoints.map((url) => addressOf(url) ?? url))];
     this.addresses = this.seeds;
+    this.ids = new ClusterIds(this.seeds, (address) => this.member(address)?.channel());
+  }
+
+  /** See PdClient.compareClusters. */
+  async compareClusters(
+    onLater: (conflict: string, ownId: bigint) => void,
+  ): Promise<string | undefined> {
+    const conflict = await this.ids.compare((later) => onLater(later, this.keepId()));
+    this.keepId();
+    return conflict;
+  }
+
+  /** An address that was silent during the comparison must not win the first discovery. */
+  private keepId(): bigint {
+    this.clusterId ||= this.ids.anyId;
+    return this.clusterId;
   }
 
   /** Returns the leader, discovering it if it is not known. */
@@ -87,6 +104,7 @@ export class PdMembers {
   close(): void {
     this.closed = true;
     this.timer?.stop();
+    this.ids.close();
     for (const member of this.connections.values()) member.close();
     this.connections.clear();
     this.options.link?.close();
@@ -141,7 +159,10 @@ export class PdMembers {
       return ok(found);
     }
     const mismatch = [...failures.values()].find(({ kind }) => kind === "clusterMismatch");
-    const reasons = [...failures].map(([address, { message }]) => `${address}: ${message}`);
+    const reasons = [...failures].map(([address, { grpcStatus, message }]) => {
+      const isPd = grpcStatus === undefined || isLeaderless({ message });
+      return `${address}: ${isPd ? message : withPortHint(address, message)}`;
+    });
     return err(mismatch ?? unavailable(`no PD leader: ${reasons.join("; ")}`));
   }
 
@@ -151,6 +172,7 @@ export class PdMembers {
     if (channel === undefined) return err(unavailable("not host:port or http://host:port"));
     const reply = await callUnary(channel, GET_MEMBERS, {}, timeoutMs);
     if (!reply.ok) return err(callFailure(reply.error));
+    this.ids.note(address, reply.value);
     return this.read(reply.value);
   }
 

@@ -127,7 +127,7 @@ export class CtlContext {
     return this.guard(() => this.usePd(async (pd) => this.print(await work(pd))));
   }
 
-  /** Runs `work` with a client of PD. */
+  /** Runs `work` with a client of PD. Throws ClusterMismatch if --pd names several clusters. */
   async usePd<T>(work: (pd: PdClient) => Promise<T>): Promise<T> {
     const { PdClient } = await import("../../pd_client/index.js");
     const { timeout } = this.options;
@@ -138,6 +138,10 @@ export class CtlContext {
       tls: await this.tls(),
     });
     try {
+      if (this.options.pdEndpoints.length > 1) {
+        const { checkOneCluster } = await import("../../client/internal.js");
+        await checkOneCluster(pd, (text) => this.note(`warning: ${text}`));
+      }
       return await work(pd);
     } finally {
       pd.close();

@@ -1,14 +1,19 @@
 /** The options of connect(): from the target's text, from an object, or from both. */
-import { invalidValueText, type LogFields, withDefaults } from "../../base/index.js";
+import {
+  invalidValueText,
+  type LogFields,
+  parseAddresses,
+  withDefaults,
+} from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
 import { type GivenRawOptions, RAW_CLIENT_DEFAULTS } from "../options.js";
-import { endpointsOf, parseTarget } from "./target.js";
+import { parseTarget } from "./target.js";
 import { type GivenTxnOptions, TXN_CLIENT_DEFAULTS } from "./txn.js";
 
 export interface ConnectOptions extends GivenRawOptions, GivenTxnOptions {
   /**
    * Longest time until the client is connected, ms.
-   * @default 3_000
+   * @default 3_000; once a host answers, as long as an operation waits
    */
   readonly connectTimeoutMs?: number;
 }
@@ -17,7 +22,7 @@ export interface ConnectOptions extends GivenRawOptions, GivenTxnOptions {
 export type ConnectTarget = string | readonly string[];
 
 export const CONNECT_TIMEOUT_MS = 3000;
-const TARGET_DEFAULT = "rutile://127.0.0.1:2379";
+const ENDPOINTS_DEFAULT = ["127.0.0.1:2379"];
 
 /** Options that a text may hold, with a value of their type. */
 const IN_TEXT: LogFields = {
@@ -48,12 +53,28 @@ export function connectOptions(
     throw invalidArgument(invalidValueText("the target", target, expected));
   }
   const given = withDefaults({ ...target }, options);
-  return { ...given, pdEndpoints: given.pdEndpoints ?? endpointsOf(TARGET_DEFAULT.slice(9)) };
+  const { pdEndpoints = ENDPOINTS_DEFAULT } = given;
+  // What is no list is refused later, by its name.
+  return {
+    ...given,
+    pdEndpoints: Array.isArray(pdEndpoints) ? pdEndpoints.flatMap(ofOption) : pdEndpoints,
+  };
+}
+
+/** The option also takes targets of gRPC, and wrong entries beside a right one: see checkEndpoints. */
+function ofOption(entry: string): readonly string[] {
+  const read = typeof entry === "string" ? parseAddresses(entry) : undefined;
+  return read?.ok === true ? read.value : [entry];
 }
 
 function listed(entry: unknown): readonly string[] {
-  if (typeof entry === "string") return parseTarget(entry).pdEndpoints;
-  throw invalidArgument(invalidValueText("an address of the target", entry, '"host:2379"'));
+  if (typeof entry !== "string")
+    throw invalidArgument(invalidValueText("an address of the target", entry, '"host:2379"'));
+  const { keyspace = RAW_CLIENT_DEFAULTS.keyspace, pdEndpoints } = parseTarget(entry);
+  if (keyspace === RAW_CLIENT_DEFAULTS.keyspace) return pdEndpoints;
+  throw invalidArgument(
+    `an address in the target's list has the keyspace ${JSON.stringify(keyspace)}; give it as the option keyspace`,
+  );
 }
 
 /** Returns the text of an option in its type; what does not fit is refused later, by its name. */

@@ -1,35 +1,47 @@
-/** The first contact with PD: what was learnt while it did not answer, and the error about it. */
+/** The first contact with PD: whether waiting is worth it, what was learnt meanwhile, and the error about it. */
 
 import type { PdClient } from "../../pd_client/index.js";
 import { addressOf } from "../../pd_client/index.js";
 import type { PdReply } from "../../region/index.js";
+import { monotonicMs, startAwakeTimer, type Timer } from "../../timers/index.js";
 import { ClientError } from "../errors.js";
-import { type Diagnosis, diagnose } from "./diagnosis.js";
+import { type Diagnosis, diagnose, type Outlook } from "./diagnosis.js";
 
 const CHECK = "Check the address, and that PD runs (rutile start, rutile up).";
 const CHECK_STORES =
   "Check that a store runs; with the option apiVersion the client connects without asking one.";
 const WAIT_FOR_LEADER =
   "PD may be electing a leader: try again, or raise connectTimeoutMs. rutile ctl status tells more.";
+const WAIT_FOR_HOST =
+  "A PD there may be overloaded or stopped: try again, or raise connectTimeoutMs. Also check the address.";
+
+/** A host that is busy must not get new connections at each attempt. */
+const BUSY_PAUSE_MS = 5000;
 
 export class Contact {
   readonly #addresses: readonly string[];
+  readonly #patienceMs: number | undefined;
   #found: readonly Diagnosis[] = [];
+  #foundMs = Number.NEGATIVE_INFINITY;
+  #looking: Promise<void> | undefined;
+  /** Rejects when the patience is over and no host has answered. */
+  #hopeless: Promise<never> | undefined;
+  #timer: Pick<Timer, "stop"> | undefined;
   #hasPd = false;
+  #hasAnswer = false;
   #waitsForStores = false;
+  #isOver = false;
 
-  constructor(endpoints: readonly string[]) {
+  /** `patienceMs`: how long to try while no host answers; undefined: as long as the caller does. */
+  constructor(endpoints: readonly string[], patienceMs: number | undefined) {
     this.#addresses = endpoints.map((endpoint) => addressOf(endpoint) ?? endpoint);
+    this.#patienceMs = patienceMs;
   }
 
-  /** Asks for the cluster's id. Throws PdUnavailable if no endpoint can ever answer. */
-  async ask(pd: PdClient): Promise<PdReply<bigint>> {
-    const reply = await pd.clusterId();
-    this.#hasPd = reply.ok;
-    if (reply.ok) return reply;
-    this.#found = await Promise.all(this.#addresses.map((address) => diagnose(address, pd.tls)));
-    if (this.#found.every(({ isFinal }) => isFinal)) throw this.#unreached("");
-    return reply;
+  /** Asks for the cluster's id. Throws PdUnavailable if no endpoint can ever answer, or none has in time. */
+  ask(pd: PdClient): Promise<PdReply<bigint>> {
+    this.#hopeless ??= this.#watch(pd);
+    return Promise.race([this.#ask(pd), this.#hopeless]);
   }
 
   /** Notes whether connecting waits for a store, or else for PD. */
@@ -37,19 +49,27 @@ export class Contact {
     this.#waitsForStores = forStores;
   }
 
+  /** Call it when connecting has ended. */
+  close(): void {
+    this.#isOver = true;
+    this.#timer?.stop();
+  }
+
   /** Returns the error for a time-out; `error` lists what was tried. */
   failure(timeoutMs: number, error: ClientError): ClientError {
     const within = ` within ${timeoutMs} ms`;
-    if (!this.#hasPd) return this.#unreached(within);
-    const answers = `PD answers at ${this.#addresses.join(", ")}`;
     const { attempts } = error;
-    if (!this.#waitsForStores) {
-      const text = `${answers}, but its leader does not serve${within}`;
-      return new ClientError("RUTILE:Client:PdUnavailable", text, {
-        attempts,
-        remedy: WAIT_FOR_LEADER,
-      });
+    const leaderless = (text: string): ClientError =>
+      new ClientError("RUTILE:Client:PdUnavailable", text, { attempts, remedy: WAIT_FOR_LEADER });
+    if (!this.#hasPd) {
+      const pds = this.#addresses.filter((_, i) => this.#found[i]?.outlook === "pd");
+      if (pds.length === 0) return this.#unreached(within);
+      return leaderless(`PD has answered at ${pds.join(", ")}, but no leader serves${within}`);
     }
+    const some = this.#addresses.length > 1 ? "one or more of " : "";
+    const answers = `PD answers at ${some}${this.#addresses.join(", ")}`;
+    if (!this.#waitsForStores)
+      return leaderless(`${answers}, but its leader does not serve${within}`);
     const text = `${answers}, but no store does${within}`;
     return new ClientError("RUTILE:Client:StoreUnavailable", text, {
       attempts,
@@ -57,11 +77,53 @@ export class Contact {
     });
   }
 
+  async #ask(pd: PdClient): Promise<PdReply<bigint>> {
+    const reply = await pd.clusterId();
+    this.#hasPd = reply.ok;
+    this.#hasAnswer ||= reply.ok;
+    // Once a PD is found, its own answers say why it does not serve.
+    if (reply.ok || this.#isOver || this.#has("pd")) return reply;
+    if (this.#has("busy") && monotonicMs() - this.#foundMs < BUSY_PAUSE_MS) return reply;
+    await this.#look(pd);
+    if (this.#found.every(({ outlook }) => outlook === "never")) throw this.#unreached("");
+    return reply;
+  }
+
+  async #watch(pd: PdClient): Promise<never> {
+    const patienceMs = this.#patienceMs;
+    if (patienceMs !== undefined) {
+      await new Promise<void>((resolve) => {
+        this.#timer = startAwakeTimer(resolve, patienceMs);
+      });
+      // The first request may still be waiting, or the addresses are being looked at.
+      if (!this.#hasAnswer && this.#found.length === 0) await this.#look(pd);
+      if (!this.#hasAnswer) throw this.#unreached(` within ${patienceMs} ms`);
+    }
+    return new Promise(() => {});
+  }
+
+  #look(pd: PdClient): Promise<void> {
+    this.#looking ??= Promise.all(this.#addresses.map((at) => diagnose(at, pd.tls))).then(
+      (found) => {
+        this.#looking = undefined;
+        this.#found = found;
+        this.#foundMs = monotonicMs();
+        this.#hasAnswer ||= this.#has("pd") || this.#has("busy");
+      },
+    );
+    return this.#looking;
+  }
+
+  #has(outlook: Outlook): boolean {
+    return this.#found.some((found) => found.outlook === outlook);
+  }
+
   #unreached(within: string): ClientError {
     const reasons = this.#addresses.map((address, i) => {
       return `${address}: ${this.#found[i]?.reason ?? "no answer"}`;
     });
     const text = `cannot connect to PD${within}: ${reasons.join("; ")}`;
-    return new ClientError("RUTILE:Client:PdUnavailable", text, { remedy: CHECK });
+    const remedy = this.#has("busy") ? WAIT_FOR_HOST : CHECK;
+    return new ClientError("RUTILE:Client:PdUnavailable", text, { remedy });
   }
 }

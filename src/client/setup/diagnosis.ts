@@ -5,15 +5,21 @@
 import { connect as connectTcp, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { status } from "@grpc/grpc-js";
+import { PD_PORT, withPortHint } from "../../base/index.js";
 import { methodInfo } from "../../pb/index.js";
-import { callUnary, openChannel } from "../../pd_client/index.js";
+import { callUnary, isLeaderless, openChannel } from "../../pd_client/index.js";
 import { startAwakeTimer } from "../../timers/index.js";
 import { type ClientTls, isPortless, socketAddress } from "../../tls/index.js";
 
+/**
+ * What waiting is worth. "pd": a PD answers. "busy": the host takes the connection, and may be a PD without
+ * time to answer. "absent": no PD is there now. "never": something else is there, or nothing ever will be.
+ */
+export type Outlook = "pd" | "busy" | "absent" | "never";
+
 export interface Diagnosis {
   readonly reason: string;
-  /** Whether waiting cannot help: something else than PD is there, or nothing ever will be. */
-  readonly isFinal: boolean;
+  readonly outlook: Outlook;
 }
 
 const STEP_MS = 700;
@@ -23,39 +29,52 @@ const RAW_GET = methodInfo("tikvpb.Tikv", "RawGet");
 
 /** What the operating system's codes mean; others are shown as they are. */
 const SOCKET_ERRORS: Readonly<Record<string, Diagnosis>> = {
-  ECONNREFUSED: { reason: "connection refused: nothing listens there", isFinal: false },
-  ENOTFOUND: { reason: "unknown host", isFinal: true },
-  EHOSTUNREACH: { reason: "no route to the host", isFinal: false },
+  ECONNREFUSED: { reason: "connection refused: nothing listens there", outlook: "absent" },
+  ENOTFOUND: { reason: "unknown host", outlook: "never" },
+  EHOSTUNREACH: { reason: "no route to the host", outlook: "absent" },
+};
+
+const NOT_PD = `something answers that is no PD, whose port is ${PD_PORT} by default`;
+const STORE = `this is the port of a store: give PD's, ${PD_PORT} by default`;
+/** What every client of gRPC sends first, and the type of the frame with which a server begins. */
+const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+const SETTINGS_FRAME = 4;
+const SILENT: Diagnosis = {
+  reason: "the host takes the connection, but gives no answer in time",
+  outlook: "busy",
 };
 
 /** Returns why host:port is no PD, or not yet. `tls`: how the client connects. */
 export async function diagnose(address: string, tls: ClientTls | undefined): Promise<Diagnosis> {
   if (isPortless(address))
-    return { reason: "the directory has no owner that answers", isFinal: false };
-  const failure = await tcpFailure(address);
-  if (failure !== undefined) return failure;
+    return { reason: "the directory has no owner that answers", outlook: "absent" };
+  const found = (await tcpFailure(address)) ?? (await askPd(address, tls));
+  const hasPort = found.outlook === "pd" || found.reason === STORE || found.reason === NOT_PD;
+  return hasPort ? found : { ...found, reason: withPortHint(address, found.reason) };
+}
+
+async function askPd(address: string, tls: ClientTls | undefined): Promise<Diagnosis> {
   const channel = openChannel(address, tls);
   try {
     const pd = await callUnary(channel, GET_MEMBERS, {}, STEP_MS);
-    if (pd.ok) return { reason: "PD answers, but has no leader yet", isFinal: false };
-    if (pd.error.status === status.UNIMPLEMENTED) {
+    if (pd.ok || isLeaderless(pd.error)) return { reason: "PD has no leader", outlook: "pd" };
+    const { message, status: code } = pd.error;
+    if (code === status.DEADLINE_EXCEEDED) return SILENT;
+    if (code === status.RESOURCE_EXHAUSTED) return { reason: message, outlook: "busy" };
+    if (code === status.UNIMPLEMENTED) {
       const store = await callUnary(channel, RAW_GET, {}, STEP_MS);
       const isStore = store.ok || store.error.status !== status.UNIMPLEMENTED;
-      const reason = isStore ? "this is the port of a store: give PD's, 2379 by default" : NOT_PD;
-      return { reason, isFinal: true };
+      return { reason: isStore ? STORE : NOT_PD, outlook: "never" };
     }
     // Its connections say what is wrong with certificates.
-    if (tls !== undefined) return { reason: pd.error.message, isFinal: false };
+    if (tls !== undefined) return { reason: message, outlook: "absent" };
+    if (await speaksTls(address))
+      return { reason: "the port expects TLS: give the option tls", outlook: "never" };
+    return { reason: (await isOtherServer(address)) ? NOT_PD : message, outlook: "absent" };
   } finally {
     channel.close();
   }
-  if (await speaksTls(address)) {
-    return { reason: "the port expects TLS: give the option tls", isFinal: true };
-  }
-  return { reason: NOT_PD, isFinal: false };
 }
-
-const NOT_PD = "something answers that is no PD";
 
 /** Returns why no connection can be made; undefined if one can. */
 function tcpFailure(address: string): Promise<Diagnosis | undefined> {
@@ -63,9 +82,30 @@ function tcpFailure(address: string): Promise<Diagnosis | undefined> {
   return settled(socket, (done) => {
     socket.once("connect", () => done(undefined));
     socket.once("error", ({ code = "", message }: NodeJS.ErrnoException) =>
-      done(SOCKET_ERRORS[code] ?? { reason: message || code, isFinal: false }),
+      done(SOCKET_ERRORS[code] ?? { reason: message || code, outlook: "absent" }),
     );
-    return { reason: "no answer to the connection", isFinal: false };
+    return { reason: "no answer to the connection", outlook: "absent" };
+  });
+}
+
+/** Returns whether the port says something that no PD says. A PD that drops a connection says nothing. */
+async function isOtherServer(address: string): Promise<boolean> {
+  const toGrpc = await firstBytes(address, PREFACE);
+  if (toGrpc.length > 3) return toGrpc[3] !== SETTINGS_FRAME;
+  // The status port of a store hangs up on HTTP/2.
+  const ping = `GET /pd/api/v1/ping HTTP/1.1\r\nHost: ${address}\r\n\r\n`;
+  return /^HTTP\/1\.\d 404/.test(String(await firstBytes(address, ping)));
+}
+
+/** Returns the beginning of the answer to `request`; empty if there is none. */
+function firstBytes(address: string, request: string): Promise<Buffer> {
+  const socket = connectTcp(socketAddress(address));
+  const none: Buffer = Buffer.alloc(0);
+  return settled(socket, (done) => {
+    socket.once("data", done);
+    socket.once("error", () => done(none)).once("close", () => done(none));
+    socket.write(request);
+    return none;
   });
 }
 

@@ -1,6 +1,6 @@
 /** Makes the clients of connect() and open(): finds the cluster, or says soon why there is none. */
 import { setMaxListeners } from "node:events";
-import { errorMessage, TikvError } from "../../base/index.js";
+import { type ErrorCode, errorMessage, TikvError } from "../../base/index.js";
 import { LINK_ENDPOINTS, type Link } from "../../link/index.js";
 import { Client } from "../client.js";
 import { BYTES } from "../coding.js";
@@ -42,13 +42,14 @@ import { processHold } from "./process_hold.js";
 /**
  * Connects to a cluster and returns a client, which keeps the process alive until close(). The
  * target is "rutile://host:2379", "host:2379", a list of those, or options; without one it is PD on
- * this machine. Throws PdUnavailable within connectTimeoutMs, with the address and the reason.
+ * this machine. Throws PdUnavailable with the address and the reason: soon if no host answers, and
+ * otherwise when an operation would, or at connectTimeoutMs.
  */
 export async function connect(
   target?: ConnectTarget | ConnectOptions,
   options: ConnectOptions = {},
 ): Promise<Client> {
-  const { connection, raw, txn } = await reach(connectOptions(target, options));
+  const { connection, raw, txn } = await reach(connectOptions(target, options), "raw");
   return clientOn(connection, raw, txn);
 }
 
@@ -60,7 +61,7 @@ export async function connectTransactional(
 ): Promise<Client> {
   const given = connectOptions(target, options);
   checkNoColumnFamily(given.cf);
-  const { connection, txn } = await reach(given);
+  const { connection, txn } = await reach(given, "txn");
   return transactionalOn(connection, txn, undefined, backups);
 }
 
@@ -116,16 +117,39 @@ interface Reached {
   readonly txn: TxnClientOptions;
 }
 
-async function reach(located: Located): Promise<Reached> {
-  const { connectTimeoutMs = CONNECT_TIMEOUT_MS, signal, ...given } = located;
-  const { raw, txn } = optionsOf(given);
-  const limits = { timeoutMs: connectTimeoutMs, retryBudgetMs: Number.POSITIVE_INFINITY, signal };
-  const contact = new Contact(raw.pdEndpoints);
+/** The codes with which an operation ends that has used up its retries. */
+const OUT_OF_RETRIES: readonly ErrorCode[] = [
+  "RUTILE:Client:PdUnavailable",
+  "RUTILE:Client:StoreUnavailable",
+];
+
+/** `call`: the kind of operation whose limits hold while hosts answer. */
+async function reach(located: Located, call: "raw" | "txn"): Promise<Reached> {
+  const { connectTimeoutMs, signal, ...given } = located;
+  const options = optionsOf(given);
+  // Short limits are meant for single calls, and connecting takes several.
+  const limits =
+    connectTimeoutMs === undefined
+      ? {
+          timeoutMs: Math.max(options[call].timeoutMs, CONNECT_TIMEOUT_MS),
+          retryBudgetMs: Math.max(options[call].retryBudgetMs, CONNECT_TIMEOUT_MS),
+        }
+      : { timeoutMs: connectTimeoutMs, retryBudgetMs: Number.POSITIVE_INFINITY };
+  const patienceMs = connectTimeoutMs === undefined ? CONNECT_TIMEOUT_MS : undefined;
+  const contact = new Contact(options.raw.pdEndpoints, patienceMs);
+  const beganMs = REAL_TIME.nowMs();
   try {
-    return { connection: await openConnection(raw, limits, contact), raw, txn };
+    return {
+      ...options,
+      connection: await openConnection(options.raw, { ...limits, signal }, contact),
+    };
   } catch (error) {
-    const isLate = error instanceof ClientError && error.code === "RUTILE:Client:Timeout";
-    throw isLate ? contact.failure(connectTimeoutMs, error) : error;
+    if (!(error instanceof ClientError)) throw error;
+    if (error.code === "RUTILE:Client:Timeout") throw contact.failure(limits.timeoutMs, error);
+    const isSpent = OUT_OF_RETRIES.includes(error.code) && error.attempts.length > 0;
+    throw isSpent ? contact.failure(Math.floor(REAL_TIME.nowMs() - beganMs), error) : error;
+  } finally {
+    contact.close();
   }
 }
 

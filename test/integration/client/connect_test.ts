@@ -87,14 +87,26 @@ test("an address that nobody serves is named with the cause", async () => {
   assert.ok(message.includes(`${free}: connection refused`), message);
 });
 
-test("a web server and a silent port are no PD", async () => {
-  for (const server of [createHttpServer((_, answer) => answer.end("hello")), createServer()]) {
-    await listening(server, async (address) => {
+test("a web server is no PD, and the message names PD's port", async () => {
+  await listening(
+    createHttpServer((_, answer) => answer.end("hello")),
+    async (address) => {
       const message = await rejection(connect(address));
-      assert.match(message, /PdUnavailable: .*: (something answers that is no PD|no answer)/);
+      assert.match(
+        message,
+        /PdUnavailable: .*: (something answers that is no PD.* 2379|.*no answer)/,
+      );
       assert.ok(message.includes(address), message);
-    });
-  }
+    },
+  );
+});
+
+test("nor is a port that hangs up on gRPC and has no page of PD, as that of a store's status", async () => {
+  const server = createHttpServer((_, answer) => answer.writeHead(404).end());
+  server.on("clientError", (_, socket) => socket.destroy());
+  await listening(server, async (address) => {
+    assert.match(await rejection(connect(address)), /no PD, whose port is 2379|no answer/);
+  });
 });
 
 test("a port that answers plain requests with a TLS alert is recognized", async () => {

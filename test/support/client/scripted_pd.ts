@@ -90,7 +90,7 @@ export class ScriptedPd {
       }
       const header = this.header();
       const sent = toBigInt(call.request.header?.clusterId ?? 0);
-      if (name !== "GetMembers" && sent !== this.cluster.clusterId) {
+      if (!["GetMembers", "GetClusterInfo"].includes(name) && sent !== this.cluster.clusterId) {
         const details = `mismatch cluster id, need ${this.cluster.clusterId} but got ${sent}`;
         reply({ code: grpc.status.FAILED_PRECONDITION, details }, null);
         return;
@@ -136,6 +136,7 @@ export class ScriptedPd {
         const me = { name: "pd", memberId: 7, clientUrls: [this.leaderUrl ?? this.url] };
         return { members: [me], leader: me };
       }),
+      GetClusterInfo: this.unary("GetClusterInfo", () => ({})),
       GetRegion: this.unary<pdpb.GetRegionRequest>("GetRegion", ({ regionKey }) => {
         const [region] = this.regionsFrom(regionKey, new Uint8Array(0));
         return region === undefined ? {} : this.located(region);

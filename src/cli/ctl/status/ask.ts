@@ -1,6 +1,6 @@
 /** Gets the verdict from the leading PD, and says no itself if there is none. */
 
-import { ToolError } from "../../../base/index.js";
+import { ToolError, withPortHint } from "../../../base/index.js";
 import type { Finding, Verdict } from "../../../pd/index.js";
 import { sleep, startDeadline } from "../../../timers/index.js";
 import { plain } from "../../../transfer/index.js";
@@ -22,12 +22,20 @@ interface Miss {
 
 function withoutLeader(misses: ReadonlyMap<string, Miss>): Verdict {
   const all = [...misses.values()];
-  const refusal = all.find(({ status }) => status !== undefined && status !== NO_LEADER);
-  if (refusal?.status === 404) throw new ToolError("this PD cannot tell; upgrade it");
+  const [at = "", refusal] =
+    [...misses].find(([, { status }]) => status !== undefined && status !== NO_LEADER) ?? [];
+  if (refusal?.status === 404) {
+    const text = `what answers at ${at} is no PD, or one that cannot tell; check the address, or upgrade it`;
+    throw new ToolError(withPortHint(at, text));
+  }
   if (refusal?.reason.includes("expects TLS"))
     throw new ToolError("PD expects TLS: give --certs DIR");
   if (refusal !== undefined) throw new ToolError(`PD: ${refusal.reason}`);
-  const reasons = [...misses].map(([address, { reason }]) => `${address}: ${reason}`).join("; ");
+  const reasons = [...misses]
+    .map(([address, { reason, status }]) => {
+      return `${address}: ${status === undefined ? withPortHint(address, reason) : reason}`;
+    })
+    .join("; ");
   const finding: Finding = all.some(({ status }) => status === NO_LEADER)
     ? {
         kind: "majority",

@@ -36,7 +36,7 @@ export function addStatusCommand(ctl: Command, context: CtlContext): void {
     .addHelpText("after", HELP)
     .action(() =>
       context.guard(async () => {
-        const verdict = await askVerdict(context);
+        const verdict = await context.usePd(() => askVerdict(context));
         context.printOne(textOf(verdict), verdict);
         if (!verdict.may_fail) context.answerNo();
       }),

@@ -1,0 +1,24 @@
+/** What a client does if its addresses belong to several clusters. */
+import type { PdClient } from "../../pd_client/index.js";
+import { ClientError, WARNING_NAME } from "../errors.js";
+
+const REMEDY =
+  "Give only the addresses of the cluster that you mean; rutile ctl --pd ADDRESS stores shows the stores of each.";
+
+function warnProcess(text: string): void {
+  process.emitWarning(text, WARNING_NAME);
+}
+
+/**
+ * Throws ClusterMismatch if the addresses of `pd` belong to several clusters. If that shows only later, it
+ * warns and goes on: a host that founds a cluster by mistake must not stop the running clients of the right one.
+ */
+export async function checkOneCluster(pd: PdClient, warn = warnProcess): Promise<void> {
+  const conflict = await pd.compareClusters((later, ownId) => {
+    warn(
+      `${later}. This client stays with cluster ${ownId}, which may be the wrong one. ${REMEDY}`,
+    );
+  });
+  if (conflict !== undefined)
+    throw new ClientError("RUTILE:Client:ClusterMismatch", conflict, { remedy: REMEDY });
+}
