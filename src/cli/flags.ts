@@ -14,7 +14,7 @@ export const UP_DIR_DEFAULT = `${DATA_DIR_DEFAULT}/up`;
 export interface GeneralFlags {
   readonly config?: string;
   readonly dataDir?: string;
-  readonly join?: string;
+  readonly join?: readonly string[];
   readonly initialCluster?: string;
   readonly memory?: boolean;
   readonly portRetry?: boolean;
@@ -28,8 +28,8 @@ interface KeyFlag {
   readonly flags: string;
   readonly key: string;
   readonly help: string;
-  /** Makes a number of a text; what is none stays text, which the key refuses. */
-  readonly isNumber?: true;
+  /** Makes the key's value of the flag's text, and of what the same flag has given before. */
+  parse?(text: string, before?: FlagValue["value"]): FlagValue["value"];
 }
 
 const LOG_FLAGS: readonly KeyFlag[] = [
@@ -46,7 +46,7 @@ const KEY_MODE_FLAGS: readonly KeyFlag[] = [
   {
     flags: "--api-version <1|2>",
     key: "storage.api-version",
-    isNumber: true,
+    parse: numberOf,
     help: "2 = raw pairs and transactions side by side, with TTLs (default: the directory's own; a new one: 1)",
   },
   {
@@ -103,6 +103,7 @@ const JOIN_FLAGS: readonly KeyFlag[] = [
   {
     flags: "--join <hosts>",
     key: "join",
+    parse: moreHosts,
     help: "hosts of the cluster to join, with commas; needs the program etcd",
   },
   {
@@ -142,6 +143,7 @@ const KEY_FLAGS = {
     {
       flags: "--pd-endpoints <host:port,...>",
       key: "pd.endpoints",
+      parse: moreHosts,
       help: "PD to join (default: 127.0.0.1:2379)",
     },
     {
@@ -194,8 +196,15 @@ function longName(flags: string): string {
   return /--[a-z-]+/.exec(flags)?.[0] as string;
 }
 
+/** What is no number stays text, which the key refuses. */
 function numberOf(text: string): bigint | string {
   return /^\d{1,9}$/.test(text) ? BigInt(text) : text;
+}
+
+/** An empty flag comes from a variable that a script has not set. It must not found a cluster. */
+function moreHosts(text: string, before: readonly string[] = []): readonly string[] {
+  if (text.trim() !== "") return [...before, text];
+  throw new InvalidArgumentError("It is empty. Name hosts of the cluster, or leave the flag out.");
 }
 
 function pathOf(text: string): string {
@@ -219,9 +228,9 @@ export function addFlags(command: Command, role: FlagSet): void {
     const hasVariable = role === "up" && Boolean(process.env[DATA_DIR_VARIABLE]);
     command.addOption(hasVariable ? option.env(DATA_DIR_VARIABLE) : option);
   }
-  for (const { flags, help, isNumber } of KEY_FLAGS[role] as readonly KeyFlag[]) {
+  for (const { flags, help, parse } of KEY_FLAGS[role] as readonly KeyFlag[]) {
     const option = new Option(flags, help);
-    command.addOption(isNumber === true ? option.argParser(numberOf) : option);
+    command.addOption(parse === undefined ? option : option.argParser(parse));
   }
   command
     .option("--memory", "keep all data in memory; nothing is written, nothing outlives the process")

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { PD_PORT, PORT_MAX } from "../base/index.js";
+import { PD_PORT, PORT_MAX, STATUS_PORT, STORE_PORT } from "../base/index.js";
 import type { FlagValue } from "../config/index.js";
 import type { UpOptions, UpOutput } from "../node/index.js";
 import { addFlags, type GeneralFlags, UP_DIR_DEFAULT } from "./flags.js";
@@ -23,8 +23,6 @@ interface UpFlags extends GeneralFlags {
 const CERTIFICATES = { hosts: ["localhost", "127.0.0.1"], clients: ["client"], days: 825 };
 const PDS_MAX = 7;
 const STORES_MAX = 20;
-const STORE_PORT = 20_160;
-const STATUS_PORT = 20_180;
 
 const HELP = `
 Examples:

@@ -1,6 +1,6 @@
 /** The keys by which PDs and hosts find each other, and the two that stand for several others. */
 import { join } from "node:path";
-import { err, ok, PD_PORT, type Result } from "../base/index.js";
+import { err, ok, PD_PORT, type Result, STATUS_PORT, STORE_PORT } from "../base/index.js";
 import {
   addresses,
   bool,
@@ -11,6 +11,7 @@ import {
   formatAddress,
   isUnspecified,
   parseAddress,
+  pdAddresses,
   quote,
   type TomlValue,
   text,
@@ -39,24 +40,6 @@ function hostField(doc: string): Field<string> {
   return field({ parse, format: quote }, "", doc);
 }
 
-/** Addresses whose port may be left out. */
-function pdAddresses(doc: string): Field<readonly string[]> {
-  const plain = addresses([], doc, "urls");
-  const withPort = (given: TomlValue): TomlValue => {
-    const host =
-      typeof given === "string" ? hostNameOf(given.trim().replace(/^https?:\/\//, "")) : undefined;
-    return host === undefined ? given : formatAddress({ host, port: PD_PORT });
-  };
-  const parse = (value: TomlValue): Result<readonly string[], string> => {
-    const list = typeof value === "string" && value !== "" ? value.split(",") : value;
-    const parsed = plain.parse(Array.isArray(list) ? list.map(withPort) : list);
-    return parsed.ok
-      ? parsed
-      : err('hosts such as "10.0.0.1" or "http://10.0.0.1:2379", joined by commas');
-  };
-  return { ...plain, parse };
-}
-
 /** Both stand for other keys (`spellOut`). */
 export const SHORTHAND_FIELDS = {
   "server.host": hostField(
@@ -69,7 +52,9 @@ export const SHORTHAND_FIELDS = {
 
 export const MEMBERSHIP_FIELDS = {
   join: pdAddresses(
+    [],
     "Hosts or PDs of the cluster to join. With it, an empty directory never founds one.",
+    "urls",
   ),
   "peer-urls": addresses(
     [],
@@ -110,7 +95,11 @@ function spelledOut({ key, value }: FlagValue): Readonly<Record<string, string>>
   }
   const at = (port: number): string => formatAddress({ host: parsed.value, port });
   return {
-    ...{ "client-urls": at(PD_PORT), "server.addr": at(20_160), "server.status-addr": at(20_180) },
+    ...{
+      "client-urls": at(PD_PORT),
+      "server.addr": at(STORE_PORT),
+      "server.status-addr": at(STATUS_PORT),
+    },
     ...{
       "advertise-client-urls": "",
       "server.advertise-addr": "",

@@ -3,10 +3,12 @@
  * and how it is written back. A field is data; which fields exist is in tikv.ts and pd.ts.
  */
 import {
+  distinctAddresses,
   err,
   formatDuration,
   formatSize,
   ok,
+  parseAddresses,
   parseDuration,
   parseSize,
   type Result,
@@ -257,6 +259,7 @@ export function address(defaultValue: string, doc: string, optional = false): Fi
 }
 
 const HTTPS = "https://";
+const ADDRESS_LIST = 'a list of addresses, such as ["127.0.0.1:2379"]';
 
 /** Returns "host:port", with "https://" before it if that was given. */
 function parseUrl(given: string): string | undefined {
@@ -286,10 +289,7 @@ export function addresses(
   doc: string,
   form: "list" | "urls",
 ): Field<readonly string[]> {
-  const expected =
-    form === "list"
-      ? 'a list of addresses, such as ["127.0.0.1:2379"]'
-      : 'URLs "http://HOST:PORT", joined by commas';
+  const expected = form === "list" ? ADDRESS_LIST : 'URLs "http://HOST:PORT", joined by commas';
   const parse = (value: TomlValue): Result<readonly string[], string> => {
     const given = typeof value === "string" ? (value === "" ? [] : value.split(",")) : value;
     if (!Array.isArray(given)) return err(expected);
@@ -306,6 +306,33 @@ export function addresses(
   return form === "list"
     ? field({ parse, format: (list) => `[${list.map(quote).join(", ")}]` }, defaultValue, doc)
     : field({ parse, format: (list) => quote(urls(list)), toJson: urls }, defaultValue, doc);
+}
+
+/** As addresses(), for those of PDs to connect to: it takes all that open() and `ctl --pd` take. */
+export function pdAddresses(
+  defaultValue: readonly string[],
+  doc: string,
+  form: "list" | "urls",
+): Field<readonly string[]> {
+  const expected =
+    form === "list"
+      ? ADDRESS_LIST
+      : 'hosts such as "10.0.0.1" or "10.0.0.1:2379", joined by commas';
+  const parse = (value: TomlValue): Result<readonly string[], string> => {
+    // PD writes `join = ""` for a member that joins nobody.
+    const given = typeof value === "string" ? (value === "" ? [] : [value]) : value;
+    if (!Array.isArray(given)) return err(expected);
+    const found: string[] = [];
+    for (const entry of given) {
+      if (typeof entry !== "string") return err(expected);
+      const read = parseAddresses(entry);
+      if (!read.ok) return err(`${expected}: ${read.error}`);
+      found.push(...read.value);
+    }
+    const isMissing = found.length === 0 && defaultValue.length > 0;
+    return isMissing ? err(expected) : ok(distinctAddresses(found));
+  };
+  return { ...addresses(defaultValue, doc, form), parse };
 }
 
 /** Store labels: keys and values of letters, digits, "-", "_", ".", "/". Text: "k=v,k=v". */

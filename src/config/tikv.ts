@@ -9,7 +9,6 @@ import { LOG_FIELDS } from "./log.js";
 import { checkRaftstore, followDefaults, RAFTSTORE_FIELDS } from "./raftstore.js";
 import {
   address,
-  addresses,
   bool,
   directory,
   duration,
@@ -20,6 +19,7 @@ import {
   labels,
   names,
   online,
+  pdAddresses,
   size,
   type Values,
 } from "./schema.js";
@@ -168,7 +168,7 @@ export const TIKV_FIELDS = {
   "resolved-ts.advance-ts-interval": online(
     duration("20s", "10ms", "1d", "How often the timestamp for stale reads advances."),
   ),
-  "pd.endpoints": addresses(["127.0.0.1:2379"], "PD's client addresses.", "list"),
+  "pd.endpoints": pdAddresses(["127.0.0.1:2379"], "PD's client addresses.", "list"),
   "pd.retry-interval": duration("300ms", "1ms", "1h", "Wait between attempts to reach PD."),
   ...SHARED_FIELDS,
   "security.ca-path": filePath(CA_DOC),

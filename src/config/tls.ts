@@ -11,6 +11,7 @@ interface TlsValues {
   readonly "security.cert-allowed-cn": readonly string[];
   readonly "security.access-rules": readonly unknown[];
   readonly "pd.endpoints"?: readonly string[];
+  readonly join?: readonly string[];
   readonly "client-urls"?: readonly string[];
   readonly "advertise-client-urls"?: readonly string[];
 }
@@ -43,7 +44,7 @@ export function tlsPaths(values: TlsValues): TlsPaths | undefined {
 }
 
 /** Keys whose addresses may be written as URLs. */
-export const URL_KEYS = ["pd.endpoints", "client-urls", "advertise-client-urls"] as const;
+export const URL_KEYS = ["pd.endpoints", "join", "client-urls", "advertise-client-urls"] as const;
 
 /** Returns which keys of TLS are missing beside others. `needsCa`: as in TiKV; PD does without. */
 export function checkTls(

@@ -3,9 +3,15 @@
  * usage: one line and exit code 2.
  */
 import { InvalidArgumentError } from "commander";
-import { errorMessage, nextKey, PD_PORT, parseBytes, parseDuration } from "../../base/index.js";
+import {
+  distinctAddresses,
+  errorMessage,
+  nextKey,
+  parseAddresses,
+  parseBytes,
+  parseDuration,
+} from "../../base/index.js";
 import { composeTs, FIRST_REAL_TS, parseKey } from "../../codec/index.js";
-import { parseAddress } from "../../config/index.js";
 
 /** Returns a reader of whole numbers from `least` on. */
 export function countFrom(least: number): (text: string) => number {
@@ -23,15 +29,12 @@ export function secondsOf(text: string): number {
   throw new InvalidArgumentError("Expected seconds above 0, such as 10 or 0.5.");
 }
 
-/** Returns addresses of PD, without "http://" but with "https://". */
-export function endpointsOf(text: string): readonly string[] {
-  return text.split(",").map((part) => {
-    const given = part.trim().replace(/^http:\/\/|\/$/g, "");
-    // A number alone is a port without its host, and is refused.
-    const address = /(^|:)\d+$/.test(given) ? given : `${given}:${PD_PORT}`;
-    if (parseAddress(address.replace(/^https:\/\//, "")) !== undefined) return address;
-    throw new InvalidArgumentError("Expected HOST or HOST:PORT, such as 127.0.0.1:2379.");
-  });
+/** Returns `before` and more addresses of PD, without "http://" but with "https://". */
+export function endpointsOf(text: string, before: readonly string[] = []): readonly string[] {
+  const read = parseAddresses(text);
+  if (read.ok) return distinctAddresses([...before, ...read.value]);
+  const expected = "Expected HOST or HOST:PORT, such as 127.0.0.1:2379";
+  throw new InvalidArgumentError(`${expected}: ${read.error}.`);
 }
 
 /** Returns a range's end, or a value: text, or hex after 0x; may be empty. */

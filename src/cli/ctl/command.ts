@@ -50,7 +50,7 @@ Examples:
   rutile ctl drain 1                                     empty store 1 of leaders before it is restarted
   rutile ctl raft 2                                      the log of region 2 on each of its stores`;
 
-const PD_DEFAULT = "127.0.0.1:2379";
+const PD_DEFAULT: readonly string[] = ["127.0.0.1:2379"];
 
 /** `region` has a flag of the same name, whose value arrives here too: see CtlContext.takeKey. */
 function keepAll(value: string, before: readonly string[] = []): readonly string[] {
@@ -67,8 +67,10 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
         "--pd, --pd-endpoints <list>",
         "placement drivers, separated by commas; the port is 2379 unless given",
       )
-        .argParser(endpointsOf)
-        .default([PD_DEFAULT], PD_DEFAULT),
+        .argParser((text, before: readonly string[]) =>
+          endpointsOf(text, before === PD_DEFAULT ? [] : before),
+        )
+        .default(PD_DEFAULT, PD_DEFAULT.join()),
     )
     .option("--data-dir <dir>", "in place of --pd: a directory, whether it is open or not")
     .addOption(

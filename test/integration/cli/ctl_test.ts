@@ -131,8 +131,8 @@ test("--timeout holds for the search for PD's leader too", () =>
 const WRONG: readonly (readonly [string, string])[] = [
   ["--timeout foo get a", "Expected seconds above 0, such as 10 or 0.5."],
   ["--timeout 0 get a", "Expected seconds above 0"],
-  ["--pd 2379 get a", "Expected HOST or HOST:PORT, such as 127.0.0.1:2379."],
-  ["--pd 127.0.0.1:1, get a", "Expected HOST or HOST:PORT"],
+  ["--pd 2379 get a", "Expected HOST or HOST:PORT, such as 127.0.0.1:2379: "],
+  ["--pd 127.0.0.1:1,: get a", "Expected HOST or HOST:PORT"],
   ["--api-version V3 get a", "Allowed choices are auto, V1, V1TTL, V2."],
   ["put '' x", "A key has at least one byte."],
   ["get 0x", "A key has at least one byte."],

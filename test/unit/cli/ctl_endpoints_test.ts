@@ -1,8 +1,12 @@
-/** A PD that is named without a port is at 2379, for `rutile ctl` as for open(). */
+/** The flags that name PDs: a port may be left out, as for open(), and a repeated flag adds up. */
+import { Command } from "commander";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { endpointsOf } from "../../../src/cli/ctl/arguments.js";
+import { registerCtl } from "../../../src/cli/ctl/command.js";
+import { addFlags, keyFlagValues } from "../../../src/cli/flags.js";
 import { parseTarget } from "../../../src/client/options/target.js";
+import { loadConfig } from "../../../src/config/index.js";
 
 test("--pd adds the port where it is missing", () => {
   assert.equal(endpointsOf("10.0.0.1, http://pd/,https://pd.example.com,[::1],pd:1"), [
@@ -12,7 +16,7 @@ test("--pd adds the port where it is missing", () => {
     "[::1]:2379",
     "pd:1",
   ]);
-  for (const wrong of ["", "2379", "pd:", "pd:x", "pd:70000", "::1", "https://"])
+  for (const wrong of ["", "2379", "pd:", "pd:x", "pd:70000", "pd/shop", "https://"])
     assert.throws(() => endpointsOf(wrong), /Expected HOST/, wrong);
 });
 
@@ -22,5 +26,33 @@ test("a target of open() does so too", () => {
     "10.0.0.2:2379",
   ]);
 });
+
+test("a second --pd adds to the first, and neither to the default", () => {
+  const program = new Command();
+  registerCtl(program);
+  const ctl = program.commands[0] as Command;
+  ctl.parseOptions(["--pd", "a", "--pd-endpoints", "b,A"]);
+  assert.equal(ctl.opts().pdEndpoints, ["a:2379", "b:2379"]);
+});
+
+for (const [role, flag, key] of [
+  ["start", "--join", "join"],
+  ["pd", "--join", "join"],
+  ["store", "--pd-endpoints", "pd.endpoints"],
+] as const) {
+  test(`${role} ${flag} adds up, and is refused if it is empty`, () => {
+    const read = (...texts: string[]): unknown => {
+      const command = new Command().exitOverride().configureOutput({ writeErr: () => {} });
+      addFlags(command, role);
+      command.parseOptions(texts.flatMap((text) => [flag, text]));
+      const loaded = loadConfig(role, undefined, keyFlagValues(command, role));
+      return loaded.ok && Reflect.get(loaded.config.values, key);
+    };
+    assert.equal(read("a", "b:1,a"), ["a:2379", "b:1"]);
+    for (const empty of ["", " \r"]) assert.throws(() => read(empty), /It is empty/);
+    // The second is what a shell makes of an empty variable without quotes.
+    for (const wrong of ['""', "--memory"]) assert.is(read(wrong), false, wrong);
+  });
+}
 
 test.run();

@@ -59,9 +59,27 @@ test("a host is no address, and not all interfaces", () => {
 });
 
 test("join takes hosts, addresses and URLs", () => {
-  const { join } = load({ join: "a, b:1,http://c,https://d:2/,::1,[::2]:3" }) as StartConfig;
-  assert.equal(join, ["a:2379", "b:1", "c:2379", "https://d:2", "[::1]:2379", "[::2]:3"]);
-  assert.match(load({ join: "a,,b" }) as string, "hosts such as");
+  const given = "a, b:1;http://c HTTPS://D:2/,::1,[::2]:3,";
+  const { join } = load({ join: given, "security.certs-dir": "c" }) as StartConfig;
+  assert.equal(join, ["a:2379", "b:1", "c:2379", "D:2", "[::1]:2379", "[::2]:3"]);
+  assert.match(load({ join: "a,b:x" }) as string, /hosts such as .*"b:x" is no address/);
+  assert.match(load({ join: "," }) as string, "names no address");
+});
+
+test("join and pd.endpoints read variables alike, and refuse https without certificates", () => {
+  for (const [key, name] of [
+    ["join", "RUTILE_JOIN"],
+    ["pd.endpoints", "RUTILE_PD_ENDPOINTS"],
+  ] as const) {
+    for (const text of ['"a,b:1"\r', "\ufeffa b:1\r", '["a", "b:1"]', "rutile://a,b:1"])
+      assert.equal((load({}, "", { [name]: text }) as StartConfig)[key], ["a:2379", "b:1"], text);
+    for (const text of ["https://a", "a,HTTPS://b:1"])
+      assert.match(load({ [key]: text }) as string, "this process has no certificates", text);
+  }
+});
+
+test("PD's own empty join joins nobody", () => {
+  assert.equal((load({}, 'join = ""', { RUTILE_JOIN: "" }) as StartConfig).join, []);
 });
 
 test("a folder of certificates stands for its three files", () => {
