@@ -135,7 +135,8 @@ export const ERROR_CODES = {
     remedy: "Read its last line, which the message ends with, and the lines above.",
   },
   "RUTILE:Host:EtcdProgram": {
-    cause: "A host that joins or is joined has no program etcd of version 3.4 or newer.",
+    cause:
+      "A host has no program etcd of version 3.4 or newer, or one that does not fit the others.",
     remedy: "Install etcd, or name the program in etcd.program.",
   },
   "RUTILE:Host:Join": {
@@ -150,8 +151,13 @@ export const ERROR_CODES = {
     cause: "This host was removed from its cluster, or was given up as lost.",
     remedy: "Keep this directory, and join with a new --data-dir.",
   },
+  "RUTILE:Host:Conflict": {
+    cause:
+      "This host's directory is a copy of another, has a second cluster, or was on the other side of a split.",
+    remedy: "Keep the directory, and do what the message says.",
+  },
   "RUTILE:Host:Recover": {
-    cause: "This host has no usable copy of PD's data.",
+    cause: "This host has no usable copy of PD's data, or a host that seems lost still runs.",
     remedy: "Recover on another host, or rebuild PD from the stores with `rutile ctl pd recover`.",
   },
   "RUTILE:Pd:Etcd": {

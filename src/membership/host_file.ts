@@ -1,7 +1,8 @@
 /**
  * What a host remembers in PD's directory. A directory without it has never been part of several hosts.
  *
- * PERSISTED: the file HOST, as JSON; the member of etcd has the folder `etcd-EPOCH` beside it.
+ * PERSISTED: the file HOST, as JSON; the member of etcd has the folder `etcd-EPOCH` beside it. The file
+ * CONFLICT has one line: why the host does not start.
  */
 
 import { existsSync, readFileSync, rmSync } from "node:fs";
@@ -9,26 +10,12 @@ import { join } from "node:path";
 import { errorMessage, isJsonObject, TikvError } from "../base/index.js";
 import { replaceFileSync, syncParents } from "../host/index.js";
 import { rutilepb } from "../pb/index.js";
-import type { Roster, Seat } from "./rules/roster.js";
+import { type HostFile, TASKS } from "./rules/memory.js";
 import { rosterFromPb, seatFromPb } from "./wire.js";
 
 const NAME = "HOST";
 const FORMAT = 1;
-/** `move`: PD's data is on its way into etcd. `restore`: so is the copy in the folder of the former member. */
-const TASKS = ["move", "restore"] as const;
-
-export interface HostFile {
-  readonly id: string;
-  /** The port on which its member of etcd listens if the configuration leaves it open. */
-  readonly peerPort: number;
-  readonly roster: Roster;
-  readonly seat?: Seat | undefined;
-  /** Set for a member that founds its etcd: all founders of one etcd have the same. */
-  readonly token?: string | undefined;
-  readonly droppedMemberId: string;
-  /** What the next start must finish. */
-  readonly task?: (typeof TASKS)[number] | undefined;
-}
+const CONFLICT = "CONFLICT";
 
 function hasHostFile(dir: string): boolean {
   return dir !== "" && existsSync(join(dir, NAME));
@@ -67,12 +54,11 @@ export function readHostFile(dir: string): HostFile | undefined {
   }
 }
 
-/** Replaces the file as a whole and durably. Throws RUTILE:Engine:Io. */
-export function writeHostFile(dir: string, file: HostFile): void {
-  const path = join(dir, NAME);
-  const isFirst = !hasHostFile(dir);
+function replace(dir: string, name: string, text: string): void {
+  const path = join(dir, name);
+  const isFirst = !existsSync(path);
   try {
-    replaceFileSync(path, `${JSON.stringify({ format: FORMAT, ...file }, null, 2)}\n`);
+    replaceFileSync(path, `${text}\n`);
     if (isFirst) syncParents(dir);
   } catch (cause) {
     throw new TikvError("RUTILE:Engine:Io", `cannot write ${path}: ${errorMessage(cause)}`, {
@@ -81,6 +67,20 @@ export function writeHostFile(dir: string, file: HostFile): void {
   }
 }
 
-export function removeHostFile(dir: string): void {
-  rmSync(join(dir, NAME), { force: true });
+/** Replaces the file as a whole and durably, or removes it. Throws RUTILE:Engine:Io. */
+export function writeHostFile(dir: string, file: HostFile | undefined): void {
+  if (file === undefined) rmSync(join(dir, NAME), { force: true });
+  else replace(dir, NAME, JSON.stringify({ format: FORMAT, ...file }, null, 2));
+}
+
+/** Throws RUTILE:Engine:Io. */
+export function writeConflict(dir: string, text: string): void {
+  if (dir !== "") replace(dir, CONFLICT, text);
+}
+
+/** Returns why the host must not start; undefined if it may. */
+export function readConflict(dir: string): string | undefined {
+  const path = join(dir, CONFLICT);
+  if (dir === "" || !existsSync(path)) return undefined;
+  return `${readFileSync(path, "utf8").trim()} (this host stays down while ${path} exists)`;
 }

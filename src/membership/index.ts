@@ -1,3 +1,5 @@
 export { HostAgent } from "./agent.js";
 export type { Front, HostSettings, PdFronts } from "./ports.js";
+export { aliveText } from "./rules/loss.js";
 export { hostHooks } from "./service.js";
+export { systemPorts } from "./system.js";

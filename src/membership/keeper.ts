@@ -1,17 +1,22 @@
 /** The leading PD's part: it keeps the roster in etcd, admits hosts, and changes etcd's members. */
 import { type Clock, errorMessage, type Logger } from "../base/index.js";
-import { rutilepb } from "../pb/index.js";
-import { advertisedAddressOf, type ElectedPd } from "../pd/index.js";
-import { askHttp, type ClientTls } from "../tls/index.js";
-import type { EtcdApi, Versioned } from "./etcd/api.js";
+import { rutilepb, toBigInt } from "../pb/index.js";
+import type { ElectedPd } from "../pd/index.js";
+import type { Versioned } from "./etcd/api.js";
 import { OWN_PREFIX } from "./etcd/member.js";
-import { admit, type Obstacle } from "./rules/admission.js";
+import type { HostNetwork, Member } from "./ports.js";
+import { admit } from "./rules/admission.js";
 import {
+  type Admission,
   type HostReport,
+  isSame,
+  type LossVerdict,
+  type Obstacle,
   peerUrlOf,
   present,
   type Roster,
-  type Seat,
+  SILENT_MS,
+  votersOf,
   withHost,
   withState,
 } from "./rules/roster.js";
@@ -30,27 +35,20 @@ import { rosterFromPb, rosterToPb } from "./wire.js";
 
 /** PERSISTED: a rutilepb.Roster. */
 export const ROSTER_KEY = `${OWN_PREFIX}/hosts`;
-/** Hosts report once a second. A new leader changes nothing until all have had this long. */
-export const SILENT_MS = 3000;
 /** etcd refuses many steps for a few seconds. A step that fails for longer is worth a warning. */
 const STUCK_MS = 30_000;
-const CONFIG_TIMEOUT_MS = 3000;
 
-/** The leader's answer to a host. */
-export type Admission =
-  | { readonly isAdmitted: true; readonly seat: Seat | undefined }
-  | { readonly isAdmitted: false; readonly obstacle?: Obstacle | undefined };
-
-export interface KeeperDeps {
+export interface KeeperDeps extends Pick<HostNetwork, "avoidTwoVoters"> {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly tls: ClientTls | undefined;
 }
 
 interface Heard {
   readonly report: HostReport;
   readonly heardMs: number;
   readonly memberSinceMs: number;
+  /** Since when another address has claimed its id. */
+  readonly contestedMs?: number | undefined;
 }
 
 /** It lives for one term. Its methods reject with RUTILE:Pd:Etcd. */
@@ -66,8 +64,9 @@ export class RosterKeeper {
   private constructor(
     private kept: Roster,
     private readonly ownId: string,
+    private readonly ownAddress: string,
     readonly pd: ElectedPd,
-    private readonly api: EtcdApi,
+    private readonly api: Member["api"],
     private readonly deps: KeeperDeps,
   ) {
     this.startMs = deps.clock.monotonicMs();
@@ -76,11 +75,11 @@ export class RosterKeeper {
   static async open(
     own: HostReport,
     pd: ElectedPd,
-    api: EtcdApi,
+    api: Member["api"],
     deps: KeeperDeps,
   ): Promise<RosterKeeper> {
     const first = { clusterId: `${pd.clusterId}`, epoch: own.roster.epoch, hosts: [] };
-    const keeper = new RosterKeeper(first, own.host.id, pd, api, deps);
+    const keeper = new RosterKeeper(first, own.host.id, own.host.address, pd, api, deps);
     await keeper.read();
     return keeper;
   }
@@ -89,15 +88,23 @@ export class RosterKeeper {
     return this.kept.epoch;
   }
 
-  /** With the seats of today. */
-  get roster(): Roster {
-    return seated(this.seating());
+  /** The revision at which etcd has stored the roster; 0 before. */
+  get revision(): number {
+    return Number(toBigInt(this.stored?.revision ?? 0));
   }
 
+  /** With the seats and the silences of today. */
+  get roster(): Roster {
+    const seating = this.seating();
+    const silent = present(this.kept).filter(({ id }) => !seating.heard.has(id));
+    const isSure = silent.length > 0 && this.hasWaited;
+    return { ...seated(seating), silentIds: isSure ? silent.map(({ id }) => id) : undefined };
+  }
+
+  /** A new leader changes nothing until it has heard all hosts, or knows them to be silent. */
   get hasHeardAll(): boolean {
     const { heard } = this.seating();
-    const hasWaited = this.deps.clock.monotonicMs() - this.startMs >= SILENT_MS;
-    return hasWaited || present(this.roster).every(({ id }) => heard.has(id));
+    return this.hasWaited || present(this.roster).every(({ id }) => heard.has(id));
   }
 
   silentAddresses(): string[] {
@@ -107,31 +114,39 @@ export class RosterKeeper {
 
   async admit(report: HostReport): Promise<Admission> {
     const { host } = report;
+    const twin = this.twinOf(report);
+    if (twin !== undefined) return { isAdmitted: false, obstacle: twin };
     const asked = admit(this.kept, host);
     if (!asked.ok) return { isAdmitted: false, obstacle: asked.error };
     // Most reports change nothing, and need not wait for a step that is under way.
-    if (JSON.stringify(asked.value) !== JSON.stringify(this.kept)) {
+    if (!isSame(asked.value, this.kept)) {
       const obstacle = await this.turns.take(() => this.enter(report));
       if (obstacle !== undefined) return { isAdmitted: false, obstacle };
     }
     const heardMs = this.deps.clock.monotonicMs();
     const before = this.heard.get(host.id);
-    const isSame = before?.report.host.memberId === host.memberId && this.isFresh(before);
+    const isSameMember = before?.report.host.memberId === host.memberId && this.isFresh(before);
     this.heard.set(host.id, {
       report,
       heardMs,
-      memberSinceMs: isSame ? before.memberSinceMs : heardMs,
+      memberSinceMs: isSameMember ? before.memberSinceMs : heardMs,
+      contestedMs: before?.report.host.address === host.address ? before.contestedMs : undefined,
     });
     return { isAdmitted: true, seat: seatOf(host, this.seating()) };
   }
 
   /** Lets hosts leave. Returns why they cannot, and then changes nothing. */
-  remove(ids: readonly string[], isCheck: boolean): Promise<string | undefined> {
+  remove(
+    ids: readonly string[],
+    isCheck: boolean,
+    verdict?: LossVerdict,
+  ): Promise<string | undefined> {
     return this.turns.take(async () => {
       const named = present(this.roster).filter(({ id }) => ids.includes(id));
       const refusal = named.length === 0 ? undefined : whyNotRemovable(ids, this.seating());
       if (refusal !== undefined || isCheck) return refusal;
-      await this.write(withState(named.reduce(withHost, this.kept), ids, "leaving"));
+      const left = withState(named.reduce(withHost, this.kept), ids, "leaving");
+      await this.write({ ...left, verdict: verdict ?? left.verdict });
       return undefined;
     });
   }
@@ -149,10 +164,32 @@ export class RosterKeeper {
         if (!(await this.attempt(step))) break;
         await this.read();
       }
-      const voters = present(this.roster).filter(({ seat }) => seat === "voter");
+      const voters = votersOf(this.roster);
       for (const name of this.pd.memberNames())
         if (!voters.some((host) => host.name === name)) await this.pd.forget(name);
     });
+  }
+
+  private get hasWaited(): boolean {
+    return this.deps.clock.monotonicMs() - this.startMs >= SILENT_MS;
+  }
+
+  /**
+   * A known id at a new address is a host that has moved, or a clone of its directory. It waits until the old
+   * address is silent, and is refused if that goes on reporting.
+   */
+  private twinOf({ host }: HostReport): Obstacle | undefined {
+    const recorded = this.kept.hosts.find(({ id }) => id === host.id)?.address;
+    if (recorded === undefined || recorded === host.address) return undefined;
+    const heard = this.heard.get(host.id);
+    const isOwn = host.id === this.ownId && host.address === this.ownAddress;
+    if (isOwn || (this.hasWaited && (heard === undefined || !this.isFresh(heard))))
+      return undefined;
+    const nowMs = this.deps.clock.monotonicMs();
+    const contestedMs = heard?.contestedMs ?? nowMs;
+    if (heard !== undefined) this.heard.set(host.id, { ...heard, contestedMs });
+    const isFinal = heard !== undefined && heard.heardMs - contestedMs > SILENT_MS;
+    return { text: `the leader waits until this host is silent at ${recorded}`, isFinal };
   }
 
   /** The leader reports in its rounds, which may wait for etcd. It runs all the same. */
@@ -200,14 +237,7 @@ export class RosterKeeper {
 
   /** It must be on before a second store registers, or each Region would need both. */
   private async avoidTwoVoters(): Promise<Obstacle | undefined> {
-    const body = { "replication.avoid-two-voters": true };
-    const request = { method: "POST", body, signal: AbortSignal.timeout(CONFIG_TIMEOUT_MS) };
-    const failure = await askHttp(
-      advertisedAddressOf(this.pd),
-      "/pd/api/v1/config",
-      request,
-      this.deps.tls,
-    ).then((answer) => (answer.ok ? undefined : answer.text), errorMessage);
+    const failure = await this.deps.avoidTwoVoters(this.pd);
     if (failure === undefined) return undefined;
     return { text: `PD cannot change its configuration: ${failure}`, isFinal: false };
   }
@@ -236,9 +266,7 @@ export class RosterKeeper {
    * only when it connects. If each voter's PD sees the leader through its own member, those notes are wrong.
    */
   private async letAnotherTry(): Promise<void> {
-    const others = present(this.roster).filter(
-      ({ id, seat }) => seat === "voter" && id !== this.ownId,
-    );
+    const others = votersOf(this.roster).filter(({ id }) => id !== this.ownId);
     const [successor] = others;
     const areWell = others.every(({ id }) => Boolean(this.heard.get(id)?.report.leader));
     if (successor !== undefined && areWell) await this.pd.resign(successor.name);

@@ -1,67 +1,48 @@
-/** A host's calls to other hosts: one connection and one call at a time for each. */
+/** A host's calls to other hosts: one connection for each. */
 import { type Client, status } from "@grpc/grpc-js";
-import { err, errorMessage, ok, type Result } from "../base/index.js";
+import { err, errorMessage, ok, type Result, withPortHint } from "../base/index.js";
 import { methodInfo } from "../pb/index.js";
 import { type CallFailure, callUnary, openChannel } from "../pd_client/index.js";
 import type { ClientTls } from "../tls/index.js";
-import type { Admission } from "./keeper.js";
-import type { Obstacle } from "./rules/admission.js";
-import type { HostReport } from "./rules/roster.js";
-import { reportFromPb, reportToPb, seatFromPb } from "./wire.js";
+import type { Call } from "./ports.js";
+import type { Meeting, Obstacle } from "./rules/roster.js";
+import { meetingFromPb, reportToPb } from "./wire.js";
 
 const MEET = methodInfo("rutilepb.Hosts", "Meet");
-/** Enough for the handshakes on a link of 200 ms. */
-export const MEET_TIMEOUT_MS = 2000;
-
-export interface Meeting {
-  readonly report: HostReport;
-  readonly admission: Admission;
-}
 
 function obstacleOf(address: string, failure: CallFailure): Obstacle {
   if (failure.status === status.UNIMPLEMENTED) {
     const text =
-      `the PD at ${address} takes no hosts; upgrade it, or if it has --etcd-endpoints, ` +
+      `${address} takes no hosts; upgrade it if it is a PD, or if it has --etcd-endpoints, ` +
       "give this one the same in place of --join";
-    return { text, isFinal: true };
+    return { text: withPortHint(address, text), isFinal: true };
   }
   const isFinal = failure.status === status.PERMISSION_DENIED;
-  return { text: `${address}: ${failure.message}`, isFinal };
+  return { text: withPortHint(address, `${address}: ${failure.message}`), isFinal };
 }
 
 export class Meetings {
-  private readonly channels = new Map<string, Client>();
-  private readonly running = new Set<string>();
+  private readonly channels = new Map<string, { readonly channel: Client; calls: number }>();
 
   constructor(private readonly tls: ClientTls | undefined) {}
 
-  isBusy(address: string): boolean {
-    return this.running.has(address);
-  }
-
-  async meet(
-    address: string,
-    own: HostReport,
-    isJoining: boolean,
-  ): Promise<Result<Meeting, Obstacle>> {
-    const channel = this.channels.get(address) ?? openChannel(address, this.tls);
-    this.channels.set(address, channel);
-    this.running.add(address);
-    const request = { report: reportToPb(own), isJoining };
-    const reply = await callUnary(channel, MEET, request, MEET_TIMEOUT_MS);
-    this.running.delete(address);
+  async meet(address: string, call: Call, timeoutMs: number): Promise<Result<Meeting, Obstacle>> {
+    const open = this.channels.get(address) ?? {
+      channel: openChannel(address, this.tls),
+      calls: 0,
+    };
+    this.channels.set(address, open);
+    open.calls++;
+    const request = { ...call, report: reportToPb(call.report) };
+    const reply = await callUnary(open.channel, MEET, request, timeoutMs);
+    open.calls--;
     if (!reply.ok) {
-      // TCP waits ever longer for a host that has lost power. A new connection finds it back at once.
-      if (this.channels.get(address) === channel) this.hangUp(address);
+      // TCP waits ever longer for a host that has lost power, and a name may have a new address by now.
+      if (this.channels.get(address) === open) this.hangUp(address);
       return err(obstacleOf(address, reply.error));
     }
-    const { isAdmitted, isRefused, obstacle: text, report, seat } = reply.value;
-    const obstacle = text === "" ? undefined : { text, isFinal: isRefused };
-    const admission: Admission = isAdmitted
-      ? { isAdmitted, seat: seatFromPb(seat) }
-      : { isAdmitted, obstacle };
     try {
-      return ok({ report: reportFromPb(report), admission });
+      return ok(meetingFromPb(reply.value));
     } catch (error) {
       return err({ text: `${address}: ${errorMessage(error)}`, isFinal: false });
     }
@@ -69,8 +50,8 @@ export class Meetings {
 
   /** Closes the idle connections to all others. */
   keepOnly(addresses: ReadonlySet<string>): void {
-    for (const address of this.channels.keys())
-      if (!addresses.has(address) && !this.running.has(address)) this.hangUp(address);
+    for (const [address, { calls }] of this.channels)
+      if (!addresses.has(address) && calls === 0) this.hangUp(address);
   }
 
   close(): void {
@@ -78,7 +59,7 @@ export class Meetings {
   }
 
   private hangUp(address: string): void {
-    this.channels.get(address)?.close();
+    this.channels.get(address)?.channel.close();
     this.channels.delete(address);
   }
 }

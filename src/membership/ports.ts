@@ -1,24 +1,20 @@
 /** What a host needs from its process, and how it is set up. */
-import type { Clock, Logger } from "../base/index.js";
+import type { Clock, Logger, Result } from "../base/index.js";
 import type { Host } from "../config/index.js";
 import type { ElectedPd, EtcdOptions, Pd, StandbyPd } from "../pd/index.js";
 import type { ClientTls } from "../tls/index.js";
+import type { EtcdApi } from "./etcd/api.js";
 import type { PeerTls } from "./etcd/program.js";
+import type { HostFile } from "./rules/memory.js";
+import type { HostSetup } from "./rules/phases.js";
+import type { HostReport, Meeting, Obstacle } from "./rules/roster.js";
 
-export interface HostSettings {
+export interface HostSettings
+  extends Omit<HostSetup, "id" | "isInMemory" | "name" | "peerAddress"> {
   /** PD's directory; empty in memory. */
   readonly dir: string;
-  /** Whether it holds the data of a PD that is the only one. */
-  readonly hasOwnCluster: boolean;
   /** Undefined lets a host that joins draw one. */
   readonly name: string | undefined;
-  readonly hasStore: boolean;
-  /** host:port of the PDs that it joins. */
-  readonly join: readonly string[];
-  /** The peer addresses of several founders, by their names. */
-  readonly founders: ReadonlyMap<string, string>;
-  /** Whether hosts elsewhere may know its address from an earlier directory. */
-  readonly mayBeKnown: boolean;
   readonly forcesNewCluster: boolean;
   /** Port 0 takes a free one for good. */
   readonly peerListen: Host;
@@ -27,8 +23,6 @@ export interface HostSettings {
   readonly etcdProgram: string;
   readonly leaseMs: number;
   readonly tls: { readonly client: ClientTls; readonly peers: PeerTls } | undefined;
-  /** Returns why its store cannot have this key mode; undefined if it can. */
-  whyNotKeyMode(mode: string): string | undefined;
 }
 
 /** One way to serve PD's port. One front runs at a time, and all have the same address. */
@@ -46,6 +40,81 @@ export interface PdFronts {
   voter(etcd: EtcdOptions, name: string): Front<ElectedPd>;
   /** Copies the data of the sole PD, which does not run. It may be repeated. */
   move(etcd: EtcdOptions): Promise<void>;
+}
+
+/** PD's directory. A member of etcd has a folder there for each epoch. */
+export interface HostDisk {
+  /** Throws RUTILE:Host:File. */
+  readFile(): HostFile | undefined;
+  /** Throws RUTILE:Engine:Io, as all that write do. */
+  writeFile(file: HostFile | undefined): void;
+  readConflict(): string | undefined;
+  writeConflict(text: string): void;
+  /** Keeps versions that know no hosts from founding a cluster in this directory. */
+  noteCluster(clusterId: string): void;
+  folderOf(epoch: number): string;
+  hasMember(epoch: number): boolean;
+  wipeMember(epoch: number): void;
+  /** Returns the keys and values of a member. Throws RUTILE:Host:Recover. */
+  readMember(epoch: number): Map<string, Uint8Array>;
+}
+
+/** A member of etcd that is kept running. */
+export interface Member {
+  readonly api: Omit<EtcdApi, "close" | "defragment" | "disarm">;
+  /** How PD reaches it. */
+  readonly options: EtcdOptions;
+  /** Waits for a member that is the only voter. Rejects with RUTILE:Pd:Etcd if it ends first. */
+  serving(signal: AbortSignal): Promise<void>;
+  stop(): Promise<void>;
+}
+
+export interface MemberOrder {
+  readonly name: string;
+  readonly peerAddress: string;
+  /** The file as it is at the time of the call; it has a seat at the start. */
+  file(): HostFile;
+  /** Gets the last words of a member that has ended by itself, and how many in a row have failed to start. */
+  onExit(reason: string, failedStarts: number): void;
+}
+
+/** The program etcd. */
+export interface HostEtcd {
+  /** Of the program as it was found last. */
+  readonly minor: number | undefined;
+  /** Returns its minor version. Rejects with RUTILE:Host:EtcdProgram. */
+  find(): Promise<number>;
+  /** Returns a free port for its peers. Rejects with RUTILE:Net:Listen. */
+  peerPort(): Promise<number>;
+  /** Does not wait for it. Rejects as the other two do. */
+  start(order: MemberOrder): Promise<Member>;
+}
+
+export interface Call {
+  readonly report: HostReport;
+  readonly isJoining: boolean;
+  readonly isProbing: boolean;
+}
+
+/** None of these rejects. */
+export interface HostNetwork {
+  meet(address: string, call: Call, timeoutMs: number): Promise<Result<Meeting, Obstacle>>;
+  reaches(role: "etcd" | "store", address: string, timeoutMs: number): Promise<boolean>;
+  /** Sets `replication.avoid-two-voters` in the PD of this host. Returns why that has failed. */
+  avoidTwoVoters(pd: Pd): Promise<string | undefined>;
+  /** Closes the idle connections to all others. */
+  keepOnly(addresses: ReadonlySet<string>): void;
+  close(): void;
+}
+
+/** All that a host reaches outside itself. system.ts has the real ones, and the simulator others. */
+export interface HostPorts {
+  readonly fronts: PdFronts;
+  readonly disk: HostDisk;
+  readonly etcd: HostEtcd;
+  readonly network: HostNetwork;
+  sleep(ms: number): Promise<void>;
+  newId(): string;
 }
 
 export interface HostDeps {

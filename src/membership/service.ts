@@ -2,17 +2,19 @@
 import { status } from "@grpc/grpc-js";
 import { TikvError } from "../base/index.js";
 import { type HostHooks, statusError } from "../pd/index.js";
-import { sleep } from "../timers/index.js";
 import type { HostAgent } from "./agent.js";
 import type { RosterKeeper } from "./keeper.js";
-import type { HostDeps } from "./ports.js";
+import type { HostDeps, HostPorts } from "./ports.js";
 import { present, removeCommand } from "./rules/roster.js";
-import { reportFromPb, reportToPb, rosterToPb } from "./wire.js";
+import { meetingToPb, reportFromPb, rosterToPb, verdictFromPb, verdictToPb } from "./wire.js";
 
 const POLL_MS = 100;
 
 /** Returns the keeper once it can tell silent hosts from those that have not reported yet. */
-async function keeperOf(agent: HostAgent): Promise<RosterKeeper> {
+async function keeperOf(
+  agent: HostAgent,
+  { sleep }: Pick<HostPorts, "sleep">,
+): Promise<RosterKeeper> {
   while (agent.leading?.hasHeardAll === false) await sleep(POLL_MS);
   const keeper = agent.leading;
   if (keeper === undefined) throw statusError(status.UNAVAILABLE, "not leader");
@@ -28,7 +30,7 @@ async function answering<T>(
     return await work();
   } catch (error) {
     if (!(error instanceof TikvError)) throw error;
-    if (error.code === "RUTILE:Host:Removed" || error.code === "RUTILE:Engine:Io") onFatal(error);
+    if (error.code === "RUTILE:Engine:Io") onFatal(error);
     const isFinal = error.code === "RUTILE:Host:Recover";
     throw statusError(isFinal ? status.FAILED_PRECONDITION : status.UNAVAILABLE, error.message);
   }
@@ -38,7 +40,7 @@ async function answering<T>(
 export function hostHooks(
   agent: HostAgent,
   memberName: string | undefined,
-  deps: Pick<HostDeps, "onFatal">,
+  deps: Pick<HostDeps, "onFatal"> & Pick<HostPorts, "sleep">,
 ): HostHooks {
   return {
     handlers: {
@@ -49,16 +51,11 @@ export function hostHooks(
             const text = `only a certificate named "${memberName}" may join; give all hosts the same --certs`;
             throw statusError(status.PERMISSION_DENIED, text);
           }
-          const admission = await agent.receive(reportFromPb(request.report), request.isJoining);
-          const report = reportToPb(agent.report());
-          if (admission.isAdmitted) return { report, isAdmitted: true, seat: admission.seat };
-          return {
-            report,
-            obstacle: admission.obstacle?.text,
-            isRefused: admission.obstacle?.isFinal,
-          };
+          const { isJoining, isProbing, report } = request;
+          const call = { report: reportFromPb(report), isJoining, isProbing };
+          return meetingToPb(await agent.receive(call));
         }, deps),
-      Remove: ({ ids, isCheck }) =>
+      Remove: ({ ids, isCheck, verdict }) =>
         answering(async () => {
           // The only PD has no roster in etcd.
           const { roster } = agent.report();
@@ -69,19 +66,25 @@ export function hostHooks(
               status.FAILED_PRECONDITION,
               "it runs the only PD; let another host join first",
             );
-          const keeper = await keeperOf(agent);
-          const refusal = await keeper.remove(ids, isCheck);
+          const keeper = await keeperOf(agent, deps);
+          const refusal = await keeper.remove(ids, isCheck, verdictFromPb(verdict));
           if (refusal !== undefined) throw statusError(status.FAILED_PRECONDITION, refusal);
           return { roster: rosterToPb(keeper.roster) };
         }, deps),
-      Recover: ({ isConfirmed }) =>
+      Recover: ({ hasLooked, isConfirmed, isLook, lostIds }) =>
         answering(async () => {
-          const { isForced, lost, survivors } = await agent.recover(isConfirmed);
-          return { isForced, lost: [...lost], survivors: [...survivors] };
+          const hostId = agent.id;
+          if (isLook) return { hostId };
+          const silentIds = hasLooked ? lostIds : undefined;
+          const { isForced, lost, survivors } = await agent.recover(isConfirmed, silentIds);
+          const verdict = verdictToPb(agent.report().roster.verdict);
+          return { hostId, isForced, lost: [...lost], survivors: [...survivors], verdict };
         }, deps),
     },
+    facts: () => agent.facts(),
+    clockGapMs: (wallMs) => agent.clockGapMs(wallMs),
     removeMember: async (name) => {
-      const keeper = await keeperOf(agent);
+      const keeper = await keeperOf(agent, deps);
       const host = present(keeper.roster).find((it) => it.name === name);
       if (host === undefined) return undefined;
       if (host.hasStore)

@@ -1,9 +1,12 @@
 /** The messages of rutilepb.Hosts as plain values. Those values encode as they are. */
 import { MalformedWire, type rutilepb } from "../pb/index.js";
 import {
+  type Admission,
   HOST_STATES,
   type HostRecord,
   type HostReport,
+  type LossVerdict,
+  type Meeting,
   NO_ROSTER,
   type Roster,
   SEAT_KINDS,
@@ -30,30 +33,85 @@ function hostFromPb(host: rutilepb.HostRecord): HostRecord {
     keyMode,
     founds,
     memberId,
+    etcdMinor: host.etcdMinor || undefined,
   };
   return { ...facts, state: oneOf(HOST_STATES, host.state), seat: oneOf(SEAT_KINDS, host.seat) };
 }
 
+const listOrNone = (list: readonly string[]): readonly string[] | undefined =>
+  list.length === 0 ? undefined : list;
+
+export function verdictFromPb(verdict: rutilepb.LossVerdict | null): LossVerdict | undefined {
+  return verdict === null ? undefined : { lostIds: verdict.lostIds, lines: verdict.lines };
+}
+
+export function verdictToPb(verdict: LossVerdict | undefined): rutilepb.ILossVerdict | undefined {
+  return verdict && { lostIds: [...verdict.lostIds], lines: [...verdict.lines] };
+}
+
 export function rosterFromPb(roster: rutilepb.Roster | null): Roster {
   if (roster === null) return NO_ROSTER;
-  if (!/^\d{0,20}$/.test(roster.clusterId)) throw new MalformedWire("a cluster id is no number");
-  return { clusterId: roster.clusterId, epoch: roster.epoch, hosts: roster.hosts.map(hostFromPb) };
+  const { clusterId, epoch, origin } = roster;
+  if (!/^\d{0,20}$/.test(clusterId)) throw new MalformedWire("a cluster id is no number");
+  return {
+    clusterId,
+    epoch,
+    hosts: roster.hosts.map(hostFromPb),
+    origin: origin === null ? undefined : { founderId: origin.founderId, atMs: origin.atMs },
+    verdict: verdictFromPb(roster.verdict),
+    silentIds: listOrNone(roster.silentIds),
+  };
 }
 
 export function rosterToPb(roster: Roster): rutilepb.IRoster {
-  return { ...roster, hosts: [...roster.hosts] };
+  const { hosts, silentIds = [], verdict } = roster;
+  return { ...roster, hosts: [...hosts], silentIds: [...silentIds], verdict: verdictToPb(verdict) };
 }
 
 export function reportFromPb(report: rutilepb.HostReport | null): HostReport {
   if (report?.host == null || report.host.id === "")
     throw new MalformedWire("a report has no host");
-  const { droppedMemberId, leader, leadsEtcd } = report;
-  const roster = rosterFromPb(report.roster);
-  return { host: hostFromPb(report.host), roster, leader, droppedMemberId, leadsEtcd };
+  const { droppedMemberId, isMisplaced, leader, leadsEtcd, revision, wallMs } = report;
+  if (!Number.isFinite(wallMs + revision)) throw new MalformedWire("a time is no number");
+  return {
+    ...{ leader, droppedMemberId, leadsEtcd, isMisplaced },
+    host: hostFromPb(report.host),
+    roster: rosterFromPb(report.roster),
+    wallMs: wallMs || undefined,
+    revision: revision || undefined,
+    foundingList: listOrNone(report.foundingList),
+    seen: listOrNone(report.seen),
+  };
 }
 
 export function reportToPb(report: HostReport): rutilepb.IHostReport {
-  return { ...report, roster: rosterToPb(report.roster) };
+  const { foundingList = [], roster, seen = [] } = report;
+  return {
+    ...report,
+    roster: rosterToPb(roster),
+    foundingList: [...foundingList],
+    seen: [...seen],
+  };
+}
+
+export function meetingFromPb(answer: rutilepb.MeetResponse): Meeting {
+  const { isAdmitted, isRefused, obstacle: text, reachedIds, report, seat, unreached } = answer;
+  const obstacle = text === "" ? undefined : { text, isFinal: isRefused };
+  const admission: Admission = isAdmitted
+    ? { isAdmitted, seat: seatFromPb(seat) }
+    : { isAdmitted, obstacle };
+  return { report: reportFromPb(report), admission, links: { reachedIds, unreached } };
+}
+
+export function meetingToPb({ admission, links, report }: Meeting): rutilepb.IMeetResponse {
+  const { reachedIds = [], unreached = [] } = links ?? {};
+  const told = {
+    report: reportToPb(report),
+    reachedIds: [...reachedIds],
+    unreached: [...unreached],
+  };
+  if (admission.isAdmitted) return { ...told, isAdmitted: true, seat: admission.seat };
+  return { ...told, obstacle: admission.obstacle?.text, isRefused: admission.obstacle?.isFinal };
 }
 
 export function seatFromPb(seat: rutilepb.Seat | null): Seat | undefined {

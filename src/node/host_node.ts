@@ -3,7 +3,13 @@
 import { assert } from "../base/index.js";
 import { tlsOptionOf } from "../client/internal.js";
 import type { Loaded, PdConfig } from "../config/index.js";
-import { type Front, HostAgent, hostHooks, type PdFronts } from "../membership/index.js";
+import {
+  type Front,
+  HostAgent,
+  hostHooks,
+  type PdFronts,
+  systemPorts,
+} from "../membership/index.js";
 import {
   type HostHooks,
   type Pd,
@@ -14,6 +20,7 @@ import {
   startStandbyPd,
 } from "../pd/index.js";
 import { addressOf } from "../pd_client/index.js";
+import { sleep } from "../timers/index.js";
 import { continuousBackupOf } from "./continuous_backup/start.js";
 import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
 import { type HostRole, hostSettings } from "./host_options.js";
@@ -136,9 +143,9 @@ export async function startHostNode(
   };
   const deps = { clock: env.clock, logger, signal: env.signal, onFatal };
   const named = { ...values, name: settings.name ?? values.name };
-  const hooks = (): HostHooks => hostHooks(agent, settings.tls?.peers.name, deps);
+  const hooks = (): HostHooks => hostHooks(agent, settings.tls?.peers.name, { ...deps, sleep });
   const fronts = new NodeFronts(named, role, env, hooks, backup);
-  const agent: HostAgent = new HostAgent(settings, fronts, deps);
+  const agent: HostAgent = new HostAgent(settings, systemPorts(settings, fronts, deps), deps);
   env.shutdown.add("host", () => agent.stop());
   await agent.start().catch(async (error: unknown) => {
     if (isHostRemoval(error)) await leave(env, error);

@@ -57,7 +57,7 @@ function whyNotJoining(
     );
   }
   if (join.length > 0 && join.every((address) => address === own))
-    return "join self is forbidden; the first host starts without --join";
+    return "join self is forbidden; name all hosts in --join, or start the first one without it";
   return membershipProblem(values);
 }
 

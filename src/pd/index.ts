@@ -16,5 +16,6 @@ export type { StoreProbe } from "./server/grpc/store_probe.js";
 export { type Json, jsonText } from "./server/http/json.js";
 export { PD_DEFAULTS, PD_LIMITS, type PdLimits, type PdOptions } from "./server/options.js";
 export { type LinkedPd, startLinkedPd, startPd, withPdDirectory } from "./server/pd.js";
+export { hostOf } from "./server/tolerance/ask.js";
 export type { PdView, StoreView } from "./server/view.js";
-export type { Finding, Verdict } from "./tolerance/index.js";
+export type { Finding, HostFacts, Verdict } from "./tolerance/index.js";

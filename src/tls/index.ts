@@ -3,6 +3,7 @@ export {
   type ClientTls,
   channelCredentials,
   connectSession,
+  identityOptions,
   type OnSocket,
   socketAddress,
 } from "./connect.js";

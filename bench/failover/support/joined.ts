@@ -16,6 +16,8 @@ const VISITOR: HostReport = {
   },
   ...{ roster: NO_ROSTER, leader: "", droppedMemberId: "", leadsEtcd: false },
 };
+const VISIT = { report: VISITOR, isJoining: false, isProbing: false };
+const VISIT_TIMEOUT_MS = 2000;
 
 /** Its addresses and its id are those of its store. */
 class JoinedHost extends Host {
@@ -112,7 +114,7 @@ export class JoinedCluster extends Cluster {
   }
 
   private async reportOf({ pdAddress }: JoinedHost): Promise<HostReport> {
-    const met = await this.meetings.meet(pdAddress, VISITOR, false);
+    const met = await this.meetings.meet(pdAddress, VISIT, VISIT_TIMEOUT_MS);
     if (!met.ok) throw new Error(met.error.text);
     return met.value.report;
   }

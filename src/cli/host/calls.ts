@@ -20,7 +20,7 @@ const CALL_TIMEOUT_MS = 30_000;
 export const PATIENCE_MS = 60_000;
 
 /** An answer that waiting does not change. */
-class FinalAnswer extends ToolError {}
+export class FinalAnswer extends ToolError {}
 
 export interface StoreState {
   readonly id: number;
@@ -65,10 +65,11 @@ export async function askToLeave(
   pd: PdClient,
   ids: string[],
   isCheck: boolean,
+  verdict?: rutilepb.ILossVerdict,
 ): Promise<rutilepb.HostRecord[]> {
   const url = mustPd(await pd.getMembers()).find(({ isLeader }) => isLeader)?.clientUrls[0] ?? "";
   const method = methodInfo("rutilepb.Hosts", "Remove");
-  const reply = await callHost(pd, addressOf(url) ?? url, method, { ids, isCheck });
+  const reply = await callHost(pd, addressOf(url) ?? url, method, { ids, isCheck, verdict });
   if (reply.ok) return reply.value.roster?.hosts ?? [];
   if (reply.error.status === status.UNIMPLEMENTED) return [];
   throw new ToolError(`PD at ${url}: ${reply.error.message}`);
@@ -91,12 +92,16 @@ interface StoresAnswer {
   }[];
 }
 
-/** Returns the stores that are no Tombstones. */
-export async function storesOf(pd: PdClient): Promise<StoreState[]> {
+/** Returns the stores that are no Tombstones, or with `areRemoved` those that are. */
+export async function storesOf(pd: PdClient, areRemoved = false): Promise<StoreState[]> {
   if (!mustPd(await pd.isBootstrapped())) return [];
-  const { stores } = (await askPd(pd, "GET", "stores")) as StoresAnswer;
+  const { stores } = (await askPd(
+    pd,
+    "GET",
+    areRemoved ? "stores?state=2" : "stores",
+  )) as StoresAnswer;
   return stores
-    .filter(({ store }) => store.state_name !== "Tombstone")
+    .filter(({ store }) => (store.state_name === "Tombstone") === areRemoved)
     .map((it) => ({
       id: it.store.id,
       address: it.store.address,

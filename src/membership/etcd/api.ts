@@ -26,6 +26,8 @@ const idOf = (hex: string): Wire64 => fromBigInt(BigInt(`0x${hex}`));
 
 export interface MemberStatus {
   readonly isLeader: boolean;
+  /** Of the newest change that it has applied. */
+  readonly revision: number;
   readonly sizeBytes: number;
   readonly usedBytes: number;
   /** Whether this member has stopped all writes because its file is too large. */
@@ -116,6 +118,7 @@ export class EtcdApi {
     const status = await this.call(methodInfo("etcdserverpb.Maintenance", "Status"), {});
     return {
       isLeader: hexOf(status.leader) === hexOf(status.header?.memberId ?? 0),
+      revision: Number(toBigInt(status.header?.revision ?? 0)),
       sizeBytes: Number(toBigInt(status.dbSize)),
       usedBytes: Number(toBigInt(status.dbSizeInUse)),
       isFull: status.errors.some((text) => text.includes("NOSPACE")),

@@ -46,36 +46,62 @@ export interface ChildDeps {
   readonly onExit: (reason: string, failedStarts: number) => void;
 }
 
+export type Command = readonly [program: string, ...flags: string[]];
+
 export class EtcdChild {
   private child: ChildProcess | undefined;
   private ended: Promise<void> = Promise.resolve();
   private restart: Timer | undefined;
   private isStopped = false;
+  private isRenewing = false;
   private failedStarts = 0;
   private lastWords = "";
   private readonly warnedMs = new Map<string, number>();
 
+  /** `again` gives the command for each later start, or rejects if the program has changed and must not start. */
   constructor(
-    private readonly command: readonly [program: string, ...flags: string[]],
+    command: Command,
+    private readonly again: () => Promise<Command>,
     private readonly deps: ChildDeps,
   ) {
-    this.launch();
+    this.launch(command);
   }
 
   async stop(): Promise<void> {
     this.isStopped = true;
     this.restart?.stop();
-    this.child?.kill("SIGTERM");
-    const timer = startTimer(() => this.child?.kill("SIGKILL"), STOP_MS);
+    await this.end();
+  }
+
+  /** Ends the program, which then starts again. */
+  async renew(): Promise<void> {
+    this.isRenewing = this.child !== undefined;
+    await this.end();
+  }
+
+  private async end(): Promise<void> {
+    const { child } = this;
+    child?.kill("SIGTERM");
+    const timer = startTimer(() => child?.kill("SIGKILL"), STOP_MS);
     await this.ended;
     timer.stop();
   }
 
-  private launch(): void {
+  private launchAfter(waitMs: number): void {
+    const launch = (command: Command): void => {
+      if (!this.isStopped) this.launch(command);
+    };
+    const refuse = (error: unknown): void => {
+      if (this.isStopped) return;
+      this.deps.logger.error("etcd does not start", { reason: errorMessage(error) });
+      this.launchAfter(RESTART_MAX_MS);
+    };
+    this.restart = startTimer(() => void this.again().then(launch, refuse), waitMs);
+  }
+
+  private launch(command: Command): void {
     const { clock, logger } = this.deps;
-    const [program, ...args] = IS_WINDOWS
-      ? this.command
-      : ["/bin/sh", "-c", TIED, "etcd", ...this.command];
+    const [program, ...args] = IS_WINDOWS ? command : ["/bin/sh", "-c", TIED, "etcd", ...command];
     const child = spawn(program as string, args, {
       env: etcdVariables(),
       stdio: ["ignore", "ignore", "pipe", "pipe"],
@@ -98,12 +124,15 @@ export class EtcdChild {
         this.child = undefined;
         resolve();
         if (this.isStopped) return;
+        if (this.isRenewing) {
+          this.isRenewing = false;
+          return this.launchAfter(0);
+        }
         const hasStarted = clock.monotonicMs() - startMs > STARTED_MS;
         this.failedStarts = hasStarted ? 0 : this.failedStarts + 1;
         const reason = signal ?? (this.lastWords || `exit code ${code}`);
         logger.warn("etcd has ended, and starts again", { reason });
-        const waitMs = Math.min(RESTART_MAX_MS, RESTART_MIN_MS * 2 ** this.failedStarts);
-        this.restart = startTimer(() => this.launch(), waitMs);
+        this.launchAfter(Math.min(RESTART_MAX_MS, RESTART_MIN_MS * 2 ** this.failedStarts));
         this.deps.onExit(reason, this.failedStarts);
       });
     });

@@ -7,6 +7,8 @@ import { readFileSync } from "node:fs";
 import { errorMessage, TikvError, utf8Decode } from "../../base/index.js";
 import { mvccpb } from "../../pb/index.js";
 import { boltEntries } from "../../pd/index.js";
+import type { StoredMembers } from "../rules/versions.js";
+import { minorOf } from "./program.js";
 
 /** The key of a change is its revision. That of a deletion has one byte more. */
 const REVISION_BYTES = 17;
@@ -25,4 +27,23 @@ export function readDatabase(path: string): Map<string, Uint8Array> {
     throw new TikvError("RUTILE:Host:Recover", text, { cause });
   }
   return values;
+}
+
+/** Returns undefined if the file is missing or damaged, which is etcd's to report. */
+export function readMembers(path: string): StoredMembers | undefined {
+  try {
+    const file = readFileSync(path);
+    const version = boltEntries(file, "cluster").find(
+      ({ key }) => utf8Decode(key) === "clusterVersion",
+    );
+    const learners = boltEntries(file, "members").filter(
+      ({ value }) => JSON.parse(utf8Decode(value)).isLearner === true,
+    );
+    return {
+      clusterMinor: version && minorOf(utf8Decode(version.value)),
+      learnerIds: learners.map(({ key }) => utf8Decode(key)),
+    };
+  } catch {
+    return undefined;
+  }
 }

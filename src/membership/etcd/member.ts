@@ -17,8 +17,9 @@ import {
   issueCertificate,
   type TlsFiles,
 } from "../../tls/index.js";
+import type { Member } from "../ports.js";
 import { EtcdApi } from "./api.js";
-import { type ChildDeps, EtcdChild } from "./child.js";
+import { type ChildDeps, type Command, EtcdChild } from "./child.js";
 import { type EtcdProgram, etcdFlags, type MemberPlan } from "./program.js";
 
 /** PERSISTED: all keys of PD begin with it. */
@@ -29,6 +30,7 @@ const UPKEEP_MS = 60_000;
 /** A smaller file is not worth the pause of rewriting it. */
 const DEFRAGMENT_MIN_BYTES = 64 * MIB;
 const POLL_MS = 50;
+const AUTHORITY_POLL_MS = 1000;
 
 export interface MemberSettings
   extends Pick<MemberPlan, "initialCluster" | "name" | "peerTls" | "peerUrl" | "token"> {
@@ -37,6 +39,10 @@ export interface MemberSettings
   readonly dir: string;
   readonly peerListen: Host;
   readonly leaseMs: number;
+  /** Looks at the program again for a restart. Rejects if it has changed, and must not start. */
+  readonly findAgain?: () => Promise<EtcdProgram>;
+  /** The authority of the peers as it is today, and how long to wait after a change so that members take turns. */
+  readonly authority?: { text(): string | undefined; turnMs(): number } | undefined;
 }
 
 /** Returns the file in which the member of `dir` has its keys. */
@@ -89,12 +95,12 @@ export async function tend(api: EtcdApi, minBytes = DEFRAGMENT_MIN_BYTES): Promi
   if (isFull) await api.disarm();
 }
 
-export class OwnMember {
+export class OwnMember implements Member {
   readonly api: EtcdApi;
-  /** How PD reaches it. */
   readonly options: EtcdOptions;
   private readonly child: EtcdChild;
   private readonly upkeep: Timer;
+  private readonly watch: Timer | undefined;
   private failure: string | undefined;
 
   private constructor(settings: MemberSettings, plan: MemberPlan, deps: ChildDeps) {
@@ -103,7 +109,7 @@ export class OwnMember {
       certificates: new Certificates(plan.clientTls, names),
       serverName: "",
     };
-    const { leaseMs, program } = settings;
+    const { authority, findAgain, leaseMs, program } = settings;
     this.options = {
       endpoints: [plan.clientAddress],
       prefix: OWN_PREFIX,
@@ -116,7 +122,10 @@ export class OwnMember {
       this.failure = reason;
       deps.onExit(reason, failedStarts);
     };
-    this.child = new EtcdChild([program.path, ...etcdFlags(plan, program)], { ...deps, onExit });
+    const commandOf = (found: EtcdProgram): Command => [found.path, ...etcdFlags(plan, found)];
+    const again = async (): Promise<Command> => commandOf((await findAgain?.()) ?? program);
+    this.child = new EtcdChild(commandOf(program), again, { ...deps, onExit });
+    this.watch = authority && this.watchAuthority(authority, deps);
     // A member that does not answer is PD's to report, and the next round tries again.
     this.upkeep = startInterval(() => void tend(this.api).catch(() => {}), UPKEEP_MS);
   }
@@ -131,7 +140,6 @@ export class OwnMember {
     return new OwnMember(settings, plan, deps);
   }
 
-  /** Waits for a member that is the only voter. Rejects with RUTILE:Pd:Etcd if it ends first. */
   async serving(signal: AbortSignal): Promise<void> {
     this.failure = undefined;
     while (
@@ -151,7 +159,26 @@ export class OwnMember {
 
   async stop(): Promise<void> {
     this.upkeep.stop();
+    this.watch?.stop();
     this.api.close();
     await this.child.stop();
+  }
+
+  /** etcd reads its certificate for each connection, but its authority only at the start. */
+  private watchAuthority(
+    { text, turnMs }: NonNullable<MemberSettings["authority"]>,
+    { clock, logger }: ChildDeps,
+  ): Timer {
+    let trusted = text();
+    let sameMs = clock.monotonicMs();
+    return startInterval(() => {
+      const [found, nowMs] = [text(), clock.monotonicMs()];
+      if (found !== trusted && nowMs - sameMs < turnMs()) return;
+      sameMs = nowMs;
+      if (found === trusted) return;
+      trusted = found;
+      logger.info("etcd starts again, to read the new authority");
+      void this.child.renew();
+    }, AUTHORITY_POLL_MS);
   }
 }

@@ -15,11 +15,20 @@ const INSTALL =
   "install etcd 3.4 or newer (Debian and Ubuntu: `systemctl mask etcd && apt-get install etcd-server`; " +
   "others: https://etcd.io/docs/latest/install), or name the program in etcd.program";
 
-/** etcd refuses to start if a variable sets what a flag sets, and other variables would change it unseen. */
+/**
+ * etcd refuses to start if a variable sets what a flag sets, and other variables would change it unseen. It would
+ * also send its members' traffic to a proxy, which hosts never use among themselves.
+ */
 export function etcdVariables(): NodeJS.ProcessEnv {
   const isKept = (name: string): boolean =>
-    !name.startsWith("ETCD_") || name === "ETCD_UNSUPPORTED_ARCH";
+    !/^(ETCD_|(https?|all|no)_proxy$)/i.test(name) || name === "ETCD_UNSUPPORTED_ARCH";
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => isKept(name)));
+}
+
+/** Returns the 6 of a cluster's version 3.6.0. A new cluster says 3.0.0, or that it has not decided. */
+export function minorOf(version: string): number | undefined {
+  const minor = Number(/^3\.(\d+)/.exec(version)?.[1]);
+  return minor >= MINOR_MIN ? minor : undefined;
 }
 
 /** Asks the program for its version. Rejects with RUTILE:Host:EtcdProgram. */

@@ -1,12 +1,14 @@
 /** Whether the leader takes a host into its roster. Pure. */
 import { err, ok, type Result } from "../../base/index.js";
-import { type HostFacts, present, type Roster, removeCommand, withHost } from "./roster.js";
-
-export interface Obstacle {
-  readonly text: string;
-  /** Otherwise the host waits, because the cluster may still change its mind. */
-  readonly isFinal: boolean;
-}
+import {
+  type HostFacts,
+  type Obstacle,
+  present,
+  type Roster,
+  removeCommand,
+  withHost,
+} from "./roster.js";
+import { whyNotBeside } from "./versions.js";
 
 /** Bounds the roster, which is one value in etcd and part of every meeting. */
 export const HOSTS_MAX = 500;
@@ -35,6 +37,8 @@ export function admit(roster: Roster, facts: HostFacts): Result<Roster, Obstacle
     const text = `the cluster has ${HOSTS_MAX} hosts, which is the limit; add stores with \`rutile store\``;
     return err({ text, isFinal: true });
   }
+  const misfit = known === undefined ? whyNotBeside(facts, roster) : undefined;
+  if (misfit !== undefined) return err({ text: misfit, isFinal: true });
   const { state = "up", seat = "none" } = known ?? {};
   const storeAddress = facts.storeAddress || (known?.storeAddress ?? "");
   const keyMode = facts.keyMode || (known?.keyMode ?? "");

@@ -9,19 +9,37 @@ export interface Loss {
   readonly isForced: boolean;
 }
 
-/** `reports` are those of the hosts that answer, with `own` among them. Errs with advice. */
+/** Returns the refusal to give up a host that runs. */
+export function aliveText(address: string, witness: string, asked: string): string {
+  return (
+    `${address} is not lost: it answers ${witness}, but not ${asked}; ` +
+    "mend the network between the hosts, or stop that host to give it up"
+  );
+}
+
+/**
+ * `reports` are those of the hosts that answer, with `own` among them. `witnesses` has, by the id of a host,
+ * the address of one that reaches it. Errs with advice.
+ */
 export function assessLoss(
   roster: Roster,
   own: HostReport,
   reports: readonly HostReport[],
+  witnesses: ReadonlyMap<string, string> = new Map(),
 ): Result<Loss, string> {
   const hosts = present(roster);
   const answering = reports.filter((it) => hosts.some(({ id }) => id === it.host.id));
   const survivors = answering.map(({ host }) => host);
   const lost = hosts.filter((host) => !survivors.some(({ id }) => id === host.id));
-  const votersIn = (list: readonly HostRecord[]): number =>
-    list.filter(({ seat }) => seat === "voter").length;
-  const canElect = 2 * votersIn(survivors) > votersIn(hosts);
+  for (const { address, id } of lost) {
+    const witness = witnesses.get(id);
+    if (witness !== undefined) return err(aliveText(address, witness, own.host.address));
+  }
+  const voters = answering.filter(({ host }) => host.seat === "voter");
+  const seats = hosts.filter(({ seat }) => seat === "voter").length;
+  // Members that have all got new addresses cannot reach each other.
+  const areLinked = seats === 1 || voters.some(({ isMisplaced }) => isMisplaced !== true);
+  const canElect = 2 * voters.length > seats && areLinked;
   const isForced = !canElect && answering.every(({ leader }) => leader === "");
   if (!isForced || own.host.seat !== "none") return ok({ lost, survivors, isForced });
   const holder = survivors.find(({ seat }) => seat !== "none");

@@ -27,11 +27,26 @@ export interface HostFacts {
   readonly founds: boolean;
   /** Of its member of etcd, in hex; empty if it has none or does not know it yet. */
   readonly memberId: string;
+  /** The 6 of its etcd 3.6.1. Absent if it has no etcd, or is of a version that does not say. */
+  readonly etcdMinor?: number | undefined;
 }
 
 export interface HostRecord extends HostFacts {
   readonly state: HostState;
   readonly seat: SeatKind;
+}
+
+/** The recovery or relocation that has begun an epoch. It tells two apart that began the same one. */
+export interface Origin {
+  readonly founderId: string;
+  /** By that host's wall clock. */
+  readonly atMs: number;
+}
+
+/** What a recovery has said about lost writes. A repeat could not find that out again. */
+export interface LossVerdict {
+  readonly lostIds: readonly string[];
+  readonly lines: readonly string[];
 }
 
 export interface Roster {
@@ -40,6 +55,10 @@ export interface Roster {
   /** Grows whenever the cluster gets a new etcd. Members of an earlier one are worthless. */
   readonly epoch: number;
   readonly hosts: readonly HostRecord[];
+  readonly origin?: Origin | undefined;
+  readonly verdict?: LossVerdict | undefined;
+  /** The hosts without which the leader serves. Hosts keep it, and etcd does not. */
+  readonly silentIds?: readonly string[] | undefined;
 }
 
 /** A host's member of etcd, as the leader assigns it. */
@@ -50,7 +69,7 @@ export interface Seat {
   readonly isVoter: boolean;
 }
 
-/** What hosts tell each other when they meet. */
+/** What hosts tell each other when they meet. Older versions leave out all that is optional. */
 export interface HostReport {
   readonly host: HostRecord;
   readonly roster: Roster;
@@ -59,7 +78,44 @@ export interface HostReport {
   /** A member whose data this host no longer has. It must never start again, because it would vote twice. */
   readonly droppedMemberId: string;
   readonly leadsEtcd: boolean;
+  readonly wallMs?: number | undefined;
+  /** Of an empty host whose --join names itself: that list, sorted. */
+  readonly foundingList?: readonly string[] | undefined;
+  /** Of a host without a leader: the addresses at which it hears other hosts. */
+  readonly seen?: readonly string[] | undefined;
+  /** How far the copy of its member of etcd has got. */
+  readonly revision?: number | undefined;
+  /** Whether etcd knows its member under an address that it no longer has. */
+  readonly isMisplaced?: boolean | undefined;
 }
+
+export interface Obstacle {
+  readonly text: string;
+  /** Otherwise the host waits, because the cluster may still change its mind. */
+  readonly isFinal: boolean;
+}
+
+/** The leader's answer to a host. */
+export type Admission =
+  | { readonly isAdmitted: true; readonly seat: Seat | undefined }
+  | { readonly isAdmitted: false; readonly obstacle?: Obstacle | undefined };
+
+/** What a host has found when it tried its links. */
+export interface Links {
+  readonly reachedIds: readonly string[];
+  /** Addresses of PDs, members of etcd and stores. */
+  readonly unreached: readonly string[];
+}
+
+/** The answer to a call of another host. */
+export interface Meeting {
+  readonly report: HostReport;
+  readonly admission: Admission;
+  readonly links?: Links | undefined;
+}
+
+/** Hosts report once a second. One that was not heard for this long is silent. */
+export const SILENT_MS = 3000;
 
 export const NO_ROSTER: Roster = { clusterId: "", epoch: 0, hosts: [] };
 
@@ -69,6 +125,25 @@ const REMOVED_MAX = 32;
 /** Returns the hosts that hold their address. */
 export function present({ hosts }: Roster): HostRecord[] {
   return hosts.filter(({ state }) => state !== "removed");
+}
+
+export function votersOf(roster: Roster): HostRecord[] {
+  return present(roster).filter(({ seat }) => seat === "voter");
+}
+
+export function recordOf({ hosts }: Roster, id: string): HostRecord | undefined {
+  return hosts.find((host) => host.id === id);
+}
+
+/** Returns whether two plain values are equal, whatever the order of their keys. Undefined is as absent. */
+export function isSame(one: unknown, other: unknown): boolean {
+  if (one === other) return true;
+  if (typeof one !== "object" || typeof other !== "object" || one === null || other === null)
+    return false;
+  const [left, right] = [one as Record<string, unknown>, other as Record<string, unknown>];
+  for (const key in left) if (!isSame(left[key], right[key])) return false;
+  for (const key in right) if (!(key in left) && right[key] !== undefined) return false;
+  return true;
 }
 
 /** Returns whether the cluster has ended this host for good. */
@@ -99,14 +174,20 @@ export function withState(roster: Roster, ids: readonly string[], state: HostSta
 }
 
 /** Returns the roster of a new etcd whose only member is on the host `id`. */
-export function refounded(roster: Roster, id: string, lost: readonly HostRecord[]): Roster {
+export function refounded(
+  roster: Roster,
+  id: string,
+  lost: readonly HostRecord[],
+  atMs = 0,
+): Roster {
   const idsOf = (hasStore: boolean): string[] =>
     lost.filter((host) => host.hasStore === hasStore).map((host) => host.id);
   const marked = withState(withState(roster, idsOf(true), "lost"), idsOf(false), "removed");
   const hosts = marked.hosts.map(
     (host): HostRecord => ({ ...host, memberId: "", seat: host.id === id ? "voter" : "none" }),
   );
-  return { ...roster, epoch: roster.epoch + 1, hosts };
+  const { clusterId, epoch, verdict } = roster;
+  return { clusterId, epoch: epoch + 1, hosts, origin: { founderId: id, atMs }, verdict };
 }
 
 /** Returns the URL of a member of etcd. Members always use TLS, so that certificates can be added later. */

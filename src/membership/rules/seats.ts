@@ -14,7 +14,9 @@ import {
   type Roster,
   type Seat,
   type SeatKind,
+  votersOf,
 } from "./roster.js";
+import { whyNotBeside } from "./versions.js";
 
 export interface EtcdMember {
   /** In hex. */
@@ -146,6 +148,8 @@ function repair(places: readonly Place[]): SeatStep | undefined {
     } else if (hasDropped(place) || (!stays(place) && (member.isLearner || !presence))) {
       return { kind: "remove", member };
     } else if (presence !== undefined && member.peerUrl !== peerUrlOf(host.peerAddress)) {
+      // Some releases of etcd give a learner the vote when its address changes (etcd#21694).
+      if (member.isLearner) return { kind: "remove", member };
       const holder = places.find((it) => it.member?.peerUrl === peerUrlOf(host.peerAddress));
       if (holder === undefined) return { kind: "move", member, host };
       // Two members cannot have one URL even for a moment, so one of those that have traded joins anew.
@@ -174,7 +178,8 @@ export function nextStep(seating: Seating): SeatStep | undefined {
   const staying = places.filter(stays);
   const voters = staying.filter(isVoter);
   const learner = staying.find(({ member }) => member?.isLearner === true);
-  const spares = staying.filter((place) => place.member === undefined && isWell(place));
+  const fits = ({ host }: Place): boolean => whyNotBeside(host, seating.roster) === undefined;
+  const spares = staying.filter((it) => it.member === undefined && isWell(it) && fits(it));
   const seats = Math.max(VOTERS, staying.filter(({ host }) => !host.hasStore).length);
   const hasRoom = voters.length < seats;
   const isReplaced = learner?.presence === undefined && spares.length > 0;
@@ -202,7 +207,5 @@ export function nextStep(seating: Seating): SeatStep | undefined {
 
 /** Returns whether a pair of voters is due or half made, so that hosts should report often. */
 export function isSettling(roster: Roster): boolean {
-  const hosts = present(roster);
-  const voters = hosts.filter(({ seat }) => seat === "voter").length;
-  return voters < VOTERS && hosts.length >= VOTERS;
+  return votersOf(roster).length < VOTERS && present(roster).length >= VOTERS;
 }

@@ -9,7 +9,7 @@ import type { ServerTls } from "../../net/index.js";
 import { addressOf } from "../../pd_client/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import type { OrderSink } from "../schedule/index.js";
-import type { EtcdFacts } from "../tolerance/index.js";
+import type { EtcdFacts, HostFacts } from "../tolerance/index.js";
 import type { BackupRunner } from "./backup/ledger.js";
 import type { PdGc } from "./gc_control.js";
 import type { callStore } from "./grpc/store_call.js";
@@ -22,6 +22,10 @@ export interface HostHooks {
   readonly handlers: Handlers<"rutilepb.Hosts">;
   /** Takes the vote from the PD of this name. Returns why it cannot. */
   removeMember(name: string): Promise<string | undefined>;
+  /** Asks the hosts how they are. Never rejects. */
+  facts(): Promise<readonly HostFacts[]>;
+  /** Returns how far `wallMs` of this host's clock is ahead of the others', or behind; 0 if it is near. */
+  clockGapMs(wallMs: number): number;
 }
 
 export interface PdDeps {

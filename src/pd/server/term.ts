@@ -4,7 +4,7 @@
  */
 
 import type { RequestListener } from "node:http";
-import { Prng } from "../../base/index.js";
+import { type Clock, Prng } from "../../base/index.js";
 import type { ServiceName } from "../../pb/index.js";
 import { startTimer } from "../../timers/index.js";
 import { EtcdStore, type Kv, loadClusterId, saveClusterId } from "../storage/index.js";
@@ -70,6 +70,19 @@ export async function ownClusterId(kv: Kv, deps: PdDeps): Promise<bigint> {
   await saveClusterId(kv, id);
   deps.logger.info("init cluster id", { cluster_id: id });
   return id;
+}
+
+/** Timestamps never go back, so they must not follow a leap of this host's clock that the others have not made. */
+function agreedClock({ clock, hosts }: PdDeps): Clock {
+  if (hosts === undefined) return clock;
+  return {
+    nowMs: () => {
+      const wallMs = clock.nowMs();
+      return wallMs - Math.round(hosts.clockGapMs(wallMs));
+    },
+    monotonicMs: () => clock.monotonicMs(),
+    turnMs: () => clock.turnMs(),
+  };
 }
 
 /** Returns the configuration in effect, under PD's names. */
@@ -200,7 +213,7 @@ export async function startTerm(
       saveIntervalMs: options.tsoSaveIntervalMs,
       updateIntervalMs: options.tsoUpdateIntervalMs,
     },
-    { kv, clusterId, clock, logger, onFatal },
+    { kv, clusterId, clock: agreedClock(deps), logger, onFatal },
   );
   const kvWriter = new KvWriter(kv, onFatal);
   const store = new EtcdStore(kv);

@@ -42,6 +42,22 @@ export interface EtcdFacts {
   readonly isNearQuota: boolean;
 }
 
+/** A way from a host to a member on another. */
+export interface Link {
+  readonly role: "PD" | "etcd" | "store";
+  readonly host: string;
+  readonly address: string;
+}
+
+/** What one of several hosts says about itself. */
+export interface HostFacts {
+  readonly host: string;
+  /** How far its clock is ahead of the others', or behind if negative; 0 if it is near. */
+  readonly clockGapMs: number;
+  readonly unreached: readonly Link[];
+  readonly hasPdCopy: boolean;
+}
+
 interface BackupLag {
   /** The age of the newest moment that is safe in the continuous backup. */
   readonly lagMs: number;
@@ -60,6 +76,8 @@ export interface Facts {
   readonly etcd: EtcdFacts | undefined;
   /** "orphaned": another PD has run it, and the leader is not configured to. */
   readonly backup?: BackupLag | "orphaned" | undefined;
+  /** Those that have answered, if the PDs run their own etcd. */
+  readonly hosts?: readonly HostFacts[];
 }
 
 /** Returns whether a member does its part now. */
@@ -67,6 +85,6 @@ export function isWell({ isDown, obstacle }: MemberFacts): boolean {
   return !isDown && obstacle === undefined;
 }
 
-export function hostsOf(members: readonly MemberFacts[]): ReadonlySet<string> {
+export function hostsOf(members: readonly Pick<MemberFacts, "host">[]): ReadonlySet<string> {
   return new Set(members.map(({ host }) => host));
 }

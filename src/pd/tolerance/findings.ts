@@ -1,6 +1,13 @@
 /** Why a host may not fail, and what to do about it, in words for people. */
-import { CERTIFICATE_ENDS_SOON_MS, HOUR_MS } from "../../base/index.js";
-import { type DiskTrouble, type Facts, hostsOf, type MemberFacts } from "./facts.js";
+import { CERTIFICATE_ENDS_SOON_MS, clockGapText, HOUR_MS } from "../../base/index.js";
+import {
+  type DiskTrouble,
+  type Facts,
+  type HostFacts,
+  hostsOf,
+  type Link,
+  type MemberFacts,
+} from "./facts.js";
 import type { ReplicaCount } from "./replicas.js";
 
 /** Values of the label `kind` of rutile_host_findings. */
@@ -13,6 +20,8 @@ export const FINDING_KINDS = [
   "disk",
   "certificate",
   "backup",
+  "link",
+  "clock",
 ] as const;
 
 export type Finding = {
@@ -107,6 +116,29 @@ export function hostFindings(
   ];
 }
 
+/** Returns what a host finds wrong. A member that is down or gone is not for its links to report. */
+export function ownFindings({ clockGapMs, host, unreached }: HostFacts, facts: Facts): Finding[] {
+  const { etcd, pds, stores } = facts;
+  const members = { PD: pds, etcd: etcd?.members ?? [], store: stores };
+  const runs = (link: Link): boolean =>
+    members[link.role].some((it) => it.host === link.host && !it.isDown);
+  const broken = unreached.filter(runs).map(({ address, role }) => `${role} at ${address}`);
+  const found: Finding[] = [];
+  if (broken.length > 0) {
+    const text = `Host ${host} does not reach ${broken.join(", ")}.`;
+    found.push({ kind: "link", text, advice: "Mend the network or the firewall between them." });
+  }
+  if (clockGapMs !== 0) {
+    const text = `The clock of ${host} is ${clockGapText(clockGapMs)}.`;
+    found.push({
+      kind: "clock",
+      text,
+      advice: "Set it, as NTP does. Until then its PD does not lead.",
+    });
+  }
+  return found;
+}
+
 export function majorityFindings({ lost }: ReplicaCount): Finding[] {
   if (lost === 0) return [];
   const text = `Keys cannot be read or written: no majority of replicas runs for ${regionsText(lost)}.`;
@@ -116,17 +148,19 @@ export function majorityFindings({ lost }: ReplicaCount): Finding[] {
 }
 
 function crowdedFinding(
-  { replicasMax, stores }: Facts,
+  { hosts: asked = [], replicasMax, stores }: Facts,
   { crowded, uncopied }: ReplicaCount,
 ): Finding {
   const staying = stores.filter(({ isLeaving }) => !isLeaving);
   const hosts = hostsOf(staying).size;
   if (hosts < HOSTS_MIN) {
     // A second host has its store long before it has the data.
+    const lacksPd = asked.length > 0 && hostsOf(asked.filter((it) => it.hasPdCopy)).size < 2;
+    const lack = uncopied > 0 ? regionsText(uncopied) : lacksPd ? "PD's data" : undefined;
     const onTwo =
-      uncopied === 0
+      lack === undefined
         ? "The data is on two hosts"
-        : `No second host is known to have a current copy of ${regionsText(uncopied)}. There are two hosts`;
+        : `No second host is known to have a current copy of ${lack}. There are two hosts`;
     const where = ["No host has a store", "All data is on one host", onTwo];
     const text = `${where[hosts]}, and it takes three to do without one.`;
     const more = ["three hosts", "two hosts", "a host"][hosts];

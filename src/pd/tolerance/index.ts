@@ -3,6 +3,7 @@ export type {
   EtcdFacts,
   EtcdMemberFacts,
   Facts,
+  HostFacts,
   MemberFacts,
   PdFacts,
   StoreFacts,

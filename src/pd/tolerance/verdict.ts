@@ -7,6 +7,7 @@ import {
   type Finding,
   hostFindings,
   majorityFindings,
+  ownFindings,
   type Role,
   regionsText,
   replicaFindings,
@@ -31,6 +32,9 @@ export type Verdict = {
   readonly findings: readonly Finding[];
   readonly hosts: readonly HostVerdict[];
 };
+
+/** The others would have to take over a host's work, with parts that are giving out. */
+const WORN: readonly Finding["kind"][] = ["disk", "certificate", "link", "clock"];
 
 function rolesOf({ etcd, pds, stores }: Facts): Role[] {
   const isExternal = etcd?.isOwn === false;
@@ -106,7 +110,11 @@ export function verdictOf(facts: Facts): Verdict {
   const findings = majorityFindings(replicas);
   const hosts = names.map((host): HostVerdict => {
     const own = roles.filter((role) => role.host === host);
-    const found = hostFindings(host, own, facts.nowMs, replicas);
+    const said = facts.hosts?.filter((it) => it.host === host) ?? [];
+    const found = [
+      ...hostFindings(host, own, facts.nowMs, replicas),
+      ...said.flatMap((it) => ownFindings(it, facts)),
+    ];
     findings.push(...found);
     const regions = replicas.needing.get(host);
     const needed = [
@@ -124,8 +132,7 @@ export function verdictOf(facts: Facts): Verdict {
   if (facts.etcd?.members.length === 0) findings.push(UNKNOWN_ETCD);
   if (facts.etcd?.isNearQuota) findings.push(ETCD_QUOTA);
   findings.push(...backupFindings(facts));
-  // The others would have to take over the host's work, on disks and certificates that are giving out.
-  const isWorn = findings.some(({ kind }) => kind === "disk" || kind === "certificate");
+  const isWorn = findings.some(({ kind }) => WORN.includes(kind));
   const hasSpare = facts.regions.length > 0 && replicas.atRisk === 0;
   return { may_fail: hasSpare && pd.isSafe && etcd?.isSafe !== false && !isWorn, findings, hosts };
 }

@@ -3,8 +3,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_LOGGER } from "../../../src/base/index.js";
 import type { EtcdApi } from "../../../src/membership/etcd/api.js";
-import { RosterKeeper, SILENT_MS } from "../../../src/membership/keeper.js";
-import { type HostReport, peerUrlOf } from "../../../src/membership/rules/roster.js";
+import { RosterKeeper } from "../../../src/membership/keeper.js";
+import { type HostReport, peerUrlOf, SILENT_MS } from "../../../src/membership/rules/roster.js";
 import type { ElectedPd } from "../../../src/pd/index.js";
 
 function report(id: string, leader: string): HostReport {
@@ -45,7 +45,7 @@ async function twoVoters() {
     monotonicMs: () => state.nowMs,
     turnMs: () => state.nowMs,
   };
-  const deps = { clock, logger: NULL_LOGGER, tls: undefined };
+  const deps = { clock, logger: NULL_LOGGER, avoidTwoVoters: async () => undefined };
   const keeper = await RosterKeeper.open(
     report("a", ""),
     pd as unknown as ElectedPd,

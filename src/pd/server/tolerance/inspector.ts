@@ -56,7 +56,7 @@ export class Inspector {
     private readonly survey: () => Promise<readonly Surveyed<StoreRecord>[]>,
     private readonly deps: Pick<
       PdDeps,
-      "backup" | "clock" | "etcdFacts" | "logger" | "metrics" | "tls"
+      "backup" | "clock" | "etcdFacts" | "hosts" | "logger" | "metrics" | "tls"
     >,
   ) {
     const mayFail = deps.metrics.gauge({
@@ -100,10 +100,11 @@ export class Inspector {
   private async inspect(): Promise<Verdict> {
     const { deps } = this;
     const { cluster } = this.parts;
-    const [surveyed, pds, etcd] = await Promise.all([
+    const [surveyed, pds, etcd, hosts = []] = await Promise.all([
       this.survey(),
       Promise.all(this.parts.membership.all().map((member) => this.pdFacts(member))),
       deps.etcdFacts?.(),
+      deps.hosts?.facts(),
     ]);
     const verdict = verdictOf({
       nowMs: deps.clock.nowMs(),
@@ -113,6 +114,7 @@ export class Inspector {
       pds,
       etcd: etcd?.isOwn ? withHealthOf(pds, etcd) : etcd,
       backup: this.backupFacts(pds),
+      hosts,
     });
     this.last = { verdict, atMs: deps.clock.monotonicMs() };
     return verdict;

@@ -1,0 +1,59 @@
+/** What a host has lately heard of others. Pure; times are monotonic. */
+import { type HostReport, SILENT_MS } from "./roster.js";
+
+/** A clock that was read counts for this long, and nothing else is kept longer. */
+const KEPT_MS = 10_000;
+
+interface Heard {
+  readonly report: HostReport;
+  readonly atMs: number;
+}
+
+interface Tried {
+  /** Undefined if nobody has answered. */
+  readonly report: HostReport | undefined;
+  readonly atMs: number;
+}
+
+export class Contacts {
+  /** By id: hosts of this cluster, whether they have called or answered. */
+  private readonly heard = new Map<string, Heard>();
+  /** By address: the end of this host's last call. */
+  private readonly tried = new Map<string, Tried>();
+
+  noteHost(report: HostReport, atMs: number): void {
+    this.heard.set(report.host.id, { report, atMs });
+  }
+
+  noteCall(address: string, report: HostReport | undefined, atMs: number): void {
+    this.tried.set(address, { report, atMs });
+  }
+
+  forgetOld(nowMs: number): void {
+    for (const entries of [this.heard, this.tried])
+      for (const [key, { atMs }] of entries) if (nowMs - atMs > KEPT_MS) entries.delete(key);
+  }
+
+  /** Returns whether a call to `address` has ended in the last ten seconds. */
+  wasTried(address: string): boolean {
+    return this.tried.has(address);
+  }
+
+  answerAt(address: string, nowMs: number): HostReport | undefined {
+    const tried = this.tried.get(address);
+    return tried !== undefined && nowMs - tried.atMs < SILENT_MS ? tried.report : undefined;
+  }
+
+  /** Returns the last report of each host that is not silent. */
+  reports(nowMs: number): HostReport[] {
+    return [...this.heard.values()].flatMap(({ atMs, report }) =>
+      nowMs - atMs < SILENT_MS ? [report] : [],
+    );
+  }
+
+  /** Returns what the wall clock of a host shows by now. */
+  clockOf(id: string, nowMs: number): number | undefined {
+    const { atMs = 0, report } = this.heard.get(id) ?? {};
+    return report?.wallMs === undefined ? undefined : report.wallMs + (nowMs - atMs);
+  }
+}

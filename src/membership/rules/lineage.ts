@@ -1,0 +1,106 @@
+/**
+ * What a host makes of the roster that another one has. Pure.
+ *
+ * A recovery begins a new epoch. If the hosts that it gave up were only cut off, both sides have served, and
+ * the cluster has forked. When they meet, both sides come to the same answer about which one stops.
+ */
+import {
+  type HostReport,
+  isBanned,
+  present,
+  type Roster,
+  recordOf,
+  removeCommand,
+} from "./roster.js";
+
+export type Kinship =
+  /** `stranger`: of another cluster. `behind`: it has no say. `ahead`: this host follows it into a new etcd. */
+  | { readonly kind: "stranger" | "behind" | "same" | "ahead" | "removed" }
+  /** This host must stop, and has data that the other side lacks. */
+  | { readonly kind: "conflict"; readonly text: string };
+
+const bansFounderOf = (roster: Roster, { origin }: Roster): boolean =>
+  origin !== undefined && isBanned(roster, origin.founderId);
+
+/** Returns whether `one` goes on in the place of `other`. It is false both ways for the same etcd. */
+function supersedes(one: HostReport, other: HostReport): boolean {
+  const [mine, theirs] = [one.roster, other.roster];
+  if (mine.epoch < theirs.epoch)
+    // The recovery of a host that a serving cluster had ended before does not count.
+    return one.leader !== "" && bansFounderOf(mine, theirs) && !bansFounderOf(theirs, mine);
+  if (mine.epoch > theirs.epoch) return !supersedes(other, one);
+  if (mine.origin === undefined || theirs.origin === undefined) return false;
+  const earlierMs = theirs.origin.atMs - mine.origin.atMs;
+  return earlierMs === 0 ? mine.origin.founderId < theirs.origin.founderId : earlierMs > 0;
+}
+
+/** Returns whether the side of `own` may have acknowledged writes after it lost sight of the other. */
+function hasServedApart(own: HostReport, other: HostReport): boolean {
+  const { roster } = own;
+  const founderId = other.roster.origin?.founderId ?? other.host.id;
+  return (
+    own.leader !== "" ||
+    roster.epoch >= other.roster.epoch ||
+    roster.silentIds?.includes(founderId) === true ||
+    isBanned(roster, founderId)
+  );
+}
+
+function forkText(own: HostReport, { host, roster }: HostReport): string {
+  const running = present(roster).filter(({ id }) => !isBanned(roster, id));
+  const others = [...new Set([host.address, ...running.map(({ address }) => address)])];
+  return (
+    `cluster ${roster.clusterId} has split at a recovery: ${others.join(", ")} went on without ` +
+    `${own.host.address}, whose directory may have writes that they lack; to get those out, stop the other ` +
+    "side, delete the file CONFLICT on the hosts of this side, start them, and run `rutile ctl export`; " +
+    "to do without them, start this host on an empty directory"
+  );
+}
+
+/** Returns how a host whose directory has no place in the caller's cluster gets one. */
+export function rejoinAdvice({ host }: HostReport, caller: HostReport): string {
+  const former = present(caller.roster).find(({ address }) => address === host.address);
+  const retire =
+    former === undefined ? "" : `run \`${removeCommand(former, caller.roster)}\` there, and `;
+  return `move this directory aside, ${retire}start with --join ${caller.host.address}`;
+}
+
+export function secondClusterText(own: HostReport, caller: HostReport): string {
+  return (
+    `${own.host.address} belongs to cluster ${caller.roster.clusterId}, whose host ${caller.host.address} ` +
+    `is back, but this directory has a cluster of its own; ${rejoinAdvice(own, caller)}`
+  );
+}
+
+/**
+ * Returns whether the cluster of `own` was founded in the place of a host of the caller's, and has grown. A
+ * caller without a leader may be a forgotten disk, and stops nobody. An id begins with the time of its founding.
+ */
+export function isSecondCluster(own: HostReport, caller: HostReport): boolean {
+  const isTheirs = (address: string): boolean =>
+    caller.roster.hosts.some((it) => it.address === address);
+  return (
+    caller.leader !== "" &&
+    BigInt(own.roster.clusterId) > BigInt(caller.roster.clusterId) &&
+    isTheirs(own.host.address) &&
+    own.roster.hosts.some(({ address, founds }) => founds && isTheirs(address))
+  );
+}
+
+/** `other` has a cluster. */
+export function kinshipOf(own: HostReport, other: HostReport): Kinship {
+  const { id } = own.host;
+  const { roster } = other;
+  const isNew = own.roster.clusterId === "";
+  if (isNew ? roster.epoch < own.roster.epoch : roster.clusterId !== own.roster.clusterId)
+    return { kind: "stranger" };
+  if (!isNew && supersedes(own, other)) return { kind: "behind" };
+  if (isNew || !supersedes(other, own)) return { kind: isBanned(roster, id) ? "removed" : "same" };
+  // A PD that was rebuilt from the stores knows no hosts, and has no origin.
+  const isUnknown = recordOf(roster, id) === undefined && roster.origin !== undefined;
+  if (!isUnknown && !isBanned(roster, id) && roster.epoch >= own.roster.epoch)
+    return { kind: "ahead" };
+  return isUnknown || hasServedApart(own, other)
+    ? { kind: "conflict", text: forkText(own, other) }
+    : { kind: "removed" };
+}
