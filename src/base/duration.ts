@@ -57,9 +57,3 @@ export function formatDuration(ms: number): string {
   }
   return text === "" ? "0s" : text;
 }
-
-/** Returns how a clock stands that is `gapMs` ahead of those of other hosts, or behind if negative. */
-export function clockGapText(gapMs: number): string {
-  const gap = formatDuration(Math.round(Math.abs(gapMs) / 1000) * 1000);
-  return `${gap} ${gapMs > 0 ? "ahead of" : "behind"} that of the other hosts`;
-}

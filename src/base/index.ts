@@ -1,3 +1,4 @@
+export * from "./address/hosts.js";
 export * from "./address/list.js";
 export * from "./address/ports.js";
 export * from "./assert.js";

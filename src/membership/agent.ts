@@ -36,6 +36,7 @@ const YIELD_MS = 1000;
 const LEAP_MS = 1000;
 /** The next round tries again after these. */
 const PASSING = ["RUTILE:Pd:Etcd", "RUTILE:Net:Listen", "RUTILE:Host:EtcdProgram"];
+const NO_ROLE = "this host cannot take its role yet";
 const NO_MEMBER: MemberView = { isLeader: false };
 
 function setupOf(settings: HostSettings, id: string): HostSetup {
@@ -167,6 +168,11 @@ export class HostAgent {
     return this.compared.gapMs;
   }
 
+  /** Whether its PD may take or keep the lead. */
+  mayLead(): boolean {
+    return this.machine.hasComparedClocks && this.clockGapMs(this.deps.clock.nowMs()) === 0;
+  }
+
   /**
    * Asks all hosts which are lost; if confirmed and needed, founds a new etcd on this one. With `silentIds`,
    * the caller has found those silent too, and no other host may be given up.
@@ -255,7 +261,10 @@ export class HostAgent {
     for (const address of targets) this.call(address, true);
     for (const address of machine.lookouts(scene)) this.call(address, false);
     this.compareClocks();
-    for (const [message, reason] of machine.warnings(scene)) this.warnAtTimes(message, reason);
+    const warnings = new Map(machine.warnings(scene));
+    for (const message of this.loggedMs.keys())
+      if (message !== NO_ROLE && !warnings.has(message)) this.loggedMs.delete(message);
+    for (const [message, reason] of warnings) this.warnAtTimes(message, reason);
     this.tellStandby();
   }
 
@@ -286,7 +295,7 @@ export class HostAgent {
   private onFailure(error: unknown): void {
     if (this.deps.signal.aborted) return;
     if (!(error instanceof TikvError) || !PASSING.includes(error.code)) this.deps.onFatal(error);
-    else this.warnAtTimes("this host cannot take its role yet", error.message);
+    else this.warnAtTimes(NO_ROLE, error.message);
   }
 
   /** Logs what has been true for a while, and again at intervals. A start or an election logs nothing. */

@@ -1,5 +1,4 @@
 export { HostAgent } from "./agent.js";
 export type { Front, HostSettings, PdFronts } from "./ports.js";
-export { aliveText } from "./rules/loss.js";
 export { hostHooks } from "./service.js";
 export { systemPorts } from "./system.js";

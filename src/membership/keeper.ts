@@ -57,18 +57,23 @@ export class RosterKeeper {
   private members: readonly EtcdMember[] = [];
   private readonly heard = new Map<string, Heard>();
   private readonly turns = new Turns();
+  private readonly ownId: string;
+  private readonly ownAddress: string;
+  private readonly wereSilent: readonly string[];
   private readonly startMs: number;
   private failingSinceMs: number | undefined;
 
   /** `kept` is the roster for an etcd that has none yet. */
   private constructor(
     private kept: Roster,
-    private readonly ownId: string,
-    private readonly ownAddress: string,
+    own: HostReport,
     readonly pd: ElectedPd,
     private readonly api: Member["api"],
     private readonly deps: KeeperDeps,
   ) {
+    this.ownId = own.host.id;
+    this.ownAddress = own.host.address;
+    this.wereSilent = own.roster.silentIds ?? [];
     this.startMs = deps.clock.monotonicMs();
   }
 
@@ -79,7 +84,7 @@ export class RosterKeeper {
     deps: KeeperDeps,
   ): Promise<RosterKeeper> {
     const first = { clusterId: `${pd.clusterId}`, epoch: own.roster.epoch, hosts: [] };
-    const keeper = new RosterKeeper(first, own.host.id, own.host.address, pd, api, deps);
+    const keeper = new RosterKeeper(first, own, pd, api, deps);
     await keeper.read();
     return keeper;
   }
@@ -96,9 +101,11 @@ export class RosterKeeper {
   /** With the seats and the silences of today. */
   get roster(): Roster {
     const seating = this.seating();
-    const silent = present(this.kept).filter(({ id }) => !seating.heard.has(id));
-    const isSure = silent.length > 0 && this.hasWaited;
-    return { ...seated(seating), silentIds: isSure ? silent.map(({ id }) => id) : undefined };
+    // Until it can tell, a new leader keeps the word of the last: a fork is known by it.
+    const silentIds = present(this.kept)
+      .map(({ id }) => id)
+      .filter((id) => !seating.heard.has(id) && (this.hasWaited || this.wereSilent.includes(id)));
+    return { ...seated(seating), silentIds: silentIds.length === 0 ? undefined : silentIds };
   }
 
   /** A new leader changes nothing until it has heard all hosts, or knows them to be silent. */

@@ -90,6 +90,8 @@ export interface HostEtcd {
   start(order: MemberOrder): Promise<Member>;
 }
 
+export const PROBE_TIMEOUT_MS = 1500;
+
 export interface Call {
   readonly report: HostReport;
   readonly isJoining: boolean;
@@ -99,7 +101,8 @@ export interface Call {
 /** None of these rejects. */
 export interface HostNetwork {
   meet(address: string, call: Call, timeoutMs: number): Promise<Result<Meeting, Obstacle>>;
-  reaches(role: "etcd" | "store", address: string, timeoutMs: number): Promise<boolean>;
+  /** Waits for PROBE_TIMEOUT_MS at most. */
+  reaches(role: "etcd" | "store", address: string): Promise<boolean>;
   /** Sets `replication.avoid-two-voters` in the PD of this host. Returns why that has failed. */
   avoidTwoVoters(pd: Pd): Promise<string | undefined>;
   /** Closes the idle connections to all others. */

@@ -189,7 +189,8 @@ export class HostRoles {
     const isSpare = file.seat?.isVoter === false || (!file.token && !disk.hasMember(epoch));
     if (isSpare) this.mind.tell((machine) => machine.onMemberLost());
     else if (failedStarts === STARTS_MAX) {
-      const advice = `if ${disk.folderOf(epoch)} is damaged and the other voters run, move it aside and restart this host`;
+      const dir = disk.folderOf(epoch);
+      const advice = `if ${dir} is damaged and the other voters run, move it aside and restart this host`;
       this.deps.logger.error("etcd does not start", { reason, advice });
     }
   }

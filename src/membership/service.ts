@@ -81,6 +81,7 @@ export function hostHooks(
           return { hostId, isForced, lost: [...lost], survivors: [...survivors], verdict };
         }, deps),
     },
+    mayLead: () => agent.mayLead(),
     facts: () => agent.facts(),
     clockGapMs: (wallMs) => agent.clockGapMs(wallMs),
     removeMember: async (name) => {

@@ -2,14 +2,13 @@
 import { TikvError } from "../base/index.js";
 import { type HostFacts, hostOf } from "../pd/index.js";
 import type { Mind } from "./mind.js";
-import type { HostPorts } from "./ports.js";
+import { type HostPorts, PROBE_TIMEOUT_MS } from "./ports.js";
 import { clockGapMs } from "./rules/clocks.js";
 import { assessLoss, type Loss } from "./rules/loss.js";
 import { type HostRecord, type Links, type Meeting, present } from "./rules/roster.js";
 
 /** A host tries its links to so many others, and the leader asks so many to. Voters come first. */
 const PROBED_MAX = 16;
-const PROBE_TIMEOUT_MS = 1500;
 const SURVEY_TIMEOUT_MS = PROBE_TIMEOUT_MS + 1000;
 const ROLES = ["PD", "etcd", "store"] as const;
 
@@ -37,7 +36,7 @@ export class HostSurvey {
     const reachedIds: string[] = [];
     const unreached: string[] = [];
     const probe = async (role: "etcd" | "store", address: string): Promise<void> => {
-      if (!(await this.network.reaches(role, address, PROBE_TIMEOUT_MS))) unreached.push(address);
+      if (!(await this.network.reaches(role, address))) unreached.push(address);
     };
     const meet = async (host: HostRecord): Promise<void> => {
       if ((await this.ask(host, false, PROBE_TIMEOUT_MS)) === undefined)

@@ -21,6 +21,7 @@ import type {
   HostSettings,
   PdFronts,
 } from "./ports.js";
+import { PROBE_TIMEOUT_MS } from "./ports.js";
 
 const CONFIG_TIMEOUT_MS = 3000;
 
@@ -39,9 +40,12 @@ function diskOf(dir: string): HostDisk {
   };
 }
 
-function connects(address: string, timeoutMs: number): Promise<boolean> {
+function connects(address: string): Promise<boolean> {
   return new Promise<boolean>((resolve) => {
-    const socket = connect({ ...socketAddress(address), signal: AbortSignal.timeout(timeoutMs) });
+    const socket = connect({
+      ...socketAddress(address),
+      signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
+    });
     socket.on("error", () => resolve(false));
     socket.on("connect", () => {
       socket.destroy();
@@ -56,10 +60,10 @@ function networkOf(tls: ClientTls | undefined): HostNetwork {
     meet: (...call) => meetings.meet(...call),
     keepOnly: (addresses) => meetings.keepOnly(addresses),
     close: () => meetings.close(),
-    reaches: (role, address, timeoutMs) =>
+    reaches: (role, address) =>
       (role === "store"
-        ? connects(address, timeoutMs)
-        : askPeer(address, tls, timeoutMs).then((answer) => answer !== undefined)
+        ? connects(address)
+        : askPeer(address, tls).then((answer) => answer !== undefined)
       ).catch(() => false),
     avoidTwoVoters: (pd) => {
       const body = { "replication.avoid-two-voters": true };

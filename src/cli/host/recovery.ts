@@ -1,6 +1,5 @@
 /** The steps of `ctl host recover`: all hosts are asked; then PD, the Regions and the roster go on without the lost. */
-import { ToolError } from "../../base/index.js";
-import { aliveText } from "../../membership/index.js";
+import { aliveText, ToolError } from "../../base/index.js";
 import type { rutilepb } from "../../pb/index.js";
 import { hasStoreAt, hostPartOf, type StoreState } from "./calls.js";
 
@@ -91,6 +90,7 @@ export async function recover(tools: RecoveryTools, isConfirmed: boolean): Promi
   if (found.lost.length > 0) await refuseLiving(tools, address, found);
   const lostIds = found.lost.map(({ id }) => id);
   const isDue = isConfirmed && found.isForced;
+  if (isDue && lostIds.length > 0) tools.note(SPLIT);
   const loss = isDue ? await tools.ask(address, { isConfirmed, hasLooked: true, lostIds }) : found;
   if (typeof loss === "string") throw new ToolError(`${address}: ${loss}; run the command again`);
   const [lost = [], survivors = []] = [loss.lost, loss.survivors].map((hosts) =>
@@ -125,7 +125,7 @@ export async function recover(tools: RecoveryTools, isConfirmed: boolean): Promi
     await tools.retire({ lostIds: loss.lost.map(({ id }) => id), lines: verdictOf(kept(ranges)) });
   const lines = [
     ...verdictOf(ranges),
-    ...(wasForced && lost.length > 0 ? [SPLIT] : []),
+    ...(!canAsk && lost.length > 0 ? [SPLIT] : []),
     isConfirmed
       ? "The cluster serves again. The lost hosts can join with empty directories."
       : "Nothing has changed. If a lost host can still be started, start it. To give them up for good, add --yes.",

@@ -10,7 +10,6 @@ import { databaseIn, freeAddress, OwnMember } from "./member.js";
 import { askPeer } from "./peer.js";
 import { type EtcdProgram, findEtcd } from "./program.js";
 
-const ASK_TIMEOUT_MS = 2000;
 /** Enough for a member to stop, start, and catch up. */
 const RENEWAL_MS = 10_000;
 
@@ -75,7 +74,7 @@ export class EtcdLauncher implements HostEtcd {
   private async askClusterMinor({ id, roster, token }: HostFile): Promise<number | undefined> {
     const voters = token === undefined ? votersOf(roster).filter((it) => it.id !== id) : [];
     const answers = await Promise.all(
-      voters.map((it) => askPeer(it.peerAddress, this.settings.tls?.client, ASK_TIMEOUT_MS)),
+      voters.map((it) => askPeer(it.peerAddress, this.settings.tls?.client)),
     );
     return answers.find((answer) => answer?.clusterMinor !== undefined)?.clusterMinor;
   }

@@ -1,7 +1,8 @@
 /** Asks another host's member of etcd at the port of its peers, the way that this host's member takes. */
-import { get } from "node:https";
+import { request } from "node:https";
 import { text } from "node:stream/consumers";
 import { type ClientTls, identityOptions } from "../../tls/index.js";
+import { PROBE_TIMEOUT_MS } from "../ports.js";
 import { minorOf } from "./program.js";
 
 export interface PeerAnswer {
@@ -12,16 +13,17 @@ export interface PeerAnswer {
 export function askPeer(
   address: string,
   tls: ClientTls | undefined,
-  timeoutMs: number,
 ): Promise<PeerAnswer | undefined> {
   // Without certificates each member signs its own, and none is checked.
   const identity =
     tls === undefined ? { rejectUnauthorized: false } : identityOptions(address, tls);
-  const options = { ...identity, agent: false, signal: AbortSignal.timeout(timeoutMs) };
+  const options = { ...identity, agent: false, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) };
   return new Promise<string>((resolve, reject) => {
-    get(`https://${address}/version`, options, (response) => {
+    request(`https://${address}/version`, options, (response) => {
       text(response).then(resolve, reject);
-    }).on("error", reject);
+    })
+      .on("error", reject)
+      .end();
   })
     .then((body) => ({ clusterMinor: minorOf(JSON.parse(body).etcdcluster) }))
     .catch(() => undefined);

@@ -6,7 +6,7 @@
  */
 
 /** Far more than a message takes, and than clocks differ that are kept in time. */
-export const CLOCK_GAP_MAX_MS = 10_000;
+const CLOCK_GAP_MAX_MS = 10_000;
 
 /** Returns how far `ms` is ahead of the voters' clocks, or behind them if negative; 0 if it is near. */
 export function clockGapMs(ms: number, ofVoters: readonly number[]): number {

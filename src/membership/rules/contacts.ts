@@ -1,7 +1,6 @@
 /** What a host has lately heard of others. Pure; times are monotonic. */
 import { type HostReport, SILENT_MS } from "./roster.js";
 
-/** A clock that was read counts for this long, and nothing else is kept longer. */
 const KEPT_MS = 10_000;
 
 interface Heard {
@@ -29,9 +28,16 @@ export class Contacts {
     this.tried.set(address, { report, atMs });
   }
 
-  forgetOld(nowMs: number): void {
-    for (const entries of [this.heard, this.tried])
-      for (const [key, { atMs }] of entries) if (nowMs - atMs > KEPT_MS) entries.delete(key);
+  /** Keeps the last word of the hosts `keptIds`, however old: it tells their clocks. */
+  forgetOld(nowMs: number, keptIds: readonly string[]): void {
+    for (const [id, { atMs }] of this.heard)
+      if (nowMs - atMs > KEPT_MS && !keptIds.includes(id)) this.heard.delete(id);
+    for (const [address, { atMs }] of this.tried)
+      if (nowMs - atMs > KEPT_MS) this.tried.delete(address);
+  }
+
+  knows(id: string): boolean {
+    return this.heard.has(id);
   }
 
   /** Returns whether a call to `address` has ended in the last ten seconds. */

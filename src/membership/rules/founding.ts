@@ -21,7 +21,7 @@ export function whyNotFounding(
   for (const address of list.filter((it) => it !== own)) {
     const report = answerAt(address);
     if (report === undefined)
-      return `${address} does not answer; a new cluster begins once all hosts of --join run`;
+      return `${address} does not answer; start it, or mend the network: a new cluster needs all hosts of --join`;
     if (report.roster.clusterId !== "") return `${address} has a cluster already`;
     if (report.foundingList?.join() !== list.join())
       return `${address} has another --join, --host or version; give all hosts --join ${list.join()}`;

@@ -1,5 +1,5 @@
 /** What a host can do for its cluster after others were lost for good. Pure. */
-import { err, ok, type Result } from "../../base/index.js";
+import { aliveText, err, ok, type Result } from "../../base/index.js";
 import { type HostRecord, type HostReport, present, type Roster } from "./roster.js";
 
 export interface Loss {
@@ -7,14 +7,6 @@ export interface Loss {
   readonly survivors: readonly HostRecord[];
   /** Whether etcd has no majority, so that the copy on this host must found a new one. */
   readonly isForced: boolean;
-}
-
-/** Returns the refusal to give up a host that runs. */
-export function aliveText(address: string, witness: string, asked: string): string {
-  return (
-    `${address} is not lost: it answers ${witness}, but not ${asked}; ` +
-    "mend the network between the hosts, or stop that host to give it up"
-  );
 }
 
 /**

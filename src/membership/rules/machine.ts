@@ -45,6 +45,7 @@ import { whyNotInCluster } from "./versions.js";
 const GREETING_WAIT_MS = 4000;
 /** A report names so many hosts that its sender hears. */
 const SEEN_MAX = 16;
+const SILENCE_ADVICE = "start that host, or mend the network to it";
 const NOT_ADMITTED: Admission = { isAdmitted: false };
 
 export class HostMachine {
@@ -190,6 +191,12 @@ export class HostMachine {
     return clockGapMs(wallMs, clocks);
   }
 
+  /** Whether it has met another voter since its start, if there is one. Until then its clock may be wrong. */
+  get hasComparedClocks(): boolean {
+    const others = votersOf(this.roster).filter(({ id }) => id !== this.setup.id);
+    return others.length === 0 || others.some(({ id }) => this.contacts.knows(id));
+  }
+
   /** Returns what is wrong with it at this moment, as messages with their reasons. */
   warnings(scene: Scene): (readonly [message: string, reason: string])[] {
     const { kind } = this.phase;
@@ -198,7 +205,8 @@ export class HostMachine {
     const gapMs = this.clockGapMs(scene);
     const reasons = {
       "this host waits for its cluster": waits ? this.obstacle : undefined,
-      "a host of another cluster has a known address": this.strangerAt(scene.monotonicMs),
+      "a host of another cluster has a known address":
+        kind === "joining" ? undefined : this.strangerAt(scene.monotonicMs),
       "the clock of this host is wrong, so its PD does not lead":
         gapMs === 0 ? undefined : `it is ${clockGapText(gapMs)}; set it, as NTP does`,
     };
@@ -222,7 +230,10 @@ export class HostMachine {
   onTick(scene: Scene): void {
     const { phase } = this;
     const { monotonicMs: nowMs } = scene;
-    this.contacts.forgetOld(nowMs);
+    this.contacts.forgetOld(
+      nowMs,
+      votersOf(this.roster).map(({ id }) => id),
+    );
     this.openMs ??= nowMs;
     const hasListened = nowMs - this.openMs >= GREETING_WAIT_MS;
     if (phase.kind === "listening" && hasListened) {
@@ -288,7 +299,8 @@ export class HostMachine {
       this.endAsClone(recorded);
     // What a leader says counts for more than the silence of others.
     else if (met.ok || this.informant === undefined || kind !== "joining")
-      this.obstacle = obstacle.text;
+      this.obstacle =
+        met.ok || obstacle.isFinal ? obstacle.text : `${obstacle.text}; ${SILENCE_ADVICE}`;
   }
 
   /** Takes the end of a call that has asked for no admission. */
@@ -320,6 +332,7 @@ export class HostMachine {
   onMoveBegun(begun: Result<HostFile, string>): void {
     if (this.phase.kind !== "moving") return;
     this.phase = begun.ok ? { kind: "running" } : { kind: "sole", failure: begun.error };
+    this.obstacle = "PD's data is on its way into etcd";
     if (begun.ok) this.file = begun.value;
   }
 

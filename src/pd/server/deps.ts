@@ -22,6 +22,8 @@ export interface HostHooks {
   readonly handlers: Handlers<"rutilepb.Hosts">;
   /** Takes the vote from the PD of this name. Returns why it cannot. */
   removeMember(name: string): Promise<string | undefined>;
+  /** False while the clock of this host is wrong, or not compared yet. */
+  mayLead(): boolean;
   /** Asks the hosts how they are. Never rejects. */
   facts(): Promise<readonly HostFacts[]>;
   /** Returns how far `wallMs` of this host's clock is ahead of the others', or behind; 0 if it is near. */

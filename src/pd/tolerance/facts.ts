@@ -43,7 +43,7 @@ export interface EtcdFacts {
 }
 
 /** A way from a host to a member on another. */
-export interface Link {
+export interface Way {
   readonly role: "PD" | "etcd" | "store";
   readonly host: string;
   readonly address: string;
@@ -54,7 +54,7 @@ export interface HostFacts {
   readonly host: string;
   /** How far its clock is ahead of the others', or behind if negative; 0 if it is near. */
   readonly clockGapMs: number;
-  readonly unreached: readonly Link[];
+  readonly unreached: readonly Way[];
   readonly hasPdCopy: boolean;
 }
 

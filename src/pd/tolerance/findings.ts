@@ -5,8 +5,8 @@ import {
   type Facts,
   type HostFacts,
   hostsOf,
-  type Link,
   type MemberFacts,
+  type Way,
 } from "./facts.js";
 import type { ReplicaCount } from "./replicas.js";
 
@@ -120,7 +120,7 @@ export function hostFindings(
 export function ownFindings({ clockGapMs, host, unreached }: HostFacts, facts: Facts): Finding[] {
   const { etcd, pds, stores } = facts;
   const members = { PD: pds, etcd: etcd?.members ?? [], store: stores };
-  const runs = (link: Link): boolean =>
+  const runs = (link: Way): boolean =>
     members[link.role].some((it) => it.host === link.host && !it.isDown);
   const broken = unreached.filter(runs).map(({ address, role }) => `${role} at ${address}`);
   const found: Finding[] = [];
@@ -143,7 +143,7 @@ export function majorityFindings({ lost }: ReplicaCount): Finding[] {
   if (lost === 0) return [];
   const text = `Keys cannot be read or written: no majority of replicas runs for ${regionsText(lost)}.`;
   const advice =
-    "Start the hosts that are down. If they are lost for good, run `rutile ctl host recover`.";
+    "Start the hosts that are down, or mend the network. If they are lost for good, run `rutile ctl host recover`.";
   return [{ kind: "majority", text, advice }];
 }
 

@@ -48,7 +48,9 @@ scenario(
       writeFileSync(program, `#!/bin/sh\n${body}\n`, { mode: 0o755 });
     script("echo etcd Version: 3.3.25");
     await join2(/has version 3\.3\.25; install etcd 3\.4/);
-    script('[ "$1" = --version ] && echo etcd Version: 3.5.0 && exit; echo no disk >&2; exit 1');
+    script("echo etcd Version: 3.99.0");
+    await join2(/cannot run beside the cluster's etcd 3\.99; install etcd 3\.99 on this host/);
+    script('[ "$1" = --version ] && exec etcd --version; echo no disk >&2; exit 1');
     await join2(/etcd does not start: no disk/);
     script('exec etcd "$@"');
     const squatter = createServer().listen(2380, first.address);
@@ -187,6 +189,17 @@ scenario(
     first.wipe();
     await first.start();
     assert.match(await machines.must("rutile ctl --pd 10.0.0.1 get --txn kept"), "yes");
+
+    // And when the others do not reach it in time, after its removal.
+    await machines.tolerant();
+    await machines.must("rutile ctl --pd 10.0.0.2 host remove 10.0.0.1");
+    await first.ended();
+    first.wipe();
+    for (const other of others) other.signal("SIGSTOP");
+    await first.start();
+    for (const other of others) other.signal("SIGCONT");
+    assert.match((await first.ended()).out, /belongs to cluster \d+.*start with --join/);
+    await refused(first, first.line, /stays down while .*CONFLICT exists/);
   },
 );
 

@@ -215,3 +215,9 @@ export function startLine(number: number, more = ""): string {
   const join = number === 1 ? "" : " --join 10.0.0.1";
   return `rutile start --data-dir data --host 10.0.0.${number}${join} ${more}`.trim();
 }
+
+/** Returns the line that all hosts of `list` have but for their own address. */
+export function sameLine(number: number, list = [1, 2, 3]): string {
+  const join = list.map((n) => `10.0.0.${n}`).join();
+  return `rutile start --data-dir data --host 10.0.0.${number} --join ${join}`;
+}

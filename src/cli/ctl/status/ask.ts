@@ -13,6 +13,10 @@ const NO_LEADER = 503;
 const RECOVER =
   "If most hosts are lost for good, run `rutile ctl host recover` on one that is left.";
 
+export const NO_LEADER_ADVICE =
+  "Start the hosts that are down, and those of etcd. If they run, name them all in `--pd`, and mend the " +
+  `network between them. ${RECOVER}`;
+
 /** Why a PD has given no verdict. */
 interface Miss {
   readonly reason: string;
@@ -40,7 +44,7 @@ function withoutLeader(misses: ReadonlyMap<string, Miss>): Verdict {
     ? {
         kind: "majority",
         text: `No PD leads (${reasons}).`,
-        advice: `Start the hosts that are down, and those of etcd. ${RECOVER}`,
+        advice: NO_LEADER_ADVICE,
       }
     : {
         kind: "down",

@@ -191,8 +191,8 @@ export class Candidate implements Membership, MemberCondition {
     await this.refresh();
     // This PD may have been deleted while nobody could reach it. Clients find only listed members.
     if (!this.all().some(({ name }) => name === options.name)) await this.join();
-    if (this.deps.hosts?.clockGapMs(this.deps.clock.nowMs())) {
-      this.leadership?.lease.lose("its clock differs from that of the other hosts");
+    if (this.deps.hosts?.mayLead() === false) {
+      this.leadership?.lease.lose("its clock is not known to agree with the other hosts");
       return;
     }
     if (this.isStopped || this.leadership !== undefined || !election.isFreeFor(options.name))

@@ -1,0 +1,8 @@
+/** Lives of hosts: `node build/js/test/sim/hosts/main.js A..B` runs the seeds [A, B), and a single seed prints its story. */
+import { runLives } from "../lives.js";
+import { Life } from "./life.js";
+
+await runLives((seed) => {
+  const life = new Life(seed);
+  return { live: () => life.live(), story: life.world.story, counts: life.counts };
+});
