@@ -82,6 +82,8 @@ export interface BackoffDeps {
 export interface ClientTime extends BackoffDeps, Timers {
   /** A timer that `isUpkeep` does not keep the process alive. */
   after(delayMs: number, callback: () => void, isUpkeep?: boolean): () => void;
+  /** See Clock.suspendedMs. Without it, locks and jobs take no notice of a suspension. */
+  suspendedMs?(): number;
   /** Returns bytes that no other client draws. Without it, raw writes have no ids and may run twice. */
   randomBytes?(count: number): Uint8Array;
 }

@@ -1,10 +1,11 @@
 /** The machine's clock, timers and random numbers. */
 import { randomBytes } from "node:crypto";
-import { monotonicMs, offAbort, onAbort, startTimer } from "../timers/index.js";
+import { monotonicMs, offAbort, onAbort, startTimer, suspendedMs } from "../timers/index.js";
 import type { ClientTime } from "./ports.js";
 
 export const REAL_TIME: ClientTime = {
   nowMs: () => monotonicMs(),
+  suspendedMs,
   random: Math.random,
   randomBytes,
   after: (delayMs, callback, isUpkeep) => {

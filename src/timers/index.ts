@@ -1,7 +1,7 @@
 export { offAbort, onAbort } from "./abort.js";
 export { AWAKE_STEPS, AwakeTimeouts, startAwakeTimer } from "./awake.js";
 export { graceMs, startDeadline } from "./deadline.js";
-export { monotonicMs, setImmediate } from "./real.js";
+export { monotonicMs, setImmediate, suspendedMs } from "./real.js";
 export { REAL_CLOCK } from "./real_clock.js";
 export {
   runningTimers,

@@ -4,6 +4,7 @@
  */
 import { performance } from "node:perf_hooks";
 import * as timers from "node:timers";
+import { SuspensionMeter } from "../base/index.js";
 
 const { clearImmediate, clearTimeout, setTimeout } = timers;
 
@@ -21,4 +22,11 @@ export function setImmediate(callback: () => void): NodeJS.Immediate {
 
 export function monotonicMs(): number {
   return performance.now();
+}
+
+const suspensions = new SuspensionMeter({ nowMs: Date.now, monotonicMs });
+
+/** See Clock.suspendedMs. */
+export function suspendedMs(): number {
+  return suspensions.read();
 }

@@ -1,6 +1,7 @@
 /** The machine's clocks behind the Clock interface. Hot path. */
 import { performance } from "node:perf_hooks";
 import type { Clock } from "../base/index.js";
+import { suspendedMs } from "./real.js";
 
 const RESOLVED = Promise.resolve();
 
@@ -23,4 +24,4 @@ function turnMs(): number {
   return monotonicMs();
 }
 
-export const REAL_CLOCK: Clock = { nowMs: () => Date.now(), monotonicMs, turnMs };
+export const REAL_CLOCK: Clock = { nowMs: () => Date.now(), monotonicMs, suspendedMs, turnMs };

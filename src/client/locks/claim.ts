@@ -2,8 +2,10 @@
  * The transactions of one call of lock(): it enters the line, takes the lock, renews it and leaves. Each can
  * be repeated after an unknown outcome, because the ticket tells what this call has written.
  */
+
 import type { KeyPart } from "../../codec/index.js";
 import { JSON_TEXT, type JsonForm } from "../coding.js";
+import { leaseTimeOf } from "../lease_time.js";
 import type { ClientTime } from "../ports.js";
 import type { Transaction } from "../txn/transaction.js";
 import type { Transactions } from "../txn/transactions.js";
@@ -17,7 +19,7 @@ type Txn = Transaction<JsonForm>;
 export interface Taken {
   readonly kind: "taken";
   readonly token: bigint;
-  /** Nobody has seen the lease before this time. */
+  /** Nobody has seen the lease before this lease time. */
   readonly sentMs: number;
 }
 
@@ -119,7 +121,7 @@ export class LockClaim {
     const { ttlSeconds } = this;
     const lease: Lease = { ticket: `${this.#ticket}`, ttlSeconds, renewed: `${txn.startTs}` };
     await txn.put(this.keys.lease, lease, { ttlSeconds: ttlSeconds + LEAP_MAX_SECONDS });
-    return this.time.nowMs();
+    return leaseTimeOf(this.time);
   }
 
   #run<T>(signal: AbortSignal, work: (txn: Txn) => Promise<T>): Promise<T> {

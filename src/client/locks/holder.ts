@@ -1,7 +1,9 @@
 /** Holds a lock: renews it, and gives it up by its own clock. Its timers do not keep the process alive. */
+
 import { setMaxListeners } from "node:events";
 import { utf8Decode } from "../../base/index.js";
 import type { KeyMode } from "../key_mode.js";
+import { atLeaseTime, leaseTimeOf } from "../lease_time.js";
 import type { Guard } from "../txn/isolation/guard.js";
 import type { LockClaim, Taken } from "./claim.js";
 import { LockLostError } from "./errors.js";
@@ -28,7 +30,7 @@ export class Holder implements Guard {
 
   /** After a stall of the process, other code can run before the timer does. */
   get signal(): AbortSignal {
-    if (this.#claim.time.nowMs() >= this.#untilMs) this.#runOut();
+    if (leaseTimeOf(this.#claim.time) >= this.#untilMs) this.#runOut();
     return this.#ended.signal;
   }
 
@@ -77,13 +79,12 @@ export class Holder implements Guard {
     } catch (error) {
       if (this.signal.aborted) return;
       this.#failure = error;
-      const dueMs = time.nowMs() + retryMs(ttlSeconds, failures, time.random());
+      const dueMs = leaseTimeOf(time) + retryMs(ttlSeconds, failures, time.random());
       this.#cancelRenewal = this.#at(dueMs, () => void this.#renew(failures + 1));
     }
   }
 
   #at(dueMs: number, callback: () => void): () => void {
-    const { time } = this.#claim;
-    return time.after(Math.max(0, dueMs - time.nowMs()), callback, true);
+    return atLeaseTime(this.#claim.time, dueMs, callback);
   }
 }

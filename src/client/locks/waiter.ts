@@ -1,6 +1,8 @@
 /** Waits for a lock. Each waiter watches only what is just ahead of it, so a release wakes one of them. */
+
 import { BYTES } from "../coding.js";
 import { ClientError } from "../errors.js";
+import { leaseTimeOf } from "../lease_time.js";
 import { CommitUndeterminedError, isRetryable } from "../txn/errors.js";
 import { beginWatch } from "../watch/watch.js";
 import type { Watches } from "../watch/watches.js";
@@ -80,7 +82,7 @@ export class Waiter {
     this.#failure = undefined;
     if (found.kind === "taken") {
       // After a late answer the lease may be nearly over. The next attempt writes a new one.
-      return time.nowMs() - found.sentMs < trustMs(ttlSeconds) / 2 ? found : undefined;
+      return leaseTimeOf(time) - found.sentMs < trustMs(ttlSeconds) / 2 ? found : undefined;
     }
     if (isInLine) await this.#watch(found);
     else if (!mayWait) this.#timeOut();

@@ -7,6 +7,7 @@
  */
 
 import { MIB } from "../../base/index.js";
+import { leaseTimeOf } from "../lease_time.js";
 import { CLIENT_DEFAULTS } from "../options.js";
 import { CommitUndeterminedError } from "../txn/errors.js";
 import { innerOf, type Transaction } from "../txn/transaction.js";
@@ -46,7 +47,7 @@ export class Rounds {
   readonly lookout: Lookout;
   /** In the order of their numbers; at most `concurrency`. */
   held: readonly Claim[] = [];
-  /** By the own clock, as is #lookAtMs. */
+  /** By the own clock, which here is the client's lease time, as is #lookAtMs. */
   renewedAtMs = 0;
   isClosing = false;
   readonly #jobs: Jobs;
@@ -126,7 +127,7 @@ export class Rounds {
   }
 
   #nowMs(): number {
-    return this.#jobs.context.parts.time.nowMs();
+    return leaseTimeOf(this.#jobs.context.parts.time);
   }
 
   #ended(): Claim[] {

@@ -1,7 +1,9 @@
 /** One worker: listens for bells, begins rounds when they are needed, and runs the handler on what they claim. */
+
 import { errorMessage } from "../../base/index.js";
 import { BYTES, type Coding, type Form } from "../coding.js";
 import { ClientError } from "../errors.js";
+import { atLeaseTime, LEASE_LOOK_MS, leaseTimeOf } from "../lease_time.js";
 import { AssertionFailedError, isRetryable } from "../txn/errors.js";
 import { WatchTooOldError } from "../watch/errors.js";
 import { pauseAfter, tolerate } from "../watch/patience.js";
@@ -92,7 +94,7 @@ export class OpenWorker {
     const { signal } = this.#stopped;
     const rounds = this.#rounds;
     for (let failures = 0; !signal.aborted; ) {
-      const waitMs = this.#isListening ? rounds.nextAtMs - time.nowMs() : Infinity;
+      const waitMs = this.#isListening ? rounds.nextAtMs - leaseTimeOf(time) : Infinity;
       if (waitMs === Infinity && rounds.isClosing) return;
       if (waitMs > 0) {
         await this.#sleep(waitMs);
@@ -110,8 +112,9 @@ export class OpenWorker {
 
   async #sleep(ms: number): Promise<void> {
     const { time } = this.#setup.jobs.context.parts;
+    const mostMs = this.#rounds.held.length > 0 ? LEASE_LOOK_MS : SLEEP_MAX_MS;
     const cancel =
-      ms < Infinity ? time.after(Math.min(ms, SLEEP_MAX_MS), () => this.#wake?.()) : undefined;
+      ms < Infinity ? time.after(Math.min(ms, mostMs), () => this.#wake?.()) : undefined;
     await new Promise<void>((resolve) => (this.#wake = resolve));
     this.#wake = undefined;
     cancel?.();
@@ -137,8 +140,8 @@ export class OpenWorker {
     const { time } = jobs.context.parts;
     this.#cancelAlarm?.();
     if (this.#rounds.held.length === 0) return;
-    const leftMs = this.#rounds.renewedAtMs + plan.leaseMs - time.nowMs();
-    this.#cancelAlarm = time.after(Math.max(0, leftMs), () => this.#abortRuns());
+    const endMs = this.#rounds.renewedAtMs + plan.leaseMs;
+    this.#cancelAlarm = atLeaseTime(time, endMs, () => this.#abortRuns());
     for (const claim of taken) void this.#run(claim);
     this.#unswept += taken.length;
     if (this.#unswept >= SWEEP_JOBS && !this.#isSweeping) void this.#sweep();

@@ -38,8 +38,13 @@ async function newUser(config = {}) {
   const options = { ...TXN_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints, ...config };
   const real = await connectParts(options, "txn");
   const [wire, timers] = [new Wire(), new FakeTimers()];
-  let nowMs = 0;
-  const time = { ...real.time, nowMs: () => nowMs, after: timers.after.bind(timers) };
+  let [nowMs, suspendedMs] = [0, 0];
+  const time = {
+    ...real.time,
+    nowMs: () => nowMs,
+    suspendedMs: () => suspendedMs,
+    after: timers.after.bind(timers),
+  };
   const { openFeed } = real.rpc;
   const rpc = { ...wire.over(real.rpc), ...(openFeed && { openFeed: openFeed.bind(real.rpc) }) };
   const mode = { ...real.mode, arrayKeys: "found" } as const;
@@ -52,13 +57,16 @@ async function newUser(config = {}) {
     nowMs += seconds * 1000;
     timers.advance(seconds * 1000);
   };
+  const suspend = (seconds: number): void => {
+    suspendedMs += seconds * 1000;
+  };
   const close = async (): Promise<void> => {
     await locks.close();
     await transactions.close();
     real.rpc.close();
     real.pd.close();
   };
-  return { locks, pass, transactions, wire, [Symbol.asyncDispose]: close };
+  return { locks, pass, suspend, transactions, wire, [Symbol.asyncDispose]: close };
 }
 
 async function leap(seconds: number): Promise<void> {
@@ -106,6 +114,22 @@ test("the default outlasts a renewal of 60 s, whose time counts from before it w
   });
   resume();
   assert.equal(aborted, [false, true]);
+});
+
+test("the time of a suspension counts against a holder, and not for a waiter", async () => {
+  await using holder = await newUser();
+  await using other = await newUser();
+  const asked = await holder.locks.acquire("asked", {});
+  const { signal } = await holder.locks.acquire("stored", {});
+  for (const seconds of [0, 100]) {
+    other.suspend(seconds);
+    assert.match(await rejection(other.locks.acquire("asked", ONCE)), "Timeout");
+  }
+  holder.suspend(81);
+  assert.ok(asked.signal.aborted);
+  holder.pass(1);
+  assert.ok(signal.aborted);
+  assert.not((await holder.locks.acquire("afterwards", {})).signal.aborted);
 });
 
 test("a release wakes a waiter whose timers never fire", async () => {

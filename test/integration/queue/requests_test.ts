@@ -1,4 +1,5 @@
 /** What workers ask of the stores, and the clients and stores on which queues are refused. */
+import { once } from "node:events";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes } from "../../../src/base/index.js";
@@ -21,6 +22,7 @@ async function onWire(
   hasFeed: boolean,
   body: (queue: Queue<string>, wire: Wire) => Promise<void>,
   more = {},
+  clocks = {},
 ) {
   const options = { ...TXN_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints, ...more };
   const real = await connectParts(options, "txn");
@@ -28,7 +30,10 @@ async function onWire(
   const openFeed = hasFeed && real.rpc.openFeed?.bind(real.rpc);
   const rpc = { ...wire.over(real.rpc), ...(openFeed && { openFeed }) };
   const mode = { arrayKeys: "asked", ...real.mode } as const;
-  const transactions = new Transactions(assembleParts({ ...real, mode, rpc }, options), options);
+  const transactions = new Transactions(
+    assembleParts({ ...real, mode, rpc, time: { ...real.time, ...clocks } }, options),
+    options,
+  );
   const queues = new Queues(transactions);
   try {
     await body(new Queue(queues, "q", TEXT), wire);
@@ -42,6 +47,26 @@ async function onWire(
 function hasOneTimestamp({ minCommitTs, startVersion }: kvrpcpb.IPrewriteRequest): boolean {
   return BigInt(`${minCommitTs}`) === BigInt(`${startVersion}`) + 1n;
 }
+
+test("the signal of a job aborts if its worker was suspended for longer than its lease", () =>
+  onStore({}, (_db, cluster) => {
+    let suspendedMs = 0;
+    const body = async (queue: Queue<string>, wire: Wire): Promise<void> => {
+      await queue.add("");
+      const signal = await new Promise<AbortSignal>((resolve) => {
+        const handler = (job: { signal: AbortSignal }): Promise<unknown> => {
+          resolve(job.signal);
+          return once(job.signal, "abort");
+        };
+        queue.work(handler, { leaseMs: HOUR_MS });
+      });
+      // A renewal that came first would rightly keep the job.
+      wire.before = () => (signal.aborted ? undefined : once(signal, "abort").then(() => {}));
+      suspendedMs = HOUR_MS;
+      await once(signal, "abort");
+    };
+    return onWire(cluster, true, body, {}, { suspendedMs: () => suspendedMs });
+  }));
 
 test("jobs share commits, an idle worker asks nothing, and its scans leave finished jobs behind", () =>
   onStore({}, (db, cluster) =>

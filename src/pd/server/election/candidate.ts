@@ -124,6 +124,8 @@ export class Candidate implements Membership, MemberCondition {
 
   /** Resolves once this PD is listed and the cluster has a leader. Waits for etcd, and says so. */
   async start(signal: AbortSignal): Promise<void> {
+    this.link.isPatient = true;
+    signal.addEventListener("abort", () => (this.link.isPatient = false), { once: true });
     while (!(await this.attempt(() => this.join()))) {
       await sleep(POLL_MS);
       signal.throwIfAborted();
@@ -137,6 +139,7 @@ export class Candidate implements Membership, MemberCondition {
 
   async stop(): Promise<void> {
     this.isStopped = true;
+    this.link.isPatient = false;
     this.leadership?.lease.lose("it stops");
     await this.watching;
     // The last poll may have taken the lease.
@@ -182,8 +185,16 @@ export class Candidate implements Membership, MemberCondition {
     while (!this.isStopped) {
       const isRead = await this.attempt(() => this.poll());
       this.forwarder.follow(this.otherLeader());
-      await sleep(isRead && this.election.isEnding ? POLL_AT_CHANGE_MS : POLL_MS);
+      await this.rest(isRead && this.election.isEnding ? POLL_AT_CHANGE_MS : POLL_MS);
     }
+  }
+
+  /** A timer that comes late shows that the processors are crowded. */
+  private async rest(ms: number): Promise<void> {
+    const { clock } = this.deps;
+    const dueMs = clock.monotonicMs() + ms;
+    await sleep(ms);
+    this.link.slowness.note(dueMs, clock.monotonicMs());
   }
 
   private async poll(): Promise<void> {

@@ -57,7 +57,8 @@ export class ElectionState {
   get leader(): Member | undefined {
     const { record } = this;
     if (record?.state !== "held") return undefined;
-    const lateMs = Math.min(record.leaseMs, Math.max(LATE_MIN_MS, record.leaseMs / 2));
+    const leaseMs = this.stretched(record.leaseMs);
+    const lateMs = Math.min(leaseMs, Math.max(LATE_MIN_MS, leaseMs / 2));
     if (this.unchangedMs > lateMs) return undefined;
     return this.members.find(({ name }) => name === record.name);
   }
@@ -72,9 +73,9 @@ export class ElectionState {
   isFreeFor(name: string): boolean {
     const { record, unchangedMs } = this;
     if (record === undefined) return true;
-    if (record.state === "held") return unchangedMs >= record.leaseMs;
+    if (record.state === "held") return unchangedMs >= this.stretched(record.leaseMs);
     const isWanted = record.next === undefined ? name !== record.name : name === record.next;
-    return isWanted || unchangedMs >= this.link.options.leaseMs;
+    return isWanted || unchangedMs >= this.stretched(this.link.options.leaseMs);
   }
 
   /** Whether a holder has had its chance to renew while etcd worked, and `extraMs` more. */
@@ -148,6 +149,11 @@ export class ElectionState {
       this.endingMs = Math.min(this.endingMs, nowMs);
     this.record = record;
     this.leaseKey = key;
+  }
+
+  /** Where this PD finds things slow, a holder may be slow too, and may not have been able to say so yet. */
+  private stretched(leaseMs: number): number {
+    return Math.max(leaseMs, this.link.slowness.neededMs(this.clock.monotonicMs()));
   }
 
   private get unchangedMs(): number {

@@ -14,6 +14,7 @@ import { monotonicMs, startDeadline } from "../../../timers/index.js";
 import type { ClientTls } from "../../../tls/index.js";
 import { EtcdLogin, type EtcdUser } from "./etcd_login.js";
 import { EtcdMembers, type EtcdWire } from "./etcd_members.js";
+import { Slowness } from "./slowness.js";
 import { TOO_MANY_BYTES, TOO_MANY_OPS } from "./txn_limits.js";
 
 export interface EtcdOptions {
@@ -63,6 +64,12 @@ const TIMEOUT_MIN_MS = 3000;
 const PROBE_PATH = "/probe";
 
 export class EtcdLink {
+  readonly slowness: Slowness;
+  /** Whether a transaction may wait beyond its time-out for an etcd that may only be slow. */
+  isPatient = false;
+  /** Whether the last transaction has failed, or has needed patience. */
+  private wasLate = false;
+  private readonly monotonicMs: () => number;
   private readonly channels: readonly Client[];
   private readonly members: EtcdMembers;
   private readonly login: EtcdLogin | undefined;
@@ -75,6 +82,8 @@ export class EtcdLink {
     const { endpoints, tls, user } = options;
     this.channels = wire ? [] : endpoints.map((address) => openChannel(address, tls));
     this.login = user && new EtcdLogin(user);
+    this.slowness = new Slowness(options.leaseMs);
+    this.monotonicMs = wire === undefined ? monotonicMs : () => wire.monotonicMs();
     this.members = new EtcdMembers(
       endpoints.length,
       { success: [this.get(PROBE_PATH)] },
@@ -94,8 +103,21 @@ export class EtcdLink {
     request: etcdserverpb.ITxnRequest,
     timeoutMs = Math.max(TIMEOUT_MIN_MS, this.options.leaseMs / 2),
   ): Promise<etcdserverpb.TxnResponse> {
-    const { member, reply } = await this.members.ask(request, timeoutMs);
-    if (reply.ok) return reply.value;
+    const beganMs = this.monotonicMs();
+    // The first read that meets a silence fails in time, so that this PD can say what it waits for.
+    const mayBeSlow = (): boolean =>
+      request.compare !== undefined || this.wasLate || this.slowness.neededMs(beganMs) > 0;
+    const { member, reply } = await this.members.ask(
+      request,
+      timeoutMs,
+      () => this.isPatient && mayBeSlow(),
+    );
+    const endMs = this.monotonicMs();
+    this.wasLate = !reply.ok || endMs - beganMs > timeoutMs;
+    if (reply.ok) {
+      this.slowness.note(beganMs, endMs);
+      return reply.value;
+    }
     const { message } = reply.error;
     const advice = ADVICE.find(([refusal]) => refusal.test(message))?.[1];
     const text = `etcd at ${this.options.endpoints[member]}: ${message}`;

@@ -27,6 +27,8 @@ export interface EtcdWire {
 /** A transaction is late after twice the usual time, and no sooner than this. */
 const LATE_MIN_MS = 100;
 const RETRY_MS = 20;
+/** A patient transaction waits for so many time-outs. */
+const PATIENT_TIMEOUTS = 4;
 const ELECTS = /leader changed|no leader/;
 const SILENCES: readonly status[] = [
   status.UNAVAILABLE,
@@ -51,6 +53,7 @@ interface Outcome {
 /** One transaction with its copies. */
 interface Errand {
   readonly request: etcdserverpb.ITxnRequest;
+  /** The longest that the outcome can take. */
   readonly timeoutMs: number;
   /** Fires when the outcome is known. */
   readonly signal: AbortSignal;
@@ -71,8 +74,15 @@ export class EtcdMembers {
     private readonly wire: EtcdWire,
   ) {}
 
-  /** Returns the first answer. etcd may get `request` several times, also after that answer. */
-  ask(request: etcdserverpb.ITxnRequest, timeoutMs: number): Promise<Outcome> {
+  /**
+   * Returns the first answer. etcd may get `request` several times, also after that answer. `isPatient` says at
+   * each time-out whether to wait for another.
+   */
+  ask(
+    request: etcdserverpb.ITxnRequest,
+    timeoutMs: number,
+    isPatient?: () => boolean,
+  ): Promise<Outcome> {
     return new Promise((resolve, reject) => {
       const over = new AbortController();
       const { signal } = over;
@@ -85,11 +95,18 @@ export class EtcdMembers {
         this.learn(outcome);
         resolve(outcome);
       };
-      const deadline = this.wire.startDeadline(() => {
-        const message = `no answer within ${Math.round(timeoutMs)} ms`;
+      let waits = 1;
+      const onTimeout = (): void => {
+        if (waits < PATIENT_TIMEOUTS && isPatient?.() === true) {
+          waits++;
+          deadline = this.wire.startDeadline(onTimeout, timeoutMs);
+          return;
+        }
+        const message = `no answer within ${Math.round(waits * timeoutMs)} ms`;
         end({ member: this.current, reply: err({ status: status.DEADLINE_EXCEEDED, message }) });
-      }, timeoutMs);
-      this.pursue({ request, timeoutMs, signal, end }).catch(reject);
+      };
+      let deadline = this.wire.startDeadline(onTimeout, timeoutMs);
+      this.pursue({ request, timeoutMs: PATIENT_TIMEOUTS * timeoutMs, signal, end }).catch(reject);
     });
   }
 

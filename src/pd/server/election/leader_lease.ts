@@ -1,8 +1,10 @@
 /**
  * The lease of the leader: a key in etcd that its holder rewrites several times in each period. Another PD
  * takes it once it has seen the key unchanged for a whole period. The holder counts its lease from before
- * it sent the write, the others from no sooner than that, each on its own monotonic clock: so no two PDs
- * serve at once. etcd's leases are not used, because etcd may end one before its holder expects it.
+ * it sent the write, the others from no sooner than that: so no two PDs serve at once. The holder counts in
+ * lease time (base/clock.ts), the others on their monotonic clocks.
+ * Where renewals are slow, the holder writes a longer period (slowness.ts).
+ * etcd's leases are not used, because etcd may end one before its holder expects it.
  */
 import { randomUUID } from "node:crypto";
 import {
@@ -10,6 +12,7 @@ import {
   type Clock,
   equalBytes,
   errorMessage,
+  leaseTimeMs,
   TikvError,
   utf8,
   utf8Decode,
@@ -26,7 +29,7 @@ export type LeaseRecord =
       readonly name: string;
       readonly leaseMs: number;
       readonly id: string;
-      /** When the holder sent it: ms on its own clock, in digits of a fixed number. Older versions omit it. */
+      /** When the holder sent it: its lease time in ms, in digits of a fixed number. Older versions omit it. */
       readonly sent?: string;
     }
   /** `name` has resigned in favour of `next`, or of anybody else. */
@@ -37,6 +40,8 @@ export const LEASE_PATH = "/seat";
 /** Names the newest write. Each write expects the one before it, so a late copy has no effect. */
 const FENCE_PATH = "/fence";
 const RENEWALS_PER_LEASE = 5;
+/** A stretched lease is renewed less often, to spare a slow etcd, but so often that others go on naming its holder. */
+const RENEWALS_PER_STRETCHED_LEASE = 10;
 /** The holder leaves this share of its lease unused, for clocks that run at different rates. */
 export const DRIFT = 0.1;
 const RETRY_MS = 50;
@@ -52,6 +57,8 @@ export class LeaderLease {
   private onLost = (_reason: string): void => {};
   private isLost = false;
   private validUntilMs = Number.NEGATIVE_INFINITY;
+  /** A renewal that begins later and fails is the last. Monotonic, so that a jump of the wall clock deposes nobody. */
+  private lastTryMs = Number.NEGATIVE_INFINITY;
   private renewal: Timer | undefined;
   private renewalsUnderWay = 0;
   private isUnanswered = false;
@@ -61,16 +68,15 @@ export class LeaderLease {
   private writes = 0;
   private isWriting = false;
   private readonly id = randomUUID();
-  private readonly periodMs: number;
-  private readonly leaseMs: number;
+  /** The time of the newest record, and until when the records that were sent promise the lease. */
+  private sentMs = Number.NEGATIVE_INFINITY;
+  private promisedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     readonly link: EtcdLink,
     private readonly name: string,
     private readonly clock: Clock,
   ) {
-    this.leaseMs = link.options.leaseMs;
-    this.periodMs = this.leaseMs / RENEWALS_PER_LEASE;
     this.lost = new Promise((resolve) => {
       this.onLost = resolve;
     });
@@ -78,7 +84,7 @@ export class LeaderLease {
 
   /** Whether no other PD can lead at this moment. */
   get isValid(): boolean {
-    return !this.isLost && this.clock.monotonicMs() < this.validUntilMs;
+    return !this.isLost && leaseTimeMs(this.clock) < this.validUntilMs;
   }
 
   /** Takes the lease if it is still as `seen`, and keeps it from then on. */
@@ -106,13 +112,13 @@ export class LeaderLease {
   }
 
   private async writeFenced(ops: readonly EtcdOp[]): Promise<string | undefined> {
-    const { clock, leaseMs, link } = this;
+    const { clock, link } = this;
     const compare = [link.holds(FENCE_PATH, this.fence())];
     this.writes++;
     const moveFence = link.set(FENCE_PATH, this.fence());
     const request = { compare, success: [...ops, moveFence], failure: [link.get(FENCE_PATH)] };
     let refusal: string | undefined;
-    const endMs = clock.monotonicMs() + 3 * leaseMs;
+    const beganMs = clock.monotonicMs();
     while (!this.isLost) {
       try {
         const { responses, succeeded } = await link.txn(request);
@@ -127,7 +133,7 @@ export class LeaderLease {
           request.success = [moveFence];
           continue;
         }
-        if (clock.monotonicMs() > endMs) this.lose(message);
+        if (clock.monotonicMs() > beganMs + 3 * this.wantedMs) this.lose(message);
         await sleep(RETRY_MS);
       }
     }
@@ -160,8 +166,9 @@ export class LeaderLease {
     ops: readonly EtcdOp[] = [],
   ): Promise<boolean> {
     const { clock, link } = this;
-    const sentMs = Math.floor(clock.monotonicMs());
-    const record = this.record(String(sentMs).padStart(SENT_DIGITS, "0"));
+    const beganMs = clock.monotonicMs();
+    const { leaseMs, sentMs } = this.promise();
+    const record = this.record(String(sentMs).padStart(SENT_DIGITS, "0"), leaseMs);
     const { responses, succeeded } = await link.txn({
       compare: condition(record),
       success: [link.set(LEASE_PATH, record), ...ops],
@@ -169,14 +176,40 @@ export class LeaderLease {
     });
     const found = succeeded ? record : responses[0]?.responseRange?.kvs[0]?.value;
     if (found === undefined || !utf8Decode(found).includes(this.id)) return false;
-    this.validUntilMs = Math.max(this.validUntilMs, sentMs + this.leaseMs * (1 - DRIFT));
-    this.tookMs = clock.monotonicMs() - sentMs;
+    this.validUntilMs = Math.max(this.validUntilMs, sentMs + leaseMs * (1 - DRIFT));
+    this.lastTryMs = Math.max(this.lastTryMs, beganMs + leaseMs * (2 - DRIFT));
+    this.tookMs = clock.monotonicMs() - beganMs;
     return true;
+  }
+
+  /**
+   * Returns the times of the next record. Invariant: no record ends before an earlier one, because the holder
+   * may rely on the earlier one while others see only the later.
+   */
+  private promise(): { readonly sentMs: number; readonly leaseMs: number } {
+    const sentMs = Math.max(Math.floor(leaseTimeMs(this.clock)), this.sentMs + 1);
+    const leaseMs = Math.ceil(
+      Math.max(this.wantedMs, (this.promisedUntilMs - sentMs) / (1 - DRIFT)),
+    );
+    this.sentMs = sentMs;
+    this.promisedUntilMs = sentMs + leaseMs * (1 - DRIFT);
+    return { sentMs, leaseMs };
+  }
+
+  /** The last renewal counts by itself: if the next is as slow, a shorter lease would be over before its answer. */
+  private get wantedMs(): number {
+    const { slowness } = this.link;
+    return Math.max(slowness.leaseFor(this.tookMs), slowness.neededMs(this.clock.monotonicMs()));
+  }
+
+  private get periodMs(): number {
+    const usualMs = this.link.options.leaseMs / RENEWALS_PER_LEASE;
+    return Math.max(usualMs, this.wantedMs / RENEWALS_PER_STRETCHED_LEASE);
   }
 
   /** A lease that has run out may be renewed: if the key is still this one's, nobody led meanwhile. */
   private async renew(): Promise<void> {
-    const isLastTry = this.clock.monotonicMs() > this.validUntilMs + this.leaseMs;
+    const isLastTry = this.clock.monotonicMs() > this.lastTryMs;
     this.renewalsUnderWay++;
     try {
       // A holder that can send but hears nothing must not renew through one member after the other.
@@ -211,9 +244,9 @@ export class LeaderLease {
     if (!this.isLost) this.renewal = startTimer(this.tick, Math.max(0, delayMs));
   }
 
-  /** `sent` comes last, so the records of one holder sort by it, with no other record between them. */
-  private record(sent: string): Uint8Array {
-    return encode({ state: "held", name: this.name, leaseMs: this.leaseMs, id: this.id, sent });
+  /** `sent` comes first of what changes, so the records of one holder sort by it, with no other between them. */
+  private record(sent: string, leaseMs = 0): Uint8Array {
+    return encode({ state: "held", name: this.name, id: this.id, sent, leaseMs });
   }
 
   private isOwnBefore(record: Uint8Array): etcdserverpb.ICompare[] {

@@ -25,6 +25,9 @@ export class Hosts {
   readonly pds: Candidate[] = [];
   /** Each way between a PD and etcd. */
   delayMs = 1;
+  /** Returns how long etcd's disks take for a transaction. Writes keep their order, as in its log. */
+  diskMs = (_isWrite: boolean): number => 0;
+  private writtenUs = 0;
   /** For how long loading blocks a new leader. */
   loadMs = 0;
   silentMember: number | undefined;
@@ -92,10 +95,13 @@ export class Hosts {
           if (pd === this.deafPd || member === this.silentMember) return;
           machine.afterUs(this.delayMs * 1000, () => resolve(reply));
         };
-        loop.at(machine.localUs + this.delayMs * 1000, () => {
+        const isWrite = request.success.some((op) => !op.requestRange);
+        let dueUs = machine.localUs + (this.delayMs + this.diskMs(isWrite)) * 1000;
+        if (isWrite) dueUs = this.writtenUs = Math.max(dueUs, this.writtenUs);
+        loop.at(dueUs, () => {
           if (loop.nowUs >= this.electedUs) {
             if (member !== this.silentMember) answer(ok(apply()));
-          } else if (request.success.every((op) => op.requestRange)) {
+          } else if (!isWrite) {
             loop.at(this.electedUs, () => answer(LEADER_CHANGED));
           } else if (this.keepsWrites) loop.at(this.electedUs, apply);
         });
