@@ -57,7 +57,7 @@ export function epochFromPb(epoch: metapb.IRegionEpoch | null | undefined): Regi
   return { confVer: idFromPb(epoch?.confVer ?? 0), version: idFromPb(epoch?.version ?? 0) };
 }
 
-export function epochToPb({ confVer, version }: RegionEpoch): metapb.IRegionEpoch {
+function epochToPb({ confVer, version }: RegionEpoch): metapb.IRegionEpoch {
   return { confVer, version };
 }
 

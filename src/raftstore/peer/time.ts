@@ -2,7 +2,6 @@
 export class PeerTime {
   private _ticks = 0;
   private _pollMs = 0;
-  private suspendedMs = 0;
   private isTickInMailbox = false;
   private _skippedGcTicks = 0;
 
@@ -11,14 +10,9 @@ export class PeerTime {
     return this._ticks;
   }
 
-  /** Monotonic time at the start of this poll, ms. */
+  /** Monotonic time at the start of this poll, ms; heartbeat rounds of this poll started later. */
   get pollMs(): number {
     return this._pollMs;
-  }
-
-  /** The same moment in lease time; heartbeat rounds of this poll started later. */
-  get pollLeaseTimeMs(): number {
-    return this._pollMs + this.suspendedMs;
   }
 
   /** Consecutive log gc ticks without a compaction. */
@@ -26,9 +20,8 @@ export class PeerTime {
     return this._skippedGcTicks;
   }
 
-  beginPoll(nowMs: number, suspendedMs = 0): void {
+  beginPoll(nowMs: number): void {
     this._pollMs = nowMs;
-    this.suspendedMs = suspendedMs;
   }
 
   /** Returns whether a tick may be sent to the peer. Its mailbox holds at most one. */
