@@ -6,8 +6,8 @@ x-host: &host
   build: .
   # Reaps the processes that etcd leaves behind when it ends.
   init: true
-  # A host that was removed from the cluster exits 0, and so stays down.
-  restart: on-failure
+  # With on-failure, Docker would not start them after a reboot.
+  restart: unless-stopped
   # Longer than the 20 s that running requests get.
   stop_grace_period: 30s
   mem_limit: 2g
@@ -25,7 +25,7 @@ x-patience: &patience
 services:
   host-1:
     <<: *host
-    command: ["start", "--data-dir", "/var/lib/rutile", "--host", "host-1"]
+    command: ["start", "--data-dir", "/var/lib/rutile", "--host", "host-1", "--join", "host-1,host-2,host-3"]
     # For the page, at http://127.0.0.1:2379/. There is no TLS, so only this machine may reach it.
     ports: ["127.0.0.1:2379:2379"]
     volumes: ["store-1:/var/lib/rutile"]
@@ -35,7 +35,7 @@ services:
 
   host-2:
     <<: *host
-    command: ["start", "--data-dir", "/var/lib/rutile", "--host", "host-2", "--join", "host-1"]
+    command: ["start", "--data-dir", "/var/lib/rutile", "--host", "host-2", "--join", "host-1,host-2,host-3"]
     volumes: ["store-2:/var/lib/rutile"]
     healthcheck:
       <<: *patience
@@ -43,7 +43,7 @@ services:
 
   host-3:
     <<: *host
-    command: ["start", "--data-dir", "/var/lib/rutile", "--host", "host-3", "--join", "host-1"]
+    command: ["start", "--data-dir", "/var/lib/rutile", "--host", "host-3", "--join", "host-1,host-2,host-3"]
     volumes: ["store-3:/var/lib/rutile"]
     healthcheck:
       <<: *patience

@@ -53,7 +53,7 @@ export const SHORTHAND_FIELDS = {
 export const MEMBERSHIP_FIELDS = {
   join: pdAddresses(
     [],
-    "Hosts or PDs of the cluster to join. With it, an empty directory never founds one.",
+    "Hosts or PDs of the cluster to join. Empty hosts found one only if all of them have this list.",
     "urls",
   ),
   "peer-urls": addresses(

@@ -13,6 +13,7 @@ import type { Loss } from "./rules/loss.js";
 import { HostMachine } from "./rules/machine.js";
 import type { HostSetup, MemberView, Scene } from "./rules/phases.js";
 import {
+  type HostRecord,
   type HostReport,
   keyModeOf,
   type Meeting,
@@ -55,12 +56,15 @@ export class HostAgent {
   private keeper: RosterKeeper | undefined;
   private store = { storeAddress: "", keyMode: "" };
   private member = NO_MEMBER;
+  /** The member that was found at its address. That stays so, and its file may be large. */
+  private placedId = "";
   /** The addresses to which a call of a round is under way. */
   private readonly calling = new Set<string>();
   /** The wall clock less the monotonic one when it was last compared, and how wrong it was. */
   private compared = { baseMs: Number.NEGATIVE_INFINITY, gapMs: 0 };
   /** By message. */
   private readonly loggedMs = new Map<string, number>();
+  private watching: Promise<void> | undefined;
   private rounds: Promise<void> | undefined;
   private wake = (): void => {};
 
@@ -240,16 +244,16 @@ export class HostAgent {
       const restMs = hasLeader && !isSettling(machine.roster) ? ROUND_MS : QUICK_ROUND_MS;
       await this.pause(machine.phase.kind === "sole" ? undefined : restMs);
     }
-    // If this fails, etcd tries it again when it stops.
-    await this.watchMember().catch(() => {});
+    await this.watchMember();
   }
 
   private async round(): Promise<void> {
     this.callOthers();
     if (this.machine.isRelocating(this.deps.clock.monotonicMs())) await this.relocate();
     await this.roles.follow();
+    // Without a majority that takes seconds, in which this host must go on calling the others.
+    this.watching ??= this.watchMember().finally(() => (this.watching = undefined));
     await this.lead();
-    await this.watchMember();
   }
 
   private callOthers(): void {
@@ -338,21 +342,15 @@ export class HostAgent {
     await keeper.round();
   }
 
-  /** Notes how its member is. A host that leaves or stops gives up the lead of etcd, so that nobody waits for that. */
+  /** Notes how its member is, and gives up the lead of etcd if this host leaves or stops. Never rejects. */
   private async watchMember(): Promise<void> {
     const { member } = this.roles;
-    const { host, leader, roster } = this.report();
     if (member === undefined) return;
-    try {
-      const { isLeader, revision } = await member.api.status();
-      const listed = host.seat === "voter" && leader === "" ? await member.api.members() : [];
-      const own = listed.find(({ id }) => id === host.memberId);
-      const isMisplaced = own !== undefined && own.peerUrl !== peerUrlOf(host.peerAddress);
-      this.member = { isLeader, revision, isMisplaced };
-    } catch (error) {
-      this.member = NO_MEMBER;
-      throw error;
-    }
+    const status = await member.api.status().catch(() => undefined);
+    const { host, leader, roster } = this.report();
+    const isStranded = host.seat === "voter" && leader === "";
+    const known = { isLeader: status?.isLeader === true, revision: status?.revision };
+    this.member = isStranded ? { ...known, ...this.storedPlace(host, roster.epoch) } : known;
     const isLeaving = recordOf(roster, this.id)?.state === "leaving";
     if (!this.member.isLeader || !(isLeaving || this.deps.signal.aborted)) return;
     // etcd takes no writes for a second if it hands over to a dead member.
@@ -360,6 +358,18 @@ export class HostAgent {
     const runs = (address: string): boolean =>
       silent === undefined ? address === leader : !silent.includes(address);
     const successor = votersOf(roster).find(({ address, id }) => id !== this.id && runs(address));
-    if (successor !== undefined) await member.api.handOver(successor.memberId);
+    // If this fails, etcd tries it again when it stops.
+    if (successor !== undefined) await member.api.handOver(successor.memberId).catch(() => {});
+  }
+
+  /** A member that has started without a majority answers nothing, so its file must tell. */
+  private storedPlace(host: HostRecord, epoch: number): Partial<MemberView> {
+    if (this.placedId === host.memberId) return {};
+    const stored = this.ports.disk.readMembers(epoch);
+    const own = stored?.members.find(({ id }) => id === host.memberId);
+    if (own !== undefined && own.peerUrl !== peerUrlOf(host.peerAddress))
+      return { revision: stored?.revision, isMisplaced: true };
+    this.placedId = host.memberId;
+    return {};
   }
 }

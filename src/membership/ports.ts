@@ -8,6 +8,7 @@ import type { PeerTls } from "./etcd/program.js";
 import type { HostFile } from "./rules/memory.js";
 import type { HostSetup } from "./rules/phases.js";
 import type { HostReport, Meeting, Obstacle } from "./rules/roster.js";
+import type { StoredMembers } from "./rules/versions.js";
 
 export interface HostSettings
   extends Omit<HostSetup, "id" | "isInMemory" | "name" | "peerAddress"> {
@@ -56,7 +57,9 @@ export interface HostDisk {
   hasMember(epoch: number): boolean;
   wipeMember(epoch: number): void;
   /** Returns the keys and values of a member. Throws RUTILE:Host:Recover. */
-  readMember(epoch: number): Map<string, Uint8Array>;
+  readCopy(epoch: number): Map<string, Uint8Array>;
+  /** Undefined if that cannot be read. */
+  readMembers(epoch: number): StoredMembers | undefined;
 }
 
 /** A member of etcd that is kept running. */

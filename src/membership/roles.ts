@@ -85,7 +85,7 @@ export class HostRoles {
       const { phase, roster } = this.mind.machine;
       if (roster.epoch > epoch || phase.kind === "ended") return;
       // The front must stay for the answer, and with it the member. Without a majority that writes nothing.
-      if (!this.ports.disk.readMember(epoch).has(ROSTER_KEY))
+      if (!this.ports.disk.readCopy(epoch).has(ROSTER_KEY))
         throw new TikvError("RUTILE:Host:Recover", "this host's etcd has not got PD's data yet");
       this.mind.tell((machine, scene) => machine.onRefounding(lost, scene));
     });
@@ -153,7 +153,7 @@ export class HostRoles {
       await this.closeFront();
       await this.ports.fronts.move(member.options);
     } else {
-      const copy = this.ports.disk.readMember(file.roster.epoch - 1);
+      const copy = this.ports.disk.readCopy(file.roster.epoch - 1);
       copy.set(ROSTER_KEY, rutilepb.Roster.encode(rosterToPb(file.roster)).finish());
       await member.api.putAll(
         [...copy].filter(([key]) => !isElectionKey(key.slice(OWN_PREFIX.length))),

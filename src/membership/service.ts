@@ -75,6 +75,9 @@ export function hostHooks(
         answering(async () => {
           const hostId = agent.id;
           if (isLook) return { hostId };
+          // It may wait to replace a host, and then the command asks the next.
+          if (agent.report().roster.clusterId === "")
+            throw statusError(status.UNAVAILABLE, "this host has no cluster");
           const silentIds = hasLooked ? lostIds : undefined;
           const { isForced, lost, survivors } = await agent.recover(isConfirmed, silentIds);
           const verdict = verdictToPb(agent.report().roster.verdict);

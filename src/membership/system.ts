@@ -7,7 +7,7 @@ import { errorMessage } from "../base/index.js";
 import { advertisedAddressOf, writeClusterNote } from "../pd/index.js";
 import { sleep } from "../timers/index.js";
 import { askHttp, type ClientTls, socketAddress } from "../tls/index.js";
-import { readDatabase } from "./etcd/database.js";
+import { readDatabase, readMembers } from "./etcd/database.js";
 import { EtcdLauncher } from "./etcd/launcher.js";
 import { databaseIn, hasMemberData, OWN_PREFIX } from "./etcd/member.js";
 import { askPeer } from "./etcd/peer.js";
@@ -36,7 +36,8 @@ function diskOf(dir: string): HostDisk {
     noteCluster: (id) => writeClusterNote(dir, { clusterId: BigInt(id), prefix: OWN_PREFIX }),
     hasMember: (epoch) => hasMemberData(folderOf(epoch)),
     wipeMember: (epoch) => rmSync(folderOf(epoch), { recursive: true, force: true }),
-    readMember: (epoch) => readDatabase(databaseIn(folderOf(epoch))),
+    readMembers: (epoch) => readMembers(databaseIn(folderOf(epoch))),
+    readCopy: (epoch) => readDatabase(databaseIn(folderOf(epoch))),
   };
 }
 

@@ -68,19 +68,21 @@ export class ApiServer {
     });
   }
 
-  /** Resolves with the head of the answer. A relative path begins at the namespace. */
-  open(method: string, path: string, body?: object): Promise<IncomingMessage> {
+  /** Resolves with the head of the answer. A relative path begins at the namespace. A text is YAML. */
+  open(method: string, path: string, body?: object | string): Promise<IncomingMessage> {
     const url = new URL(path, `https://127.0.0.1:${this.port}/api/v1/namespaces/default/`);
-    const headers = { authorization: `Bearer ${this.token}`, "content-type": "application/json" };
+    const isYaml = typeof body === "string";
+    const type = isYaml ? "application/yaml" : "application/json";
+    const headers = { authorization: `Bearer ${this.token}`, "content-type": type };
     return new Promise((resolve, reject) => {
       request(url, { method, headers, agent: this.agent }, resolve)
         .on("error", reject)
-        .end(body && JSON.stringify(body));
+        .end(isYaml ? body : JSON.stringify(body));
     });
   }
 
   /** Returns the answer, or undefined if it is no success. */
-  async call<T>(method: string, path: string, body?: object): Promise<T | undefined> {
+  async call<T>(method: string, path: string, body?: object | string): Promise<T | undefined> {
     const response = await this.open(method, path, body);
     const answer = (await json(response)) as T;
     return Number(response.statusCode) < 300 ? answer : undefined;

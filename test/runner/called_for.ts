@@ -88,7 +88,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^src\/storage\/threads\//, [...BR, ...within("server", "long_reads")]],
   [/^src\/sst\//, [...BR, "integration/engine/"]],
 
-  [/^src\/(membership|cli\/host)\//, [...HOSTS, "integration/failover/"]],
+  [/^src\/(membership|cli\/host)\//, [...HOSTS, "integration/failover/", ...sim("hosts_lives")]],
   [/^src\/cli\/recover\//, within("cli", "repair", "unsafe")],
   [/^src\/cli\/directory\//, [...within("open", "keys", "shared/ctl", "tools"), ...TRANSFER]],
   [/^src\/cli\/ctl\/(status\/|outage)/, within("cli", "status")],
@@ -163,7 +163,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^src\/testing\//, ["integration/testing/"]],
 
   [/^src\/pd\/(gc\/|.*\/gc(_\w+)?\.ts$)/, PD_GC],
-  [/^src\/pd\/(server\/)?tolerance\//, within("cli", "status")],
+  [/^src\/pd\/(server\/)?tolerance\//, [...within("cli", "status"), ...sim("hosts_lives")]],
   [/^src\/pd\/server\/election\//, ELECTION],
   [/^src\/pd\/server\/etcd\//, ["integration/pd/etcd/", "interop/client_etcd"]],
   [
@@ -226,7 +226,9 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   ],
 
   [/^test\/interop\/(go|rust)\//, ["interop/"]],
+  [/^test\/sim\/(lives|plant)\./, sim("backup_lives", "hosts_lives")],
   [/^test\/sim\/backup\//, sim("backup_lives")],
+  [/^test\/sim\/hosts\//, sim("hosts_lives")],
   [/^test\/sim\/(bugs|checkers|draw|machine|txn)\//, PLANTED_BUGS],
   [/^test\/sim\/(?!.*_test\.ts$)/, sim("feed", "locks", "queue", "watch")],
   [/^test\/support\/backup\//, ["integration/backup/", ...ARCHIVE]],

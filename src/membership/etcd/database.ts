@@ -36,12 +36,15 @@ export function readMembers(path: string): StoredMembers | undefined {
     const version = boltEntries(file, "cluster").find(
       ({ key }) => utf8Decode(key) === "clusterVersion",
     );
-    const learners = boltEntries(file, "members").filter(
-      ({ value }) => JSON.parse(utf8Decode(value)).isLearner === true,
-    );
+    const members = boltEntries(file, "members").map(({ key, value }) => {
+      const { isLearner, peerURLs } = JSON.parse(utf8Decode(value));
+      return { id: utf8Decode(key), peerUrl: String(peerURLs[0]), isLearner: isLearner === true };
+    });
+    const newest = boltEntries(file, "key").at(-1)?.key;
     return {
+      members,
       clusterMinor: version && minorOf(utf8Decode(version.value)),
-      learnerIds: learners.map(({ key }) => utf8Decode(key)),
+      revision: newest === undefined ? 0 : Number(Buffer.from(newest).readBigUInt64BE()),
     };
   } catch {
     return undefined;

@@ -5,8 +5,7 @@ import type { HostFile } from "../rules/memory.js";
 import { peerUrlOf, votersOf } from "../rules/roster.js";
 import { OWN_MEMBER } from "../rules/seats.js";
 import { whyNotOnData } from "../rules/versions.js";
-import { readMembers } from "./database.js";
-import { databaseIn, freeAddress, OwnMember } from "./member.js";
+import { freeAddress, OwnMember } from "./member.js";
 import { askPeer } from "./peer.js";
 import { type EtcdProgram, findEtcd } from "./program.js";
 
@@ -60,8 +59,8 @@ export class EtcdLauncher implements HostEtcd {
   /** A program of the wrong version damages the folder, or makes the other members panic at every start. */
   private async fittingProgram(file: HostFile): Promise<EtcdProgram> {
     const program = await findEtcd(this.settings.etcdProgram);
-    const stored = readMembers(databaseIn(this.disk.folderOf(file.roster.epoch)));
-    const members = stored ?? { clusterMinor: await this.askClusterMinor(file), learnerIds: [] };
+    const stored = this.disk.readMembers(file.roster.epoch);
+    const members = stored ?? { clusterMinor: await this.askClusterMinor(file), members: [] };
     const voterIds = votersOf(file.roster).map(({ memberId }) => memberId);
     const misfit = whyNotOnData(program.minor, members, voterIds);
     if (misfit !== undefined)

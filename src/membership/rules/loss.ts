@@ -37,7 +37,8 @@ export function assessLoss(
   const holder = survivors.find(({ seat }) => seat !== "none");
   const advice =
     holder === undefined
-      ? "no host that answers has one: rebuild it from the stores with `rutile ctl pd recover`"
+      ? "no host that answers has one: start one that has, or mend the network; " +
+        "if all are lost, rebuild it from the stores with `rutile ctl pd recover`"
       : `run the command on ${holder.address}`;
   return err(`this host has no copy of PD's data; ${advice}`);
 }

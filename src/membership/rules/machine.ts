@@ -39,7 +39,7 @@ import {
   votersOf,
 } from "./roster.js";
 import { judgeCaller } from "./sole.js";
-import { whyNotInCluster } from "./versions.js";
+import { whyNotBeside, whyNotInCluster } from "./versions.js";
 
 /** A host that runs calls each address within a round and a call that has failed. */
 const GREETING_WAIT_MS = 4000;
@@ -203,10 +203,13 @@ export class HostMachine {
     const hasLeader = this.leader !== undefined && this.leaderAddress(scene) !== "";
     const waits = !hasLeader && ["joining", "asking", "running"].includes(kind);
     const gapMs = this.clockGapMs(scene);
+    const { host, roster } = this.report(scene);
     const reasons = {
       "this host waits for its cluster": waits ? this.obstacle : undefined,
       "a host of another cluster has a known address":
         kind === "joining" ? undefined : this.strangerAt(scene.monotonicMs),
+      "this host gets no member of etcd":
+        host.seat === "none" ? whyNotBeside(host, roster) : undefined,
       "the clock of this host is wrong, so its PD does not lead":
         gapMs === 0 ? undefined : `it is ${clockGapText(gapMs)}; set it, as NTP does`,
     };
@@ -298,7 +301,7 @@ export class HostMachine {
     else if (obstacle.isFinal && recorded !== undefined && recorded !== scene.address)
       this.endAsClone(recorded);
     // What a leader says counts for more than the silence of others.
-    else if (met.ok || this.informant === undefined || kind !== "joining")
+    else if (met.ok || kind !== "joining" || this.heardAddresses(scene).length === 0)
       this.obstacle =
         met.ok || obstacle.isFinal ? obstacle.text : `${obstacle.text}; ${SILENCE_ADVICE}`;
   }

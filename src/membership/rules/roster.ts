@@ -61,6 +61,15 @@ export interface Roster {
   readonly silentIds?: readonly string[] | undefined;
 }
 
+export interface EtcdMember {
+  /** In hex. */
+  readonly id: string;
+  /** Empty until it has started. */
+  readonly name: string;
+  readonly peerUrl: string;
+  readonly isLearner: boolean;
+}
+
 /** A host's member of etcd, as the leader assigns it. */
 export interface Seat {
   readonly memberId: string;

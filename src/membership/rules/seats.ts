@@ -7,6 +7,7 @@
  * since every write is then on more disks.
  */
 import {
+  type EtcdMember,
   type HostRecord,
   type HostReport,
   peerUrlOf,
@@ -18,14 +19,7 @@ import {
 } from "./roster.js";
 import { whyNotBeside } from "./versions.js";
 
-export interface EtcdMember {
-  /** In hex. */
-  readonly id: string;
-  /** Empty until it has started. */
-  readonly name: string;
-  readonly peerUrl: string;
-  readonly isLearner: boolean;
-}
+export type { EtcdMember };
 
 /** A host that the leader hears. */
 export interface Presence extends Pick<HostReport, "droppedMemberId" | "leadsEtcd"> {

@@ -4,13 +4,14 @@
  * etcd's cluster has the minor version of its oldest member, and never goes back. A member must have that
  * version or the next. Source: etcd server/etcdserver/cluster_util.go, and its guides to upgrades.
  */
-import { type HostFacts, present, type Roster } from "./roster.js";
+import { type EtcdMember, type HostFacts, present, type Roster } from "./roster.js";
 
 /** What the folder of a member says. */
 export interface StoredMembers {
   /** Undefined while the members have not agreed on one. */
   readonly clusterMinor: number | undefined;
-  readonly learnerIds: readonly string[];
+  readonly members: readonly Omit<EtcdMember, "name">[];
+  readonly revision: number;
 }
 
 /** Returns why etcd 3.`minor` cannot be a member of a cluster of 3.`clusterMinor`; undefined if it can. */
@@ -24,9 +25,10 @@ export function whyNotInCluster(minor: number, clusterMinor: number): string | u
 
 /** Returns why `host` cannot get a member beside those of `roster`. */
 export function whyNotBeside({ etcdMinor, id }: HostFacts, roster: Roster): string | undefined {
-  const minors = present(roster).flatMap((it) =>
-    it.id !== id && it.memberId !== "" ? (it.etcdMinor ?? []) : [],
-  );
+  const others = present(roster).filter((it) => it.id !== id);
+  // The founder of an etcd learns the id of its member later.
+  const seated = others.filter(({ memberId }) => memberId !== "");
+  const minors = (seated.length > 0 ? seated : others).flatMap((it) => it.etcdMinor ?? []);
   if (etcdMinor === undefined || minors.length === 0) return undefined;
   return whyNotInCluster(etcdMinor, Math.min(...minors));
 }
@@ -34,12 +36,13 @@ export function whyNotBeside({ etcdMinor, id }: HostFacts, roster: Roster): stri
 /** Returns why etcd 3.`minor` must not start on the folder of a member. `voterIds` are those of today. */
 export function whyNotOnData(
   minor: number,
-  { clusterMinor, learnerIds }: StoredMembers,
+  { clusterMinor, members }: Omit<StoredMembers, "revision">,
   voterIds: readonly string[],
 ): string | undefined {
   if (clusterMinor === undefined) return undefined;
   // 3.5.1 to 3.5.19 do not note a promotion in the place that 3.6 reads, and all our members were promoted.
-  if (clusterMinor === 5 && minor === 6 && learnerIds.some((id) => voterIds.includes(id))) {
+  const isOutdated = members.some(({ id, isLearner }) => isLearner && voterIds.includes(id));
+  if (clusterMinor === 5 && minor === 6 && isOutdated) {
     return (
       "etcd 3.6 would take this member's voters for learners (etcd#19557); " +
       "run etcd 3.5.26 or a later 3.5 on all hosts first"

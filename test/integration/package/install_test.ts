@@ -24,7 +24,7 @@ import { type Container, composeServices, Image, type Service } from "../../supp
 import { blocksOf, PAGES } from "../../support/docs/pages.js";
 import { takeTour } from "../../support/docs/tour.js";
 import { eventually } from "../../support/eventually.js";
-import { etcdPresent, Machines, startLine } from "../../support/hosts/machines.js";
+import { etcdPresent, Machines, sameLine } from "../../support/hosts/machines.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { hasProgram, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -232,7 +232,7 @@ function composeHosts(machines: Machines): [string, Service][] {
   const services = [...composeServices("compose.yaml")];
   assert.is(services.length, 3);
   return services.map(([name, service], at) => {
-    const line = startLine(at + 1).replace(" data ", " /var/lib/rutile ");
+    const line = sameLine(at + 1).replace(" data ", " /var/lib/rutile ");
     assert.is(name, `host-${at + 1}`);
     assert.is(`rutile ${service.command.join(" ")}`, line.replaceAll("10.0.0.", "host-"));
     const command = onLoopback(machines, service.command);
@@ -301,11 +301,13 @@ if (registry && etcdPresent()) {
     const image = builtImage();
     const machines = new Machines();
     await withContainers(async (running) => {
-      for (const [name, service] of composeHosts(machines)) {
-        running.push(await image.run(name, { ...service, volume: `empty-${service.volume}` }));
-        assert.match(service.check.join(), `//${running.at(-1)?.ready.status}/`, "its own port");
+      const starts = composeHosts(machines).map(async ([name, service]) => {
+        const container = await image.run(name, { ...service, volume: `empty-${service.volume}` });
+        running.push(container);
+        assert.match(service.check.join(), `//${container.ready.status}/`, "its own port");
         await eventually(`${name} is healthy`, () => image.exec(service.check) === "");
-      }
+      });
+      await Promise.all(starts);
       const shown = [
         ...textOf("docs/deploy/README.md").matchAll(/^docker compose exec \S+ (.*)/gm),
       ];

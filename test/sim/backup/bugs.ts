@@ -9,29 +9,7 @@ import { NULL_LOGGER } from "../../../src/base/index.js";
 import { BackupAlarm } from "../../../src/node/continuous_backup/alarm.js";
 import { ContinuousBackup } from "../../../src/node/continuous_backup/supervisor.js";
 import { BackupLedger } from "../../../src/pd/server/backup/ledger.js";
-
-type Inside = Record<string, unknown>;
-type Method = (this: Inside, ...args: unknown[]) => unknown;
-
-function plant(owner: { prototype: object }, name: string, wrong: (right: Method) => Method) {
-  return (): (() => void) => {
-    const methods = owner.prototype as Record<string, Method>;
-    const right = methods[name];
-    if (right === undefined) throw new Error(`there is no method ${name} to plant a bug in`);
-    methods[name] = wrong(right);
-    return () => {
-      methods[name] = right;
-    };
-  };
-}
-
-/** Runs the right method with other arguments. */
-const withArgs =
-  (change: (args: unknown[], self: Inside) => unknown[]) =>
-  (right: Method): Method =>
-    function (...args) {
-      return right.apply(this, change(args, this));
-    };
+import { type Method, plant, withArgs } from "../plant.js";
 
 const nothing = (): Method => async () => undefined;
 

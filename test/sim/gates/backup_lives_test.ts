@@ -11,9 +11,9 @@ import * as assert from "uvu/assert";
 import { seedsFrom } from "../../support/seeds.js";
 import { BUGS } from "../backup/bugs.js";
 import { Life } from "../backup/life.js";
+import { testFinding } from "../plant.js";
 
 const LIVES = 40;
-const SEARCHED = 200;
 /** For each bug, the seed from which the search for it begins. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "the writer is blind to lost files": 7,
@@ -33,21 +33,6 @@ test("a seed gives the same life again", async () => {
   assert.equal(first.story, second.story);
 });
 
-for (const [name, plant] of Object.entries(BUGS)) {
-  test(`the laws find it if ${name}`, async () => {
-    const first = FIRST_SEEDS[name] ?? 0;
-    const mend = plant();
-    let found: Error | undefined;
-    for (let seed = first; seed < first + SEARCHED && found === undefined; seed++) {
-      found = await new Life(seed).live().then(
-        () => undefined,
-        (error: Error) => error,
-      );
-      if (found !== undefined) console.log(`${name}: seed ${seed}: ${found.message}`);
-    }
-    mend();
-    assert.match(found?.message ?? "no life has failed", /^law \d/);
-  });
-}
+testFinding(BUGS, FIRST_SEEDS, (seed) => new Life(seed).live());
 
 test.run();

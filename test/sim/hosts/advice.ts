@@ -36,6 +36,8 @@ export async function followAdvice(life: Life, status: string): Promise<string> 
   }
   if (/as NTP does/.test(said)) for (const box of world.boxes) box.clockAheadMs = 0;
   for (const { box, warning } of logged) {
+    const minor = /install etcd 3\.(\d)/.exec(warning.text)?.[1];
+    if (minor !== undefined) life.restart(Object.assign(box, { etcdMinor: Number(minor) }));
     const named = /(\S+:2379) has a cluster; add that host to --join/.exec(warning.text)?.[1];
     if (named === undefined) continue;
     box.join = [...box.join, named.replace(/.*"/, "")];

@@ -1,4 +1,5 @@
 /** `rutile ctl` on a simulated network. A recovery runs the product's steps; each command returns what it prints. */
+import { status } from "@grpc/grpc-js";
 import { errorMessage, ToolError } from "../../../src/base/index.js";
 import { NO_LEADER_ADVICE } from "../../../src/cli/ctl/status/ask.js";
 import { type RecoveryTools, recover } from "../../../src/cli/host/recovery.js";
@@ -76,7 +77,9 @@ export class Ctl {
       const asking = this.reached(address)?.hooks.handlers.Recover?.(
         new rutilepb.RecoverHostsRequest(request),
       );
-      const answer = await Promise.race([asking, this.world.sleep(30_000)]);
+      const answer = await Promise.race([asking, this.world.sleep(30_000)]).catch((error) => {
+        if (error.code !== status.UNAVAILABLE) throw error;
+      });
       const { RecoverHostsResponse: Response } = rutilepb;
       return answer ? Response.decode(Response.encode(answer).finish()) : "no answer";
     };
@@ -102,7 +105,11 @@ export class Ctl {
       },
       note,
     };
-    return this.printing(async () => (await recover(tools, true)).text);
+    return this.printing(() => this.steps(tools));
+  }
+
+  private async steps(tools: RecoveryTools): Promise<string> {
+    return (await recover(tools, true)).text;
   }
 
   private printing(command: () => Promise<string>): Promise<string> {

@@ -113,6 +113,7 @@ export class EtcdNode implements Member {
   readonly peerUrl: string;
   readonly ip: string;
   private exits = 0;
+  private hasServed = false;
 
   constructor(
     private readonly process: HostProcess,
@@ -191,10 +192,18 @@ export class EtcdNode implements Member {
       this.served(() => {
         this.etcd.leader = [...this.etcd.nodes].find((it) => it.id === id);
       }),
-    status: async () => ({
-      ...{ isLeader: this.etcd.leader === this, revision: this.folder.state?.revision ?? 1 },
-      ...{ sizeBytes: 0, usedBytes: 0, isFull: false },
-    }),
+    status: async () => {
+      // After a start, etcd opens its port only once it has a majority.
+      this.hasServed ||= await this.served(() => true);
+      const revision = this.folder.state?.revision ?? 1;
+      return {
+        isLeader: this.etcd.leader === this,
+        revision,
+        sizeBytes: 0,
+        usedBytes: 0,
+        isFull: false,
+      };
+    },
   };
 
   /** A member that was removed ends at each start. */

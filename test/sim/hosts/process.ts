@@ -204,7 +204,11 @@ export class HostProcess {
       folderOf: (epoch) => `etcd-${epoch}`,
       hasMember: (epoch) => disk.folders.has(epoch),
       wipeMember: (epoch) => whileAlive(() => disk.folders.delete(epoch)),
-      readMember: (epoch) => {
+      readMembers: (epoch) => {
+        const state = disk.folders.get(epoch)?.state;
+        return state && { ...state, clusterMinor: state.minor };
+      },
+      readCopy: (epoch) => {
         const pairs = disk.folders.get(epoch)?.state?.pairs ?? [];
         return new Map([...pairs].map(([key, { value }]) => [key, value]));
       },

@@ -112,7 +112,6 @@ test("a renewal after a suspension is not dated before it", () =>
 
 test("a jump of the leader's wall clock costs one renewal at most", () =>
   Hosts.with(0, async (hosts) => {
-    hosts.machines[0]?.suspend(1);
     for (const [skewMs, mostMs] of [
       [30 * 86_400_000, 310],
       [0, 0],

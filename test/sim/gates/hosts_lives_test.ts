@@ -1,0 +1,33 @@
+/**
+ * The gate for hosts: lives under the laws of sim/hosts/life.ts, and the faults that they must find. SEED=0..2000
+ * runs more.
+ *
+ * @full
+ * @timeout 1800
+ * @seconds 40
+ */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { seedsFrom } from "../../support/seeds.js";
+import { BUGS } from "../hosts/bugs.js";
+import { Life } from "../hosts/life.js";
+import { testFinding } from "../plant.js";
+
+const LIVES = 60;
+/** For each bug, the seed from which the search for it begins. */
+const FIRST_SEEDS: Readonly<Record<string, number>> = {};
+
+test("one cluster serves, a yes is true, and the advice ends in a yes", async () => {
+  for (const seed of seedsFrom(0, LIVES)) await new Life(seed).live();
+});
+
+test("a seed gives the same life again", async () => {
+  const [first, second] = [new Life(1), new Life(1)];
+  await first.live();
+  await second.live();
+  assert.equal(first.world.story, second.world.story);
+});
+
+testFinding(BUGS, FIRST_SEEDS, (seed) => new Life(seed).live());
+
+test.run();

@@ -1,0 +1,90 @@
+/** Faults to put into production's code, which the laws must find. Each returns what takes it out again. */
+import { HostAgent } from "../../../src/membership/index.js";
+import { RosterKeeper } from "../../../src/membership/keeper.js";
+import { HostMachine } from "../../../src/membership/rules/machine.js";
+import type { HostReport } from "../../../src/membership/rules/roster.js";
+import { HostSurvey } from "../../../src/membership/survey.js";
+import { plant, withArgs } from "../plant.js";
+import { Ctl } from "./ctl.js";
+
+const returning = (value: unknown) => () => () => value;
+
+function both(...plants: (() => () => void)[]): () => () => void {
+  return () => {
+    const mends = plants.map((put) => put());
+    return () => {
+      for (const mend of mends) mend();
+    };
+  };
+}
+
+/** Changes the report of each host. */
+const reporting = (change: (report: HostReport) => HostReport) =>
+  plant(
+    HostMachine,
+    "report",
+    (right) =>
+      function (...args) {
+        return change(right.apply(this, args) as HostReport);
+      },
+  );
+
+/** Changes the steps of a recovery by the tools that they get. */
+const recovering = (change: (tools: Record<string, unknown>) => object) =>
+  plant(
+    Ctl,
+    "steps",
+    withArgs(([tools]) => [{ ...(tools as object), ...change(tools as never) }]),
+  );
+
+export const BUGS: Readonly<Record<string, () => () => void>> = {
+  "a recovery does not ask the lost hosts": recovering(() => ({ look: async () => undefined })),
+  "a repeated recovery forgets the stores that it has buried": recovering(({ stores }) => ({
+    stores: async (areRemoved: boolean) =>
+      areRemoved ? [] : (stores as (it: boolean) => unknown)(false),
+  })),
+  "a recovery does not warn of a split": recovering(() => ({ note: () => {} })),
+  "the hosts of a fork exit 0": plant(
+    HostMachine,
+    "end",
+    withArgs(([ending]) => {
+      const { text } = ending as { text: string };
+      return [/has split/.test(text) ? { kind: "removed", text } : ending];
+    }),
+  ),
+  "a second cluster at a removed host's address stays": plant(
+    HostMachine,
+    "answerAlone",
+    withArgs(([caller, ...rest]) => {
+      const { roster } = caller as HostReport;
+      const hosts = roster.hosts.filter(({ state }) => state !== "removed");
+      return [{ ...(caller as HostReport), roster: { ...roster, hosts } }, ...rest];
+    }),
+  ),
+  "a time-out decides who founds": plant(
+    HostMachine,
+    "foundIfAllAreEmpty",
+    () =>
+      function (hasListened, scene) {
+        const { join } = this.setup as { join: string[] };
+        const isFirst = join[0] === (scene as { address: string }).address;
+        if (hasListened && isFirst && this.informant === undefined)
+          Object.assign(this, { file: undefined, phase: { kind: "sole" } });
+      },
+  ),
+  "hosts do not compare clocks": plant(HostAgent, "clockGapMs", returning(0)),
+  "any etcd is admitted": reporting((it) => ({
+    ...it,
+    host: { ...it.host, etcdMinor: undefined },
+  })),
+  "hosts with new addresses do not relocate": plant(HostMachine, "isRelocating", returning(false)),
+  "a clone is not refused": both(
+    plant(HostMachine, "endAsClone", returning(undefined)),
+    plant(RosterKeeper, "twinOf", returning(undefined)),
+  ),
+  "status does not try links": plant(
+    HostSurvey,
+    "links",
+    returning({ reachedIds: [], unreached: [] }),
+  ),
+};
