@@ -1,4 +1,7 @@
-/** The command line of a simulation whose seeds draw lives: `A..B` runs the seeds [A, B), and one seed prints its story. */
+/**
+ * The command line of a simulation whose seeds draw lives: `A..B` runs the seeds [A, B), and one seed prints its
+ * story.
+ */
 import { errorMessage } from "../../src/base/index.js";
 
 interface Life {

@@ -36,7 +36,7 @@ test("up, store and start keep the mode of a directory, and up gives it to a new
 
   // There is no PD: a contradiction does not wait for one.
   const store = join(dir, "store-1");
-  const flags = ["--data-dir", store, "--pd-endpoints", "127.0.0.1:0", ...ANY_STORE_PORTS];
+  const flags = ["--data-dir", store, "--pd-endpoints", "127.0.0.1:1", ...ANY_STORE_PORTS];
   const wrong = new Rutile(["store", "--api-version", "1", "-L", "error", ...flags]);
   assert.is((await wrong.exited).code, 1);
   assert.match(wrong.stderr, /^rutile: .* key mode V2 \(--api-version 2\), but .* asks for V1 /);

@@ -1,4 +1,7 @@
-/** Lives of hosts: `node build/js/test/sim/hosts/main.js A..B` runs the seeds [A, B), and a single seed prints its story. */
+/**
+ * Lives of hosts: `node build/js/test/sim/hosts/main.js A..B` runs the seeds [A, B), and a single seed prints
+ * its story.
+ */
 import { runLives } from "../lives.js";
 import { Life } from "./life.js";
 
