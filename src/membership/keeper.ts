@@ -8,6 +8,7 @@ import type { HostNetwork, Member } from "./ports.js";
 import { admit } from "./rules/admission.js";
 import {
   type Admission,
+  type EtcdMember,
   type HostReport,
   isSame,
   type LossVerdict,
@@ -21,7 +22,6 @@ import {
   withState,
 } from "./rules/roster.js";
 import {
-  type EtcdMember,
   nextStep,
   type Presence,
   type Seating,

@@ -15,6 +15,7 @@ import { OWN_PREFIX } from "./etcd/member.js";
 import { ROSTER_KEY } from "./keeper.js";
 import type { Mind } from "./mind.js";
 import type { Front, HostDeps, HostPorts, Member, PdFronts } from "./ports.js";
+import { NO_COPY } from "./rules/loss.js";
 import { type HostFile, memberKey } from "./rules/memory.js";
 import type { Equipment, HostSetup } from "./rules/phases.js";
 import { type HostRecord, recordOf } from "./rules/roster.js";
@@ -86,7 +87,7 @@ export class HostRoles {
       if (roster.epoch > epoch || phase.kind === "ended") return;
       // The front must stay for the answer, and with it the member. Without a majority that writes nothing.
       if (!this.ports.disk.readCopy(epoch).has(ROSTER_KEY))
-        throw new TikvError("RUTILE:Host:Recover", "this host's etcd has not got PD's data yet");
+        throw new TikvError("RUTILE:Host:Recover", NO_COPY);
       this.mind.tell((machine, scene) => machine.onRefounding(lost, scene));
     });
   }

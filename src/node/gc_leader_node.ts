@@ -75,6 +75,8 @@ class GcLockResolver {
       apiVersion: version ?? "V1",
       tls: tlsOptionOf(this.tls),
       log: logger,
+      // PD may be out of reach at its own address, and its stop must not wait for that.
+      signal: this.env.shutdown.signal,
     });
     this.service = service;
     try {

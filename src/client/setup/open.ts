@@ -200,7 +200,7 @@ function clientOn(
   closing = new AbortController(),
 ): Client {
   const { apiVersion, rpc, spans } = connection;
-  const hold = processHold(connection);
+  const { endHold, hold } = processHold(connection);
   const pd = patientPd(connection.pd, raw);
   const kinds = new KeyKinds(apiVersion);
   setMaxListeners(0, closing.signal);
@@ -233,7 +233,7 @@ function clientOn(
     if (!locks.isIdle) await locks.close();
     await transactions.close();
     closing.abort();
-    hold(true);
+    endHold();
     rpc.close();
     pd.close();
   };
@@ -264,10 +264,10 @@ function transactionalOn(
   backups = store?.backups,
 ): Client {
   const { apiVersion, rpc, spans } = connection;
-  const hold = processHold(connection);
+  const { endHold, hold } = processHold(connection);
   const pd = patientPd(connection.pd, txn);
   const disconnect = (): void => {
-    hold(true);
+    endHold();
     rpc.close();
     pd.close();
   };

@@ -37,9 +37,11 @@ export interface TxnAdmin {
   close(): void;
 }
 
-/** Connects to a cluster. Throws when PD does not answer. */
+/** Connects to a cluster. Throws when PD does not answer, or `signal` ends the attempt. */
 export async function connectTxnAdmin(
-  config: Pick<TxnClientOptions, "pdEndpoints"> & Partial<TxnClientOptions> & Linked,
+  config: Pick<TxnClientOptions, "pdEndpoints"> &
+    Partial<TxnClientOptions> &
+    Linked & { readonly signal?: AbortSignal },
 ): Promise<TxnAdmin> {
   const options = { ...TXN_CLIENT_DEFAULTS, ...config };
   return adminOf(await connectParts(options, "txn"), options);

@@ -11,7 +11,7 @@ import {
 } from "../../pb/index.js";
 import { callUnary, openChannel } from "../../pd_client/index.js";
 import type { ClientTls } from "../../tls/index.js";
-import type { EtcdMember } from "../rules/seats.js";
+import type { EtcdMember } from "../rules/roster.js";
 
 const TIMEOUT_MS = 3000;
 const DEFRAGMENT_TIMEOUT_MS = 120_000;

@@ -1,6 +1,6 @@
 /** What a host can do for its cluster after others were lost for good. Pure. */
 import { aliveText, err, ok, type Result } from "../../base/index.js";
-import { type HostRecord, type HostReport, present, type Roster } from "./roster.js";
+import { type HostRecord, type HostReport, present, type Roster, type SeatKind } from "./roster.js";
 
 export interface Loss {
   readonly lost: readonly HostRecord[];
@@ -8,6 +8,10 @@ export interface Loss {
   /** Whether etcd has no majority, so that the copy on this host must found a new one. */
   readonly isForced: boolean;
 }
+
+export const NO_COPY =
+  "this host has no copy of PD's data; no host that answers has one: start one that has, or mend the network; " +
+  "if all are lost, rebuild it from the stores with `rutile ctl pd recover`";
 
 /**
  * `reports` are those of the hosts that answer, with `own` among them. `witnesses` has, by the id of a host,
@@ -33,12 +37,12 @@ export function assessLoss(
   const areLinked = seats === 1 || voters.some(({ isMisplaced }) => isMisplaced !== true);
   const canElect = 2 * voters.length > seats && areLinked;
   const isForced = !canElect && answering.every(({ leader }) => leader === "");
-  if (!isForced || own.host.seat !== "none") return ok({ lost, survivors, isForced });
-  const holder = survivors.find(({ seat }) => seat !== "none");
-  const advice =
-    holder === undefined
-      ? "no host that answers has one: start one that has, or mend the network; " +
-        "if all are lost, rebuild it from the stores with `rutile ctl pd recover`"
-      : `run the command on ${holder.address}`;
-  return err(`this host has no copy of PD's data; ${advice}`);
+  // A learner's copy may lag, or not have arrived.
+  const withSeat = (kind: SeatKind): HostRecord | undefined =>
+    [own.host, ...survivors].find(({ seat }) => seat === kind);
+  const holder = withSeat("voter") ?? withSeat("learner");
+  if (!isForced || holder === own.host) return ok({ lost, survivors, isForced });
+  if (holder === undefined) return err(NO_COPY);
+  const lack = own.host.seat === "none" ? "no copy of PD's data" : "a learner's copy of PD's data";
+  return err(`this host has ${lack}; run the command on ${holder.address}`);
 }

@@ -46,6 +46,8 @@ const GREETING_WAIT_MS = 4000;
 /** A report names so many hosts that its sender hears. */
 const SEEN_MAX = 16;
 const SILENCE_ADVICE = "start that host, or mend the network to it";
+const HALF_JOINED =
+  "this directory has begun to join a cluster; name its hosts with --join, or found one on an empty directory";
 const NOT_ADMITTED: Admission = { isAdmitted: false };
 
 export class HostMachine {
@@ -77,6 +79,7 @@ export class HostMachine {
     else if (this.roster.clusterId !== "") this.phase = { kind: "asking" };
     else if (file?.seat !== undefined) this.phase = { kind: "running" };
     else this.phase = { kind: "joining", mayJoin: false };
+    if (this.phase.kind === "joining" && join.length === 0) this.obstacle = HALF_JOINED;
     if (isBanned(this.roster, setup.id)) this.endAsRemoved();
   }
 

@@ -19,8 +19,6 @@ import {
 } from "./roster.js";
 import { whyNotBeside } from "./versions.js";
 
-export type { EtcdMember };
-
 /** A host that the leader hears. */
 export interface Presence extends Pick<HostReport, "droppedMemberId" | "leadsEtcd"> {
   /** For how long it has run the member that it runs today. */

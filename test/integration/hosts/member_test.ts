@@ -8,12 +8,14 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, NULL_LOGGER, utf8 } from "../../../src/base/index.js";
-import { readDatabase } from "../../../src/membership/etcd/database.js";
+import { readDatabase, readMembers } from "../../../src/membership/etcd/database.js";
 import { databaseIn, freeAddress, OwnMember, tend } from "../../../src/membership/etcd/member.js";
+import { askPeer } from "../../../src/membership/etcd/peer.js";
 import { findEtcd } from "../../../src/membership/etcd/program.js";
 import { REAL_CLOCK } from "../../../src/node/index.js";
 import { etcdserverpb, type MethodInfo, methodInfo } from "../../../src/pb/index.js";
 import { callUnary, openChannel } from "../../../src/pd_client/index.js";
+import { eventually } from "../../support/eventually.js";
 import { etcdPresent } from "../../support/hosts/machines.js";
 import { buildEtcd } from "../../support/interop.js";
 import { hasProgram, requires } from "../../support/requires.js";
@@ -89,6 +91,22 @@ withEtcd("the file gives the newest value of each key, and damage is named", asy
     writeFileSync(path, damaged);
     assert.throws(() => readDatabase(path), /cannot read PD's data from/);
   }
+});
+
+withEtcd("the file tells the members, the version and the revision, as etcd did", async () => {
+  let told: object = {};
+  const path = await withMember(async ({ api }) => {
+    await api.putAll([["/key", utf8("value")]]);
+    await api.addLearner("https://127.0.0.1:1");
+    const members = (await api.members()).map(({ name: _, ...member }) => member);
+    const ask = async () =>
+      (await askPeer(`${members.find((it) => !it.isLearner)?.peerUrl.slice(8)}`, undefined))
+        ?.clusterMinor;
+    const clusterMinor = await eventually("the cluster's version", ask);
+    told = { members: new Set(members), clusterMinor, revision: (await api.status()).revision };
+  });
+  const stored = readMembers(path);
+  assert.equal({ ...stored, members: new Set(stored?.members) }, told);
 });
 
 withEtcd("upkeep shrinks a file of free pages, and ends the alarm of a full one", async () => {

@@ -6,43 +6,28 @@
  * @seconds 170
  * @cluster
  */
-import { cpSync, existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { DAY_MS } from "../../../src/base/index.js";
 import { tsPhysical } from "../../../src/codec/index.js";
 import { eventually } from "../../support/eventually.js";
-import { etcdPresent, type Machine, Machines, sameLine } from "../../support/hosts/machines.js";
+import { etcdPresent, type Machine, sameLine } from "../../support/hosts/machines.js";
+import { Story } from "../../support/hosts/story.js";
 
-const machines = new Machines();
-const test = suite("operator");
-const isPresent = etcdPresent();
-let failed: string | undefined;
+const story = new Story("operator", etcdPresent());
+const { machines } = story;
 let numbers = [1, 2, 3];
 
 const hosts = () => numbers.map((n) => machines.at(n)) as [Machine, Machine, Machine];
 const ctl = (words: string, at = numbers): string =>
   `rutile ctl --pd ${at.map((n) => `10.0.0.${n}`).join()} ${words}`;
 
-/** Each step goes on with the cluster that the one before has left. */
-function step(name: string, work: () => Promise<void>): void {
-  (isPresent ? test : test.skip)(name, async () => {
-    assert.is(failed, undefined, `not tried, because "${failed}" has failed`);
-    await machines.explaining(work).catch((error: unknown) => {
-      failed = name;
-      throw error;
-    });
-  });
-}
-
 async function prints(line: string, text: RegExp): Promise<void> {
   await eventually(`${text} from ${line}`, async () => text.test((await machines.run(line)).out));
 }
 
-test.after(() => machines.close());
-
-step("a cluster begins once all hosts of the list run", async () => {
+story.step("a cluster begins once all hosts of the list run", async () => {
   const [first, second, third] = hosts();
   first.launch(sameLine(1));
   third.launch(sameLine(3));
@@ -53,7 +38,7 @@ step("a cluster begins once all hosts of the list run", async () => {
   await machines.must(ctl("put --txn k old"));
 });
 
-step("the first host founds nothing on an empty disk, however long it is alone", async () => {
+story.step("the first host founds nothing on an empty disk, however long it is alone", async () => {
   const [first, ...others] = hosts();
   await first.kill();
   first.wipe();
@@ -67,14 +52,11 @@ step("the first host founds nothing on an empty disk, however long it is alone",
   await machines.tolerant(ctl("status"));
 });
 
-step("a clone of a running host is refused, also once that has stopped", async () => {
+story.step("a clone of a running host is refused, also once that has stopped", async () => {
   const [, second] = hosts();
   const clone = machines.at(9);
   second.signal("SIGSTOP");
-  cpSync(join(second.dir, "data"), join(clone.dir, "data"), {
-    recursive: true,
-    filter: (path) => !path.endsWith(".sock"),
-  });
+  second.copyTo(clone);
   second.signal("SIGCONT");
   const { code, out } = await clone.launch(sameLine(9)).ended();
   assert.equal(
@@ -86,7 +68,7 @@ step("a clone of a running host is refused, also once that has stopped", async (
   assert.match((await clone.launch().ended()).out, /CONFLICT exists/);
 });
 
-step("hosts that all have new addresses find each other", async () => {
+story.step("hosts that all have new addresses find each other", async () => {
   const old = hosts();
   await Promise.all(old.map((host) => host.kill()));
   numbers = [4, 5, 6];
@@ -107,7 +89,7 @@ step("hosts that all have new addresses find each other", async () => {
   assert.match(await machines.must(ctl("get --txn k")), "old");
 });
 
-step("a clock that leaps is named, and timestamps do not follow it", async () => {
+story.step("a clock that leaps is named, and timestamps do not follow it", async () => {
   const members: { name: string; leader: boolean }[] = JSON.parse(
     await machines.must(ctl("--json members")),
   );
@@ -124,7 +106,7 @@ step("a clock that leaps is named, and timestamps do not follow it", async () =>
   await machines.tolerant(ctl("status"));
 });
 
-step("hosts that meet a fork fail, and give up their data as they say", async () => {
+story.step("hosts that meet a fork fail, and give up their data as they say", async () => {
   const [first, ...others] = hosts();
   await first.kill();
   await eventually(
@@ -154,4 +136,4 @@ step("hosts that meet a fork fail, and give up their data as they say", async ()
   await prints(ctl("export --txn -", [5, 6]), /new/);
 });
 
-test.run();
+story.run();

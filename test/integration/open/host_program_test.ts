@@ -113,6 +113,7 @@ each("after unref(), calls and watches keep the process alive, and nothing else"
     await watch.ready;
     setTimeout(() => db.put("k", "seen"), 600).unref();
     for await (const { value } of watch) { console.log(value); break; }
+    await new Promise((resolve) => setTimeout(resolve, 600));
     db.ref();
     setTimeout(() => db.unref().increment("n").then(console.log), 600).unref();`;
   assert.is(await new UserProgram(program, tmpDir("open")).output(), "seen\n1");

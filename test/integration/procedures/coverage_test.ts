@@ -15,6 +15,7 @@ const EXEMPT: Readonly<Record<string, string>> = {
 /** What is tried in other folders: the file, and the beginning of its test's title. */
 const ELSEWHERE: Readonly<Record<string, readonly [file: string, title: string]>> = {
   "A lost host": ["failover/frozen_host_test.ts", "no call fails when the leading host freezes"],
+  Conflicts: ["hosts/operator_test.ts", "hosts that meet a fork fail"],
   "May a host fail?": ["cli/status_test.ts", "one host may not fail, and one of three may"],
   "Several PDs": ["hosts/pd_flags_test.ts", "the manual's PDs join"],
   "reach etcd by TLS": ["pd/election/etcd_test.ts", "PD shows its certificate to an etcd with TLS"],

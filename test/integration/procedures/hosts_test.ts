@@ -12,7 +12,6 @@ import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { open } from "../../../src/open/index.js";
 import { methodInfo } from "../../../src/pb/index.js";
@@ -23,7 +22,8 @@ import { sectionOf } from "../../support/docs/pages.js";
 import { eventually } from "../../support/eventually.js";
 import { GoHistory } from "../../support/go_history.js";
 import { Application } from "../../support/hosts/application.js";
-import { etcdPresent, type Machine, Machines } from "../../support/hosts/machines.js";
+import { etcdPresent, type Machine } from "../../support/hosts/machines.js";
+import { Story } from "../../support/hosts/story.js";
 import { buildGo } from "../../support/interop.js";
 import { LIMIT_MS } from "../../support/procedures/host.js";
 import { programOf } from "../../support/procedures/old_builds.js";
@@ -48,7 +48,9 @@ const THINK_MS = 200;
 /** TiDB asks for the list of PDs once a minute, and tells nobody. */
 const TIDB_LEARNS_MS = 65_000;
 
-const machines = new Machines();
+const old = etcdPresent() && tidbPresent() ? programOf("b517c8b1") : undefined;
+const story = new Story("hosts", old !== undefined);
+const { machines } = story;
 const [first, second, third] = STARTS.map((line) => machines.of(line)) as [
   Machine,
   Machine,
@@ -78,24 +80,14 @@ async function isWhole(): Promise<void> {
   await allGoOn();
 }
 
-const old = etcdPresent() && tidbPresent() ? programOf("b517c8b1") : undefined;
-const test = suite("hosts");
-let failed: string | undefined;
-
 /** As in the other files of this folder: `names` are the headings that the steps carry out. */
 function procedure(names: readonly string[], steps: () => Promise<void>): void {
-  (old === undefined ? test.skip : test)(names.join("; "), async () => {
-    assert.is(failed, undefined, `not tried, because "${failed}" has failed`);
-    await machines.explaining(steps).catch((error: unknown) => {
-      failed = names[0];
-      throw error;
-    });
-  });
+  story.step(names.join("; "), steps);
 }
 
-test.after(async () => {
+story.atEnd(async () => {
   history.close();
-  await Promise.all([application?.close(), tidb?.kill(), machines.close()]);
+  await Promise.all([application?.close(), tidb?.kill()]);
 });
 
 procedure(["Three hosts"], async () => {
@@ -237,4 +229,4 @@ procedure(["Two hosts are lost"], async () => {
   assert.is(await db.text.get("app/old").finally(() => db.close()), "kept");
 });
 
-test.run();
+story.run();

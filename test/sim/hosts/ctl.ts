@@ -63,6 +63,7 @@ export class Ctl {
         );
         return left.every(({ state }) => state === "removed");
       });
+      for (const id of ids) this.world.retiredIds.add(id);
       await this.retire(ids);
       return "removed";
     });

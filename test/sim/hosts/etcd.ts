@@ -4,8 +4,7 @@
  */
 import { TikvError } from "../../../src/base/index.js";
 import type { Member, MemberOrder } from "../../../src/membership/ports.js";
-import { peerUrlOf } from "../../../src/membership/rules/roster.js";
-import type { EtcdMember } from "../../../src/membership/rules/seats.js";
+import { type EtcdMember, peerUrlOf } from "../../../src/membership/rules/roster.js";
 import type { EtcdOptions } from "../../../src/pd/index.js";
 import type { HostProcess } from "./process.js";
 import type { World } from "./world.js";

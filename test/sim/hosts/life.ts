@@ -25,6 +25,8 @@ export class Life {
   private readonly isSameLine: boolean;
   /** The acknowledged writes, with the cluster that took each. */
   private written: { readonly number: number; readonly clusterId: string }[] = [];
+  /** Those that hosts have acknowledged after a recovery had given them up. */
+  private readonly forked = new Set<number>();
   /** Whether a recovery has warned of a split. */
   private mayBeSplit = false;
   /** Since when at most one cluster has served, or hosts could not meet. */
@@ -182,13 +184,9 @@ export class Life {
   /** A host whose side has served apart must not exit as if all were well. */
   private judgeExit(box: Box, code: string): void {
     this.count(code);
-    const { process } = box;
-    const epoch = process?.agent.report().roster.epoch ?? 0;
-    const served = process?.node?.etcd;
-    const isFork =
-      served?.pd?.leads === true && process?.node !== undefined && served.serves(process.node);
-    const isOfEarlier = box.disk.folders.get(epoch) !== process?.node?.folder;
-    if (code === "RUTILE:Host:Removed" && isFork && isOfEarlier)
+    const isAsked = this.world.retiredIds.has(box.process?.agent.id ?? "");
+    const hasForked = box.disk.replica?.writes.some((number) => this.forked.has(number));
+    if (code === "RUTILE:Host:Removed" && hasForked && !isAsked)
       this.world.fail(`law 1: ${box.ip} served a fork, and exits 0`);
   }
 
@@ -200,6 +198,9 @@ export class Life {
       // What either side of a split takes may be lost, as the operator was told.
       if (isWritten && leaders.length === 1 && !this.mayBeSplit)
         this.written.push({ number, clusterId: leader.process.data?.clusterId ?? "" });
+      const epochOf = ({ process }: Leader): number => process.agent.report().roster.epoch;
+      if (isWritten && leaders.some((other) => epochOf(other) > epochOf(leader)))
+        this.forked.add(number);
       return isWritten;
     });
     return acknowledged.length > 0;

@@ -55,6 +55,8 @@ export class World {
   readonly story: string[] = [];
   /** Each is "IP IP PORT", in both orders; the port may be "all". */
   readonly cuts = new Set<string>();
+  /** The hosts that `ctl host remove` was asked to remove. */
+  readonly retiredIds = new Set<string>();
   /** The first law that was broken. */
   broken: string | undefined;
   onExit = (_box: Box, _code: string): void => {};

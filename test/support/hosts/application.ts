@@ -8,7 +8,11 @@ import { LIMIT_MS } from "../procedures/host.js";
 import type { TextClient } from "../procedures/load.js";
 
 const THINK_MS = 40;
-const PATIENCE = { timeoutMs: LIMIT_MS, retryBudgetMs: LIMIT_MS, connectTimeoutMs: LIMIT_MS };
+export const PATIENCE = {
+  timeoutMs: LIMIT_MS,
+  retryBudgetMs: LIMIT_MS,
+  connectTimeoutMs: LIMIT_MS,
+};
 const COUNTERS = ["app/left", "app/right"];
 
 export class Application {

@@ -3,11 +3,12 @@
  * network of loopback stands for 10.0.0.x, so that all can have the default ports.
  */
 import { randomInt } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { HostFile } from "../../../src/membership/rules/memory.js";
 import { eventually } from "../eventually.js";
+import type { Program } from "../procedures/host.js";
 import { Rutile } from "../process/rutile.js";
 import { hasProgram, requires } from "../requires.js";
 import { tmpDir } from "../tmp.js";
@@ -37,6 +38,9 @@ export interface Outcome {
 export class Machine {
   line = "";
   env: Record<string, string> = {};
+  /** Undefined for this build. */
+  program: Program | undefined;
+  private taken = 0;
   /** Of all its processes. */
   private readonly runs: Rutile[] = [];
 
@@ -77,7 +81,9 @@ export class Machine {
 
   launch(line = this.line): this {
     this.line = line;
-    this.runs.push(new Rutile(this.wordsOf(line), { cwd: this.dir, env: this.env }));
+    const env = { ...this.program?.env, ...this.env };
+    this.runs.push(new Rutile(this.wordsOf(line), { ...this.program, cwd: this.dir, env }));
+    this.taken = 0;
     return this;
   }
 
@@ -96,6 +102,13 @@ export class Machine {
     await eventually(`${text} from ${this.address}`, () => text.test(this.process.stderr));
   }
 
+  /** Returns what its process has logged since the last call. */
+  takeNews(): string {
+    const news = this.process.stderr.slice(this.taken);
+    this.taken += news.length;
+    return news;
+  }
+
   /** Sends a signal to all that runs on it. */
   signal(signal: NodeJS.Signals): void {
     const { etcdPid } = this;
@@ -105,6 +118,11 @@ export class Machine {
 
   async kill(): Promise<void> {
     await this.runs.at(-1)?.kill();
+  }
+
+  copyTo(other: Machine): void {
+    const filter = (path: string): boolean => !path.endsWith(".sock");
+    cpSync(join(this.dir, "data"), join(other.dir, "data"), { recursive: true, filter });
   }
 
   wipe(): void {

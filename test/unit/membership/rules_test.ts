@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { hasStoreAt } from "../../../src/cli/host/calls.js";
-import { readHostFile, writeHostFile } from "../../../src/membership/host_file.js";
+import { readConflict, readHostFile, writeHostFile } from "../../../src/membership/host_file.js";
 import { admit, HOSTS_MAX } from "../../../src/membership/rules/admission.js";
 import { assessLoss } from "../../../src/membership/rules/loss.js";
 import {
@@ -120,6 +120,12 @@ test("a survivor founds a new etcd only without a majority, and only from a copy
   assert.is(assess(host(1), host(2, { id: "empty disk" })), "id2,id3,id4 true");
   assert.match(assess(spare, host(1)), "run the command on h1:2379");
   assert.match(assess(spare), "rutile ctl pd recover");
+  const learner = host(4, { seat: "learner" });
+  assert.match(
+    assess(learner, host(1)),
+    "a learner's copy of PD's data; run the command on h1:2379",
+  );
+  assert.is(assess(learner), "id1,id2,id3 true");
   const after = refounded(roster, "id1", [host(2), host(3, { hasStore: false })]);
   assert.equal(
     after.hosts.map(({ seat, state }) => `${state} ${seat}`),
@@ -150,6 +156,19 @@ test("a host's file of format 1 reads whole, and a damaged or newer one is named
       (error: Error) => error.message.includes(path) && said.test(error.message),
     );
   }
+});
+
+test("the file of a recovered host keeps its origin, its verdict and who was silent", () => {
+  const [dir, folder] = [tmpDir("host"), join(ROOT, "test/fixtures/host_1/recovered")];
+  const file = readHostFile(folder);
+  const { hosts, origin, silentIds, verdict } = file?.roster ?? NO_ROSTER;
+  assert.ok(origin?.founderId && verdict?.lines.length && silentIds?.length && hosts[0]?.etcdMinor);
+  writeHostFile(dir, file);
+  const [written, stored] = [dir, folder].map((at) =>
+    JSON.parse(readFileSync(join(at, "HOST"), "utf8")),
+  );
+  assert.equal(written, stored);
+  assert.match(readConflict(folder) ?? "", /has split at a recovery.*while .*CONFLICT exists/);
 });
 
 test("a roster as etcd holds it reads whole", () => {

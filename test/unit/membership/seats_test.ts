@@ -4,6 +4,7 @@ import * as assert from "uvu/assert";
 import { Prng } from "../../../src/base/index.js";
 import { admit } from "../../../src/membership/rules/admission.js";
 import {
+  type EtcdMember,
   type HostFacts,
   peerUrlOf,
   present,
@@ -11,7 +12,6 @@ import {
   withState,
 } from "../../../src/membership/rules/roster.js";
 import {
-  type EtcdMember,
   nextStep,
   type Presence,
   SETTLED_MS,

@@ -5,6 +5,7 @@ import { DAY_MS, EMPTY_BYTES, Prng } from "../../../../src/base/index.js";
 import {
   type EtcdMemberFacts,
   type Facts,
+  type HostFacts,
   type MemberFacts,
   type StoreFacts,
   verdictOf,
@@ -166,6 +167,28 @@ test("the data is on two hosts only if both have a current copy of every Region"
     assert.match(said(facts), "No second host is known to have a current copy of 1 Region.");
     assert.not.match(said(facts), "The data is on two hosts");
   }
+});
+
+const saidBy = (host: string, more: Partial<HostFacts> = {}): HostFacts => ({
+  ...{ host, clockGapMs: 0, unreached: [], hasPdCopy: true },
+  ...more,
+});
+
+test("the data is on two hosts only if the second has PD's data too", () => {
+  const two = { ...clusterOf(2), regions: [regionOn(1, [1, 2], [voter, learner])] };
+  const withCopy = (hasPdCopy: boolean): string =>
+    said({ ...two, hosts: [saidBy("h1"), saidBy("h2", { hasPdCopy })] });
+  assert.match(withCopy(true), "The data is on two hosts");
+  assert.match(withCopy(false), "No second host is known to have a current copy of PD's data.");
+});
+
+test("a broken link or a wrong clock is a no, and a link to a dead host is no further finding", () => {
+  const unreached = [{ role: "etcd", host: "h3", address: "h3:2380" }] as const;
+  const hosts = [saidBy("h2", { unreached })];
+  assert.match(said({ ...clusterOf(3), hosts }), /^no\nHost h2 does not reach etcd at h3:2380\./);
+  assert.is(said({ ...clusterOf(3, [3]), hosts }), said(clusterOf(3, [3])));
+  const ahead = [saidBy("h1", { clockGapMs: 30 * DAY_MS })];
+  assert.match(said({ ...clusterOf(3), hosts: ahead }), /^no\nThe clock of h1 is 30d\w* ahead/);
 });
 
 test("a dead host is named once, and does not matter when nothing depends on it", () => {
