@@ -24,6 +24,8 @@ import { rosterToPb } from "./wire.js";
 
 /** A member that fails to start so often in a row will not start. */
 const STARTS_MAX = 3;
+/** etcd ends so when a leader counts on entries that it lacks. Then it has also forgotten votes. */
+const LOST_LOG = /tocommit\(\d+\) is out of range/;
 
 export class HostRoles {
   /** At most one of the three is set, and only once that front has started. */
@@ -75,8 +77,7 @@ export class HostRoles {
       this.ports.disk.hasMember(roster.epoch)
     )
       return;
-    this.deps.logger.warn("the data of this host's etcd is gone; the host asks for a new member");
-    this.mind.tell((machine) => machine.onMemberLost());
+    this.giveUpMember("is gone");
   }
 
   /** Commits to a new etcd without `lost`, if the copy of this host can fill it. Rejects with RUTILE:Host:Recover. */
@@ -178,11 +179,20 @@ export class HostRoles {
     return this.member;
   }
 
+  private giveUpMember(state: string): void {
+    this.deps.logger.warn(`the data of this host's etcd ${state}; the host asks for a new member`);
+    this.mind.tell((machine) => machine.onMemberLost());
+  }
+
   private onMemberExit(reason: string, failedStarts: number): void {
     const { file } = this.mind;
     const { disk } = this.ports;
-    if (failedStarts < STARTS_MAX || file === undefined || memberKey(file) !== this.runningKey)
+    if (file === undefined || memberKey(file) !== this.runningKey) return;
+    if (LOST_LOG.test(reason)) {
+      this.giveUpMember("is an old copy");
       return;
+    }
+    if (failedStarts < STARTS_MAX) return;
     // The member of a host that leaves ends when the leader removes it.
     if ((recordOf(file.roster, file.id)?.state ?? "up") !== "up") return;
     const { epoch } = file.roster;

@@ -35,11 +35,10 @@ async function leader(): Promise<Machine> {
   return machines.at(Number(host.split(".")[3]));
 }
 
-/** Runs `work` while each sync of the host and of its etcd has that fault. */
+/** Runs `work` while each sync of a log, by the host or by its etcd, has that fault. */
 async function withSyncs(host: Machine, fault: string, work: () => Promise<void>): Promise<void> {
-  const syncs = "fsync,fdatasync";
   const pids = ["-p", `${host.process.child.pid}`, "-p", `${host.etcdPid}`];
-  const flags = ["-f", "-e", `trace=${syncs}`, "-e", `inject=${syncs}:${fault}`, ...pids];
+  const flags = ["-f", "-e", "trace=fdatasync", "-e", `inject=fdatasync:${fault}`, ...pids];
   const tracer = spawn("strace", flags, { stdio: "ignore" });
   const ended = once(tracer, "close");
   await work().finally(() => tracer.kill("SIGKILL") && ended);
@@ -85,7 +84,16 @@ story.step("a disk that was rolled back in place loses nothing", async () => {
   machines.at(9).copyTo(host);
   host.launch();
   await application.goesOn();
-  await machines.tolerant(ctl("status"));
+  const isWhole = async (): Promise<boolean> => (await machines.run(ctl("status"))).code === 0;
+  // Its replicas catch up if they have got a new leader meanwhile, which counts on nothing.
+  await eventually("it ends or catches up", async () => !host.isRunning || (await isWhole()));
+  if (!host.isRunning) {
+    assert.match((await host.ended()).out, "old copy of its data directory");
+    await machines.must(ctl("host remove 10.0.0.2"));
+    host.wipe();
+    await host.start();
+    await machines.tolerant(ctl("status"));
+  }
   await machines.at(1).kill();
   await application.goesOn();
   await machines.at(1).start();

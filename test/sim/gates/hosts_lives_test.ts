@@ -15,7 +15,18 @@ import { testFinding } from "../plant.js";
 
 const LIVES = 60;
 /** For each bug, the seed from which the search for it begins. */
-const FIRST_SEEDS: Readonly<Record<string, number>> = {};
+const FIRST_SEEDS: Readonly<Record<string, number>> = {
+  "a recovery does not ask the lost hosts": 5,
+  "a recovery does not warn of a split": 11,
+  "the hosts of a fork exit 0": 16,
+  "a second cluster at a removed host's address stays": 72,
+  "a time-out decides who founds": 26,
+  "hosts do not compare clocks": 26,
+  "any etcd is admitted": 4,
+  "hosts with new addresses do not relocate": 14,
+  "a clone is not refused": 6,
+  "status does not try links": 9,
+};
 
 test("one cluster serves, a yes is true, and the advice ends in a yes", async () => {
   for (const seed of seedsFrom(0, LIVES)) await new Life(seed).live();

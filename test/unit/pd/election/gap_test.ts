@@ -50,12 +50,16 @@ atAnyMoment(
   },
 );
 
-atAnyMoment("a leader that hears nothing does not renew through another member", async (hosts) => {
-  hosts.deafPd = 0;
-  hosts.loseEtcdLeader(3000);
-  await hosts.run(3500);
-  assert.is(hosts.terms, 2);
-});
+// The longer election ends when the holder has given up waiting for its renewal, and tries again.
+for (const electionMs of [3000, 12_000]) {
+  const title = `a leader that hears nothing does not renew through another member after ${electionMs} ms`;
+  atAnyMoment(title, async (hosts) => {
+    hosts.deafPd = 0;
+    hosts.loseEtcdLeader(electionMs);
+    await hosts.run(electionMs + 500);
+    assert.is(hosts.terms, 2);
+  });
+}
 
 atAnyMoment("a silent follower of etcd interrupts nothing", async (hosts) => {
   hosts.silentMember = 0;
