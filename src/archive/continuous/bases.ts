@@ -14,6 +14,8 @@ import type { Waits } from "./waits.js";
 
 const AUDIT_INTERVALS = 120;
 const PRUNE_INTERVALS = 720;
+/** Hexadecimal digits of a segment's id. In a timestamp they are less than a millisecond. */
+const SALT_DIGITS = 4;
 
 export class BaseKeeper {
   readonly state: BaseState;
@@ -83,8 +85,11 @@ export class BaseKeeper {
 
   private async newBase(head: SegmentHead): Promise<BegunBase> {
     const { source } = this.deps;
+    const nowTs = await this.waits.persistently(() => source.now());
+    // After a loss of the log, a copy of the directory may write here too, and its PD may give the same timestamp.
+    const salt = BigInt(Number.parseInt(head.id.slice(0, SALT_DIGITS), 16) || 0);
     return {
-      name: baseNameAt(await this.waits.persistently(() => source.now())),
+      name: baseNameAt(nowTs + salt),
       ...{ number: head.number + 1, previousId: head.id, fromTs: head.toTs },
       ...{ isWhole: head.toTs >= head.wholeSinceTs, logBytes: head.logBytes },
       member: source.member,

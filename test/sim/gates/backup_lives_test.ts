@@ -26,6 +26,9 @@ test("every offered moment restores exactly, and the newest commit is restorable
   for (const seed of seedsFrom(0, LIVES)) await new Life(seed).live();
 });
 
+test("a directory and its copy that begin a base at the same timestamp do not mix their files", () =>
+  new Life(725).live());
+
 test("a seed gives the same life again", async () => {
   const [first, second] = [new Life(1), new Life(1)];
   await first.live();
