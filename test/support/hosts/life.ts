@@ -200,8 +200,11 @@ export class RealLife {
       "lose all others, and recover twice": async () => {
         await Promise.all(others.map((other) => machines.at(other).kill()));
         const first = await this.recover([number]);
-        if (/Acknowledged writes/.test(first))
-          assert.match(await this.recover([number]), "Acknowledged writes");
+        const second = await this.recover([number]);
+        assert.not.match(second, "no write is lost");
+        // The older program keeps no verdict.
+        if (machine.program === undefined && /Acknowledged writes/.test(first))
+          assert.match(second, "Acknowledged writes");
       },
       clone: async () => {
         await this.upgradeAll();
