@@ -12,6 +12,7 @@
  *   --slow    the same for the folders that --quick leaves out, most of whose tests start stores
  *   --rest    what both leave out
  *   --stalls MS  stops each run again and again for up to MS, to find tests that depend on time
+ *   --passed FILE  notes there each run that passes, and leaves out those that it has
  *   --list    runs nothing: prints each run with the seconds that its head says, and their sum
  *
  * A run that is over time ends with all processes that it has started.
@@ -25,6 +26,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs, stripVTControlCharacters } from "node:util";
 import { type Choice, type Job, jobsFor, joined, unmatched } from "./runner/jobs.js";
 import { listOf } from "./runner/list.js";
+import { notePassed, readPassed } from "./runner/passed.js";
 import { withSourcePositions } from "./runner/source_positions.js";
 import { injectStalls } from "./runner/stalls.js";
 import "./support/backup/s3_environment.js";
@@ -154,7 +156,11 @@ function report(outcome: Outcome): void {
  * Runs jobs on `cores` cores; one at least runs at any time. The longest begin first, so that no
  * core ends alone.
  */
-function runAll(jobs: readonly Job[], cores: number): Promise<Outcome[]> {
+function runAll(
+  jobs: readonly Job[],
+  cores: number,
+  onEnd: (outcome: Outcome) => void,
+): Promise<Outcome[]> {
   const outcomes: Outcome[] = [];
   const queue = [...jobs].sort((a, b) => b.weight - a.weight);
   let free = cores;
@@ -168,7 +174,7 @@ function runAll(jobs: readonly Job[], cores: number): Promise<Outcome[]> {
       running++;
       if (job.isCluster) clusters++;
       void runJob(job).then((ended) => {
-        ended.forEach(report);
+        ended.forEach(onEnd);
         outcomes.push(...ended);
         free += job.cores;
         running--;
@@ -189,7 +195,9 @@ function runAll(jobs: readonly Job[], cores: number): Promise<Outcome[]> {
   });
 }
 
-function choiceOf(args: readonly string[]): Choice & { readonly isList: boolean } {
+function choiceOf(
+  args: readonly string[],
+): Choice & { readonly isList: boolean; readonly passedPath: string | undefined } {
   const { values, positionals } = parseArgs({
     args: [...args],
     options: {
@@ -198,6 +206,7 @@ function choiceOf(args: readonly string[]): Choice & { readonly isList: boolean 
       slow: { type: "boolean" },
       rest: { type: "boolean" },
       list: { type: "boolean", default: false },
+      passed: { type: "string" },
       stalls: { type: "string", default: "0" },
     },
     allowPositionals: true,
@@ -211,6 +220,7 @@ function choiceOf(args: readonly string[]): Choice & { readonly isList: boolean 
     part,
     stallMaxMs: Number(values.stalls),
     isList: values.list,
+    passedPath: values.passed,
   };
 }
 
@@ -240,14 +250,37 @@ async function main(): Promise<void> {
     });
   }
   const jobs = joined(jobsFor(choice));
+  const { passedPath } = choice;
+  const noted = readPassed(passedPath);
+  const earlier = jobs.filter(({ name }) => noted.has(name));
+  if (earlier.length > 0)
+    console.log(`${earlier.length} runs have passed earlier, and count again`);
+  const onEnd = (outcome: Outcome): void => {
+    report(outcome);
+    if (passedPath !== undefined && outcome.failed + outcome.skipped === 0)
+      notePassed(passedPath, outcome.job.name, outcome.passed);
+  };
+  const due = jobs.filter((job) => !earlier.includes(job));
   const outcomes = [
+    ...earlier.map((job) => {
+      return {
+        job,
+        passed: noted.get(job.name) ?? 0,
+        failed: 0,
+        skipped: 0,
+        seconds: 0,
+        output: "",
+      };
+    }),
     ...(await runAll(
-      jobs.filter((job) => !job.exclusive),
+      due.filter((job) => !job.exclusive),
       CORES,
+      onEnd,
     )),
     ...(await runAll(
-      jobs.filter((job) => job.exclusive),
+      due.filter((job) => job.exclusive),
       1,
+      onEnd,
     )),
   ];
   const sum = (key: "passed" | "failed" | "skipped"): number =>

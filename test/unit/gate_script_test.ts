@@ -16,8 +16,9 @@ const NODE = `case "$*" in
   *gate.js\\ portable-for) grep portable; exit 0 ;;
   *gate.js*) echo "$2" ;;
   *--list*) ;;
+  *--passed*) echo "called: $(cat "$3" 2>/dev/null)+"; printf run >>"$3"; echo "1 passed, 0 failed" ;;
   *run.js*for-*) echo "called: \${*:3}"; eval "\${CALLED:-echo 1 passed, 0 failed}" ;;
-  *run.js*) echo "1 passed, 0 failed" ;;
+  *run.js* | *fresh.js*) echo "1 passed, 0 failed" ;;
 esac`;
 const IDLE = ["apt-get", "ldconfig", "micromamba", "rclone", "sudo", "weed"];
 const HOUR_SECONDS = 3600;
@@ -49,17 +50,17 @@ class Repository {
   }
 
   /** Commits a new file, at the hour `hour`. */
-  commit(name: string, hour: number): this {
-    this.write(name, name);
+  commit(name: string, hour: number, text = name): this {
+    this.write(name, text);
     this.git(["add", "-A"]);
     const GIT_COMMITTER_DATE = `@${1_700_000_000 + hour * HOUR_SECONDS} +0000`;
     this.git(["commit", "-qm", name], { GIT_COMMITTER_DATE });
     return this;
   }
 
-  gate(env: NodeJS.ProcessEnv = {}) {
+  gate(env: NodeJS.ProcessEnv = {}, ...mode: string[]) {
     const options = { cwd: this.root, env: { ...this.env, ...env }, encoding: "utf8" } as const;
-    const { status, stdout } = spawnSync("bash", [".ci/run"], options);
+    const { status, stdout } = spawnSync("bash", [".ci/run", ...mode], options);
     const called = /^called: (.*)/m.exec(stdout)?.[1];
     return { stdout, called, end: [status, stdout.trimEnd().split("\n").at(-1)] };
   }
@@ -106,6 +107,17 @@ test("RUTILE_BASE and origin/main come first; new files count, and both names of
   const { called, stdout } = repository.gate({ RUTILE_BASE: "HEAD" });
   assert.is(called, "for-moved for-old for-portable");
   assert.match(stdout, "portable, on Node 22");
+});
+
+test("resume keeps what has passed only while the files are the same", () => {
+  const repository = threeCommits();
+  repository.commit("test/hosts/install.sh", 13, "true");
+  const noted = (mode: string): string | undefined => repository.gate({}, mode).called;
+  assert.equal(["full", "resume", "full"].map(noted), ["+", "run+", "+"]);
+  repository.write("a", "changed");
+  assert.equal(["resume", "resume"].map(noted), ["+", "+"]);
+  repository.commit("c", 14);
+  assert.is(noted("resume"), "+");
 });
 
 test("without a commit that is old enough, every path counts", () => {

@@ -1,6 +1,7 @@
 /** The test command: cases by title, its two parts, seeds, stack traces; it runs this file again. */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { readConfigureGlobal } from "fast-check";
 import { test } from "uvu";
@@ -8,6 +9,7 @@ import * as assert from "uvu/assert";
 import { type Choice, jobsFor } from "../runner/jobs.js";
 import { withSourcePositions } from "../runner/source_positions.js";
 import { IS_REPLAY, seedOf, seedsFrom } from "../support/seeds.js";
+import { tmpDir } from "../support/tmp.js";
 
 const RUN = fileURLToPath(new URL("../run.js", import.meta.url));
 
@@ -27,6 +29,12 @@ test("the second to be chosen", () => {});
 test("a part of their title chooses cases", () => {
   const [status, , end] = run(["-t", "to be chosen"]);
   assert.equal([status, end], [0, "2 passed, 0 failed"]);
+});
+
+test("--passed leaves out a run that has passed, and counts its tests", () => {
+  const args = ["--passed", join(tmpDir("passed"), "runs"), "-t", "to be chosen"];
+  assert.match(`${run(args)[1]}`, /^ok /);
+  assert.equal(run(args), [0, "1 runs have passed earlier, and count again", "2 passed, 0 failed"]);
 });
 
 test("a title that no case has is a failure that says so", () => {
