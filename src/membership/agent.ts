@@ -186,6 +186,7 @@ export class HostAgent {
       const advice = "if stores are lost, use `rutile ctl unsafe remove-failed-stores`";
       throw new TikvError("RUTILE:Host:Recover", `no other host has joined this one; ${advice}`);
     }
+    if (this.report().leader === "") this.roles.readStoredRoster();
     let loss = await this.survey.loss();
     // A host may only be restarting, and a leader outlives its majority by a lease.
     if (loss.lost.length > 0 && silentIds === undefined)

@@ -20,7 +20,7 @@ import { type HostFile, memberKey } from "./rules/memory.js";
 import type { Equipment, HostSetup } from "./rules/phases.js";
 import { type HostRecord, recordOf } from "./rules/roster.js";
 import { Turns } from "./turns.js";
-import { rosterToPb } from "./wire.js";
+import { rosterFromPb, rosterToPb } from "./wire.js";
 
 /** A member that fails to start so often in a row will not start. */
 const STARTS_MAX = 3;
@@ -78,6 +78,16 @@ export class HostRoles {
     )
       return;
     this.giveUpMember("is gone");
+  }
+
+  /** Tells the machine what its member knows of the hosts, if that has a copy. */
+  readStoredRoster(): void {
+    const { file } = this.mind;
+    if (file?.seat === undefined || !this.ports.disk.hasMember(file.roster.epoch)) return;
+    const stored = this.ports.disk.readCopy(file.roster.epoch).get(ROSTER_KEY);
+    if (stored === undefined) return;
+    const roster = rosterFromPb(rutilepb.Roster.decode(stored));
+    this.mind.tell((machine) => machine.onStoredRoster(roster));
   }
 
   /** Commits to a new etcd without `lost`, if the copy of this host can fill it. Rejects with RUTILE:Host:Recover. */

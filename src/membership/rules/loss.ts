@@ -32,10 +32,15 @@ export function assessLoss(
     if (witness !== undefined) return err(aliveText(address, witness, own.host.address));
   }
   const voters = answering.filter(({ host }) => host.seat === "voter");
-  const seats = hosts.filter(({ seat }) => seat === "voter").length;
+  const seats = hosts.filter(({ seat }) => seat === "voter");
   // Members that have all got new addresses cannot reach each other.
-  const areLinked = seats === 1 || voters.some(({ isMisplaced }) => isMisplaced !== true);
-  const canElect = 2 * voters.length > seats && areLinked;
+  const areLinked = seats.length === 1 || voters.some(({ isMisplaced }) => isMisplaced !== true);
+  const isMajorityOf = (some: readonly HostRecord[]): boolean =>
+    2 * some.filter(({ id }) => voters.some(({ host }) => host.id === id)).length > some.length;
+  // etcd may have removed the member of a host that leaves, with no leader left to tell of it.
+  const staying = seats.filter(({ state }) => state !== "leaving");
+  const canElect =
+    areLinked && isMajorityOf(seats) && (staying.length === 0 || isMajorityOf(staying));
   const isForced = !canElect && answering.every(({ leader }) => leader === "");
   // A learner's copy may lag, or not have arrived.
   const withSeat = (kind: SeatKind): HostRecord | undefined =>

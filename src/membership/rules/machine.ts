@@ -37,6 +37,7 @@ import {
   refounded,
   SILENT_MS,
   votersOf,
+  withNewsOf,
 } from "./roster.js";
 import { judgeCaller } from "./sole.js";
 import { whyNotBeside, whyNotInCluster } from "./versions.js";
@@ -303,8 +304,8 @@ export class HostMachine {
     if (obstacle.isFinal && kind === "joining") this.giveUp(obstacle.text);
     else if (obstacle.isFinal && recorded !== undefined && recorded !== scene.address)
       this.endAsClone(recorded);
-    // What a leader says counts for more than the silence of others.
-    else if (met.ok || kind !== "joining" || this.heardAddresses(scene).length === 0)
+    // What a leader says or fails to say counts for more than the silence of others.
+    else if (met.ok || kind !== "joining" || this.isLastResort(address, scene))
       this.obstacle =
         met.ok || obstacle.isFinal ? obstacle.text : `${obstacle.text}; ${SILENCE_ADVICE}`;
   }
@@ -342,6 +343,14 @@ export class HostMachine {
     if (begun.ok) this.file = begun.value;
   }
 
+  /** Takes the roster that its member of etcd holds. The last leader may have had no time to tell of a change. */
+  onStoredRoster(stored: Roster): void {
+    const { file } = this;
+    if (file === undefined || stored.epoch !== file.roster.epoch) return;
+    this.file = { ...file, roster: withNewsOf(file.roster, stored) };
+    if (isBanned(this.roster, this.setup.id)) this.endAsRemoved();
+  }
+
   /** Commits to a new etcd from this host's copy, without the hosts `lost`. */
   onRefounding(lost: readonly HostRecord[], scene: Scene): void {
     const { file, setup } = this;
@@ -369,6 +378,10 @@ export class HostMachine {
   private strangerAt(nowMs: number): string | undefined {
     const { stranger } = this;
     return stranger && nowMs - stranger.atMs < SILENT_MS ? stranger.report.host.address : undefined;
+  }
+
+  private isLastResort(address: string, scene: Scene): boolean {
+    return address === this.informant?.leader || this.heardAddresses(scene).length === 0;
   }
 
   private heardAddresses({ monotonicMs }: Scene): string[] {

@@ -182,6 +182,13 @@ export function withState(roster: Roster, ids: readonly string[], state: HostSta
   return { ...roster, hosts: hosts.filter((host) => !forgotten.includes(host)) };
 }
 
+/** Returns `roster` with the hosts that have joined or were removed according to `stored`, of the same etcd. */
+export function withNewsOf(roster: Roster, stored: Roster): Roster {
+  const isNews = ({ id, state }: HostRecord): boolean =>
+    (recordOf(roster, id) === undefined) !== (state === "removed");
+  return stored.hosts.filter(isNews).reduce(withHost, roster);
+}
+
 /** Returns the roster of a new etcd whose only member is on the host `id`. */
 export function refounded(
   roster: Roster,

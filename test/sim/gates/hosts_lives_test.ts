@@ -4,7 +4,7 @@
  *
  * @full
  * @timeout 1800
- * @seconds 40
+ * @seconds 50
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -30,6 +30,10 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
 
 test("one cluster serves, a yes is true, and the advice ends in a yes", async () => {
   for (const seed of seedsFrom(0, LIVES)) await new Life(seed).live();
+});
+
+test("the rare lives pass, in which a host's roster or advice is out of date", async () => {
+  for (const seed of [193, 303, 462, 646, 744, 1709]) await new Life(seed).live();
 });
 
 test("a seed gives the same life again", async () => {

@@ -24,7 +24,10 @@ export class Ctl {
   }
 
   get leader(): Leader | undefined {
-    const [leader] = this.pds.flatMap((address) => this.reached(address)?.leader ?? []);
+    const leaders = this.pds.flatMap((address) => this.reached(address)?.leader ?? []);
+    // Told that his addresses belong to two clusters, the operator names those of the older one.
+    const idOf = ({ data }: HostProcess): bigint => BigInt(data?.clusterId ?? 0);
+    const [leader] = leaders.sort((a, b) => Number(idOf(a) - idOf(b)));
     return leader && new Leader(leader);
   }
 

@@ -123,7 +123,15 @@ export class Leader {
   async verdict(): Promise<Verdict> {
     const { box, node, world } = this.process;
     const hosts = await this.process.hooks.facts();
-    const { conf, live } = this;
+    const { live } = this;
+    // PD remembers a Region of which no replica reports.
+    const away = this.stores.filter(
+      (it) => it.state !== "removed" && !live.some((one) => replicaOf(one).storeId === it.id),
+    );
+    const conf =
+      this.conf.voters.length > 0
+        ? this.conf
+        : { voters: away.map(({ id }) => id), learners: [] as number[] };
     const group = this.group().map((it) => replicaOf(it).storeId);
     const peerOf = (id: number) => ({
       ...{ id, storeId: id, isWitness: false },

@@ -25,7 +25,7 @@ export class Life {
   private readonly isSameLine: boolean;
   /** The acknowledged writes, with the cluster that took each. */
   private written: { readonly number: number; readonly clusterId: string }[] = [];
-  /** Those that hosts have acknowledged after a recovery had given them up. */
+  /** Those that hosts have acknowledged since the last recovery, which had given them up. */
   private readonly forked = new Set<number>();
   /** Whether a recovery has warned of a split. */
   private mayBeSplit = false;
@@ -116,9 +116,13 @@ export class Life {
     };
     const said = await ctl.recover(note, cutAt);
     world.say(`recover: ${said}`);
+    const roster = ctl.leader?.process.agent.report().roster;
+    // The verdict counts once the cluster keeps it, because the next run prints it.
+    const isKept = cutAt === "retiring" && /interrupted/.test(said);
+    if (isKept && /Acknowledged writes/.test(`${roster?.verdict?.lines}`)) this.written = [];
     if (!/serves again/.test(said)) return said;
     this.count("recoveries");
-    const roster = ctl.leader?.process.agent.report().roster;
+    this.forked.clear();
     for (const { agent, box } of before) {
       const isEnded = roster?.hosts.some(({ id, state }) => id === agent.id && state === "removed");
       if (
