@@ -111,7 +111,8 @@ export function refuseHost(dir: string): void {
   if (!hasHostFile(dir)) return;
   const advice =
     'run it with the command that started it last, and let programs open "rutile://" and the hosts; ' +
-    "to get one directory again, run `rutile ctl backup FOLDER` on the cluster, and `rutile ctl --data-dir NEW restore FOLDER`";
+    "to get one directory again, run `rutile ctl backup FOLDER` on the cluster, " +
+    "and `rutile ctl --data-dir NEW restore FOLDER`";
   throw refusal(dir, "the PD of one host of a cluster", advice);
 }
 

@@ -2,7 +2,7 @@
  * Lives of hosts on real processes with real etcd, some of them of commit acddc42e. SEED=0..20 lives more.
  * @full
  * @timeout 1200
- * @seconds 120
+ * @seconds 150
  * @cluster
  */
 import { test } from "uvu";

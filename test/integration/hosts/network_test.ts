@@ -21,7 +21,8 @@ const hasIpv6 = Object.values(networkInterfaces()).some((all) =>
 );
 if (!hasIpv6) console.log("this machine has no IPv6, so the hosts take IPv4");
 const ANY = hasIpv6 ? "[::1]:0" : "127.0.0.1:0";
-const START = `rutile start --data-dir data --certs ../certs --pd-addr ${ANY} --addr ${ANY} --status-addr ${ANY} -L info`;
+const PORTS = `--pd-addr ${ANY} --addr ${ANY} --status-addr ${ANY}`;
+const START = `rutile start --data-dir data --certs ../certs ${PORTS}`;
 const pds: string[] = [];
 
 const fileOf = (path: string): string => join(machines.dir, path);
