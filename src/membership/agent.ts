@@ -323,6 +323,7 @@ export class HostAgent {
   }
 
   private async relocate(): Promise<void> {
+    this.roles.readStoredRoster();
     await this.roles.refound([]);
     this.deps.logger.warn("all voters have new addresses, so pd goes on in a new etcd");
   }

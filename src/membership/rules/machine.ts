@@ -464,7 +464,7 @@ export class HostMachine {
     const { host, roster } = report;
     if (roster.clusterId === "") {
       const advice = "give all hosts a --join that names them all, or start the first without it";
-      if (this.phase.kind === "joining")
+      if (this.phase.kind === "joining" && this.informant === undefined)
         this.obstacle = `${host.address} has no cluster either; ${advice}`;
       return false;
     }

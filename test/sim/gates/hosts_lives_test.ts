@@ -33,7 +33,7 @@ test("one cluster serves, a yes is true, and the advice ends in a yes", async ()
 });
 
 test("the rare lives pass, in which a host's roster or advice is out of date", async () => {
-  for (const seed of [193, 303, 462, 646, 744, 1709]) await new Life(seed).live();
+  for (const seed of [193, 303, 462, 646, 744, 1709, 1923]) await new Life(seed).live();
 });
 
 test("a seed gives the same life again", async () => {
