@@ -20,7 +20,9 @@ export interface Span {
 
 /** Returns the configuration of a program with a continuous backup at a short interval. */
 export function backedUp(target: string, more: Config = {}): Config {
-  return { ...SMALL, "backup.continuous": target, "backup.interval": "200ms", ...more };
+  // Tests count the warnings, and a busy machine must add none.
+  const quiet = { ...SMALL, "slow-log-threshold": "1d" };
+  return { ...quiet, "backup.continuous": target, "backup.interval": "200ms", ...more };
 }
 
 /** Returns what the command prints, on both channels. */
