@@ -8,7 +8,7 @@
 import { relative } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { etcdPresent, Machines, startLine } from "../../support/hosts/machines.js";
+import { etcdPresent, Machines, sameLine } from "../../support/hosts/machines.js";
 import { until } from "../../support/procedures/site.js";
 import { MAIN } from "../../support/process/rutile.js";
 import { ROOT, textOf } from "../../tidy/sources.js";
@@ -32,15 +32,13 @@ function answers(address: string, path: string): Promise<boolean> {
 
 withEtcd("the unit makes three hosts, which answer their probes and restart in turn", async () => {
   const lines = unitLines();
-  assert.equal(lines, [startLine(1), startLine(2), startLine(3)]);
+  assert.equal(lines, [sameLine(1), sameLine(2), sameLine(3)]);
   await Machines.during(async (machines) => {
     const [first = "", second = "", third = ""] = lines;
     const early = machines.of(second).launch(second);
     await answers(`${early.address}:2379`, "/live");
-    await machines.of(first).start(first);
-    // The second of two hosts has no vote.
+    await Promise.all([first, third].map((line) => machines.of(line).start(line)));
     await answers(`${early.address}:2379`, "/ready");
-    await machines.of(third).start(third);
     for (const host of lines.map((line) => machines.of(line))) {
       await machines.tolerant();
       assert.equal(await host.process.stop(), { code: 0, signal: null });

@@ -19,7 +19,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "a recovery does not ask the lost hosts": 5,
   "a recovery does not warn of a split": 11,
   "the hosts of a fork exit 0": 16,
-  "a second cluster at a removed host's address stays": 72,
+  "a second cluster at a removed host's address stays": 420,
   "a time-out decides who founds": 26,
   "hosts do not compare clocks": 26,
   "any etcd is admitted": 4,
