@@ -327,8 +327,8 @@ export const ERROR_CODES = {
   },
   "RUTILE:Client:Undetermined": {
     cause:
-      "The outcome of a compare-and-swap is unknown: its answer was lost, and no store could say what became of it.",
-    remedy: "Read the key to see whether the swap happened.",
+      "The outcome of a raw write is unknown: its answer was lost, and no store could say what became of it.",
+    remedy: "Read the key to see whether the write happened.",
   },
   "RUTILE:Client:Undecodable": {
     cause: "A key is no text, or a value is not the text or JSON that the call asked for.",

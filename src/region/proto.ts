@@ -57,7 +57,7 @@ export function epochFromPb(epoch: metapb.IRegionEpoch | null | undefined): Regi
   return { confVer: idFromPb(epoch?.confVer ?? 0), version: idFromPb(epoch?.version ?? 0) };
 }
 
-function epochToPb({ confVer, version }: RegionEpoch): metapb.IRegionEpoch {
+export function epochToPb({ confVer, version }: RegionEpoch): metapb.IRegionEpoch {
   return { confVer, version };
 }
 

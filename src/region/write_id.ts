@@ -6,6 +6,7 @@
  *   │ series, 8 bytes  │ number 1 │
  *   └──────────────────┴──────────┘
  */
+import type { RegionEpoch } from "./region.js";
 
 /** PERSISTED: ids stand in log entries. */
 export const WRITE_ID_BYTES = 9;
@@ -17,4 +18,6 @@ export interface WriteFate {
   readonly isApplied: boolean;
   /** Without `isApplied`: the attempt has had no effect if it was sent within so many ms. */
   readonly knownMs: number;
+  /** Nor has it had any if it was sent with a later epoch than this. */
+  readonly knownAfter: RegionEpoch | undefined;
 }

@@ -9,7 +9,7 @@ import {
   toBigInt,
   WITH_TTL_SOURCE,
 } from "../pb/index.js";
-import { WRITE_ID_BYTES } from "../region/index.js";
+import { epochToPb, WRITE_ID_BYTES } from "../region/index.js";
 import type {
   Caller,
   KvPair,
@@ -139,7 +139,9 @@ async function closeWrite(
 ): Promise<kvrpcpb.IRawScanResponse> {
   const reply = await storage.raw.closeWrite(requestContext(context), startKey, closesWrite);
   if (!reply.ok) return scanned(reply);
-  return { writeApplied: reply.value.isApplied, writesKnownMs: reply.value.knownMs };
+  const { isApplied, knownAfter, knownMs } = reply.value;
+  const writesKnownAfter = knownAfter === undefined ? null : epochToPb(knownAfter);
+  return { writeApplied: isApplied, writesKnownMs: knownMs, writesKnownAfter };
 }
 
 export async function rawScan(

@@ -50,6 +50,7 @@ const BATCH_BYTES = MIB;
 /** Most requests for TTLs under way. */
 const TTLS_ASKED_MAX = 64;
 const RAW_WRITES = 16;
+const RAW_TRIES = 5;
 /** A transaction of this size in one Region is committed by a single request. */
 const TXN_WRITE = { pairs: BATCH_PAIRS, bytes: MIB / 2, writes: 8 };
 /** Whatever a file or a log holds was within the limits of its store, which may have been raised. */
@@ -135,6 +136,18 @@ export function withTtlReader<T>(
   });
 }
 
+/** These writers replace whatever a key holds, so they repeat a write whose store has restarted under it. */
+async function untilDetermined(write: () => Promise<void>): Promise<void> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return await write();
+    } catch (error) {
+      const isOpen = error instanceof TikvError && error.code === "RUTILE:Client:Undetermined";
+      if (!isOpen || tries === RAW_TRIES) throw error;
+    }
+  }
+}
+
 /** Returns a writer of raw pairs; it leaves out those that have expired. */
 export function rawWriter(client: RawClient): Writer {
   let expired = 0;
@@ -143,9 +156,12 @@ export function rawWriter(client: RawClient): Writer {
     const alive = pairs.filter(({ expires }) => expires === 0 || expires > now);
     expired += pairs.length - alive.length;
     const ttlOf = (expires: number): number => (expires === 0 ? 0 : expires - now);
-    return client.batchPut(
-      alive.map(({ expires, key, value }) => ({ key, value, ttlSeconds: ttlOf(expires) })),
-    );
+    const puts = alive.map(({ expires, key, value }) => ({
+      key,
+      value,
+      ttlSeconds: ttlOf(expires),
+    }));
+    return untilDetermined(() => client.batchPut(puts));
   };
   return {
     most: { pairs: BATCH_PAIRS, bytes: BATCH_BYTES, writes: RAW_WRITES },
@@ -236,7 +252,7 @@ export function rawChangeWriter(client: RawClient): Writer<KeyChange> {
       if (value === undefined || (expires !== 0 && expires <= nowSeconds() + 1)) gone.push(key);
       if (value !== undefined) puts.push({ key, value, expires });
     }
-    await client.batchDelete(gone);
+    await untilDetermined(() => client.batchDelete(gone));
     await pairs.write(puts);
   };
   return { most: pairs.most, expired: 0, write };

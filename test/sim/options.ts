@@ -167,6 +167,8 @@ const LULL_EVERY_US = 25_000_000;
 const LULL_US = { nemesis: 10_000_000, client: 12_000_000 } as const;
 /** From this seed on, a seed draws its cluster; see draw/draw.ts. */
 export const DRAWN_FROM = 2000;
+/** From this seed on, some pauses of stores and PDs are suspensions. */
+export const SUSPENDS_FROM = 3000;
 /** The first number of a Prng depends only on the high half of its seed, so seeds are spread. */
 const SEED_SPREAD = 0xbf58_476d_1ce4_e5b9n;
 const STREAM_STEP = 0x9e37_79b9_7f4a_7c15n;

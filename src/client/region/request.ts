@@ -3,10 +3,12 @@
  * and recovers from region errors and broken connections. When the region itself has changed, it
  * returns RELOAD, and the caller locates its keys again.
  */
+
 import { CLIENT_SOURCE, fromBigInt, kvrpcpb, type metapb, toSafeNumber } from "../../pb/index.js";
 import type { PeerInfo } from "../../region/index.js";
 import { ClientError, refusal } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
+import { leaseTimeOf } from "../lease_time.js";
 import type { ClientTime, StoreRpc } from "../ports.js";
 import type { HasMoved, SendFailure, SendReply } from "../rpc/batch_conn.js";
 import type { AnyResponse, CommandName, RequestOf, ResponseOf } from "../rpc/commands.js";
@@ -133,7 +135,7 @@ export class RegionSender {
       const isNamed = isRawWrite(command) && stores.takesWriteIds(peer.storeId);
       const writeId = isNamed ? this.#writeIds.next() : undefined;
       const request = writeId === undefined ? { context, ...body } : { context, writeId, ...body };
-      const sentMs = writeId === undefined ? 0 : time.nowMs();
+      const sentMs = writeId === undefined ? 0 : leaseTimeOf(time);
       const mostMs = op.leftMs();
       const timeoutMs = Math.min(requestTimeoutMs, mostMs);
       const probe = (): Probe => requestProbe(command, body, region, mode);
@@ -205,7 +207,7 @@ export class RegionSender {
 
   /**
    * Has the leader close an attempt at a raw write, and returns whether that was applied. If not, the
-   * write is to be sent again; a swap only if the leader's memory reaches back to the attempt.
+   * write is to be sent again. Throws Undetermined if the leader's memory does not reach back to the attempt.
    */
   async #close(command: CommandName, attempt: OpenAttempt, miss: Miss): Promise<boolean> {
     const { op, probe } = miss;
@@ -214,8 +216,8 @@ export class RegionSender {
       const body = { closesWrite: attempt.writeId, ...probe().body };
       const answer = await this.sendTo(body.startKey, "RawScan", body, op);
       if (answer.writeApplied) return true;
-      const ageMs = this.#deps.time.nowMs() - attempt.sentMs;
-      if (isRepeatable(command) || isKnownLost(answer, ageMs)) return false;
+      const ageMs = leaseTimeOf(this.#deps.time) - attempt.sentMs;
+      if (isKnownLost(answer, ageMs, miss.region)) return false;
     } catch (error) {
       if (isRepeatable(command) || !(error instanceof ClientError)) throw error;
       if (ENDED_BY_CALLER.has(error.code)) throw error;

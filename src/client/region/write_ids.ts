@@ -1,6 +1,12 @@
 /** Ids for the attempts at raw writes, and what a store's word on such an attempt means. */
 import { type kvrpcpb, toNumberSaturating } from "../../pb/index.js";
-import { WRITE_ID_BYTES, WRITE_SERIES_BYTES, WRITE_SERIES_IDS } from "../../region/index.js";
+import {
+  epochFromPb,
+  type RegionEpoch,
+  WRITE_ID_BYTES,
+  WRITE_SERIES_BYTES,
+  WRITE_SERIES_IDS,
+} from "../../region/index.js";
 import type { ClientTime } from "../ports.js";
 import type { CommandName } from "../rpc/commands.js";
 
@@ -29,9 +35,17 @@ export class WriteIds {
   }
 }
 
-/** Returns whether a store that has not applied an attempt of this age would remember if it had. */
-export function isKnownLost({ writesKnownMs }: kvrpcpb.RawScanResponse, ageMs: number): boolean {
-  return ageMs < TRUSTED_SHARE * toNumberSaturating(writesKnownMs);
+/** Returns whether a store that has not applied an attempt of this age and epoch would remember if it had. */
+export function isKnownLost(
+  answer: kvrpcpb.RawScanResponse,
+  ageMs: number,
+  epoch: RegionEpoch,
+): boolean {
+  if (ageMs < TRUSTED_SHARE * toNumberSaturating(answer.writesKnownMs)) return true;
+  if (!answer.writesKnownAfter) return false;
+  // The version of a key's Region only grows. conf_ver compares only within one version: a merge brings another's.
+  const { confVer, version } = epochFromPb(answer.writesKnownAfter);
+  return epoch.version === version ? epoch.confVer > confVer : epoch.version > version;
 }
 
 /** Returns the answer to a request that was applied. A swap writes only if it finds what it expects. */

@@ -154,7 +154,7 @@ function notifyCommitted(proposals: readonly Proposal[], entries: readonly Entry
 function renewLease(peer: Peer, ctx: PeerContext): void {
   const { rawNode, lease } = peer;
   if (rawNode.role !== Role.Leader) return;
-  lease.onRound(rawNode.round, peer.time.pollMs);
+  lease.onRound(rawNode.round, peer.time.pollLeaseTimeMs);
   if (rawNode.confirmedRound <= lease.confirmedRound) return;
   const backers = rawNode.confirmers.flatMap((id) => {
     const member = peer.addressOf(id);

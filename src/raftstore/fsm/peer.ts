@@ -35,7 +35,7 @@ export class PeerFsm implements Fsm {
 /** Polls one peer. */
 export function handlePeer(slot: Slot<PeerFsm, PeerMsg>, ctx: PeerContext): void {
   const { peer } = slot.fsm;
-  peer.time.beginPoll(ctx.clock.monotonicMs());
+  peer.time.beginPoll(ctx.clock.monotonicMs(), ctx.clock.suspendedMs?.());
   for (let message = slot.receive(); message !== undefined; message = slot.receive()) {
     if (peer.isHibernating) wakeFor(peer, ctx, message);
     handleMessage(peer, ctx, message);

@@ -1,6 +1,6 @@
 /**
  * What this store knows of one other store: whether that is alive, and how long it surely takes this
- * one for alive. README.md says why leases may rest on that. Pure: time is an argument.
+ * one for alive. README.md says why leases may rest on that. Pure: the lease time is an argument.
  */
 import type { Beat } from "./beat.js";
 
@@ -12,7 +12,7 @@ const TRUSTED_SHARE = 0.9;
 /** This store's process. */
 export interface OwnProcess {
   readonly process: number;
-  /** Its start, monotonic ms. */
+  /** Its start, monotonic ms. No later lease time is below it. */
   readonly startMs: number;
   readonly timeoutMs: number;
   isStalled(): boolean;

@@ -2,7 +2,7 @@
  * The neighbours of this store, which are the stores that share a region with it, and the beats that it
  * exchanges with them. Not here: what a beat proves (neighbour.ts), what peers make of it (fsm/failover.ts).
  */
-import type { Clock, Logger, MetricsRegistry } from "../../base/index.js";
+import { type Clock, type Logger, leaseTimeMs, type MetricsRegistry } from "../../base/index.js";
 import type { Region } from "../../region/index.js";
 import type { RaftMessage } from "../wire/message.js";
 import type { Transport } from "../wire/transport.js";
@@ -78,7 +78,7 @@ export class StoreLiveness {
     const neighbour = this.neighbour(storeId);
     if (!neighbour.isBinding) this.deps.onLeasesCut();
     const isNews = neighbour.isNews(beat);
-    const hasChanged = neighbour.onBeat(beat, clock.monotonicMs());
+    const hasChanged = neighbour.onBeat(beat, leaseTimeMs(clock));
     if (isNews || hasChanged) transport.reconnect?.(storeId);
     // A store with a shorter timeout needs support more often than this one beats.
     if (isNews || hasChanged || beat.timeoutMs < own.timeoutMs) {
@@ -113,7 +113,7 @@ export class StoreLiveness {
 
   private send(neighbour: Neighbour): void {
     const { clock, storeId, transport } = this.deps;
-    transport.send(beatMessage(storeId, neighbour.storeId, neighbour.beat(clock.monotonicMs())));
+    transport.send(beatMessage(storeId, neighbour.storeId, neighbour.beat(leaseTimeMs(clock))));
   }
 
   private onChanged({ isHeard, state, storeId }: Neighbour): void {

@@ -1,5 +1,5 @@
 /**
- * The lease of a leader: the time, on its own monotonic clock, until which no other leader can
+ * The lease of a leader: the time (base/clock.ts) until which no other leader can
  * exist. Peers that answer a heartbeat refuse votes for an election timeout from then on. The lease
  * is shorter than that, and starts before the heartbeat was sent.
  * It ends sooner when the store of such a peer stops supporting this one (src/raftstore/liveness/README.md).

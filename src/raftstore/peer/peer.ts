@@ -6,7 +6,7 @@
  * Source: tikv raftstore/store/peer.rs.
  */
 
-import { assert, type Clock, type Prng, u64FromParts } from "../../base/index.js";
+import { assert, type Clock, leaseTimeMs, type Prng, u64FromParts } from "../../base/index.js";
 import { RAFT_DEFAULTS, RawNode, Role } from "../../raft/index.js";
 import type { PeerInfo, Region } from "../../region/index.js";
 import { LeaseTerms } from "../liveness/lease_terms.js";
@@ -239,7 +239,7 @@ export class Peer implements ReadDelegate {
       this.storage.appliedTerm === this.rawNode.term &&
       !this.rawNode.leaseSuspect &&
       !this.isHandingOver &&
-      this.lease.isValid(this.clock.monotonicMs())
+      this.lease.isValid(leaseTimeMs(this.clock))
     );
   }
 

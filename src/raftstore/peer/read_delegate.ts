@@ -30,7 +30,7 @@ export interface ReadDelegate extends PeerView {
   canReadLocally(): boolean;
   /** Whether this peer of a new region is in its first election. Reads for the leader wait for its end. */
   readonly isAboutToLead?: boolean;
-  /** When the lease ends on the monotonic clock, unless the store's view stamp changes before. */
+  /** When the lease ends by `leaseTimeMs`, unless the store's view stamp changes before. */
   readonly leaseUntilMs: number;
   /** Whether the peer gets no ticks; as a leader it lets its lease end. */
   readonly isHibernating: boolean;

@@ -2,6 +2,7 @@
 export class PeerTime {
   private _ticks = 0;
   private _pollMs = 0;
+  private suspendedMs = 0;
   private isTickInMailbox = false;
   private _skippedGcTicks = 0;
 
@@ -10,9 +11,14 @@ export class PeerTime {
     return this._ticks;
   }
 
-  /** Monotonic time at the start of this poll, ms; heartbeat rounds of this poll started later. */
+  /** Monotonic time at the start of this poll, ms. */
   get pollMs(): number {
     return this._pollMs;
+  }
+
+  /** The same moment in lease time; heartbeat rounds of this poll started later. */
+  get pollLeaseTimeMs(): number {
+    return this._pollMs + this.suspendedMs;
   }
 
   /** Consecutive log gc ticks without a compaction. */
@@ -20,8 +26,9 @@ export class PeerTime {
     return this._skippedGcTicks;
   }
 
-  beginPoll(nowMs: number): void {
+  beginPoll(nowMs: number, suspendedMs = 0): void {
     this._pollMs = nowMs;
+    this.suspendedMs = suspendedMs;
   }
 
   /** Returns whether a tick may be sent to the peer. Its mailbox holds at most one. */

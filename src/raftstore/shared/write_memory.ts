@@ -6,9 +6,10 @@
  * All of it is in memory, and only leaders decide by it: replicas apply the same entries whatever they
  * remember. Hot path.
  */
-import { type Clock, EMPTY_BYTES, latin1 } from "../../base/index.js";
+import { type Clock, EMPTY_BYTES, keyInRange, latin1 } from "../../base/index.js";
 import {
   type KeySpan,
+  type RegionEpoch,
   spansOverlap,
   WRITE_ID_BYTES,
   WRITE_SERIES_BYTES,
@@ -53,7 +54,8 @@ export class WriteMemory {
   private youngSinceMs: number;
   /** Every id that was applied after this time is remembered, unless it came in a snapshot. */
   private completeSinceMs: number;
-  private readonly snapshots: { readonly span: KeySpan; readonly atMs: number }[] = [];
+  private readonly snapshots: { readonly span: KeySpan & RegionEpoch; readonly atMs: number }[] =
+    [];
   /** When each closed attempt is forgotten, the earliest first. */
   private readonly closed = new Map<string, number>();
 
@@ -82,13 +84,13 @@ export class WriteMemory {
   }
 
   /** A snapshot brings writes without their ids. */
-  onSnapshot({ endKey, startKey }: KeySpan, atMs: number): void {
-    this.snapshots.push({ span: { startKey, endKey }, atMs });
+  onSnapshot({ confVer, endKey, startKey, version }: KeySpan & RegionEpoch, atMs: number): void {
+    this.snapshots.push({ span: { startKey, endKey, confVer, version }, atMs });
     if (this.snapshots.length > SNAPSHOTS_MAX) this.forgetUpTo(this.snapshots.shift()?.atMs ?? 0);
   }
 
-  /** Returns what has become of an attempt in `span`, after the entry that closes it was applied. */
-  fateOf(id: Uint8Array, span: KeySpan): WriteFate {
+  /** Returns what has become of an attempt on `key` in `span`, after the entry that closes it was applied. */
+  fateOf(id: Uint8Array, span: KeySpan, key: Uint8Array): WriteFate {
     const series = seriesAt(id, 0);
     const number = id[WRITE_SERIES_BYTES] as number;
     const has = (generation: Generation): boolean =>
@@ -98,7 +100,11 @@ export class WriteMemory {
       .map(({ atMs }) => atMs);
     const sinceMs = Math.max(this.completeSinceMs, ...snapshotsMs);
     const knownMs = Math.floor(this.clock.monotonicMs() - sinceMs);
-    return { isApplied: has(this.young) || has(this.old), knownMs };
+    // An attempt whose sender knew a later epoch stands behind this snapshot in the log, however soon it was sent.
+    const last = this.snapshots.findLast(({ span }) => keyInRange(key, span.startKey, span.endKey));
+    const knownAfter =
+      last !== undefined && last.atMs > this.completeSinceMs ? last.span : undefined;
+    return { isApplied: has(this.young) || has(this.old), knownMs, knownAfter };
   }
 
   /** Needs no commit: whoever asks for it has given these attempts up. */

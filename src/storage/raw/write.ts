@@ -161,12 +161,13 @@ export class RawWrites {
     if (refused !== undefined) return refused;
     const peer = kv.check(ctx);
     if (!peer.ok) return peer;
-    const outside = keysFailure([format.encodeKey(key)], peer.value);
+    const encoded = format.encodeKey(key);
+    const outside = keysFailure([encoded], peer.value);
     if (outside !== undefined) return outside;
     const { region } = peer.value;
     const header = { closesWrite: id, ...ctx };
     const written = await kv.write(peer.value, header, kv.newBatch(), { frees: true });
-    return written.ok ? ok(this.memory.fateOf(id, region)) : written;
+    return written.ok ? ok(this.memory.fateOf(id, region, encoded)) : written;
   }
 
   /**

@@ -5,7 +5,7 @@
  *
  * Invariant: while such a backup runs, no such write begins outside a window that is on PD's disk.
  */
-import type { Clock, Timers } from "../../base/index.js";
+import { type Clock, leaseTimeMs, type Timers } from "../../base/index.js";
 import type { RegionRouter } from "../../raftstore/index.js";
 import { busyFailure, type Failure } from "../errors.js";
 
@@ -46,7 +46,7 @@ export class UnloggedWrites {
 
   /** Resolves to whether a window is open. */
   private async cover(): Promise<boolean> {
-    return this.deps.clock.monotonicMs() < this.windowEndMs || this.ask();
+    return leaseTimeMs(this.deps.clock) < this.windowEndMs || this.ask();
   }
 
   private async noticed<T>(write: () => Promise<T>): Promise<T | Failure> {
@@ -68,7 +68,7 @@ export class UnloggedWrites {
 
   private async giveNotice(): Promise<boolean> {
     const { clock, router } = this.deps;
-    const sentMs = clock.monotonicMs();
+    const sentMs = leaseTimeMs(clock);
     if ((await router.backupNotices?.giveNotice(WINDOW_MS)) === false) return false;
     this.windowEndMs = sentMs + WINDOW_MS;
     return true;

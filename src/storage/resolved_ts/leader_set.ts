@@ -7,6 +7,7 @@
  * - Leaders that hibernated: enough stores of their followers still have the view stamps that they had before
  *   they confirmed them. So they would give the same answers again.
  */
+import { leaseTimeMs } from "../../base/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { Region } from "../../region/index.js";
 import { type CheckLeaderPort, type LeaderInfo, LeaderInfos, NO_PROMISE } from "./leaders.js";
@@ -72,7 +73,7 @@ export class LeaderSet {
   allLead(): boolean | Promise<boolean> {
     const { clock, viewStamp } = this.resolver.deps;
     const { proof } = this;
-    if (proof?.ownStamp !== viewStamp() || clock.monotonicMs() >= proof.leasedUntilMs)
+    if (proof?.ownStamp !== viewStamp() || leaseTimeMs(clock) >= proof.leasedUntilMs)
       return this.prove();
     if (proof.witnesses.length === 0) return true;
     // Leases save the round trip.

@@ -57,8 +57,7 @@ test("puts, swaps and commits go on at the next leader", () =>
     });
     await twoPhase.transaction((txn) => txn.insert("e", "1"));
     const [swap] = await Promise.all(await others);
-    // The memory of a replica that is only just made may not reach back to the swap.
-    assert.match(String(swap), /^resolved$|^RUTILE:Client:Undetermined: .*does not remember/);
+    assert.is(swap, "resolved");
     assert.equal(await unary.text.batchGet(["a", "b"]), ["1", "1"]);
     const committed = await twoPhase.transaction((txn) => txn.batchGet(["c", "d", "e"]));
     assert.equal(committed.map(text), ["1", "1", "1"]);

@@ -2,7 +2,7 @@
  * Raw writes whose answers are lost take effect once, in each key mode. The stores are processes.
  * @full
  * @timeout 400
- * @seconds 20
+ * @seconds 25
  * @cluster
  */
 import { suite } from "uvu";
@@ -13,14 +13,15 @@ import { assembleParts, connectParts } from "../../../src/client/connect.js";
 import type { ClientError } from "../../../src/client/errors.js";
 import { RAW_CLIENT_DEFAULTS } from "../../../src/client/options.js";
 import { PairOperations } from "../../../src/client/pairs/operations.js";
-import type { StoreRpc } from "../../../src/client/ports.js";
+import type { ClientTime, StoreRpc } from "../../../src/client/ports.js";
 import { RawPairs } from "../../../src/client/raw/pairs.js";
 import { RawRequests } from "../../../src/client/raw/requests.js";
 import type { SendReply } from "../../../src/client/rpc/batch_conn.js";
 import { isRawWrite } from "../../../src/client/rpc/commands.js";
 import { Cluster } from "../../../src/testing/index.js";
-import { PATIENT } from "../../support/client/cluster.js";
+import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
 import { KEY_MODES } from "../../support/key_modes.js";
+import { tmpDir } from "../../support/tmp.js";
 
 const KEY = "k";
 const BROKEN: SendReply = err({ kind: "unreachable", message: "it broke", sent: true });
@@ -34,8 +35,13 @@ class TextPairs extends PairOperations<TextForm> {
 }
 
 /** Returns a client whose next write goes through `meddle`, if that is set. */
-async function meddledClient(cluster: Cluster) {
-  const options = { ...RAW_CLIENT_DEFAULTS, ...PATIENT, pdEndpoints: cluster.pdEndpoints };
+async function meddledClient(cluster: Cluster, clocks: Partial<ClientTime> = {}) {
+  const options = {
+    ...RAW_CLIENT_DEFAULTS,
+    ...PATIENT,
+    ...NO_DEADLINES,
+    pdEndpoints: cluster.pdEndpoints,
+  };
   const parts = await connectParts({ ...options, apiVersion: "auto" }, "raw");
   const next: { meddle?: ((send: Send) => Promise<SendReply>) | undefined } = {};
   const rpc: StoreRpc = {
@@ -53,19 +59,14 @@ async function meddledClient(cluster: Cluster) {
     },
   };
   const { signal } = new AbortController();
-  const requests = new RawRequests(assembleParts({ ...parts, rpc }, options), options, signal);
-  return { db: new TextPairs(requests), next, rpc };
-}
-
-function suiteOf(mode: keyof typeof KEY_MODES): { run(): void } {
-  const test = suite(`raw writes once, ${mode}`);
-  let cluster: Cluster;
-  let client: Awaited<ReturnType<typeof meddledClient>>;
-  const leader = (): Promise<number> => cluster.leaderOf(utf8(KEY), { kind: "raw" });
-
+  const requests = new RawRequests(
+    assembleParts({ ...parts, rpc, time: { ...parts.time, ...clocks } }, options),
+    options,
+    signal,
+  );
   /** The next write is applied, and its answer is lost once `meanwhile` has run. */
   const loseAnswer = (meanwhile: () => Promise<unknown>): void => {
-    client.next.meddle = async (send) => {
+    next.meddle = async (send) => {
       const reply = await send();
       if (!reply.ok || reply.value.regionError !== null) {
         loseAnswer(meanwhile);
@@ -75,6 +76,20 @@ function suiteOf(mode: keyof typeof KEY_MODES): { run(): void } {
       return BROKEN;
     };
   };
+  return {
+    db: new TextPairs(requests),
+    loseAnswer,
+    next,
+    rpc,
+    [Symbol.dispose]: () => rpc.close(),
+  };
+}
+
+function suiteOf(mode: keyof typeof KEY_MODES): { run(): void } {
+  const test = suite(`raw writes once, ${mode}`);
+  let cluster: Cluster;
+  let client: Awaited<ReturnType<typeof meddledClient>>;
+  const leader = (): Promise<number> => cluster.leaderOf(utf8(KEY), { kind: "raw" });
 
   /** Runs a write that freezes the leader, which thaws afterwards. */
   const withFrozenLeader = async <T>(write: (freeze: () => void) => Promise<T>): Promise<T> => {
@@ -103,7 +118,7 @@ function suiteOf(mode: keyof typeof KEY_MODES): { run(): void } {
   test("a put that was applied before its store froze does not undo a later one", async () => {
     const { db } = client;
     await withFrozenLeader((freeze) => {
-      loseAnswer(() => {
+      client.loseAnswer(() => {
         freeze();
         return db.put(KEY, "B");
       });
@@ -134,7 +149,7 @@ function suiteOf(mode: keyof typeof KEY_MODES): { run(): void } {
     ];
     for (const write of writes) {
       await db.put(KEY, "7");
-      loseAnswer(() => db.put(KEY, "7"));
+      client.loseAnswer(() => db.put(KEY, "7"));
       await write();
       assert.is(await db.get(KEY), "7", String(write));
     }
@@ -160,7 +175,7 @@ function suiteOf(mode: keyof typeof KEY_MODES): { run(): void } {
     test("a swap is undetermined if all stores have restarted since", async () => {
       const { db } = client;
       await db.put(KEY, "1");
-      loseAnswer(async () => {
+      client.loseAnswer(async () => {
         await Promise.all(cluster.stores.map(({ index }) => cluster.stopStore(index)));
         await Promise.all(cluster.stores.map(({ index }) => cluster.restart(index)));
       });
@@ -176,4 +191,60 @@ function suiteOf(mode: keyof typeof KEY_MODES): { run(): void } {
   return test;
 }
 
+const forgetful = suite("raw writes once, at a leader that has not seen all");
+const UNDETERMINED = /^RUTILE:Client:Undetermined: .*does not remember/;
+
+async function onOneStore(work: (cluster: Cluster) => Promise<void>): Promise<void> {
+  const config = { "replication.max-replicas": 2 };
+  const cluster = new Cluster({ stores: 1, mode: "inProcess", dataDir: tmpDir("once"), config });
+  await cluster.start();
+  await cluster.ready();
+  await work(cluster).finally(() => cluster.stop());
+}
+
+forgetful(
+  "after a restart, a put does not undo a later one, even if its client was suspended",
+  () =>
+    onOneStore(async (cluster) => {
+      for (const clocks of [{}, { nowMs: () => 0, suspendedMs: () => performance.now() }]) {
+        using client = await meddledClient(cluster, clocks);
+        client.loseAnswer(async () => {
+          await client.db.put(KEY, "B");
+          await cluster.stopStore(0);
+          await cluster.restart(0);
+          await cluster.ready();
+        });
+        const outcome = await rejection(client.db.put(KEY, "A"));
+        assert.is(await client.db.get(KEY), "B");
+        assert.match(outcome, UNDETERMINED);
+      }
+    }),
+);
+
+forgetful("a snapshot hides the writes before it, and none after it", () =>
+  onOneStore(async (cluster) => {
+    using early = await meddledClient(cluster);
+    early.loseAnswer(async () => {
+      await early.db.put(KEY, "B");
+      await cluster.addStore();
+      await cluster.ready();
+      for (const { id } of await cluster.regions()) await cluster.transferLeader(id, 1);
+    });
+    const outcome = await rejection(early.db.put(KEY, "A"));
+    assert.is(await early.db.get(KEY), "B");
+    assert.match(outcome, UNDETERMINED);
+
+    // By the clocks, this attempt is older than the leader's memory.
+    let suspendedMs = 0;
+    using late = await meddledClient(cluster, { suspendedMs: () => suspendedMs });
+    late.next.meddle = async () => {
+      suspendedMs = 3_600_000;
+      return BROKEN;
+    };
+    await late.db.put(KEY, "C");
+    assert.is(await late.db.get(KEY), "C");
+  }),
+);
+
+forgetful.run();
 for (const mode of ["V1", "V1TTL", "V2"] as const) suiteOf(mode).run();

@@ -110,6 +110,9 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
   ...inFile("unit/pd/election/gap", {
     deaf_pd_renews: "a leader that hears nothing does not renew",
   }),
+  ...inFile("unit/pd/election/slow", {
+    stretched_lease_cut_short: "a stretched lease is not cut short",
+  }),
   ...inFile("integration/pd/election/store", {
     late_renewal_counts: "copies of what takes and renews the lease",
     renewal_dated_too_early: "a renewal that shows late",

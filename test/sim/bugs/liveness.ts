@@ -104,10 +104,15 @@ export const LIVENESS_BUGS: readonly Bug[] = [
     ],
   }),
   ...inFile("raftstore/peer/peer", {
+    lease_outlasts_suspension: [
+      "a leader checks its lease by the monotonic clock alone",
+      "leaseTimeMs(this.clock)",
+      "this.clock.monotonicMs()",
+    ],
     lease_lasts_asleep: [
       "the lease of a leader does not end while it hibernates",
-      "this.lease.isValid(this.clock.monotonicMs())",
-      "(this.isHibernating || this.lease.isValid(this.clock.monotonicMs()))",
+      "this.lease.isValid(leaseTimeMs(this.clock))",
+      "(this.isHibernating || this.lease.isValid(leaseTimeMs(this.clock)))",
     ],
   }),
   ...inFile("raftstore/watchdog/watchdog", {
@@ -126,6 +131,11 @@ export const LIVENESS_BUGS: readonly Bug[] = [
   }),
   ...inFile("pd/server/election/leader_lease", {
     deaf_pd_renews: ["a PD that hears nothing goes on renewing", "this.isUnanswered = true;", ""],
+    stretched_lease_cut_short: [
+      "a renewal takes back what the one before has promised",
+      "this.promisedUntilMs - sentMs",
+      "0",
+    ],
     late_renewal_counts: [
       "a late renewal replaces a newer one",
       "(record) => this.isOwnBefore(record)",

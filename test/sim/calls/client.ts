@@ -1,6 +1,6 @@
 /** Production's raw client on a simulated machine. */
 import { setMaxListeners } from "node:events";
-import { toHex, utf8Decode } from "../../../src/base/index.js";
+import { utf8Decode } from "../../../src/base/index.js";
 import { TEXT, type TextForm } from "../../../src/client/coding.js";
 import { type ClientPorts, partsOver } from "../../../src/client/connect.js";
 import type { KeyMode } from "../../../src/client/key_mode.js";
@@ -9,7 +9,6 @@ import { PairOperations } from "../../../src/client/pairs/operations.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
 import { RawPairs } from "../../../src/client/raw/pairs.js";
 import { RawRequests } from "../../../src/client/raw/requests.js";
-import { isKnownLost } from "../../../src/client/region/write_ids.js";
 import type { CommandName } from "../../../src/client/rpc/commands.js";
 import type { kvrpcpb } from "../../../src/pb/index.js";
 
@@ -69,37 +68,21 @@ export interface Written {
 
 /**
  * Returns a port that reports the writes of `keys` whose outcome the client has not learned. The
- * client sends them again, so they may take effect twice, as its manual says. One with an id is reported
- * only if the store that closes it does not remember far enough.
+ * client sends them again, so they may take effect twice, as its manual says. One with an id never does.
  */
 export function watchingWrites(
-  { mode, rpc, time }: ClientPorts<number>,
+  { mode, rpc }: ClientPorts<number>,
   keys: readonly string[],
   onSend: () => (written: Written) => void,
 ): StoreRpc {
-  /** By id: what takes the answer to its closing. */
-  const open = new Map<string, (answer: kvrpcpb.RawScanResponse) => void>();
   return {
     async send(address, command, request, timeoutMs, signal) {
       const onUnknown = onSend();
-      const { closesWrite, writeId } = request as kvrpcpb.IRawScanRequest & kvrpcpb.IRawPutRequest;
-      const sentMs = writeId ? time.nowMs() : 0;
       const reply = await rpc.send(address, command, request, timeoutMs, signal);
-      if (closesWrite && reply.ok && reply.value.regionError === null) {
-        open.get(toHex(closesWrite))?.(reply.value as kvrpcpb.RawScanResponse);
-      }
       const isUnknown = reply.ok ? reply.value.regionError?.undeterminedResult : reply.error.sent;
-      if (!isUnknown) return reply;
-      const report = (): void => {
-        for (const written of writtenKeys(command, request, mode, keys)) {
-          if (keys.includes(written.key)) onUnknown(written);
-        }
-      };
-      if (!writeId) report();
-      else {
-        open.set(toHex(writeId), (answer) => {
-          if (!answer.writeApplied && !isKnownLost(answer, time.nowMs() - sentMs)) report();
-        });
+      if (!isUnknown || (request as kvrpcpb.IRawPutRequest).writeId) return reply;
+      for (const written of writtenKeys(command, request, mode, keys)) {
+        if (keys.includes(written.key)) onUnknown(written);
       }
       return reply;
     },

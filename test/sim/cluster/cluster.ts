@@ -25,7 +25,7 @@ import type { SimLoop } from "../machine/loop.js";
 import { SimNetwork } from "../machine/network.js";
 import { callOver } from "../machine/rpc.js";
 import type { FaultStore, FaultTarget } from "../nemesis/target.js";
-import type { SimOptions, SimStreams } from "../options.js";
+import { type SimOptions, type SimStreams, SUSPENDS_FROM } from "../options.js";
 import { dataOnDisk, kvOver, type PdData, type PdRecords } from "../pd/data.js";
 import { SimEtcd } from "../pd/etcd.js";
 import { CLUSTER_ID } from "../pd/process.js";
@@ -372,6 +372,10 @@ export class SimCluster implements FaultTarget, KvAccess {
   get hosts(): readonly SimHost[] {
     const servers = [...this.stores, ...this.pds, ...(this.etcd === undefined ? [] : [this.etcd])];
     return [...servers.map(({ host }) => host), ...this.clientHosts];
+  }
+
+  get suspends(): boolean {
+    return this.deps.options.seed >= SUSPENDS_FROM;
   }
 
   get clockHosts(): readonly SimHost[] {

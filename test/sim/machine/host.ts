@@ -6,8 +6,10 @@
  * after the pause, and messages that the turn sends from then on are sent after the pause; earlier
  * ones have already been sent. So a process can be stopped between the check of a lease and the
  * read under it.
+ *
+ * A suspension is a pause in which the monotonic clock and the timers stand still.
  */
-import type { Clock, Prng, Timers } from "../../../src/base/index.js";
+import { type Clock, type Prng, SuspensionMeter, type Timers } from "../../../src/base/index.js";
 import type { SimEvent, SimLoop } from "./loop.js";
 
 /** Deviations of clock rates are in parts per million. */
@@ -30,10 +32,15 @@ export class SimHost implements Clock, Timers {
   private pauseAt: { reads: number; readonly lengthUs: number } | undefined;
   private wallSkewMs = 0;
   private ratePpm = 0;
-  /** Monotonic time at the last change of the rate, and the loop's time of that change. */
+  /** Monotonic time at the last change of the rate, and the time awake at that change. */
   private baseUs = 0;
   private baseAtUs = 0;
   private lastMonotonicMs = 0;
+  /** The length of all suspensions, and the end of the last. */
+  private asleepUs = 0;
+  private wakesUs = 0;
+  /** From the first suspension on. Until then leases ignore the wall clock, so seeds without one keep their events. */
+  private meter: SuspensionMeter | undefined;
 
   constructor(name: string, loop: SimLoop, prng: Prng) {
     this.name = name;
@@ -61,12 +68,16 @@ export class SimHost implements Clock, Timers {
 
   nowMs(): number {
     this.onClockRead();
-    return EPOCH_MS + Math.floor(this.localUs / 1000) + this.wallSkewMs;
+    return this.wallAt();
   }
 
   monotonicMs(): number {
     this.onClockRead();
     return this.monotonicAt();
+  }
+
+  suspendedMs(): number {
+    return this.meter?.read() ?? 0;
   }
 
   turnMs(): number {
@@ -92,7 +103,7 @@ export class SimHost implements Clock, Timers {
   /** Sets the deviation of the monotonic clock's rate: 1,000 means 0.1 % too fast. */
   setRatePpm(ratePpm: number): void {
     this.baseUs = this.monotonicUs();
-    this.baseAtUs = this.localUs;
+    this.baseAtUs = this.awakeUs;
     this.ratePpm = ratePpm;
   }
 
@@ -105,6 +116,8 @@ export class SimHost implements Clock, Timers {
   crash(): void {
     this.up = false;
     this._incarnation++;
+    this.asleepUs = this.localUs - this.awakeUs;
+    this.wakesUs = 0;
     this.backlog.length = 0;
     this.pausedUntilUs = 0;
     this.lagUs = 0;
@@ -116,6 +129,18 @@ export class SimHost implements Clock, Timers {
     if (!this.up || this.isPaused) return;
     this.pausedUntilUs = this.loop.nowUs + lengthUs;
     this.planResume();
+  }
+
+  /** Suspends the machine from the next turn on. */
+  suspend(lengthUs: number): void {
+    if (!this.up || this.isPaused) return;
+    this.meter ??= new SuspensionMeter({
+      nowMs: () => this.wallAt(),
+      monotonicMs: () => this.monotonicAt(),
+    });
+    this.asleepUs += lengthUs;
+    this.wakesUs = this.loop.nowUs + lengthUs;
+    this.pause(lengthUs);
   }
 
   /**
@@ -130,9 +155,14 @@ export class SimHost implements Clock, Timers {
     const delayUs = Math.ceil((delayMs * 1000 * PPM) / (PPM + this.ratePpm)) + 1;
     // A timer that became due in a pause has left the loop. As in Node, it can be cancelled until it runs.
     let isCancelled = false;
-    const event = this.afterUs(delayUs, () => {
-      if (!isCancelled) callback();
-    });
+    const dueUs = this.awakeUs + delayUs;
+    const { asleepUs } = this;
+    const fire = (): void => {
+      if (isCancelled) return;
+      if (this.asleepUs === asleepUs || this.awakeUs >= dueUs) callback();
+      else event = this.afterUs(dueUs - this.awakeUs, fire);
+    };
+    let event = this.afterUs(delayUs, fire);
     return () => {
       isCancelled = true;
       event.cancel();
@@ -191,8 +221,16 @@ export class SimHost implements Clock, Timers {
     this.lagUs += pauseAt.lengthUs;
   }
 
+  private get awakeUs(): number {
+    return Math.max(this.localUs, this.wakesUs) - this.asleepUs;
+  }
+
+  private wallAt(): number {
+    return EPOCH_MS + Math.floor(this.localUs / 1000) + this.wallSkewMs;
+  }
+
   private monotonicUs(): number {
-    const passedUs = this.localUs - this.baseAtUs;
+    const passedUs = this.awakeUs - this.baseAtUs;
     return this.baseUs + passedUs + Math.trunc((passedUs * this.ratePpm) / PPM);
   }
 

@@ -58,11 +58,22 @@ const crash: Fault = (target, prng) => {
   return { text: `crash store ${store.storeId}`, end: () => store.restart() };
 };
 
+/** Pauses or suspends a machine, and says which. The length decides, so that no seed draws one more number. */
+function halt(target: FaultTarget, host: SimHost, name: string, lengthUs: number): string {
+  if (!target.suspends || lengthUs % 7 > 2) {
+    host.pause(lengthUs);
+    return `pause ${name} for ${lengthUs} us`;
+  }
+  // Only one in which the others elect can show a lease that lasts too long.
+  const longerUs = lengthUs + target.livenessTimeoutMs * 1500;
+  host.suspend(longerUs);
+  return `suspend ${name} for ${longerUs} us`;
+}
+
 const pause: Fault = (target, prng, lengthUs) => {
   const store = pickProminent(target, prng);
   if (store === undefined) return undefined;
-  store.host.pause(lengthUs);
-  return { text: `pause store ${store.storeId} for ${lengthUs} us`, end: NOTHING };
+  return { text: halt(target, store.host, `store ${store.storeId}`, lengthUs), end: NOTHING };
 };
 
 const pauseInTurn: Fault = (target, prng, lengthUs) => {
@@ -342,7 +353,7 @@ const pdLoss: Fault = (target, prng, lengthUs) => {
   if (!pd.isUp) return undefined;
   if (target.etcd !== undefined && prng.ratio(1, 2)) return electionFault(target, prng, lengthUs);
   if (prng.ratio(1, 2)) {
-    pd.host.pause(lengthUs);
+    halt(target, pd.host, "PD", lengthUs);
     return { text: "PD is silent", end: NOTHING };
   }
   pd.crash();

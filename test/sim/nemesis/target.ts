@@ -29,6 +29,8 @@ export interface FaultTarget {
   readonly hosts: readonly SimHost[];
   /** The keys at which regions may be split, in order, as regions use them. */
   readonly splitKeys: readonly Uint8Array[];
+  /** Whether pauses may be suspensions. */
+  readonly suspends: boolean;
   /** Largest deviation of a wall clock. */
   readonly skewMaxMs: number;
   /** raftstore.store-liveness-timeout. */

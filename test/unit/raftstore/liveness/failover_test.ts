@@ -125,6 +125,20 @@ for (const behind of [2, 3]) {
   });
 }
 
+test("a leader has no lease after a suspension, and a jump of its wall clock costs one renewal", async () => {
+  const cluster = await led();
+  const [leader, before] = [peerOn(cluster, 1), terms(cluster)];
+  // The first outlasts only the support of the other stores.
+  for (const stepMs of [2000, 30 * 86_400_000]) {
+    assert.ok(leader.canReadLocally());
+    cluster.clock.offsetMs += stepMs;
+    assert.not(leader.canReadLocally());
+    await pass(cluster, 2500, () => leader.canReadLocally());
+  }
+  cluster.clock.offsetMs = 0;
+  assert.equal([leader.canReadLocally(), terms(cluster)], [true, before]);
+});
+
 test("a campaign whose messages are lost is repeated within four ticks", async () => {
   const cluster = await led();
   cluster.store(1).crash();
