@@ -1,13 +1,6 @@
 /** Three hosts on virtual time, each with a PD of default settings and a member of one etcd. */
 import { status } from "@grpc/grpc-js";
-import {
-  assert,
-  err,
-  NULL_METRICS,
-  ok,
-  Prng,
-  SuspensionMeter,
-} from "../../../../src/base/index.js";
+import { assert, err, NULL_METRICS, ok, Prng } from "../../../../src/base/index.js";
 import { defaultsOf, PD_FIELDS } from "../../../../src/config/index.js";
 import { etcdserverpb } from "../../../../src/pb/index.js";
 import { Candidate } from "../../../../src/pd/server/election/candidate.js";
@@ -26,30 +19,9 @@ const { TxnRequest, TxnResponse } = etcdserverpb;
 const NAMES = ["a", "b", "c"];
 const LEADER_CHANGED = err({ status: status.UNAVAILABLE, message: "etcdserver: leader changed" });
 
-/** A machine that can be suspended: a pause in which its monotonic clock stands still. */
-class SleepingHost extends SimHost {
-  private sleep = { fromMs: 0, ms: 0 };
-  private readonly meter = new SuspensionMeter(this);
-
-  suspend(lengthUs: number): void {
-    this.sleep = { fromMs: super.monotonicMs(), ms: lengthUs / 1000 };
-    this.pause(lengthUs);
-  }
-
-  override monotonicMs(): number {
-    const { fromMs, ms } = this.sleep;
-    const nowMs = super.monotonicMs();
-    return nowMs - Math.min(ms, nowMs - fromMs);
-  }
-
-  suspendedMs(): number {
-    return this.meter.read();
-  }
-}
-
 export class Hosts {
   private readonly loop = new SimLoop();
-  readonly machines = NAMES.map((name) => new SleepingHost(name, this.loop, new Prng(1n)));
+  readonly machines = NAMES.map((name) => new SimHost(name, this.loop, new Prng(1n)));
   readonly pds: Candidate[] = [];
   /** Each way between a PD and etcd. */
   delayMs = 1;
