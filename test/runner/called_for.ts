@@ -82,6 +82,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   ],
   [/^src\/node\/restore\//, ARCHIVE],
   [/^src\/open\/last_words/, [...within("archive", "silence"), ...EMBEDDING]],
+  [/^src\/transfer\/sides\./, [...TRANSFER, ...within("archive", "round_trip", "server", "undo")]],
   [/^src\/(transfer|cli\/data)\//, [...TRANSFER, ...ARCHIVE]],
   [/^src\/external_storage\//, ["integration/backup/", ...ARCHIVE]],
   [/^src\/(backup|server\/backup|storage\/(backup|import))\//, BR],
@@ -212,6 +213,10 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
     ],
   ],
   [
+    /^src\/server\/raw_handlers\./,
+    [...within("server", "raw/"), ...within("cluster", "raw_once"), "interop/client_go_test"],
+  ],
+  [
     /^src\/server\//,
     ["integration/server/", "integration/compatibility/", "interop/client_", "interop/tidb/"],
   ],
@@ -237,6 +242,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^test\/support\/hosts\//, HOSTS],
   [/^test\/support\/page\//, ["integration/page/"]],
   [/^test\/support\/procedures\//, ["integration/procedures/"]],
+  [/^test\/support\/tidb\/server\./, ["interop/tidb/config", "interop/tidb/kill"]],
   [/^test\/support\/tidb\//, ["interop/tidb/"]],
 ];
 
