@@ -10,6 +10,16 @@ import { meetingFromPb, reportToPb } from "./wire.js";
 
 const MEET = methodInfo("rutilepb.Hosts", "Meet");
 
+/** On slow hosts a new connection takes longer than a call may, so one late answer must not end it. */
+const LATE_CALLS_MAX = 3;
+
+interface OpenChannel {
+  readonly channel: Client;
+  calls: number;
+  /** The calls in a row that have timed out. */
+  late: number;
+}
+
 function obstacleOf(address: string, failure: CallFailure): Obstacle {
   if (failure.status === status.UNIMPLEMENTED) {
     const text =
@@ -22,7 +32,7 @@ function obstacleOf(address: string, failure: CallFailure): Obstacle {
 }
 
 export class Meetings {
-  private readonly channels = new Map<string, { readonly channel: Client; calls: number }>();
+  private readonly channels = new Map<string, OpenChannel>();
 
   constructor(private readonly tls: ClientTls | undefined) {}
 
@@ -30,17 +40,19 @@ export class Meetings {
     const open = this.channels.get(address) ?? {
       channel: openChannel(address, this.tls),
       calls: 0,
+      late: 0,
     };
     this.channels.set(address, open);
     open.calls++;
     const request = { ...call, report: reportToPb(call.report) };
     const reply = await callUnary(open.channel, MEET, request, timeoutMs);
     open.calls--;
-    if (!reply.ok) {
-      // TCP waits ever longer for a host that has lost power, and a name may have a new address by now.
-      if (this.channels.get(address) === open) this.hangUp(address);
-      return err(obstacleOf(address, reply.error));
-    }
+    const isLate = !reply.ok && reply.error.status === status.DEADLINE_EXCEEDED;
+    open.late = isLate ? open.late + 1 : 0;
+    // TCP waits ever longer for a host that has lost power, and a name may have a new address by now.
+    const isBroken = isLate ? open.late >= LATE_CALLS_MAX : !reply.ok;
+    if (isBroken && this.channels.get(address) === open) this.hangUp(address);
+    if (!reply.ok) return err(obstacleOf(address, reply.error));
     try {
       return ok(meetingFromPb(reply.value));
     } catch (error) {

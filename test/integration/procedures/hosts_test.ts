@@ -179,8 +179,9 @@ procedure(["Remove or replace a host"], async () => {
   );
   await Promise.all(more.map((line) => machines.of(line).start(line)));
   await machines.voters(1, 2, 3);
+  // Five hosts that share two processors can miss the fixed times in which a status probes them.
   assert.match(
-    await machines.must(STATUS.replace(/--pd \S+/, "--pd 10.0.0.5")),
+    await machines.tolerant(STATUS.replace(/--pd \S+/, "--pd 10.0.0.5")),
     /10\.0\.0\.4 .*\n10\.0\.0\.5 /,
   );
   await machines.must(REMOVE);
