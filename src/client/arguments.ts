@@ -17,7 +17,7 @@ import {
   KEY_BIGINT_BOUND,
   type KeyPart,
 } from "../codec/index.js";
-import { invalidArgument } from "./errors.js";
+import { invalidArgument, WARNING_NAME } from "./errors.js";
 import type { KeyMode, WireRange } from "./key_mode.js";
 import { type CallOptions, TTL_SECONDS } from "./option_kinds.js";
 import { checkOptions, isGiven, joinOptions, type OptionRule } from "./option_rules.js";
@@ -151,8 +151,16 @@ export function givesArrays(mode: KeyMode, { end, prefix, start }: KeyRange<KeyL
   return mode.arrayKeys === "found" && !bounds.some((bound) => typeof bound === "object");
 }
 
+let hasWarnedOfZero = false;
+
 /** Returns the argument of expire() in seconds; 0: never. */
 export function toExpirySeconds(seconds: number | null): number {
+  if (seconds === 0 && !hasWarnedOfZero) {
+    hasWarnedOfZero = true;
+    const advice = "Write expire(key, null) to keep a key, and delete(key) to end it";
+    const text = `expire(key, 0) keeps the key for ever, where Redis deletes it. ${advice}`;
+    process.emitWarning(text, WARNING_NAME);
+  }
   if (seconds === null || TTL_SECONDS.accepts(seconds)) return seconds ?? 0;
   const expected = `${TTL_SECONDS.expected}, or null to remove the expiry`;
   throw invalidArgument(invalidValueText("seconds", seconds, expected));

@@ -47,7 +47,7 @@ const SIGNAL: OptionKind = {
 const ISOLATION = oneOf("snapshot", "readCommitted", "serializable");
 const ASSERTIONS = oneOf("off", "fast", "strict");
 
-export const TTL_SECONDS: OptionKind = integerFrom(0);
+export const TTL_SECONDS: OptionKind = numberFrom(0, Number.MAX_SAFE_INTEGER);
 
 /** Complete, like CONFIG_KINDS: an option that is missing here is refused. */
 export const CALL_KINDS: Readonly<Record<keyof CallOptions, OptionKind>> = {

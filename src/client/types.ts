@@ -84,6 +84,11 @@ export interface ScanOptions<B extends KeyLike = Bytes> extends OperationOptions
 }
 
 export interface PutOptions extends OperationOptions {
-  /** Whole seconds until the pair expires; 0: never. Missing: never, but increment keeps it. */
+  /** Seconds until the pair expires; 0: never. Missing: never, but increment keeps it. Raw pairs round it up. */
   readonly ttlSeconds?: number;
+}
+
+export interface IncrementOptions extends PutOptions {
+  /** In place of `ttlSeconds`: seconds until a key that this call creates expires. Others keep their expiry. */
+  readonly initialTtlSeconds?: number;
 }

@@ -154,7 +154,7 @@ export interface LockOptions extends OperationOptions {
 
 /** Options of put and insert. */
 export interface TxnPutOptions extends LockOptions {
-  /** Whole seconds from the commit until the pair expires. 0 or missing: never. */
+  /** Seconds from the commit until the pair expires. 0 or missing: never. */
   readonly ttlSeconds?: number;
 }
 

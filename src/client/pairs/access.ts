@@ -6,7 +6,7 @@ import type { KeyMode, WireRange } from "../key_mode.js";
 import type { OptionRule } from "../option_rules.js";
 import type { Keyed } from "../region/chunks.js";
 import type { ScanPages, ScanPlan } from "../region/scan.js";
-import type { OperationOptions, PutOptions } from "../types.js";
+import type { IncrementOptions, OperationOptions, PutOptions } from "../types.js";
 import type { WirePair } from "./arguments.js";
 import type { CasResult, RawChecksum } from "./types.js";
 
@@ -34,7 +34,7 @@ export interface PairAccess {
   delete(key: Uint8Array, options: OperationOptions): Promise<void>;
   /** No key is among both, and none is put twice. Pairs without a TTL get that of `options`. */
   write(puts: readonly WirePair[], deletes: readonly Keyed[], options: PutOptions): Promise<void>;
-  increment(key: Uint8Array, by: number, options: PutOptions): Promise<number>;
+  increment(key: Uint8Array, by: number, options: IncrementOptions): Promise<number>;
   swap(swap: Swap, options: PutOptions): Promise<CasResult>;
   /** Returns the seconds until a key expires; 0: never; undefined: there is no such key. */
   ttl(key: Uint8Array, options: OperationOptions): Promise<number | undefined>;

@@ -22,7 +22,7 @@ import type { KeyMode, WireRange } from "../key_mode.js";
 import { TTL_SECONDS } from "../option_kinds.js";
 import { checkOptions, isGiven, joinOptions, NO_AFTER, type OptionRule } from "../option_rules.js";
 import type { Keyed } from "../region/chunks.js";
-import type { KeyLike, OperationOptions, OrNull } from "../types.js";
+import type { IncrementOptions, KeyLike, OperationOptions, OrNull } from "../types.js";
 import type { RangeOptions, RawPair, SummedRange } from "./types.js";
 
 /** A pair as requests carry it. */
@@ -91,10 +91,24 @@ function lastOfEachKey(pairs: readonly WirePair[]): readonly WirePair[] {
 
 const SAFE_INTEGER = integerFrom(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
 
-/** Throws InvalidArgument unless an increment can add `by`. */
-export function checkAddend(by: number): void {
-  const problem = problemOf("by", by, SAFE_INTEGER);
+/** Throws InvalidArgument unless an increment can add `by` with these options. Other calls refuse its own option. */
+export function checkIncrement(
+  by: number,
+  options: IncrementOptions,
+  ...rules: readonly OptionRule[]
+): void {
+  const hasOwn = typeof options === "object" && options !== null && "initialTtlSeconds" in options;
+  const { initialTtlSeconds, ...shared } = hasOwn ? options : {};
+  checkOptions(hasOwn ? shared : options, ...rules);
+  const problem =
+    problemOf("by", by, SAFE_INTEGER) ??
+    problemOf("initialTtlSeconds", initialTtlSeconds ?? 0, TTL_SECONDS);
   if (problem !== undefined) throw invalidArgument(problem);
+  if (isGiven(initialTtlSeconds) && isGiven(options.ttlSeconds)) {
+    throw invalidArgument(
+      "initialTtlSeconds is for a new key, and ttlSeconds for every key; give one of them",
+    );
+  }
 }
 
 const isObject = (given: unknown): given is object =>

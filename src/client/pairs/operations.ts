@@ -22,10 +22,17 @@ import { throwToCaller } from "../errors.js";
 import { checkOptions, FROM_FIRST, NO_TTL_OPTION, WITH_VALUES } from "../option_rules.js";
 import type { PagePair } from "../region/scan.js";
 import { Scans } from "../scans.js";
-import type { KeyLike, KvPair, OperationOptions, OrNull, PutOptions } from "../types.js";
+import type {
+  IncrementOptions,
+  KeyLike,
+  KvPair,
+  OperationOptions,
+  OrNull,
+  PutOptions,
+} from "../types.js";
 import type { PairAccess, Swap } from "./access.js";
 import {
-  checkAddend,
+  checkIncrement,
   checkNoLoneKey,
   rangeCall,
   toCoveredPairs,
@@ -130,11 +137,10 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   /**
    * Adds `by`, a whole number, to the number that a key holds as decimal text, 0 if it has none;
    * returns the sum. Atomic, and fast on a hot key. The key keeps its expiry unless `ttlSeconds` is
-   * given. Throws NotANumber.
+   * given; `initialTtlSeconds` sets it only on a new key. Throws NotANumber.
    */
-  async increment(key: KeyLike, by = 1, options: PutOptions = {}): Promise<number> {
-    checkOptions(options);
-    checkAddend(by);
+  async increment(key: KeyLike, by = 1, options: IncrementOptions = {}): Promise<number> {
+    checkIncrement(by, options);
     return await this.#pairs.increment(this.#key(key, options), by, options).catch(throwToCaller);
   }
 
@@ -214,8 +220,8 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 
   /**
-   * Lets a key expire after `seconds`; with null or 0, never. Returns whether there is such a key. It is
-   * atomic as compareAndSwap is.
+   * Lets a key expire after `seconds`; with null, never, and so with 0, which warns. Returns whether there is
+   * such a key. It is atomic as compareAndSwap is.
    */
   async expire(
     key: KeyLike,

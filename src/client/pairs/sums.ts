@@ -1,14 +1,21 @@
 /** The arithmetic of increments that are written together, on numbers in decimal text. Pure. */
 import { ClientError } from "../errors.js";
+import type { IncrementOptions } from "../types.js";
 import { counterIn } from "../values/read.js";
 
 const TOO_LARGE = "the sum is too large for a number";
 
-/** An increment that waits for its sum. */
-export interface Addend {
-  readonly by: number;
+/** What an increment does to the expiry of its key. */
+export interface Lifetimes {
   /** Seconds; 0: for ever; undefined: the key keeps its expiry. */
   readonly ttl: number | undefined;
+  /** The same for a key that this increment creates. */
+  readonly initialTtl: number | undefined;
+}
+
+/** An increment that waits for its sum. */
+export interface Addend extends Lifetimes {
+  readonly by: number;
   readonly resolve: (sum: number) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -23,6 +30,15 @@ export interface Sums {
   readonly answer: () => void;
 }
 
+export function lifetimesOf({ initialTtlSeconds, ttlSeconds }: IncrementOptions): Lifetimes {
+  return { ttl: ttlSeconds ?? undefined, initialTtl: initialTtlSeconds ?? undefined };
+}
+
+/** Returns the TTL that an increment gives its key; undefined: the key keeps its expiry. */
+export function ttlAfter({ initialTtl, ttl }: Lifetimes, isNew: boolean): number | undefined {
+  return ttl ?? (isNew ? initialTtl : undefined);
+}
+
 /**
  * Adds a round to a key's value, 0 if it has none. An increment whose sum is too large adds nothing and
  * fails. Throws NotANumber.
@@ -30,13 +46,15 @@ export interface Sums {
 export function addUp(value: Uint8Array | undefined, round: readonly Addend[]): Sums {
   let total = numberOf(value);
   let ttl: number | undefined;
+  let isNew = value === undefined;
   const answers = round.map((addend) => {
     const sum = total + addend.by;
     if (!Number.isSafeInteger(sum)) {
       return () => addend.reject(notANumber(TOO_LARGE));
     }
     total = sum;
-    ttl = addend.ttl ?? ttl;
+    ttl = ttlAfter(addend, isNew) ?? ttl;
+    isNew = false;
     return () => addend.resolve(sum);
   });
   const answer = (): void => {

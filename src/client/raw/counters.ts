@@ -7,12 +7,12 @@ import { encodeCounter } from "../../codec/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
 import { type Increment, Increments } from "../pairs/increments.js";
-import { addUp, type Sums } from "../pairs/sums.js";
+import { addUp, lifetimesOf, type Sums } from "../pairs/sums.js";
 import { BACKOFFS, backoffMs, beforeEnd } from "../region/backoff.js";
 import { traced } from "../spans.js";
-import type { PutOptions } from "../types.js";
+import type { IncrementOptions } from "../types.js";
 import { KeptExpiry, keepingAttempts } from "./kept_expiry.js";
-import type { RawRequests } from "./requests.js";
+import { type RawRequests, rawTtl } from "./requests.js";
 
 interface Counter {
   readonly key: Uint8Array;
@@ -37,13 +37,12 @@ export class Counters {
   }
 
   /** Adds `by` to the number of a key, 0 if it has none; returns the sum. */
-  add(key: Uint8Array, by: number, options: PutOptions): Promise<number> {
+  add(key: Uint8Array, by: number, options: IncrementOptions): Promise<number> {
     const { parts } = this.#requests;
     const op = this.#requests.op(options);
-    const ttl = options.ttlSeconds ?? undefined;
     return traced(parts.spans, "Increment", () => {
       const sum = new Promise<number>((resolve, reject) => {
-        this.#enqueue(key, { by, ttl, op, resolve, reject });
+        this.#enqueue(key, { by, op, resolve, reject, ...lifetimesOf(options) });
       });
       const hasOwnEnd = options.signal || options.timeoutMs !== undefined;
       return hasOwnEnd ? beforeEnd(op, parts.time, sum) : sum;
@@ -125,7 +124,7 @@ export class Counters {
     const sums = addUp(counter.value, round);
     const value = encodeCounter(sums.total);
     const isKept = sums.ttl === undefined && counter.value !== undefined;
-    const ttl = isKept ? await this.#expiry.secondsLeft(key, op) : (sums.ttl ?? 0);
+    const ttl = isKept ? await this.#expiry.secondsLeft(key, op) : rawTtl(sums.ttl);
     if (ttl === undefined) {
       // The key has expired or was deleted.
       counter.value = undefined;

@@ -17,10 +17,10 @@ import type { Keyed } from "../region/chunks.js";
 import { Gate } from "../region/gate.js";
 import { RELOAD } from "../region/request.js";
 import type { ScanPages, ScanPlan } from "../region/scan.js";
-import type { OperationOptions, PutOptions } from "../types.js";
+import type { IncrementOptions, OperationOptions, PutOptions } from "../types.js";
 import { Counters } from "./counters.js";
 import { countRange, deleteRange, sumRange } from "./ranges.js";
-import type { RawRequests } from "./requests.js";
+import { type RawRequests, rawTtl } from "./requests.js";
 import { deleteAll, KEY_LIMIT, putAll } from "./writes.js";
 
 export class RawPairs implements PairAccess {
@@ -71,7 +71,7 @@ export class RawPairs implements PairAccess {
 
   async put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void> {
     const { atomic: forCas, cf } = this.#requests.options;
-    const body = { key, value, cf, ttl: options.ttlSeconds ?? 0, forCas };
+    const body = { key, value, cf, ttl: rawTtl(options.ttlSeconds), forCas };
     await this.#write([key], options, (rest) => this.#requests.point("RawPut", key, body, rest));
   }
 
@@ -114,7 +114,7 @@ export class RawPairs implements PairAccess {
     for (const result of done) if (result.status === "rejected") throw result.reason;
   }
 
-  increment(key: Uint8Array, by: number, options: PutOptions): Promise<number> {
+  increment(key: Uint8Array, by: number, options: IncrementOptions): Promise<number> {
     return this.#write([key], options, (rest) => this.#counters.add(key, by, rest));
   }
 
@@ -142,7 +142,7 @@ export class RawPairs implements PairAccess {
       previousNotExist: expected === undefined,
       previousValue: expected ?? EMPTY_BYTES,
       cf: this.#requests.options.cf,
-      ttl: options.ttlSeconds ?? 0,
+      ttl: rawTtl(options.ttlSeconds),
       ...(value === undefined && { delete: true }),
     };
     const response = await this.#write([key], options, (rest) =>

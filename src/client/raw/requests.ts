@@ -25,6 +25,11 @@ import type { OperationOptions } from "../types.js";
 
 type Answered = Promise<object | typeof RELOAD>;
 
+/** Returns a TTL as raw requests carry it: in whole seconds, with 0 for never. */
+export function rawTtl(seconds: number | undefined): number {
+  return Math.ceil(seconds ?? 0);
+}
+
 export class RawRequests {
   readonly parts: ClientParts;
   readonly options: RawClientOptions;

@@ -3,7 +3,7 @@ import { BATCH_KEYS_BYTES_MAX, BATCH_KEYS_MAX, BATCH_PUT_BYTES_MAX } from "../op
 import type { WirePair } from "../pairs/arguments.js";
 import type { ChunkLimit, Keyed } from "../region/chunks.js";
 import type { OperationOptions, PutOptions } from "../types.js";
-import type { RawRequests } from "./requests.js";
+import { type RawRequests, rawTtl } from "./requests.js";
 
 export const KEY_LIMIT: ChunkLimit<Keyed> = {
   itemsMax: BATCH_KEYS_MAX,
@@ -23,8 +23,7 @@ export function putAll(
   options: PutOptions,
 ): Promise<void> {
   const { atomic: forCas, cf } = requests.options;
-  const callTtl = options.ttlSeconds ?? 0;
-  const ttlOf = ({ ttl }: WirePair): number => ttl ?? callTtl;
+  const ttlOf = ({ ttl }: WirePair): number => rawTtl(ttl ?? options.ttlSeconds);
   return requests.chunks("RawBatchPut", pairs, PAIR_LIMIT, options, async (region, items, op) => {
     const ttls = items.some((pair) => ttlOf(pair) > 0) ? items.map(ttlOf) : [];
     const body = { pairs: items.map(({ key, value }) => ({ key, value })), cf, forCas, ttls };

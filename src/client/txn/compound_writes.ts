@@ -8,7 +8,7 @@ import { compareBytes } from "../../base/index.js";
 import { encodeCounter } from "../../codec/index.js";
 import type { WireRange } from "../key_mode.js";
 import type { LockOptions } from "../options/txn.js";
-import { sumOf } from "../pairs/sums.js";
+import { type Lifetimes, sumOf, ttlAfter } from "../pairs/sums.js";
 import { type Entry, type Expiry, expiryAfter } from "./expiry.js";
 import type { LockedKeys } from "./locked_keys.js";
 import { type ReadView, readEntry } from "./own_reads.js";
@@ -59,12 +59,12 @@ export async function deleteFirst(turn: WriteTurn, range: WireRange, limit: numb
   await writeAll(turn, deletes);
 }
 
-/** Returns the sum. Without `ttlSeconds`, the key keeps its expiry. */
+/** Returns the sum. */
 export async function addTo(
   { checkSize, locked, options, own, view }: WriteTurn,
   key: Uint8Array,
   by: number,
-  ttlSeconds: number | undefined,
+  lifetimes: Lifetimes,
 ): Promise<number> {
   const entry: Entry | undefined = await (locked?.lockEntry(key, options, view.newOp()) ??
     readEntry(view, key));
@@ -72,6 +72,7 @@ export async function addTo(
   const sum = sumOf(entry?.value, by);
   const value = encodeCounter(sum);
   checkSize(key, value.length);
-  own.put(key, value, ttlSeconds === undefined ? entry?.expiry : expiryAfter(ttlSeconds));
+  const ttl = ttlAfter(lifetimes, entry === undefined);
+  own.put(key, value, ttl === undefined ? entry?.expiry : expiryAfter(ttl));
   return sum;
 }

@@ -28,12 +28,12 @@ export function expiryAt(expiresTs: bigint): Expiry {
 /** Returns the timestamp of an expiry that counts from `nowTs`. */
 export function expiresTsOf(expiry: NonNullable<Expiry>, nowTs: bigint): bigint {
   if ("atTs" in expiry) return expiry.atTs;
-  return expiresTsAfter(nowTs, BigInt(expiry.afterSeconds) * 1000n);
+  return expiresTsAfter(nowTs, BigInt(Math.ceil(expiry.afterSeconds * 1000)));
 }
 
 /** Returns the seconds that a value has left for a read at `ts`, rounded up; 0: it never expires. */
 export function secondsLeft(expiry: Expiry, ts: bigint): number {
   if (expiry === undefined) return 0;
-  if ("afterSeconds" in expiry) return expiry.afterSeconds;
+  if ("afterSeconds" in expiry) return Math.ceil(expiry.afterSeconds);
   return Math.max(1, Math.ceil(Number(tsPhysical(expiry.atTs) - tsPhysical(ts)) / 1000));
 }

@@ -82,6 +82,7 @@ export class OpenTransaction {
   #lastLocking: Promise<unknown> = Promise.resolve();
   /** Writes and lock calls whose end the caller has not seen. */
   readonly #changes = new Set<Promise<unknown>>();
+  #atCommit: ((nowTs: bigint) => void)[] | undefined;
 
   /** `startTs` is fresh. The transaction gives way to those that wait in `hotKeys`. */
   constructor(
@@ -140,6 +141,12 @@ export class OpenTransaction {
    */
   followOnlyStart(): void {
     this.#isStartRecent = true;
+  }
+
+  /** Lets `step` change the own writes by a timestamp of the commit. */
+  atCommit(step: (nowTs: bigint) => void): void {
+    this.#atCommit ??= [];
+    this.#atCommit.push(step);
   }
 
   /** Runs a write or a lock call. A commit that is called before it has ended waits for it, and fails with it. */
@@ -286,7 +293,7 @@ export class OpenTransaction {
     op: Backoffer,
   ): Promise<bigint | undefined> {
     try {
-      if (this.#changes.size > 0) await this.#awaitChanges(op);
+      if (this.#changes.size > 0 || this.#atCommit) await this.#completeWrites(op);
       const undone = this.#own.keepLocksOfUndoneInserts();
       if (undone.length > 0) await this.#checkAbsent(undone, op);
       const input = this.#commitInput(options, isSingleCall);
@@ -327,13 +334,16 @@ export class OpenTransaction {
   }
 
   /** Rolls back and throws if a call fails that the caller has not awaited: it may count on that call. */
-  async #awaitChanges(op: Backoffer): Promise<void> {
+  async #completeWrites(op: Backoffer): Promise<void> {
     try {
       await beforeEnd(
         op,
         this.#context.parts.time,
         Promise.all([...this.#changes, this.#turns.idle()]),
       );
+      if (this.#atCommit === undefined) return;
+      const nowTs = await this.#context.timestamp(op);
+      for (const step of this.#atCommit) step(nowTs);
     } catch (error) {
       await this.#context.background.run("roll back", () => this.#discard());
       throw error;

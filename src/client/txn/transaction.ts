@@ -27,10 +27,11 @@ import { withCaller } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
 import { checkOptions, FROM_FIRST, NO_EXPIRY, NO_RANGE, WITH_VALUES } from "../option_rules.js";
 import type { CommitOptions, LockKeysOptions, LockOptions, TxnPutOptions } from "../options/txn.js";
-import { checkAddend, rangeCall, toCoveredPairs, toDeletedRange } from "../pairs/arguments.js";
+import { checkIncrement, rangeCall, toCoveredPairs, toDeletedRange } from "../pairs/arguments.js";
+import { lifetimesOf } from "../pairs/sums.js";
 import type { DeletedRange, RangeArguments, RawPair } from "../pairs/types.js";
 import { traced } from "../spans.js";
-import type { KeyLike, OperationOptions } from "../types.js";
+import type { IncrementOptions, KeyLike, OperationOptions } from "../types.js";
 import { addTo, deleteFirst, type KeyWrite, writeAll } from "./compound_writes.js";
 import type { TxnClientContext } from "./context.js";
 import { expiryAfter } from "./expiry.js";
@@ -154,8 +155,8 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   /**
-   * Makes a key expire `seconds` after the commit; with null or 0, never. Returns whether the key exists.
-   * It reads the key as getForUpdate does, and writes its value again.
+   * Makes a key expire `seconds` after the commit; with null, never, and so with 0, which warns. Returns whether
+   * the key exists. It reads the key as getForUpdate does, and writes its value again.
    */
   expire(key: KeyLike, seconds: number | null, options: LockOptions = {}): Promise<boolean> {
     return this.#open.change(async () => {
@@ -231,16 +232,15 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
 
   /**
    * Adds `by`, a whole number, to the number that a key holds as decimal text, 0 if it has none; returns the
-   * sum. It reads as getForUpdate does. The key keeps its expiry unless `ttlSeconds` is given. Throws NotANumber,
-   * and what put throws.
+   * sum. It reads as getForUpdate does. The key keeps its expiry unless `ttlSeconds` is given;
+   * `initialTtlSeconds` sets it only on a new key. Throws NotANumber, and what put throws.
    */
-  increment(key: KeyLike, by = 1, options: TxnPutOptions = {}): Promise<number> {
+  increment(key: KeyLike, by = 1, options: TxnPutOptions & IncrementOptions = {}): Promise<number> {
     return this.#open.change(async () => {
-      checkOptions(options, this.#open.rule);
-      checkAddend(by);
-      const [wire, ttl] = [this.#key(key, options), options.ttlSeconds ?? undefined];
+      checkIncrement(by, options, this.#open.rule);
+      const [wire, lifetimes] = [this.#key(key, options), lifetimesOf(options)];
       return this.#traced("Increment", () =>
-        this.#open.inTurn([wire], options, (turn) => addTo(turn, wire, by, ttl)),
+        this.#open.inTurn([wire], options, (turn) => addTo(turn, wire, by, lifetimes)),
       );
     });
   }

@@ -161,7 +161,10 @@ test("bad arguments are refused before anything is sent", () =>
     const long = new Uint8Array(70_000);
     assert.match(await rejection(client.put(long, "")), `${code}: the key has 70000 bytes`);
     assert.match(await rejection(client.put("a", "b", { ttlSeconds: -1 })), `${code}: ttlSeconds`);
-    assert.match(await rejection(client.put("a", "b", { ttlSeconds: 0.5 })), `${code}: ttlSeconds`);
+    assert.match(
+      await rejection(client.put("a", "b", { ttlSeconds: Infinity })),
+      `${code}: ttlSeconds`,
+    );
     assert.match(await rejection(client.scan({ pageSize: 0 }).next()), `${code}: pageSize`);
     assert.match(await rejection(client.scan({ limit: Number.NaN }).next()), `${code}: limit`);
     assert.equal(stores[0]?.log, []);

@@ -5,8 +5,8 @@
 import { encodeCounter } from "../../../codec/index.js";
 import { mapKey } from "../../arguments.js";
 import { Increments } from "../../pairs/increments.js";
-import { addUp } from "../../pairs/sums.js";
-import type { PutOptions } from "../../types.js";
+import { addUp, lifetimesOf } from "../../pairs/sums.js";
+import type { IncrementOptions, PutOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
 import { CommitUndeterminedError } from "../errors.js";
 import { expiryAfter } from "../expiry.js";
@@ -39,17 +39,19 @@ export class TxnCounters {
   }
 
   /** Adds `by` to the number of a key, 0 if it has none; returns the sum. */
-  add(key: Uint8Array, by: number, options: PutOptions): Promise<number> {
+  add(key: Uint8Array, by: number, options: IncrementOptions): Promise<number> {
     return new Promise((resolve, reject) => {
       const op = this.#context.newOp(options);
       // In a shared round, an increment that has timed out or was aborted could still be committed.
-      const isAlone = Object.keys(options).some((name) => name !== "ttlSeconds");
+      const isAlone = Object.keys(options).some(
+        (name) => name !== "ttlSeconds" && name !== "initialTtlSeconds",
+      );
       if (isAlone) this.endRound(key);
       const name = mapKey(key);
       const gathering = this.#gathering.get(name);
       const round = gathering ?? this.#newRound();
       this.#writer.admit(round.calls.size);
-      round.calls.add({ by, ttl: options.ttlSeconds ?? undefined, op, resolve, reject });
+      round.calls.add({ by, op, resolve, reject, ...lifetimesOf(options) });
       if (gathering !== undefined) return;
       if (!isAlone) this.#gathering.set(name, round);
       void this.#run(key, round, isAlone ? options : SHARED);

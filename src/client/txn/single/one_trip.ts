@@ -82,6 +82,8 @@ export class OneTrip {
   /** The result gives each increment its sum. */
   async add(key: Uint8Array, round: readonly Addend[], op: Backoffer): Done<() => void> {
     if (round.reduce((sum, { by }) => sum + Math.abs(by), 0) >= ADDEND_LIMIT) return undefined;
+    // The store cannot let an expiry depend on whether the key is new.
+    if (round[0]?.initialTtl !== undefined) return undefined;
     const { total, ttl } = addUp(undefined, round);
     const outcome = await this.#update(
       key,

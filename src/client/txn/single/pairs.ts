@@ -15,7 +15,7 @@ import type { Backoffer } from "../../region/backoff.js";
 import type { Keyed } from "../../region/chunks.js";
 import { pairsOf, type ScanPages, type ScanPlan, scanPages } from "../../region/scan.js";
 import { traced } from "../../spans.js";
-import type { OperationOptions, PutOptions, ScanOptions } from "../../types.js";
+import type { IncrementOptions, OperationOptions, PutOptions, ScanOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
 import { hasDirectCalls, readDirect } from "../direct.js";
 import { expiryAfter } from "../expiry.js";
@@ -94,7 +94,7 @@ export class TxnPairs implements PairAccess {
     return this.#writeAll("Batch", puts, deletes, options);
   }
 
-  increment(key: Uint8Array, by: number, options: PutOptions): Promise<number> {
+  increment(key: Uint8Array, by: number, options: IncrementOptions): Promise<number> {
     return this.#traced("Increment", () => this.#counters.add(key, by, options));
   }
 
